@@ -27,17 +27,17 @@ interface Method<Request, Response> {
 }
 
 const METHODS = {
-  range: method('KV/Range', rpc.RangeRequest, { decode: decodeRangeResponse }),
-  put: method('KV/Put', rpc.PutRequest, rpc.PutResponse),
-  deleteRange: method('KV/DeleteRange', rpc.DeleteRangeRequest, { decode: decodeDeleteRangeResponse }),
-  txn: method('KV/Txn', rpc.TxnRequest, { decode: decodeTxnResponse }),
-  compact: method('KV/Compact', rpc.CompactionRequest, rpc.CompactionResponse),
-  leaseGrant: method('Lease/LeaseGrant', rpc.LeaseGrantRequest, rpc.LeaseGrantResponse),
-  leaseRevoke: method('Lease/LeaseRevoke', rpc.LeaseRevokeRequest, rpc.LeaseRevokeResponse),
-  leaseKeepAlive: method('Lease/LeaseKeepAlive', rpc.LeaseKeepAliveRequest, rpc.LeaseKeepAliveResponse),
-  leaseTimeToLive: method('Lease/LeaseTimeToLive', rpc.LeaseTimeToLiveRequest, rpc.LeaseTimeToLiveResponse),
-  leaseLeases: method('Lease/LeaseLeases', rpc.LeaseLeasesRequest, rpc.LeaseLeasesResponse),
-  memberList: method('Cluster/MemberList', rpc.MemberListRequest, rpc.MemberListResponse),
+  range: defineMethod('KV/Range', rpc.RangeRequest, { decode: decodeRangeResponse }),
+  put: defineMethod('KV/Put', rpc.PutRequest, rpc.PutResponse),
+  deleteRange: defineMethod('KV/DeleteRange', rpc.DeleteRangeRequest, { decode: decodeDeleteRangeResponse }),
+  txn: defineMethod('KV/Txn', rpc.TxnRequest, { decode: decodeTxnResponse }),
+  compact: defineMethod('KV/Compact', rpc.CompactionRequest, rpc.CompactionResponse),
+  leaseGrant: defineMethod('Lease/LeaseGrant', rpc.LeaseGrantRequest, rpc.LeaseGrantResponse),
+  leaseRevoke: defineMethod('Lease/LeaseRevoke', rpc.LeaseRevokeRequest, rpc.LeaseRevokeResponse),
+  leaseKeepAlive: defineMethod('Lease/LeaseKeepAlive', rpc.LeaseKeepAliveRequest, rpc.LeaseKeepAliveResponse),
+  leaseTimeToLive: defineMethod('Lease/LeaseTimeToLive', rpc.LeaseTimeToLiveRequest, rpc.LeaseTimeToLiveResponse),
+  leaseLeases: defineMethod('Lease/LeaseLeases', rpc.LeaseLeasesRequest, rpc.LeaseLeasesResponse),
+  memberList: defineMethod('Cluster/MemberList', rpc.MemberListRequest, rpc.MemberListResponse),
 };
 
 type Methods = typeof METHODS;
@@ -132,7 +132,7 @@ export function messageOf<Message>(type: rpc.MessageFns<Message>, fields: Partia
   return { ...type.decode(new Uint8Array(0)), ...fields };
 }
 
-function method<Request, Response>(
+function defineMethod<Request, Response>(
   path: string,
   request: rpc.MessageFns<Request>,
   response: { decode(message: Uint8Array): Response },

@@ -115,16 +115,16 @@ class ManagedLease implements Lease {
 
   async #revoke(): Promise<void> {
     const { revoke, closeMs = CLOSE_TIMEOUT_MS } = this.#options;
-    const over = new AbortController();
-    const timedOut = this.#clock.sleep(closeMs, over.signal).then(() => {
-      if (over.signal.aborted) return;
+    const finished = new AbortController();
+    const timedOut = this.#clock.sleep(closeMs, finished.signal).then(() => {
+      if (finished.signal.aborted) return;
       const text = `No member responded within ${closeMs / 1_000} s. The lease will expire by itself.`;
       throw new ClientError('NoAnswer', 'unknown', text);
     });
     try {
-      await Promise.race([revoke(over.signal), timedOut]);
+      await Promise.race([revoke(finished.signal), timedOut]);
     } finally {
-      over.abort();
+      finished.abort();
     }
   }
 

@@ -1,6 +1,6 @@
 /** Membership change requests, as clients send them and members read them. */
 
-/** A change to the member that has the number `member` in the configuration. */
+/** A change to one member, identified by its number in the configuration. */
 export type NumberedChange = {
   readonly type: 'promote' | 'demote' | 'remove';
   readonly member: number;
@@ -32,10 +32,13 @@ export type MembershipRequest =
   /** Transfers leadership. If `to` is 0, any connected voter is chosen. */
   | { readonly type: 'transfer'; readonly to: number };
 
-/** One of Polder's own HTTP paths, beside etcd's. */
+/** An HTTP path that Polder serves in addition to etcd's API. */
 export const MEMBERSHIP_PATH = '/polder/members';
 
-/** Quotes a word where a shell needs it, for commands that members and tools print for copying, such as `polder member add`. */
+/**
+ * Shell-quotes a word if necessary. Used for commands that are printed for the user to copy, such as `polder member
+ * add`.
+ */
 export function shellWord(word: string): string {
   return /^[\w./:@=-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
 }

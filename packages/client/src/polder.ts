@@ -1,9 +1,11 @@
-/** A client for the HTTP API that Polder has besides etcd's: registers, membership changes and status. */
+/**
+ * A client for Polder's own HTTP API, which it serves in addition to etcd's: registers, membership changes and status.
+ */
 import { request as requestTls } from 'node:https';
 import { Readable } from 'node:stream';
 import type { TLSSocket } from 'node:tls';
 import { certificateProof, PROOF_HEADER } from './grpc/certificate-proof.ts';
-import { MAY_DISTRUST, whyNotTrusted } from './grpc/reasons.ts';
+import { MAY_DISTRUST, explainTlsFailure } from './grpc/reasons.ts';
 import { MEMBERSHIP_PATH, type MembershipRequest } from './membership.ts';
 import { ClientError, misused, redactAddress } from './support/error.ts';
 import { checkOptions, is } from './support/options.ts';
@@ -16,7 +18,7 @@ export { ClientError } from './support/error.ts';
 const GRACE_MS = 2_000;
 
 export interface PolderMemberOptions {
-  /** `{}` trusts Node's CAs. Only for URLs with https. */
+  /** Certificates for https URLs. `{}` trusts Node's CAs. */
   readonly tls?: Certificates | undefined;
   readonly user?: User | undefined;
   /** Whether requests without a `user` are made as the user in the certificate of `tls`. Default: false. */
@@ -48,11 +50,11 @@ export interface RegisterAnswer {
   readonly token?: string;
   readonly value?: string | null;
   readonly valueBase64?: string;
-  /** The concurrent values of a key that keeps them, the latest first. */
+  /** The concurrent values of a multi-value register, newest first. */
   readonly siblings?: readonly Pick<RegisterAnswer, 'value' | 'valueBase64'>[];
-  /** Returned by a read of siblings, for the write that replaces them. */
+  /** The causal context of a siblings read. Pass it to the write that replaces them. */
   readonly context?: string;
-  /** Whether a missing register is a key of the key-value store. */
+  /** If the register is missing, whether the key-value store has a key of that name. */
   readonly isInStore?: boolean;
 }
 
@@ -168,7 +170,7 @@ export class PolderMember {
 function noResponseError(error: unknown, hasCertificate = false): ClientError {
   // `fetch` puts the reason into the cause. A failure to connect to several addresses has a code, but no message.
   const reason = ((error as Error).cause ?? error) as NodeJS.ErrnoException;
-  const distrust = whyNotTrusted(reason);
+  const distrust = explainTlsFailure(reason);
   if (distrust !== null) return new ClientError('NotTrusted', 'notApplied', distrust, { cause: error });
   const outcome = reason.code === 'ECONNREFUSED' ? 'notApplied' : 'unknown';
   // A member verifies the certificate after the handshake, when it can only close the connection.

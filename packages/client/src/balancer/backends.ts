@@ -26,7 +26,7 @@ export class Backends {
   readonly #options: BackendOptions;
   readonly #listeners = new Set<() => void>();
   readonly #lost = new AbortController();
-  readonly #listed = Promise.withResolvers<void>();
+  readonly #firstList = Promise.withResolvers<void>();
   #addresses: readonly string[] | null = null;
   #services: AsyncIterator<ReadonlyMap<string, Entry>> | null = null;
 
@@ -35,7 +35,7 @@ export class Backends {
     this.#platform = platform;
     this.#options = options;
     // Avoids an unhandled rejection if nothing is waiting when it fails.
-    this.#listed.promise.catch(() => {});
+    this.#firstList.promise.catch(() => {});
     if (isAsyncIterable(source)) void this.#follow(source);
     else this.set(source);
   }
@@ -55,10 +55,10 @@ export class Backends {
     if (!(Symbol.iterator in Object(addresses)))
       throw wrongArgument('The list of backends', addresses, 'iterable', USAGE);
     const list = [...new Set(addresses)];
-    for (const address of list) originOf(address);
+    for (const address of list) parseBackendUrl(address);
     this.#addresses = list;
     this.#picker.set(list);
-    this.#listed.resolve();
+    this.#firstList.resolve();
     for (const listener of this.#listeners) listener();
   }
 
@@ -76,7 +76,7 @@ export class Backends {
     return () => this.#listeners.delete(listener);
   }
 
-  /** Resolves when there is a list. Calls made before that wait for it. */
+  /** Resolves when the first list of backends is known. Requests made before that wait for it. */
   async ready(signal?: AbortSignal | null): Promise<void> {
     if (this.#addresses !== null) return;
     signal?.throwIfAborted();
@@ -85,7 +85,7 @@ export class Backends {
     const onAbort = (): void => failure.reject(signal?.reason);
     signal?.addEventListener('abort', onAbort, { once: true });
     try {
-      await Promise.race([this.#listed.promise, failure.promise]);
+      await Promise.race([this.#firstList.promise, failure.promise]);
     } finally {
       alarm.cancel();
       signal?.removeEventListener('abort', onAbort);
@@ -106,7 +106,7 @@ export class Backends {
       this.#services = services;
       for (let next = await services.next(); next.done !== true; next = await services.next()) {
         if (this.#services === null) return;
-        this.set([...next.value.values()].flatMap((entry) => this.#addressOf(entry)));
+        this.set([...next.value.values()].flatMap((entry) => this.#readAddress(entry)));
       }
       throw new ClientError(
         'Closed',
@@ -114,17 +114,17 @@ export class Backends {
         'The list of services ended, so the backends are no longer updated.',
       );
     } catch (error) {
-      this.#listed.reject(error);
+      this.#firstList.reject(error);
       if (this.#services !== null) this.#lost.abort(error);
     }
   }
 
   /** Skips an invalid registration, which must not block requests to the other backends. */
-  #addressOf(entry: Entry): string[] {
+  #readAddress(entry: Entry): string[] {
     try {
       const address = this.#options.address?.(entry) ?? entry.json<{ readonly address?: unknown } | null>()?.address;
       if (typeof address !== 'string') throw misused(`The service ${entry.key} has no "address" in its value.`);
-      originOf(address);
+      parseBackendUrl(address);
       return [address];
     } catch (error) {
       this.#options.onInvalid?.(error);
@@ -134,7 +134,7 @@ export class Backends {
 }
 
 /** Parses an address: an http or https URL, or `host:port`, which gets the scheme `protocol`. */
-export function originOf(address: string, protocol = 'http:'): URL {
+export function parseBackendUrl(address: string, protocol = 'http:'): URL {
   if (typeof address !== 'string') throw wrongArgument('The address of a backend', address, 'a string', USAGE);
   const url = URL.parse(address.includes('://') ? address : `${protocol}//${address}`);
   if (url !== null && /^https?:$/.test(url.protocol)) return url;

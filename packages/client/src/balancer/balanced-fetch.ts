@@ -9,7 +9,7 @@ import {
   retry,
 } from '@polder/resilience';
 import { ClientError, misused, redactAddress, wrongArgument } from '../support/error.ts';
-import { type Backends, originOf } from './backends.ts';
+import { type Backends, parseBackendUrl } from './backends.ts';
 
 /** The options of `fetch`, and whether the request may be retried. */
 export interface BalancedInit extends RequestInit {
@@ -33,13 +33,13 @@ const BACKOFF = { baseDelay: 10, maxDelay: 250 } as const;
 const MAX_RETRIES = 2;
 const USAGE = "api.fetch('/users/7', { method: 'DELETE' })";
 
-/** One call with its attempts, each at another backend. */
+/** One request with its retries, each sent to a different backend. */
 export class BalancedCall {
   readonly #backends: Backends;
   readonly #options: FetchOptions;
   readonly #arguments: FetchArguments;
   readonly #url: URL;
-  /** Null if the caller gave only a path. */
+  /** The scheme of the caller's URL, or null if the caller gave only a path. */
   readonly #protocol: string | null;
   readonly #idempotent: boolean;
   readonly #tried = new Set<string>();
@@ -108,7 +108,7 @@ export class BalancedCall {
   }
 
   #send(address: string, signal: AbortSignal): Promise<Response> {
-    const url = originOf(address, this.#protocol ?? undefined);
+    const url = parseBackendUrl(address, this.#protocol ?? undefined);
     if (this.#protocol === 'https:' && url.protocol !== 'https:') {
       throw misused(
         `The call asks for https, but the backend is ${redactAddress(address)}. Register it with https://, or call a path.`,

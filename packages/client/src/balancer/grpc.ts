@@ -7,7 +7,7 @@
 import { experimental, Metadata, connectivityState as State, status as Status, type StatusObject } from '@grpc/grpc-js';
 import { misused, wrongArgument } from '../support/error.ts';
 import { checkOptions, is } from '../support/options.ts';
-import { type Backends, originOf } from './backends.ts';
+import { type Backends, parseBackendUrl } from './backends.ts';
 import type { CallResult, Picked } from './picker.ts';
 
 type Connection = InstanceType<typeof experimental.LeafLoadBalancer>;
@@ -61,7 +61,7 @@ export function grpcTarget(backends: Backends, options: GrpcTargetOptions = {}):
   return `${NAME}:${path}`;
 }
 
-function targetOf({ path }: experimental.GrpcUri) {
+function lookUpTarget({ path }: experimental.GrpcUri) {
   const target = targets.get(path);
   if (target === undefined)
     throw new Error(`There is no gRPC target ${NAME}:${path}. Use the string that grpcTarget returned.`);
@@ -76,15 +76,15 @@ class BackendsResolver implements experimental.Resolver {
   #unsubscribe: (() => void) | null = null;
 
   constructor(target: experimental.GrpcUri, listener: experimental.ResolverListener) {
-    const { backends, options } = targetOf(target);
+    const { backends, options } = lookUpTarget(target);
     this.#backends = backends;
     this.#listener = listener;
     // The selector is created once, because the channel would close its connections if their options changed.
-    this.#selector = { invoke: (method) => configOf(method, options.idempotent ?? []), unref: () => {} };
+    this.#selector = { invoke: (method) => createCallConfig(method, options.idempotent ?? []), unref: () => {} };
   }
 
   static getDefaultAuthority(target: experimental.GrpcUri): string {
-    return targetOf(target).options.authority ?? 'backend';
+    return lookUpTarget(target).options.authority ?? 'backend';
   }
 
   updateResolution(): void {
@@ -103,7 +103,7 @@ class BackendsResolver implements experimental.Resolver {
 
   #update(): void {
     if (this.#unsubscribe === null) return;
-    const endpoints = this.#backends.addresses.map((address) => ({ addresses: [socketOf(address)] }));
+    const endpoints = this.#backends.addresses.map((address) => ({ addresses: [toSocketAddress(address)] }));
     const service = {
       loadBalancingConfig: [{ [NAME]: this.#backends }],
       methodConfig: [],
@@ -144,20 +144,20 @@ class Attempts extends experimental.BaseFilter {
   }
 
   override receiveTrailers(status: StatusObject): StatusObject {
-    this.end(resultOf(status.code));
+    this.end(toCallResult(status.code));
     return status;
   }
 }
 
-/** The attempts of each call, by the object that the channel passes to each of its picks. */
-const attemptsOf = new WeakMap<object, Attempts>();
+/** The attempts of each call, keyed by the object that the channel passes to each of the call's picks. */
+const attemptsByCall = new WeakMap<object, Attempts>();
 
-function configOf(path: string, idempotent: readonly string[]): CallConfig {
+function createCallConfig(path: string, idempotent: readonly string[]): CallConfig {
   const [, service = '', method = ''] = path.split('/');
   const isIdempotent = idempotent.includes(service) || idempotent.includes(`${service}/${method}`);
   const attempts = new Attempts();
   const pickInformation = {};
-  attemptsOf.set(pickInformation, attempts);
+  attemptsByCall.set(pickInformation, attempts);
   return {
     methodConfig: { name: [], ...(isIdempotent ? { retryPolicy: RETRY_POLICY } : {}) },
     pickInformation,
@@ -219,7 +219,7 @@ class BackendsPolicy implements experimental.LoadBalancer {
     }
     const before = this.#connections;
     const connect = (address: string): Connection =>
-      new experimental.LeafLoadBalancer({ addresses: [socketOf(address)] }, this.#helper, options, note);
+      new experimental.LeafLoadBalancer({ addresses: [toSocketAddress(address)] }, this.#helper, options, note);
     this.#connections = new Map(
       config.backends.addresses.map((address) => [address, before.get(address) ?? connect(address)]),
     );
@@ -229,7 +229,7 @@ class BackendsPolicy implements experimental.LoadBalancer {
     return true;
   }
 
-  /** There is always a connection to each backend, so nothing wakes up. */
+  /** A no-op, because the policy always keeps a connection to each backend and is never idle. */
   exitIdle(): void {}
 
   /** Each connection has its own backoff. */
@@ -275,23 +275,23 @@ class ReadyPicker implements experimental.Picker {
   }
 
   pick(call: experimental.PickArgs): experimental.PickResult {
-    const attempts = attemptsOf.get(call.extraPickInfo);
+    const attempts = attemptsByCall.get(call.extraPickInfo);
     const isReady = (address: string): boolean => this.#ready.has(address);
-    const isOther = (address: string): boolean => isReady(address) && attempts?.tried.has(address) !== true;
+    const isUntried = (address: string): boolean => isReady(address) && attempts?.tried.has(address) !== true;
     // If all were tried, one may be picked again: a sole backend that restarts has not processed the call.
-    const picked = this.#backends.pick(isOther) ?? this.#backends.pick(isReady);
+    const picked = this.#backends.pick(isUntried) ?? this.#backends.pick(isReady);
     const connection = this.#ready.get(picked?.address ?? '');
     if (picked === null || connection === undefined) return new experimental.UnavailablePicker().pick(call);
     attempts?.begin(picked);
     return {
       ...connection.getPicker().pick(call),
       onCallStarted: () => attempts?.tried.add(picked.address),
-      onCallEnded: (code) => picked.end(resultOf(code)),
+      onCallEnded: (code) => picked.end(toCallResult(code)),
     };
   }
 }
 
-/** The codes with which servers report that they, and not the caller, have a problem. */
+/** The status codes that indicate a server fault rather than a caller's error. */
 const FAILURES: ReadonlySet<Status> = new Set([
   Status.UNKNOWN,
   Status.DEADLINE_EXCEEDED,
@@ -301,12 +301,12 @@ const FAILURES: ReadonlySet<Status> = new Set([
   Status.DATA_LOSS,
 ]);
 
-function resultOf(code: Status): CallResult {
+function toCallResult(code: Status): CallResult {
   if (code === Status.CANCELLED) return 'ignored';
   return FAILURES.has(code) ? 'failed' : 'succeeded';
 }
 
-function socketOf(address: string): { host: string; port: number } {
-  const { hostname, port, protocol } = originOf(address);
+function toSocketAddress(address: string): { host: string; port: number } {
+  const { hostname, port, protocol } = parseBackendUrl(address);
   return { host: hostname.replace(/^\[|\]$/g, ''), port: Number(port || (protocol === 'https:' ? 443 : 80)) };
 }

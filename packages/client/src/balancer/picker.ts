@@ -10,7 +10,7 @@ export interface Platform {
   random(): number;
 }
 
-/** `ignored`: the caller stopped waiting, which says nothing about the backend. */
+/** The result of a request. `ignored` means that the caller stopped waiting, which says nothing about the backend. */
 export type CallResult = 'succeeded' | 'failed' | 'ignored';
 
 export interface BackendStatus {
@@ -45,7 +45,7 @@ const EJECTION_BACKOFF: BackoffPolicy = { initialMs: 10_000, maxMs: 300_000, jit
 const EJECTED_ONE_IN = 3;
 /** If more than this share of all calls fails, the backends have a common problem, and ejecting some would not help. */
 const COMMON_FAILURE_SHARE = 0.5;
-/** A new backend gets a tenth of its share of the calls at first, and all of it after this time. */
+/** A new backend's weight ramps up from a tenth to its full value over this time. */
 const SLOW_START_MS = 30_000;
 const INITIAL_WEIGHT = 0.1;
 const MAX_SAMPLES = 8;
@@ -69,11 +69,11 @@ class DecayingAverage {
   }
 
   /**
-   * Returns the average. `otherwise` is a prior with the weight of one recent sample, so the average decays toward it.
+   * Returns the average. `prior` is a prior with the weight of one recent sample, so the average decays toward it.
    */
-  at(now: number, otherwise: number): number {
+  at(now: number, prior: number): number {
     const decay = this.#decay(now);
-    return (this.#sum * decay + otherwise) / (this.#weight * decay + 1);
+    return (this.#sum * decay + prior) / (this.#weight * decay + 1);
   }
 
   #decay(now: number): number {
@@ -92,7 +92,7 @@ class Backend {
   ejections = 0;
   ejectedAtMs = -Infinity;
   ejectedUntilMs = -Infinity;
-  /** When its slow start began. */
+  /** When this backend's slow start began. */
   joinedMs: number;
 
   constructor(address: string, joinedMs: number) {
@@ -100,16 +100,17 @@ class Backend {
     this.joinedMs = joinedMs;
   }
 
-  /** Returns its weight during slow start, relative to an established backend. */
+  /** Returns the backend's weight during slow start, relative to an established backend. */
   weight(now: number): number {
     const started = Math.min(1, Math.max(0, (now - this.joinedMs) / SLOW_START_MS));
     return INITIAL_WEIGHT + (1 - INITIAL_WEIGHT) * started;
   }
 
-  latencyMs(now: number, usualMs: number): number {
-    // Requests in flight take at least as long as they already have. This exposes an unresponsive backend.
+  latencyMs(now: number, averageMs: number): number {
+    // The average age of the requests in flight is a lower bound on their latency. This exposes an unresponsive
+    // backend.
     const waitedMs = this.calls === 0 ? 0 : now - this.startsMs / this.calls;
-    return Math.max(waitedMs, this.latency.at(now, usualMs));
+    return Math.max(waitedMs, this.latency.at(now, averageMs));
   }
 }
 
@@ -136,7 +137,7 @@ export class Picker {
     const known = new Map(this.#backends.map((backend) => [backend.address, backend]));
     const joinedMs = known.size === 0 ? -Infinity : now;
     this.#backends = Array.from(new Set(addresses), (address) => known.get(address) ?? new Backend(address, joinedMs));
-    // The limit also holds for a list that has become shorter.
+    // The limit on ejections also applies after the list has shrunk.
     const ejected = this.#ejected(now).sort((left, right) => left.ejectedAtMs - right.ejectedAtMs);
     for (const backend of ejected.slice(0, Math.max(0, ejected.length - this.#maxEjected()))) reinstateAt(backend, now);
   }
@@ -148,19 +149,19 @@ export class Picker {
     const first = this.#sample(isAdmitted, now) ?? this.#sampleByScan((backend) => isUsable(backend.address), now);
     if (first === undefined) return null;
     const second = this.#sample((backend) => backend !== first && isAdmitted(backend), now);
-    const usualMs = this.#usualMs(now);
-    const waitMs = (backend: Backend): number => backend.latencyMs(now, usualMs) * (backend.calls + 1);
+    const averageMs = this.#averageLatencyMs(now);
+    const waitMs = (backend: Backend): number => backend.latencyMs(now, averageMs) * (backend.calls + 1);
     const isBetter = second !== undefined && waitMs(second) < waitMs(first) * PREFERENCE_RATIO;
     return this.#start(isBetter ? second : first, now);
   }
 
   status(): BackendStatus[] {
     const now = this.#platform.now();
-    const usualMs = this.#usualMs(now);
+    const averageMs = this.#averageLatencyMs(now);
     return this.#backends.map((backend) => ({
       address: backend.address,
       calls: backend.calls,
-      latencyMs: backend.latencyMs(now, usualMs),
+      latencyMs: backend.latencyMs(now, averageMs),
       isEjected: backend.ejectedUntilMs > now,
     }));
   }
@@ -212,7 +213,7 @@ export class Picker {
   }
 
   #onFailure(backend: Backend, now: number, tookMs: number): void {
-    backend.latency.add(now, Math.max(tookMs, this.#usualMs(now) * FAILURE_FACTOR));
+    backend.latency.add(now, Math.max(tookMs, this.#averageLatencyMs(now) * FAILURE_FACTOR));
     backend.failures++;
     const isCommon = this.#failureRate.at(now, 0) > COMMON_FAILURE_SHARE;
     this.#failureRate.add(now, 1);
@@ -236,12 +237,12 @@ export class Picker {
     return Math.floor(this.#backends.length / EJECTED_ONE_IN);
   }
 
-  #usualMs(now: number): number {
+  #averageLatencyMs(now: number): number {
     return this.#overallLatency.at(now, INITIAL_LATENCY_MS);
   }
 }
 
-/** From `atMs` on, the backend starts slowly again, and a single failure ejects it again. */
+/** Reinstates the backend at `atMs`, in slow start and on probation: a single failure ejects it again. */
 function reinstateAt(backend: Backend, atMs: number): void {
   backend.ejectedUntilMs = atMs;
   backend.joinedMs = atMs;

@@ -1,5 +1,5 @@
 import { startDecoding } from './early-pairs.ts';
-import { COMPRESSED, HEADER_BYTES, messageLength, refuseCompressed } from './frame.ts';
+import { COMPRESSED, HEADER_BYTES, messageLength, rejectCompressed } from './frame.ts';
 
 /** Responses may be larger than requests: etcd does not limit the size of a range either. */
 const MAX_RESPONSE_BYTES = 512 * 1024 * 1024;
@@ -9,11 +9,11 @@ const NO_BYTES = new Uint8Array(0);
  * Collects the message of a unary response. Unlike `FrameReader`, it trusts the server and allocates the announced size
  * up front. So a large response is copied once, and its key-value pairs are decoded as it arrives.
  */
-export class AnswerReader {
+export class UnaryResponseReader {
   readonly #hasPairs: boolean;
-  /** The beginning of a header whose end has not arrived. */
+  /** The first bytes of an incomplete frame header. */
   #header: Uint8Array = NO_BYTES;
-  /** A message of which a part has arrived. */
+  /** The buffer of a partially received message. */
   #message: Uint8Array | null = null;
   #arrived = 0;
   #decode: ((arrived: number) => void) | null = null;
@@ -29,18 +29,18 @@ export class AnswerReader {
   push(chunk: Uint8Array): void {
     // Make a plain Uint8Array, because `slice` of Node's Buffers does not copy.
     let bytes = new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.byteLength);
-    while (bytes.length > 0) bytes = this.#message === null ? this.#begin(bytes) : this.#add(this.#message, bytes);
+    while (bytes.length > 0) bytes = this.#message === null ? this.#readHeader(bytes) : this.#appendToMessage(this.#message, bytes);
   }
 
-  /** Returns the bytes that are left. */
-  #begin(chunk: Uint8Array): Uint8Array {
+  /** Parses the frame header, and returns the unconsumed bytes. */
+  #readHeader(chunk: Uint8Array): Uint8Array {
     const bytes = this.#header.length === 0 ? chunk : concat(this.#header, chunk);
     this.#header = NO_BYTES;
     if (bytes.length < HEADER_BYTES) {
       this.#header = bytes;
       return NO_BYTES;
     }
-    if (bytes[0] === COMPRESSED) refuseCompressed();
+    if (bytes[0] === COMPRESSED) rejectCompressed();
     const end = HEADER_BYTES + messageLength(bytes, MAX_RESPONSE_BYTES);
     if (bytes.length >= end) {
       this.answer = bytes.subarray(HEADER_BYTES, end);
@@ -52,7 +52,7 @@ export class AnswerReader {
     return bytes.subarray(this.#message === null ? end : HEADER_BYTES);
   }
 
-  #add(message: Uint8Array, bytes: Uint8Array): Uint8Array {
+  #appendToMessage(message: Uint8Array, bytes: Uint8Array): Uint8Array {
     const part = bytes.subarray(0, message.length - this.#arrived);
     message.set(part, this.#arrived);
     this.#arrived += part.length;

@@ -6,9 +6,9 @@ export const PROOF_HEADER = 'polder-certificate-proof';
 const PROOF_BYTES = 32;
 
 /**
- * Returns the TLS channel binding (RFC 9266), which only the two ends of the connection know. Neither the clients of a
- * proxy, which presents its own certificate for all of them, nor web pages, for which a browser presents its owner's,
- * can forge this header. The socket must have finished its handshake.
+ * Returns the TLS channel binding (RFC 9266), which only the two ends of the connection know. So the header cannot be
+ * forged by a proxy's clients or by a web page, although the proxy or the browser presents a certificate on their
+ * behalf. The socket must have finished its handshake.
  */
 export function certificateProof(socket: TLSSocket): Buffer {
   return socket.exportKeyingMaterial(PROOF_BYTES, 'EXPORTER-Channel-Binding', Buffer.alloc(0));

@@ -30,7 +30,8 @@ export async function* streamCall(
   stream.on('trailers', (headers) => {
     status = headers;
   });
-  // Node may report that the connection is lost after the loop below has ended. Without a listener that ends the process.
+  // Node may report a lost connection after the loop below has ended. Without a listener, that error would crash the
+  // process.
   stream.on('error', () => undefined);
   const end = (): void => stream.close(constants.NGHTTP2_CANCEL);
   signal?.addEventListener('abort', end, { once: true });

@@ -2,15 +2,15 @@ import type { ClientHttp2Session, IncomingHttpHeaders } from 'node:http2';
 import { connect, constants } from 'node:http2';
 import { connect as connectTcp, isIP, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
-import { AnswerReader } from './answer-reader.ts';
+import { UnaryResponseReader } from './answer-reader.ts';
 import { type StreamOptions, streamCall } from './client-stream.ts';
 import { DETAILS_TRAILER, decodeDetails } from './details.ts';
 import { frameMessage } from './frame.ts';
 import { clientTiming, KeepAlive, onTooManyPings } from './keep-alive.ts';
-import { ASKS_FOR_CERTIFICATE, MAY_DISTRUST, whyNotTrusted } from './reasons.ts';
+import { ASKS_FOR_CERTIFICATE, MAY_DISTRUST, explainTlsFailure } from './reasons.ts';
 import { decodeGrpcMessage, formatGrpcTimeout, GrpcCode, GrpcError } from './status.ts';
 
-/** Event-loop iterations that it takes to read a short response. */
+/** Number of event-loop iterations needed to read a short response. */
 const READ_TICKS = 3;
 const CLOSED = 'the connection was closed';
 /** The GOAWAY debug data with which servers close a connection that has sent too many pings. */
@@ -25,7 +25,9 @@ const CONNECTION_WINDOW_BYTES = 16 * 1024 * 1024;
  * small. Node would read up to 2 MB, which would delay the program's other requests.
  */
 const BYTES_PER_TICK = 128 * 1024;
-/** In megabytes. By default, node:http2 rejects responses while 10 MB of others are unread. */
+/**
+ * The session's memory limit, in megabytes. By default, node:http2 rejects responses while 10 MB of others are unread.
+ */
 const MAX_SESSION_MEMORY = 2 ** 32 - 1;
 
 /** The server closed the connection during the handshake, and gave no reason. */
@@ -39,8 +41,8 @@ export interface CallOptions {
 }
 
 /**
- * In PEM format. `ca` verifies the server's certificate. `cert` and `key` are the client's certificate, if the server
- * requires one.
+ * TLS credentials in PEM format. `ca` verifies the server's certificate. `cert` and `key` are the client's certificate,
+ * if the server requires one.
  */
 export interface ClientCredentials {
   readonly ca?: string | undefined;
@@ -72,7 +74,7 @@ export class GrpcClient {
 
   /**
    * Connects to a server. Throws a GrpcError (`unavailable`, `neverSent`) if no trusted server responds within
-   * `timeoutMs`. `tls` undefined: without TLS; `{}` trusts Node's CAs.
+   * `timeoutMs`. Omit `tls` for plaintext, or pass `{}` to trust Node's CAs.
    */
   static connect(host: string, port: number, timeoutMs: number, tls?: ClientCredentials): Promise<GrpcClient> {
     return new Promise((resolve, reject) => {
@@ -150,7 +152,7 @@ export class GrpcClient {
       try {
         this.#start(method, message, options, resolve, reject);
       } catch (cause) {
-        // The server has announced that it closes the connection, so nothing was sent.
+        // The server has sent GOAWAY, so the request was not sent.
         reject(new GrpcError(GrpcCode.unavailable, 'the connection is closing', { neverSent: true, cause }));
       }
     });
@@ -191,7 +193,7 @@ export class GrpcClient {
       te: 'trailers',
       'grpc-timeout': formatGrpcTimeout(timeoutMs),
     });
-    const reader = new AnswerReader(method === RANGE);
+    const reader = new UnaryResponseReader(method === RANGE);
     let status: IncomingHttpHeaders | null = null;
     const release = this.#keepAlive.hold();
     const settle = (outcome: Uint8Array | GrpcError): void => {
@@ -209,7 +211,7 @@ export class GrpcClient {
     const onAbort = (): void => cancel(new GrpcError(GrpcCode.cancelled, 'cancelled by the caller'));
     const onTimeout = (): void =>
       cancel(new GrpcError(GrpcCode.deadlineExceeded, `no response within ${Math.round(timeoutMs)} ms`));
-    const timer = setTimeout(() => afterReading(onTimeout), timeoutMs);
+    const timer = setTimeout(() => afterPendingIo(onTimeout), timeoutMs);
     signal?.addEventListener('abort', onAbort, { once: true });
     stream.on('response', (headers) => {
       if (headers['grpc-status'] !== undefined) status = headers;
@@ -242,21 +244,24 @@ export class GrpcClient {
     stream.once('close', () => {
       // A closing server marks the requests that it has not processed (RFC 9113 §8.7).
       const isRefused = stream.rstCode === constants.NGHTTP2_REFUSED_STREAM;
-      settle(isRefused ? refusedStreamError() : (lost ?? outcomeOf(status, reader.answer)));
+      settle(isRefused ? refusedStreamError() : (lost ?? toResponseOrError(status, reader.answer)));
     });
     stream.end(frameMessage(message));
   }
 }
 
-/** Runs `act` after pending I/O, so that a blocked event loop does not time out a response that has already arrived. */
-export function afterReading(act: () => void, ticks = READ_TICKS): void {
-  if (ticks === 0) act();
-  else setImmediate(() => afterReading(act, ticks - 1));
+/**
+ * Runs `callback` after pending I/O, so that a blocked event loop does not time out a response that has already
+ * arrived.
+ */
+export function afterPendingIo(callback: () => void, ticks = READ_TICKS): void {
+  if (ticks === 0) callback();
+  else setImmediate(() => afterPendingIo(callback, ticks - 1));
 }
 
 function describeConnectFailure(cause: Error, tls: ClientCredentials | undefined): string {
   const hasCertificate = tls?.cert !== undefined;
-  const reason = whyNotTrusted(cause);
+  const reason = explainTlsFailure(cause);
   // Go servers send this alert if they require a client certificate and get none.
   if (!hasCertificate && /ALERT_BAD_CERTIFICATE/.test(Object(cause).code)) return ASKS_FOR_CERTIFICATE;
   if (reason !== null) return reason;
@@ -278,7 +283,7 @@ function refusedStreamError(): GrpcError {
   return new GrpcError(GrpcCode.unavailable, 'the server is closing, and did nothing', { neverSent: true });
 }
 
-function outcomeOf(status: IncomingHttpHeaders | null, response: Uint8Array | null): Uint8Array | GrpcError {
+function toResponseOrError(status: IncomingHttpHeaders | null, response: Uint8Array | null): Uint8Array | GrpcError {
   if (status === null) return new GrpcError(GrpcCode.unavailable, 'the connection was lost before a response arrived');
   const code = Number(status['grpc-status']);
   const text = decodeGrpcMessage(String(status['grpc-message'] ?? ''));

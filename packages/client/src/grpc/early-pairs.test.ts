@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { RangeResponse } from '../generated/etcdserverpb/rpc.ts';
-import { AnswerReader } from './answer-reader.ts';
+import { UnaryResponseReader } from './answer-reader.ts';
 import { decodeRangeResponse } from './fast-decoders.ts';
 import { frameMessage } from './frame.ts';
 
@@ -38,7 +38,7 @@ const PAIRS = Array.from({ length: 100 }, (_, at) => ({
 
 /** Sends a message in pieces that end at these offsets. */
 function received(message: Uint8Array, places: readonly number[], hasPairs = true): Uint8Array | null {
-  const reader = new AnswerReader(hasPairs);
+  const reader = new UnaryResponseReader(hasPairs);
   const framed = frameMessage(message);
   let from = 0;
   for (const to of [...places.toSorted((a, b) => a - b), framed.length]) {

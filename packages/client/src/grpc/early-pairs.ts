@@ -10,32 +10,32 @@ import { readPair } from './pair-decoder.ts';
 /** Field 2 of a `RangeResponse`, length-delimited. */
 const PAIR_TAG = 18;
 const LENGTH_DELIMITED = 2;
-/** A tag and a length take at most this. */
+/** Maximum combined size of a field's tag and length. */
 const MAX_PREFIX_BYTES = 10;
 
 interface EarlyPairs {
   readonly pairs: KeyValue[];
-  /** They are the fields from here to `end`. */
+  /** The pairs occupy the message's bytes from `start` to `end`. */
   start: number;
   end: number;
 }
 
-/** By message. */
-const early = new WeakMap<Uint8Array, EarlyPairs>();
+/** The pairs decoded so far, keyed by message buffer. */
+const decodedByMessage = new WeakMap<Uint8Array, EarlyPairs>();
 
-/** Returns a function that decodes what has arrived of the message. Its argument is the number of bytes. */
+/** Returns a function that decodes the received part of the message, given the number of bytes received so far. */
 export function startDecoding(message: Uint8Array): (arrived: number) => void {
   const found: EarlyPairs = { pairs: [], start: 0, end: 0 };
   const reader = new BinaryReader(message);
-  let isOver = false;
-  early.set(message, found);
+  let isStopped = false;
+  decodedByMessage.set(message, found);
   return (arrived) => {
     try {
-      while (!isOver && reader.pos + MAX_PREFIX_BYTES <= arrived) {
+      while (!isStopped && reader.pos + MAX_PREFIX_BYTES <= arrived) {
         const tag = reader.uint32();
         // Before the pairs there is only the header, which is length-delimited too.
-        isOver = tag !== PAIR_TAG && (tag % 8 !== LENGTH_DELIMITED || found.pairs.length > 0);
-        if (isOver) return;
+        isStopped = tag !== PAIR_TAG && (tag % 8 !== LENGTH_DELIMITED || found.pairs.length > 0);
+        if (isStopped) return;
         const length = reader.uint32();
         const end = reader.pos + length;
         if (end > arrived) {
@@ -44,9 +44,9 @@ export function startDecoding(message: Uint8Array): (arrived: number) => void {
         }
         if (tag === PAIR_TAG) {
           const pair = readPair(reader, length);
-          // A malformed pair was perhaps read beyond what has arrived.
-          isOver = reader.pos !== end;
-          if (isOver) return;
+          // Decoding a malformed pair may have read past the received bytes.
+          isStopped = reader.pos !== end;
+          if (isStopped) return;
           found.pairs.push(pair);
         } else {
           found.start = end;
@@ -56,13 +56,13 @@ export function startDecoding(message: Uint8Array): (arrived: number) => void {
       }
     } catch {
       // The program gets the error when it decodes the message.
-      isOver = true;
+      isStopped = true;
     }
   };
 }
 
 /**
- * Returns null if the message was not decoded early. Only the first call gets the pairs, because the program may change
+ * Returns null if the message was not decoded early. Only the first call gets the pairs, because the caller may mutate
  * them.
  */
 export function takeDecoded(
@@ -70,9 +70,9 @@ export function takeDecoded(
   decoder: { decode(message: Uint8Array): RangeResponse },
 ): RangeResponse | null {
   if (message instanceof BinaryReader) return null;
-  const found = early.get(message);
+  const found = decodedByMessage.get(message);
   if (found === undefined) return null;
-  early.delete(message);
+  decodedByMessage.delete(message);
   if (found.pairs.length === 0) return null;
   const rest = new Uint8Array(message.length - (found.end - found.start));
   rest.set(message.subarray(0, found.start));

@@ -1,6 +1,6 @@
 import { GrpcCode, GrpcError } from './status.ts';
 
-/** Space that a message may take in addition to its request, as in etcd. */
+/** Allowed message overhead beyond the request size, as in etcd. */
 const OVERHEAD_BYTES = 512 * 1024;
 
 /** Returns the maximum message size for a given maximum request size. */
@@ -37,9 +37,9 @@ export class FrameReader {
   readonly #maxBytes: number;
   readonly #decompress: (message: Uint8Array) => Uint8Array;
   #chunks: Uint8Array[] = [];
-  #held = 0;
+  #bufferedBytes = 0;
 
-  constructor(maxBytes: number, decompress: (message: Uint8Array) => Uint8Array = refuseCompressed) {
+  constructor(maxBytes: number, decompress: (message: Uint8Array) => Uint8Array = rejectCompressed) {
     this.#maxBytes = maxBytes;
     this.#decompress = decompress;
   }
@@ -48,23 +48,23 @@ export class FrameReader {
   push(chunk: Uint8Array): Uint8Array[] {
     // Make a plain Uint8Array, because `slice` of Node's Buffers does not copy.
     this.#chunks.push(new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.byteLength));
-    this.#held += chunk.length;
+    this.#bufferedBytes += chunk.length;
     const messages: Uint8Array[] = [];
-    while (this.#held >= HEADER_BYTES) {
+    while (this.#bufferedBytes >= HEADER_BYTES) {
       const bytes = this.#join();
       const length = messageLength(bytes, this.#maxBytes);
       if (bytes.length < HEADER_BYTES + length) break;
       const message = bytes.subarray(HEADER_BYTES, HEADER_BYTES + length);
       messages.push(bytes[0] === COMPRESSED ? this.#decompress(message) : message);
       this.#chunks = [bytes.subarray(HEADER_BYTES + length)];
-      this.#held = bytes.length - HEADER_BYTES - length;
+      this.#bufferedBytes = bytes.length - HEADER_BYTES - length;
     }
     return messages;
   }
 
-  /** Called at the end of the stream. An incomplete message is an error. */
+  /** Must be called at the end of the stream. Throws if a message is incomplete. */
   end(): void {
-    if (this.#held > 0) throw new GrpcError(GrpcCode.internal, 'grpc: the stream ends in the middle of a message');
+    if (this.#bufferedBytes > 0) throw new GrpcError(GrpcCode.internal, 'grpc: the stream ends in the middle of a message');
   }
 
   /**
@@ -73,8 +73,8 @@ export class FrameReader {
   #join(): Uint8Array {
     const first = this.#chunks[0] as Uint8Array;
     if (this.#chunks.length === 1) return first;
-    if (first.length >= HEADER_BYTES && this.#held < HEADER_BYTES + messageLength(first, this.#maxBytes)) return first;
-    const joined = new Uint8Array(this.#held);
+    if (first.length >= HEADER_BYTES && this.#bufferedBytes < HEADER_BYTES + messageLength(first, this.#maxBytes)) return first;
+    const joined = new Uint8Array(this.#bufferedBytes);
     let offset = 0;
     for (const chunk of this.#chunks) {
       joined.set(chunk, offset);
@@ -85,7 +85,7 @@ export class FrameReader {
   }
 }
 
-export function refuseCompressed(): never {
+export function rejectCompressed(): never {
   throw new GrpcError(GrpcCode.unimplemented, 'grpc: Decompressor is not installed for the message encoding');
 }
 

@@ -11,13 +11,16 @@ export interface KeepAliveTiming {
   readonly withinMs: number;
 }
 
-/** etcd's default: it closes the connection of a client that pings it more often than every 5 s, or without an open call. */
+/**
+ * Stays within etcd's default policy, which disconnects a client that pings more often than every 5 s, or without an
+ * open call.
+ */
 export const CLIENT_TIMING: KeepAliveTiming = { everyMs: 6_000, withinMs: 3_000 };
 const MAX_INTERVAL_MS = 3_600_000;
 /** The ping interval for each server that has asked for fewer pings. */
 const slowedIntervals = new Map<string, number>();
 
-/** Returns how a new connection pings a server, which may have asked for fewer pings on an earlier one. */
+/** Returns the ping timing for a new connection. The server may have asked for fewer pings on an earlier one. */
 export function clientTiming(server: string): KeepAliveTiming {
   return { ...CLIENT_TIMING, everyMs: slowedIntervals.get(server) ?? CLIENT_TIMING.everyMs };
 }
@@ -38,7 +41,7 @@ export function onTooManyPings(server: string, { everyMs }: KeepAliveTiming): Gr
 export const SERVER_TIMING: KeepAliveTiming = { everyMs: 10_000, withinMs: 20_000 };
 
 /** An `Http2Session` of node:http2, or a connection that behaves like one. */
-export interface Pinged {
+export interface PingableSession {
   readonly destroyed: boolean;
   ping(callback: (error: Error | null) => void): unknown;
   destroy(error: Error): void;
@@ -46,13 +49,13 @@ export interface Pinged {
 }
 
 export class KeepAlive {
-  readonly #session: Pinged;
+  readonly #session: PingableSession;
   readonly #timing: KeepAliveTiming;
   #timer: NodeJS.Timeout | null = null;
   #hasReceivedData = false;
   #holders = 0;
 
-  constructor(session: Pinged, timing: KeepAliveTiming) {
+  constructor(session: PingableSession, timing: KeepAliveTiming) {
     this.#session = session;
     this.#timing = timing;
     session.once('close', () => this.#stop());
@@ -65,7 +68,7 @@ export class KeepAlive {
   /** Sends pings until every caller has called the function that this returns. */
   hold(): () => void {
     this.#holders++;
-    if (this.#timer === null) this.#after(this.#timing.everyMs, () => this.#ping());
+    if (this.#timer === null) this.#setTimer(this.#timing.everyMs, () => this.#ping());
     let isHeld = true;
     return () => {
       if (!isHeld) return;
@@ -83,7 +86,7 @@ export class KeepAlive {
   #ping(): void {
     if (this.#session.destroyed) return;
     this.#session.ping((error) => {
-      if (error === null && this.#holders > 0) this.#after(this.#timing.everyMs, () => this.#ping());
+      if (error === null && this.#holders > 0) this.#setTimer(this.#timing.everyMs, () => this.#ping());
     });
     this.#awaitActivity();
   }
@@ -91,22 +94,22 @@ export class KeepAlive {
   #awaitActivity(): void {
     const { withinMs } = this.#timing;
     this.#hasReceivedData = false;
-    this.#after(withinMs, () => {
+    this.#setTimer(withinMs, () => {
       if (this.#hasReceivedData) return this.#awaitActivity();
       const text = `the other side has been unresponsive for ${withinMs / 1_000} s: the connection was closed`;
       this.#session.destroy(new GrpcError(GrpcCode.unavailable, text));
     });
   }
 
-  /** Sets the timer. If this process was paused or busy, pending I/O is read before `act` runs. */
-  #after(ms: number, act: () => void): void {
+  /** Sets the timer. If this process was paused or busy, pending I/O is read before `callback` runs. */
+  #setTimer(ms: number, callback: () => void): void {
     if (this.#timer !== null) clearTimeout(this.#timer);
     const timer = setTimeout(() => {
       setImmediate(() => {
-        if (this.#timer === timer) act();
+        if (this.#timer === timer) callback();
       });
     }, ms);
-    // The connection keeps the process alive, if it should.
+    // Only the connection, not this timer, may keep the process alive.
     this.#timer = timer.unref();
   }
 

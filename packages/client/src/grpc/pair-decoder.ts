@@ -6,9 +6,9 @@ import type { BinaryReader } from '@bufbuild/protobuf/wire';
 import { KeyValue } from '../generated/mvccpb/kv.ts';
 
 const NO_BYTES = new Uint8Array(0);
-/** Most versions are small. */
-const SMALL = Array.from({ length: 128 }, (_, value) => BigInt(value));
-/** Seven bytes of a varint, which have seven bits each, are a safe integer. */
+/** Cached bigints for small numbers, such as most versions. */
+const SMALL_BIGINTS = Array.from({ length: 128 }, (_, value) => BigInt(value));
+/** Seven varint bytes hold 49 bits, which always fit in a safe integer. */
 const SAFE_SCALE = 2 ** 49;
 
 let latest = 0;
@@ -19,10 +19,13 @@ export function readPair(reader: BinaryReader, length: number): KeyValue {
   return decodePair(reader, length) ?? KeyValue.decode(reader, length);
 }
 
-/** Returns null, and reads nothing, if the next `length` bytes are not what a store writes. Throws if a lease is cut off. */
+/**
+ * Returns null without advancing the reader if the next `length` bytes are not a pair in the usual encoding. Throws if
+ * the lease field is truncated.
+ */
 export function decodePair(reader: BinaryReader, length: number): KeyValue | null {
   const { pos } = reader;
-  // Private in the types only. Its methods would check each byte again.
+  // `buf` is private only in the type declarations. The reader's methods would check each byte again.
   const buf = reader['buf'];
   const end = pos + length;
   const pair: KeyValue = {
@@ -49,7 +52,7 @@ export function decodePair(reader: BinaryReader, length: number): KeyValue | nul
       else pair.value = bytes;
       at += number;
     } else if (tag === 48) {
-      // The ids of leases are large.
+      // Lease ids need all 64 bits.
       reader.pos = start;
       pair.lease = reader.int64() as bigint;
       at = reader.pos;
@@ -57,11 +60,11 @@ export function decodePair(reader: BinaryReader, length: number): KeyValue | nul
     } else if (byte >= 0x80) {
       return null;
     } else if (tag === 16) {
-      pair.createRevision = bigintOf(number);
+      pair.createRevision = toCachedBigint(number);
     } else if (tag === 24) {
-      pair.modRevision = bigintOf(number);
+      pair.modRevision = toCachedBigint(number);
     } else if (tag === 32) {
-      pair.version = bigintOf(number);
+      pair.version = toCachedBigint(number);
     } else {
       return null;
     }
@@ -71,9 +74,9 @@ export function decodePair(reader: BinaryReader, length: number): KeyValue | nul
   return pair;
 }
 
-function bigintOf(number: number): bigint {
+function toCachedBigint(number: number): bigint {
   if (number === latest) return latestBigint;
-  const small = SMALL[number];
+  const small = SMALL_BIGINTS[number];
   if (small !== undefined) return small;
   latest = number;
   latestBigint = BigInt(number);

@@ -26,8 +26,8 @@ const REASONS: readonly (readonly [RegExp, string])[] = [
   [/ALERT_(UNKNOWN_CA|BAD_CERTIFICATE|CERTIFICATE_\w+)/, 'it does not trust the certificate that it was shown'],
 ];
 
-/** Returns null if certificates were not the reason for the failure. */
-export function whyNotTrusted(error: unknown): string | null {
+/** Explains a TLS failure. Returns null if the error has another cause. */
+export function explainTlsFailure(error: unknown): string | null {
   const { code, host, cert } = (error ?? {}) as {
     code?: unknown;
     host?: string;

@@ -2,7 +2,7 @@ import type { BasicStore, Lease } from '../store/types.ts';
 import { checkedSignal } from '../support/checked-signal.ts';
 import { ClientError } from '../support/error.ts';
 
-/** A lease for keys on any cluster. Each cluster grants a lease of its own when it gets the first key. */
+/** A lease for keys on any cluster. Each cluster grants its own lease when the first key is attached there. */
 export class PartitionedLease implements Lease {
   /** A client-side id. Entries carry the id of their own cluster's lease. */
   readonly id: bigint;

@@ -87,8 +87,8 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
     otherwise: readonly Operation[] = [],
     options?: Parameters<Store['txn']>[3],
   ): Promise<TxnResult> {
-    const store = this.#singleStoreOf(spansIn([...when, ...then, ...otherwise]));
-    const translate = (operation: Operation): Promise<Operation> => this.#withLeaseOf(store, operation);
+    const store = this.#requireSingleStore(spansIn([...when, ...then, ...otherwise]));
+    const translate = (operation: Operation): Promise<Operation> => this.#withClusterLease(store, operation);
     return store.txn(
       when,
       await Promise.all(then.map(translate)),
@@ -106,9 +106,9 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
       if (outcome.status === 'rejected') throw outcome.reason;
       return outcome.value;
     }
-    const store = this.#singleStoreOf([probe.span]);
+    const store = this.#requireSingleStore([probe.span]);
     const first = probe.span;
-    const check = (span: KeySpan): void => void this.#singleStoreOf([first, span]);
+    const check = (span: KeySpan): void => void this.#requireSingleStore([first, span]);
     return store.transact((t) => work(new CheckedTransaction(t, check)), options);
   }
 
@@ -153,7 +153,7 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
   }
 
   /** Returns the cluster that owns all the spans, and throws if they cover several. */
-  #singleStoreOf(spans: readonly KeySpan[]): Store {
+  #requireSingleStore(spans: readonly KeySpan[]): Store {
     const [store = this.#storeAt(0), ...others] = new Set(spans.map((span) => this.#storeOfSpan(span)));
     if (store !== null && others.length === 0) return store;
     throw misused(`The transaction is impossible. ${REASON}. ${ADVICE}`);
@@ -165,12 +165,12 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
 
   /** Returns null if the keys may be on several clusters. */
   #storeOfSpan(span: KeySpan): Store | null {
-    const home = partitionOfSpan(span, this.#stores.length);
-    return home === null ? this.#unlessEnded(null) : this.#storeAt(home);
+    const partition = partitionOfSpan(span, this.#stores.length);
+    return partition === null ? this.#unlessEnded(null) : this.#storeAt(partition);
   }
 
-  #storeAt(home: number): Store {
-    return this.#unlessEnded(this.#stores[home] as Store);
+  #storeAt(partition: number): Store {
+    return this.#unlessEnded(this.#stores[partition] as Store);
   }
 
   #unlessEnded<Value>(value: Value): Value {
@@ -178,7 +178,7 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
     return value;
   }
 
-  async #withLeaseOf(store: Store, operation: Operation): Promise<Operation> {
+  async #withClusterLease(store: Store, operation: Operation): Promise<Operation> {
     const step = operation as Step;
     const lease = step.type === 'put' ? this.#leases.get(step.lease) : undefined;
     return lease === undefined ? step : ({ ...step, lease: (await lease.leaseFor(store)).id } as Step);

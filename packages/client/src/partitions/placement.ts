@@ -1,7 +1,9 @@
 /**
- * Which clusters belong together, and in which order. Each cluster stores a random id. The one with the lowest id becomes the first and
- * also stores the ids of all; the others store the id of the first. So programs may list the clusters in any order, and a program that
- * does not list all of them is rejected.
+ * Records which clusters form a partitioned store, and in which order.
+ *
+ * Each cluster stores a random id. The cluster with the lowest id becomes the first and also stores the ids of all
+ * clusters; the others store the id of the first. So programs may list the clusters in any order, and an incomplete
+ * list is rejected.
  */
 
 import { key, put } from '../store/operations.ts';
@@ -22,7 +24,7 @@ interface Partition {
   readonly before?: number;
 }
 
-interface Located<Store extends BasicStore> {
+interface ClusterRecord<Store extends BasicStore> {
   readonly store: Store;
   readonly found: GetResult;
   readonly partition: Partition;
@@ -41,9 +43,9 @@ export interface Placement<Store extends BasicStore> {
 
 /** Reads the placement, or creates one with all clusters if there is none. */
 export async function readPlacement<Store extends BasicStore>(stores: readonly Store[]): Promise<Placement<Store>> {
-  const before = await locate(stores);
-  if (before.every(({ partition }) => partition.clusters === undefined)) await join(before, {});
-  const located = await locate(stores);
+  const before = await identifyAll(stores);
+  if (before.every(({ partition }) => partition.clusters === undefined)) await writePlacement(before, {});
+  const located = await identifyAll(stores);
   const firsts = located.filter(({ partition }) => partition.clusters !== undefined);
   const [first] = firsts;
   if (first === undefined || firsts.length > 1) throw mixedPlacementsError();
@@ -62,15 +64,15 @@ export async function readPlacement<Store extends BasicStore>(stores: readonly S
 
 /** Adds the list's new clusters to the placement. `partitioned` fails until `endMove`. */
 export async function beginMove({ stores, placed, before }: Placement<BasicStore>): Promise<void> {
-  await join(await locate(stores), { before: before ?? placed });
+  await writePlacement(await identifyAll(stores), { before: before ?? placed });
 }
 
 export async function endMove({ stores }: Placement<BasicStore>): Promise<void> {
-  await join(await locate(stores), {});
+  await writePlacement(await identifyAll(stores), {});
 }
 
-/** Writes the first cluster last. If this is interrupted, the next program completes it. */
-async function join(located: readonly Located<BasicStore>[], move: Pick<Partition, 'before'>): Promise<void> {
+/** Writes the placement, to the first cluster last. If this is interrupted, the next program completes it. */
+async function writePlacement(located: readonly ClusterRecord<BasicStore>[], move: Pick<Partition, 'before'>): Promise<void> {
   const ids = located.map(({ partition }) => partition.id).toSorted();
   const first =
     located.find(({ partition }) => partition.clusters !== undefined) ??
@@ -84,7 +86,7 @@ async function join(located: readonly Located<BasicStore>[], move: Pick<Partitio
   await write(first, { clusters: [...new Set([...(first.partition.clusters ?? []), ...ids])], ...move });
 }
 
-async function locate<Store extends BasicStore>(stores: readonly Store[]): Promise<readonly Located<Store>[]> {
+async function identifyAll<Store extends BasicStore>(stores: readonly Store[]): Promise<readonly ClusterRecord<Store>[]> {
   const usage = 'partitioned([await connect(first), await connect(second)])';
   if (!Array.isArray(stores as unknown)) throw wrongArgument('The list of stores', stores, 'an array', usage);
   for (const store of stores) checkStore(store, 'Each element of the list', usage);
@@ -97,7 +99,7 @@ async function locate<Store extends BasicStore>(stores: readonly Store[]): Promi
 }
 
 /** Gives the cluster an id if it has none. */
-async function identify<Store extends BasicStore>(store: Store): Promise<Located<Store>> {
+async function identify<Store extends BasicStore>(store: Store): Promise<ClusterRecord<Store>> {
   let found = await store.get(PARTITION_KEY);
   if (found.entry === null) {
     const partition: Partition = { id: crypto.randomUUID() };
@@ -109,7 +111,7 @@ async function identify<Store extends BasicStore>(store: Store): Promise<Located
 }
 
 /** Has no effect if another program has changed the partition since it was read. */
-async function write({ store, found, partition }: Located<BasicStore>, change: Omit<Partition, 'id'>): Promise<void> {
+async function write({ store, found, partition }: ClusterRecord<BasicStore>, change: Omit<Partition, 'id'>): Promise<void> {
   const value = JSON.stringify({ id: partition.id, ...change } satisfies Partition);
   if (found.entry?.text === value) return;
   await store.txn([key(PARTITION_KEY).unchangedSince(found)], [put(PARTITION_KEY, value)]);

@@ -30,11 +30,11 @@ export async function repartition(
   try {
     const old = await readPlacement(stores);
     // This comes before any change, because it may take long or fail.
-    await raiseNewClusters(context, old.stores, old.before ?? old.placed);
+    await raiseNewClusterRevisions(context, old.stores, old.before ?? old.placed);
     await beginMove(old);
     const placement = await readPlacement(stores);
     if (placement.before === null || placement.placed < stores.length) throw placementChangedError();
-    await raiseNewClusters(context, placement.stores, placement.before);
+    await raiseNewClusterRevisions(context, placement.stores, placement.before);
     let moved = 0;
     // Repeat until nothing moves, because a program may have kept writing until it noticed the move.
     for (let last = -1; last !== moved; ) {
@@ -50,8 +50,11 @@ export async function repartition(
   }
 }
 
-/** Fencing tokens are revisions. They must keep growing when a lock's name is on another cluster than before. */
-async function raiseNewClusters(context: CallContext, stores: readonly BasicStore[], before: number): Promise<void> {
+/**
+ * Raises the new clusters' revisions above those of the old ones. Fencing tokens are revisions, and must keep growing
+ * when a lock moves to another cluster.
+ */
+async function raiseNewClusterRevisions(context: CallContext, stores: readonly BasicStore[], before: number): Promise<void> {
   const read = (store: BasicStore) => retryTransient(context, () => store.get(PARTITION_KEY));
   const found = await Promise.all(stores.map(read));
   const highest = Math.max(...found.map(({ revision }) => revision));
@@ -66,7 +69,8 @@ async function raiseNewClusters(context: CallContext, stores: readonly BasicStor
 interface Cluster {
   readonly store: BasicStore;
   /**
-   * True until the next round starts. Without it, a delayed write whose response was lost could overwrite newer data.
+   * Holds until the next round starts. Without this fence, a delayed write whose response was lost could overwrite
+   * newer data.
    */
   readonly fence: Condition;
 }
@@ -129,7 +133,7 @@ class Batch {
       return { condition: true, span: spans[index] as KeySpan, result: 'equal', target: 'mod', value: revision };
     });
     const deletions = spans.map((span): Step => ({ operation: true, type: 'delete', span }));
-    // If one of them has changed, the next round moves all of them again.
+    // If an entry has changed, the next round moves the whole batch again.
     await retryTransient(this.#context, () => this.#from.store.txn(unchanged, deletions));
     this.moved += entries.length;
   }

@@ -44,7 +44,7 @@ export class RoutingProbe implements Transaction {
   }
 }
 
-/** Calls `check` with the keys of each call. */
+/** Wraps a transaction, and calls `check` with the keys of each operation. */
 export class CheckedTransaction implements Transaction {
   readonly #transaction: Transaction;
   readonly #check: (span: KeySpan) => void;

@@ -30,8 +30,8 @@ type Gap = readonly [from: string, to: string];
 export class Catalogue {
   readonly #store: BasicStore;
   readonly #sortKeys = new SortKeyGenerator(systemClock);
-  /** The queues that the program has named, or null for all. */
-  readonly #chosen: ReadonlySet<string> | null;
+  /** The queues that the program has selected, or null for all queues. */
+  readonly #selected: ReadonlySet<string> | null;
   /** The queues that were in use at the last count. */
   #known: readonly string[] = [];
   #counting: Promise<readonly CountedQueue[]> | null = null;
@@ -45,12 +45,12 @@ export class Catalogue {
     }
     for (const name of chosen ?? []) checkName(name, 'A queue');
     this.#store = store;
-    this.#chosen = chosen === undefined ? null : new Set(chosen);
+    this.#selected = chosen === undefined ? null : new Set(chosen);
   }
 
   /** Returns null for a queue that the program has not chosen. */
   queue(name: string): QueueControl<unknown> | null {
-    return name !== '' && (this.#chosen?.has(name) ?? true) ? this.#control(name) : null;
+    return name !== '' && (this.#selected?.has(name) ?? true) ? this.#control(name) : null;
   }
 
   /** Resolves with the queues, sorted by name. Concurrent callers share the reads. */
@@ -66,7 +66,7 @@ export class Catalogue {
   }
 
   async #count(): Promise<readonly CountedQueue[]> {
-    const names = [...(this.#chosen ?? (await this.#discover()))].sort();
+    const names = [...(this.#selected ?? (await this.#discover()))].sort();
     const queues = await mapConcurrently(names, async (name) => ({ name, ...(await this.#control(name).counts()) }));
     this.#known = queues.filter(isInUse).map(({ name }) => name);
     return queues;
@@ -145,7 +145,10 @@ function split([from, to]: Gap, at: number): Gap[] {
   return starts.map((start, index) => [start, starts[index + 1] ?? to]);
 }
 
-/** Returns the parts of the gaps that lie in none of the folders. It takes gaps × folders steps, so one of both must be small. */
+/**
+ * Returns the parts of the gaps that lie in none of the folders. It takes gaps × folders steps, so one of the two lists
+ * must be short.
+ */
 function subtract(gaps: readonly Gap[], folders: readonly string[]): Gap[] {
   const sorted = folders.toSorted(compareKeys);
   return gaps.flatMap(([start, to]) => {
@@ -160,7 +163,7 @@ function subtract(gaps: readonly Gap[], folders: readonly string[]): Gap[] {
   });
 }
 
-/** Stores compare UTF-8, whose order is that of code points. `<` compares UTF-16. */
+/** Compares by code point, which matches the store's UTF-8 byte order. `<` would compare UTF-16 code units. */
 function compareKeys(a: string, b: string): number {
   const at = sharedLength(a, b);
   return (a.codePointAt(at) ?? -1) - (b.codePointAt(at) ?? -1);

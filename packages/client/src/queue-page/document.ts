@@ -14,14 +14,16 @@ export type { Html };
 
 type Part = Html | string | number | false | null | undefined | readonly Part[];
 
-/** Escapes all parts but those that are `Html` already. Attributes need quotes around their parts. */
+/**
+ * Template tag that escapes every interpolated value unless it is already `Html`. Values in attributes must be quoted.
+ */
 export function html(markup: TemplateStringsArray, ...parts: readonly Part[]): Html {
-  return new Html(markup.map((text, at) => text + markupOf(parts[at])).join(''));
+  return new Html(markup.map((text, at) => text + toMarkup(parts[at])).join(''));
 }
 
-function markupOf(part: Part): string {
+function toMarkup(part: Part): string {
   if (part instanceof Html) return part.markup;
-  if (Array.isArray(part)) return part.map(markupOf).join('');
+  if (Array.isArray(part)) return part.map(toMarkup).join('');
   if (part === false || part === null || part === undefined) return '';
   return `${part as string | number}`.replace(/[&<>"']/g, (character) => `&#${character.charCodeAt(0)};`);
 }
@@ -106,8 +108,8 @@ progress { width: 200px; margin-right: 12px; accent-color: var(--lead); vertical
 `;
 
 /**
- * Replaces the parts marked `data-live`, unless somebody reads or selects in them. The pause grows with the time that the store took,
- * so an open page keeps it busy for a tenth of the time at most.
+ * Refreshes the elements marked `data-live`, unless the user has expanded or selected something in them. The polling
+ * interval grows with the response time, so an open page keeps the store busy at most a tenth of the time.
  */
 const SCRIPT = `
 const here = new URL(location.href);
@@ -149,14 +151,14 @@ async function again() {
 if (parts.length > 0) setTimeout(again, 2000);
 `;
 
-const hashOf = (text: string): string => `'sha256-${createHash('sha256').update(text).digest('base64')}'`;
+const toCspHash = (text: string): string => `'sha256-${createHash('sha256').update(text).digest('base64')}'`;
 
 export const HEADERS = {
   'content-type': 'text/html; charset=utf-8',
   'content-security-policy': [
     "default-src 'none'",
-    `script-src ${hashOf(SCRIPT)}`,
-    `style-src ${hashOf(STYLE)}`,
+    `script-src ${toCspHash(SCRIPT)}`,
+    `style-src ${toCspHash(STYLE)}`,
     'img-src data:',
     "connect-src 'self'",
     "form-action 'self'",
@@ -166,12 +168,12 @@ export const HEADERS = {
   'x-frame-options': 'DENY',
   'x-content-type-options': 'nosniff',
   'cross-origin-resource-policy': 'same-origin',
-  // The address may have a secret. With `no-referrer`, browsers would not name the origin of the page's own forms.
+  // The URL may contain a secret. With `no-referrer`, browsers would not send the origin of the page's own forms.
   'referrer-policy': 'same-origin',
   'cache-control': 'no-store',
 } as const;
 
-export function documentOf(title: string, main: Html): string {
+export function renderDocument(title: string, main: Html): string {
   return html`<!doctype html>
 <html lang="en">
 <head>

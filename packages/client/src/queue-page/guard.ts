@@ -4,7 +4,7 @@ import { isIP } from 'node:net';
 import { misused } from '../support/error.ts';
 
 export class Guard {
-  /** Names that the program has given, with their ports. */
+  /** The trusted hosts from the option `hosts`, including ports. */
   readonly #hosts: readonly URL[];
 
   constructor(hosts: readonly string[] = []) {
@@ -28,8 +28,8 @@ export class Guard {
   }
 
   /**
-   * An attacker can point a name at this server (DNS rebinding), but cannot use an IP address or get a certificate for
-   * it.
+   * An attacker can point a domain name at this server (DNS rebinding), but that works neither with an IP address nor
+   * over TLS.
    */
   #isTrustedHost({ hostname }: URL, { socket }: IncomingMessage): boolean {
     const isTls = 'encrypted' in socket && socket.encrypted === true;
@@ -37,7 +37,10 @@ export class Guard {
     return isTls || isAddress || this.#hosts.some((own) => own.hostname === hostname);
   }
 
-  /** Pages cannot set either header. Browsers send the first one only over HTTPS and to loopback. */
+  /**
+   * Checks `Sec-Fetch-Site` or `Origin`, which scripts cannot set. Browsers send the former only over HTTPS and to
+   * loopback.
+   */
   #isSameOrigin(host: URL, { headers }: IncomingMessage): boolean {
     const site = headers['sec-fetch-site'];
     if (site !== undefined) return site === 'same-origin';

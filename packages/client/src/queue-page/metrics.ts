@@ -29,8 +29,9 @@ const GAUGES: readonly (readonly [name: string, help: string, of: (queue: Counte
 ];
 
 /**
- * Returns a function that counts the jobs of each queue, and resolves with gauges as Prometheus reads them. Keep that function: it
- * remembers the queues that it has found. It rejects with the store's errors, and each read has the store's `timeout`.
+ * Returns a function that counts the jobs of each queue, and resolves with gauges in Prometheus's text format. Reuse
+ * that function, because it caches the queues that it has found. It rejects with the store's errors, and each read has
+ * the store's `timeout`.
  */
 export function queueMetrics(
   store: BasicStore,
@@ -42,7 +43,7 @@ export function queueMetrics(
     checkOptions('The function of queueMetrics', waiting, ['signal']);
     const { signal } = waiting;
     const counted = catalogue.all();
-    // If the signal is aborted already, nobody else looks at this promise.
+    // Avoids an unhandled rejection if the signal is already aborted.
     counted.catch(() => undefined);
     const queues = await (signal === undefined ? counted : unlessAborted(counted, signal));
     const out = new PrometheusWriter();

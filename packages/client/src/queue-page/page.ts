@@ -8,22 +8,22 @@ import type { BasicStore, Duration } from '../store/types.ts';
 import { ClientError } from '../support/error.ts';
 import { checkFunction, checkOptions, is } from '../support/options.ts';
 import { Catalogue } from './catalogue.ts';
-import { documentOf, HEADERS, type Html } from './document.ts';
+import { renderDocument, HEADERS, type Html } from './document.ts';
 import { Guard } from './guard.ts';
 import type { QueueMetricsOptions } from './metrics.ts';
 import {
-  addressOf,
+  buildUrl,
   type Button,
   type FoundJob,
   type Jobs,
   LISTS,
-  overview,
-  problem,
+  renderOverview,
+  renderError,
   queueView,
   type Route,
 } from './views.ts';
 
-/** `look`: see queues, jobs and errors. `change`: press buttons. */
+/** An access level: `look` allows viewing queues, jobs and errors, and `change` allows the actions. */
 export type Access = 'look' | 'change';
 
 export interface QueuePageOptions<Request extends IncomingMessage = IncomingMessage> extends QueueMetricsOptions {
@@ -32,7 +32,10 @@ export interface QueuePageOptions<Request extends IncomingMessage = IncomingMess
    * decides whether it shows buttons.
    */
   readonly allow: (request: Request, access: Access) => boolean | Promise<boolean>;
-  /** Names under which people reach the page without TLS, or through a proxy. Addresses and `localhost` need no entry. */
+  /**
+   * Host names under which the page is reached without TLS, or through a proxy. IP addresses and `localhost` need no
+   * entry.
+   */
   readonly hosts?: readonly string[] | undefined;
   /** Receives the errors of `allow`, and other errors that visitors must not see. Default: a process warning. */
   readonly onError?: ((error: unknown) => void) | undefined;
@@ -101,29 +104,29 @@ export function queuePage<Request extends IncomingMessage = IncomingMessage>(
     void respond(request)
       .catch(failed)
       .then(({ status, title = 'Queues', main, headers }) => {
-        // The program may have answered meanwhile, in `allow` for example.
+        // The application may already have responded, for example in `allow`.
         if (response.headersSent) return;
         response.writeHead(status, { ...HEADERS, ...headers });
-        response.end(main === undefined ? '' : documentOf(title, main));
+        response.end(main === undefined ? '' : renderDocument(title, main));
       })
       .catch(() => response.destroy());
   };
 }
 
 async function handleView(catalogue: Catalogue, query: URLSearchParams, mayChange: boolean): Promise<PageResponse> {
-  if (!query.has('queue')) return { status: 200, main: overview(await catalogue.all()) };
+  if (!query.has('queue')) return { status: 200, main: renderOverview(await catalogue.all()) };
   const route = parseRoute(query);
   const queue = catalogue.queue(route.queue);
   if (queue === null) return errorPage(404, 'The page has no such queue.');
   // An open page polls for its live parts. Lists with buttons are not refreshed, so that nobody presses the wrong one.
   const hasList = !query.has('again') || (route.list === 'running' && route.job === '');
-  const [counts, jobs] = await Promise.all([queue.counts(), hasList ? jobsAt(queue, route) : null]);
+  const [counts, jobs] = await Promise.all([queue.counts(), hasList ? loadJobs(queue, route) : null]);
   const outcome = { name: query.get('outcome') ?? '', count: Number(query.get('count')) };
   const main = queueView({ route, counts, jobs, mayChange, outcome });
   return { status: 200, title: `${route.queue} · Queues`, main };
 }
 
-async function jobsAt(queue: QueueControl<unknown>, { list, from, job }: Route): Promise<Jobs> {
+async function loadJobs(queue: QueueControl<unknown>, { list, from, job }: Route): Promise<Jobs> {
   if (job !== '') return { list: 'found', job: await findJob(queue, job) };
   switch (list) {
     case 'waiting':
@@ -133,7 +136,7 @@ async function jobsAt(queue: QueueControl<unknown>, { list, from, job }: Route):
     case 'failed': {
       const jobs = await queue.failed({ fromId: from, limit: PAGE_SIZE + 1 });
       const nextId = jobs[PAGE_SIZE]?.id ?? null;
-      // If the failures of one id fill the page, the next one begins after them.
+      // If the failures of one id fill the page, the next page starts after that id.
       return { list, jobs: jobs.slice(0, PAGE_SIZE), nextId: nextId === jobs[0]?.id ? `${nextId}\0` : nextId };
     }
   }
@@ -142,7 +145,7 @@ async function jobsAt(queue: QueueControl<unknown>, { list, from, job }: Route):
 async function findJob(queue: QueueControl<unknown>, id: string): Promise<FoundJob | null> {
   const job = await queue.get(id);
   if (job?.state !== 'failed') return job;
-  // Only the list has the stack.
+  // Only `failed` returns the stack trace.
   const listed = await queue.failed({ fromId: id, limit: PAGE_SIZE });
   return { ...job, details: listed.find((each) => each.id === id && each.failedMs === job.failedMs)?.details };
 }
@@ -157,7 +160,7 @@ async function handleAction(catalogue: Catalogue, query: URLSearchParams): Promi
   const outcome = result === false || result === 0 ? `no-${button}` : button;
   const count = typeof result === 'number' ? { count: String(result) } : {};
   // Post/Redirect/Get: a reload does not repeat the action.
-  return { status: 303, headers: { location: addressOf(route, { outcome, ...count }) } };
+  return { status: 303, headers: { location: buildUrl(route, { outcome, ...count }) } };
 }
 
 function parseRoute(query: URLSearchParams): Route {
@@ -166,7 +169,7 @@ function parseRoute(query: URLSearchParams): Route {
 }
 
 function errorPage(status: number, text: string): PageResponse {
-  return { status, main: problem(text) };
+  return { status, main: renderError(text) };
 }
 
 /** Shows a store's error, which anyone who may see the jobs may also see. */

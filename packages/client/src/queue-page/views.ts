@@ -31,7 +31,7 @@ export type Jobs =
 interface QueueState {
   readonly route: Route;
   readonly counts: QueueCounts;
-  /** null: only the counts are wanted. */
+  /** The jobs to list, or null to show only the counts. */
   readonly jobs: Jobs | null;
   readonly mayChange: boolean;
   /** The result of the last action. It comes from the URL, so it only selects one of the page's own messages. */
@@ -59,22 +59,22 @@ const AGES = { '1h': '1 hour', '1d': '1 day', '7d': '7 days', '30d': '30 days' }
 const MAX_SHOWN = 10_000;
 const MAX_LINE = 200;
 
-export function addressOf(
+export function buildUrl(
   { queue, list, from, job }: Pick<Route, 'queue' | 'list'> & Partial<Route>,
   more: Readonly<Record<string, string>> = {},
 ): string {
   return `?${new URLSearchParams({ queue, list, ...(from ? { from } : {}), ...(job ? { job } : {}), ...more })}`;
 }
 
-export function problem(text: string): Html {
+export function renderError(text: string): Html {
   return html`<h1><a href="?">Queues</a></h1><p class="lead">${text}</p>`;
 }
 
 // ── all queues ────────────────────────────────────────────────────────────────────────────────────────────────
 
-export function overview(queues: readonly CountedQueue[]): Html {
+export function renderOverview(queues: readonly CountedQueue[]): Html {
   const sum = (list: List): number => queues.reduce((jobs, queue) => jobs + queue[list], 0);
-  const table = html`<p class="lead">${counted(sum('waiting'), 'job')} waiting, ${whole(sum('running'))} running, ${whole(sum('failed'))} failed.</p>
+  const table = html`<p class="lead">${pluralize(sum('waiting'), 'job')} waiting, ${formatNumber(sum('running'))} running, ${formatNumber(sum('failed'))} failed.</p>
 <table>
 <thead><tr>${['Queue', ...Object.values(LABELS), 'Longest wait', 'Workers'].map((label) => html`<th scope="col">${label}</th>`)}</tr></thead>
 <tbody>${queues.map(queueRow)}</tbody>
@@ -85,19 +85,19 @@ export function overview(queues: readonly CountedQueue[]): Html {
 
 function queueRow(queue: CountedQueue): Html {
   const { name, isPaused, readyForMs, workers } = queue;
-  const address = (list: List): string => addressOf({ queue: name, list });
+  const address = (list: List): string => buildUrl({ queue: name, list });
   const warning = isPaused ? 'paused' : workers === 0 && readyForMs !== null && 'no worker';
   const cell = (list: List): Html =>
-    html`<td data-label="${LABELS[list]}" class="${toneOf(list, queue)}"><a href="${address(list)}">${whole(queue[list])}</a></td>`;
+    html`<td data-label="${LABELS[list]}" class="${countClass(list, queue)}"><a href="${address(list)}">${formatNumber(queue[list])}</a></td>`;
   return html`<tr>
 <th scope="row"><a href="${address('waiting')}"><bdi>${name}</bdi></a> ${warning && html`<span class="ask small">${warning}</span>`}</th>
 ${LISTS.map(cell)}
-<td data-label="Longest wait">${readyForMs === null ? html`<span class="quiet">–</span>` : duration(readyForMs)}</td>
-<td data-label="Workers" class="${workers === 0 && 'quiet'}">${whole(workers)}</td>
+<td data-label="Longest wait">${readyForMs === null ? html`<span class="quiet">–</span>` : formatDuration(readyForMs)}</td>
+<td data-label="Workers" class="${workers === 0 && 'quiet'}">${formatNumber(workers)}</td>
 </tr>`;
 }
 
-function toneOf(list: List, counts: QueueCounts): string {
+function countClass(list: List, counts: QueueCounts): string {
   if (counts[list] === 0) return 'quiet';
   return list === 'failed' ? 'bad' : '';
 }
@@ -107,29 +107,29 @@ function toneOf(list: List, counts: QueueCounts): string {
 export function queueView(state: QueueState): Html {
   const { route, counts, jobs, mayChange, outcome } = state;
   const tab = (list: List): Html =>
-    html`<a href="${addressOf({ queue: route.queue, list })}" ${list === route.list && route.job === '' && html`aria-current="page"`}><b class="${toneOf(list, counts)}">${whole(counts[list])}</b> ${LABELS[list]}</a>`;
+    html`<a href="${buildUrl({ queue: route.queue, list })}" ${list === route.list && route.job === '' && html`aria-current="page"`}><b class="${countClass(list, counts)}">${formatNumber(counts[list])}</b> ${LABELS[list]}</a>`;
   const pause = counts.isPaused ? button(route, 'resume', 'Resume') : button(route, 'pause', 'Pause');
-  const note = OUTCOMES.get(outcome.name)?.(counted(outcome.count, 'failed job'));
+  const note = OUTCOMES.get(outcome.name)?.(pluralize(outcome.count, 'failed job'));
   const hasBulkButtons = mayChange && jobs?.list === 'failed' && counts.failed > 0;
   return html`<a href="?">All queues</a>
 <div id="counts" data-live>
 <div class="row head"><h1><bdi>${route.queue}</bdi></h1>${mayChange && pause}</div>
-<p class="lead">${health(counts)}</p>
+<p class="lead">${renderHealth(counts)}</p>
 <nav class="lists" aria-label="Jobs">${LISTS.map(tab)}</nav>
 </div>
 ${note !== undefined && html`<p class="note ${outcome.name.startsWith('no-') && 'ask'}" role="status">${note}</p>`}
-<div class="tools">${finder(route)}${hasBulkButtons && bulkButtons(route)}</div>
-${jobs !== null && listOf(jobs, state)}`;
+<div class="tools">${searchForm(route)}${hasBulkButtons && bulkButtons(route)}</div>
+${jobs !== null && renderList(jobs, state)}`;
 }
 
-function health({ isPaused, workers, readyForMs }: QueueCounts): Html {
-  const wait = readyForMs === null ? 'No job is ready.' : `The oldest ready job has waited ${duration(readyForMs)}.`;
+function renderHealth({ isPaused, workers, readyForMs }: QueueCounts): Html {
+  const wait = readyForMs === null ? 'No job is ready.' : `The oldest ready job has waited ${formatDuration(readyForMs)}.`;
   if (isPaused) return html`<span class="ask">Paused: workers take no jobs.</span> ${wait}`;
   if (workers === 0) return html`<span class="${readyForMs !== null && 'ask'}">No worker runs.</span> ${wait}`;
-  return html`${counted(workers, 'worker')} ${workers === 1 ? 'runs' : 'run'}. ${wait}`;
+  return html`${pluralize(workers, 'worker')} ${workers === 1 ? 'runs' : 'run'}. ${wait}`;
 }
 
-function listOf(shown: Jobs, { route, counts, mayChange }: QueueState): Html {
+function renderList(shown: Jobs, { route, counts, mayChange }: QueueState): Html {
   if (shown.list === 'found') {
     if (shown.job !== null) return html`<ol>${foundJob(shown.job, mayChange ? route : null)}</ol>`;
     return html`<p class="end quiet">No waiting, running or failed job has this id. Completed jobs are not stored.</p>`;
@@ -138,7 +138,7 @@ function listOf(shown: Jobs, { route, counts, mayChange }: QueueState): Html {
     items.length === 0 ? html`<p class="end quiet">${none}</p>` : html`<ol>${items}</ol>`;
   const rest = shown.jobs.length > 0 && counts[shown.list] > shown.jobs.length;
   const first =
-    rest && html`<p class="end quiet">These are the first ${shown.jobs.length} of ${whole(counts[shown.list])}.</p>`;
+    rest && html`<p class="end quiet">These are the first ${shown.jobs.length} of ${formatNumber(counts[shown.list])}.</p>`;
   switch (shown.list) {
     case 'waiting': {
       const items = shown.jobs.map((job) => waitingJob(job, mayChange ? route : null));
@@ -150,19 +150,19 @@ function listOf(shown: Jobs, { route, counts, mayChange }: QueueState): Html {
       const items = shown.jobs.map((job) => failedJob(job, mayChange ? route : null));
       const isPart = route.from !== '' || shown.nextId !== null;
       const none = route.from === '' ? 'No job has failed for good.' : 'No failed job has this id or a later one.';
-      return html`${listed(items, none)}${isPart && pages(route, shown.nextId)}`;
+      return html`${listed(items, none)}${isPart && pagination(route, shown.nextId)}`;
     }
   }
 }
 
-function finder({ queue, list, job }: Route): Html {
+function searchForm({ queue, list, job }: Route): Html {
   return html`<form class="find" role="search">
 <input type="hidden" name="queue" value="${queue}"><input type="hidden" name="list" value="${list}">
 <label for="job" class="quiet">Job id</label><input id="job" name="job" value="${job}"><button>Find</button>
 </form>`;
 }
 
-/** The warnings name no count, because more jobs may fail before somebody presses. */
+/** The confirmations give no count, because more jobs may fail before the user confirms. */
 function bulkButtons({ queue, list }: Route): Html {
   const route = { queue, list, from: '', job: '' };
   const retry = button(route, 'retry-all', 'Retry all failed jobs');
@@ -175,16 +175,16 @@ ${confirmation('Discard all', 'Every failed job of this queue is removed for goo
 </div>`;
 }
 
-function pages(route: Route, nextId: string | null): Html {
+function pagination(route: Route, nextId: string | null): Html {
   return html`<nav class="row end" aria-label="Pages">
-<span>${route.from !== '' && html`<a href="${addressOf({ ...route, from: '' })}">First page</a>`}</span>
-${nextId !== null && html`<a href="${addressOf({ ...route, from: nextId })}">Next page</a>`}
+<span>${route.from !== '' && html`<a href="${buildUrl({ ...route, from: '' })}">First page</a>`}</span>
+${nextId !== null && html`<a href="${buildUrl({ ...route, from: nextId })}">Next page</a>`}
 </nav>`;
 }
 
 // ── jobs ──────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** Here and below, a `route` of null means without buttons. */
+/** Here and below, a null `route` omits the buttons. */
 function foundJob(job: FoundJob, route: Route | null): Html {
   switch (job.state) {
     case 'waiting':
@@ -203,30 +203,30 @@ function foundJob(job: FoundJob, route: Route | null): Html {
 function waitingJob(job: JobOf<'waiting'>, route: Route | null): Html {
   const facts = [
     time(job.dueMs, (elapsed) => (job.dueMs > Date.now() ? `due in ${elapsed}` : `has waited ${elapsed}`)),
-    job.attempt > 0 && `${counted(job.attempt, 'attempt')} so far`,
+    job.attempt > 0 && `${pluralize(job.attempt, 'attempt')} so far`,
     job.priority !== undefined && `${job.priority} priority`,
   ];
   const cancel = route && button(route, 'cancel', 'Cancel this job', { id: job.id });
   const buttons = cancel && confirmation('Cancel', 'The job is removed, and never runs.', cancel);
-  return item(job, facts, job.error !== undefined && errorOf(job.error), buttons);
+  return item(job, facts, job.error !== undefined && jobError(job.error), buttons);
 }
 
 function runningJob(job: JobOf<'running'>): Html {
   const facts = [pastTime(job.startedMs, (elapsed) => `running for ${elapsed}`) || 'running', `attempt ${job.attempt}`];
-  return item(job, facts, job.progress !== undefined && progressOf(job.progress), null);
+  return item(job, facts, job.progress !== undefined && jobProgress(job.progress), null);
 }
 
 function failedJob(job: JobOf<'failed'>, route: Route | null): Html {
   const facts = [
     pastTime(job.failedMs, (elapsed, date) => `failed ${elapsed} ago, at ${date}`) || 'failed',
-    job.attempts !== undefined && counted(job.attempts, 'attempt'),
+    job.attempts !== undefined && pluralize(job.attempts, 'attempt'),
   ];
   const { id } = job;
   const discard = route && button(route, 'discard', 'Discard this job', { id });
   const buttons =
     discard &&
     html`${button(route, 'retry', 'Retry', { id })}${confirmation('Discard', 'The job and its error are removed for good.', discard)}`;
-  return item(job, facts, errorOf(job.error, job.details), buttons);
+  return item(job, facts, jobError(job.error, job.details), buttons);
 }
 
 function item(
@@ -236,37 +236,42 @@ function item(
   buttons: Html | null,
 ): Html {
   const facts = [...own, key !== undefined && html`key <bdi>${key}</bdi>`].filter((fact) => fact !== false);
-  const text = cut(JSON.stringify(value, null, 2) ?? '', MAX_SHOWN);
+  const text = truncate(JSON.stringify(value, null, 2) ?? '', MAX_SHOWN);
   return html`<li><div class="row">
 <div>
 <h2><bdi>${id}</bdi></h2>
 <p class="quiet small">${facts.map((fact, at) => html`${at > 0 && ' · '}${fact}`)}</p>
 ${state}
-<details class="more"><summary class="line">Value <code class="once">${lineOf(JSON.stringify(value) ?? '')}</code></summary><pre>${text}</pre></details>
+<details class="more"><summary class="line">Value <code class="once">${toPreview(JSON.stringify(value) ?? '')}</code></summary><pre>${text}</pre></details>
 </div>
 ${buttons !== null && html`<div class="buttons">${buttons}</div>`}
 </div></li>`;
 }
 
-function errorOf(error: string, details?: string): Html {
+function jobError(error: string, details?: string): Html {
   // A stack begins with the message, unless somebody has changed one of them.
   const text = details?.includes(error) ? details : [error, details].join('\n\n').trimEnd();
-  return html`<details class="more"><summary class="line"><span class="bad">Error<span class="once">: ${lineOf(error)}</span></span></summary><pre>${text}</pre></details>`;
+  return html`<details class="more"><summary class="line"><span class="bad">Error<span class="once">: ${toPreview(error)}</span></span></summary><pre>${text}</pre></details>`;
 }
 
-/** `{ done, total }` also gets a bar. A bare number gets none, because 1 may be all or one per cent. */
-function progressOf(progress: unknown): Html {
+/**
+ * Progress of the form `{ done, total }` gets a progress bar. A bare number gets none, because 1 could mean 100% or 1%.
+ */
+function jobProgress(progress: unknown): Html {
   const { done, total, ...rest } = Object(progress) as Record<string, unknown>;
-  const textOf = (value: unknown): string => cut(typeof value === 'string' ? value : JSON.stringify(value), MAX_SHOWN);
+  const toText = (value: unknown): string => truncate(typeof value === 'string' ? value : JSON.stringify(value), MAX_SHOWN);
   if (typeof done !== 'number' || typeof total !== 'number')
-    return html`<p class="more">Progress: ${textOf(progress)}</p>`;
-  const more = Object.keys(rest).length > 0 && html` <code>${textOf(rest)}</code>`;
-  return html`<p class="more"><progress aria-label="Progress" value="${done}" max="${total}"></progress>${whole(done)} of ${whole(total)}${more}</p>`;
+    return html`<p class="more">Progress: ${toText(progress)}</p>`;
+  const more = Object.keys(rest).length > 0 && html` <code>${toText(rest)}</code>`;
+  return html`<p class="more"><progress aria-label="Progress" value="${done}" max="${total}"></progress>${formatNumber(done)} of ${formatNumber(total)}${more}</p>`;
 }
 
-/** The page reads no body. Its type is plain text because Fastify rejects the default type of forms before any handler runs. */
+/**
+ * The handler reads no request body. The form's `enctype` is plain text because Fastify rejects the default one before
+ * any handler runs.
+ */
 function button(route: Route, name: Button, label: string, input: Readonly<Record<string, string>> = {}): Html {
-  const action = addressOf(route, { do: name, ...input });
+  const action = buildUrl(route, { do: name, ...input });
   return html`<form method="post" enctype="text/plain" action="${action}"><button>${label}</button></form>`;
 }
 
@@ -277,40 +282,43 @@ function confirmation(label: string, warning: string, buttons: Html): Html {
 
 // ── words and numbers ─────────────────────────────────────────────────────────────────────────────────────────
 
-function cut(text: string, max: number): string {
-  return text.length <= max ? text : `${text.slice(0, max)} … (${whole(text.length - max)} more characters)`;
+function truncate(text: string, max: number): string {
+  return text.length <= max ? text : `${text.slice(0, max)} … (${formatNumber(text.length - max)} more characters)`;
 }
 
-function lineOf(text: string): string {
+function toPreview(text: string): string {
   return text.length <= MAX_LINE ? text : `${text.slice(0, MAX_LINE)} …`;
 }
 
-function whole(value: number): string {
+function formatNumber(value: number): string {
   return value.toLocaleString('en');
 }
 
-function counted(count: number, noun: string): string {
-  return `${whole(count)} ${noun}${count === 1 ? '' : 's'}`;
+function pluralize(count: number, noun: string): string {
+  return `${formatNumber(count)} ${noun}${count === 1 ? '' : 's'}`;
 }
 
 type TimeText = (elapsed: string, date: string) => string;
 
-/** Shows an instant by its distance from now. A stored value that is not a valid time shows nothing. */
+/** Renders a timestamp relative to now. Renders nothing if the stored value is not a valid time. */
 function time(ms: number, describe: TimeText, distanceMs = Math.abs(Date.now() - ms)): Html | false {
   if (Number.isNaN(new Date(ms).getTime())) return false;
   const iso = new Date(ms).toISOString();
-  const text = describe(duration(distanceMs), iso.replace('T', ' ').replace(/\.\d+Z/, ' UTC'));
+  const text = describe(formatDuration(distanceMs), iso.replace('T', ' ').replace(/\.\d+Z/, ' UTC'));
   return html`<time datetime="${iso}" title="${iso}">${text}</time>`;
 }
 
-/** Legacy jobs have no such time. It may lie ahead, because it comes from the clock of a worker. */
+/**
+ * Renders a past timestamp, which legacy jobs lack. It comes from a worker's clock, so one in the future is shown as
+ * now.
+ */
 function pastTime(ms: number | undefined, describe: TimeText): Html | false {
   return ms !== undefined && time(ms, describe, Math.max(0, Date.now() - ms));
 }
 
-function duration(ms: number): string {
+function formatDuration(ms: number): string {
   const seconds = ms / 1_000;
   if (seconds < 120) return `${Math.floor(seconds)} s`;
   if (seconds < 2 * 3_600) return `${Math.floor(seconds / 60)} min`;
-  return seconds < 48 * 3_600 ? `${Math.floor(seconds / 3_600)} h` : counted(Math.floor(seconds / 86_400), 'day');
+  return seconds < 48 * 3_600 ? `${Math.floor(seconds / 3_600)} h` : pluralize(Math.floor(seconds / 86_400), 'day');
 }

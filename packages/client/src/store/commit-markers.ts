@@ -49,18 +49,18 @@ export class CommitMarkers {
   async commit(
     when: readonly Condition[],
     then: readonly Operation[],
-    waiting: () => RequestOptions,
+    requestOptions: () => RequestOptions,
   ): Promise<Pick<TxnResult, 'succeeded'> | null> {
     const lease = await this.#ensureLease();
-    const marker = await this.#acquire(lease, waiting);
+    const marker = await this.#acquire(lease, requestOptions);
     const id = String(this.#random());
     const mark = put(marker.name, id, { lease });
     try {
       const result = await this.#store.txn(
-        [...when, unchanged(marker)],
+        [...when, isMarkerUnchanged(marker)],
         [...then, mark],
         [get(marker.name)],
-        waiting(),
+        requestOptions(),
       );
       // Somebody may have deleted the marker, for example together with all other keys.
       const found = result.read[0]?.entries[0]?.revision ?? 0;
@@ -76,7 +76,7 @@ export class CommitMarkers {
       marker.isInDoubt = isUnknown(error);
       try {
         if (!marker.isInDoubt) throw error;
-        return (await this.#resolveOutcome(marker, id, waiting, error)) ? { succeeded: true } : null;
+        return (await this.#resolveOutcome(marker, id, requestOptions, error)) ? { succeeded: true } : null;
       } finally {
         this.#free.push(marker);
       }
@@ -84,10 +84,10 @@ export class CommitMarkers {
   }
 
   /** Reuses a free marker if possible, because each is a key that stays until this client closes. */
-  async #acquire(lease: Lease, waiting: () => RequestOptions): Promise<Marker> {
+  async #acquire(lease: Lease, requestOptions: () => RequestOptions): Promise<Marker> {
     for (let marker = this.#free.pop(); marker !== undefined; marker = this.#free.pop()) {
       if (marker.lease !== lease) continue;
-      if (marker.isInDoubt) await this.#resolveOutcome(marker, '', waiting, null).catch(() => undefined);
+      if (marker.isInDoubt) await this.#resolveOutcome(marker, '', requestOptions, null).catch(() => undefined);
       if (!marker.isInDoubt) return marker;
       this.#free.unshift(marker);
       break;
@@ -97,12 +97,12 @@ export class CommitMarkers {
   }
 
   /** Returns whether the transaction `id` committed. If it did not, it never will. */
-  async #resolveOutcome(marker: Marker, id: string, waiting: () => RequestOptions, lost: unknown): Promise<boolean> {
+  async #resolveOutcome(marker: Marker, id: string, requestOptions: () => RequestOptions, lost: unknown): Promise<boolean> {
     const change = put(marker.name, NEVER, { lease: marker.lease });
     for (;;) {
       let result: TxnResult;
       try {
-        result = await this.#store.txn([unchanged(marker)], [change], [get(marker.name)], waiting());
+        result = await this.#store.txn([isMarkerUnchanged(marker)], [change], [get(marker.name)], requestOptions());
       } catch (error) {
         // The response to this attempt was lost too.
         if (isUnknown(error)) continue;
@@ -130,7 +130,7 @@ export class CommitMarkers {
   }
 }
 
-function unchanged({ name, revision }: Marker): Condition {
+function isMarkerUnchanged({ name, revision }: Marker): Condition {
   const comparison: Comparison = {
     condition: true,
     span: { from: keyBytes(name), to: null },

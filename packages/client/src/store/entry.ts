@@ -35,14 +35,14 @@ export function toEntry(stored: WireEntry, prefixBytes: number): Entry {
 }
 
 export function toChange({ key, revision, isLast, kv, previous }: WireEvent, prefixBytes: number): Change {
-  const where = { ...keyOf(key, prefixBytes), revision, isLast };
+  const where = { ...stripPrefix(key, prefixBytes), revision, isLast };
   const before = previous === null ? {} : { previous: toEntry(previous, prefixBytes) };
   if (kv === undefined) return { type: 'delete', ...where, ...before };
   return { type: 'put', ...where, entry: toEntry(kv, prefixBytes), ...before };
 }
 
 /** Strips the store's prefix from a key. */
-function keyOf(key: Uint8Array, prefixBytes: number): Pick<Entry, 'key' | 'keyBytes'> {
+function stripPrefix(key: Uint8Array, prefixBytes: number): Pick<Entry, 'key' | 'keyBytes'> {
   const keyBytes = key.subarray(prefixBytes);
   return { key: KEY.decode(keyBytes), keyBytes };
 }
@@ -57,7 +57,7 @@ class ReadEntry implements Entry {
   readonly lease: bigint;
 
   constructor({ key: stored, value, modRevision, createRevision, version, lease }: WireEntry, prefixBytes: number) {
-    const { key, keyBytes } = keyOf(stored, prefixBytes);
+    const { key, keyBytes } = stripPrefix(stored, prefixBytes);
     this.key = key;
     this.keyBytes = keyBytes;
     this.bytes = value;

@@ -3,9 +3,9 @@ import { afterPrefix, bytes, type KeySpan } from './operations.ts';
 
 /** etcd reads a single zero byte as "unbounded" at the end of a range. It is also the smallest key. */
 const ZERO = new Uint8Array([0]);
-const NONE = new Uint8Array(0);
+const NO_BYTES = new Uint8Array(0);
 /** An empty range. */
-const NOTHING: KeyRange = { key: new Uint8Array([1]), rangeEnd: new Uint8Array([1]) };
+const EMPTY_RANGE: KeyRange = { key: new Uint8Array([1]), rangeEnd: new Uint8Array([1]) };
 
 /** An empty `rangeEnd` selects only `key`. */
 export interface KeyRange {
@@ -34,10 +34,10 @@ export class Keyspace {
 
   range({ from, to }: KeySpan): KeyRange {
     const key = this.key(from);
-    if (to === null) return { key, rangeEnd: NONE };
+    if (to === null) return { key, rangeEnd: NO_BYTES };
     const end = to.length === 0 ? afterPrefix(this.#prefix) : this.key(to);
     // A range that ends at the smallest key is empty, but etcd would read that end as "unbounded".
-    if (to.length > 0 && end.length === 1 && end[0] === 0) return NOTHING;
+    if (to.length > 0 && end.length === 1 && end[0] === 0) return EMPTY_RANGE;
     return { key: key.length === 0 ? ZERO : key, rangeEnd: end.length === 0 ? ZERO : end };
   }
 }

@@ -37,19 +37,19 @@ export async function transact<T>(
   checkOptions('transact', options, ['signal', 'timeout', 'once']);
   const { signal, timeout = TIMEOUT_MS, once = false } = options;
   const limitMs = milliseconds(timeout, 'The option timeout of transact');
-  const begun = new Moment(clock);
-  const leftMs = (): number => Math.max(0, limitMs - begun.elapsedMs());
+  const startedAt = new Moment(clock);
+  const leftMs = (): number => Math.max(0, limitMs - startedAt.elapsedMs());
   const backoff = new Backoff(clock, BACKOFF);
   let slowestMs = 0;
   for (let attempts = 0; ; attempts++) {
     if (signal?.aborted) throw abortError(signal);
     const attempt = new Attempt(store, () => ({ signal, timeout: leftMs() }));
     // With `once`, half of the remaining time is reserved for resolving an unknown outcome.
-    const waiting = (): RequestOptions => ({ signal, timeout: once ? leftMs() / 2 : leftMs() });
+    const requestOptions = (): RequestOptions => ({ signal, timeout: once ? leftMs() / 2 : leftMs() });
     const startedMs = leftMs();
     try {
       const outcome = await attempt.run(work);
-      if (outcome !== null && (await attempt.commit(waiting, once ? markers : null))) return outcome.result;
+      if (outcome !== null && (await attempt.commit(requestOptions, once ? markers : null))) return outcome.result;
     } catch (error) {
       const isTimeout = error instanceof ClientError && error.code === 'Timeout' && leftMs() === 0;
       if (!isTimeout) throw error;
@@ -81,32 +81,32 @@ function timeoutError(limitMs: number, cause: ClientError): ClientError {
 
 class Attempt implements Transaction {
   readonly #store: BasicStore;
-  readonly #waiting: () => RequestOptions;
+  readonly #requestOptions: () => RequestOptions;
   /** Revision that all reads see. The first read determines it. */
   #revision: Promise<number> | null = null;
   /** Whether a compaction removed that revision before the last read. */
-  #isTooOld = false;
+  #isCompacted = false;
   /**
-   * One condition for each key or range that was read. They are deduplicated, because a transaction may have only so
-   * many.
+   * One condition for each key or range that was read. They are deduplicated, because the number of conditions per
+   * transaction is limited.
    */
   readonly #conditions = new Map<string, Condition>();
   readonly #included: Condition[] = [];
   /** The buffered writes, by key. */
   readonly #writes = new Map<string, Step>();
 
-  constructor(store: BasicStore, waiting: () => RequestOptions) {
+  constructor(store: BasicStore, requestOptions: () => RequestOptions) {
     this.#store = store;
-    this.#waiting = waiting;
+    this.#requestOptions = requestOptions;
   }
 
   /** Returns null if `work` must run again. */
   async run<T>(work: (t: Transaction) => Promise<T>): Promise<{ readonly result: T } | null> {
     try {
       const result = await work(this);
-      return this.#isTooOld ? null : { result };
+      return this.#isCompacted ? null : { result };
     } catch (error) {
-      if (this.#isTooOld) return null;
+      if (this.#isCompacted) return null;
       throw error;
     }
   }
@@ -116,8 +116,8 @@ class Attempt implements Transaction {
     const written = this.#writes.get(name.join());
     if (written !== undefined) return pendingEntry(written);
     const span: KeySpan = { from: name, to: null };
-    const { entries } = await this.#read((waiting) =>
-      this.#store.get(key, waiting).then(({ entry, revision }) => {
+    const { entries } = await this.#read((requestOptions) =>
+      this.#store.get(key, requestOptions).then(({ entry, revision }) => {
         return { entries: entry === null ? [] : [entry], more: false, revision };
       }),
     );
@@ -128,8 +128,8 @@ class Attempt implements Transaction {
 
   async range(span: Span): Promise<readonly Entry[]> {
     const keys = spanOf(span);
-    const { entries, revision } = await this.#read((waiting) => this.#store.range(span, waiting));
-    // The first condition detects created and modified keys. Those for each entry detect deletions.
+    const { entries, revision } = await this.#read((requestOptions) => this.#store.range(span, requestOptions));
+    // The first condition detects created and modified keys. The per-entry conditions detect deletions.
     this.#expect(keys, 'less', revision + 1);
     for (const { keyBytes: from, revision: changed } of entries) this.#expect({ from, to: null }, 'equal', changed);
     return this.#withWrites(keys, entries);
@@ -155,24 +155,24 @@ class Attempt implements Transaction {
       const step = part as Step;
       if (!canInclude(step))
         throw misused('`include` does not accept a put with a lease, a `get`, or a `del` of several keys. Use `txn`.');
-      this.#writes.set(keyOf(step).join(), step);
+      this.#writes.set(stepKey(step).join(), step);
     }
   }
 
   /** Returns false if something that was read has changed. */
-  async commit(waiting: () => RequestOptions, markers: Pick<CommitMarkers, 'commit'> | null): Promise<boolean> {
+  async commit(requestOptions: () => RequestOptions, markers: Pick<CommitMarkers, 'commit'> | null): Promise<boolean> {
     const writes = [...this.#writes.values()];
     // A read-only transaction needs no commit, because all its reads saw one revision.
     if (writes.length + this.#included.length === 0) return true;
     const conditions = [...this.#conditions.values(), ...this.#included];
     const result = await (markers === null
-      ? this.#store.txn(conditions, writes, [], waiting()).catch(nullIfLeaseLost)
-      : markers.commit(conditions, writes, waiting));
+      ? this.#store.txn(conditions, writes, [], requestOptions()).catch(nullIfLeaseLost)
+      : markers.commit(conditions, writes, requestOptions));
     if (result?.succeeded === true) return true;
     if (result === null) for (const step of writes) if (step.type === 'put') step.onLeaseLost?.();
     if (this.#included.length === 0) return false;
     // A lost lock or job does not come back, so a retry would be pointless.
-    const included = await this.#store.txn(this.#included, [], [], waiting()).catch(() => null);
+    const included = await this.#store.txn(this.#included, [], [], requestOptions()).catch(() => null);
     if (included?.succeeded !== false) return false;
     const text = 'An included condition does not hold, perhaps because a lock or a job is lost. Nothing was written.';
     throw new ClientError('Conflict', 'notApplied', text);
@@ -185,10 +185,10 @@ class Attempt implements Transaction {
   }
 
   async #read(
-    read: (waiting: RequestOptions & { readonly revision?: number | undefined }) => Promise<Omit<RangeResult, 'count'>>,
+    read: (requestOptions: RequestOptions & { readonly revision?: number | undefined }) => Promise<Omit<RangeResult, 'count'>>,
   ): Promise<Omit<RangeResult, 'count'>> {
     if (this.#revision === null) {
-      const first = read(this.#waiting());
+      const first = read(this.#requestOptions());
       this.#revision = first.then(({ revision }) => revision);
       // The caller of the first read gets its error.
       this.#revision.catch(() => undefined);
@@ -196,19 +196,19 @@ class Attempt implements Transaction {
     }
     const revision = await this.#revision;
     try {
-      return { ...(await read({ ...this.#waiting(), revision })), revision };
+      return { ...(await read({ ...this.#requestOptions(), revision })), revision };
     } catch (error) {
-      if (error instanceof ClientError && error.code === 'Compacted') this.#isTooOld = true;
+      if (error instanceof ClientError && error.code === 'Compacted') this.#isCompacted = true;
       throw error;
     }
   }
 
   #withWrites(span: KeySpan, entries: readonly Entry[]): Entry[] {
-    const mine = [...this.#writes].filter(([, step]) => spanContains(span, keyOf(step)));
-    if (mine.length === 0) return [...entries];
+    const ownWrites = [...this.#writes].filter(([, step]) => spanContains(span, stepKey(step)));
+    if (ownWrites.length === 0) return [...entries];
     // Indexed by bytes, because the keys of other clients may not be valid UTF-8.
     const all = new Map(entries.map((entry) => [entry.keyBytes.join(), entry]));
-    for (const [name, step] of mine) {
+    for (const [name, step] of ownWrites) {
       const entry = pendingEntry(step);
       if (entry === null) all.delete(name);
       else all.set(name, entry);
@@ -227,7 +227,7 @@ function canInclude(step: Step): boolean {
   return step.type === 'txn' ? step.key !== undefined : step.type === 'delete' && !step.span.to;
 }
 
-function keyOf(step: Step): Uint8Array {
+function stepKey(step: Step): Uint8Array {
   return 'span' in step ? step.span.from : (step.key as Uint8Array);
 }
 

@@ -309,7 +309,8 @@ export type ScheduleTimes =
 
 export interface ScheduledRun extends Held {
   /**
-   * When the run was due, as a Unix timestamp in milliseconds. If it catches up on several missed runs, the earliest.
+   * When the run was due, as a Unix timestamp in milliseconds. A run that catches up on several missed ones has the
+   * earliest due time.
    */
   readonly dueMs: number;
 }

@@ -16,7 +16,7 @@ export class LinkedController extends AbortController {
     const given = signals.filter((signal) => signal !== undefined);
     const aborted = given.find((signal) => signal.aborted);
     if (aborted !== undefined) this.abort(aborted.reason);
-    this.#links = aborted === undefined ? given.map(followersOf) : [];
+    this.#links = aborted === undefined ? given.map(getFollowers) : [];
     for (const link of this.#links) link.add(this);
   }
 
@@ -47,7 +47,7 @@ class Followers {
   }
 }
 
-function followersOf(signal: AbortSignal): Followers {
+function getFollowers(signal: AbortSignal): Followers {
   const known = followers.get(signal) ?? new Followers(signal);
   followers.set(signal, known);
   return known;

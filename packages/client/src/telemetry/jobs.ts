@@ -2,13 +2,13 @@
 import type { Histogram, MeterProvider, Span, SpanKind, SpanStatusCode } from '@opentelemetry/api';
 import type { JobEnd } from '../store/types.ts';
 import { ClientError } from '../support/error.ts';
-import { activeSpanKey, openTelemetry, spanContextOf } from './spans.ts';
+import { activeSpanKey, openTelemetry, parseTraceparent } from './spans.ts';
 
 const PRODUCER: SpanKind.PRODUCER = 3;
 const CONSUMER: SpanKind.CONSUMER = 4;
 const ERROR: SpanStatusCode.ERROR = 2;
-/** The default buckets of OpenTelemetry suit milliseconds. */
-const SECONDS = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 300, 1_800];
+/** Histogram bucket boundaries in seconds. OpenTelemetry's defaults are meant for milliseconds. */
+const BUCKETS_SECONDS = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 300, 1_800];
 
 export interface SendSpan {
   setJobId(id: string): void;
@@ -25,7 +25,7 @@ const histograms = new WeakMap<MeterProvider, { readonly took: Histogram; readon
 export function inSendSpan<T>(queue: string, run: (span: SendSpan | undefined) => Promise<T>): Promise<T> {
   const tracer = openTelemetry().trace?.getTracer('@polder/client');
   if (tracer === undefined) return run(undefined);
-  const attributes = { ...attributesOf(queue, 'send'), 'messaging.operation.type': 'send' };
+  const attributes = { ...messagingAttributes(queue, 'send'), 'messaging.operation.type': 'send' };
   const span = tracer.startSpan(`send ${queue}`, { kind: PRODUCER, attributes });
   const sendSpan: SendSpan = {
     setJobId: (id) => span.setAttribute('messaging.message.id', id),
@@ -34,11 +34,11 @@ export function inSendSpan<T>(queue: string, run: (span: SendSpan | undefined) =
   return runAndEnd(
     span,
     () => run(sendSpan),
-    (error) => (error instanceof ClientError ? error.code : typeOf(error)),
+    (error) => (error instanceof ClientError ? error.code : errorTypeName(error)),
   );
 }
 
-/** Runs an attempt in a span of its own, which is linked to the span that added the job (`trace`). */
+/** Runs an attempt in its own span, which is linked to the span that added the job (`trace`). */
 export async function inJobSpan(
   queue: string,
   { id, trace }: { readonly id: string; readonly trace?: string | undefined },
@@ -46,19 +46,19 @@ export async function inJobSpan(
 ): Promise<void> {
   const { trace: tracers } = openTelemetry();
   if (tracers === undefined) return run();
-  const added = trace === undefined ? null : spanContextOf(trace);
+  const added = trace === undefined ? null : parseTraceparent(trace);
   const span = tracers.getTracer('@polder/client').startSpan(`process ${queue}`, {
     kind: CONSUMER,
-    // A worker runs for days. Under the span that started it, all jobs would be one trace.
+    // A worker runs for days. If jobs were children of the span that started it, they would all share one trace.
     root: true,
     attributes: {
-      ...attributesOf(queue, 'process'),
+      ...messagingAttributes(queue, 'process'),
       'messaging.operation.type': 'process',
       'messaging.message.id': id,
     },
     links: added === null ? [] : [{ context: added }],
   });
-  return runAndEnd(span, run, typeOf);
+  return runAndEnd(span, run, errorTypeName);
 }
 
 /** Makes `span` the active span during `run`, and ends it with the outcome. */
@@ -78,27 +78,27 @@ async function runAndEnd<T>(span: Span, run: () => Promise<T>, errorType: (error
 export function recordJobEnd(queue: string, { outcome, error, tookMs, waitedMs }: JobEnd<unknown>): void {
   const { metrics } = openTelemetry();
   if (metrics === undefined) return;
-  const { took, waited } = histogramsOf(metrics);
-  const failure = error === undefined ? {} : { 'error.type': typeOf(error) };
-  took.record(tookMs / 1_000, { ...attributesOf(queue, 'process'), 'polder.job.outcome': outcome, ...failure });
-  waited.record(waitedMs / 1_000, attributesOf(queue, 'process'));
+  const { took, waited } = getHistograms(metrics);
+  const failure = error === undefined ? {} : { 'error.type': errorTypeName(error) };
+  took.record(tookMs / 1_000, { ...messagingAttributes(queue, 'process'), 'polder.job.outcome': outcome, ...failure });
+  waited.record(waitedMs / 1_000, messagingAttributes(queue, 'process'));
 }
 
-function attributesOf(queue: string, operation: 'send' | 'process'): Readonly<Record<string, string>> {
+function messagingAttributes(queue: string, operation: 'send' | 'process'): Readonly<Record<string, string>> {
   return { 'messaging.system': 'polder', 'messaging.destination.name': queue, 'messaging.operation.name': operation };
 }
 
-function typeOf(error: unknown): string {
+function errorTypeName(error: unknown): string {
   return error instanceof Error ? error.name : '_OTHER';
 }
 
-function histogramsOf(metrics: MeterProvider): { readonly took: Histogram; readonly waited: Histogram } {
+function getHistograms(metrics: MeterProvider): { readonly took: Histogram; readonly waited: Histogram } {
   const known = histograms.get(metrics);
   if (known !== undefined) return known;
   const create = (name: string, description: string): Histogram =>
     metrics
       .getMeter('@polder/client')
-      .createHistogram(name, { unit: 's', description, advice: { explicitBucketBoundaries: SECONDS } });
+      .createHistogram(name, { unit: 's', description, advice: { explicitBucketBoundaries: BUCKETS_SECONDS } });
   const both = {
     took: create('messaging.process.duration', 'How long the attempts of jobs take.'),
     waited: create('polder.job.wait.duration', 'How long jobs that could begin wait for a worker.'),

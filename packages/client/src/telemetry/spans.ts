@@ -36,22 +36,22 @@ export const activeSpanKey = Symbol.for('OpenTelemetry Context Key SPAN');
 /** Returns the active span as a W3C `traceparent`, or undefined if there is none. */
 export function activeTrace(): string | undefined {
   const span = openTelemetry().context?.active().getValue(activeSpanKey) as Span | undefined;
-  return span === undefined ? undefined : metadataOf(span.spanContext())['traceparent'];
+  return span === undefined ? undefined : toTraceMetadata(span.spanContext())['traceparent'];
 }
 
-/** Reads what `activeTrace` returned. */
-export function spanContextOf(trace: string): SpanContext | null {
+/** Parses a `traceparent`, as `activeTrace` returns it. */
+export function parseTraceparent(trace: string): SpanContext | null {
   const [, traceId, spanId, flags] = /^00-([0-9a-f]{32})-([0-9a-f]{16})-([0-9a-f]{2})$/.exec(trace) ?? [];
   if (traceId === undefined || spanId === undefined || flags === undefined) return null;
   return { traceId, spanId, traceFlags: Number.parseInt(flags, 16), isRemote: true };
 }
 
-/** gRPC metadata that puts the member's own spans under that of the call. */
+/** gRPC metadata that makes the member's spans children of the call's span. */
 type TraceMetadata = Readonly<Record<string, string>>;
 
 export interface CallTrace {
   readonly metadata: TraceMetadata;
-  /** Called before each attempt, so the span names the member of the last one. */
+  /** Called before each attempt, so that the span records the last member tried. */
   onAttempt(member: { readonly host: string; readonly port: number } | undefined): void;
 }
 
@@ -71,18 +71,18 @@ async function runInSpan<T>(
 ): Promise<T> {
   const [, service = '', name = ''] = method.split('/');
   const attributes = { 'rpc.system': 'grpc', 'rpc.service': service, 'rpc.method': name };
-  // Its parent is the active span, as for every span that is given no other.
+  // By default, the active span becomes the parent.
   const span = provider.getTracer('@polder/client').startSpan(`${service}/${name}`, { kind: CLIENT, attributes });
   try {
     const result = await run({
-      metadata: metadataOf(span.spanContext()),
+      metadata: toTraceMetadata(span.spanContext()),
       onAttempt: (member) =>
         member && span.setAttributes({ 'server.address': member.host, 'server.port': member.port }),
     });
     span.setAttribute(STATUS_CODE, GrpcCode.ok);
     return result;
   } catch (error) {
-    span.setAttribute(STATUS_CODE, statusCodeOf(error));
+    span.setAttribute(STATUS_CODE, toStatusCode(error));
     span.setAttribute('error.type', error instanceof ClientError ? error.code : 'Error');
     span.setStatus({ code: ERROR });
     throw error;
@@ -91,8 +91,8 @@ async function runInSpan<T>(
   }
 }
 
-/** Returns the member's status, or the one that a gRPC library gives a call that ends on the client's side. */
-function statusCodeOf(error: unknown): number {
+/** Returns the member's gRPC status, or the status that a gRPC library would report for a client-side failure. */
+function toStatusCode(error: unknown): number {
   if (!(error instanceof ClientError)) return GrpcCode.unknown;
   if (error.code === 'Aborted' || error.code === 'Closed') return GrpcCode.cancelled;
   if (error.cause instanceof GrpcError) return error.cause.code;
@@ -100,7 +100,7 @@ function statusCodeOf(error: unknown): number {
 }
 
 /** The headers of W3C Trace Context. */
-function metadataOf({ traceId, spanId, traceFlags, traceState }: SpanContext): TraceMetadata {
+function toTraceMetadata({ traceId, spanId, traceFlags, traceState }: SpanContext): TraceMetadata {
   const traceparent = `00-${traceId}-${spanId}-${traceFlags.toString(16).padStart(2, '0')}`;
   const tracestate = traceState?.serialize() ?? '';
   return tracestate === '' ? { traceparent } : { traceparent, tracestate };

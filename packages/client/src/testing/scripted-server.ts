@@ -35,13 +35,13 @@ export class ScriptedServer {
   readonly #server: Http2Server;
   readonly #sessions = new Set<ServerHttp2Session>();
   connections = 0;
-  /** What every read finds. */
+  /** The entries that every read returns. */
   kvs: KeyValue[] = [];
-  /** How often the current member list was sent. */
+  /** Number of responses that carried a non-empty member list. */
   listed = 0;
-  /** This many further requests for the member list fail, as they do during an election. */
+  /** Number of upcoming member list requests that fail with "no leader", as during an election. */
   leaderlessResponses = 0;
-  /** The status that ends every put and transaction, and how many of them have arrived. */
+  /** The error that every put and transaction gets. `writes` counts those requests. */
   writeStatus = new GrpcError(GrpcCode.unimplemented, 'The script has no writes.');
   writes = 0;
 

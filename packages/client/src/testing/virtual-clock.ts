@@ -1,5 +1,6 @@
 import type { Clock } from '../support/clock.ts';
-// The client loads these when they are needed. Virtual time would pass while their files are read.
+// The client imports these modules lazily. They are preloaded, because virtual time would pass while their files are
+// read.
 import '../recipes/schedule/cron.ts';
 import '../queue/control.ts';
 import '../queue/producer.ts';
@@ -82,13 +83,13 @@ export class VirtualClock implements TimerClock {
     return () => void this.#timers.delete(timer);
   }
 
-  /** Lets time pass while no timer fires, as if the process were paused. */
+  /** Advances time without firing timers, as if the process were paused. */
   jump(ms: number): void {
     this.#monotonicMs += ms;
     this.#wallMs += ms;
   }
 
-  /** Lets only the wall clock advance, as while a machine sleeps, or when somebody sets it. */
+  /** Advances only the wall clock, as when the machine is suspended or its clock is set. */
   jumpWall(ms: number): void {
     this.#wallMs += ms;
   }

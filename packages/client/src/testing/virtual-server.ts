@@ -1,6 +1,6 @@
 /**
- * A server of one member whose time is virtual, with the real state machine, watches and leases. Each client has its own
- * process and connection, which tests can pause, cut and make unreliable.
+ * A single-member server in virtual time, with the real state machine, watches and leases. Each client has its own
+ * simulated process and connection, which tests can pause, partition and inject faults into.
  */
 import {
   encodeKvRequest,
@@ -29,7 +29,7 @@ export class VirtualServer {
   readonly #lessor = new Lessor();
   #index = 0;
   #term = 1;
-  /** When the leases are checked next. */
+  /** When leases are next checked for expiry. */
   #checkUs = Number.POSITIVE_INFINITY;
 
   constructor(clock: TimerClock) {
@@ -77,17 +77,17 @@ export class VirtualServer {
     if (result === null) throw new Error('the session table refused a fresh proposal');
     this.#lessor.onApplied(this.#nowUs(), result);
     this.#watches.observe();
-    this.#checkInTime();
+    this.#scheduleLeaseCheck();
     return result;
   }
 
   #checkLeases(): void {
     const status = { role: 'leader', term: this.#term } as const;
     for (const command of this.#lessor.onTurn(this.#nowUs(), status, this.#machine)) this.#apply(command);
-    this.#checkInTime();
+    this.#scheduleLeaseCheck();
   }
 
-  #checkInTime(): void {
+  #scheduleLeaseCheck(): void {
     const { dueUs } = this.#lessor;
     if (dueUs >= this.#checkUs || dueUs === Number.POSITIVE_INFINITY) return;
     this.#checkUs = dueUs;
@@ -103,8 +103,8 @@ export class VirtualServer {
 }
 
 /**
- * The fault of one request. `lateEffect`: the caller gets `Unknown`, and the request is applied later. `silence`: the
- * request is dropped.
+ * The fault injected into one request. `lateEffect`: the caller gets `Unknown`, and the request is applied later.
+ * `silence`: the request is dropped.
  */
 export type Fault = 'none' | 'refused' | 'lostAnswer' | 'lateEffect' | 'silence';
 
@@ -167,7 +167,7 @@ export class VirtualProcess implements EmbeddedMember {
     return this.#isKilled;
   }
 
-  /** Whether the process is paused or cut off, or still waits for a call that has a fault. */
+  /** Whether the process is paused or partitioned, or has a request with an injected fault in flight. */
   get isImpaired(): boolean {
     return this.#pause !== null || this.#cut !== null || this.#faultyCalls > 0;
   }
@@ -218,8 +218,8 @@ export class VirtualProcess implements EmbeddedMember {
     try {
       while (!isAborted(signal)) {
         const news = watch.read();
-        if (news.type === 'compacted') throw failure('Compacted', 'notApplied', { fromRevision: news.from });
-        await this.#travel();
+        if (news.type === 'compacted') throw injectedError('Compacted', 'notApplied', { fromRevision: news.from });
+        await this.#simulateLatency();
         while (this.#cut !== null && !isAborted(signal)) await Promise.race([this.#cut.promise, aborted.promise]);
         while (this.#pause !== null) await this.#pause;
         for (const [at, event] of news.events.entries()) {
@@ -235,13 +235,13 @@ export class VirtualProcess implements EmbeddedMember {
   }
 
   async #call<T>(request: MemberRequest, { signal, timeoutMs = 5_000 }: Limits, execute: () => T): Promise<T> {
-    // The code that killed its own process runs on to its next wait.
+    // Code that has killed its own process keeps running until it blocks here.
     if (this.#isKilled) await this.#pause;
-    if (signal?.aborted === true) throw failure('Aborted', 'notApplied');
+    if (signal?.aborted === true) throw injectedError('Aborted', 'notApplied');
     const { promise: ended, reject } = Promise.withResolvers<never>();
-    const onAbort = (): void => reject(failure('Aborted', 'unknown'));
+    const onAbort = (): void => reject(injectedError('Aborted', 'unknown'));
     signal?.addEventListener('abort', onAbort);
-    const stop = this.#clock.after(timeoutMs, () => reject(failure('Timeout', 'unknown')));
+    const stop = this.#clock.after(timeoutMs, () => reject(injectedError('Timeout', 'unknown')));
     const fault = this.faultOf(request);
     if (fault !== 'none') this.#faultyCalls++;
     try {
@@ -255,31 +255,31 @@ export class VirtualProcess implements EmbeddedMember {
   }
 
   async #transfer<T>(fault: Fault, execute: () => T): Promise<T> {
-    await this.#travel();
-    await this.#connected();
-    if (fault === 'refused') throw failure('NoLeader', 'notApplied');
+    await this.#simulateLatency();
+    await this.#waitUntilConnected();
+    if (fault === 'refused') throw injectedError('NoLeader', 'notApplied');
     if (fault === 'silence') return new Promise(() => undefined);
     if (fault === 'lateEffect') {
       void this.#clock.sleep(this.#clock.random() * 3_000).then(execute);
-      throw failure('Unknown', 'unknown');
+      throw injectedError('Unknown', 'unknown');
     }
     const result = execute();
-    await this.#travel();
-    await this.#connected();
-    if (fault === 'lostAnswer') throw failure('Unknown', 'unknown');
+    await this.#simulateLatency();
+    await this.#waitUntilConnected();
+    if (fault === 'lostAnswer') throw injectedError('Unknown', 'unknown');
     return result;
   }
 
-  async #connected(): Promise<void> {
+  async #waitUntilConnected(): Promise<void> {
     while (this.#cut !== null) await this.#cut.promise;
   }
 
-  async #travel(): Promise<void> {
+  async #simulateLatency(): Promise<void> {
     if (this.maxLatencyMs > 0) await this.#clock.sleep(this.#clock.random() * this.maxLatencyMs);
   }
 }
 
-function failure(code: string, outcome: 'notApplied' | 'unknown', more: object = {}): Error {
+function injectedError(code: string, outcome: 'notApplied' | 'unknown', more: object = {}): Error {
   return Object.assign(new Error(`${code}, as the test asked`), { code, outcome, ...more });
 }
 

@@ -8,7 +8,7 @@ import { embeddedStore } from '../transport/in-process/in-process.ts';
 import { VirtualClock } from './virtual-clock.ts';
 import { VirtualServer } from './virtual-server.ts';
 
-/** A member in this process, in real time. */
+/** A test environment with an in-process member, in real time. */
 export async function memberWorld(): Promise<World> {
   const member = await startMember();
   return {
@@ -20,7 +20,7 @@ export async function memberWorld(): Promise<World> {
   };
 }
 
-/** The real state machine in virtual time. */
+/** A test environment with the real state machine, in virtual time. */
 export async function virtualWorld(): Promise<World> {
   const clock = new VirtualClock();
   const server = new VirtualServer(clock);
@@ -33,7 +33,7 @@ export async function virtualWorld(): Promise<World> {
   };
 }
 
-/** A server behind connections, with a real `connect`. */
+/** A test environment with a real server, reached over the network through a proxy. */
 export async function remoteWorld(start: () => Promise<ProxiedServer>): Promise<World> {
   const server = await start();
   const connected = (clock: Clock) => openCalls([server.proxy.address], { timeout: '60s' }, clock);

@@ -1,7 +1,7 @@
 /** Batches the requests of one event-loop iteration into one transaction. */
 
 import { type RequestOp, type ResponseOp, TxnRequest } from '../../generated/etcdserverpb/rpc.ts';
-import { afterReading } from '../../grpc/client.ts';
+import { afterPendingIo } from '../../grpc/client.ts';
 import { decodeTxnResponse } from '../../grpc/fast-decoders.ts';
 import type { KeyRange } from '../../store/keyspace.ts';
 import type { RequestOptions } from '../../store/types.ts';
@@ -70,7 +70,7 @@ export class Batcher {
       const outcome = (): Outcome => (call.isSent && isWrite(call) ? 'unknown' : 'notApplied');
       const onAbort = (): void => call.reject(abortError(signal, outcome()));
       const onTimeout = (): void => call.reject(this.#calls.timeoutError(timeoutMs, outcome()));
-      const timer = setTimeout(() => afterReading(onTimeout), timeoutMs);
+      const timer = setTimeout(() => afterPendingIo(onTimeout), timeoutMs);
       if (signal?.aborted === true) return onAbort();
       signal?.addEventListener('abort', onAbort, { once: true });
       if (this.#queue.length === 0) setImmediate(() => this.#sendAll());
@@ -152,28 +152,28 @@ class Batch {
   canAdd(call: QueuedCall): boolean {
     if (this.calls.length === 0) return true;
     // A transaction may write each key only once.
-    if (this.calls.length >= MAX_OPERATIONS || this.#bytes + sizeOf(call) > MAX_BYTES) return false;
-    return !isWrite(call) || !this.#writes(rangeOf(call));
+    if (this.calls.length >= MAX_OPERATIONS || this.#bytes + payloadBytes(call) > MAX_BYTES) return false;
+    return !isWrite(call) || !this.#writesIn(keyRange(call));
   }
 
   add(call: QueuedCall): void {
     this.calls.push(call);
-    this.#bytes += sizeOf(call);
+    this.#bytes += payloadBytes(call);
     if (!isWrite(call)) return;
-    const range = rangeOf(call);
-    if (range.rangeEnd.length === 0) this.#keys.add(textOf(range.key));
+    const range = keyRange(call);
+    if (range.rangeEnd.length === 0) this.#keys.add(toLatin1(range.key));
     else this.#ranges.push(range);
   }
 
   overlaps({ calls }: Batch): boolean {
-    return calls.some((call) => isWrite(call) && this.#writes(rangeOf(call)));
+    return calls.some((call) => isWrite(call) && this.#writesIn(keyRange(call)));
   }
 
   /** Whether a call of this batch writes in `range`. */
-  #writes(range: KeyRange): boolean {
-    if (this.#ranges.some((mine) => isIn(mine, range.key) || isIn(range, mine.key))) return true;
-    if (range.rangeEnd.length === 0) return this.#keys.has(textOf(range.key));
-    return [...this.#keys].some((key) => isIn(range, Buffer.from(key, 'latin1')));
+  #writesIn(range: KeyRange): boolean {
+    if (this.#ranges.some((mine) => rangeContains(mine, range.key) || rangeContains(range, mine.key))) return true;
+    if (range.rangeEnd.length === 0) return this.#keys.has(toLatin1(range.key));
+    return [...this.#keys].some((key) => rangeContains(range, Buffer.from(key, 'latin1')));
   }
 }
 
@@ -181,22 +181,22 @@ function isWrite({ request }: QueuedCall): boolean {
   return request.$case !== 'requestRange';
 }
 
-function rangeOf({ request }: QueuedCall): KeyRange {
+function keyRange({ request }: QueuedCall): KeyRange {
   if (request.$case === 'requestDeleteRange' || request.$case === 'requestRange') return request.value;
   if (request.$case === 'requestPut') return { key: request.value.key, rangeEnd: NONE };
   throw new Error('transactions are not part of a batch');
 }
 
-function sizeOf({ request }: QueuedCall): number {
+function payloadBytes({ request }: QueuedCall): number {
   return request.$case === 'requestPut' ? request.value.key.length + request.value.value.length : 0;
 }
 
-function isIn({ key: from, rangeEnd }: KeyRange, key: Uint8Array): boolean {
+function rangeContains({ key: from, rangeEnd }: KeyRange, key: Uint8Array): boolean {
   if (rangeEnd.length === 0) return Buffer.compare(from, key) === 0;
-  const isEndless = rangeEnd.length === 1 && rangeEnd[0] === 0;
-  return Buffer.compare(from, key) <= 0 && (isEndless || Buffer.compare(key, rangeEnd) < 0);
+  const isUnbounded = rangeEnd.length === 1 && rangeEnd[0] === 0;
+  return Buffer.compare(from, key) <= 0 && (isUnbounded || Buffer.compare(key, rangeEnd) < 0);
 }
 
-function textOf(key: Uint8Array): string {
+function toLatin1(key: Uint8Array): string {
   return Buffer.from(key.buffer, key.byteOffset, key.byteLength).toString('latin1');
 }

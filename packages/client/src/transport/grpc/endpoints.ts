@@ -8,8 +8,8 @@ export interface Endpoint {
   readonly port: number;
   readonly isSecure: boolean;
   /**
-   * Null if the program gave the address. Otherwise the id of the cluster that advertised it. From this client, an
-   * advertised address such as localhost may reach a different server.
+   * The id of the cluster that advertised the address, or null if the program gave it. For this client, an advertised
+   * address such as localhost may reach a different server.
    */
   readonly clusterId: bigint | null;
 }

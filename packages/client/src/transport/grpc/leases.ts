@@ -12,7 +12,7 @@ import { classifyOrRethrow } from '../remote/failure.ts';
 import type { Failover } from './failover.ts';
 import type { MemberConnection } from './member-connection.ts';
 
-/** By this time, a keep-alive has long been superseded by its retries. */
+/** A generous timeout: by then, a keep-alive has long been superseded by its retries. */
 const KEEP_ALIVE_TIMEOUT_MS = 60_000;
 
 interface LeaseContext {

@@ -156,7 +156,7 @@ export class MemberConnection {
     } catch (error) {
       if (!(error instanceof GrpcError)) throw error;
       const { code, remedy } = classifyFailure(error);
-      // A member that denies permission has a leader, too.
+      // A permission error also shows that the member has a leader.
       if (code === 'PermissionDenied') return;
       if (remedy !== 'newLogin' || this.#options.user === undefined || isRetry) throw error;
       // The token has expired, or the user has just been modified.

@@ -140,18 +140,18 @@ class MemberTransport implements Transport {
   }
 
   /** Retries requests that certainly had no effect, until the timeout expires. */
-  async #callWithRetries<Answer>(
+  async #callWithRetries<Result>(
     type: 'read' | 'write',
     { signal, timeout = TIMEOUT_MS }: RequestOptions,
     attempt: (limits: CallLimits) => Promise<MemberResult>,
-    convert: (response: MemberResponse) => Answer,
-  ): Promise<Answer> {
+    convert: (response: MemberResponse) => Result,
+  ): Promise<Result> {
     const timeoutMs = milliseconds(timeout, 'The option timeout');
-    const begun = new Moment(this.#clock);
+    const startedAt = new Moment(this.#clock);
     const backoff = new Backoff(this.#clock, BACKOFF);
     for (;;) {
       if (this.#closed.signal.aborted) throw storeClosed();
-      const leftMs = Math.max(0, timeoutMs - begun.elapsedMs());
+      const leftMs = Math.max(0, timeoutMs - startedAt.elapsedMs());
       try {
         const result = await attempt({ timeoutMs: leftMs, ...(signal === undefined ? {} : { signal }) });
         if (result.type === 'ok') return convert(result.response);
@@ -161,7 +161,7 @@ class MemberTransport implements Transport {
         const isRetryable =
           error.outcome === 'notApplied' && (error.code === 'NoLeader' || error.code === 'TooManyRequests');
         const waitMs = backoff.nextDelayMs();
-        if (!isRetryable || begun.elapsedMs() + waitMs >= timeoutMs) throw error;
+        if (!isRetryable || startedAt.elapsedMs() + waitMs >= timeoutMs) throw error;
         await this.#clock.sleep(waitMs, signal);
       }
     }
@@ -195,7 +195,7 @@ function toMemberRequest(request: StoreRequest): MemberOperation | MemberTxn {
   const { type, compare, success, failure } = request;
   return {
     type,
-    compare: compare.map(comparisonOf),
+    compare: compare.map(toMemberComparison),
     success: success.map(toMemberRequest),
     failure: failure.map(toMemberRequest),
   };
@@ -209,7 +209,7 @@ const FIELDS = {
   value: 'value',
 } as const;
 
-function comparisonOf({ value, ...comparison }: StoreComparison): MemberComparison {
+function toMemberComparison({ value, ...comparison }: StoreComparison): MemberComparison {
   return { ...comparison, [FIELDS[comparison.target]]: value } as unknown as MemberComparison;
 }
 
@@ -217,15 +217,15 @@ const NONE: readonly never[] = [];
 
 function toStoreResponse(response: MemberResponse): StoreResponse {
   const { header, kvs = NONE, more = false, count = 0, deleted = 0, succeeded = false, responses = NONE } = response;
-  const read = responses.length === 0 ? NONE : responses.flatMap(rangesIn).map(toStoreResponse);
+  const read = responses.length === 0 ? NONE : responses.flatMap(collectRanges).map(toStoreResponse);
   return { revision: header.revision, kvs, more, count, deleted, succeeded, read };
 }
 
-function rangesIn(response: MemberResponse & { readonly type: string }): readonly MemberResponse[] {
-  return response.type === 'range' ? [response] : (response.responses ?? NONE).flatMap(rangesIn);
+function collectRanges(response: MemberResponse & { readonly type: string }): readonly MemberResponse[] {
+  return response.type === 'range' ? [response] : (response.responses ?? NONE).flatMap(collectRanges);
 }
 
-/** Converts etcd's form to that of the member's method. */
+/** Converts an etcd key range to the argument of `EmbeddedMember.watch`. */
 function toWatchTarget(from: Uint8Array, to: Uint8Array): Parameters<EmbeddedMember['watch']>[0] {
   if (to.length === 0) return from;
   return to.length === 1 && to[0] === 0 ? { from } : { from, to };
@@ -255,12 +255,12 @@ const CODES: Readonly<Record<string, ErrorCode>> = {
   requestTooLarge: 'TooLarge',
 };
 
-function codeOf(code: string): ErrorCode {
+function toErrorCode(code: string): ErrorCode {
   return CODES[`${code.charAt(0).toLowerCase()}${code.slice(1)}`] ?? 'Misused';
 }
 
 function rejectionError(code: string): ClientError {
-  return new ClientError(codeOf(code), 'notApplied', `The store rejected the request: ${code}. Nothing was changed.`);
+  return new ClientError(toErrorCode(code), 'notApplied', `The store rejected the request: ${code}. Nothing was changed.`);
 }
 
 function toClientError(error: unknown, type: 'read' | 'write'): ClientError {
@@ -274,7 +274,7 @@ function toClientError(error: unknown, type: 'read' | 'write'): ClientError {
   // An error without a code is a bug, which must not look like a failed request.
   if (code === undefined) throw error;
   // Reads change nothing.
-  return new ClientError(codeOf(code), type === 'read' ? 'notApplied' : (outcome ?? 'unknown'), message, {
+  return new ClientError(toErrorCode(code), type === 'read' ? 'notApplied' : (outcome ?? 'unknown'), message, {
     cause: error,
     from: fromRevision,
   });

@@ -40,7 +40,7 @@ export class Gateway implements Connection {
     // A partitioned member may never respond, so half of the timeout is reserved for another one.
     const headersTimeoutMs = isRead ? Math.max(CHECK_TIMEOUT_MS, timeoutMs / 2) : timeoutMs;
     try {
-      return await this.#post(pathOf(method), message, headers, { timeoutMs, headersTimeoutMs, signal });
+      return await this.#post(toGatewayPath(method), message, headers, { timeoutMs, headersTimeoutMs, signal });
     } catch (error) {
       // Another call may have logged in again meanwhile.
       if (error instanceof GrpcError && classifyFailure(error).remedy === 'newLogin' && login === this.#login)
@@ -57,11 +57,11 @@ export class Gateway implements Connection {
       PROBE_INTERVAL_MS,
     );
     try {
-      const response = await this.#fetch(pathOf(method), message, headers, ended.signal);
+      const response = await this.#fetch(toGatewayPath(method), message, headers, ended.signal);
       if (response.body !== null) yield* readLines(response.body.getReader());
     } catch (error) {
       if (signal.aborted) return;
-      throw this.#errorOf(error);
+      throw this.#toGrpcError(error);
     } finally {
       clearInterval(probe);
       ended.release();
@@ -125,7 +125,7 @@ export class Gateway implements Connection {
       clearTimeout(headersDeadline);
       return new Uint8Array(await response.arrayBuffer());
     } catch (error) {
-      throw this.#errorOf(error);
+      throw this.#toGrpcError(error);
     } finally {
       clearTimeout(deadline);
       clearTimeout(headersDeadline);
@@ -150,7 +150,7 @@ export class Gateway implements Connection {
   }
 
   /** Browsers do not tell pages why a request failed. */
-  #errorOf(cause: unknown): GrpcError {
+  #toGrpcError(cause: unknown): GrpcError {
     if (cause instanceof GrpcError) return cause;
     this.isLost = true;
     const text = `no response from ${this.url}: perhaps it is down, or does not allow this page (--cors)`;
@@ -159,7 +159,7 @@ export class Gateway implements Connection {
 }
 
 /** Returns the path below `/v3/` of a method of the services KV and Watch. */
-function pathOf(method: string): string {
+function toGatewayPath(method: string): string {
   const name = method.slice(method.lastIndexOf('/') + 1).toLowerCase();
   return name === 'watch' ? name : `kv/${name}`;
 }

@@ -17,7 +17,7 @@ import type { Messages } from '../remote/wire.ts';
 type Json = Readonly<Record<string, unknown>>;
 
 const TEXT = new TextDecoder();
-/** The number of arguments that every browser accepts in one call. */
+/** Bytes per `String.fromCharCode` call, within every browser's limit on arguments. */
 const CHUNK = 8_192;
 
 export function encodeJson(message: unknown): Uint8Array {
@@ -50,92 +50,92 @@ function toBase64(bytes: Uint8Array): string {
   return btoa(text);
 }
 
-function bytesOf(base64: unknown): Uint8Array {
-  const text = atob(textOf(base64));
+function decodeBytes(base64: unknown): Uint8Array {
+  const text = atob(decodeString(base64));
   const bytes = new Uint8Array(text.length);
   for (let at = 0; at < text.length; at++) bytes[at] = text.charCodeAt(at);
   return bytes;
 }
 
-function textOf(value: unknown): string {
+function decodeString(value: unknown): string {
   return typeof value === 'string' ? value : '';
 }
 
-function numberOf(value: unknown): bigint {
+function decodeInt64(value: unknown): bigint {
   return BigInt((value as string | undefined) ?? 0);
 }
 
-function listOf(value: unknown): readonly Json[] {
+function decodeList(value: unknown): readonly Json[] {
   return (value as readonly Json[] | undefined) ?? [];
 }
 
-function headerOf(response: Json): { readonly header: ResponseHeader } {
+function decodeHeader(response: Json): { readonly header: ResponseHeader } {
   const header = (response['header'] ?? {}) as Json;
-  const [clusterId, memberId] = [numberOf(header['cluster_id']), numberOf(header['member_id'])];
+  const [clusterId, memberId] = [decodeInt64(header['cluster_id']), decodeInt64(header['member_id'])];
   return {
-    header: { clusterId, memberId, revision: numberOf(header['revision']), raftTerm: numberOf(header['raft_term']) },
+    header: { clusterId, memberId, revision: decodeInt64(header['revision']), raftTerm: decodeInt64(header['raft_term']) },
   };
 }
 
-function keyValueOf(json: Json): KeyValue {
+function decodeKeyValue(json: Json): KeyValue {
   return {
-    key: bytesOf(json['key']),
-    value: bytesOf(json['value']),
-    createRevision: numberOf(json['create_revision']),
-    modRevision: numberOf(json['mod_revision']),
-    version: numberOf(json['version']),
-    lease: numberOf(json['lease']),
+    key: decodeBytes(json['key']),
+    value: decodeBytes(json['value']),
+    createRevision: decodeInt64(json['create_revision']),
+    modRevision: decodeInt64(json['mod_revision']),
+    version: decodeInt64(json['version']),
+    lease: decodeInt64(json['lease']),
   };
 }
 
-function rangeOf(response: Json): RangeResponse {
-  const kvs = listOf(response['kvs']).map(keyValueOf);
-  return { ...headerOf(response), kvs, more: response['more'] === true, count: numberOf(response['count']) };
+function decodeRange(response: Json): RangeResponse {
+  const kvs = decodeList(response['kvs']).map(decodeKeyValue);
+  return { ...decodeHeader(response), kvs, more: response['more'] === true, count: decodeInt64(response['count']) };
 }
 
-function deletionOf(response: Json): DeleteRangeResponse {
-  return { ...headerOf(response), deleted: numberOf(response['deleted']), prevKvs: [] };
+function decodeDeleteRange(response: Json): DeleteRangeResponse {
+  return { ...decodeHeader(response), deleted: decodeInt64(response['deleted']), prevKvs: [] };
 }
 
 /** Decodes only the responses to reads. */
-function txnOf(response: Json): TxnResponse {
-  const responses = listOf(response['responses']).flatMap(({ response_range: range }) =>
-    range === undefined ? [] : [{ response: { $case: 'responseRange' as const, value: rangeOf(range as Json) } }],
+function decodeTxn(response: Json): TxnResponse {
+  const responses = decodeList(response['responses']).flatMap(({ response_range: range }) =>
+    range === undefined ? [] : [{ response: { $case: 'responseRange' as const, value: decodeRange(range as Json) } }],
   );
-  return { ...headerOf(response), succeeded: response['succeeded'] === true, responses };
+  return { ...decodeHeader(response), succeeded: response['succeeded'] === true, responses };
 }
 
 /** Decodes one line of a watch stream. Throws a GrpcError if the line reports why the stream ends. */
-function watchOf({ result, error }: Json): WatchResponse {
+function decodeWatch({ result, error }: Json): WatchResponse {
   if (error !== undefined) {
     const { grpc_code: code, message } = error as Json;
     throw new GrpcError(Number(code ?? GrpcCode.unknown), String(message));
   }
   const response = (result ?? {}) as Json;
-  const events = listOf(response['events']).map(({ type, kv, prev_kv: previous }) => ({
+  const events = decodeList(response['events']).map(({ type, kv, prev_kv: previous }) => ({
     type: type === 'DELETE' ? EventType.DELETE : EventType.PUT,
-    kv: keyValueOf((kv ?? {}) as Json),
-    prevKv: previous === undefined ? undefined : keyValueOf(previous as Json),
+    kv: decodeKeyValue((kv ?? {}) as Json),
+    prevKv: previous === undefined ? undefined : decodeKeyValue(previous as Json),
   }));
   return {
-    ...headerOf(response),
-    watchId: numberOf(response['watch_id']),
+    ...decodeHeader(response),
+    watchId: decodeInt64(response['watch_id']),
     created: response['created'] === true,
     canceled: response['canceled'] === true,
-    compactRevision: numberOf(response['compact_revision']),
-    cancelReason: textOf(response['cancel_reason']),
+    compactRevision: decodeInt64(response['compact_revision']),
+    cancelReason: decodeString(response['cancel_reason']),
     fragment: false,
     events,
   };
 }
 
 export const jsonMessages: Messages = {
-  Range: { encode: encodeJson, decode: (response) => rangeOf(decodeJson(response)) },
-  Put: { encode: encodeJson, decode: (response) => headerOf(decodeJson(response)) },
-  DeleteRange: { encode: encodeJson, decode: (response) => deletionOf(decodeJson(response)) },
-  Txn: { encode: encodeJson, decode: (response) => txnOf(decodeJson(response)) },
+  Range: { encode: encodeJson, decode: (response) => decodeRange(decodeJson(response)) },
+  Put: { encode: encodeJson, decode: (response) => decodeHeader(decodeJson(response)) },
+  DeleteRange: { encode: encodeJson, decode: (response) => decodeDeleteRange(decodeJson(response)) },
+  Txn: { encode: encodeJson, decode: (response) => decodeTxn(decodeJson(response)) },
   Watch: {
     encode: (createRequest) => encodeJson({ createRequest }),
-    decode: (response) => watchOf(decodeJson(response)),
+    decode: (response) => decodeWatch(decodeJson(response)),
   },
 };

@@ -48,8 +48,8 @@ export class Calls {
     return createTimeoutError(this.#members, timeoutMs, outcome, null);
   }
 
-  call(type: CallType, method: string, message: Uint8Array, waiting: RequestOptions): Promise<Uint8Array> {
-    return withSpan(method, (trace) => this.#call(type, method, message, waiting, trace));
+  call(type: CallType, method: string, message: Uint8Array, requestOptions: RequestOptions): Promise<Uint8Array> {
+    return withSpan(method, (trace) => this.#call(type, method, message, requestOptions, trace));
   }
 
   async #call(
@@ -137,12 +137,12 @@ class Call {
   /** Waits for `done` until the call times out or is aborted. No request is in flight meanwhile. */
   async withDeadline<T>(done: (limit: AbortSignal) => Promise<T>): Promise<T> {
     const limit = new LinkedController(this.#signal, this.#closed);
-    const over = new Promise<never>((_, reject) => {
+    const aborted = new Promise<never>((_, reject) => {
       limit.signal.addEventListener('abort', () => reject(limit.signal.reason), { once: true });
     });
     const timer = setTimeout(() => limit.abort(), Math.max(0, this.#remainingMs()));
     try {
-      return await Promise.race([done(limit.signal), over]);
+      return await Promise.race([done(limit.signal), aborted]);
     } catch (error) {
       this.#throwIfEnded('notApplied');
       throw limit.signal.aborted ? this.#timeoutError('notApplied') : error;

@@ -18,7 +18,7 @@ import { watchChanges } from './watch.ts';
 import {
   METHODS,
   type Messages,
-  positionOf,
+  toStorePosition,
   requestToWire,
   responseFromWire,
   revisionRequest,
@@ -39,7 +39,7 @@ export abstract class RemoteTransport implements Transport {
   readonly calls: Calls;
   readonly #options: RemoteTransportOptions;
   readonly #closed = new AbortController();
-  /** The revision read that the watches of this tick share, until it is sent. */
+  /** The pending revision read, which all watches opened in this tick share until it is sent. */
   #sharedRead: Promise<StorePosition> | null = null;
 
   constructor(options: RemoteTransportOptions) {
@@ -101,7 +101,7 @@ export abstract class RemoteTransport implements Transport {
   async #readPosition(range: KeyRange): Promise<StorePosition> {
     const { encode, decode } = this.#options.messages.Range;
     const request = encode(revisionRequest(range));
-    return positionOf(
+    return toStorePosition(
       decode(await this.calls.call('read', '/etcdserverpb.KV/Range', request, { timeout: MAX_TIMER_MS })),
     );
   }

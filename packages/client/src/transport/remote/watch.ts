@@ -75,8 +75,8 @@ class Watch {
   #clusterId: bigint;
   readonly #backoff: Backoff;
   /**
-   * Number of revisions before `#next` that are requested again. If the store was compacted at exactly `#next`, etcd
-   * accepts the watch although it has already dropped that revision's deletions.
+   * Number of revisions before `#next` that are requested again, to detect compaction. If the store was compacted at
+   * exactly `#next`, etcd would accept the watch although it has dropped that revision's deletions.
    */
   #overlap: number;
   /** Whether the start revision has just come from a linearizable read, and so needs no check. */

@@ -72,7 +72,10 @@ export const protobufMessages: Messages = {
   },
 };
 
-/** A request as an operation of a transaction. `METHODS` maps its case to the method that sends it on its own. */
+/**
+ * A request in the form of a transaction operation. `METHODS` maps its `$case` to the RPC method that sends it on its
+ * own.
+ */
 export type WireRequest = NonNullable<RequestOp['request']>;
 
 export const METHODS = {
@@ -162,11 +165,11 @@ export function responseFromWire(
   revision = revisionOf(response),
 ): StoreResponse {
   const { kvs = [], more = false, count = 0n, deleted = 0n, succeeded = false, responses = [] } = response;
-  return { revision, kvs, more, count, deleted: Number(deleted), succeeded, read: responses.flatMap(rangesIn) };
+  return { revision, kvs, more, count, deleted: Number(deleted), succeeded, read: responses.flatMap(collectRanges) };
 }
 
-function rangesIn({ response }: ResponseOp): readonly RangeResponse[] {
-  if (response?.$case === 'responseTxn') return response.value.responses.flatMap(rangesIn);
+function collectRanges({ response }: ResponseOp): readonly RangeResponse[] {
+  if (response?.$case === 'responseTxn') return response.value.responses.flatMap(collectRanges);
   return response?.$case === 'responseRange' ? [response.value] : [];
 }
 
@@ -176,7 +179,7 @@ export interface StorePosition {
   readonly revision: number;
 }
 
-export function positionOf(response: Partial<WithHeader>): StorePosition {
+export function toStorePosition(response: Partial<WithHeader>): StorePosition {
   return { clusterId: response.header?.clusterId ?? 0n, revision: revisionOf(response) };
 }
 
