@@ -5,16 +5,16 @@ import { expect, it } from 'vitest';
 import { EtcdClient } from './etcd.ts';
 import { ScriptedServer } from './testing/scripted-server.ts';
 
-const PATIENT = { timeout: '60s' };
+const LONG_TIMEOUT = { timeout: '60s' };
 const KEY = { key: Buffer.from('a') };
 
 it('uses only the given addresses, and fails immediately when no member is reachable', async () => {
   const [given, listed] = [await ScriptedServer.start(), await ScriptedServer.start()];
   given.addresses = [`http://${listed.address}`];
   const client = new EtcdClient([given.address], { waitForReady: false });
-  expect(await client.call('read', 'range', KEY, PATIENT)).toMatchObject({ kvs: [], header: { revision: 10n } });
+  expect(await client.call('read', 'range', KEY, LONG_TIMEOUT)).toMatchObject({ kvs: [], header: { revision: 10n } });
   await given.close();
-  const error = await failureOf(client.call('write', 'put', KEY, PATIENT));
+  const error = await failureOf(client.call('write', 'put', KEY, LONG_TIMEOUT));
   expect(error).toMatchObject({ code: 'NoAnswer', outcome: 'notApplied' });
   expect(listed.connections).toBe(0);
   client.close();
@@ -30,7 +30,7 @@ it('serves stale reads from a member without a leader', async () => {
   await Promise.all(others.map((other) => other.close({ handOver: false })));
   const address = member.clientUrl ?? '';
   const client = new EtcdClient([address], { needsLeader: false });
-  expect(await client.call('read', 'range', { ...KEY, serializable: true }, PATIENT)).toMatchObject({ count: 1n });
+  expect(await client.call('read', 'range', { ...KEY, serializable: true }, LONG_TIMEOUT)).toMatchObject({ count: 1n });
   const strict = new EtcdClient([address], { waitForReady: false });
   // The member needs a moment to notice that the others are gone.
   await expect
@@ -41,7 +41,7 @@ it('serves stale reads from a member without a leader', async () => {
   await member.close();
 });
 
-it('watches from the very revision that the program names, which may be compacted', async () => {
+it('watches from exactly the requested revision, which may be the compacted one', async () => {
   const server = await ScriptedServer.start();
   const client = new EtcdClient([server.address]);
   const changes = client.watch({ ...KEY, rangeEnd: new Uint8Array(0) }, { from: 9 })[Symbol.asyncIterator]();

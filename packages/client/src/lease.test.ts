@@ -9,8 +9,8 @@ let clock = new VirtualClock();
 
 afterEach(() => clock.stop());
 
-/** `answer`: what the server does with each keep-alive. */
-function kept(answer: (signal: AbortSignal) => Promise<number>, more: Partial<KeepLeaseOptions> = {}) {
+/** Keeps a lease alive in virtual time. `respond` plays the server for each keep-alive. */
+function startLease(respond: (signal: AbortSignal) => Promise<number>, more: Partial<KeepLeaseOptions> = {}) {
   clock = new VirtualClock();
   const sent: number[] = [];
   let revoked = 0;
@@ -20,7 +20,7 @@ function kept(answer: (signal: AbortSignal) => Promise<number>, more: Partial<Ke
     clock,
     renew: (signal) => {
       sent.push(clock.monotonicMs());
-      return answer(signal);
+      return respond(signal);
     },
     revoke: async () => void revoked++,
     ...more,
@@ -28,7 +28,7 @@ function kept(answer: (signal: AbortSignal) => Promise<number>, more: Partial<Ke
   return { lease, sent, revocations: () => revoked };
 }
 
-function lossOf({ lost }: Lease): Promise<{ readonly atMs: number; readonly reason: unknown }> {
+function waitForLoss({ lost }: Lease): Promise<{ readonly atMs: number; readonly reason: unknown }> {
   return new Promise((resolve) => {
     lost.addEventListener('abort', () => resolve({ atMs: clock.monotonicMs(), reason: lost.reason as unknown }));
   });
@@ -36,52 +36,52 @@ function lossOf({ lost }: Lease): Promise<{ readonly atMs: number; readonly reas
 
 const never = (): Promise<number> => new Promise(() => undefined);
 
-test('is renewed every third of its time', async () => {
-  const { lease, sent } = kept(async () => TTL_MS);
+test('a lease is renewed after each third of its TTL', async () => {
+  const { lease, sent } = startLease(async () => TTL_MS);
   await clock.sleep(10_000);
   expect(sent).toEqual([3_000, 6_000, 9_000]);
   expect(lease.lost.aborted).toBe(false);
 });
 
 test('an unanswered keep-alive is retried after a tenth of the TTL, and the lease is lost after nine tenths', async () => {
-  const { lease, sent } = kept(never);
-  const { atMs, reason } = await lossOf(lease);
+  const { lease, sent } = startLease(never);
+  const { atMs, reason } = await waitForLoss(lease);
   expect(sent).toEqual([3_000, 3_900, 4_800, 5_700, 6_600, 7_500]);
   expect(atMs).toBe(8_100);
   expect(reason).toMatchObject({ code: 'LeaseLost' });
 });
 
 test('a keep-alive that fails is retried too', async () => {
-  const { lease, sent } = kept(async () => (sent.length === 1 ? Promise.reject(new Error('no route')) : TTL_MS));
+  const { lease, sent } = startLease(async () => (sent.length === 1 ? Promise.reject(new Error('no route')) : TTL_MS));
   await clock.sleep(7_000);
   expect(sent).toEqual([3_000, 3_900, 6_900]);
   expect(lease.lost.aborted).toBe(false);
 });
 
 test('counts the TTL from when a keep-alive was sent, not from its response', async () => {
-  const { lease } = kept(async () => {
+  const { lease } = startLease(async () => {
     if (clock.monotonicMs() > 3_000) return never();
     await clock.sleep(2_000);
     return TTL_MS;
   });
-  expect(await lossOf(lease)).toMatchObject({ atMs: 3_000 + 8_100 });
+  expect(await waitForLoss(lease)).toMatchObject({ atMs: 3_000 + 8_100 });
 });
 
-test('uses the time that the server granted', async () => {
-  const { sent } = kept(async () => 30_000);
+test('uses the TTL that the server granted', async () => {
+  const { sent } = startLease(async () => 30_000);
   await clock.sleep(14_000);
   expect(sent).toEqual([3_000, 13_000]);
 });
 
 test('without renewal, it expires after its TTL', async () => {
-  const { lease, sent } = kept(async () => TTL_MS, { isRenewed: false });
-  expect(await lossOf(lease)).toMatchObject({ atMs: 8_100 });
+  const { lease, sent } = startLease(async () => TTL_MS, { isRenewed: false });
+  expect(await waitForLoss(lease)).toMatchObject({ atMs: 8_100 });
   expect(sent).toEqual([]);
 });
 
 test('a lease that the server does not know is lost immediately', async () => {
-  const { lease } = kept(async () => 0);
-  expect(await lossOf(lease)).toMatchObject({ atMs: 3_000, reason: { code: 'LeaseLost' } });
+  const { lease } = startLease(async () => 0);
+  expect(await waitForLoss(lease)).toMatchObject({ atMs: 3_000, reason: { code: 'LeaseLost' } });
 });
 
 test.each([
@@ -100,7 +100,7 @@ test.each([
   ],
 ])('after a process pause, the first read of `%s` shows the loss', async (_, isLost) => {
   for (const pause of ['jump', 'jumpWall'] as const) {
-    const { lease, sent } = kept(async () => TTL_MS);
+    const { lease, sent } = startLease(async () => TTL_MS);
     await clock.sleep(3_500);
     expect(isLost(lease)).toBe(false);
     clock[pause](7_700);
@@ -111,7 +111,7 @@ test.each([
 });
 
 test('a closed lease is revoked once, is no longer renewed, and never counts as lost', async () => {
-  const { lease, sent, revocations } = kept(async () => TTL_MS);
+  const { lease, sent, revocations } = startLease(async () => TTL_MS);
   await Promise.all([lease.close(), lease.close()]);
   await lease[Symbol.asyncDispose]();
   await clock.sleep(60_000);
@@ -132,7 +132,7 @@ test('closing takes at most 2 s, rejects without a response, and can be retried;
 
 test('when the store closes, the lease is lost but not revoked', async () => {
   const closing = new AbortController();
-  const { lease, sent, revocations } = kept(async () => TTL_MS, { signal: closing.signal });
+  const { lease, sent, revocations } = startLease(async () => TTL_MS, { signal: closing.signal });
   const reason = new Error('closed');
   closing.abort(reason);
   expect(lease.lost.reason).toBe(reason);

@@ -8,27 +8,27 @@ import { PolderMember } from './polder.ts';
 const TIMEOUT_MS = 30_000;
 
 let member: Member;
-let asked: PolderMember;
+let client: PolderMember;
 
 beforeAll(async () => {
   member = await startMember({ name: 'm1', members: [{ name: 'm1', id: 1, clientPort: 0 }], logLevel: 'silent' });
-  asked = new PolderMember(member.clientUrl ?? '');
+  client = new PolderMember(member.clientUrl ?? '');
 });
 afterAll(() => member.close());
 
 it('writes and reads a register', async () => {
-  const written = await asked.askRegisters('write', { key: 'a', value: '1', level: 'eventual' }, TIMEOUT_MS);
+  const written = await client.askRegisters('write', { key: 'a', value: '1', level: 'eventual' }, TIMEOUT_MS);
   expect(written).toMatchObject({ type: 'answered', answer: { level: 'eventual', reached: [1] } });
-  const read = await asked.askRegisters('read', { key: 'a' }, TIMEOUT_MS);
+  const read = await client.askRegisters('read', { key: 'a' }, TIMEOUT_MS);
   expect(read).toMatchObject({ type: 'answered', answer: { value: '1' } });
 });
 
 it('changes the membership, and reports why a change was rejected', async () => {
-  const transferred = await asked.changeMembership({ type: 'transfer', to: 1 }, TIMEOUT_MS);
+  const transferred = await client.changeMembership({ type: 'transfer', to: 1 }, TIMEOUT_MS);
   expect(transferred).toEqual({ type: 'answered', answer: 1 });
   const remove = { type: 'change', changes: [{ type: 'remove', member: 9 }], waits: false } as const;
-  const refused = await asked.changeMembership(remove, TIMEOUT_MS);
-  expect(refused).toMatchObject({ type: 'refused', refusal: { outcome: 'notApplied' } });
+  const rejected = await client.changeMembership(remove, TIMEOUT_MS);
+  expect(rejected).toMatchObject({ type: 'refused', refusal: { outcome: 'notApplied' } });
 });
 
 it('reports whether a request without a response may have had an effect', async () => {

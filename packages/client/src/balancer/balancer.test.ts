@@ -16,15 +16,15 @@ interface Backend {
   readonly requests: string[];
 }
 
-async function backend(
-  answer: (request: IncomingMessage, response: ServerResponse, body: string) => void = (_, response) =>
+async function startBackend(
+  respond: (request: IncomingMessage, response: ServerResponse, body: string) => void = (_, response) =>
     response.end('ok'),
 ): Promise<Backend> {
   const requests: string[] = [];
   const listener: RequestListener = (request, response) => {
     requests.push(`${request.method} ${request.url}`);
     let body = '';
-    request.on('data', (part) => void (body += String(part))).on('end', () => answer(request, response, body));
+    request.on('data', (part) => void (body += String(part))).on('end', () => respond(request, response, body));
   };
   const server = createServer(listener).listen(0, '127.0.0.1');
   await once(server, 'listening');
@@ -35,7 +35,7 @@ async function backend(
   return { address: `127.0.0.1:${(server.address() as AddressInfo).port}`, requests };
 }
 
-/** An address where nobody listens. */
+/** Returns an address on which nothing listens. */
 async function closedAddress(): Promise<string> {
   const server = createServer().listen(0, '127.0.0.1');
   await once(server, 'listening');
@@ -46,12 +46,12 @@ async function closedAddress(): Promise<string> {
 }
 
 const status = (code: number) => (_: IncomingMessage, response: ServerResponse) => void response.writeHead(code).end();
-const breakOff = (request: IncomingMessage) => void request.socket.destroy();
-const all = (backends: readonly Backend[]) => backends.flatMap(({ requests }) => requests);
+const dropConnection = (request: IncomingMessage) => void request.socket.destroy();
+const allRequests = (backends: readonly Backend[]) => backends.flatMap(({ requests }) => requests);
 
 describe('fetch', () => {
   test('accepts a path, a URL or a request, and sends method, headers, query and body', async () => {
-    const { address, requests } = await backend((request, response, body) => {
+    const { address, requests } = await startBackend((request, response, body) => {
       response.setHeader('x-seen', String(request.headers['x-mine']));
       response.end(body);
     });
@@ -66,7 +66,7 @@ describe('fetch', () => {
   });
 
   test('copies its arguments when it is called, even if the second one is a Request', async () => {
-    const { address, requests } = await backend((request, response, body) =>
+    const { address, requests } = await startBackend((request, response, body) =>
       response.end(`${request.headers['x-mine']} ${body}`),
     );
     const api = balancer([address]);
@@ -85,54 +85,54 @@ describe('fetch', () => {
   test('does not resend a POST whose redirect leads to a closed port', async () => {
     const location = `http://${await closedAddress()}/`;
     const redirect = (_: IncomingMessage, response: ServerResponse) => void response.writeHead(303, { location }).end();
-    const backends = [await backend(redirect), await backend(redirect)];
+    const backends = [await startBackend(redirect), await startBackend(redirect)];
     const api = balancer(backends.map(({ address }) => address));
     await expect(api.fetch('/orders', { method: 'POST', body: '1' })).rejects.toThrow('fetch failed');
-    expect(all(backends)).toEqual(['POST /orders']);
+    expect(allRequests(backends)).toEqual(['POST /orders']);
   });
 
-  test('adds the path to that of the backend', async () => {
-    const { address, requests } = await backend();
+  test('appends the request path to the base path of the backend', async () => {
+    const { address, requests } = await startBackend();
     await balancer([`http://${address}/v1/`]).fetch('/users');
     expect(requests).toEqual(['GET /v1/users']);
   });
 
-  test('sends nothing without TLS that was meant for https', async () => {
-    const { address, requests } = await backend();
+  test('never sends an https request to a backend without TLS', async () => {
+    const { address, requests } = await startBackend();
     await expect(balancer([`http://${address}`]).fetch('https://api/')).rejects.toMatchObject({ code: 'Misused' });
     expect(requests).toEqual([]);
   });
 
   test('retries a failed GET once on each other backend', async () => {
-    const backends = await Promise.all([backend(status(503)), backend(breakOff), backend(status(500))]);
+    const backends = await Promise.all([startBackend(status(503)), startBackend(dropConnection), startBackend(status(500))]);
     const api = balancer(backends.map(({ address }) => address));
     await api.fetch('/').catch(() => {});
     expect(backends.map(({ requests }) => requests.length)).toEqual([1, 1, 1]);
   });
 
   test('returns the last response unread when no other backend is left', async () => {
-    const { address, requests } = await backend((_, response) => void response.writeHead(503).end('busy'));
+    const { address, requests } = await startBackend((_, response) => void response.writeHead(503).end('busy'));
     const response = await balancer([address]).fetch('/');
     expect([response.status, await response.text(), requests.length]).toEqual([503, 'busy', 1]);
   });
 
   test.each([
     ['an answer that does not prove it had no effect', status(503)],
-    ['a lost connection', breakOff],
-  ])('does not retry a POST after %s, unless the caller allows it', async (_, answer) => {
-    const backends = await Promise.all([backend(answer), backend(answer), backend(answer)]);
+    ['a lost connection', dropConnection],
+  ])('does not retry a POST after %s, unless the caller allows it', async (_, respond) => {
+    const backends = await Promise.all([startBackend(respond), startBackend(respond), startBackend(respond)]);
     const api = balancer(backends.map(({ address }) => address));
     await api.fetch('/', { method: 'POST', body: 'x' }).catch(() => {});
-    expect(all(backends)).toHaveLength(1);
+    expect(allRequests(backends)).toHaveLength(1);
     await api.fetch('/', { method: 'POST', body: 'x', idempotent: true }).catch(() => {});
-    expect(all(backends)).toHaveLength(4);
+    expect(allRequests(backends)).toHaveLength(4);
   });
 
   test.each([
-    ['was refused', async () => (await backend(status(429))).address],
+    ['was refused', async () => (await startBackend(status(429))).address],
     ['was never sent', closedAddress],
   ])('retries a POST that %s', async (_, bad) => {
-    const good = await backend();
+    const good = await startBackend();
     const api = balancer([await bad(), await bad(), good.address]);
     for (let call = 0; call < 10; call++) {
       expect((await api.fetch('/', { method: 'POST', body: 'x' })).status).toBe(200);
@@ -141,15 +141,15 @@ describe('fetch', () => {
   });
 
   test('never retries a request whose body is a stream', async () => {
-    const backends = await Promise.all([backend(status(429)), backend(status(429))]);
+    const backends = await Promise.all([startBackend(status(429)), startBackend(status(429))]);
     const api = balancer(backends.map(({ address }) => address));
     const init = { method: 'POST', body: new Blob(['x']).stream(), duplex: 'half', idempotent: true } as const;
     expect((await api.fetch('/', init)).status).toBe(429);
-    expect(all(backends)).toHaveLength(1);
+    expect(allRequests(backends)).toHaveLength(1);
   });
 
-  test("aborts with the caller's signal, before and after the headers, and does not count that against a backend", async () => {
-    const { address } = await backend((request, response) => {
+  test("aborts on the caller's signal, before or after the headers, without counting a backend failure", async () => {
+    const { address } = await startBackend((request, response) => {
       if (request.url === '/body') response.write('begin');
     });
     const api = balancer([address]);
@@ -206,7 +206,7 @@ describe('registered services', () => {
   }
 
   test('calls wait for the first list, and follow its changes', async () => {
-    const [first, second] = [await backend(), await backend()];
+    const [first, second] = [await startBackend(), await startBackend()];
     const { push, source } = services();
     using api = balancer(source);
     const call = api.fetch('/');
@@ -219,17 +219,17 @@ describe('registered services', () => {
     expect([first.requests.length, second.requests.length]).toEqual([1, 1]);
   });
 
-  test('one without an address gets no calls, is reported, and does not disturb the others', async () => {
+  test('a service without a valid address is skipped and reported, and does not affect the others', async () => {
     const { push, source } = services();
-    const refused: unknown[] = [];
-    using api = balancer(source, { onInvalid: (error) => refused.push(error) });
+    const invalidErrors: unknown[] = [];
+    using api = balancer(source, { onInvalid: (error) => invalidErrors.push(error) });
     await push({ address: 'a:1' }, { port: 7 }, null, { address: 'ftp://b' });
     await api.ready();
     expect(api.addresses).toEqual(['a:1']);
-    expect(refused).toHaveLength(3);
+    expect(invalidErrors).toHaveLength(3);
   });
 
-  test('the last list stays if no more lists arrive, and the program learns of it', async () => {
+  test('if the source fails, the last list stays in use and `lost` is aborted', async () => {
     const { push, end, source } = services();
     using api = balancer(source);
     await push({ address: 'a:1' });

@@ -17,15 +17,15 @@ afterEach(() => {
   for (const cleanup of cleanups.splice(0).reverse()) cleanup();
 });
 
-const asIs = (bytes: Buffer): Buffer => bytes;
+const identity = (bytes: Buffer): Buffer => bytes;
 const method = (name: string, responseStream = false): MethodDefinition<Buffer, Buffer> => ({
   path: `/test.Echo/${name}`,
   requestStream: false,
   responseStream,
-  requestSerialize: asIs,
-  requestDeserialize: asIs,
-  responseSerialize: asIs,
-  responseDeserialize: asIs,
+  requestSerialize: identity,
+  requestDeserialize: identity,
+  responseSerialize: identity,
+  responseDeserialize: identity,
 });
 const service = { say: method('Say'), follow: method('Follow', true) };
 
@@ -35,12 +35,12 @@ interface Backend {
   readonly stop: () => void;
 }
 
-async function backend(code = status.OK): Promise<Backend> {
+async function startBackend(code = status.OK): Promise<Backend> {
   const server = new Server();
   const state = { address: '', calls: 0, stop: () => server.forceShutdown() };
-  const say: handleUnaryCall<Buffer, Buffer> = (call, answer) => {
+  const say: handleUnaryCall<Buffer, Buffer> = (call, callback) => {
     state.calls++;
-    answer(code === status.OK ? null : { code }, call.request);
+    callback(code === status.OK ? null : { code }, call.request);
   };
   server.addService(service, {
     say,
@@ -63,15 +63,15 @@ function connect(backends: Balancer, idempotent: readonly string[] = []): Client
 /** Resolves with the status code. */
 function say(client: Client): Promise<number> {
   return new Promise((resolve) => {
-    const answer = (error: ServiceError | null) => resolve(error?.code ?? status.OK);
-    client.makeUnaryRequest('/test.Echo/Say', asIs, asIs, Buffer.from('hello'), answer);
+    const callback = (error: ServiceError | null) => resolve(error?.code ?? status.OK);
+    client.makeUnaryRequest('/test.Echo/Say', identity, identity, Buffer.from('hello'), callback);
   });
 }
 
 const calls = (backends: readonly Backend[]) => backends.map((each) => each.calls);
 
 test('calls go to all backends, and to new ones as they are registered', async () => {
-  const backends = await Promise.all([backend(), backend(), backend()]);
+  const backends = await Promise.all([startBackend(), startBackend(), startBackend()]);
   const addresses = backends.map(({ address }) => address);
   const api = balancer(addresses.slice(0, 2));
   const client = connect(api);
@@ -84,7 +84,7 @@ test('calls go to all backends, and to new ones as they are registered', async (
 });
 
 test('an idempotent call is retried once on each other backend, and no other call is retried', async () => {
-  const backends = await Promise.all([1, 2, 3].map(() => backend(status.UNAVAILABLE)));
+  const backends = await Promise.all([1, 2, 3].map(() => startBackend(status.UNAVAILABLE)));
   const api = balancer(backends.map(({ address }) => address));
   expect(await say(connect(api))).toBe(status.UNAVAILABLE);
   expect(calls(backends).reduce((sum, each) => sum + each)).toBe(1);
@@ -94,7 +94,7 @@ test('an idempotent call is retried once on each other backend, and no other cal
 });
 
 test('calls avoid a backend that fails, and one that cannot be reached', async () => {
-  const [good, bad, gone] = [await backend(), await backend(status.INTERNAL), await backend()];
+  const [good, bad, gone] = [await startBackend(), await startBackend(status.INTERNAL), await startBackend()];
   gone.stop();
   const client = connect(balancer([good.address, bad.address, gone.address]));
   for (let call = 0; call < 100; call++) await say(client);
@@ -102,10 +102,10 @@ test('calls avoid a backend that fails, and one that cannot be reached', async (
   expect(good.calls).toBe(100 - bad.calls);
 });
 
-test('an open stream does not count as a call that waits', async () => {
-  const { address } = await backend();
+test('an open stream does not count as a call in flight', async () => {
+  const { address } = await startBackend();
   const api = balancer([address]);
-  const stream = connect(api).makeServerStreamRequest('/test.Echo/Follow', asIs, asIs, Buffer.from(''));
+  const stream = connect(api).makeServerStreamRequest('/test.Echo/Follow', identity, identity, Buffer.from(''));
   const ended = new Promise((resolve) => stream.on('error', resolve));
   await new Promise((resolve) => stream.once('data', resolve));
   expect(api.status()).toMatchObject([{ calls: 0 }]);
@@ -113,6 +113,6 @@ test('an open stream does not count as a call that waits', async () => {
   await ended;
 });
 
-test('without backends, calls fail and say why', async () => {
+test('without backends, calls fail with UNAVAILABLE', async () => {
   expect(await say(connect(balancer([])))).toBe(status.UNAVAILABLE);
 });

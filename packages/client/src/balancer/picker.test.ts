@@ -51,7 +51,7 @@ test('calls spread evenly over equal backends', () => {
   expect([...counts.values()].every((count) => count > 700 && count < 1_300)).toBe(true);
 });
 
-test('calls that come one at a time reach every backend too', () => {
+test('sequential calls also reach every backend', () => {
   const counts = serve(fleet(2), 2_000, 5, () => ({ tookMs: 2 }));
   expect([...counts.values()].every((count) => count > 700)).toBe(true);
   expect(counts.size).toBe(2);
@@ -63,7 +63,7 @@ test('a slow and a failing backend among a hundred get almost no calls', () => {
     ['b7', { tookMs: 0.1, fails: true }],
   ]);
   const counts = serve(fleet(100), 50_000, 1, (address) => behaviours.get(address) ?? { tookMs: 10 });
-  // Their even share would be 500 calls each.
+  // An even split would give each of them 500 calls.
   expect(counts.get('b3') ?? 0).toBeLessThan(50);
   expect(counts.get('b7') ?? 0).toBeLessThan(50);
 });
@@ -81,7 +81,7 @@ test('a backend that was slow is tried again, and gets its share once it is fast
   expect(counts.get('b0') ?? 0).toBeGreaterThan(500);
 });
 
-test('a new backend gets a tenth of its share first, and all of it later', () => {
+test('slow start gives a new backend a tenth of its share at first, and its full share later', () => {
   const service = fleet(10);
   serve(service, 1_000, 1, () => ({ tookMs: 10 }));
   service.choice.set(addresses(11));
@@ -92,7 +92,7 @@ test('a new backend gets a tenth of its share first, and all of it later', () =>
   expect(later.get('b10') ?? 0).toBeGreaterThan(600);
 });
 
-test('five failures in a row eject a backend, and after its return one is enough', () => {
+test('five consecutive failures eject a backend, and a single one ejects it again after reinstatement', () => {
   const { platform, choice } = fleet(9);
   for (const address of addresses(9)) choice.pick((each) => each === address)?.end('succeeded');
   fail(choice, 'b1', 4);
@@ -107,24 +107,24 @@ test('five failures in a row eject a backend, and after its return one is enough
   expect(ejected(choice)).toEqual(['b1']);
 });
 
-test('never more than a third is ejected, whatever happens', () => {
+test('at most a third of the backends are ejected at any time', () => {
   const { platform, choice } = fleet(30);
-  const below = (limit: number) => Math.floor(platform.random() * limit);
+  const randomBelow = (limit: number) => Math.floor(platform.random() * limit);
   const open: Picked[] = [];
-  let most = 0;
+  let maxEjected = 0;
   for (let step = 0; step < 20_000; step++) {
-    if (below(500) === 0) choice.set(addresses(1 + below(30)));
+    if (randomBelow(500) === 0) choice.set(addresses(1 + randomBelow(30)));
     const picked = choice.pick();
     if (picked !== null) open.push(picked);
-    // The lower half fails mostly, so that the failures are not common to all.
-    const ended = open.splice(below(open.length), 1)[0];
-    ended?.end(Number(ended.address.slice(1)) < 15 && below(10) > 0 ? 'failed' : 'succeeded');
-    platform.advanceSynchronously(below(20));
-    most = Math.max(most, ejected(choice).length);
+    // Only the first half of the backends fails, most of the time, so that they count as outliers.
+    const ended = open.splice(randomBelow(open.length), 1)[0];
+    ended?.end(Number(ended.address.slice(1)) < 15 && randomBelow(10) > 0 ? 'failed' : 'succeeded');
+    platform.advanceSynchronously(randomBelow(20));
+    maxEjected = Math.max(maxEjected, ejected(choice).length);
     const status = choice.status();
     expect(ejected(choice).length).toBeLessThanOrEqual(Math.floor(status.length / 3));
   }
-  expect(most).toBeGreaterThan(0);
+  expect(maxEjected).toBeGreaterThan(0);
 });
 
 test('if all backends fail, none is an outlier', () => {

@@ -1,4 +1,4 @@
-/** What a page can do, in Node. `test/browser/chromium` tries it in a browser. */
+/** Tests the browser client in Node. `test/browser/chromium` tests it in a real browser. */
 import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
 import { failureOf } from '@polder/test-support/failure';
@@ -37,7 +37,7 @@ it('reads, writes and deletes strings and bytes', async () => {
   expect(await store.delete({ prefix: 'a/' })).toEqual({ revision: revision + 2, deleted: 2 });
 });
 
-it('executes transactions, also as a function', async () => {
+it('executes transactions with txn and with transact', async () => {
   const create = () => store.txn([key('t').isAbsent()], [put('t', '1'), get('t')], [get('t'), del('t')]);
   expect(await create()).toMatchObject({ succeeded: true, read: [{ entries: [{ text: '1' }] }] });
   expect(await create()).toMatchObject({ succeeded: false, read: [{ entries: [{ text: '1' }] }] });
@@ -53,7 +53,7 @@ it('executes transactions, also as a function', async () => {
   expect(await add()).toEqual(['4']);
 });
 
-it('keeps values and lists at hand', async () => {
+it('keeps the results of value and follow up to date', async () => {
   const parse = (json: unknown) => Number(json);
   await using limit = await store.value('limit', { parse, initial: 5 });
   expect(limit.value).toBe(5);
@@ -76,7 +76,7 @@ it('fails over if a member does not respond, and reports why if none does', asyn
   );
 });
 
-it('moves on when its member is gone: a write may be lost with it, and watches miss nothing', async () => {
+it('fails over from a lost member: a write has an unknown outcome, and watches miss nothing', async () => {
   const { targetPort } = server.proxy;
   const deadPort = await freePort();
   const [first, second] = [await FaultyProxy.start(targetPort), await FaultyProxy.start(deadPort)];
@@ -95,20 +95,20 @@ it('moves on when its member is gone: a write may be lost with it, and watches m
 });
 
 it('rejects, by name, the recipes that a page cannot use', async () => {
-  const refusal = { code: 'Misused', outcome: 'notApplied' };
-  expect(await failureOf(store.lease({ ttl: '5s' }))).toMatchObject(refusal);
+  const misuseError = { code: 'Misused', outcome: 'notApplied' };
+  expect(await failureOf(store.lease({ ttl: '5s' }))).toMatchObject(misuseError);
   expect(() => (store as unknown as { lock(name: string): void }).lock('a')).toThrow('"lock" is not available');
-  expect(await failureOf(connect([url], { tls: {} } as never))).toMatchObject(refusal);
-  expect(await failureOf(connect(['10.0.0.1:2379']))).toMatchObject(refusal);
+  expect(await failureOf(connect([url], { tls: {} } as never))).toMatchObject(misuseError);
+  expect(await failureOf(connect(['10.0.0.1:2379']))).toMatchObject(misuseError);
   const ended = new AbortController();
   const watches = Array.from({ length: 6 }, () => store.watch('w', { signal: ended.signal })[Symbol.asyncIterator]());
   const next = watches.map((watch) => watch.next());
-  expect(await failureOf(next[5] as Promise<unknown>)).toMatchObject(refusal);
+  expect(await failureOf(next[5] as Promise<unknown>)).toMatchObject(misuseError);
   ended.abort();
   await Promise.all(next.slice(0, 5));
 });
 
-it('is at most 16 kB, minified and compressed, and needs nothing of Node', async () => {
+it('is at most 16 kB, minified and compressed, and uses no Node APIs', async () => {
   const input = fileURLToPath(new URL('./index.ts', import.meta.url));
   const bundle = await rolldown({ input, platform: 'browser' });
   const { output } = await bundle.generate({ minify: true });
@@ -117,7 +117,7 @@ it('is at most 16 kB, minified and compressed, and needs nothing of Node', async
   expect(code).not.toMatch(/node:|\bBuffer\b|\bprocess\./);
 });
 
-// Last, because the other tests have no user.
+// This test must be last, because it enables authentication and the other tests do not log in.
 it('logs in, and logs in again when its token has expired', async () => {
   await server.guard();
   expect(await failureOf(connect([url]))).toMatchObject({ code: 'Unauthenticated' });

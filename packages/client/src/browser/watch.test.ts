@@ -1,4 +1,4 @@
-/** Watches through JSON promise the same as those over gRPC. Needs etcd (Debian: etcd-server). */
+/** Watches over JSON meet the same contract as those over gRPC. Needs etcd (Debian: etcd-server). */
 
 import { watchContract } from '@polder/test-support/contracts/watch-contract';
 import { startEtcd, startPolder } from '@polder/test-support/proxied-server';

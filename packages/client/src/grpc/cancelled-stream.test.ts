@@ -5,7 +5,7 @@ import { setImmediate as turn } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { GrpcClient } from './client.ts';
 
-test('a stream may be cancelled right after it began on a connection that had just been lost', async () => {
+test('cancelling a stream that was just opened on a lost connection raises no error', async () => {
   const server = createServer();
   const connected = once(server, 'session') as Promise<[ServerHttp2Session]>;
   await once(server.listen(0, '127.0.0.1'), 'listening');
@@ -18,7 +18,7 @@ test('a stream may be cancelled right after it began on a connection that had ju
   const next = client.stream('/a.B/C', new Uint8Array(0), { signal: cancelled.signal }).next();
   cancelled.abort();
   expect(await next).toEqual({ done: true, value: undefined });
-  // An error without a listener would come now, and fail the run.
+  // An unhandled error event would fire now, and fail the run.
   await turn();
   server.close();
 });

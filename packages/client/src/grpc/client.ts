@@ -7,7 +7,7 @@ import { type StreamOptions, streamCall } from './client-stream.ts';
 import { DETAILS_TRAILER, decodeDetails } from './details.ts';
 import { frameMessage } from './frame.ts';
 import { clientTiming, KeepAlive, onTooManyPings } from './keep-alive.ts';
-import { ASKS_FOR_CERTIFICATE, MAY_DISTRUST, explainTlsFailure } from './reasons.ts';
+import { ASKS_FOR_CERTIFICATE, MAY_DISTRUST, whyNotTrusted } from './reasons.ts';
 import { decodeGrpcMessage, formatGrpcTimeout, GrpcCode, GrpcError } from './status.ts';
 
 /** Number of event-loop iterations needed to read a short response. */
@@ -261,7 +261,7 @@ export function afterPendingIo(callback: () => void, ticks = READ_TICKS): void {
 
 function describeConnectFailure(cause: Error, tls: ClientCredentials | undefined): string {
   const hasCertificate = tls?.cert !== undefined;
-  const reason = explainTlsFailure(cause);
+  const reason = whyNotTrusted(cause);
   // Go servers send this alert if they require a client certificate and get none.
   if (!hasCertificate && /ALERT_BAD_CERTIFICATE/.test(Object(cause).code)) return ASKS_FOR_CERTIFICATE;
   if (reason !== null) return reason;

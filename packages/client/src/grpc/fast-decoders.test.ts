@@ -29,18 +29,18 @@ const responses: TxnResponse['responses'] = [
   { response: { $case: 'responsePut', value: { header, prevKv: undefined } } },
   { response: undefined },
 ];
-const watched: WatchResponse = {
+const watchResponse: WatchResponse = {
   ...WatchResponse.decode(new Uint8Array(0)),
   header,
   watchId: 3n,
   events: [{ type: 1, kv, prevKv: kv }],
 };
 
-function caseOf<T>(name: string, codec: MessageFns<T>, decode: (message: Uint8Array) => T, response: T) {
+function createCase<T>(name: string, codec: MessageFns<T>, decode: (message: Uint8Array) => T, response: T) {
   return { name, message: codec.encode(response).finish(), response, decode, decodeGenerated: codec.decode };
 }
 
-function outcomeOf(decode: (message: Uint8Array) => unknown, message: Uint8Array): unknown {
+function tryDecode(decode: (message: Uint8Array) => unknown, message: Uint8Array): unknown {
   try {
     return decode(message);
   } catch (error) {
@@ -51,10 +51,10 @@ function outcomeOf(decode: (message: Uint8Array) => unknown, message: Uint8Array
 afterEach(() => vi.restoreAllMocks());
 
 describe.each([
-  caseOf('Range', RangeResponse, decodeRangeResponse, range),
-  caseOf('DeleteRange', DeleteRangeResponse, decodeDeleteRangeResponse, { header, deleted: 1n, prevKvs: [kv] }),
-  caseOf('Txn', TxnResponse, decodeTxnResponse, { header, succeeded: true, responses }),
-  caseOf('Watch', WatchResponse, decodeWatchResponse, watched),
+  createCase('Range', RangeResponse, decodeRangeResponse, range),
+  createCase('DeleteRange', DeleteRangeResponse, decodeDeleteRangeResponse, { header, deleted: 1n, prevKvs: [kv] }),
+  createCase('Txn', TxnResponse, decodeTxnResponse, { header, succeeded: true, responses }),
+  createCase('Watch', WatchResponse, decodeWatchResponse, watchResponse),
 ])('the fast decoder of $name', ({ message, response, decode, decodeGenerated }) => {
   it('decodes usual pairs without the generated decoder', () => {
     const generated = vi.spyOn(KeyValue, 'decode');
@@ -66,7 +66,7 @@ describe.each([
     for (let at = 0; at < message.length; at++) {
       for (const byte of [0, 1, 10, 18, 24, 56, 120]) {
         const changed = message.with(at, byte);
-        expect(outcomeOf(decode, changed)).toEqual(outcomeOf(decodeGenerated, changed));
+        expect(tryDecode(decode, changed)).toEqual(tryDecode(decodeGenerated, changed));
       }
     }
   });

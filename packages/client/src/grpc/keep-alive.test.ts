@@ -44,7 +44,7 @@ afterEach(() => {
   server.close();
 });
 
-function pinged(count: number): Promise<void> {
+function waitForPings(count: number): Promise<void> {
   return new Promise((resolve) => {
     onPing = () => {
       if (pings >= count) resolve();
@@ -57,14 +57,14 @@ test('a connection stays open while the peer responds, and is pinged only while 
   const [first, second] = [keepAlive.hold(), keepAlive.hold()];
   first();
   first();
-  await pinged(5);
+  await waitForPings(5);
   expect(client.destroyed).toBe(false);
   second();
   const before = pings;
-  // The time of five unanswered pings.
+  // Waits for five ping intervals, in which the first KeepAlive must send no ping.
   const other = new KeepAlive(client, { everyMs: 5 * TIMING.everyMs, withinMs: 10 });
   other.hold();
-  await pinged(before + 1);
+  await waitForPings(before + 1);
   expect(pings).toBe(before + 1);
 });
 
@@ -75,8 +75,8 @@ test('a connection is closed if the peer stops responding, and calls in flight f
   call.on('error', (error) => errors.push(error));
   client.on('error', () => undefined);
   new KeepAlive(client, TIMING).hold();
-  await pinged(1);
-  // A paused process reads nothing, but its system keeps the connection.
+  await waitForPings(1);
+  // A paused process reads nothing, but its kernel keeps the connection open.
   (accepted as unknown as { _handle: { readStop(): void } })._handle.readStop();
   await failed;
   expect(errors).toMatchObject([{ code: 14, message: expect.stringContaining('has been unresponsive') }]);

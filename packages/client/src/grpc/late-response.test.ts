@@ -20,8 +20,8 @@ test('a response that arrived in time does not time out, even if the event loop 
   const client = await GrpcClient.connect('127.0.0.1', (server.address() as AddressInfo).port, 60_000);
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
   try {
-    const answer = await client.call('/a.B/C', new Uint8Array(0), { timeoutMs: TIMEOUT_MS });
-    expect(Buffer.from(answer).toString()).toBe('done');
+    const response = await client.call('/a.B/C', new Uint8Array(0), { timeoutMs: TIMEOUT_MS });
+    expect(Buffer.from(response).toString()).toBe('done');
   } finally {
     vi.useRealTimers();
     await client.close();

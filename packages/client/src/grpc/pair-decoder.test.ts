@@ -20,13 +20,13 @@ const pair: fc.Arbitrary<KeyValue> = fc.record({
 it('a response contains the pairs that were encoded', () => {
   fc.assert(
     fc.property(fc.array(pair), (kvs) => {
-      const answer: RangeResponse = { header: undefined, kvs, more: true, count: 9n };
-      expect(decodeRangeResponse(RangeResponse.encode(answer).finish())).toEqual(answer);
+      const response: RangeResponse = { header: undefined, kvs, more: true, count: 9n };
+      expect(decodeRangeResponse(RangeResponse.encode(response).finish())).toEqual(response);
     }),
   );
 });
 
-it('decodes pairs as a store writes them, and reads nothing of others', () => {
+it('decodes well-formed pairs, and consumes no bytes of truncated or unusual ones', () => {
   const known: KeyValue = {
     key: Uint8Array.of(7),
     createRevision: 2n ** 40n,

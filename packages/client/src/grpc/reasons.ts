@@ -27,7 +27,7 @@ const REASONS: readonly (readonly [RegExp, string])[] = [
 ];
 
 /** Explains a TLS failure. Returns null if the error has another cause. */
-export function explainTlsFailure(error: unknown): string | null {
+export function whyNotTrusted(error: unknown): string | null {
   const { code, host, cert } = (error ?? {}) as {
     code?: unknown;
     host?: string;

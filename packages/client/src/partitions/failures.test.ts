@@ -34,7 +34,7 @@ async function twoClusters() {
   return { servers, clients, store, setFault };
 }
 
-async function keysOf(store: Store, prefix = ''): Promise<string[]> {
+async function listKeys(store: Store, prefix = ''): Promise<string[]> {
   const { entries } = await store.range({ prefix });
   return entries.map(({ key }) => key).filter((key) => key !== PARTITION_KEY);
 }
@@ -48,7 +48,7 @@ describe('a lease on several clusters', () => {
     expect(entries).toHaveLength(3);
     expect(new Set(entries.map((entry) => entry.lease)).size).toBe(1);
     await lease[Symbol.asyncDispose]();
-    expect(await keysOf(store)).toEqual([]);
+    expect(await listKeys(store)).toEqual([]);
   });
 
   test('is requested again after a failed grant', async () => {
@@ -58,7 +58,7 @@ describe('a lease on several clusters', () => {
     expect(await failureOf(store.put(`${A}/1`, '', { lease }))).toMatchObject({ code: 'NoLeader' });
     setFault(() => 'none');
     await store.put(`${A}/1`, '', { lease });
-    expect(await keysOf(store)).toEqual([`${A}/1`]);
+    expect(await listKeys(store)).toEqual([`${A}/1`]);
   });
 
   test('is lost as soon as one cluster loses its part', async () => {
@@ -72,7 +72,7 @@ describe('a lease on several clusters', () => {
     expect(await failureOf(store.put(`${A}/2`, '', { lease }))).toMatchObject({ code: 'LeaseLost' });
   });
 
-  test('deletes its keys on close although a grant that is in flight on another cluster fails', async () => {
+  test('deletes its keys on close even if a pending grant on another cluster fails', async () => {
     const { store, setFault } = await twoClusters();
     const lease = await store.lease({ ttl: '10s' });
     await store.put(`${A}/1`, '', { lease });
@@ -81,7 +81,7 @@ describe('a lease on several clusters', () => {
     await lease[Symbol.asyncDispose]();
     expect(await write).toMatchObject({ code: 'Timeout' });
     await clock.sleep(60_000);
-    expect(await keysOf(store)).toEqual([]);
+    expect(await listKeys(store)).toEqual([]);
   });
 });
 
@@ -93,7 +93,7 @@ describe('a transaction', () => {
     await store.transact(async (t) => {
       for (const { key } of await t.range({ prefix: `${B}/` })) if (key.endsWith('1')) t.delete(key);
     });
-    expect(await keysOf(store)).toEqual([`${A}/1`, `${B}/2`].sort());
+    expect(await listKeys(store)).toEqual([`${A}/1`, `${B}/2`].sort());
   });
 
   test.each(['range', 'delete'])('writes nothing if a later %s is on another cluster', async (call) => {
@@ -104,7 +104,7 @@ describe('a transaction', () => {
       else t.delete(`${B}/1`);
     });
     expect(await failureOf(result)).toMatchObject({ code: 'Misused' });
-    expect(await keysOf(store)).toEqual([]);
+    expect(await listKeys(store)).toEqual([]);
   });
 });
 
@@ -136,7 +136,7 @@ test('repartition moves more keys and bytes than fit into one transaction', asyn
   const keys = Array.from({ length: 250 }, (_, index) => `${B}/${index}`).sort();
   for (const [index, key] of keys.entries()) await old.put(key, index < 4 ? 'x'.repeat(600_000) : key);
   expect(await repartition([old, added], {}, clock)).toBe(250);
-  expect([await keysOf(old), await keysOf(added)]).toEqual([[], keys]);
+  expect([await listKeys(old), await listKeys(added)]).toEqual([[], keys]);
 });
 
 describe('merged streams', () => {

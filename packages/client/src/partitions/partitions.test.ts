@@ -18,37 +18,37 @@ beforeEach(() => {
 });
 afterEach(() => clock.stop());
 
-/** Clients of the clusters with these numbers, as another process would open them. */
-const clients = (...numbers: readonly number[]): Store[] =>
+/** Opens new clients for the clusters with these indexes, as another process would. */
+const openClients = (...numbers: readonly number[]): Store[] =>
   numbers.map((number) => {
     const server = clusters[number] as VirtualServer;
     return withRecipes(embeddedStore(server.connect(), { clock }), clock) as Store;
   });
 
-const home = (name: string, count = 2) => partitionOf(new TextEncoder().encode(name), count);
-/** First segments on cluster 0 and on cluster 1 of two. */
-const [A, B] = [0, 1].map((cluster) => ['a', 'b', 'c', 'd', 'e', 'f'].find((name) => home(name) === cluster) ?? '');
+const clusterIndex = (name: string, count = 2) => partitionOf(new TextEncoder().encode(name), count);
+/** First segments that hash to cluster 0 and to cluster 1, given two clusters. */
+const [A, B] = [0, 1].map((cluster) => ['a', 'b', 'c', 'd', 'e', 'f'].find((name) => clusterIndex(name) === cluster) ?? '');
 
 test('the cluster of a key never changes', () => {
-  // Stored data depends on these figures.
-  expect(['', 'a', 'a/b', 'services/api/1', 'queues/x', 'müller/1'].map((name) => home(name, 5))).toEqual([
+  // Stored data depends on these values.
+  expect(['', 'a', 'a/b', 'services/api/1', 'queues/x', 'müller/1'].map((name) => clusterIndex(name, 5))).toEqual([
     1, 4, 4, 1, 2, 2,
   ]);
 });
 
 test('segments spread evenly, and another cluster takes over only its share', () => {
   const names = Array.from({ length: 10_000 }, (_, index) => `segment-${index}`);
-  const counts = [0, 1, 2, 3].map((cluster) => names.filter((name) => home(name, 4) === cluster).length);
+  const counts = [0, 1, 2, 3].map((cluster) => names.filter((name) => clusterIndex(name, 4) === cluster).length);
   expect(Math.min(...counts)).toBeGreaterThan(2_300);
-  for (const name of names) expect([home(name, 3), 3]).toContain(home(name, 4));
+  for (const name of names) expect([clusterIndex(name, 3), 3]).toContain(clusterIndex(name, 4));
 });
 
 describe('calls', () => {
   test('reach the cluster of the first segment', async () => {
-    const store = await partitioned(clients(0, 1));
+    const store = await partitioned(openClients(0, 1));
     await store.put(`${A}/1`, 'x');
     await store.put(`${B}/1`, 'y');
-    const texts = clients(0, 1).map(async (each) => {
+    const texts = openClients(0, 1).map(async (each) => {
       const { entries } = await each.range({ from: 'a', to: 'g' });
       return entries.map((entry) => entry.text).join();
     });
@@ -57,8 +57,8 @@ describe('calls', () => {
     expect(await store.delete({ prefix: `${B}/` })).toMatchObject({ deleted: 1 });
   });
 
-  test('a range over several clusters is sorted, in pages, and has only the keys of the program', async () => {
-    const store = await partitioned(clients(0, 1, 2));
+  test('a range over several clusters is sorted, can be paged, and hides the partition key', async () => {
+    const store = await partitioned(openClients(0, 1, 2));
     const keys = Array.from({ length: 50 }, (_, index) => `${String.fromCharCode(97 + (index % 26))}${index}/x`).sort();
     for (const name of keys) await store.put(name, '');
     expect((await store.range({ prefix: '' })).entries.map((entry) => entry.key)).toEqual(keys);
@@ -73,7 +73,7 @@ describe('calls', () => {
   });
 
   test('a call that needs a single revision is rejected across clusters, with the reason and without effect', async () => {
-    const store = await partitioned(clients(0, 1));
+    const store = await partitioned(openClients(0, 1));
     await store.put(`${A}/1`, 'x');
     const calls = [
       store.txn([key(`${A}/1`).exists()], [put(`${B}/1`, 'y')]),
@@ -96,7 +96,7 @@ describe('calls', () => {
   });
 
   test('transactions work within a first segment', async () => {
-    const store = await partitioned(clients(0, 1));
+    const store = await partitioned(openClients(0, 1));
     for (const segment of [A, B]) {
       await store.txn([key(`${segment}/1`).isAbsent()], [put(`${segment}/1`, '1')], [get(`${segment}/1`)]);
       await store.transact(async (t) => t.put(`${segment}/1`, `${(await t.get(`${segment}/1`))?.text}2`));
@@ -104,8 +104,8 @@ describe('calls', () => {
     }
     await store.transact(async (t) => t.include(key(`${B}/1`).exists(), put(`${B}/1`, '3')));
     expect((await store.get(`${B}/1`)).entry?.text).toBe('3');
-    const apart = store.transact(async (t) => t.include(key(`${A}/1`).exists(), put(`${B}/1`, '4')));
-    expect(await failureOf(apart)).toMatchObject({ code: 'Misused' });
+    const crossCluster = store.transact(async (t) => t.include(key(`${A}/1`).exists(), put(`${B}/1`, '4')));
+    expect(await failureOf(crossCluster)).toMatchObject({ code: 'Misused' });
     expect(await store.transact(async () => 7)).toBe(7);
     const notAsync = (t: Transaction): Promise<void> => {
       t.put(`${A}/2`, 'x');
@@ -117,7 +117,7 @@ describe('calls', () => {
   });
 
   test('a lease deletes its keys on all clusters', async () => {
-    const store = await partitioned(clients(0, 1));
+    const store = await partitioned(openClients(0, 1));
     const lease = await store.lease({ ttl: '10s' });
     await store.put(`${A}/1`, '', { lease });
     await store.txn([], [put(`${B}/1`, '', { lease })]);
@@ -129,8 +129,8 @@ describe('calls', () => {
 });
 
 describe('watch and follow', () => {
-  test('a watch reports the changes of all clusters, and keeps those of a transaction together', async () => {
-    const store = await partitioned(clients(0, 1));
+  test('a watch reports the changes of all clusters, and keeps each transaction contiguous', async () => {
+    const store = await partitioned(openClients(0, 1));
     const changes = store.watch({ prefix: '' });
     const writes = Array.from({ length: 20 }, async (_, index) => {
       for (const segment of [A, B])
@@ -150,7 +150,7 @@ describe('watch and follow', () => {
   });
 
   test('follow yields the entries of all clusters, then each change', async () => {
-    const store = await partitioned(clients(0, 1));
+    const store = await partitioned(openClients(0, 1));
     await store.put(`${A}/1`, 'x');
     await store.put(`${B}/1`, 'y');
     const sizes: number[] = [];
@@ -163,8 +163,8 @@ describe('watch and follow', () => {
   });
 });
 
-test('locks, elections, the registry and queues work on top', async () => {
-  const [store, other] = [await partitioned(clients(0, 1)), await partitioned(clients(1, 0))];
+test('locks, elections, the registry and queues work on a partitioned store', async () => {
+  const [store, other] = [await partitioned(openClients(0, 1)), await partitioned(openClients(1, 0))];
   for (const name of [`${A}/lock`, `${B}/lock`]) {
     const lock = await store.lock(name);
     await expect(other.lock(name, { timeout: 0 })).rejects.toMatchObject({ code: 'Timeout' });
@@ -185,7 +185,7 @@ test('locks, elections, the registry and queues work on top', async () => {
 
 describe('the list of clusters', () => {
   test('may have any order, even in programs that start for the first time at the same moment', async () => {
-    const stores = await Promise.all([partitioned(clients(0, 1, 2)), partitioned(clients(2, 1, 0))]);
+    const stores = await Promise.all([partitioned(openClients(0, 1, 2)), partitioned(openClients(2, 1, 0))]);
     for (const name of ['a', 'b', 'c', 'd', 'e']) {
       await stores[0]?.put(name, name);
       for (const store of stores) expect((await store.get(name)).entry?.text).toBe(name);
@@ -200,48 +200,48 @@ describe('the list of clusters', () => {
     ['has a cluster twice', [0, 0], 'same cluster'],
     ['is empty', [], 'no stores'],
   ])('is rejected if it %s', async (_, numbers, reason) => {
-    await partitioned(clients(0, 1));
-    expect(await failureOf(partitioned(clients(...numbers)))).toMatchObject({
+    await partitioned(openClients(0, 1));
+    expect(await failureOf(partitioned(openClients(...numbers)))).toMatchObject({
       code: 'Misused',
       message: expect.stringContaining(reason),
     });
   });
 });
 
-describe('another cluster', () => {
+describe('an added cluster', () => {
   const names = Array.from({ length: 300 }, (_, index) => `segment-${index}/key`);
 
   test('gets its share of the keys, with a revision above those of the others', async () => {
-    const before = await partitioned(clients(0, 1));
+    const before = await partitioned(openClients(0, 1));
     for (const name of names) await before.put(name, name);
     const lock = await before.lock('x');
-    expect(await repartition(clients(0, 1, 2), {}, clock)).toBeGreaterThan(50);
-    const after = await partitioned(clients(2, 1, 0));
+    expect(await repartition(openClients(0, 1, 2), {}, clock)).toBeGreaterThan(50);
+    const after = await partitioned(openClients(2, 1, 0));
     for (const name of names) expect((await after.get(name)).entry?.text).toBe(name);
     expect((await after.range({ prefix: '' })).entries.filter((entry) => entry.lease === 0n)).toHaveLength(300);
-    expect((await clients(2)[0]?.get('x'))?.revision).toBeGreaterThan(lock.token);
-    // The program that was not stopped notices.
+    expect((await openClients(2)[0]?.get('x'))?.revision).toBeGreaterThan(lock.token);
+    // A program that was left running detects the repartition.
     await expect(before.get('x')).rejects.toMatchObject({ code: 'Reset' });
-    expect(await failureOf(partitioned(clients(0, 1)))).toMatchObject({
+    expect(await failureOf(partitioned(openClients(0, 1)))).toMatchObject({
       message: expect.stringContaining('lacks a cluster'),
     });
   });
 
-  test('is not used while keys are being moved, and an interrupted move continues', async () => {
-    const before = await partitioned(clients(0, 1));
+  test('is not used while keys are being moved, and an interrupted move can be resumed', async () => {
+    const before = await partitioned(openClients(0, 1));
     for (const name of names) await before.put(name, name);
-    const [a, b, c] = clients(0, 1, 2) as [Store, Store, Store];
+    const [a, b, c] = openClients(0, 1, 2) as [Store, Store, Store];
     let transactions = 0;
-    const breaking: Store = {
+    const failingStore: Store = {
       ...c,
       txn: (...input) => (++transactions > 2 ? Promise.reject(new Error('broken')) : c.txn(...input)),
     };
-    await expect(repartition([a, b, breaking], {}, clock)).rejects.toThrow('broken');
-    expect(await failureOf(partitioned(clients(0, 1, 2)))).toMatchObject({
+    await expect(repartition([a, b, failingStore], {}, clock)).rejects.toThrow('broken');
+    expect(await failureOf(partitioned(openClients(0, 1, 2)))).toMatchObject({
       message: expect.stringContaining('being moved'),
     });
-    await repartition(clients(0, 1, 2), {}, clock);
-    const after = await partitioned(clients(0, 1, 2));
+    await repartition(openClients(0, 1, 2), {}, clock);
+    const after = await partitioned(openClients(0, 1, 2));
     for (const name of names) expect((await after.get(name)).entry?.text).toBe(name);
   });
 });

@@ -31,7 +31,7 @@ async function storedValues(): Promise<(string | undefined)[]> {
 }
 
 /** Repartitions, and calls `onCopied` once, when the key is on both clusters. */
-async function repartitionWith(onCopied: (repeatCopy: () => Promise<unknown>) => unknown): Promise<void> {
+async function repartitionWith(onCopied: (resendCopy: () => Promise<unknown>) => unknown): Promise<void> {
   let isCopied = false;
   const observed: Store = {
     ...target,
@@ -53,7 +53,7 @@ test('a key that is written between its copy and its deletion is moved again', a
 
 test('a duplicate of a copy that arrives after the move does not overwrite a newer value', async () => {
   const duplicates: (() => Promise<unknown>)[] = [];
-  await repartitionWith((repeatCopy) => duplicates.push(repeatCopy));
+  await repartitionWith((resendCopy) => duplicates.push(resendCopy));
   await target.put(KEY, 'new');
   expect(await duplicates[0]?.()).toMatchObject({ succeeded: false });
   expect(await storedValues()).toEqual([undefined, 'new']);

@@ -5,7 +5,7 @@ import type { Store } from '../store/types.ts';
 import { virtualWorld } from '../testing/worlds.ts';
 import { queueMetrics } from './index.ts';
 
-async function storeWith(names: readonly string[]): Promise<Store> {
+async function createStore(names: readonly string[]): Promise<Store> {
   const scene = new Scene(await virtualWorld());
   onTestFinished(() => scene.close());
   const store = await scene.open();
@@ -13,16 +13,16 @@ async function storeWith(names: readonly string[]): Promise<Store> {
   return store;
 }
 
-function namesIn(metrics: string): string[] {
+function parseQueueNames(metrics: string): string[] {
   return [...metrics.matchAll(/^polder_queue_waiting_jobs\{queue="(.*)"\} 1$/gm)].map(([, name = '']) => name);
 }
 
 test.each([
   ['numbered', (at: number) => `tenant/${at}`],
   ['scattered', (at: number) => (Math.imul(at + 1, 0x9e3779b1) >>> 0).toString(16)],
-])('reports thousands of %s queues, with a bounded number of requests and counted keys for each', async (_, nameOf) => {
-  const names = Array.from({ length: 2_500 }, (_, at) => nameOf(at));
-  const store = await storeWith(names);
+])('reports thousands of %s queues, with bounded requests and counted keys per queue', async (_, makeName) => {
+  const names = Array.from({ length: 2_500 }, (_, at) => makeName(at));
+  const store = await createStore(names);
   let cost = { requests: 0, counted: 0 };
   const txn: Store['txn'] = async (...input) => {
     const result = await store.txn(...input);
@@ -31,19 +31,19 @@ test.each([
     return result;
   };
   const metrics = queueMetrics({ ...store, txn });
-  // The second call knows the queues already.
+  // The second call uses the cached queue names.
   for (const maxCounted of [600, 10]) {
     cost = { requests: 0, counted: 0 };
-    expect(namesIn(await metrics())).toEqual(names.toSorted());
+    expect(parseQueueNames(await metrics())).toEqual(names.toSorted());
     expect(cost.requests).toBeLessThan(2);
     expect(cost.counted).toBeGreaterThanOrEqual(0.99);
     expect(cost.counted).toBeLessThan(maxCounted);
   }
 });
 
-test('finds many queues before a very long one without counting that one for each', async () => {
+test('does not recount the keys of a very large queue for each queue that sorts before it', async () => {
   const names = 'abcdefghijklmnopqrstuvwxyzé'.split('').flatMap((letter) => [`${letter}-jobs`, `shop-${letter}`]);
-  const store = await storeWith(names);
+  const store = await createStore(names);
   for (let at = 0; at < 3_000; at += 100) {
     await store.txn(
       [],
@@ -56,12 +56,12 @@ test('finds many queues before a very long one without counting that one for eac
     counted += result.read.filter(({ count }) => count >= 3_000).length;
     return result;
   };
-  expect(namesIn(await queueMetrics({ ...store, txn })())).toEqual(names.toSorted());
+  expect(parseQueueNames(await queueMetrics({ ...store, txn })())).toEqual(names.toSorted());
   expect(counted).toBeLessThan(10);
 });
 
 test('rejects a store with more keys below `queues/` than it can search, instead of omitting queues', async () => {
-  const store = await storeWith(['mail']);
+  const store = await createStore(['mail']);
   await store.put('queues/other', '');
   const found = await store.range({ prefix: 'queues/other' });
   const result = await store.txn([], []);

@@ -10,9 +10,9 @@ import { queuePage } from './index.ts';
 const HOUR = 3_600_000;
 const serve = servers();
 const test = testsOn(memberWorld);
-const everybody = { allow: () => true };
+const allowAll = { allow: () => true };
 
-/** Adds jobs to the queue `mail`, and lets them fail by a clock that is `agoMs` behind. */
+/** Adds jobs to the queue `mail`, and dead-letters them `agoMs` in the past. */
 async function fail(scene: Scene, ids: readonly string[], agoMs = 0): Promise<Store> {
   const store = await openInThePast(scene, agoMs);
   const queue = store.queue('mail');
@@ -28,12 +28,12 @@ test('retries the failed jobs of all pages, and returns to the first page', asyn
     scene,
     Array.from({ length: 120 }, (_, at) => `job ${at}`),
   );
-  const ask = await serve(queuePage(store, everybody));
-  const second = await ask(addressIn(await ask('?queue=mail&list=failed'), 'Next page'));
-  const retried = textOf(await press(ask, second, 'Retry all failed jobs'));
+  const send = await serve(queuePage(store, allowAll));
+  const second = await send(addressIn(await send('?queue=mail&list=failed'), 'Next page'));
+  const retried = textOf(await press(send, second, 'Retry all failed jobs'));
   expect(retried).toMatch(/120 Waiting 0 Running 0 Failed Requeued 120 failed jobs\. .* No job has failed/);
   expect(retried).not.toContain('Retry all');
-  expect(textOf(await press(ask, second, 'Retry all failed jobs'))).toContain('Nothing changed');
+  expect(textOf(await press(send, second, 'Retry all failed jobs'))).toContain('Nothing changed');
 });
 
 test('shows when jobs failed, expires the old ones, and discards the rest', async (scene) => {
@@ -41,40 +41,40 @@ test('shows when jobs failed, expires the old ones, and discards the rest', asyn
   await fail(scene, ['recent'], 3.5 * HOUR);
   const store = await fail(scene, ['ahead'], -HOUR);
   await store.put('queues/mail/failed/legacy', '{"value":1,"error":"no"}');
-  const ask = await serve(queuePage(store, everybody));
-  const page = await ask('?queue=mail&list=failed');
+  const send = await serve(queuePage(store, allowAll));
+  const page = await send('?queue=mail&list=failed');
   expect(textOf(page)).toMatch(
     /ahead failed 0 s ago.* legacy failed Error.* old failed 8 days ago, at [\d-]{10} [\d:]{8} UTC.* recent failed 3 h ago/,
   );
-  expect(textOf(await press(ask, page, 'Older than 30 days'))).toContain('Nothing changed');
-  expect(textOf(await press(ask, page, 'Older than 1 day'))).toContain('Discarded 1 failed job.');
+  expect(textOf(await press(send, page, 'Older than 30 days'))).toContain('Nothing changed');
+  expect(textOf(await press(send, page, 'Older than 1 day'))).toContain('Discarded 1 failed job.');
   expect((await store.queue('mail').failed()).map(({ id }) => id)).toEqual(['ahead', 'legacy', 'recent']);
-  expect(textOf(await press(ask, page, 'Discard all failed jobs'))).toContain('0 Failed Discarded 3 failed jobs.');
+  expect(textOf(await press(send, page, 'Discard all failed jobs'))).toContain('0 Failed Discarded 3 failed jobs.');
 });
 
 test('discards nothing without a valid age, or for a read-only visitor', async (scene) => {
   const store = await fail(scene, ['a'], HOUR);
-  const ask = await serve(queuePage(store, everybody));
+  const send = await serve(queuePage(store, allowAll));
   for (const age of ['', '&age=', '&age=7', '&age=-1d', '&age=soon']) {
-    expect((await ask(`?queue=mail&do=expire${age}`, 'POST')).status).toBe(400);
+    expect((await send(`?queue=mail&do=expire${age}`, 'POST')).status).toBe(400);
   }
-  const look = await serve(queuePage(store, { allow: (_, access) => access === 'look' }));
+  const readOnly = await serve(queuePage(store, { allow: (_, access) => access === 'look' }));
   for (const query of ['list=failed', 'job=a'])
-    expect((await look(`?queue=mail&${query}`)).body).not.toContain('"post"');
-  expect((await look('?queue=mail&do=discard-all', 'POST')).status).toBe(403);
+    expect((await readOnly(`?queue=mail&${query}`)).body).not.toContain('"post"');
+  expect((await readOnly('?queue=mail&do=discard-all', 'POST')).status).toBe(403);
   expect(await store.queue('mail').failed()).toHaveLength(1);
 });
 
 test('finds a job by its id, and follows it through retry and cancellation', async (scene) => {
   const store = await fail(scene, ['a/1', 'a/2']);
   await store.queue('mail').add(1, { id: 'later', after: '210m', key: 'ann' });
-  const ask = await serve(queuePage(store, everybody));
-  expect(textOf(await ask('?queue=mail&job=later'))).toContain('later due in 3 h · key ann');
-  const failed = await ask('?queue=mail&job=a%2F2');
+  const send = await serve(queuePage(store, allowAll));
+  expect(textOf(await send('?queue=mail&job=later'))).toContain('later due in 3 h · key ann');
+  const failed = await send('?queue=mail&job=a%2F2');
   expect(textOf(failed)).toMatch(/Find a\/2 failed .* 1 attempt .* Caused by: Error: no such user/);
-  const waiting = await press(ask, failed, 'Retry');
+  const waiting = await press(send, failed, 'Retry');
   expect(textOf(waiting)).toContain('a/2 has waited');
-  expect(textOf(await press(ask, waiting, 'Cancel this job'))).toMatch(
+  expect(textOf(await press(send, waiting, 'Cancel this job'))).toMatch(
     /is cancelled.* No waiting, running or failed job/,
   );
 });
@@ -82,11 +82,11 @@ test('finds a job by its id, and follows it through retry and cancellation', asy
 test('shows how long a job has run, in the list and by its id', async (scene) => {
   const store = await openInThePast(scene, 3.5 * HOUR);
   await store.queue('mail').add(1, { id: 'slow' });
-  const ask = await serve(queuePage(store, everybody));
+  const send = await serve(queuePage(store, allowAll));
   const texts: string[] = [];
-  const look = async (): Promise<void> => {
-    for (const query of ['list=running', 'job=slow']) texts.push(textOf(await ask(`?queue=mail&${query}`)));
+  const captureViews = async (): Promise<void> => {
+    for (const query of ['list=running', 'job=slow']) texts.push(textOf(await send(`?queue=mail&${query}`)));
   };
-  await work(scene, store, look, () => texts.length === 2);
+  await work(scene, store, captureViews, () => texts.length === 2);
   expect(texts).toEqual(Array(2).fill(expect.stringContaining('slow running for 3 h · attempt 1')));
 });

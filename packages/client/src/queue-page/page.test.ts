@@ -22,7 +22,7 @@ beforeAll(async () => {
 });
 afterAll(() => scene.close());
 
-/** Presses Pause. Returns the status, and whether the queue is paused then. */
+/** Presses Pause. Returns the HTTP status, and whether the queue is paused afterwards. */
 async function pause(options: QueuePageOptions, headers: Record<string, string>, method = 'POST') {
   const { status } = await (await serve(queuePage(store, options)))('?queue=mail&do=pause', method, headers);
   const { isPaused } = await store.queue('mail').status();
@@ -30,7 +30,7 @@ async function pause(options: QueuePageOptions, headers: Record<string, string>,
   return [status, isPaused];
 }
 
-describe('who gets in', () => {
+describe('authorization', () => {
   test('the page requires the option allow, and rejects invalid options', () => {
     for (const options of [
       {},
@@ -46,8 +46,8 @@ describe('who gets in', () => {
 
   test.each([false, undefined, 'admin', Promise.resolve(false)])(
     'denies access if allow returns %s',
-    async (answer) => {
-      const options = { allow: () => answer as boolean };
+    async (result) => {
+      const options = { allow: () => result as boolean };
       const page = await (await serve(queuePage(store, options)))('?queue=mail');
       expect([page.status, page.body.includes('letter')]).toEqual([403, false]);
       expect(await pause(options, FROM_PAGE)).toEqual([403, false]);
@@ -61,26 +61,26 @@ describe('who gets in', () => {
     expect(await pause(options, FROM_PAGE)).toEqual([403, false]);
   });
 
-  test('an error of the function goes to the program, not to the visitor', async () => {
+  test('an error thrown by allow goes to onError and is hidden from the visitor', async () => {
     const errors: unknown[] = [];
     const error = new Error('password of the sessions');
-    const ask = await serve(
+    const send = await serve(
       queuePage(store, { allow: () => Promise.reject(error), onError: (each) => errors.push(each) }),
     );
-    const { status, body } = await ask('');
+    const { status, body } = await send('');
     expect([status, body.includes('password'), errors]).toEqual([500, false, [error]]);
   });
 
-  test('queues that the program has not named are neither shown nor changed', async () => {
+  test('queues missing from the option queues are neither shown nor changed', async () => {
     const options = { allow, queues: ['video'] };
-    const ask = await serve(queuePage(store, options));
-    expect(textOf(await ask(''))).toMatch(/Workers video 0 0 0 – 0 $/);
-    expect((await ask('?queue=mail')).status).toBe(404);
+    const send = await serve(queuePage(store, options));
+    expect(textOf(await send(''))).toMatch(/Workers video 0 0 0 – 0 $/);
+    expect((await send('?queue=mail')).status).toBe(404);
     expect(await pause(options, FROM_PAGE)).toEqual([404, false]);
   });
 });
 
-describe('other sites', () => {
+describe('cross-site requests', () => {
   const options = { allow, hosts: ['Admin.example:8080'] };
 
   test.each([
@@ -89,7 +89,7 @@ describe('other sites', () => {
     { host: '[::1]:1', origin: 'http://[::1]:1' },
     { host: 'admin.example:8080', origin: 'http://admin.example:8080' },
     { host: '127.0.0.1:1', origin: 'http://admin.example:8080' },
-  ])('the page itself presses a button with %j', async (headers) => {
+  ])('accepts a same-origin action with %j', async (headers) => {
     expect(await pause(options, headers)).toEqual([303, true]);
   });
 
@@ -105,16 +105,16 @@ describe('other sites', () => {
     expect(await pause(options, headers)).toEqual([403, false]);
   });
 
-  test('a link presses no button', async () => {
+  test('only POST triggers an action', async () => {
     expect(await pause(options, FROM_PAGE, 'GET')).toEqual([200, false]);
     expect(await pause(options, FROM_PAGE, 'PUT')).toEqual([405, false]);
   });
 
-  test('a site whose name points to the server reads nothing, and none can frame the page', async () => {
-    const ask = await serve(queuePage(store, options));
-    const rebound = await ask('?queue=mail', 'GET', { host: 'other.example' });
+  test('blocks DNS rebinding and framing', async () => {
+    const send = await serve(queuePage(store, options));
+    const rebound = await send('?queue=mail', 'GET', { host: 'other.example' });
     expect([rebound.status, textOf(rebound)]).toEqual([403, expect.stringContaining('the option hosts')]);
-    expect((await ask('')).headers['content-security-policy']).toContain("frame-ancestors 'none'");
+    expect((await send('')).headers['content-security-policy']).toContain("frame-ancestors 'none'");
   });
 });
 
@@ -124,7 +124,7 @@ test('escapes strings from jobs and from the URL', async () => {
   await queue.add({ [text]: text }, { id: text, key: text });
   const failed = JSON.stringify({ key: text, value: text, error: text, details: `${text}!`, attempts: text });
   await store.put(`queues/${text}/failed/${encodeURIComponent(text)}`, failed);
-  const ask = await serve(queuePage(store, { allow }));
+  const send = await serve(queuePage(store, { allow }));
   const given = encodeURIComponent(text);
   for (const query of [
     '',
@@ -133,24 +133,24 @@ test('escapes strings from jobs and from the URL', async () => {
     `?queue=${given}&job=${given}`,
     `?queue=${given}&job=x${given}&outcome=expire&count=${given}`,
   ]) {
-    const page = await ask(query);
+    const page = await send(query);
     expect(page.body).not.toContain('<mark');
     expect(textOf(page)).toContain(text);
   }
 });
 
-test('works below a path of Express, behind its parsers of bodies', async () => {
+test('works when mounted at a path in Express, behind its body parsers', async () => {
   const page = queuePage<express.Request>(store, { allow: (request) => request.baseUrl === '/admin/jobs' });
   const app = express().use(express.urlencoded(), express.json()).use('/admin/jobs', page);
   for (const path of ['/admin/jobs', '/admin/jobs/']) {
-    const ask = await serve(app, path);
-    const paused = await press(ask, await ask('?queue=mail'), 'Pause');
+    const send = await serve(app, path);
+    const paused = await press(send, await send('?queue=mail'), 'Pause');
     expect(textOf(paused)).toContain('Paused');
-    expect(textOf(await press(ask, paused, 'Resume'))).not.toContain('Paused');
+    expect(textOf(await press(send, paused, 'Resume'))).not.toContain('Paused');
   }
 });
 
-test('works in an ordinary route of Fastify, which parses the body of each button', async () => {
+test('works in an ordinary Fastify route, although Fastify parses each form body', async () => {
   const page = queuePage(store, { allow });
   const app = fastify().all('/jobs', (request, reply) => page(request.raw, reply.hijack().raw));
   onTestFinished(() => app.close());
@@ -166,11 +166,11 @@ test('works in an ordinary route of Fastify, which parses the body of each butto
 
 test('reports why the store does not respond, and that a change may have been applied', async () => {
   const lost = () => Promise.reject(new ClientError('Timeout', 'unknown', 'No member answered.'));
-  const ask = await serve(queuePage({ ...store, put: lost }, { allow }));
-  const page = await ask('?queue=mail&do=pause', 'POST');
+  const send = await serve(queuePage({ ...store, put: lost }, { allow }));
+  const page = await send('?queue=mail&do=pause', 'POST');
   expect([page.status, textOf(page)]).toEqual([
     503,
     expect.stringContaining('No member answered. The change may have'),
   ]);
-  expect((await ask('?queue=mail&do=constructor', 'POST')).status).toBe(400);
+  expect((await send('?queue=mail&do=constructor', 'POST')).status).toBe(400);
 });

@@ -42,15 +42,15 @@ test.each([false, true])(
     const queue = withRecipes(calls, clock).queue('mail');
     const stop = new AbortController();
     void clock.sleep(1_000).then(() => stop.abort());
-    const endOf = async (limits: object) => {
+    const timeFailure = async (limits: object) => {
       const startedMs = clock.monotonicMs();
       const { code, outcome } = await failureOf(queue.add('hello', { id: 'a', replace, ...limits }));
       return [code, outcome, Math.round((clock.monotonicMs() - startedMs) / 1_000)];
     };
-    expect(await Promise.all([endOf({ timeout: '20s' }), endOf({ signal: stop.signal })])).toEqual([
+    expect(await Promise.all([timeFailure({ timeout: '20s' }), timeFailure({ signal: stop.signal })])).toEqual([
       ['Timeout', 'unknown', 20],
       ['Aborted', 'unknown', 1],
     ]);
-    expect(await endOf({ signal: stop.signal })).toEqual(['Aborted', 'notApplied', 0]);
+    expect(await timeFailure({ signal: stop.signal })).toEqual(['Aborted', 'notApplied', 0]);
   },
 );

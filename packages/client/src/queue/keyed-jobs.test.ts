@@ -38,7 +38,7 @@ function connect(beforeTxn?: (bytes: number) => Promise<void>): Store {
 const randomLatency = (): Promise<void> => clock.sleep(1 + 20 * clock.random());
 
 test.each(['normal', 'high', 'low'] as const)(
-  'an old job with %s priority starts although younger ones were claimed first',
+  'an old job with %s priority starts although newer ones were claimed first',
   async (priority) => {
     const queue = connect().queue<string>('a');
     await queue.pause();
@@ -61,7 +61,7 @@ test.each([0, 1])('keyed jobs run while worker %i stops and finishes a long job'
   await queue.add('long');
   void stores[stopping]?.queue('a').work(() => clock.sleep(600 * SECOND), { signal: stop.signal });
   await clock.sleep(SECOND);
-  // The worker with the lowest lease id serves the keys, so some of these rounds leave that to the stopping one.
+  // The worker with the lowest lease id admits grouped jobs, so in some rounds that would be the stopping worker.
   for (let round = 0; round < 8; round++) {
     const own = new AbortController();
     void stores[1 - stopping]?.queue<string>('a').work(({ value }) => void started.push(value), { signal: own.signal });
@@ -125,7 +125,7 @@ test('addAll of large jobs keeps pace with a slow link', async () => {
   expect(await queue.addAll(Array.from({ length: 120 }, () => ({ value: 'x'.repeat(100_000) })))).toBe(120);
 });
 
-test('the age of the oldest ready job counts a keyed job that no worker has seen, but none behind a running one', async () => {
+test('readyForMs includes a keyed job that no worker has seen, but not one blocked by a running job', async () => {
   const store = connect();
   const control = new QueueControl({ store, clock }, new QueueKeys('a'), new SortKeyGenerator(clock));
   await store.queue('a').addAll([1, 2].map((value) => ({ value, key: 'ann' })));
@@ -149,7 +149,7 @@ test('a burst of replacements on a slow store leaves the last value, and only on
   expect(await queue.waiting()).toMatchObject([{ id: 'draft', value: 999 }]);
 });
 
-test('addAll keeps the order of a group among jobs that replace and jobs that do not (Q5)', async () => {
+test('addAll keeps the order of a group when only some of its jobs use replace (Q5)', async () => {
   const queue = connect(randomLatency).queue<number>('a');
   const values = Array.from({ length: 300 }, (_, at) => at);
   await queue.addAll(values.map((value) => ({ value, id: `${value}`, key: 'ann', replace: value % 3 !== 1 })));

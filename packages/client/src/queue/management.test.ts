@@ -1,4 +1,6 @@
-/** What the management contract cannot assert in real time: pacing, and random calls against a model. */
+/**
+ * Tests that the management contract cannot run in real time: rate limits, and random calls checked against a model.
+ */
 import { Scene } from '@polder/test-support/contracts/world';
 import fc from 'fast-check';
 import { expect, onTestFinished, test } from 'vitest';
@@ -14,7 +16,7 @@ test.each([
   { limit: 7, perMs: 60 * SECOND, workers: 8, concurrency: 2, keys: 3, jobMs: 100 },
   { limit: 200, perMs: 10 * SECOND, workers: 2, concurrency: 16, keys: 20, jobMs: 0 },
 ])(
-  'a rate limit holds in every window, and most of it is used: %j',
+  'a rate limit holds in every window, and throughput stays close to it: %j',
   async ({ limit, perMs, workers, concurrency, keys, jobMs }) => {
     const scene = new Scene(await virtualWorld());
     onTestFinished(() => scene.close());
@@ -120,7 +122,7 @@ class Model {
     }
   }
 
-  /** Runs two workers for five seconds. `endings` says how the job of each id ends. */
+  /** Runs two workers for five seconds. `outcomes` says how the job of each id ends. */
   async work(outcomes: Step['outcomes']): Promise<void> {
     const wrongStarts: string[] = [];
     const handler = async ({ id, value, postpone }: Job<number>): Promise<void> => {
@@ -183,7 +185,7 @@ test('Q11, Q12: after random calls, a queue agrees with a model, and leaves no r
   await fc.assert(property, { numRuns: 40 });
 });
 
-test('a rate limit with a shorter period does not wait for the permits of the longer one', async () => {
+test('after the period of a rate limit is shortened, permits of the old period no longer count', async () => {
   const scene = new Scene(await virtualWorld());
   onTestFinished(() => scene.close());
   const store = await scene.open();
@@ -200,7 +202,7 @@ test('a rate limit with a shorter period does not wait for the permits of the lo
   expect(started).toEqual(['a', 'b', 'c']);
 });
 
-test('a worker that waits for a permit gets those that another has reserved and returned', async () => {
+test('a waiting worker gets the permits that another worker returns unused', async () => {
   const scene = new Scene(await virtualWorld());
   onTestFinished(() => scene.close());
   const store = await scene.open();

@@ -24,7 +24,10 @@ function connect() {
   };
 }
 
-/** Leaves jobs that a lost worker had started, and a worker whose jobs run for an hour unless they are `short`. */
+/**
+ * Partitions a worker after it has started these jobs. Then starts a second worker, whose jobs run for an hour unless
+ * they are `short`.
+ */
 async function loseWorker(rescued: readonly string[]) {
   const [lost, { queue }] = [connect(), connect()];
   await queue.addAll(rescued.map((value) => ({ value })));

@@ -1,4 +1,4 @@
-/** The figures of docs/QUEUES.md on how far several workers reorder a backlog. */
+/** Checks the bounds that docs/QUEUES.md gives for how far several workers reorder a backlog. */
 import { expect, onTestFinished, test } from 'vitest';
 import { withRecipes } from '../recipes/index.ts';
 import type { BasicStore } from '../store/types.ts';

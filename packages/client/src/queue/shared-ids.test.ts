@@ -22,7 +22,7 @@ beforeEach(() => {
 });
 afterEach(() => clock.stop());
 
-/** Leaves `v1` waiting for its retry, and `v2` for its due time. Resolves with the values that start. */
+/** Leaves `v1` waiting for its retry, and `v2` for its due time. Resolves with a live list of the started values. */
 async function leaveTwoWaiting(): Promise<readonly string[]> {
   const started: string[] = [];
   await replace('v1');

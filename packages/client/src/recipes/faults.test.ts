@@ -1,6 +1,6 @@
 /**
- * Processes that are slow, paused, cut off and lose responses share one store, in virtual time. Afterwards the history of what
- * they saw is judged.
+ * Fault injection in virtual time: processes that share one store are delayed, paused and partitioned, and lose
+ * responses. The history that they observe is then checked.
  */
 
 import { isEmpty } from '@polder/test-support/contracts/queue-contract';
@@ -20,8 +20,8 @@ interface Client {
   readonly process: VirtualProcess;
 }
 
-/** Opens clients and disturbs them until `calm` is called. */
-function turmoil(seed: number, size: number) {
+/** Opens clients, and injects faults until `calm` is called. */
+function startFaultyClients(seed: number, size: number) {
   const clock = new VirtualClock(seed);
   const server = new VirtualServer(clock);
   let isCalm = false;
@@ -32,7 +32,7 @@ function turmoil(seed: number, size: number) {
       !isCalm && clock.random() < 0.1 ? (FAULTS[Math.floor(clock.random() * 3)] as Fault) : 'none';
     return { process, store: withRecipes(embeddedStore(process, { clock: process.clock }), process.clock) };
   });
-  const disturb = async ({ process }: Client): Promise<void> => {
+  const injectFaults = async ({ process }: Client): Promise<void> => {
     while (!isCalm) {
       await clock.sleep(clock.random() * 60_000);
       if (isCalm) return;
@@ -46,7 +46,7 @@ function turmoil(seed: number, size: number) {
       }
     }
   };
-  for (const client of clients) void disturb(client);
+  for (const client of clients) void injectFaults(client);
   const calm = (): void => {
     isCalm = true;
     for (const { process } of clients) process.heal();
@@ -55,12 +55,12 @@ function turmoil(seed: number, size: number) {
 }
 
 describe.each(SEEDS)('with seed %i', (seed) => {
-  test('a lock has one holder at a time, and tokens grow', async () => {
-    const { clock, clients, calm } = turmoil(seed, 4);
+  test('a lock has one holder at a time, and fencing tokens increase', async () => {
+    const { clock, clients, calm } = startFaultyClients(seed, 4);
     const history: Held[] = [];
     const written: { readonly revision: number; readonly token: number }[] = [];
     const use = async ({ store, process }: Client): Promise<void> => {
-      for (let turn = 0; turn < 8; turn++) {
+      for (let round = 0; round < 8; round++) {
         const held = await store.lock('index');
         for (const earlier of history) {
           expect(
@@ -71,24 +71,24 @@ describe.each(SEEDS)('with seed %i', (seed) => {
         }
         history.push(held);
         await process.clock.sleep(clock.random() * 10_000, held.signal);
-        const answer = await store.txn([held.held], [put('last', String(held.token))]).catch(() => null);
-        if (answer?.succeeded === true) written.push({ revision: answer.revision, token: held.token });
-        // From now on it claims nothing.
+        const response = await store.txn([held.held], [put('last', String(held.token))]).catch(() => null);
+        if (response?.succeeded === true) written.push({ revision: response.revision, token: held.token });
+        // From here on, this process no longer acts as the holder.
         history.splice(history.indexOf(held), 1);
         await held.release().catch(() => undefined);
       }
     };
     await Promise.all(clients.map(use));
     calm();
-    // Responses may arrive late, so the store's order counts.
+    // Responses may arrive late, so writes are ordered by revision.
     const tokens = written.toSorted((left, right) => left.revision - right.revision).map(({ token }) => token);
     expect(tokens).toEqual(tokens.toSorted((left, right) => left - right));
     expect(tokens.length, 'most holders could write').toBeGreaterThan(16);
     clock.stop();
   });
 
-  test('each job is done, and its writes happen once', async () => {
-    const { clock, server, clients, calm } = turmoil(seed, 4);
+  test('every job completes, and its fenced writes are applied exactly once', async () => {
+    const { clock, server, clients, calm } = startFaultyClients(seed, 4);
     const ids = Array.from({ length: 30 }, (_, at) => `job ${at}`);
     const observer = embeddedStore(server.connect(), { clock });
     const stop = new AbortController();
@@ -100,7 +100,7 @@ describe.each(SEEDS)('with seed %i', (seed) => {
           tokens.set(id, token);
           await process.clock.sleep(clock.random() * 3_000, signal);
           if (clock.random() < 0.1) throw new Error('by chance');
-          // Without `held`, the write of a worker that has lost the job could come too.
+          // Without `held`, a worker that has lost the job could commit its write too.
           await store.txn([held], [put(`done/${id}/${token}`, ''), done]);
         },
         { signal: stop.signal, concurrency: 2, attempts: 1_000 },
@@ -122,11 +122,11 @@ describe.each(SEEDS)('with seed %i', (seed) => {
   });
 
   test('updates of a value are applied once', async () => {
-    const { clock, server, clients, calm } = turmoil(seed, 3);
-    let [applied, open] = [0, 0];
+    const { clock, server, clients, calm } = startFaultyClients(seed, 3);
+    let [applied, unknown] = [0, 0];
     await Promise.all(
       clients.map(async ({ store }) => {
-        for (let turn = 0; turn < 10; turn++) {
+        for (let round = 0; round < 10; round++) {
           const done = await store
             .transact(async (t) => t.put('count', String(Number((await t.get('count'))?.text ?? 0) + 1)), {
               once: true,
@@ -137,20 +137,20 @@ describe.each(SEEDS)('with seed %i', (seed) => {
               (error: { outcome?: string }) => error.outcome,
             );
           if (done === 'applied') applied++;
-          if (done === 'unknown') open++;
+          if (done === 'unknown') unknown++;
         }
       }),
     );
     calm();
     const count = Number((await embeddedStore(server.connect(), { clock }).get('count')).entry?.text);
     expect(count).toBeGreaterThanOrEqual(applied);
-    expect(count).toBeLessThanOrEqual(applied + open);
+    expect(count).toBeLessThanOrEqual(applied + unknown);
     expect(applied).toBeGreaterThan(20);
     clock.stop();
   });
 
-  test('services stay registered, each id once', async () => {
-    const { clock, server, clients, calm } = turmoil(seed, 3);
+  test('services stay registered, with one entry per id', async () => {
+    const { clock, server, clients, calm } = startFaultyClients(seed, 3);
     const registrations = await Promise.all(
       clients.map(async ({ store }, at) => {
         for (;;) {
@@ -161,7 +161,7 @@ describe.each(SEEDS)('with seed %i', (seed) => {
     );
     for (let port = 1; port <= 10; port++) {
       await clock.sleep(clock.random() * 20_000);
-      // The newest value counts, even if its update was not answered in time.
+      // The newest value is stored eventually, even if its update timed out.
       await Promise.all(registrations.map((each, at) => each.update({ at, port }).catch(() => undefined)));
     }
     calm();
@@ -173,19 +173,19 @@ describe.each(SEEDS)('with seed %i', (seed) => {
   });
 
   test('semaphores and rate limits never exceed their limits', async () => {
-    const { clock, clients, calm } = turmoil(seed, 4);
+    const { clock, clients, calm } = startFaultyClients(seed, 4);
     const using = new Set<Held>();
-    const taken: number[] = [];
+    const permitTimes: number[] = [];
     const perMs = 20_000;
     await Promise.all(
       clients.map(async ({ store, process }) => {
         const limit = store.rateLimit('api', { limit: 3, per: perMs });
-        for (let turn = 0; turn < 6; turn++) {
+        for (let round = 0; round < 6; round++) {
           const held = await store.lock('imports', { holders: 2 });
           using.add(held);
           expect([...using].filter(({ signal }) => !signal.aborted).length).toBeLessThanOrEqual(2);
           await limit.take();
-          taken.push(clock.monotonicMs());
+          permitTimes.push(clock.monotonicMs());
           await process.clock.sleep(clock.random() * 5_000, held.signal);
           using.delete(held);
           await held.release().catch(() => undefined);
@@ -193,10 +193,10 @@ describe.each(SEEDS)('with seed %i', (seed) => {
       }),
     );
     calm();
-    for (const begin of taken) {
-      expect(taken.filter((at) => at >= begin && at < begin + perMs).length).toBeLessThanOrEqual(3);
+    for (const begin of permitTimes) {
+      expect(permitTimes.filter((at) => at >= begin && at < begin + perMs).length).toBeLessThanOrEqual(3);
     }
-    expect(taken).toHaveLength(24);
+    expect(permitTimes).toHaveLength(24);
     clock.stop();
   });
 });

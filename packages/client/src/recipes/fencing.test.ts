@@ -18,7 +18,7 @@ let healthy: Store;
 let delayed: Request[];
 let running: Promise<unknown>[];
 
-const storeOf = (process: VirtualProcess): Store =>
+const openStore = (process: VirtualProcess): Store =>
   withRecipes(embeddedStore(process, { clock: process.clock }), process.clock);
 
 beforeEach(() => {
@@ -26,7 +26,7 @@ beforeEach(() => {
   server = new VirtualServer(clock);
   stop = new AbortController();
   staleProcess = server.connect();
-  [stale, healthy] = [storeOf(staleProcess), storeOf(server.connect())];
+  [stale, healthy] = [openStore(staleProcess), openStore(server.connect())];
   [delayed, running] = [[], []];
 });
 
@@ -48,7 +48,7 @@ function delayNextWrite(): void {
   };
 }
 
-/** Delivers the delayed transaction, and tells whether it changed the store. */
+/** Delivers the delayed transaction, and returns whether it changed the store. */
 async function hasDelayedWriteEffect(): Promise<boolean> {
   expect(delayed).toHaveLength(1);
   const before = server.revision;
@@ -56,7 +56,7 @@ async function hasDelayedWriteEffect(): Promise<boolean> {
   return server.revision !== before;
 }
 
-async function until(isDone: () => boolean | Promise<boolean>): Promise<void> {
+async function waitUntil(isDone: () => boolean | Promise<boolean>): Promise<void> {
   while (!(await isDone())) await clock.sleep(100);
 }
 
@@ -66,8 +66,8 @@ async function isDrained(): Promise<boolean> {
   return !entries.some(({ key }) => /^queues\/mail\/\.v3\/(data|claims)\//.test(key));
 }
 
-function work(store: Store, perform: Parameters<ReturnType<Store['queue']>['work']>[0], options = {}): void {
-  running.push(store.queue('mail').work(perform, { signal: stop.signal, ...options }));
+function work(store: Store, handler: Parameters<ReturnType<Store['queue']>['work']>[0], options = {}): void {
+  running.push(store.queue('mail').work(handler, { signal: stop.signal, ...options }));
 }
 
 function fail(): never {
@@ -84,9 +84,9 @@ describe('after another worker has rescued and completed a job', () => {
       delayNextWrite();
       fail();
     });
-    await until(() => delayed.length > 0);
+    await waitUntil(() => delayed.length > 0);
     work(healthy, () => undefined);
-    await until(isDrained);
+    await waitUntil(isDrained);
   });
 
   test('the late write of the failed attempt does not requeue it', async () => {
@@ -106,7 +106,7 @@ test('a job that has committed `done` is not retried, even if its handler then t
     await healthy.txn([held], [done]);
     fail();
   });
-  await until(isDrained);
+  await waitUntil(isDrained);
   expect(attempts).toBe(1);
 });
 
@@ -115,16 +115,16 @@ test('a job that completes while a rescue is in flight is not requeued', async (
   const completions: (() => Promise<unknown>)[] = [];
   const hanging = Promise.withResolvers<void>();
   await healthy.queue('mail').add('letter');
-  work(storeOf(deadProcess), ({ held, done }) => {
+  work(openStore(deadProcess), ({ held, done }) => {
     completions.push(() => healthy.txn([held], [done]));
     return hanging.promise;
   });
-  await until(() => completions.length > 0);
+  await waitUntil(() => completions.length > 0);
   work(stale, () => undefined);
   await clock.sleep(1_000);
   delayNextWrite();
   deadProcess.cut();
-  await until(() => delayed.length > 0);
+  await waitUntil(() => delayed.length > 0);
   const completion = await completions[0]?.();
   await hasDelayedWriteEffect();
   const index = await healthy.range({ prefix: 'queues/mail/.v3/index/' });
@@ -137,23 +137,23 @@ test('a process that has lost a schedule cannot record a run', async () => {
   let runs = 0;
   const options = { every: '1h', signal: stop.signal } as const;
   running.push(stale.schedule('report', delayNextWrite, options));
-  await until(() => delayed.length > 0);
+  await waitUntil(() => delayed.length > 0);
   running.push(healthy.schedule('report', () => void runs++, options));
-  await until(() => runs > 0);
+  await waitUntil(() => runs > 0);
   expect(await hasDelayedWriteEffect()).toBe(false);
 });
 
-test('of two concurrent cancellations of a waiting job, one succeeds', async () => {
+test('exactly one of two concurrent cancellations of a waiting job succeeds', async () => {
   await healthy.queue('mail').add('letter', { id: 'job' });
   const results = await Promise.all([stale, healthy].map((store) => store.queue('mail').cancel('job')));
   expect(results.filter(Boolean)).toHaveLength(1);
 });
 
-test('of two concurrent retries of a failed job, one succeeds', async () => {
+test('exactly one of two concurrent retries of a failed job succeeds', async () => {
   await healthy.queue('mail').add('letter', { id: 'job' });
   const failed = new AbortController();
   work(healthy, fail, { attempts: 1, signal: failed.signal });
-  await until(isDrained);
+  await waitUntil(isDrained);
   failed.abort();
   await Promise.all(running);
   const results = await Promise.all([stale, healthy].map((store) => store.queue('mail').retry('job')));

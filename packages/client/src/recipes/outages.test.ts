@@ -1,4 +1,4 @@
-/** What runs until the program ends it goes on after every problem that passes, whatever the server says meanwhile. */
+/** Long-running recipes survive every temporary failure, whichever error the server returns meanwhile. */
 import { afterEach, expect, test } from 'vitest';
 import { GrpcCode, GrpcError } from '../grpc/status.ts';
 import { VirtualConnection } from '../testing/hunt/connection.ts';
@@ -14,7 +14,7 @@ let clock = new VirtualClock();
 afterEach(() => clock.stop());
 
 /** Errors of etcd 3.4 to 3.6 and of Polder that clear, by themselves or after an operator has freed space. */
-const PASSING: readonly (readonly [code: number, text: string])[] = [
+const TEMPORARY_ERRORS: readonly (readonly [code: number, text: string])[] = [
   [GrpcCode.unavailable, 'etcdserver: no leader'],
   [GrpcCode.unavailable, 'etcdserver: leader changed'],
   [GrpcCode.unavailable, 'etcdserver: request timed out'],
@@ -39,36 +39,36 @@ function open() {
   return { connection, store: withRecipes(connection.store(), clock) };
 }
 
-test.each(PASSING)(
+test.each(TEMPORARY_ERRORS)(
   '%i "%s" does not stop a leader, candidate, schedule, worker or registration',
   async (code, text) => {
     const { connection, store } = open();
     const ended: string[] = [];
     const count = { terms: 0, runs: 0, jobs: 0 };
-    const lasts = (name: string, work: Promise<unknown>): void => {
+    const trackExit = (name: string, work: Promise<unknown>): void => {
       work.then(
         () => ended.push(name),
         (error: unknown) => ended.push(`${name}: ${String(error)}`),
       );
     };
-    const leads = ({ signal }: { readonly signal: AbortSignal }): Promise<void> => {
+    const leadUntilLost = ({ signal }: { readonly signal: AbortSignal }): Promise<void> => {
       count.terms++;
       return new Promise((resolve) => signal.addEventListener('abort', () => resolve()));
     };
-    lasts('leader', store.lead('cron', leads));
-    lasts('candidate', store.lead('cron', leads));
-    lasts(
+    trackExit('leader', store.lead('cron', leadUntilLost));
+    trackExit('candidate', store.lead('cron', leadUntilLost));
+    trackExit(
       'schedule',
       store.schedule('report', () => void count.runs++, { every: '10s' }),
     );
-    lasts(
+    trackExit(
       'worker',
       store.queue('mail').work(() => void count.jobs++),
     );
     const registration = await store.register('api', '1', '');
     for (let job = 0; job < 3; job++) await store.queue('mail').add(job, { after: job * MINUTE });
     await clock.sleep(MINUTE / 2);
-    // Reads go on, so that it is known that everything else is lost.
+    // Reads still succeed, so that the recipes can see that they have lost their keys.
     connection.rejectionOf = (method) => (method === 'Range' ? null : new GrpcError(code, text));
     await clock.sleep(MINUTE);
     const before = { ...count };

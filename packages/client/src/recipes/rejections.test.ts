@@ -1,4 +1,4 @@
-/** What recipes do when a call fails in a way that a retry cannot repair, or when they are closed at a bad moment. */
+/** How recipes handle errors that are not retryable, and being closed at an awkward moment. */
 
 import { failureOf } from '@polder/test-support/failure';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
@@ -28,7 +28,7 @@ afterEach(() => clock.stop());
 const DENIED = new ClientError('PermissionDenied', 'notApplied', 'The user may not use this key.');
 const NO_LEADER = new ClientError('NoLeader', 'notApplied', 'The member has no leader.');
 const otherProcess = (): Store => withRecipes(embeddedStore(server.connect(), { clock }), clock);
-const keysOf = async (prefix: string) => (await otherProcess().range({ prefix })).entries.map((entry) => entry.key);
+const listKeys = async (prefix: string) => (await otherProcess().range({ prefix })).entries.map((entry) => entry.key);
 
 function failWatches(error: ClientError, times = Number.POSITIVE_INFINITY): void {
   const watch = calls.watch.bind(calls);
@@ -49,11 +49,11 @@ describe('a waiter for a lock', () => {
 
   test('reports a denied watch and leaves the queue', async () => {
     await otherProcess().lock('a');
-    const holder = await keysOf('a/');
+    const holder = await listKeys('a/');
     failWatches(DENIED);
     await expect(store.lock('a')).rejects.toBe(DENIED);
     await clock.sleep(100);
-    expect(await keysOf('a/')).toEqual(holder);
+    expect(await listKeys('a/')).toEqual(holder);
   });
 });
 
@@ -88,17 +88,17 @@ describe('a transaction', () => {
     expect((await store.get('count')).entry?.text).toBe('11');
   });
 
-  test('with once reports a rejected commit, and the next one reuses its marker', async () => {
+  test('with `once` reports a rejected commit, and the next transaction reuses its marker', async () => {
     await store.transact(async (t) => t.put('a', '1'), { once: true });
     connection.faultOf = ({ type }) => (type === 'txn' ? 'refused' : 'none');
     const error = await failureOf(store.transact(async (t) => t.put('a', '2'), { once: true }));
     expect(error).toMatchObject({ code: 'NoLeader', outcome: 'notApplied' });
     connection.faultOf = () => 'none';
     await store.transact(async (t) => t.put('a', '3'), { once: true });
-    expect(await keysOf('polder/once/')).toHaveLength(1);
+    expect(await listKeys('polder/once/')).toHaveLength(1);
   });
 
-  test('with once does not reuse a marker that an earlier commit may still change', async () => {
+  test('with `once` does not reuse a marker that an earlier commit may still change', async () => {
     const txn = calls.txn.bind(calls);
     const failures = [new ClientError('Unknown', 'unknown', 'The response was lost.'), NO_LEADER, NO_LEADER];
     const delayed: Parameters<BasicStore['txn']>[] = [];
@@ -112,7 +112,7 @@ describe('a transaction', () => {
     expect(await failureOf(write('first'))).toMatchObject({ outcome: 'unknown' });
     await write('second');
     for (const input of delayed.slice(0, 1)) expect((await txn(...input)).succeeded).toBe(true);
-    expect(await keysOf('polder/once/')).toHaveLength(2);
+    expect(await listKeys('polder/once/')).toHaveLength(2);
   });
 });
 
@@ -137,12 +137,12 @@ describe('a registration', () => {
     const registration = await store.register('api', '1', 'first');
     await registration.close();
     expect(await failureOf(registration.update('second'))).toMatchObject({ code: 'Misused' });
-    expect(await keysOf('services/')).toEqual([]);
+    expect(await listKeys('services/')).toEqual([]);
   });
 });
 
 describe('a rate limit', () => {
-  test('rejects all waiting calls if the permit may not be written', async () => {
+  test('rejects all waiting calls if writing the permit is denied', async () => {
     calls.txn = () => Promise.reject(DENIED);
     const limit = store.rateLimit('a', { limit: 1, per: '1s' });
     expect(await Promise.all([failureOf(limit.take()), failureOf(limit.take())])).toEqual([DENIED, DENIED]);
@@ -168,7 +168,7 @@ describe('a value', () => {
     expect(value.isCurrent).toBe(false);
   });
 
-  test('gives a reader that begins after close the last change, and then ends', async () => {
+  test('yields its last change to a reader that starts after close, and then ends', async () => {
     const value = await store.value('a', options);
     await value.update(() => 7);
     await value.close();
@@ -195,7 +195,7 @@ describe('breaker votes', () => {
     expect(current.map(({ observer }) => observer)).toEqual(['web/2']);
   });
 
-  test('are reported as none when their watch is denied', async () => {
+  test('are reported as an empty list when their watch is denied', async () => {
     const votes = store.breakerVotes();
     await votes.cast('payments', vote);
     failWatches(DENIED);
@@ -231,7 +231,7 @@ describe('a schedule', () => {
     expect(new Set(tokens).size).toBe(2);
   });
 
-  test('without onError emits a warning, and retries a failed cron run before the next time', async () => {
+  test('without onError emits a warning, and retries a failed cron run before the next run is due', async () => {
     const stop = new AbortController();
     const warning = new Promise<Error>((resolve) => process.once('warning', resolve));
     const hours: number[] = [];

@@ -1,4 +1,4 @@
-/** Promises about time: hours pass in milliseconds. */
+/** Tests the timing guarantees of recipes, in virtual time. */
 
 import { isEmpty as hasNoJob } from '@polder/test-support/contracts/queue-contract';
 import { afterEach, expect, test } from 'vitest';
@@ -40,7 +40,7 @@ test('a lock survives an outage that is shorter than nine tenths of its lease', 
   expect((await store.txn([held.held], [])).succeeded).toBe(true);
 });
 
-test('a lock is lost before its successor has it, if no keep-alive is answered', async () => {
+test('if keep-alives go unanswered, the holder loses a lock before its successor acquires it', async () => {
   const [one, two] = open(2) as [ReturnType<typeof open>[0], ReturnType<typeof open>[0]];
   const held = await one.store.lock('index', { ttl: '30s' });
   let lostAtMs = 0;
@@ -69,14 +69,14 @@ test('`release()` times out after 2 s without a response, and can be retried; di
 test.each([
   ['a lock', (store: Store): Promise<AsyncDisposable> => store.lock('a', { ttl: '1h' })],
   ['an id', (store: Store): Promise<AsyncDisposable> => store.register('api', 'a', '', { ttl: '1h' })],
-])('%s is soon free for the next waiter if its release went to an unresponsive member', async (_, take) => {
+])('%s is soon free for the next waiter if its release went to an unresponsive member', async (_, acquire) => {
   const [one, two] = open(2) as [ReturnType<typeof open>[0], ReturnType<typeof open>[0]];
-  const taken = await take(one.store);
+  const acquired = await acquire(one.store);
   let silent = 2;
   one.process.faultOf = (request) =>
     request.type === 'leaseRevoke' && request.id !== 0n && silent-- > 0 ? 'silence' : 'none';
-  await taken[Symbol.asyncDispose]();
-  await take(two.store);
+  await acquired[Symbol.asyncDispose]();
+  await acquire(two.store);
   expect(clock.monotonicMs()).toBeLessThan(10 * SECOND);
 });
 
@@ -174,29 +174,29 @@ test('jobs that run beside a poison job are not dead-lettered', async () => {
 test('a worker starts no job that it has lost while another job blocked its process', async () => {
   const [one] = open(1) as [ReturnType<typeof open>[0]];
   for (const id of ['1', '2', '3']) await one.store.queue('mail').add('x', { id });
-  const begun: string[] = [];
+  const started: string[] = [];
   const block = ({ id, attempt }: { readonly id: string; readonly attempt: number }): void => {
-    begun.push(`${id}, attempt ${attempt}`);
-    // Other processes are not blocked, but their timers are late, too.
-    if (begun.length === 1) clock.jump(60 * SECOND);
+    started.push(`${id}, attempt ${attempt}`);
+    // The jump delays all timers, including those of the server.
+    if (started.length === 1) clock.jump(60 * SECOND);
   };
   void one.store.queue('mail').work(block, { concurrency: 3 });
   await clock.sleep(120 * SECOND);
-  expect(begun).toEqual(['1, attempt 1', '1, attempt 2', '2, attempt 2', '3, attempt 2']);
+  expect(started).toEqual(['1, attempt 1', '1, attempt 2', '2, attempt 2', '3, attempt 2']);
 });
 
-test('jobs that wait for tomorrow cost the servers nothing', async () => {
+test('jobs delayed by a day cause no writes while they wait', async () => {
   const [{ store }] = open(1) as [ReturnType<typeof open>[0]];
-  let begun = 0;
-  void store.queue('mail').work(() => void begun++, { concurrency: 64 });
+  let started = 0;
+  void store.queue('mail').work(() => void started++, { concurrency: 64 });
   await Promise.all(Array.from({ length: 300 }, (_, at) => store.queue('mail').add(at, { after: '1d' })));
-  // The leases that remember the additions end.
+  // Waits for the leases of the adds' dedup keys to expire.
   await clock.sleep(HOUR);
   const { revision } = server;
   await clock.sleep(22 * HOUR);
-  expect([server.revision, begun]).toEqual([revision, 0]);
+  expect([server.revision, started]).toEqual([revision, 0]);
   await clock.sleep(2 * HOUR);
-  expect(begun).toBe(300);
+  expect(started).toBe(300);
 });
 
 test('an idle worker stops immediately, even if no member responds', async () => {
@@ -219,15 +219,15 @@ test.each([
   await two.store.queue('mail').add('x');
   const stop = new AbortController();
   one.process.faultOf = ({ type }) => {
-    // It claims the job.
+    // Stops the worker at its first transaction, before it can start the job.
     if (type === 'txn') end(stop, one.store);
     return 'none';
   };
-  const begun: string[] = [];
-  await one.store.queue('mail').work(() => void begun.push('too late'), { signal: stop.signal });
-  void two.store.queue('mail').work(({ attempt }) => void begun.push(`attempt ${attempt}`));
+  const started: string[] = [];
+  await one.store.queue('mail').work(() => void started.push('too late'), { signal: stop.signal });
+  void two.store.queue('mail').work(({ attempt }) => void started.push(`attempt ${attempt}`));
   await clock.sleep(SECOND);
-  expect(begun).toEqual(['attempt 1']);
+  expect(started).toEqual(['attempt 1']);
 });
 
 test('the entry of a service that died disappears with its lease', async () => {
@@ -238,7 +238,7 @@ test('the entry of a service that died disappears with its lease', async () => {
   one.process.pause(HOUR);
   await clock.sleep(11 * SECOND);
   expect(await isEmpty(two.store, 'services/')).toBe(true);
-  // It lives after all.
+  // The process was only paused, so it registers again.
   await clock.sleep(HOUR);
   expect(await isEmpty(two.store, 'services/')).toBe(false);
 });
@@ -256,7 +256,7 @@ test('a value reports when it may be stale', async () => {
   expect(limit.isCurrent).toBe(true);
 });
 
-test('a transaction that is late names its whole time, and after a conflict it had no effect', async () => {
+test('a transaction that times out reports its total timeout, or Conflict if it had conflicted', async () => {
   const [one, two] = open(2) as [ReturnType<typeof open>[0], ReturnType<typeof open>[0]];
   let isSilent = false;
   one.process.faultOf = ({ type }) => (isSilent && type === 'txn' ? 'silence' : 'none');
@@ -276,12 +276,12 @@ test('a transaction that is late names its whole time, and after a conflict it h
   await expect(silent).rejects.toMatchObject({ outcome: 'unknown', message: expect.stringContaining('5000 ms') });
 });
 
-test('an update that was written never fails as one without an effect', async () => {
+test('an update that was written never fails with the outcome notApplied', async () => {
   const [{ store, process }] = open(1) as [ReturnType<typeof open>[0]];
   const count = await store.value('count', { parse: Number, initial: 0 });
   let isWritten = false;
   process.faultOf = ({ type }) => {
-    // Nobody answers the read that follows the write.
+    // The read that follows the write gets no response.
     if (isWritten) process.cut();
     isWritten ||= type === 'txn';
     return 'none';
@@ -293,7 +293,7 @@ test('an update that was written never fails as one without an effect', async ()
   expect(count.value).toBe(1);
 });
 
-test('a job that may have been added when the store closed does not fail as one without an effect', async () => {
+test('an add that is in flight when the store closes fails with an unknown outcome', async () => {
   const [one, two] = open(2) as [ReturnType<typeof open>[0], ReturnType<typeof open>[0]];
   one.process.faultOf = ({ type }) => (type === 'txn' ? 'lateEffect' : 'none');
   const adding = one.store.queue('mail').add('x', { id: '1' });
@@ -331,7 +331,7 @@ test.each([
   await write(store);
 });
 
-test('a finished id is known for a day', async () => {
+test('the id of a finished job is deduplicated for a day', async () => {
   const [{ store }] = open(1) as [ReturnType<typeof open>[0]];
   const queue = store.queue('mail');
   await queue.add('x', { id: '1' });
@@ -346,14 +346,14 @@ test('a finished id is known for a day', async () => {
 test('a failed job is retried with exponential backoff: 1 s, 2 s, 4 s …', async () => {
   const [{ store }] = open(1) as [ReturnType<typeof open>[0]];
   await store.queue('mail').add('x');
-  const begun: number[] = [];
+  const started: number[] = [];
   const fail = (): never => {
-    begun.push(clock.monotonicMs());
+    started.push(clock.monotonicMs());
     throw new Error('always');
   };
   void store.queue('mail').work(fail, { attempts: 6 });
   await clock.sleep(120 * SECOND);
-  const waits = begun.slice(1).map((ms, at) => (ms - (begun[at] ?? 0)) / SECOND);
+  const waits = started.slice(1).map((ms, at) => (ms - (started[at] ?? 0)) / SECOND);
   expect(waits).toHaveLength(5);
   for (const [at, wait] of waits.entries()) {
     // Leases count whole seconds, and the server checks them twice a second.
@@ -366,18 +366,18 @@ test('a failed job is retried with exponential backoff: 1 s, 2 s, 4 s …', asyn
 test.each([
   ['with workers, whatever leader changes do to leases', true],
   ['without workers until then', false],
-])('a job waits for an hour: %s', async (_, works) => {
+])('a job waits for an hour: %s', async (_, hasWorkers) => {
   const [one, two] = open(2) as [ReturnType<typeof open>[0], ReturnType<typeof open>[0]];
   await one.store.queue('mail').add('x', { after: '1h' });
-  let begunMs = 0;
+  let startedMs = 0;
   const work = (): void => {
     for (const { store } of [one, two]) {
       void store.queue('mail').work(() => {
-        begunMs = clock.monotonicMs();
+        startedMs = clock.monotonicMs();
       });
     }
   };
-  if (works) {
+  if (hasWorkers) {
     work();
     for (let change = 0; change < 3; change++) {
       await clock.sleep(HOUR / 4);
@@ -389,11 +389,11 @@ test.each([
     work();
     await clock.sleep(SECOND);
   }
-  expect(begunMs).toBeGreaterThanOrEqual(HOUR);
-  expect(begunMs).toBeLessThan(1.2 * HOUR);
+  expect(startedMs).toBeGreaterThanOrEqual(HOUR);
+  expect(startedMs).toBeLessThan(1.2 * HOUR);
 });
 
-test('a rate limit counts only its own calls, also beside busy limits whose names begin with its name', async () => {
+test('a rate limit does not count the permits of busy limits whose names it prefixes', async () => {
   const [parent, ...children] = open(6) as [ReturnType<typeof open>[0], ...ReturnType<typeof open>];
   const busy = children.map(async ({ store }, at) => {
     const limit = store.rateLimit(`mail/${at}`, { limit: 50, per: '10m' });
@@ -425,7 +425,7 @@ test('the id of a discarded job is free again, unless a later job has it', async
   expect([await isNew('b'), await queue.discard('b'), await isNew('b')]).toEqual([true, true, false]);
 });
 
-test('a schedule keeps its time when another process continues it', async () => {
+test('a schedule keeps its cadence when another process takes over', async () => {
   const [one, two] = open(2) as [ReturnType<typeof open>[0], ReturnType<typeof open>[0]];
   const runs: number[] = [];
   for (const { store } of [one, two]) {
@@ -442,7 +442,7 @@ test('a schedule keeps its time when another process continues it', async () => 
   for (const [at, ms] of runs.entries()) expect(Math.abs(ms - at * HOUR)).toBeLessThan(SECOND);
 });
 
-test('a scheduled run that its process did not finish is made up for as soon as another one notices', async () => {
+test('an unfinished scheduled run is rerun as soon as another process takes over', async () => {
   const [one, two] = open(2) as [ReturnType<typeof open>[0], ReturnType<typeof open>[0]];
   const runs: number[] = [];
   const die = (): Promise<never> => {
@@ -489,7 +489,7 @@ test('services stay listed during an outage, and until they have had time to reg
   expect([seen, isOld]).toEqual([['012'], false]);
   for (const { process } of [caller, ...services]) process.cut();
   await clock.sleep(60 * SECOND);
-  // The last one died meanwhile.
+  // The last service dies during the outage.
   services[2]?.process.pause(HOUR);
   for (const { process } of [caller, ...services]) process.heal();
   await clock.sleep(5 * SECOND);

@@ -5,7 +5,7 @@ import { del, inProcess, key, put } from '../index.ts';
 import { copy } from '../migration/index.ts';
 import { partitioned } from '../partitions/index.ts';
 
-/** An argument that only a program without types can pass. */
+/** Casts an invalid argument, as an untyped program could pass it. */
 const wrong = (value?: unknown) => value as never;
 
 const member = await startMember();

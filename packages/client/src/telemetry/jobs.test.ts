@@ -17,7 +17,7 @@ class Reader extends MetricReader {
   protected override async onShutdown(): Promise<void> {}
 }
 
-test('each attempt is a span that is linked to the one that added the job, and is counted with its outcome', async () => {
+test('each attempt has a span linked to the producer span, and is recorded in metrics with its outcome', async () => {
   await using member = await startMember();
   await using store = inProcess(member);
   const [exporter, reader] = [new InMemorySpanExporter(), new Reader()];
@@ -62,7 +62,7 @@ test('each attempt is a span that is linked to the one that added the job, and i
   expect(pointsOf('polder.job.wait.duration')).toMatchObject([{ value: { count: 2 } }]);
 });
 
-test('each call of `add` and `addAll` is one producer span, which its own jobs link to and which records its error', async () => {
+test('each `add` or `addAll` has one producer span, which records errors and is linked from its jobs', async () => {
   await using member = await startMember();
   await using store = inProcess(member);
   const exporter = new InMemorySpanExporter();

@@ -12,7 +12,7 @@ afterEach(() => {
   propagation.disable();
 });
 
-test('each call is a span under the program’s, and above the member’s own', async () => {
+test('each RPC span is a child of the caller’s span and the parent of the member’s span', async () => {
   await using member = await startMember({ name: 'a', members: [{ name: 'a', id: 1, clientPort: 0 }] });
   await using store = await connect([new URL(member.clientUrl ?? '').host]);
   const exporter = new InMemorySpanExporter();

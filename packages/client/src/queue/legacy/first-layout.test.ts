@@ -13,8 +13,8 @@ let clock = new VirtualClock();
 
 afterEach(() => clock.stop());
 
-/** Returns the server, and the lease of the legacy worker that runs a job. */
-function released(): { readonly server: VirtualServer; readonly claim: bigint } {
+/** Returns a server with a queue in the first layout, and the lease of the legacy worker that runs one of its jobs. */
+function startLegacyServer(): { readonly server: VirtualServer; readonly claim: bigint } {
   clock = new VirtualClock();
   const server = new VirtualServer(clock);
   let [lease, claim] = [0n, 0n];
@@ -27,15 +27,15 @@ function released(): { readonly server: VirtualServer; readonly claim: bigint } 
 }
 
 test('workers run legacy jobs when they are due, even beside a legacy worker', async () => {
-  const { server, claim } = released();
+  const { server, claim } = startLegacyServer();
   const stores = [1, 2].map(() => withRecipes(embeddedStore(server.connect(), { clock }), clock));
   const [store] = stores as [(typeof stores)[0]];
-  const begun = new Map<unknown, { readonly atMs: number; readonly attempt: number }>();
+  const started = new Map<unknown, { readonly atMs: number; readonly attempt: number }>();
   const startedMs = clock.monotonicMs();
   for (const each of stores) {
     void each.queue('mail').work(({ id, value, attempt }) => {
-      expect(begun.has(value), `${id} begins once`).toBe(false);
-      begun.set(value, { atMs: clock.monotonicMs() - startedMs, attempt });
+      expect(started.has(value), `${id} begins once`).toBe(false);
+      started.set(value, { atMs: clock.monotonicMs() - startedMs, attempt });
     });
   }
   for (let minute = 0; minute < 10; minute++) {
@@ -44,30 +44,30 @@ test('workers run legacy jobs when they are due, even beside a legacy worker', a
       await clock.sleep(5 * SECOND);
     }
     if (minute === 0) {
-      expect([...begun.keys()].map((value) => JSON.stringify(value)).toSorted()).toEqual(
+      expect([...started.keys()].map((value) => JSON.stringify(value)).toSorted()).toEqual(
         ['"failed before"', '"soon"', '["text"]', '{"to":"ann"}'].toSorted(),
       );
     }
   }
-  expect(begun.has('running'), 'the released worker still runs it').toBe(false);
-  expect(begun.get('failed before')?.attempt).toBe(2);
-  expect(begun.get('soon')?.atMs).toBeGreaterThanOrEqual(29 * SECOND);
+  expect(started.has('running'), 'the released worker still runs it').toBe(false);
+  expect(started.get('failed before')?.attempt).toBe(2);
+  expect(started.get('soon')?.atMs).toBeGreaterThanOrEqual(29 * SECOND);
   await clock.sleep(20 * SECOND);
-  expect(begun.get('running')?.attempt).toBe(2);
-  expect(begun.has('tomorrow')).toBe(false);
+  expect(started.get('running')?.attempt).toBe(2);
+  expect(started.has('tomorrow')).toBe(false);
   expect(await store.queue('mail').add('again', { id: 'A/17' })).toEqual({ id: 'A/17', isNew: false });
   await clock.sleep(DAY);
-  expect(begun.get('tomorrow')?.atMs).toBeGreaterThanOrEqual(DAY);
-  expect(begun.get('tomorrow')?.atMs).toBeLessThan(DAY + 120 * SECOND);
+  expect(started.get('tomorrow')?.atMs).toBeGreaterThanOrEqual(DAY);
+  expect(started.get('tomorrow')?.atMs).toBeLessThan(DAY + 120 * SECOND);
   expect(await store.queue('mail').failed()).toEqual([{ id: 'given up', value: 'given up', error: 'no such address' }]);
   expect(await store.queue('mail').retry('given up')).toBe(true);
   await clock.sleep(SECOND);
-  expect(begun.get('given up')?.attempt).toBe(1);
+  expect(started.get('given up')?.attempt).toBe(1);
   expect((await store.range({ prefix: 'queues/mail/jobs/' })).entries).toEqual([]);
 });
 
 test('jobs of the first layout are counted and cancelled before any worker runs, and start before newer jobs', async () => {
-  const store = withRecipes(embeddedStore(released().server.connect(), { clock }), clock);
+  const store = withRecipes(embeddedStore(startLegacyServer().server.connect(), { clock }), clock);
   const queue = store.queue('mail');
   expect(await queue.status()).toEqual({ waiting: 5, running: 1, isPaused: false });
   expect(await queue.get('tomorrow')).toMatchObject({ state: 'delayed', value: 'tomorrow' });

@@ -78,7 +78,7 @@ test('jobs of the second layout are counted, found and changed before any worker
 });
 
 test.each([1, 4])(
-  '%i workers do them in order, before newer jobs, and leave nothing behind (Q5, Q12)',
+  '%i workers run legacy jobs in order, before newer jobs, and leave nothing behind (Q5, Q12)',
   async (workers) => {
     await queue.addAll([
       { value: 'third' },
@@ -128,7 +128,7 @@ test('producers write the second layout only while one of its workers is registe
   expect([(await keysBelow('.v3/data/')).length, (await keysBelow('lines/dee/')).length]).toEqual([2, 2]);
 });
 
-test('a job that its program completed before its worker was lost frees the slot of its group', async () => {
+test('the group slot of a completed job is freed if its worker was lost before releasing it', async () => {
   const [list] = (await keysBelow('taken/')).filter((key) => key.endsWith('/'));
   await store.put(`queues/mail/taken/${list}1`, '');
   const started: string[] = [];
@@ -137,7 +137,7 @@ test('a job that its program completed before its worker was lost frees the slot
   expect(started.filter((value) => /ann|running|bob/.test(value))).toEqual(['ann 2', 'ann 3']);
 });
 
-test('jobs do not overtake one of their group that was added while a legacy worker restarted (Q5)', async () => {
+test('a job added while a legacy worker restarted is not overtaken by later jobs of its group (Q5)', async () => {
   await queue.cancel('cy 2');
   await queue.add('cy 3', { key: 'cy' });
   await store.put('queues/mail/workers/5ea0', '');

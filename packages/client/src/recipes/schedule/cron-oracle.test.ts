@@ -5,7 +5,7 @@ import { cronTimetable } from './cron.ts';
 const MINUTE = 60_000;
 const DAY = 86_400_000;
 
-/** One field of a pattern, with the values that it stands for. */
+/** One field of a cron pattern, with the values that it matches. */
 interface Field {
   readonly text: string;
   readonly has: (value: number) => boolean;
@@ -29,7 +29,7 @@ function field(min: number, max: number, anyWeight: number): fc.Arbitrary<Field>
   return fc.oneof({ arbitrary: fc.constant(ANY), weight: anyWeight }, { arbitrary: list, weight: 4 });
 }
 
-/** Clocks change at night, so half of the patterns name only those hours. */
+/** Daylight saving transitions happen at night, so half of the patterns use only those hours. */
 const hours = fc.oneof(field(0, 23, 2), field(0, 3, 0));
 const patterns = fc
   .tuple(field(0, 59, 1), hours, field(1, 31, 8), field(0, 6, 8))
@@ -43,7 +43,10 @@ const patterns = fc
     },
   }));
 
-/** Returns the local time of each minute in the three days around one of the zone's changes. Without one, any three days. */
+/**
+ * Returns the local time of each minute in the three days around one of the zone's transitions, or in any three days if
+ * it has none.
+ */
 function minutesAroundChange(timeZone: string, year: number, which: number) {
   const format = new Intl.DateTimeFormat('sv', { timeZone, dateStyle: 'short', timeStyle: 'short' });
   const localAt = (ms: number): number => Date.parse(`${format.format(ms)}Z`);
@@ -57,7 +60,7 @@ function minutesAroundChange(timeZone: string, year: number, which: number) {
   }));
 }
 
-test('a random pattern in a random zone is due when a clock that ticks each minute first reaches or passes its times', () => {
+test('the due times of random patterns in random zones match a minute-by-minute oracle', () => {
   const zones = fc.constantFrom(...Intl.supportedValuesOf('timeZone'));
   const cases = fc.record({
     timeZone: zones,
@@ -70,7 +73,7 @@ test('a random pattern in a random zone is due when a clock that ticks each minu
     const minutes = minutesAroundChange(timeZone, year, which);
     const [startMs, endMs] = [minutes[0]?.ms ?? 0, minutes.at(-1)?.ms ?? 0];
     const jumps = minutes.filter(({ localMs }, at) => at > 0 && localMs - (minutes[at - 1]?.localMs ?? 0) !== MINUTE);
-    const asked = [
+    const queryTimes = [
       ...askedMinutes.map((minute) => startMs + minute * MINUTE),
       ...jumps.flatMap(({ ms }) => [-61, -30, -1, 0, 1, 29, 59, 60].map((minute) => ms + minute * MINUTE)),
     ].filter((ms) => ms > startMs);
@@ -82,7 +85,7 @@ test('a random pattern in a random zone is due when a clock that ticks each minu
         return isDue;
       });
       const { nextInMs } = cronTimetable(text, timeZone);
-      const times = asked.flatMap((ms) => [ms - 1, ms]);
+      const times = queryTimes.flatMap((ms) => [ms - 1, ms]);
       const actual = times.map((ms) => ms + nextInMs(ms)).map((ms) => (ms > endMs ? undefined : ms));
       expect(actual, text).toEqual(times.map((ms) => due.find((each) => each.ms > ms)?.ms));
     }

@@ -10,7 +10,7 @@ let clock = new VirtualClock();
 
 afterEach(() => clock.stop());
 
-/** Returns a way to start processes with the same schedule, and the times of their runs. */
+/** Returns a function that starts a process with this schedule, and the recorded times of all runs. */
 function scheduleAt(now: string, times: ScheduleTimes) {
   clock = new VirtualClock();
   clock.jumpWall(Date.parse(now) - clock.wallMs());
@@ -48,7 +48,7 @@ test('a cron schedule runs at its local times, even when daylight saving time sk
   expect(autumn.runs).toEqual(['10-26T00:30', '10-27T00:30', '10-28T01:30']);
 });
 
-test('cron times that no process was there for are made up for once, also the very first', async () => {
+test('missed cron runs are caught up with a single run, even if the schedule has never run', async () => {
   const { start, runs } = scheduleAt('2030-01-01T07:00Z', { cron: '0 8 * * *' });
   const first = start();
   await clock.sleep(HOUR / 2);
@@ -64,7 +64,7 @@ test.each<ScheduleTimes>([
   { cron: '0 8 * * *', timeZone: 'Pacific/Honolulu' },
   { every: '1d' },
 ])(
-  'a schedule that changes from %j to a pattern does not run at the deployment, and makes up for later times',
+  'a schedule changed from %j to a new pattern does not run on deployment, but catches up on later runs',
   async (before) => {
     const { start, runs } = scheduleAt('2030-01-01T07:00Z', { cron: '0 8 * * *' });
     const old = start(0, before);
@@ -93,7 +93,7 @@ test('a schedule that an older version has stored catches up on its missed run',
   );
 });
 
-test('a run learns its due time, also when it is late or retried by another process', async () => {
+test('a run receives its due time, even when it is late or retried by another process', async () => {
   const { start, dueTimes } = scheduleAt('2030-01-01T07:00Z', { cron: '0 8 * * *' });
   const first = start();
   await clock.sleep(HOUR / 2);
@@ -105,7 +105,7 @@ test('a run learns its due time, also when it is late or retried by another proc
   expect(dueTimes).toEqual(['01-01T08:00:00', '01-01T08:00:00', '01-01T08:00:00', '01-02T08:00:00']);
 });
 
-test('a process whose clock is behind does not repeat the run of the one before it', async () => {
+test('a process whose clock is behind does not repeat the run of its predecessor', async () => {
   const { start, runs } = scheduleAt('2030-01-01T07:00Z', { cron: '0 8 * * *' });
   const first = start(HOUR / 6);
   await clock.sleep(0.9 * HOUR);

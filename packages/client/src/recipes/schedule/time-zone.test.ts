@@ -4,7 +4,7 @@ import { cronTimetable } from './cron.ts';
 const MINUTE = 60_000;
 const STEP = 15 * MINUTE;
 
-/** Patterns, and whether they name a local hour and minute. All their minutes are multiples of 15. */
+/** Cron patterns, each with a predicate for the local times that it matches. All their minutes are multiples of 15. */
 const PATTERNS: readonly [string, (hour: number, minute: number) => boolean][] = [
   ['30 2 * * *', (hour, minute) => hour === 2 && minute === 30],
   ['30 2,14 * * *', (hour, minute) => hour % 12 === 2 && minute === 30],
@@ -43,11 +43,11 @@ test.each([
         return isDue;
       });
       const { nextInMs } = cronTimetable(pattern, timeZone);
-      const asked = instants.flatMap((ms) => [ms, ms + STEP - 1]).filter((ms) => ms < (due.at(-1) ?? 0));
+      const queryTimes = instants.flatMap((ms) => [ms, ms + STEP - 1]).filter((ms) => ms < (due.at(-1) ?? 0));
       expect(
-        asked.map((ms) => ms + nextInMs(ms)),
+        queryTimes.map((ms) => ms + nextInMs(ms)),
         pattern,
-      ).toEqual(asked.map((ms) => due.find((dueMs) => dueMs > ms)));
+      ).toEqual(queryTimes.map((ms) => due.find((dueMs) => dueMs > ms)));
     }
   },
 );

@@ -67,7 +67,7 @@ test.each([
   ['retry', 'rejects', async () => throwing()],
   ['onEnd', 'throws', throwing],
   ['onEnd', 'rejects', async () => throwing()],
-])('a worker goes on with a warning if its option %s %s', async (option, _, callback) => {
+])('a worker continues with a warning if its option %s %s', async (option, _, callback) => {
   const queue = connect().queue<string>('a');
   await queue.addAll([{ value: 'bad' }, { value: 'good' }]);
   const started: string[] = [];
@@ -81,7 +81,7 @@ test.each([
   expect(warnings).toContainEqual(expect.stringContaining(`option ${option} of work`));
 });
 
-test('a schedule goes on with a warning if its option onError throws', async () => {
+test('a schedule continues with a warning if its option onError throws', async () => {
   let runs = 0;
   void connect().schedule('a', () => ++runs === 1 && throwing(), { every: '1d', onError: throwing });
   await clock.sleep(MINUTE);

@@ -7,7 +7,7 @@ const EMPTY = new Uint8Array(0);
 const HEADER = { clusterId: 1n, memberId: 1n, revision: 1n, raftTerm: 1n };
 
 /** Issues the puts in one tick, and returns the number of operations in each transaction that is sent. */
-async function batchSizesOf(puts: readonly (readonly [key: string, valueBytes: number])[]): Promise<number[]> {
+async function measureBatchSizes(puts: readonly (readonly [key: string, valueBytes: number])[]): Promise<number[]> {
   const sizes: number[] = [];
   const call = async (_type: string, _path: string, message: Uint8Array): Promise<Uint8Array> => {
     sizes.push(TxnRequest.decode(message).success.length);
@@ -28,17 +28,17 @@ describe('a batch stays within what a server accepts by default', () => {
     [128, [128]],
     [129, [128, 1]],
   ])('%i puts are sent as %j', async (count, sizes) => {
-    expect(await batchSizesOf(Array.from({ length: count }, (_, at) => [`${at}`, 1]))).toEqual(sizes);
+    expect(await measureBatchSizes(Array.from({ length: count }, (_, at) => [`${at}`, 1]))).toEqual(sizes);
   });
 
   test.each([
     [499_999, [2]],
     [500_000, [1, 1]],
   ])('two puts of %i bytes are sent as %j', async (bytes, sizes) => {
-    expect(await batchSizesOf(['a', 'b'].map((key) => [key, bytes]))).toEqual(sizes);
+    expect(await measureBatchSizes(['a', 'b'].map((key) => [key, bytes]))).toEqual(sizes);
   });
 
   test('two puts of one key are sent in separate transactions', async () => {
-    expect(await batchSizesOf(['a', 'b', 'a'].map((key) => [key, 1]))).toEqual([2, 1]);
+    expect(await measureBatchSizes(['a', 'b', 'a'].map((key) => [key, 1]))).toEqual([2, 1]);
   });
 });

@@ -1,4 +1,4 @@
-/** Faults of members, in clusters of three processes. */
+/** Member faults in clusters of three processes. */
 import { clusterContract } from '@polder/test-support/contracts/cluster-contract';
 import { hasEtcd, startBreakableEtcd } from '@polder/test-support/etcd-process';
 import { startBreakablePolder } from '@polder/test-support/polder-process';

@@ -1,4 +1,4 @@
-/** A member that is cut off from the majority, or stops, sends its clients away. */
+/** Clients fail over from a member that is partitioned from the majority or is stopping. */
 
 import { closeMembers, startCluster } from '@polder/test-support/in-process-cluster';
 import { afterEach, expect, test } from 'vitest';
@@ -7,39 +7,39 @@ import { GrpcClient } from '../../grpc/client.ts';
 import { connect } from './connect.ts';
 
 /** Longer than a test may take: no request times out. */
-const NEVER = '1h';
+const LONG_TIMEOUT = '1h';
 const TIMING = { electionTimeoutUs: 300_000, heartbeatUs: 30_000, proposalTimeoutUs: 3_600_000_000 };
 
 afterEach(closeMembers);
 
-async function three() {
+async function startThreeMembers() {
   const cluster = await startCluster({ transport: 'mixed', timing: TIMING });
   return { ...cluster, follower: cluster.followers[0] };
 }
 
 test.each(['leader', 'follower'] as const)(
-  'a client of a %s that is cut off learns that its write is unknown, and goes on at another member',
+  'a client of a partitioned %s gets an unknown outcome for its write, and fails over',
   async (role) => {
-    const { network, members, [role]: member } = await three();
+    const { network, members, [role]: member } = await startThreeMembers();
     await using store = await connect([member.clientUrl ?? '']);
     const { name } = member;
     network.cut(name);
-    await expect(store.put('key', 'lost', { timeout: NEVER })).rejects.toMatchObject({ outcome: 'unknown' });
-    await store.put('key', 'kept', { timeout: NEVER });
-    expect((await store.get('key', { timeout: NEVER })).entry?.text).toBe('kept');
+    await expect(store.put('key', 'lost', { timeout: LONG_TIMEOUT })).rejects.toMatchObject({ outcome: 'unknown' });
+    await store.put('key', 'kept', { timeout: LONG_TIMEOUT });
+    expect((await store.get('key', { timeout: LONG_TIMEOUT })).entry?.text).toBe('kept');
     expect(members.find((other) => other.name !== name)?.leader()?.name).not.toBe(name);
   },
 );
 
-test('a read that is pending at such a member fails over to another one', async () => {
-  const { network, follower } = await three();
+test('a read that is pending at a partitioned member fails over to another one', async () => {
+  const { network, follower } = await startThreeMembers();
   await using store = await connect([follower.clientUrl ?? '']);
   network.cut(follower.name);
-  expect((await store.get('ready', { timeout: NEVER })).entry?.text).toBe('');
+  expect((await store.get('ready', { timeout: LONG_TIMEOUT })).entry?.text).toBe('');
 });
 
-test('a client of etcd learns immediately that there is no leader, and is served when the member is back', async () => {
-  const { network, follower } = await three();
+test('a raw etcd client gets "no leader" from a partitioned member, and is served once it rejoins', async () => {
+  const { network, follower } = await startThreeMembers();
   const { hostname, port } = new URL(follower.clientUrl ?? '');
   const client = await GrpcClient.connect(hostname, Number(port), 60_000);
   const request = PutRequest.encode({
@@ -55,20 +55,20 @@ test('a client of etcd learns immediately that there is no leader, and is served
   await client.close();
 });
 
-test.each(['leader', 'follower'] as const)('no write of a client fails because its %s stops', async (role) => {
-  const { [role]: member } = await three();
+test.each(['leader', 'follower'] as const)('no write fails when the connected %s stops gracefully', async (role) => {
+  const { [role]: member } = await startThreeMembers();
   await using store = await connect([member.clientUrl ?? '']);
-  const isStopped = new AbortController();
+  const stopped = new AbortController();
   const outcomes = new Set<string>();
   const writer = async (key: string): Promise<void> => {
-    for (let later = 0; later < 5; later += isStopped.signal.aborted ? 1 : 0) {
-      const outcome = store.put(key, '', { timeout: NEVER }).then(() => 'written', String);
+    for (let writesAfterStop = 0; writesAfterStop < 5; writesAfterStop += stopped.signal.aborted ? 1 : 0) {
+      const outcome = store.put(key, '', { timeout: LONG_TIMEOUT }).then(() => 'written', String);
       outcomes.add(await outcome);
     }
   };
   const writing = Promise.all(['a', 'b', 'c', 'd'].map(writer));
   await member.close();
-  isStopped.abort();
+  stopped.abort();
   await writing;
   expect([...outcomes]).toEqual(['written']);
 });

@@ -31,11 +31,11 @@ it('leases and registrations do not keep a process alive', async () => {
   expect(printed()).toBe('ready\n');
 });
 
-it('a loop over a watch does', async () => {
+it('a loop over a watch keeps a process alive', async () => {
   const { ended, printed } = run('waits');
   await expect.poll(printed).toBe('ready\n');
   await using store = await connect([server.proxy.address], { timeout: '60s' });
-  // The first change may come before the watch.
+  // Writes repeatedly, because the first write may precede the watch.
   let isOver = false;
   void ended.then(() => {
     isOver = true;

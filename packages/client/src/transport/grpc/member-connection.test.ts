@@ -10,7 +10,7 @@ describe.for([
   { name: 'Polder', start: startPolder, isInstalled: true },
   { name: 'etcd', start: startEtcd, isInstalled: await hasEtcd() },
 ])('a login to $name', ({ start, isInstalled }) => {
-  it.runIf(isInstalled)('is repeated when the server has forgotten it while the client connects', async () => {
+  it.runIf(isInstalled)('is retried if the server drops the auth token while the client connects', async () => {
     const server = await start();
     onTestFinished(() => server.close());
     await server.guard();

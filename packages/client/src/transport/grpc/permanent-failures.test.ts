@@ -1,10 +1,10 @@
-/** Failures that end a connection attempt or a watch, because no other member would do better. */
+/** Failures that end a connection attempt or a watch, because failing over would not help. */
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { GrpcCode, GrpcError } from '../../grpc/status.ts';
 import { ScriptedServer } from '../../testing/scripted-server.ts';
 import { connect } from './connect.ts';
 
-const PATIENT = { timeout: '200s' };
+const LONG_TIMEOUT = { timeout: '200s' };
 
 let server: ScriptedServer;
 
@@ -15,16 +15,16 @@ afterEach(() => server.close());
 
 test('connect reports the reason of its signal', async () => {
   const stop = new AbortController();
-  const connecting = connect([server.address], { ...PATIENT, signal: stop.signal });
+  const connecting = connect([server.address], { ...LONG_TIMEOUT, signal: stop.signal });
   stop.abort('shutting down');
   await expect(connecting).rejects.toMatchObject({ code: 'Aborted', outcome: 'notApplied', cause: 'shutting down' });
 });
 
-test('connect fails without dialling if the function for TLS throws', async () => {
+test('connect fails without dialling if the tls callback throws', async () => {
   const tls = (): never => {
     throw new Error('cannot read client.pem');
   };
-  await expect(connect([server.address], { ...PATIENT, tls })).rejects.toMatchObject({
+  await expect(connect([server.address], { ...LONG_TIMEOUT, tls })).rejects.toMatchObject({
     code: 'NotTrusted',
     message: expect.stringContaining('cannot read client.pem'),
   });
@@ -32,7 +32,7 @@ test('connect fails without dialling if the function for TLS throws', async () =
 });
 
 test('a watch that the server finds invalid fails instead of reconnecting', async () => {
-  const store = await connect([server.address], PATIENT);
+  const store = await connect([server.address], LONG_TIMEOUT);
   onTestFinished(() => store.close());
   const change = store.watch('a', { from: 11 })[Symbol.asyncIterator]().next();
   await expect.poll(() => server.watches.length).toBe(1);

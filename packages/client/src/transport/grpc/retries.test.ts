@@ -10,7 +10,7 @@ import type { Connection, Connections } from '../remote/connections.ts';
 import { Batcher } from './batcher.ts';
 
 const NONE = new Uint8Array(0);
-const PATIENT = { timeout: '60s' };
+const LONG_TIMEOUT = { timeout: '60s' };
 const NO_DELAYS: Clock = { ...systemClock, sleep: async () => undefined };
 
 function callsOver(respond: (request: Uint8Array) => Promise<Uint8Array>) {
@@ -37,7 +37,7 @@ function callsOver(respond: (request: Uint8Array) => Promise<Uint8Array>) {
 describe('a write', () => {
   test('that is rejected after each new login fails with Unauthenticated', async () => {
     const { calls, counts } = callsOver(() => Promise.reject(new GrpcError(GrpcCode.unauthenticated, 'expired')));
-    const error = await failureOf(calls.call('write', '/a/b', NONE, PATIENT));
+    const error = await failureOf(calls.call('write', '/a/b', NONE, LONG_TIMEOUT));
     expect(error).toMatchObject({ code: 'Unauthenticated', outcome: 'notApplied' });
     expect(counts).toEqual({ sent: 1 + MAX_LOGINS, failovers: 0 });
   });
@@ -47,14 +47,14 @@ describe('a write', () => {
       if (counts.sent < 3) throw new GrpcError(GrpcCode.resourceExhausted, 'rate limited');
       return Uint8Array.of(7);
     });
-    expect(await calls.call('write', '/a/b', NONE, PATIENT)).toEqual(Uint8Array.of(7));
+    expect(await calls.call('write', '/a/b', NONE, LONG_TIMEOUT)).toEqual(Uint8Array.of(7));
     expect(counts).toEqual({ sent: 3, failovers: 0 });
   });
 
-  test('passes on a bug in the transport without a retry', async () => {
+  test('rethrows an unexpected transport error without a retry', async () => {
     const bug = new TypeError('not a function');
     const { calls, counts } = callsOver(() => Promise.reject(bug));
-    await expect(calls.call('write', '/a/b', NONE, PATIENT)).rejects.toBe(bug);
+    await expect(calls.call('write', '/a/b', NONE, LONG_TIMEOUT)).rejects.toBe(bug);
     expect(counts.sent).toBe(1);
   });
 });
@@ -88,21 +88,21 @@ describe('batches', () => {
   ])('send a deletion from %j to %j and a put of %j as %j', async (from, to, key, expected) => {
     const { batches, sizes, release } = heldBatches();
     release();
-    await Promise.all([batches.add(deleteRange(from, to), PATIENT), batches.add(put(key), PATIENT)]);
+    await Promise.all([batches.add(deleteRange(from, to), LONG_TIMEOUT), batches.add(put(key), LONG_TIMEOUT)]);
     expect(sizes).toEqual(expected);
   });
 
   test('never send a write that was aborted while it waited, and report a sent one as unknown', async () => {
     const { batches, sizes, firstSent, release } = heldBatches();
     const [early, late] = [new AbortController(), new AbortController()];
-    const add = ({ signal }: AbortController) => failureOf(batches.add(put('a'), { ...PATIENT, signal }));
+    const add = ({ signal }: AbortController) => failureOf(batches.add(put('a'), { ...LONG_TIMEOUT, signal }));
     const errors = Promise.all([add(early), add(late), add(late)]);
     early.abort();
     await firstSent;
     late.abort();
     expect((await errors).map(({ outcome }) => outcome)).toEqual(['notApplied', 'unknown', 'notApplied']);
     release();
-    await batches.add(put('a'), PATIENT);
+    await batches.add(put('a'), LONG_TIMEOUT);
     expect(sizes).toEqual([1, 1]);
   });
 });

@@ -12,21 +12,21 @@ import { type OpenWatch, ScriptedServer } from '../../testing/scripted-server.ts
 import type { ConnectionEvent } from '../remote/connect-options.ts';
 import { openCalls } from './connect.ts';
 
-const PATIENT = { timeout: '60s' };
+const LONG_TIMEOUT = { timeout: '60s' };
 
 let server: ScriptedServer;
 let store: BasicStore;
 
 beforeEach(async () => {
   server = await ScriptedServer.start(3);
-  store = await openCalls([server.address], PATIENT, systemClock);
+  store = await openCalls([server.address], LONG_TIMEOUT, systemClock);
 });
 afterEach(async () => {
   await store.close();
   await server.close();
 });
 
-async function opened(count: number): Promise<OpenWatch> {
+async function waitForWatch(count: number): Promise<OpenWatch> {
   await expect.poll(() => server.watches.length).toBe(count);
   return server.watches[count - 1] as OpenWatch;
 }
@@ -41,17 +41,17 @@ function next(changes: AsyncIterator<Change>): Promise<number> {
   return changes.next().then(({ value }: IteratorResult<Change, unknown>) => (value as Change).revision);
 }
 
-const lost = (): GrpcError => new GrpcError(GrpcCode.unavailable, 'etcdserver: no leader');
+const noLeaderError = (): GrpcError => new GrpcError(GrpcCode.unavailable, 'etcdserver: no leader');
 
-it('a quiet watch continues after the newest notice of progress, so a compaction before it does no harm', async () => {
+it('an idle watch resumes from the last progress notification, so an earlier compaction is harmless', async () => {
   const changes = store.watch('a', { from: 11 })[Symbol.asyncIterator]();
   const change = next(changes);
-  const first = await opened(1);
+  const first = await waitForWatch(1);
   server.revision = 500;
   first.send({});
-  first.fail(lost());
-  const second = await opened(2);
-  // One revision more than needed, to notice a compaction of exactly the next one.
+  first.fail(noLeaderError());
+  const second = await waitForWatch(2);
+  // The watch starts one revision early, to detect a compaction at exactly the next revision.
   expect(second.startRevision).toBe(500n);
   second.send({ events: [putAt(501)] });
   expect(await change).toBe(501);
@@ -60,13 +60,13 @@ it('a quiet watch continues after the newest notice of progress, so a compaction
 it('drops changes that were already reported, in case the new member is behind', async () => {
   const changes = store.watch('a', { from: 11 })[Symbol.asyncIterator]();
   const change = next(changes);
-  const first = await opened(1);
+  const first = await waitForWatch(1);
   server.revision = 12;
   first.send({ events: [putAt(11), putAt(12)] });
   expect([await change, await next(changes)]).toEqual([11, 12]);
   const third = next(changes);
-  first.fail(lost());
-  (await opened(2)).send({ events: [putAt(11), putAt(12), putAt(13)] });
+  first.fail(noLeaderError());
+  (await waitForWatch(2)).send({ events: [putAt(11), putAt(12), putAt(13)] });
   expect(await third).toBe(13);
 });
 
@@ -74,7 +74,7 @@ it('a progress notification from a lagging member does not rewind the watch', as
   server.revision = 12;
   const changes = store.watch('a', { from: 13 })[Symbol.asyncIterator]();
   const change = next(changes);
-  const watch = await opened(1);
+  const watch = await waitForWatch(1);
   server.revision = 10;
   watch.send({});
   server.revision = 13;
@@ -82,10 +82,10 @@ it('a progress notification from a lagging member does not rewind the watch', as
   expect(await change).toBe(13);
 });
 
-it('accepts a time limit that is longer than a timer can be', async () => {
-  const patient = { timeout: '30d' };
-  const other = await openCalls([server.address], patient, systemClock);
-  await other.get('a', patient);
+it('accepts a timeout beyond the maximum timer delay', async () => {
+  const monthTimeout = { timeout: '30d' };
+  const other = await openCalls([server.address], monthTimeout, systemClock);
+  await other.get('a', monthTimeout);
   await other.close();
 });
 
@@ -99,51 +99,51 @@ it('returns every entry of a large response, in order', async () => {
 it('opens another connection when the server accepts no more streams', async () => {
   const before = server.connections;
   const watches = Array.from({ length: 7 }, () => store.watch('a', { from: 11 })[Symbol.asyncIterator]().next());
-  await opened(7);
+  await waitForWatch(7);
   expect(server.connections - before).toBeGreaterThanOrEqual(3);
   for (const watch of server.watches) watch.send({ events: [putAt(11)] });
   expect(await Promise.all(watches)).toHaveLength(7);
 });
 
-/** A minute passes in a moment. */
-const fast: Clock = { ...systemClock, sleep: (ms, ...more) => systemClock.sleep(Math.min(ms, 20), ...more) };
+/** A clock that caps every sleep at 20 ms. */
+const fastClock: Clock = { ...systemClock, sleep: (ms, ...more) => systemClock.sleep(Math.min(ms, 20), ...more) };
 
-it('learns the addresses of new members while a connection lasts', async () => {
+it('discovers the addresses of new members while connected', async () => {
   const successor = await ScriptedServer.start();
   const first = await ScriptedServer.start();
-  const patient = await openCalls([first.address], PATIENT, fast);
+  const client = await openCalls([first.address], LONG_TIMEOUT, fastClock);
   first.addresses = [`http://${successor.address}`];
   await expect.poll(() => first.listed).toBeGreaterThan(1);
   await first.close();
-  await patient.get('a', PATIENT);
-  await patient.close();
+  await client.get('a', LONG_TIMEOUT);
+  await client.close();
   await successor.close();
 });
 
 it('sends no password to an advertised address at which another cluster responds', async () => {
-  const [first, stranger, successor] = [server, await ScriptedServer.start(), await ScriptedServer.start()];
-  stranger.clusterId = 2n;
-  first.addresses = [`http://${stranger.address}`, `http://${successor.address}`];
+  const [first, foreign, successor] = [server, await ScriptedServer.start(), await ScriptedServer.start()];
+  foreign.clusterId = 2n;
+  first.addresses = [`http://${foreign.address}`, `http://${successor.address}`];
   const user = { name: 'ann', password: 'secret' };
-  const patient = await openCalls([first.address], { ...PATIENT, user }, fast);
-  const statuses = await patient.status();
-  expect(statuses.find(({ endpoint }) => endpoint === stranger.address)).toMatchObject({
+  const client = await openCalls([first.address], { ...LONG_TIMEOUT, user }, fastClock);
+  const statuses = await client.status();
+  expect(statuses.find(({ endpoint }) => endpoint === foreign.address)).toMatchObject({
     problem: 'it belongs to another cluster',
   });
   await first.close();
-  await patient.get('a', PATIENT);
-  await patient.close();
-  expect([stranger.passwords, new Set(successor.passwords)]).toEqual([[], new Set(['secret'])]);
-  await stranger.close();
+  await client.get('a', LONG_TIMEOUT);
+  await client.close();
+  expect([foreign.passwords, new Set(successor.passwords)]).toEqual([[], new Set(['secret'])]);
+  await foreign.close();
   await successor.close();
   server = await ScriptedServer.start();
 });
 
-it('replaces an idle connection that a router has forgotten, before a write is lost there', async () => {
+it('replaces an idle connection that a router has silently dropped, before a write is lost on it', async () => {
   const proxy = await FaultyProxy.start(Number(server.address.split(':')[1]));
   const events: string[] = [];
   const onConnection = ({ type }: ConnectionEvent): void => void events.push(type);
-  const idle = await openCalls([proxy.address], { ...PATIENT, onConnection }, fast);
+  const idle = await openCalls([proxy.address], { ...LONG_TIMEOUT, onConnection }, fastClock);
   proxy.swallow();
   await expect.poll(() => events.slice(0, 3)).toEqual(['up', 'down', 'up']);
   await idle.close();
@@ -164,7 +164,7 @@ it('connects as soon as an election is over, without waiting for the unresponsiv
   const clock: Clock = { ...systemClock, sleep: (ms) => sleep(ms > 1_000 ? 60_000 : 1, undefined, { ref: false }) };
   const other = await openCalls(
     [`127.0.0.1:${(silent.address() as AddressInfo).port}`, server.address],
-    PATIENT,
+    LONG_TIMEOUT,
     clock,
   );
   expect(server.leaderlessResponses).toBeLessThan(0);
@@ -177,10 +177,10 @@ it('reads the revision once for watches that begin together', async () => {
   const watch = (key: string): void => void next(store.watch(key)[Symbol.asyncIterator]()).catch(() => undefined);
   // Opens the connection for watches, which reads a key too.
   watch('a');
-  await opened(1);
+  await waitForWatch(1);
   const calls = vi.spyOn(GrpcClient.prototype, 'call');
   for (const key of ['b', 'c']) watch(key);
-  await opened(3);
+  await waitForWatch(3);
   expect(calls.mock.calls.map(([method]) => method)).toEqual(['/etcdserverpb.KV/Range']);
   calls.mockRestore();
 });

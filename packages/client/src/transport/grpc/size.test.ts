@@ -3,13 +3,13 @@ import { gzipSync } from 'node:zlib';
 import { type Plugin, rolldown } from 'rolldown';
 import { expect, it } from 'vitest';
 
-/** Some parts are loaded when a program uses them. */
+/** Excludes the modules that are imported lazily. */
 const onDemand: Plugin = {
   name: 'on demand',
   resolveId: (id, _importer, { kind }) => (kind === 'dynamic-import' ? { id, external: true } : null),
 };
 
-it('all that `connect` loads is at most 40 kB, minified and compressed', async () => {
+it('the bundle of `connect` is at most 40 kB, minified and compressed', async () => {
   const input = fileURLToPath(new URL('./connect.ts', import.meta.url));
   const bundle = await rolldown({ input, platform: 'node', plugins: [onDemand] });
   const { output } = await bundle.generate({ minify: true });

@@ -11,7 +11,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { Certificates } from '../remote/connect-options.ts';
 import { connect } from './connect.ts';
 
-const PATIENT = { timeout: '60s' };
+const LONG_TIMEOUT = { timeout: '60s' };
 
 let directory: string;
 let authority: TestAuthority;
@@ -34,30 +34,30 @@ afterAll(async () => {
 
 const pem = (path: string): string => readFileSync(path, 'utf8');
 
-function showing({ certFile, keyFile }: IssuedFiles): Certificates {
+function toCertificates({ certFile, keyFile }: IssuedFiles): Certificates {
   return { ca: pem(authority.caFile), cert: pem(certFile), key: pem(keyFile) };
 }
 
-it('proves who it is with a certificate, which a function may renew for each connection', async () => {
+it('authenticates with a client certificate, and calls the tls callback for each connection', async () => {
   const issued = await authority.issue('mine');
-  let asked = 0;
+  let tlsCalls = 0;
   const tls = async (): Promise<Certificates> => {
-    asked++;
-    return showing(issued);
+    tlsCalls++;
+    return toCertificates(issued);
   };
   await using store = await connect([address], { timeout: '3s', tls });
-  await store.put('a', '1', PATIENT);
-  expect(asked).toBe(1);
+  await store.put('a', '1', LONG_TIMEOUT);
+  expect(tlsCalls).toBe(1);
   await using lease = await store.lease({ ttl: '10s' });
-  expect(asked).toBe(2);
+  expect(tlsCalls).toBe(2);
   expect(lease.lost.aborted).toBe(false);
 });
 
-it('says which side does not trust the other', async () => {
+it('fails with NotTrusted if either side does not trust the other', async () => {
   const stranger = await TestAuthority.create(directory, 'stranger');
   const foreign = await stranger.issue('foreign');
-  const mine = showing(await authority.issue('trusted'));
-  const wrong = [{ ...mine, ca: pem(stranger.caFile) }, { ca: mine.ca }, showing(foreign)];
+  const mine = toCertificates(await authority.issue('trusted'));
+  const wrong = [{ ...mine, ca: pem(stranger.caFile) }, { ca: mine.ca }, toCertificates(foreign)];
   for (const tls of wrong) {
     expect(await failureOf(connect([address], { timeout: '3s', tls }))).toMatchObject({ code: 'NotTrusted' });
   }
@@ -67,11 +67,11 @@ it('never falls back to a connection without TLS', async () => {
   const error = await failureOf(connect([address], { timeout: 500 }));
   expect(error.code).toBe('NoAnswer');
   expect(error.message).toContain('requires TLS');
-  const tls = showing(await authority.issue('strict'));
+  const tls = toCertificates(await authority.issue('strict'));
   expect(await failureOf(connect([`http://${address}`], { tls }))).toMatchObject({ code: 'Misused' });
 });
 
-it('says what may be wrong if a server closes each connection without a word', async () => {
+it('suggests TLS if a server closes each connection without responding', async () => {
   const server = createServer((socket) => socket.destroy());
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const { port } = server.address() as AddressInfo;

@@ -1,4 +1,4 @@
-/** A write that may have taken effect is reported as such, and is never sent again. */
+/** A write that may have been applied is reported with an unknown outcome, and is never retried. */
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -25,7 +25,7 @@ test.each([
   expect(server.writes).toBe(1);
 });
 
-test('a change of membership that the member has stopped waiting for has an unknown outcome', async () => {
+test('a membership change that the member reports as aborted has an unknown outcome', async () => {
   const error = { code: 'Aborted', message: 'The operation was aborted.' };
   const server = createServer((_, response) => response.writeHead(409).end(JSON.stringify({ error })));
   await once(server.listen(0, '127.0.0.1'), 'listening');

@@ -7,7 +7,7 @@ import { inProcess } from './in-process.ts';
 
 afterEach(closeMembers);
 
-async function changes(store: Store, count: number, options: Parameters<Store['watch']>[1] = {}): Promise<Change[]> {
+async function collectChanges(store: Store, count: number, options: Parameters<Store['watch']>[1] = {}): Promise<Change[]> {
   const seen: Change[] = [];
   for await (const change of store.watch({ prefix: '' }, options)) if (seen.push(change) === count) break;
   return seen;
@@ -22,18 +22,18 @@ describe('the store of a member in this process', () => {
     const { revision } = await shop.put('a', '1');
     await shop.put('b', '2');
     expect((await all.get('shop/a')).entry).toMatchObject({ key: 'shop/a', text: '1', revision, lease: 0n });
-    const keysOf = async (span: Parameters<Store['range']>[0]) =>
+    const listKeys = async (span: Parameters<Store['range']>[0]) =>
       (await shop.range(span)).entries.map(({ key }) => key);
-    expect(await keysOf({ prefix: '' })).toEqual(['a', 'b']);
-    expect(await keysOf({ from: 'b' })).toEqual(['b']);
-    expect(await keysOf({ from: 'a', to: 'b' })).toEqual(['a']);
+    expect(await listKeys({ prefix: '' })).toEqual(['a', 'b']);
+    expect(await listKeys({ from: 'b' })).toEqual(['b']);
+    expect(await listKeys({ from: 'a', to: 'b' })).toEqual(['a']);
     expect(await shop.range({ prefix: '' }, { limit: 1 })).toMatchObject({
       more: true,
       count: 2,
       entries: [{ key: 'a' }],
     });
-    const answer = await shop.txn([key('a').is('1')], [put('a', '3'), get({ prefix: '' })]);
-    expect(answer).toMatchObject({ succeeded: true, read: [{ entries: [{ text: '3' }, { text: '2' }] }] });
+    const response = await shop.txn([key('a').is('1')], [put('a', '3'), get({ prefix: '' })]);
+    expect(response).toMatchObject({ succeeded: true, read: [{ entries: [{ text: '3' }, { text: '2' }] }] });
     expect(await shop.get('a', { revision })).toMatchObject({ entry: { text: '1' } });
     expect(await shop.delete({ prefix: '' })).toMatchObject({ deleted: 2 });
     expect((await all.range({ prefix: '' })).entries.map(({ key }) => key)).toEqual(['shoo', 'shop0']);
@@ -56,7 +56,7 @@ describe('the store of a member in this process', () => {
 
   test('a watch begins when it is called, and marks the last change of a revision', async () => {
     const store = inProcess(await startTrackedMember());
-    const watching = changes(store, 3);
+    const watching = collectChanges(store, 3);
     await store.txn([], [put('a', '1'), put('b', '1')]);
     await store.put('a', '2');
     expect(await watching).toMatchObject([
@@ -65,18 +65,18 @@ describe('the store of a member in this process', () => {
       { type: 'put', key: 'a', isLast: true },
     ]);
     const { revision } = await store.delete('a');
-    const [deletion] = await changes(store, 1, { from: revision, previous: true });
+    const [deletion] = await collectChanges(store, 1, { from: revision, previous: true });
     expect(deletion).toMatchObject({ type: 'delete', key: 'a', previous: { text: '2' } });
   });
 
-  test('errors say what they mean for the call', async () => {
+  test('errors carry a client error code and the outcome notApplied', async () => {
     const member = await startTrackedMember();
     const store = inProcess(member);
     await store.put('a', '1');
     await member.compact((await store.put('a', '2')).revision);
     const many = Array.from({ length: 129 }, (_, at) => put(`many/${at}`, ''));
     const expected = [
-      [() => changes(store, 1, { from: 2 }), { code: 'Compacted', from: 3 }],
+      [() => collectChanges(store, 1, { from: 2 }), { code: 'Compacted', from: 3 }],
       [() => store.get('a', { revision: 2 }), { code: 'Compacted' }],
       [() => store.txn([], many), { code: 'TooLarge' }],
       [() => store.put('a', '3', { lease: { id: 7n } as never }), { code: 'LeaseLost' }],
@@ -102,11 +102,11 @@ describe('the store of a member in this process', () => {
     expect((await store.get('a')).entry?.text).toBe('2');
   });
 
-  test('closing it ends its loops and leases, and leaves the member alone', async () => {
+  test('closing it ends its watches and leases, and leaves the member running', async () => {
     const member = await startTrackedMember();
     const store = inProcess(member);
     const lease = await store.lease({ ttl: '1m' });
-    const watching = failureOf(changes(store, 1));
+    const watching = failureOf(collectChanges(store, 1));
     await Promise.all([store.close(), store.close()]);
     expect(lease.lost.reason).toMatchObject({ code: 'Closed' });
     expect(await watching).toMatchObject({ code: 'Closed' });
@@ -114,7 +114,7 @@ describe('the store of a member in this process', () => {
     await member.put('a', '1');
   });
 
-  test('a lock at a member that is cut off is lost before another process has it', async () => {
+  test('a lock held through a partitioned member is lost before another process acquires it', async () => {
     const {
       network,
       leader,
@@ -123,7 +123,7 @@ describe('the store of a member in this process', () => {
     const held = await inProcess(leader).lock('index', { ttl: '2s' });
     const next = inProcess(follower).lock('index');
     network.cut(leader.name);
-    // Not `signal.aborted`, which would check the clock.
+    // Uses a listener, because reading `signal.aborted` would itself check the clock.
     let isAborted = false;
     held.signal.addEventListener('abort', () => {
       isAborted = true;
@@ -132,14 +132,14 @@ describe('the store of a member in this process', () => {
     expect(isAborted).toBe(true);
   });
 
-  test('calls, watches and locks outlive the leader', async () => {
+  test('calls, watches and locks survive the loss of the leader', async () => {
     const {
       leader,
       followers: [follower],
     } = await startCluster();
     const store = inProcess(follower);
     const held = await store.lock('index', { ttl: '30s' });
-    const watching = changes(store, 2, { from: (await store.get('any')).revision + 1 });
+    const watching = collectChanges(store, 2, { from: (await store.get('any')).revision + 1 });
     await store.put('before', '', { timeout: '60s' });
     await leader.close({ handOver: false });
     await store.put('after', '', { timeout: '60s' });

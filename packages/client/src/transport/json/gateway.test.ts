@@ -1,4 +1,4 @@
-/** A page's connection to a server whose responses the test writes, as those of a proxy in front of a member. */
+/** Tests the JSON gateway client against scripted responses, such as a proxy in front of a member may send. */
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
