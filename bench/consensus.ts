@@ -4,9 +4,9 @@ import { generateKeyPairSync } from 'node:crypto';
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Cluster } from './kv/cluster.ts';
-import { warmUpByCount, measureAlternating, type Measured, summarize, describeMachine } from './kv/kv.ts';
+import { describeMachine, type Measured, measureAlternating, summarize, warmUpByCount } from './kv/kv.ts';
 import { Load } from './kv/load.ts';
-import { markdownTable, formatCompact, formatInteger } from './markdown.ts';
+import { formatCompact, formatInteger, markdownTable } from './markdown.ts';
 import { polderRequestsOf } from './registers/requests.ts';
 
 type Write = 'put' | 'strong write';

@@ -7,10 +7,10 @@ import { etcdVersion } from '@polder/test-support/etcd-process';
 import type { EmbeddedKind } from './embedded-member.ts';
 import { startTrio, type Trio } from './embedded-trio.ts';
 import { Cluster } from './kv/cluster.ts';
-import { median, describeMachine } from './kv/kv.ts';
+import { describeMachine, median } from './kv/kv.ts';
 import { Load } from './kv/load.ts';
 import { requestsOf } from './kv/requests.ts';
-import { markdownTable, formatCompact, formatInteger } from './markdown.ts';
+import { formatCompact, formatInteger, markdownTable } from './markdown.ts';
 
 const VALUE = new Uint8Array(256).fill(0x61);
 const WARM_UP_PROPOSALS = 1024;

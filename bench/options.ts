@@ -71,7 +71,11 @@ function parseNumber(flag: string, given: string, max: number): number {
 }
 
 /** Returns the named entries of `known`, or all if none is named. Throws on an unknown name. */
-export function selectNames<Name extends string>(known: readonly Name[], named: readonly string[], flag: string): Name[] {
+export function selectNames<Name extends string>(
+  known: readonly Name[],
+  named: readonly string[],
+  flag: string,
+): Name[] {
   const wrong = named.find((name) => !known.some((each) => each === name));
   if (wrong !== undefined) throw new Error(`${flag} is one of ${known.join(', ')}, not ${wrong}`);
   return known.filter((each) => named.length === 0 || named.includes(each));

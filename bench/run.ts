@@ -59,7 +59,10 @@ const PARTS: ReadonlyMap<string, Part> = new Map([
   ['sqlite', { usual: false, run: withTable(benchSqlite, formatSqlite, tableOfSqlite) }],
   [
     'consensus',
-    { usual: false, run: async (say, quick) => printReport(await benchConsensus(progress, quick), tableOfConsensus, say) },
+    {
+      usual: false,
+      run: async (say, quick) => printReport(await benchConsensus(progress, quick), tableOfConsensus, say),
+    },
   ],
   [
     'async',
@@ -111,7 +114,8 @@ const PARTS: ReadonlyMap<string, Part> = new Map([
     'profile',
     {
       usual: false,
-      run: async (say, quick, options) => printReport(await benchProfiles(progress, quick, options), formatProfiles, say),
+      run: async (say, quick, options) =>
+        printReport(await benchProfiles(progress, quick, options), formatProfiles, say),
     },
   ],
   [
@@ -132,7 +136,10 @@ const PARTS: ReadonlyMap<string, Part> = new Map([
   ['clocks', { usual: true, run: (say) => printReport(benchClocks(), formatClocks, say) }],
   ['event-log', { usual: true, run: (say) => printReport(benchEventLog(), formatEventLog, say) }],
   ['explore', { usual: true, run: (say) => printReport(benchExplore(), formatExplore, say) }],
-  ['resilience', { usual: false, run: async (say) => printReport(await benchResilience(progress), formatResilience, say) }],
+  [
+    'resilience',
+    { usual: false, run: async (say) => printReport(await benchResilience(progress), formatResilience, say) },
+  ],
   [
     'balancer',
     { usual: false, run: async (say, quick) => printReport(await benchBalancer(progress, quick), formatBalancer, say) },
@@ -144,7 +151,10 @@ const PARTS: ReadonlyMap<string, Part> = new Map([
   ['pbs', { usual: false, run: (say, quick) => printReport(benchPbs(progress, quick), formatPbs, say) }],
   [
     'plan',
-    { usual: false, run: async (say, quick) => printReport(await benchAgreement(progress, quick), formatAgreement, say) },
+    {
+      usual: false,
+      run: async (say, quick) => printReport(await benchAgreement(progress, quick), formatAgreement, say),
+    },
   ],
   ['figure-16', { usual: false, run: (say) => printReport(benchElections(progress), formatElections, say) }],
 ]);

@@ -11,8 +11,8 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { slice } from './embedded.ts';
 import { type Embedded, SCHEMA } from './embedded-member.ts';
 import { startTrio, type Trio } from './embedded-trio.ts';
-import { median, describeMachine } from './kv/kv.ts';
-import { markdownTable, formatCompact, formatInteger } from './markdown.ts';
+import { describeMachine, median } from './kv/kv.ts';
+import { formatCompact, formatInteger, markdownTable } from './markdown.ts';
 import type { BenchOptions } from './options.ts';
 
 const CALLERS = [1, 16, 64] as const;
@@ -153,7 +153,11 @@ class Plain {
 }
 
 export function tableOfSqlite({ other, rows, load }: SqliteReport): string {
-  const lines = rows.map(({ what, perSecond, timesPlain }) => [what, formatInteger(perSecond), formatCompact(timesPlain)]);
+  const lines = rows.map(({ what, perSecond, timesPlain }) => [
+    what,
+    formatInteger(perSecond),
+    formatCompact(timesPlain),
+  ]);
   const table = markdownTable(['', 'per second', `times ${other}`], lines);
   return `${table}\n\nLoad of the machine at the end: ${load.toFixed(1)}`;
 }

@@ -1,5 +1,5 @@
 /** Measures gets and puts of several clients in alternating rounds. */
-import { warmUpByCount, measureAlternating, type Measured, summarize, type Measure } from '../kv/kv.ts';
+import { type Measure, type Measured, measureAlternating, summarize, warmUpByCount } from '../kv/kv.ts';
 import { OPERATIONS, type Operation, SUBJECTS, type Subject } from './orders.ts';
 import { SubjectProcess } from './subject.ts';
 

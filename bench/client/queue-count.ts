@@ -1,6 +1,6 @@
 /** `npm run bench -- queue-count`: what it costs to run many queues, each with a worker, in one process. */
 import { Cluster } from '../kv/cluster.ts';
-import { markdownTable, formatCompact, formatInteger } from '../markdown.ts';
+import { formatCompact, formatInteger, markdownTable } from '../markdown.ts';
 import type { BenchOptions } from '../options.ts';
 import { SubjectProcess } from './subject.ts';
 

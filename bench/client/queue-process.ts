@@ -3,7 +3,14 @@ import { subscribe } from 'node:diagnostics_channel';
 import type { Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from '@polder/client';
-import { serveCommands, type Backlog, type Jobs, type QueueCommands, type QueueSubject, type Timing } from './orders.ts';
+import {
+  type Backlog,
+  type Jobs,
+  type QueueCommands,
+  type QueueSubject,
+  serveCommands,
+  type Timing,
+} from './orders.ts';
 import { measureUsage, startFlow, startQueues } from './queue-service.ts';
 
 /** 100 bytes as JSON. */

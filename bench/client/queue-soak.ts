@@ -2,7 +2,7 @@
 import { loadavg } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Cluster } from '../kv/cluster.ts';
-import { markdownTable, formatCompact, formatInteger } from '../markdown.ts';
+import { formatCompact, formatInteger, markdownTable } from '../markdown.ts';
 import type { BenchOptions } from '../options.ts';
 import type { Usage } from './orders.ts';
 import { SubjectProcess } from './subject.ts';

@@ -95,7 +95,11 @@ async function benchOneWorker(
 }
 
 /** Returns the medians of each contender. */
-async function measureAlternating(contenders: readonly QueueUnderTest[], jobs: Jobs, rounds: number): Promise<QueueFigures[]> {
+async function measureAlternating(
+  contenders: readonly QueueUnderTest[],
+  jobs: Jobs,
+  rounds: number,
+): Promise<QueueFigures[]> {
   const turns = contenders.map((): QueueFigures[] => []);
   for (let round = 0; round < rounds; round++) {
     for (const [at, contender] of contenders.entries()) turns[at]?.push(await measureRound(contender, jobs));

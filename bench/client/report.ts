@@ -1,5 +1,5 @@
 import { median } from '../kv/kv.ts';
-import { markdownTable, formatInteger } from '../markdown.ts';
+import { formatInteger, markdownTable } from '../markdown.ts';
 import type { CallsRow } from './calls.ts';
 import type { ClientReport } from './client.ts';
 import type { LocksRow } from './locks.ts';
@@ -52,7 +52,11 @@ function tablesOfQueues({ subjects, workers, rows, backlog }: QueuesReport): Tab
     [WORKERS_HEAD, ...workers.map(cellsOfWorkers)],
     [
       ['jobs at once', 'other jobs waiting', ...head],
-      ...rows.map(({ atOnce, waiting, measured }) => [String(atOnce), formatInteger(waiting), ...measured.flatMap(cellsOf)]),
+      ...rows.map(({ atOnce, waiting, measured }) => [
+        String(atOnce),
+        formatInteger(waiting),
+        ...measured.flatMap(cellsOf),
+      ]),
     ],
     [
       ['waiting jobs', '', 'all added, s', 'memory of a server, MB', 'disk of a server, MB'],

@@ -1,6 +1,6 @@
 /** One client in a process of its own, so that its CPU and memory can be measured. It ends with the benchmark. */
 import type { Slice } from '../kv/load.ts';
-import { serveCommands, KEYS, type Commands, type Subject, VALUE_BYTES } from './orders.ts';
+import { type Commands, KEYS, type Subject, serveCommands, VALUE_BYTES } from './orders.ts';
 import { open } from './subjects.ts';
 
 const [subject, endpoint = ''] = process.argv.slice(2);

@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url';
 import { tiedToParent } from '@polder/test-support/child-processes';
 import { residentBytesOf } from '../kv/cluster.ts';
 import { track, untrack } from '../kv/running.ts';
-import type { Answer, Given, Commands, QueueCommands, QueueSubject, Subject } from './orders.ts';
+import type { Answer, Commands, Given, QueueCommands, QueueSubject, Subject } from './orders.ts';
 
 /** A client in a process of its own. */
 export class SubjectProcess<Known = Commands> {

@@ -1,11 +1,11 @@
 /** Compares this checkout with another built one, in alternating rounds. */
 import { loadavg } from 'node:os';
-import { markdownTable, formatCompact, formatInteger } from '../markdown.ts';
+import { formatCompact, formatInteger, markdownTable } from '../markdown.ts';
 import { type BenchOptions, selectNames } from '../options.ts';
 import { prepareWatchedPuts, watchedPuts } from '../size/size.ts';
 import { type Cost, Subject } from '../size/subject.ts';
 import { Cluster } from './cluster.ts';
-import { warmUpByCount, measureAlternating, type Measured, median, summarize } from './kv.ts';
+import { type Measured, measureAlternating, median, summarize, warmUpByCount } from './kv.ts';
 import { Load, type Slice } from './load.ts';
 import { type Operation, requestsOf } from './requests.ts';
 

@@ -4,7 +4,7 @@
  */
 import { loadavg } from 'node:os';
 import { etcdVersion } from '@polder/test-support/etcd-process';
-import { markdownTable, formatInteger } from '../markdown.ts';
+import { formatInteger, markdownTable } from '../markdown.ts';
 import { type BenchOptions, selectNames } from '../options.ts';
 import { Cluster } from './cluster.ts';
 import { hasKubeApiServer, KubeApiServer } from './kube-apiserver.ts';

@@ -1,7 +1,8 @@
 /** Merges V8's CPU profiles by stack into an SVG flame graph and a list of the hottest functions. */
-import { escapeMarkup } from '@polder/core/clocks';
+
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { escapeMarkup } from '@polder/core/clocks';
 
 interface ProfileNode {
   readonly id: number;
@@ -134,7 +135,9 @@ function box(frame: Frame, root: Frame, x: number, depth: number, width: number)
   const share = ((frame.totalUs / root.totalUs) * 100).toFixed(1);
   const letters = Math.floor(width / 6.2) - 1;
   const label =
-    letters < 3 ? '' : `<text x="${(x + 2).toFixed(1)}" y="${y + 11}">${escapeMarkup(frame.name.slice(0, letters))}</text>`;
+    letters < 3
+      ? ''
+      : `<text x="${(x + 2).toFixed(1)}" y="${y + 11}">${escapeMarkup(frame.name.slice(0, letters))}</text>`;
   const color = COLORS[(frame.name.length + depth) % COLORS.length];
   return `<g><title>${escapeMarkup(frame.name)}: ${share} %</title><rect x="${x.toFixed(1)}" y="${y}" width="${Math.max(0.2, width - 0.3).toFixed(1)}" height="${ROW_HEIGHT - 1}" fill="${color}"/>${label}</g>`;
 }

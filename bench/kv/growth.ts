@@ -2,10 +2,10 @@
 import { mkdirSync, statfsSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname } from 'node:path';
-import { markdownTable, formatCompact, formatInteger } from '../markdown.ts';
+import { formatCompact, formatInteger, markdownTable } from '../markdown.ts';
 import { selectNames } from '../options.ts';
-import { Cluster, type StoreName, installedStores } from './cluster.ts';
-import { warmUpByCount, measureAlternating, type Measured, summarize } from './kv.ts';
+import { Cluster, installedStores, type StoreName } from './cluster.ts';
+import { type Measured, measureAlternating, summarize, warmUpByCount } from './kv.ts';
 import { Load } from './load.ts';
 import { type Panel, svgOf } from './log-chart.ts';
 import { type Operation, requestsOf } from './requests.ts';

@@ -5,7 +5,7 @@ import { loadavg } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { tiedToParent } from '@polder/test-support/child-processes';
 import { markdownTable } from '../markdown.ts';
-import { Cluster, type StoreName, installedStores } from './cluster.ts';
+import { Cluster, installedStores, type StoreName } from './cluster.ts';
 import { track, untrack } from './running.ts';
 
 const MEMBERS = 3;

@@ -2,7 +2,7 @@
 import { statfsSync } from 'node:fs';
 import { loadavg, tmpdir } from 'node:os';
 import { etcdVersion } from '@polder/test-support/etcd-process';
-import { markdownTable, formatInteger } from '../markdown.ts';
+import { formatInteger, markdownTable } from '../markdown.ts';
 import { Cluster, installedStores } from './cluster.ts';
 import { Load, type Slice } from './load.ts';
 import { type Operation, requestsOf } from './requests.ts';
@@ -176,7 +176,9 @@ const NAMES: Readonly<Record<Operation, string>> = {
 /** One row for each store, of the times of all rounds. */
 export function tableOfTimes(stores: readonly (readonly [string, readonly number[]])[]): string {
   const lines = stores.map(([store, timesMs]) => {
-    const figures = [median(timesMs), Math.min(...timesMs), Math.max(...timesMs)].map((ms) => `${formatInteger(ms)} ms`);
+    const figures = [median(timesMs), Math.min(...timesMs), Math.max(...timesMs)].map(
+      (ms) => `${formatInteger(ms)} ms`,
+    );
     return [store === 'polder' ? 'Polder' : store, ...figures, String(timesMs.length)];
   });
   const table = markdownTable(['', 'median', 'least', 'most', 'rounds'], lines);

@@ -8,7 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { tiedToParent } from '@polder/test-support/child-processes';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { POLDER } from '@polder/test-support/polder-process';
-import { Cluster, put, type StoreName, installedStores } from './cluster.ts';
+import { Cluster, installedStores, put, type StoreName } from './cluster.ts';
 import { median, tableOfTimes } from './kv.ts';
 import { freePorts, HOST } from './ports.ts';
 import { track, untrack } from './running.ts';

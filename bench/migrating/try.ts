@@ -3,7 +3,7 @@
  * prints the outcomes and the number of requests, and exits with 1 if they differ more than docs/MIGRATING.md says.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Label, type ServiceMode, type PriceClient, startPriceService } from './prices.ts';
+import { type Label, type PriceClient, type ServiceMode, startPriceService } from './prices.ts';
 
 interface Day {
   readonly labels: readonly Label[][];

@@ -1,18 +1,18 @@
 /** Each level's writes and reads of the registers, beside the puts of the Raft KV on the same members, and etcd's. */
 import { Cluster, installedStores } from '../kv/cluster.ts';
 import {
-  formatNotes,
-  warmUpByCount,
-  measureAlternating,
-  type KvReport,
-  type Measured,
-  summarize,
   describeMachine,
+  formatNotes,
+  type KvReport,
   type Measure,
+  type Measured,
+  measureAlternating,
+  summarize,
+  warmUpByCount,
 } from '../kv/kv.ts';
 import { Load } from '../kv/load.ts';
 import { requestsOf } from '../kv/requests.ts';
-import { markdownTable, formatInteger } from '../markdown.ts';
+import { formatInteger, markdownTable } from '../markdown.ts';
 import { polderRequestsOf, REGISTER_OPERATIONS, REGISTER_WRITES, type RegisterOperation } from './requests.ts';
 
 const MEMBERS = 3;

@@ -1,5 +1,5 @@
 import { formatNotes } from '../kv/kv.ts';
-import { markdownTable, formatInteger } from '../markdown.ts';
+import { formatInteger, markdownTable } from '../markdown.ts';
 import type { RestReport, RestRow } from './rest.ts';
 
 const HEAD = ['operation', 'keys', 'callers', 'store', 'requests/s', 'median ms', 'p99 ms', 'CPU µs'];

@@ -2,7 +2,14 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ProcessMember } from '@polder/test-support/process-cluster';
 import { Cluster, type ClusterOptions, installedStores } from '../kv/cluster.ts';
-import { warmUpByCount, measureAlternating, type KvReport, type Measured, summarize, describeMachine } from '../kv/kv.ts';
+import {
+  describeMachine,
+  type KvReport,
+  type Measured,
+  measureAlternating,
+  summarize,
+  warmUpByCount,
+} from '../kv/kv.ts';
 import { Load } from '../kv/load.ts';
 import { Http1Connection } from './http1-connection.ts';
 import { type JsonOperation, jsonRequestsOf } from './requests.ts';

@@ -1,5 +1,5 @@
 import { formatNotes } from '../kv/kv.ts';
-import { markdownTable, formatCompact } from '../markdown.ts';
+import { formatCompact, markdownTable } from '../markdown.ts';
 import type { Measured, SizeReport } from './size.ts';
 import type { Cost } from './subject.ts';
 

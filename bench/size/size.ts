@@ -4,7 +4,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ComparedStore, installedStores } from '../kv/cluster.ts';
-import { type KvReport, median, describeMachine } from '../kv/kv.ts';
+import { describeMachine, type KvReport, median } from '../kv/kv.ts';
 import { type BenchOptions, selectNames } from '../options.ts';
 import { type Cost, keyOf, Subject } from './subject.ts';
 

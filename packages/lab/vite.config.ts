@@ -2,7 +2,7 @@
 import { rmSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { defineConfig, type Plugin } from 'vite';
-import { renderPages, publicAddressOf } from './src/site/pages.ts';
+import { publicAddressOf, renderPages } from './src/site/pages.ts';
 
 const folder = fileURLToPath(new URL('.', import.meta.url));
 

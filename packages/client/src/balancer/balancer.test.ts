@@ -104,7 +104,11 @@ describe('fetch', () => {
   });
 
   test('retries a failed GET once on each other backend', async () => {
-    const backends = await Promise.all([startBackend(status(503)), startBackend(dropConnection), startBackend(status(500))]);
+    const backends = await Promise.all([
+      startBackend(status(503)),
+      startBackend(dropConnection),
+      startBackend(status(500)),
+    ]);
     const api = balancer(backends.map(({ address }) => address));
     await api.fetch('/').catch(() => {});
     expect(backends.map(({ requests }) => requests.length)).toEqual([1, 1, 1]);

@@ -29,7 +29,8 @@ export class UnaryResponseReader {
   push(chunk: Uint8Array): void {
     // Make a plain Uint8Array, because `slice` of Node's Buffers does not copy.
     let bytes = new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.byteLength);
-    while (bytes.length > 0) bytes = this.#message === null ? this.#readHeader(bytes) : this.#appendToMessage(this.#message, bytes);
+    while (bytes.length > 0)
+      bytes = this.#message === null ? this.#readHeader(bytes) : this.#appendToMessage(this.#message, bytes);
   }
 
   /** Parses the frame header, and returns the unconsumed bytes. */

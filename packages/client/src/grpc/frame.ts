@@ -64,7 +64,8 @@ export class FrameReader {
 
   /** Must be called at the end of the stream. Throws if a message is incomplete. */
   end(): void {
-    if (this.#bufferedBytes > 0) throw new GrpcError(GrpcCode.internal, 'grpc: the stream ends in the middle of a message');
+    if (this.#bufferedBytes > 0)
+      throw new GrpcError(GrpcCode.internal, 'grpc: the stream ends in the middle of a message');
   }
 
   /**
@@ -73,7 +74,8 @@ export class FrameReader {
   #join(): Uint8Array {
     const first = this.#chunks[0] as Uint8Array;
     if (this.#chunks.length === 1) return first;
-    if (first.length >= HEADER_BYTES && this.#bufferedBytes < HEADER_BYTES + messageLength(first, this.#maxBytes)) return first;
+    if (first.length >= HEADER_BYTES && this.#bufferedBytes < HEADER_BYTES + messageLength(first, this.#maxBytes))
+      return first;
     const joined = new Uint8Array(this.#bufferedBytes);
     let offset = 0;
     for (const chunk of this.#chunks) {

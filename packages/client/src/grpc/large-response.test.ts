@@ -22,7 +22,10 @@ test('a large response is read in parts, between which the event loop runs other
   /** Bytes that were read in each iteration of the event loop. */
   const bytesPerTick = [0];
   const read = UnaryResponseReader.prototype.push;
-  const push = vi.spyOn(UnaryResponseReader.prototype, 'push').mockImplementation(function (this: UnaryResponseReader, chunk) {
+  const push = vi.spyOn(UnaryResponseReader.prototype, 'push').mockImplementation(function (
+    this: UnaryResponseReader,
+    chunk,
+  ) {
     bytesPerTick.push((bytesPerTick.pop() ?? 0) + chunk.length);
     read.call(this, chunk);
   });

@@ -27,7 +27,9 @@ const openClients = (...numbers: readonly number[]): Store[] =>
 
 const clusterIndex = (name: string, count = 2) => partitionOf(new TextEncoder().encode(name), count);
 /** First segments that hash to cluster 0 and to cluster 1, given two clusters. */
-const [A, B] = [0, 1].map((cluster) => ['a', 'b', 'c', 'd', 'e', 'f'].find((name) => clusterIndex(name) === cluster) ?? '');
+const [A, B] = [0, 1].map(
+  (cluster) => ['a', 'b', 'c', 'd', 'e', 'f'].find((name) => clusterIndex(name) === cluster) ?? '',
+);
 
 test('the cluster of a key never changes', () => {
   // Stored data depends on these values.

@@ -72,7 +72,10 @@ export async function endMove({ stores }: Placement<BasicStore>): Promise<void> 
 }
 
 /** Writes the placement, to the first cluster last. If this is interrupted, the next program completes it. */
-async function writePlacement(located: readonly ClusterRecord<BasicStore>[], move: Pick<Partition, 'before'>): Promise<void> {
+async function writePlacement(
+  located: readonly ClusterRecord<BasicStore>[],
+  move: Pick<Partition, 'before'>,
+): Promise<void> {
   const ids = located.map(({ partition }) => partition.id).toSorted();
   const first =
     located.find(({ partition }) => partition.clusters !== undefined) ??
@@ -86,7 +89,9 @@ async function writePlacement(located: readonly ClusterRecord<BasicStore>[], mov
   await write(first, { clusters: [...new Set([...(first.partition.clusters ?? []), ...ids])], ...move });
 }
 
-async function identifyAll<Store extends BasicStore>(stores: readonly Store[]): Promise<readonly ClusterRecord<Store>[]> {
+async function identifyAll<Store extends BasicStore>(
+  stores: readonly Store[],
+): Promise<readonly ClusterRecord<Store>[]> {
   const usage = 'partitioned([await connect(first), await connect(second)])';
   if (!Array.isArray(stores as unknown)) throw wrongArgument('The list of stores', stores, 'an array', usage);
   for (const store of stores) checkStore(store, 'Each element of the list', usage);
@@ -111,7 +116,10 @@ async function identify<Store extends BasicStore>(store: Store): Promise<Cluster
 }
 
 /** Has no effect if another program has changed the partition since it was read. */
-async function write({ store, found, partition }: ClusterRecord<BasicStore>, change: Omit<Partition, 'id'>): Promise<void> {
+async function write(
+  { store, found, partition }: ClusterRecord<BasicStore>,
+  change: Omit<Partition, 'id'>,
+): Promise<void> {
   const value = JSON.stringify({ id: partition.id, ...change } satisfies Partition);
   if (found.entry?.text === value) return;
   await store.txn([key(PARTITION_KEY).unchangedSince(found)], [put(PARTITION_KEY, value)]);

@@ -54,7 +54,11 @@ export async function repartition(
  * Raises the new clusters' revisions above those of the old ones. Fencing tokens are revisions, and must keep growing
  * when a lock moves to another cluster.
  */
-async function raiseNewClusterRevisions(context: CallContext, stores: readonly BasicStore[], before: number): Promise<void> {
+async function raiseNewClusterRevisions(
+  context: CallContext,
+  stores: readonly BasicStore[],
+  before: number,
+): Promise<void> {
   const read = (store: BasicStore) => retryTransient(context, () => store.get(PARTITION_KEY));
   const found = await Promise.all(stores.map(read));
   const highest = Math.max(...found.map(({ revision }) => revision));

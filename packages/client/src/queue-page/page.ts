@@ -8,19 +8,19 @@ import type { BasicStore, Duration } from '../store/types.ts';
 import { ClientError } from '../support/error.ts';
 import { checkFunction, checkOptions, is } from '../support/options.ts';
 import { Catalogue } from './catalogue.ts';
-import { renderDocument, HEADERS, type Html } from './document.ts';
+import { HEADERS, type Html, renderDocument } from './document.ts';
 import { Guard } from './guard.ts';
 import type { QueueMetricsOptions } from './metrics.ts';
 import {
-  buildUrl,
   type Button,
+  buildUrl,
   type FoundJob,
   type Jobs,
   LISTS,
-  renderOverview,
-  renderError,
   queueView,
   type Route,
+  renderError,
+  renderOverview,
 } from './views.ts';
 
 /** An access level: `look` allows viewing queues, jobs and errors, and `change` allows the actions. */

@@ -123,7 +123,8 @@ ${jobs !== null && renderList(jobs, state)}`;
 }
 
 function renderHealth({ isPaused, workers, readyForMs }: QueueCounts): Html {
-  const wait = readyForMs === null ? 'No job is ready.' : `The oldest ready job has waited ${formatDuration(readyForMs)}.`;
+  const wait =
+    readyForMs === null ? 'No job is ready.' : `The oldest ready job has waited ${formatDuration(readyForMs)}.`;
   if (isPaused) return html`<span class="ask">Paused: workers take no jobs.</span> ${wait}`;
   if (workers === 0) return html`<span class="${readyForMs !== null && 'ask'}">No worker runs.</span> ${wait}`;
   return html`${pluralize(workers, 'worker')} ${workers === 1 ? 'runs' : 'run'}. ${wait}`;
@@ -138,7 +139,8 @@ function renderList(shown: Jobs, { route, counts, mayChange }: QueueState): Html
     items.length === 0 ? html`<p class="end quiet">${none}</p>` : html`<ol>${items}</ol>`;
   const rest = shown.jobs.length > 0 && counts[shown.list] > shown.jobs.length;
   const first =
-    rest && html`<p class="end quiet">These are the first ${shown.jobs.length} of ${formatNumber(counts[shown.list])}.</p>`;
+    rest &&
+    html`<p class="end quiet">These are the first ${shown.jobs.length} of ${formatNumber(counts[shown.list])}.</p>`;
   switch (shown.list) {
     case 'waiting': {
       const items = shown.jobs.map((job) => waitingJob(job, mayChange ? route : null));
@@ -259,7 +261,8 @@ function jobError(error: string, details?: string): Html {
  */
 function jobProgress(progress: unknown): Html {
   const { done, total, ...rest } = Object(progress) as Record<string, unknown>;
-  const toText = (value: unknown): string => truncate(typeof value === 'string' ? value : JSON.stringify(value), MAX_SHOWN);
+  const toText = (value: unknown): string =>
+    truncate(typeof value === 'string' ? value : JSON.stringify(value), MAX_SHOWN);
   if (typeof done !== 'number' || typeof total !== 'number')
     return html`<p class="more">Progress: ${toText(progress)}</p>`;
   const more = Object.keys(rest).length > 0 && html` <code>${toText(rest)}</code>`;

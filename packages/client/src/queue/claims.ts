@@ -9,7 +9,16 @@
  */
 import { type Operation, put } from '../store/operations.ts';
 import type { Entry } from '../store/types.ts';
-import { deleteJob, fromStoredFields, exists, toStoredFields, type JobEntry, parseObject, putMoved, putWaiting } from './entries.ts';
+import {
+  deleteJob,
+  exists,
+  fromStoredFields,
+  type JobEntry,
+  parseObject,
+  putMoved,
+  putWaiting,
+  toStoredFields,
+} from './entries.ts';
 import { releaseSlot } from './groups.ts';
 import type { QueueKeys } from './keys.ts';
 import type { SortKeyGenerator } from './sort-keys.ts';

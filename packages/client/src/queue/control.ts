@@ -10,7 +10,7 @@ import { type JobEntry, waitingSinceMs } from './entries.ts';
 import { FailedJobs } from './failed-jobs.ts';
 import { PRIORITIES, type QueueKeys } from './keys.ts';
 import { LegacyLookup } from './legacy/lookup.ts';
-import { type FoundJobs, JobLookup, type JobView, MAX_REMOVED, type Removal, mergeRemovals } from './lookup.ts';
+import { type FoundJobs, JobLookup, type JobView, MAX_REMOVED, mergeRemovals, type Removal } from './lookup.ts';
 import { parseDueMs, type SortKeyGenerator } from './sort-keys.ts';
 import { getSome } from './transactions.ts';
 

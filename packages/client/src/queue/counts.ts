@@ -58,7 +58,10 @@ export async function countJobs(
   const heads = [...lanes, ...unadmitted].flatMap((folder) => front(folder).entries.map(parseEntry));
   const readyMs = heads.filter(({ sortKey }) => parseDueMs(sortKey) <= nowMs).map(waitingSinceMs);
   return {
-    waiting: [...lanes, ...backlogs].reduce((sum, folder) => sum + front(folder).count, firstLayoutJobs.length - firstLayoutRunning),
+    waiting: [...lanes, ...backlogs].reduce(
+      (sum, folder) => sum + front(folder).count,
+      firstLayoutJobs.length - firstLayoutRunning,
+    ),
     running: held.size + parseLegacyClaims(legacyClaims).length + firstLayoutRunning,
     isPaused: registry.some(({ key }) => key === keys.paused),
     failed: front(keys.failed).count,

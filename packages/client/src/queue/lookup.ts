@@ -9,8 +9,8 @@ import {
   type JobEntry,
   type JobRules,
   moveEntry,
-  parseOriginalSortKey,
   parseEntry,
+  parseOriginalSortKey,
   parsePayload,
   putMoved,
   putWaiting,
@@ -101,7 +101,8 @@ export class JobLookup {
         .flatMap((stored) => {
           const job = stored.key.slice(keys.data.length);
           const payload = parsePayload(job, stored);
-          const sortKey = moved?.find((entry) => entry.key === `${keys.moved}${job}`)?.text ?? parseOriginalSortKey(job);
+          const sortKey =
+            moved?.find((entry) => entry.key === `${keys.moved}${job}`)?.text ?? parseOriginalSortKey(job);
           const error = errors?.find((entry) => entry.key === `${keys.errors}${job}`)?.text;
           return payload.id === id ? [{ job, payload, sortKey, error }] : [];
         });

@@ -97,7 +97,12 @@ export class CommitMarkers {
   }
 
   /** Returns whether the transaction `id` committed. If it did not, it never will. */
-  async #resolveOutcome(marker: Marker, id: string, requestOptions: () => RequestOptions, lost: unknown): Promise<boolean> {
+  async #resolveOutcome(
+    marker: Marker,
+    id: string,
+    requestOptions: () => RequestOptions,
+    lost: unknown,
+  ): Promise<boolean> {
     const change = put(marker.name, NEVER, { lease: marker.lease });
     for (;;) {
       let result: TxnResult;

@@ -185,7 +185,9 @@ class Attempt implements Transaction {
   }
 
   async #read(
-    read: (requestOptions: RequestOptions & { readonly revision?: number | undefined }) => Promise<Omit<RangeResult, 'count'>>,
+    read: (
+      requestOptions: RequestOptions & { readonly revision?: number | undefined },
+    ) => Promise<Omit<RangeResult, 'count'>>,
   ): Promise<Omit<RangeResult, 'count'>> {
     if (this.#revision === null) {
       const first = read(this.#requestOptions());

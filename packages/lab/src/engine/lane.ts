@@ -24,7 +24,12 @@ export class Lane {
   readonly #recorder: Recorder;
   #changes: readonly AppliedChange[] = [];
 
-  constructor(timeline: Timeline<ProtocolTypes>, recorderSlot: RecorderSlot, adapter: ProtocolAdapter, origin?: Recorder) {
+  constructor(
+    timeline: Timeline<ProtocolTypes>,
+    recorderSlot: RecorderSlot,
+    adapter: ProtocolAdapter,
+    origin?: Recorder,
+  ) {
     this.#timeline = timeline;
     this.#recorderSlot = recorderSlot;
     this.#adapter = adapter;
@@ -86,7 +91,8 @@ export class Lane {
     timeline.seek(event - 1);
     timeline.change(() => {});
     timeline.seek(event);
-    for (const applied of changesAtEvent.filter((each) => each.atUs <= atUs)) timeline.change((run) => reapply(run, applied));
+    for (const applied of changesAtEvent.filter((each) => each.atUs <= atUs))
+      timeline.change((run) => reapply(run, applied));
     return event;
   }
 

@@ -46,7 +46,9 @@ function labelMessage(message: PaxosMessage, sender: MemberState): MessageLabel 
     }
     case 'accepted': {
       const ackedEntries = sender.log.filter(({ index }) => index >= message.firstIndex && index <= message.lastIndex);
-      return ackedEntries.some(({ text }) => text !== '') ? { word: 'got it', tone: 'got' } : { word: '', tone: 'quiet' };
+      return ackedEntries.some(({ text }) => text !== '')
+        ? { word: 'got it', tone: 'got' }
+        : { word: '', tone: 'quiet' };
     }
     case 'forward':
       return { word: message.proposals.map(({ command }) => commandText(command)).join(', '), tone: 'entry' };

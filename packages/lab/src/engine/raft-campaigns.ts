@@ -15,7 +15,8 @@ export const campaigns: Campaigns = {
   'raft-bad-disks': (instrumentation) => raftBadDisks(createRaftOptions(instrumentation)) as unknown as AnyScenario,
   'raft-steady': (instrumentation) => raftSteady(createRaftOptions(instrumentation)) as unknown as AnyScenario,
   'raft-leases': (instrumentation) => raftLeases(createRaftOptions(instrumentation)) as unknown as AnyScenario,
-  'raft-membership': (instrumentation) => raftMembershipWalk(createRaftOptions(instrumentation)) as unknown as AnyScenario,
+  'raft-membership': (instrumentation) =>
+    raftMembershipWalk(createRaftOptions(instrumentation)) as unknown as AnyScenario,
   'raft-membership-storm': (instrumentation) =>
     raftMembershipStorm(createRaftOptions(instrumentation)) as unknown as AnyScenario,
   'raft-restarts': (instrumentation) => raftRestarts(createRaftOptions(instrumentation)) as unknown as AnyScenario,

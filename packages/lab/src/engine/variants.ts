@@ -7,12 +7,19 @@ import { createCluster, ONLY_ELECTION_SAFETY } from './raft.ts';
 
 export const CLUSTERS: { readonly [variant in Exclude<Variant, 'dare'>]: Engine['cluster'] } = {
   'full-messages': (members, instrumentation) =>
-    createLenientCluster(members, { ...instrumentation, bug: { ...(instrumentation.bug ?? noSabotage()), outbox: splitAppendsByTerm } }),
+    createLenientCluster(members, {
+      ...instrumentation,
+      bug: { ...(instrumentation.bug ?? noSabotage()), outbox: splitAppendsByTerm },
+    }),
   leases: (members, instrumentation) => createLenientCluster(members, instrumentation, { leaseReads: true }),
   joining: (members, instrumentation) => createLenientCluster(members, instrumentation, { initial: 3 }),
 };
 
 /** Checks only Election Safety, which no lesson violates, because a violation ends the run. */
-function createLenientCluster(members: number, instrumentation: Instrumentation, overrides?: RaftSimulationOptions): AnySpec {
+function createLenientCluster(
+  members: number,
+  instrumentation: Instrumentation,
+  overrides?: RaftSimulationOptions,
+): AnySpec {
   return { ...createCluster(members, instrumentation, overrides), rules: ONLY_ELECTION_SAFETY } as unknown as AnySpec;
 }

@@ -147,7 +147,8 @@ interface HeaderProps {
   readonly view: ViewEntry;
 }
 
-const OWN_SCENARIO_NOTICE = 'Only your computer has this scenario, so others cannot open a link. Send the run as a page.';
+const OWN_SCENARIO_NOTICE =
+  'Only your computer has this scenario, so others cannot open a link. Send the run as a page.';
 
 function Header({ run, view }: HeaderProps): JSX.Element {
   const SetupDialog = useSignal<SetupDialogView | null>(null);

@@ -12,9 +12,9 @@ import type { RunStore } from '../run/store.ts';
 import { Strip } from '../strip/strip.tsx';
 import { Transport } from '../strip/transport.tsx';
 import type { Files } from '../views/runs/files.ts';
-import { SelectedEvent, Controls, Diagram, Overview, FindingView } from '../views/runs/viewer.tsx';
+import { Controls, Diagram, FindingView, Overview, SelectedEvent } from '../views/runs/viewer.tsx';
 import type { ReportContent } from './content.ts';
-import { findLastMark, type ReportState, loadReport, timeOfMark } from './saved-run.ts';
+import { findLastMark, loadReport, type ReportState, timeOfMark } from './saved-run.ts';
 
 export function Report({ content }: { readonly content: ReportContent }): JSX.Element {
   const [{ files, run, story }] = useState<ReportState>(() => loadReport(content));

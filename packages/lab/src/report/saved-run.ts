@@ -4,7 +4,7 @@ import { FIRST_SETUP } from '../run/setup.ts';
 import { RunStore } from '../run/store.ts';
 import { timeAt } from '../views/runs/axis.ts';
 import { Files } from '../views/runs/files.ts';
-import { LAST_MOMENTS, toOpenedFile, type ReplayedRun, renumberSteps } from '../views/runs/replayed-run.ts';
+import { LAST_MOMENTS, type ReplayedRun, renumberSteps, toOpenedFile } from '../views/runs/replayed-run.ts';
 import { narrateSteps } from '../views/runs/trace-chart.ts';
 import type { ReportContent } from './content.ts';
 import { createRecordedEngine } from './recorded-engine.ts';

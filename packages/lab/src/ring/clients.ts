@@ -1,6 +1,6 @@
 /** The clients at the edges of the ring. A bubble shows each one's pending request or last response. */
 import type { SceneClient } from '../run/scene.ts';
-import { lerp, distance, type Layout, type Point } from './layout.ts';
+import { distance, type Layout, lerp, type Point } from './layout.ts';
 
 export interface ClientShape extends Point {
   readonly name: string;

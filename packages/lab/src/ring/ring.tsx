@@ -77,7 +77,8 @@ type PointerEvents = Pick<
 function usePointer(shapes: RingShapes, actions: RingActions): { drawn: Line | null; events: PointerEvents } {
   const line = useSignal<Line | null>(null);
   const hasDrawn = useRef(false);
-  const drawn = line.value !== null && lengthOf(line.value) > DRAG_THRESHOLD && actions.onCut !== undefined ? line.value : null;
+  const drawn =
+    line.value !== null && lengthOf(line.value) > DRAG_THRESHOLD && actions.onCut !== undefined ? line.value : null;
   const onUp = (): void => {
     hasDrawn.current = drawn !== null;
     const links = drawn === null ? [] : findCrossedLinks(shapes, drawn);

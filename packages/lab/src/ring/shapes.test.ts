@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import type { Link } from '../run/recording.ts';
 import type { Scene, SceneFlight, SceneMember } from '../run/scene.ts';
 import { computeLayout } from './layout.ts';
-import { cutBetween, partitionGroups, getRiver } from './river.ts';
+import { cutBetween, getRiver, partitionGroups } from './river.ts';
 import { ringShapes } from './shapes.ts';
 import { sideLabelShapes } from './sides.ts';
 
@@ -90,7 +90,9 @@ describe('the ring', () => {
 describe('a client that reads', () => {
   const readAt = (id: number, answer: string | null, size = WIDE) => {
     const members = scene().members.map((each) => (each.id === id ? { ...each, read: { process: 9, answer } } : each));
-    return ringShapes(scene({ members }), computeLayout(5, size)).replicas[id - 1] ?? expect.fail('the replica is missing');
+    return (
+      ringShapes(scene({ members }), computeLayout(5, size)).replicas[id - 1] ?? expect.fail('the replica is missing')
+    );
   };
 
   test('shows its request, then the response, in a bubble', () => {

@@ -2,8 +2,8 @@
 import type { Link, Membership, Read, Tone } from '../run/recording.ts';
 import { isCut, nameOf, type Scene, type SceneFlight, type SceneMember } from '../run/scene.ts';
 import { type ClientShape, clientShapes } from './clients.ts';
-import { lerp, chordEndpoints, type Layout, type Point, type ReplicaPosition } from './layout.ts';
-import { fractionToBank, type River, getRiver } from './river.ts';
+import { chordEndpoints, type Layout, lerp, type Point, type ReplicaPosition } from './layout.ts';
+import { fractionToBank, getRiver, type River } from './river.ts';
 
 export type Look = 'follower' | 'candidate' | 'leader' | 'alone' | 'stopped';
 
@@ -117,7 +117,9 @@ export function ringShapes(scene: Scene, layout: Layout): RingShapes {
   const river = getRiver(layout, scene.cuts);
   const replicas = scene.members.flatMap((member) => {
     const position = layout.positions[member.id - 1];
-    return position === undefined ? [] : [replicaShape(member, placeDescription(position, layout, river), scene, layout)];
+    return position === undefined
+      ? []
+      : [replicaShape(member, placeDescription(position, layout, river), scene, layout)];
   });
   const showsLabels = scene.flights.filter(({ word }) => word !== '').length <= LABELS_MAX;
   const messages = scene.flights
@@ -135,7 +137,11 @@ export function ringShapes(scene: Scene, layout: Layout): RingShapes {
 }
 
 /** Moves the first replica's description to the left if the river runs only on its right. */
-export function placeDescription(position: ReplicaPosition, { positions }: Layout, river: River | null): ReplicaPosition {
+export function placeDescription(
+  position: ReplicaPosition,
+  { positions }: Layout,
+  river: River | null,
+): ReplicaPosition {
   const own = position.id === 1 ? river?.sides.find((side) => side.includes(1)) : undefined;
   return own?.includes(2) === false && own.includes(positions.length) ? { ...position, side: 'left' } : position;
 }

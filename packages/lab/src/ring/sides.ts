@@ -49,7 +49,8 @@ function findLabelPosition(side: readonly number[], layout: Layout, river: River
     for (let y = halfY; y <= layout.height - halfY; y += GRID) {
       let cost = distance({ x, y }, preferred);
       if (cost >= best.cost) continue;
-      for (const box of obstacles) cost += box[4] * overlap(x, halfX, box[0], box[2]) * overlap(y, halfY, box[1], box[3]);
+      for (const box of obstacles)
+        cost += box[4] * overlap(x, halfX, box[0], box[2]) * overlap(y, halfY, box[1], box[3]);
       if (cost < best.cost && !isAcross(river, { x, y }, own[0] ?? preferred)) best = { x, y, cost };
     }
   }
@@ -82,7 +83,10 @@ function overlap(a: number, halfA: number, b: number, halfB: number): number {
 function isAcross({ course }: River, a: Point, b: Point): boolean {
   const crossings = course.filter((to, i) => {
     const from = course[i - 1] ?? to;
-    return sideOfLine([a, b], from) > 0 !== sideOfLine([a, b], to) > 0 && sideOfLine([from, to], a) * sideOfLine([from, to], b) < 0;
+    return (
+      sideOfLine([a, b], from) > 0 !== sideOfLine([a, b], to) > 0 &&
+      sideOfLine([from, to], a) * sideOfLine([from, to], b) < 0
+    );
   });
   return crossings.length % 2 === 1;
 }

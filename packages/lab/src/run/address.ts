@@ -62,7 +62,8 @@ export function parseAddress(hash: string): Address {
     plan: {
       setup,
       changes: parseChanges(fields.get('do')?.split('~') ?? [], members),
-      first: first === null ? null : { forkUs: parseNumber(first[0], 1e12), changes: parseChanges(first.slice(1), members) },
+      first:
+        first === null ? null : { forkUs: parseNumber(first[0], 1e12), changes: parseChanges(first.slice(1), members) },
     },
     atUs: fields.has('at') ? parseNumber(fields.get('at') ?? '', 1e12) : null,
     pick: /^([A-K]|\d{1,9})$/.exec(fields.get('pick') ?? '')?.[0] ?? '',

@@ -52,7 +52,8 @@ export function assignFigures(operations: readonly ClientOperation[], members: n
   const figures: number[] = [];
   const sideOf = (member: number): number => (member > members / 2 + 1 ? 0 : 1);
   for (const { process, member, beganUs } of operations) {
-    const isWaiting = (figure: number): boolean => operations.some((other, i) => figures[i] === figure && endTime(other) > beganUs);
+    const isWaiting = (figure: number): boolean =>
+      operations.some((other, i) => figures[i] === figure && endTime(other) > beganUs);
     // The first replica is in the middle, so it yields the nearer figure to a simultaneous request.
     const rival = operations.find((other) => other.beganUs === beganUs && other.member !== 1);
     const near = member !== 1 ? sideOf(member) : rival === undefined ? 0 : 1 - sideOf(rival.member);
@@ -71,10 +72,13 @@ export function clientsAt(
   figures = assignFigures(operations, members),
 ): SceneClient[] {
   return FIGURES.map((name, figure) => {
-    const own = operations.filter((each, i) => figures[i] === figure && each.beganUs <= atUs && endTime(each) > sinceUs);
+    const own = operations.filter(
+      (each, i) => figures[i] === figure && each.beganUs <= atUs && endTime(each) > sinceUs,
+    );
     const open = own.filter((each) => endTime(each) > atUs);
     const waiting = open.at(-1);
-    if (waiting === undefined) return { name, ...describeResponse(own.toSorted((a, b) => endTime(a) - endTime(b)).at(-1)) };
+    if (waiting === undefined)
+      return { name, ...describeResponse(own.toSorted((a, b) => endTime(a) - endTime(b)).at(-1)) };
     const { f, key } = waiting;
     const values = open.filter((each) => each.f === f && each.key === key).map(({ value }) => JSON.stringify(value));
     const says = f === 'read' ? `What is ${key}?` : `Save ${key} = ${values.slice(-3).join(', ')}`;

@@ -11,7 +11,8 @@ export function enterView(run: RunStore, view: string, addressSetup: Setup): voi
   const isShown = run.scene.peek() !== null;
   const isDare = run.setup.peek().variant === 'dare';
   if (view === 'dare') {
-    if (!isShown || !isDare) run.begin(addressSetup.variant === 'dare' ? addressSetup : { ...DARE_SETUP, seed: addressSetup.seed });
+    if (!isShown || !isDare)
+      run.begin(addressSetup.variant === 'dare' ? addressSetup : { ...DARE_SETUP, seed: addressSetup.seed });
   } else if (!isShown || (view === 'cluster' && isDare)) run.begin(addressSetup);
   else if (view === 'cluster') run.dropFuture();
 }

@@ -193,7 +193,12 @@ export function markLost(scene: Scene, text: string): Scene {
 function isByzantine({ faults }: Recording, member: number, atUs: number): boolean {
   const isEquivocation = (fault: Fault): boolean => fault.type === 'control' && fault.command.type === 'equivocate';
   const last = faults.findLast(({ atUs: sinceUs, fault }) => {
-    return sinceUs <= atUs && 'member' in fault && fault.member === member && (fault.type === 'crash' || isEquivocation(fault));
+    return (
+      sinceUs <= atUs &&
+      'member' in fault &&
+      fault.member === member &&
+      (fault.type === 'crash' || isEquivocation(fault))
+    );
   });
   return last !== undefined && isEquivocation(last.fault);
 }

@@ -92,7 +92,11 @@ describe('changes by the user', () => {
       ),
     );
     await settle();
-    expect(currentScene(run).members[member - 1]).toMatchObject({ role: 'leader', hasQuorum: false, reaches: [member] });
+    expect(currentScene(run).members[member - 1]).toMatchObject({
+      role: 'leader',
+      hasQuorum: false,
+      reaches: [member],
+    });
     const next = leader(await playUntil(run, settle, (scene) => leader(scene) !== 0));
     run.cut([]);
     await playUntil(run, settle, ({ members }) => members[member - 1]?.leader === next);

@@ -33,13 +33,23 @@ export function renderPicture(stage: Element, text: PictureText): SVGElement {
   const footer = [text.about, ...(links.length > LINK_LINES ? [TOO_LONG] : links)].filter((line) => line !== '');
   const below = above + height + 20;
   const totalHeight = below + footer.length * SMALL.line + MARGIN - 8;
-  const picture = svgElement('svg', { width: totalWidth, height: totalHeight, viewBox: `0 0 ${round(totalWidth)} ${round(totalHeight)}` });
+  const picture = svgElement('svg', {
+    width: totalWidth,
+    height: totalHeight,
+    viewBox: `0 0 ${round(totalWidth)} ${round(totalHeight)}`,
+  });
   const paper = (y: number, tall: number): SVGElement =>
     svgElement('rect', { y, width: totalWidth, height: tall, fill: colour('paper') });
   const content = svgElement('g', { transform: `translate(${round(MARGIN - left)} ${round(above - top)})` });
   copyElement(stage, content);
   // The river extends beyond the stage, so the title and the footer get an opaque background.
-  picture.append(svgElement('title', {}, text.title), paper(0, totalHeight), content, paper(0, above), paper(below, totalHeight - below));
+  picture.append(
+    svgElement('title', {}, text.title),
+    paper(0, totalHeight),
+    content,
+    paper(0, above),
+    paper(below, totalHeight - below),
+  );
   for (const [i, line] of titles.entries()) {
     const y = MARGIN + TITLE.size + i * TITLE.line;
     const font = { 'font-family': family, 'font-size': TITLE.size, 'font-weight': '500' };
@@ -80,7 +90,10 @@ function splitToFit(part: string, fits: (text: string) => boolean): string[] {
 // ── Elements ──────────────────────────────────────────────────────────────────────────────────────────────────────
 
 function copyElement(element: Element, into: SVGElement): void {
-  if (element.matches(OMITTED_SELECTOR) || !element.checkVisibility({ opacityProperty: true, visibilityProperty: true }))
+  if (
+    element.matches(OMITTED_SELECTOR) ||
+    !element.checkVisibility({ opacityProperty: true, visibilityProperty: true })
+  )
     return;
   if (element instanceof SVGSVGElement) return copyDrawing(element, into);
   const { left, top } = element.getBoundingClientRect();
@@ -115,7 +128,13 @@ function copyBox(element: Element, into: SVGElement): void {
     const box = { x: x + above / 2, y: y + above / 2, width: width - above, height: height - above, rx };
     const dash = style.borderTopStyle === 'dashed' ? { 'stroke-dasharray': '4 3' } : {};
     into.append(
-      svgElement('rect', { ...box, fill: isTransparent ? 'none' : backgroundColor, stroke, 'stroke-width': above, ...dash }),
+      svgElement('rect', {
+        ...box,
+        fill: isTransparent ? 'none' : backgroundColor,
+        stroke,
+        'stroke-width': above,
+        ...dash,
+      }),
     );
     return;
   }

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { LESSONS } from '../views/lessons/catalog.ts';
-import { renderPages, publicAddressOf } from './pages.ts';
+import { publicAddressOf, renderPages } from './pages.ts';
 
 const read = (path: string): string => readFileSync(new URL(path, import.meta.url), 'utf8');
 const TEMPLATES = { lab: read('../../index.html'), lesson: read('../../lessons/index.html') };

@@ -72,7 +72,8 @@ function useSpan(run: RunStore): Zoom {
   const atUs = run.atUs.value;
   if (reached.current.recording !== recording) reached.current = { recording, atUs: 0 };
   reached.current.atUs = Math.max(reached.current.atUs, atUs);
-  const wholeUs = recording === null ? 1 : (finalDurationUs(recording) ?? windowEnd(reached.current.atUs, recording.typicalUs));
+  const wholeUs =
+    recording === null ? 1 : (finalDurationUs(recording) ?? windowEnd(reached.current.atUs, recording.typicalUs));
   const span = zoomedSpan.value === null ? { fromUs: 0, toUs: wholeUs } : scrollSpanTo(zoomedSpan.value, atUs);
   const zoomBy = (factor: number, centreUs: number): void => {
     zoomedSpan.value = zoomSpan(span, centreUs, factor, wholeUs, recording?.typicalUs ?? 1);

@@ -74,7 +74,9 @@ function initialLatencyUs({ flights }: Recording): number {
 /** Returns the visible events in time order. Simultaneous ones are sorted by relevance. */
 function listVisibleEvents(recording: Recording): VisibleEvent[] {
   const all = [
-    ...listOperations(recording, []).flatMap((operation, request) => responseEvents(operation, request, initialLatencyUs(recording))),
+    ...listOperations(recording, []).flatMap((operation, request) =>
+      responseEvents(operation, request, initialLatencyUs(recording)),
+    ),
     ...decisionEvents(recording),
     ...recording.members.flatMap(stepDownEvents),
     ...voteEvents(recording),

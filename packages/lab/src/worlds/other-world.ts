@@ -24,7 +24,9 @@ export function otherWorld(run: RunStore, plan: Plan, untilUs: number): Recordin
     return null;
   }
   const isWanted = JSON.stringify(store.plan) === JSON.stringify(plan);
-  return isWanted && store.scene.value !== null && recording !== null && isRecordedUntil(recording, untilUs) ? recording : null;
+  return isWanted && store.scene.value !== null && recording !== null && isRecordedUntil(recording, untilUs)
+    ? recording
+    : null;
 }
 
 /** Whether a recording is complete up to this time. */

@@ -23,7 +23,8 @@ export function TwoWorlds({ scenes, difference, notes, outcome = null }: TwoWorl
   const hasDiverged = difference !== null && atUs >= difference.atUs;
   const marked = atUs === difference?.atUs ? difference.member : 0;
   const first = atUs === difference?.atUs ? 'The first difference' : 'Earlier, the first difference';
-  const words = outcome ?? (hasDiverged ? difference.words : ['Both worlds have the same clients and the same crashes.']);
+  const words =
+    outcome ?? (hasDiverged ? difference.words : ['Both worlds have the same clients and the same crashes.']);
   return (
     <div class="worlds">
       <p class={hasDiverged ? 'difference' : 'difference none'} role="status">

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { queryColumn, numbersCte, SqliteCluster, startAlone } from './cluster.test-support.ts';
+import { numbersCte, queryColumn, SqliteCluster, startAlone } from './cluster.test-support.ts';
 import { type ReplicatedSqlite, replicatedSqlite } from './index.ts';
 import { SqliteMachine } from './machine/machine.ts';
 

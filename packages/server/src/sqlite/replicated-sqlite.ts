@@ -27,7 +27,7 @@ import type { BoundStatement, Row, SQLInputValue, Sql, StatementOptions, Stateme
 import { Subprocess } from './subprocess/subprocess.ts';
 import { assertOutsideTransaction } from './write/nesting.ts';
 import type { TransactionFunction } from './write/transaction-runner.ts';
-import { STATEMENTS, defaultVersion, WriteRouter } from './write/writes.ts';
+import { defaultVersion, STATEMENTS, WriteRouter } from './write/writes.ts';
 
 type MachineOptions = OnDiskOptions<Uint8Array, boolean, null>;
 

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, it } from 'vitest';
-import { queryColumn, NAMES, numbersCte, SqliteCluster, startAlone } from './cluster.test-support.ts';
+import { NAMES, numbersCte, queryColumn, SqliteCluster, startAlone } from './cluster.test-support.ts';
 import { restoreSqlite } from './index.ts';
 
 const NOTES = `create table notes (text text); ${numbersCte(2_000)} insert into notes select printf('%100d', i) from n`;
@@ -34,7 +34,11 @@ it('a backup is an ordinary database, from which a cluster begins with the same 
   await all[1].migrate(schema);
   await all[2].execute("insert into notes values ('new')");
   for (const member of all) {
-    expect(await queryColumn(member, 'select rowid from notes union all select text from log')).toEqual([2000, 2001, 'new']);
+    expect(await queryColumn(member, 'select rowid from notes union all select text from log')).toEqual([
+      2000,
+      2001,
+      'new',
+    ]);
     expect(readdirSync(cluster.directoryOf(member.name))).not.toContain('damaged-store');
   }
   await expect(restoreSqlite({ file, dataDirectory: cluster.directoryOf('a') })).rejects.toMatchObject({

@@ -60,9 +60,22 @@ afterEach(async () => {
 });
 
 /** Resolves when the member serves requests or is dead. */
-async function start(members: MemberAddresses[], name: string, point = NO_CRASH_POINT, passes = 0): Promise<ChildProcess> {
+async function start(
+  members: MemberAddresses[],
+  name: string,
+  point = NO_CRASH_POINT,
+  passes = 0,
+): Promise<ChildProcess> {
   const dataDirectory = join(directory, name);
-  const config = { name, cluster: 'test', members, breakable: false, logLevel: 'silent', timing: FAST_TIMING, dataDirectory };
+  const config = {
+    name,
+    cluster: 'test',
+    members,
+    breakable: false,
+    logLevel: 'silent',
+    timing: FAST_TIMING,
+    dataDirectory,
+  };
   const args = [FIXTURE, JSON.stringify(config), point, String(passes)];
   const child = spawn(process.execPath, args, { env, stdio: ['ignore', 'pipe', 'inherit'] });
   processes.push(child);

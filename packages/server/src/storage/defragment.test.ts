@@ -50,9 +50,11 @@ test('keeps every change that is committed meanwhile (T12)', async () => {
   const [{ path, store }, { store: model }] = [await openFilledStore(), await openFilledStore()];
   for (const each of [store, model]) await putMegabytes(each, 20);
   let isDone = false;
-  const done = Promise.all([store.engine.defragment(NEVER_ABORTED), store.engine.defragment(NEVER_ABORTED)]).finally(() => {
-    isDone = true;
-  });
+  const done = Promise.all([store.engine.defragment(NEVER_ABORTED), store.engine.defragment(NEVER_ABORTED)]).finally(
+    () => {
+      isDone = true;
+    },
+  );
   let rounds = 0;
   while (!isDone) await fillStore(store, 10 + rounds++, 1);
   await done;

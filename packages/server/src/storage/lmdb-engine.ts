@@ -106,7 +106,9 @@ export class LmdbEngine implements Engine {
       await syncFile(path);
       await syncDirectory(dirname(path));
       const existing = await file.claim(path, owner, trees);
-      file.openTables(trees.filter((tree) => !lateTrees.includes(tree) || existing.includes(tree)).flatMap(treeTableNames));
+      file.openTables(
+        trees.filter((tree) => !lateTrees.includes(tree) || existing.includes(tree)).flatMap(treeTableNames),
+      );
       engine = new LmdbEngine(options, file, pageCheck);
       if (engine.damage !== null) throw engine.damage;
       if (pageCheck.isPending) await engine.#beginPageCheck();

@@ -47,7 +47,8 @@ export async function commitFailure(
   wasNearlyFull: boolean,
 ): Promise<Extract<DiskResult, { type: 'error' }>> {
   const cause = await resolveCause(error);
-  const isFull = wasNearlyFull || [ENOSPC, EDQUOT, MDB_MAP_FULL].includes(numericCode(cause)) || (await isNearlyFull(path));
+  const isFull =
+    wasNearlyFull || [ENOSPC, EDQUOT, MDB_MAP_FULL].includes(numericCode(cause)) || (await isNearlyFull(path));
   const damage = writeFailure(path, cause, isFull);
   if (isCorruptStore(damage)) return { type: 'error', code: damage.code, message: damage.message };
   return {

@@ -6,7 +6,7 @@ import { FILE_MODE } from './disk/file-system.ts';
 import { BYTES } from './lmdb-bytes.ts';
 import { FOREIGN_STORE_ADVICE } from './lmdb-errors.ts';
 import { LmdbWriter, QUEUE_OPTIONS } from './lmdb-writer.ts';
-import { checkOwner, differInOneBit, encodeOwner, isNameAmong, type State, encodeTableName } from './store-state.ts';
+import { checkOwner, differInOneBit, encodeOwner, encodeTableName, isNameAmong, type State } from './store-state.ts';
 
 export type Table = Database<Uint8Array, Uint8Array>;
 

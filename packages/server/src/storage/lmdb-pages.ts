@@ -260,7 +260,8 @@ function readKey(page: Buffer, node: number): Buffer {
 }
 
 function isOrdered(page: Buffer, nodes: readonly number[], { low, high }: Bounds, kind: TableKind): boolean {
-  const compare = (a: Buffer, b: Buffer): number => (kind === 'free' ? readU64(a, 0) - readU64(b, 0) : compareBytes(a, b));
+  const compare = (a: Buffer, b: Buffer): number =>
+    kind === 'free' ? readU64(a, 0) - readU64(b, 0) : compareBytes(a, b);
   let previous = low;
   for (const [i, node] of nodes.entries()) {
     const key = readKey(page, node);

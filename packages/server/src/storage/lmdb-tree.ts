@@ -3,7 +3,7 @@ import { corruptStore, type Tree, type Visit } from '@polder/core/kv';
 import { verifyLink } from './link-counts.ts';
 import { readFailure } from './lmdb-errors.ts';
 import { type Table, treeTableNames } from './lmdb-file.ts';
-import { afterLevel, boundBehind, withLevel, LINK_BYTES, levelBehind, locateKey, TOP_LEVEL } from './long-keys.ts';
+import { afterLevel, boundBehind, LINK_BYTES, levelBehind, locateKey, TOP_LEVEL, withLevel } from './long-keys.ts';
 import type { ReadView } from './read-view.ts';
 
 export interface TreeSize {
@@ -198,9 +198,13 @@ function walkFrom(
 ): { start?: Uint8Array; end?: Uint8Array; reverse?: boolean } {
   if (direction === 'ascending') {
     const start = withLevel(level, from.subarray(0, LINK_BYTES));
-    return { start: start.length === 0 ? FIRST_KEY : start, ...(level === TOP_LEVEL ? {} : { end: afterLevel(level) }) };
+    return {
+      start: start.length === 0 ? FIRST_KEY : start,
+      ...(level === TOP_LEVEL ? {} : { end: afterLevel(level) }),
+    };
   }
-  const start = to === null ? (level === TOP_LEVEL ? null : afterLevel(level)) : withLevel(level, to.subarray(0, LINK_BYTES));
+  const start =
+    to === null ? (level === TOP_LEVEL ? null : afterLevel(level)) : withLevel(level, to.subarray(0, LINK_BYTES));
   const end = level === TOP_LEVEL ? NO_END : { end: beforeLevel(level) };
   return { reverse: true, ...(start === null ? {} : { start }), ...end };
 }

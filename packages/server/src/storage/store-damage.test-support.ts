@@ -5,7 +5,7 @@
 import { readFileSync, rmSync, writeFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { PolderError } from '@polder/core';
-import { fillStore, createRandom, TestStore } from './test-store.test-support.ts';
+import { createRandom, fillStore, TestStore } from './test-store.test-support.ts';
 
 const PAGE_BYTES = 4_096;
 const [directory = '', firstSeed = '0', seeds = '0'] = process.argv.slice(2);

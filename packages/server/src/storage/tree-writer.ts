@@ -2,7 +2,7 @@ import { type Change, corruptStore } from '@polder/core/kv';
 import { verifyLink } from './link-counts.ts';
 import { treeTableNames } from './lmdb-file.ts';
 import type { TreeSize } from './lmdb-tree.ts';
-import { withLevel, levelBehind, locateKey, TOP_LEVEL } from './long-keys.ts';
+import { levelBehind, locateKey, TOP_LEVEL, withLevel } from './long-keys.ts';
 import type { ReadView } from './read-view.ts';
 import { decodeCount, encodeCount } from './store-state.ts';
 

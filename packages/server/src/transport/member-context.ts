@@ -38,8 +38,10 @@ export function writeMemberContext(writer: ByteWriter, context: MemberContext): 
 export function readMemberContext(reader: ByteReader): MemberContext {
   const [name, peerHost, clientHost] = [reader.string(), reader.string(), reader.string()];
   const [peerPort, clientPort] = [reader.varint(), reader.varint()];
-  const isValid = isShort(name) && isShort(peerHost) && isShort(clientHost) && peerPort <= 65_535 && clientPort <= 65_535;
-  if (!isValid) throw new PolderError('MalformedBytes', 'A member’s addresses are invalid. It may run another version.');
+  const isValid =
+    isShort(name) && isShort(peerHost) && isShort(clientHost) && peerPort <= 65_535 && clientPort <= 65_535;
+  if (!isValid)
+    throw new PolderError('MalformedBytes', 'A member’s addresses are invalid. It may run another version.');
   return { name, peerHost, peerPort, clientHost, clientPort };
 }
 

@@ -13,7 +13,7 @@ import { createJob, type JobEntry, putEntry, putWaiting } from '../entries.ts';
 import { folderEnd } from '../keys.ts';
 import type { Lanes } from '../quarantine.ts';
 import type { ReadyIndex } from '../ready-index.ts';
-import { parseDueMs, ownerRank, sortKeyOf, timeOf } from '../sort-keys.ts';
+import { ownerRank, parseDueMs, sortKeyOf, timeOf } from '../sort-keys.ts';
 import { isUnchanged, MAX_BATCH_BYTES, pack, readAtomically, takeBatch, when } from '../transactions.ts';
 import { FirstLayout } from './first-layout.ts';
 import { type LegacyJob, parseLegacyJob } from './format.ts';

@@ -75,7 +75,10 @@ export class LegacyLookup {
 
   async running(): Promise<JobView[]> {
     const { claims, first } = this.#keys.legacy;
-    const [{ entries }, firstLayoutJobs] = await Promise.all([this.#store.range({ prefix: claims }), this.#firstLayout(first)]);
+    const [{ entries }, firstLayoutJobs] = await Promise.all([
+      this.#store.range({ prefix: claims }),
+      this.#firstLayout(first),
+    ]);
     // The first layout counts an attempt when it starts.
     const claimed = firstLayoutJobs
       .filter(({ isClaimed }) => isClaimed)

@@ -7,7 +7,11 @@ import { inProcess } from './in-process.ts';
 
 afterEach(closeMembers);
 
-async function collectChanges(store: Store, count: number, options: Parameters<Store['watch']>[1] = {}): Promise<Change[]> {
+async function collectChanges(
+  store: Store,
+  count: number,
+  options: Parameters<Store['watch']>[1] = {},
+): Promise<Change[]> {
   const seen: Change[] = [];
   for await (const change of store.watch({ prefix: '' }, options)) if (seen.push(change) === count) break;
   return seen;

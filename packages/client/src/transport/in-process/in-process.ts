@@ -260,7 +260,11 @@ function toErrorCode(code: string): ErrorCode {
 }
 
 function rejectionError(code: string): ClientError {
-  return new ClientError(toErrorCode(code), 'notApplied', `The store rejected the request: ${code}. Nothing was changed.`);
+  return new ClientError(
+    toErrorCode(code),
+    'notApplied',
+    `The store rejected the request: ${code}. Nothing was changed.`,
+  );
 }
 
 function toClientError(error: unknown, type: 'read' | 'write'): ClientError {

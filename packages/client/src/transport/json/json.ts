@@ -73,7 +73,12 @@ function decodeHeader(response: Json): { readonly header: ResponseHeader } {
   const header = (response['header'] ?? {}) as Json;
   const [clusterId, memberId] = [decodeInt64(header['cluster_id']), decodeInt64(header['member_id'])];
   return {
-    header: { clusterId, memberId, revision: decodeInt64(header['revision']), raftTerm: decodeInt64(header['raft_term']) },
+    header: {
+      clusterId,
+      memberId,
+      revision: decodeInt64(header['revision']),
+      raftTerm: decodeInt64(header['raft_term']),
+    },
   };
 }
 

@@ -18,11 +18,11 @@ import { watchChanges } from './watch.ts';
 import {
   METHODS,
   type Messages,
-  toStorePosition,
   requestToWire,
   responseFromWire,
   revisionRequest,
   type StorePosition,
+  toStorePosition,
 } from './wire.ts';
 
 export interface RemoteTransportOptions {

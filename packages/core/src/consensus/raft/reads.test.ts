@@ -77,7 +77,7 @@ describe('a linearizable read', () => {
     expect(of(follower.effects, 'readReady')).toEqual([{ type: 'readReady', id: 7, index: 5 }]);
   });
 
-  it("needs the same quorum confirmation when a follower requests it (R9, RI12)", () => {
+  it('needs the same quorum confirmation when a follower requests it (R9, RI12)', () => {
     const leader = new RaftBench().leadCommitted();
     leader.receive(3, { type: 'readIndex', boot: 6, batch: 9 });
     expect(leader.sent('readIndexReply')).toEqual([]);

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
-  isLinearizable,
   buildHistory,
+  isLinearizable,
   KINDS,
   type Kind,
   NAIVE,
@@ -10,7 +10,7 @@ import {
   shapes,
   toSpans,
 } from './brute-force.test-support.ts';
-import { generateHistory, type Pick, createPicker } from './clients.test-support.ts';
+import { createPicker, generateHistory, type Pick } from './clients.test-support.ts';
 import {
   checkLinearizable,
   formatHistory,
@@ -21,7 +21,7 @@ import {
   type Violation,
 } from './index.ts';
 import { toColumns } from './linearizable/columns.ts';
-import { type KeySearchResult, KeySearch, type SearchOptions } from './linearizable/key-search.ts';
+import { KeySearch, type KeySearchResult, type SearchOptions } from './linearizable/key-search.ts';
 
 /**
  * POLDER_CAMPAIGN=100000 npx vitest run --project long --testTimeout 3600000
@@ -234,7 +234,8 @@ describe.each(MODELS)('%s (L1)', (model) => {
         seen[found.type]++;
         const naive = naiveOf(model);
         const end = found.type === 'invalid' ? (columns.completedAt[found.operation] as number) : events.length;
-        const right = isLinearizable(events, naive, end) && (found.type === 'valid' || !isLinearizable(events, naive, end + 1));
+        const right =
+          isLinearizable(events, naive, end) && (found.type === 'valid' || !isLinearizable(events, naive, end + 1));
         if (!right) expect.fail(`${model}: ${found.type} at ${end}\n${formatHistory(events)}`);
       }),
       { seed: 13, numRuns: RANDOM_RUNS },
@@ -301,7 +302,13 @@ describe.each(MODELS)('%s (L1)', (model) => {
     let found = 0;
     for (let seed = 0; seed < CLIENT_RUNS; seed++) {
       const pick = createPicker(seed);
-      const events = generateHistory(naiveOf(model), KINDS[model] as readonly Kind[], pick, 40, model === 'queue' ? 2 : 4);
+      const events = generateHistory(
+        naiveOf(model),
+        KINDS[model] as readonly Kind[],
+        pick,
+        40,
+        model === 'queue' ? 2 : 4,
+      );
       const altered = withAlteredResult(events, pick);
       const verdict = checkLinearizable(altered, { model });
       const checker = new LinearizabilityChecker(model);

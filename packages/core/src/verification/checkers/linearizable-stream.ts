@@ -1,7 +1,7 @@
 import { checkArgument, fields, orNull } from '../../base/argument-checks.ts';
 import { assert } from '../../base/assert.ts';
 import { MODEL, POSITIVE, SEARCH_OPTIONS } from './arguments.ts';
-import { byPosition, EventPairs, type HistoryEvent, type Outcome, buildOperation, type Where } from './history.ts';
+import { buildOperation, byPosition, EventPairs, type HistoryEvent, type Outcome, type Where } from './history.ts';
 import { toCall, validateCall } from './linearizable/columns.ts';
 import { explainFailedOperation, explainGenerically, whyMaybeEarlier, whyUnknown } from './linearizable/explain.ts';
 import { FrontierSearch, type Pending } from './linearizable/frontier-search.ts';
@@ -9,7 +9,7 @@ import { createMachine } from './linearizable/machine.ts';
 import { ObjectStream } from './linearizable/object-stream.ts';
 import type { Verdict, Violation } from './linearizable.ts';
 import { type FirstValues, modelByKey } from './models/first-value.ts';
-import { resolveAlias, ModelInference, modelNamed } from './models/infer.ts';
+import { ModelInference, modelNamed, resolveAlias } from './models/infer.ts';
 import type { Model } from './models/model.ts';
 
 /** Options of `LinearizabilityChecker`. */

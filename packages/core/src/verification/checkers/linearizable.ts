@@ -2,12 +2,12 @@ import { checkArgument, fields } from '../../base/argument-checks.ts';
 import { assert } from '../../base/assert.ts';
 import { checkEvents, MODEL, SEARCH_OPTIONS } from './arguments.ts';
 import {
+  buildOperation,
   byPosition,
   checkEvent,
   type HistoryEvent,
   type Operation,
   type Outcome,
-  buildOperation,
   type Where,
 } from './history.ts';
 import { type Columns, toColumns } from './linearizable/columns.ts';
@@ -15,7 +15,7 @@ import { AllKeysSearch } from './linearizable/every-key.ts';
 import { explainViolation, whyMaybeEarlier, whyUnknown } from './linearizable/explain.ts';
 import { KeyHistory } from './linearizable/key-history.ts';
 import { describeAssumption, type FirstValues, initialValueOf, modelByKey } from './models/first-value.ts';
-import { resolveAlias, isAlias, ModelInference, modelNamed } from './models/infer.ts';
+import { isAlias, ModelInference, modelNamed, resolveAlias } from './models/infer.ts';
 import type { Model } from './models/model.ts';
 
 /** Options of `checkLinearizable`. */

@@ -1,5 +1,5 @@
 import { PolderError } from '../../base/error.ts';
-import { canonical, clientOf, toStoredValue, stringifyCanonical } from './history.ts';
+import { canonical, clientOf, stringifyCanonical, toStoredValue } from './history.ts';
 
 /**
  * The fields of an operation that the consistency checkers need. The `Operation` of a paired history has them. An

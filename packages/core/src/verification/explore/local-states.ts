@@ -10,7 +10,7 @@ import { initialConfiguration } from '../../consensus/configuration.ts';
 import { writeEntry } from '../../consensus/entry-codec.ts';
 import type { Effect, Entry, LogRecord, Mark, Recovered, ReplicaEvent } from '../../consensus/replica.ts';
 import { writeRecord } from '../../log/records.ts';
-import { diskCodec, outOfScope, withEntry, applyRecord } from './disk.ts';
+import { applyRecord, diskCodec, outOfScope, withEntry } from './disk.ts';
 import { byteKey, Interned } from './interned.ts';
 import type { ExplorableSystem, MemberView, SystemBounds } from './system.ts';
 

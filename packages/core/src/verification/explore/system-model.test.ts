@@ -125,7 +125,14 @@ function election(rules: Partial<Rules> = {}, symmetric = true, size = 3): Explo
   };
 }
 
-const ZERO_BOUNDS: SystemBounds = { timeouts: 0, proposals: 0, crashes: 0, duplicates: 0, drops: 0, persists: 'immediate' };
+const ZERO_BOUNDS: SystemBounds = {
+  timeouts: 0,
+  proposals: 0,
+  crashes: 0,
+  duplicates: 0,
+  drops: 0,
+  persists: 'immediate',
+};
 const walk = (system: ExplorableSystem<Message>, bounds: Partial<SystemBounds>) =>
   explore(new SystemModel(system, { ...ZERO_BOUNDS, ...bounds }));
 

@@ -62,7 +62,9 @@ export function leadingCandidate({ members }: Scene): SceneMember | null {
 
 function describeNoQuorum({ members, majority }: Scene, up: readonly SceneMember[]): Caption {
   const running =
-    up.length === 0 ? ['All replicas have stopped.'] : ['Only ', ...listNames(up), up.length === 1 ? ' runs.' : ' run.'];
+    up.length === 0
+      ? ['All replicas have stopped.']
+      : ['Only ', ...listNames(up), up.length === 1 ? ' runs.' : ' run.'];
   const count = up.length === 0 ? 'None' : capitalize(NUMBERS[up.length] ?? String(up.length));
   if (up.length * 2 > members.length) {
     const more = `${count} of ${NUMBERS[members.length]} are too few. Some may lie, so it takes ${NUMBERS[majority]} to save anything.`;
@@ -145,7 +147,10 @@ function describePartition({ members, cuts }: Scene, leader: SceneMember): Capti
   if (unreachable.length === 0) return { main, more: ['All replicas that run can hear it.'] };
   const waits = holder === undefined || !unreachable.includes(holder) ? 'Writes there wait' : `${write} waits there`;
   const are = unreachable.length === 1 ? ' is' : ' are';
-  return { main, more: [...listNames(unreachable), `${are} cut off, and no majority. ${waits} until the network heals.`] };
+  return {
+    main,
+    more: [...listNames(unreachable), `${are} cut off, and no majority. ${waits} until the network heals.`],
+  };
 }
 
 function describeCampaign({ majority, members }: Scene, candidate: SceneMember): Caption {
@@ -153,7 +158,8 @@ function describeCampaign({ majority, members }: Scene, candidate: SceneMember):
   const vote = voteNoun(candidate);
   if (reaches.length < majority) {
     const reachable = members.filter((member) => member.id !== id && reaches.includes(member.id));
-    const heard = reachable.length === 0 ? ['nobody can hear it.'] : ['only ', ...listNames(reachable), ' can hear it.'];
+    const heard =
+      reachable.length === 0 ? ['nobody can hear it.'] : ['only ', ...listNames(reachable), ' can hear it.'];
     return {
       main: [id, ` asks for ${vote}s, but `, ...heard],
       more: [`It needs ${NUMBERS[majority]} ${vote}s, itself included.`],
@@ -162,7 +168,11 @@ function describeCampaign({ majority, members }: Scene, candidate: SceneMember):
   const rivals = members.filter(({ up, role: other }) => up && other === 'candidate');
   const preCandidates = members.filter(({ up, role: other }) => up && other === 'precandidate');
   if (role === 'precandidate' && preCandidates.length > 1) {
-    const main = ['Nobody leads. ', ...listNames(preCandidates), ' have lost patience, and ask who would vote for them.'];
+    const main = [
+      'Nobody leads. ',
+      ...listNames(preCandidates),
+      ' have lost patience, and ask who would vote for them.',
+    ];
     return { main, more: [`One of them needs ${NUMBERS[majority]}, itself included, to begin an election.`] };
   }
   if (role === 'precandidate') {

@@ -5,7 +5,7 @@ import { useEffect } from 'preact/hooks';
 import { Act } from '../../page/act.tsx';
 import type { ViewProps } from '../../page/views.ts';
 import type { Scene } from '../../run/scene.ts';
-import { listActions, focusedMember } from './actions.ts';
+import { focusedMember, listActions } from './actions.ts';
 import { plainCaption } from './plain-caption.ts';
 import { getSeedHunt } from './seed-hunt.ts';
 
@@ -18,7 +18,9 @@ export function PlainWords({ run, scene }: ViewProps & { readonly scene: Scene }
   const trials = [...hunt.search.trials.value.values()];
   const failure = trials.find(({ isFailure }) => isFailure);
   const huntStatus =
-    failure === undefined ? `${trials.length} seeds have kept every promise.` : `Seed ${failure.seed} breaks a promise.`;
+    failure === undefined
+      ? `${trials.length} seeds have kept every promise.`
+      : `Seed ${failure.seed} breaks a promise.`;
   const huntDetail =
     failure === undefined
       ? 'The first that breaks one will open here.'

@@ -8,7 +8,7 @@ import { DARE_BUG, DARE_SETUP } from '../../run/dare.ts';
 import { findLeader } from '../../run/scene.ts';
 import type { RunStore } from '../../run/store.ts';
 import { listMoves, stop } from './moves.ts';
-import { scoreAt, countStoppedLeaders } from './score.ts';
+import { countStoppedLeaders, scoreAt } from './score.ts';
 import { captionAt, dareScene, formatResult } from './story.ts';
 
 /** The number of seeds that the randomized tests try. */

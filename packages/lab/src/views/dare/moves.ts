@@ -32,7 +32,10 @@ export function stop(run: RunStore, member: number): void {
   const { recording } = run;
   if (plannedStop(run) === member) return;
   const shouldDelay = recording !== null && run.setup.value.bug === DARE_BUG && run.isPlaying.value;
-  run.change({ type: 'stop', member }, (shouldDelay ? findUnreplicatedAck(recording, member, run.atUs.value) : null) ?? undefined);
+  run.change(
+    { type: 'stop', member },
+    (shouldDelay ? findUnreplicatedAck(recording, member, run.atUs.value) : null) ?? undefined,
+  );
 }
 
 /** Starts a new run with the next seed. */
@@ -81,7 +84,13 @@ function faultMoves(run: RunStore, scene: Scene): [Move, ...Move[]] {
   const network: Move =
     scene.cuts.length > 0
       ? { icon: 'heal', label: 'Heal the network', shortcut: 'H', look: '', onClick: () => run.cut([]) }
-      : { icon: 'cut', label: 'Cut the network', shortcut: 'P', look: '', onClick: () => run.cut(choosePartition(scene)) };
+      : {
+          icon: 'cut',
+          label: 'Cut the network',
+          shortcut: 'P',
+          look: '',
+          onClick: () => run.cut(choosePartition(scene)),
+        };
   const stopLeader = stopLeaderMove(run, scene);
   if (scene.members.length - stopped.length < scene.majority) return [start, network, stopLeader];
   // Once the restart button has appeared it stays, so that the other buttons do not move.

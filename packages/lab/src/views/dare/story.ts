@@ -116,7 +116,9 @@ function describeLeader({ majority, members }: Scene, { id }: SceneMember, hasBu
 }
 
 function describePartition({ members }: Scene, majoritySide: readonly number[]): Words {
-  const waiting = WRITERS.filter(({ homeOf }) => !majoritySide.includes(homeOf(members.length))).map(({ name }) => name);
+  const waiting = WRITERS.filter(({ homeOf }) => !majoritySide.includes(homeOf(members.length))).map(
+    ({ name }) => name,
+  );
   const only = 'Only the side with a majority may say “saved”, so the two sides never disagree.';
   if (waiting.length === 0) return [only];
   return [`${only} ${waiting.join(' and ')} ${waiting.length === 1 ? 'waits' : 'wait'}.`];

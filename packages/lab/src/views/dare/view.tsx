@@ -10,8 +10,8 @@ import type { Recording } from '../../run/recording.ts';
 import type { Scene } from '../../run/scene.ts';
 import { MembersTable } from '../cluster/members-table.tsx';
 import './dare.css';
-import { startNewRun, listMoves, stop } from './moves.ts';
-import { scoreAt, countStoppedLeaders } from './score.ts';
+import { listMoves, startNewRun, stop } from './moves.ts';
+import { countStoppedLeaders, scoreAt } from './score.ts';
 import { captionAt, dareScene, formatResult } from './story.ts';
 
 export const view: View = { Words, Stage };
@@ -104,7 +104,8 @@ function Play({ run, recording, scene, knowsBug }: PlayProps): JSX.Element {
       </div>
       {(leaders > 0 || score.lost.length > 0) && (
         <p class={score.lost.length > 0 ? 'result lost' : 'result'}>
-          {formatResult('You', leaders, score, hasBug)} <Share run={run} text={formatResult('I', leaders, score, hasBug)} />
+          {formatResult('You', leaders, score, hasBug)}{' '}
+          <Share run={run} text={formatResult('I', leaders, score, hasBug)} />
         </p>
       )}
       <MembersTable scene={scene} />
@@ -144,7 +145,13 @@ function Invitation({
         {formatResult('Somebody', countStoppedLeaders(recording, atUs), scoreAt(recording, atUs), hasBug)}
       </p>
       <div class="acts">
-        <Act icon="start" label="Try it in a new run" shortcut="N" look="main" onClick={() => startNewRun(run, false)} />
+        <Act
+          icon="start"
+          label="Try it in a new run"
+          shortcut="N"
+          look="main"
+          onClick={() => startNewRun(run, false)}
+        />
         <Act icon="clock" label="Watch what they did" shortcut="Home" onClick={watch} />
       </div>
     </>

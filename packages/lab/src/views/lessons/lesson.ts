@@ -119,7 +119,8 @@ export interface ShownFrames<Frame> {
 }
 
 /** A lesson with a picture of its own, which is loaded when the lesson is opened. */
-export interface PictureLesson<Id extends PictureId> extends BaseLesson<BaseStep<PartOf<Id>, ShownFrames<FrameOf<Id>>>> {
+export interface PictureLesson<Id extends PictureId>
+  extends BaseLesson<BaseStep<PartOf<Id>, ShownFrames<FrameOf<Id>>>> {
   readonly picture: Id;
 }
 

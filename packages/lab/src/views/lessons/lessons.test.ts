@@ -12,7 +12,7 @@ import type { Recording } from '../../run/recording.ts';
 import { isCut, nameOf, type Scene, sceneAt } from '../../run/scene.ts';
 import { firstDifference } from '../../worlds/difference.ts';
 import { LESSONS } from './catalog.ts';
-import { readResultAt, member } from './cues.ts';
+import { member, readResultAt } from './cues.ts';
 import type { Lesson } from './lesson.ts';
 import { decorateScene, findRun } from './position.ts';
 import { rehearse } from './rehearse.ts';
@@ -63,7 +63,10 @@ const STAGES = [
  * Checks that each replica shows its log, with an ellipsis if truncated. Returns the texts of all cells and bubbles.
  */
 function expectDrawn(scene: Scene, size: Size): string[] {
-  const { replicas, clients } = ringShapes(scene, computeLayout(scene.members.length, size, scene.clients !== undefined));
+  const { replicas, clients } = ringShapes(
+    scene,
+    computeLayout(scene.members.length, size, scene.clients !== undefined),
+  );
   for (const { id, name, cells } of replicas) {
     const log = member(scene, id).log.map((entry) => entry.text);
     const whole = cells.length === log.length && cells[0]?.look !== 'earlier';

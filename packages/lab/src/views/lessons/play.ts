@@ -1,7 +1,7 @@
 /** Plays the run up to the current step's question or answer, and pauses it there. */
 import type { RunStore } from '../../run/store.ts';
-import { findCorrectOption, parsePosition, type RingPosition, findRun, stepTimes } from './position.ts';
-import { beginStep, hasBegun, markSeen, type Player, getProgress } from './progress.ts';
+import { findCorrectOption, findRun, parsePosition, type RingPosition, stepTimes } from './position.ts';
+import { beginStep, getProgress, hasBegun, markSeen, type Player } from './progress.ts';
 
 export function ringPlayer(run: RunStore, { step, schedule, index }: RingPosition): Player {
   const times = stepTimes(schedule, index);
@@ -13,7 +13,8 @@ export function ringPlayer(run: RunStore, { step, schedule, index }: RingPositio
       run.seek(times.startUs);
       run.play();
     },
-    answer: () => (run.recording === null || step === null ? null : findCorrectOption(step.question, run.recording, times)),
+    answer: () =>
+      run.recording === null || step === null ? null : findCorrectOption(step.question, run.recording, times),
   };
 }
 
@@ -43,7 +44,9 @@ export function isOtherRun(run: RunStore): boolean {
   const viewState = run.viewState.peek();
   const position = parsePosition(viewState);
   if (position === null || position.schedule === null || !hasBegun(viewState)) return false;
-  return JSON.stringify(setup) !== JSON.stringify(findRun(position.lesson, position.schedule, position.index).plan.setup);
+  return (
+    JSON.stringify(setup) !== JSON.stringify(findRun(position.lesson, position.schedule, position.index).plan.setup)
+  );
 }
 
 /** Pauses playback at the question or the answer. Called whenever the time changes. */

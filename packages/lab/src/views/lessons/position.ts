@@ -87,7 +87,11 @@ export function stepTimes({ steps, runs }: Schedule, index: number): Times {
 /**
  * Returns a scene as the lesson draws it. Clients show only this step's responses, so that none gives the answer away.
  */
-export function decorateScene({ lesson, schedule, index, step }: RingPosition, recording: Recording, scene: Scene): Scene {
+export function decorateScene(
+  { lesson, schedule, index, step }: RingPosition,
+  recording: Recording,
+  scene: Scene,
+): Scene {
   const { beforeUs, endUs } = stepTimes(schedule, index);
   const lost = step?.loses !== undefined && scene.atUs >= endUs ? `x=${step.loses}` : '';
   // The clients replace the bubbles at the replicas.

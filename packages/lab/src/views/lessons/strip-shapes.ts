@@ -3,7 +3,7 @@ import type { Moment, Recording } from '../../run/recording.ts';
 import { nameOf } from '../../run/scene.ts';
 import { type Band, computeBands } from '../../strip/bands.ts';
 import type { AnyLesson } from './lesson.ts';
-import { type PicturePosition, type RingPosition, findRun, stepTimes } from './position.ts';
+import { findRun, type PicturePosition, type RingPosition, stepTimes } from './position.ts';
 
 export interface LessonStrip {
   readonly steps: readonly { readonly x: number; readonly name: string; readonly index: number }[];

@@ -8,7 +8,7 @@ import { OwnTime } from '../controls/own-time.tsx';
 import { picturePlayer } from './pictures/show.ts';
 import { ringPlayer } from './play.ts';
 import { type LessonPosition, linkTo, type PicturePosition, parsePosition, type RingPosition } from './position.ts';
-import { type Player, getProgress } from './progress.ts';
+import { getProgress, type Player } from './progress.ts';
 import { type LessonStrip, lessonStrip, pictureStrip } from './strip-shapes.ts';
 
 export function Time({ run }: ViewProps): JSX.Element {

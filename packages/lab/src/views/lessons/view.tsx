@@ -48,9 +48,14 @@ function WorldsStage({ run, position, worlds }: WorldsStageProps): JSX.Element {
   const otherRecording = otherWorld(run, plan, endUs);
   const atUs = run.scene.value?.atUs;
   const recordings =
-    recording === null || otherRecording === null || atUs === undefined ? null : recordingsOf(recording, otherRecording);
+    recording === null || otherRecording === null || atUs === undefined
+      ? null
+      : recordingsOf(recording, otherRecording);
   const lengths = [recordings?.withRule.endUs, recordings?.withoutRule.endUs];
-  const difference = useMemo(() => recordings && firstDifference(recordings, endUs), [recording, otherRecording, ...lengths]);
+  const difference = useMemo(
+    () => recordings && firstDifference(recordings, endUs),
+    [recording, otherRecording, ...lengths],
+  );
   // A second world would hint at the answer to a question that comes before the difference.
   if (position.step?.shows.includes(differ) === true && getProgress(run.viewState.value).guess === null) {
     return <RingStage run={run} position={position} />;

@@ -13,7 +13,7 @@ import { Welcome } from './contents.tsx';
 import { remember } from './finished.ts';
 import { lessonTitle, preventLineBreaks } from './lesson.ts';
 import { enterPicture, picturePlayer } from './pictures/show.ts';
-import { enterStep, isOtherRun, ringPlayer, pauseAtStepTarget } from './play.ts';
+import { enterStep, isOtherRun, pauseAtStepTarget, ringPlayer } from './play.ts';
 import {
   type LessonPosition,
   linkTo,
@@ -22,7 +22,7 @@ import {
   type RingPosition,
   stepTimes,
 } from './position.ts';
-import { guess, type Player, getProgress } from './progress.ts';
+import { getProgress, guess, type Player } from './progress.ts';
 
 export function Words({ run }: ViewProps): JSX.Element {
   const position = parsePosition(run.viewState.value);
@@ -49,7 +49,13 @@ function PictureWords({ run, position }: PositionProps<PicturePosition>): JSX.El
   const viewState = run.viewState.value;
   useEffect(() => enterPicture(viewState, position), [linkTo(position.lesson, position.index)]);
   return (
-    <Texts viewState={viewState} position={position} player={picturePlayer(position)} asked={EMPTY_SCENE} scene={EMPTY_SCENE} />
+    <Texts
+      viewState={viewState}
+      position={position}
+      player={picturePlayer(position)}
+      asked={EMPTY_SCENE}
+      scene={EMPTY_SCENE}
+    />
   );
 }
 

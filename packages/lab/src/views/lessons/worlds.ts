@@ -6,7 +6,7 @@ import type { Scene } from '../../run/scene.ts';
 import { shownScene } from '../../run/store.ts';
 import type { Worlds } from '../../worlds/difference.ts';
 import type { Step } from './lesson.ts';
-import { decorateScene, type RingPosition, findRun, stepTimes } from './position.ts';
+import { decorateScene, findRun, type RingPosition, stepTimes } from './position.ts';
 
 /** Returns the plan of the other world, and a function that labels the recordings of both. */
 export function planOtherWorld({ lesson, schedule, index }: RingPosition, worlds: NonNullable<Step['worlds']>) {

@@ -1,7 +1,7 @@
 import { LEVELS } from '@polder/core/registers';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { type Action, DEFAULT_PLAN, formatPlan, parsePlan, withAction } from './acts.ts';
-import { quorumCells, describeQuorums, measureLatencies } from './quorums.ts';
+import { describeQuorums, measureLatencies, quorumCells } from './quorums.ts';
 import { describeMoment } from './story.ts';
 import { type Moment, RegisterWorld } from './world.ts';
 
@@ -54,7 +54,9 @@ describe('a register on five replicas', () => {
   test('a strong read in the majority misses an eventual write in the minority', () => {
     const moment = last(cut, write(1, 'eventual'));
     expect(answers(moment)).toEqual(['nnooo', 'nnooo', 'nnrrr', 'rrooo']);
-    expect(describeMoment(moment, write(1, 'eventual')).more).toContain('Strong reads promise only to find strong writes.');
+    expect(describeMoment(moment, write(1, 'eventual')).more).toContain(
+      'Strong reads promise only to find strong writes.',
+    );
   });
 
   test('a minority rejects a strong write', () => {

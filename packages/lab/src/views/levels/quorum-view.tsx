@@ -4,7 +4,7 @@ import type { ViewProps } from '../../page/views.ts';
 import { Slider } from '../controls/controls.tsx';
 import { MEMBERS, type Plan } from './acts.ts';
 import { client, getPlan, setPlan } from './client.ts';
-import { type QuorumCell, quorumCells, describeQuorums } from './quorums.ts';
+import { describeQuorums, type QuorumCell, quorumCells } from './quorums.ts';
 import { waits } from './show.ts';
 
 export function QuorumView({ run }: ViewProps): JSX.Element {

@@ -3,7 +3,7 @@ import { LEVELS, type Level } from '@polder/core/registers';
 import type { JSX } from 'preact';
 import { nameOf } from '../../run/scene.ts';
 import { client } from './client.ts';
-import type { Answer, StoredVersion, Moment } from './world.ts';
+import type { Answer, Moment, StoredVersion } from './world.ts';
 
 const GUARANTEES: { readonly [level in Level]: string } = {
   weak: 'may be lost',

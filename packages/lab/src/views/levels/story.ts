@@ -60,13 +60,17 @@ function describeLaggingReads(answers: Moment['answers'], behind: readonly numbe
   const outcomesAt = (level: Level): ReadOutcome[] => behind.map((i) => classifyRead(answers[level][i]));
   // Levels with the same results at every replica share a sentence.
   const groups = new Map<string, Level[]>();
-  for (const level of LEVELS) groups.set(outcomesAt(level).join(), [...(groups.get(outcomesAt(level).join()) ?? []), level]);
+  for (const level of LEVELS)
+    groups.set(outcomesAt(level).join(), [...(groups.get(outcomesAt(level).join()) ?? []), level]);
   const texts = [...groups.values()].map((levels) => {
     const outcomes = outcomesAt(levels[0] as Level);
     const kinds = (['newest', 'waits', 'old', 'refused'] as const).filter((outcome) => outcomes.includes(outcome));
-    const where = (outcome: ReadOutcome): string => formatList(behind.filter((_, i) => outcomes[i] === outcome).map((i) => nameOf(i + 1)));
+    const where = (outcome: ReadOutcome): string =>
+      formatList(behind.filter((_, i) => outcomes[i] === outcome).map((i) => nameOf(i + 1)));
     const parts = kinds.map((outcome) =>
-      kinds.length > 1 ? `${OUTCOME_TEXTS[outcome]} at ${where(outcome)}` : `${OUTCOME_TEXTS[outcome]}${outcome === 'old' ? ' there' : ''}`,
+      kinds.length > 1
+        ? `${OUTCOME_TEXTS[outcome]} at ${where(outcome)}`
+        : `${OUTCOME_TEXTS[outcome]}${outcome === 'old' ? ' there' : ''}`,
     );
     return `${capitalize(formatList(levels))} reads ${parts.join(', but ')}.`;
   });

@@ -6,7 +6,7 @@ import { Icon, PauseIcon } from '../../page/icons.tsx';
 import type { ViewProps } from '../../page/views.ts';
 import { nameOf } from '../../run/scene.ts';
 import { addAction, client, getPlan } from './client.ts';
-import { momentIndex, isPlaying, moments, play, step } from './show.ts';
+import { isPlaying, momentIndex, moments, play, step } from './show.ts';
 import { describeMoment } from './story.ts';
 
 /** How long each moment is shown. */
@@ -40,7 +40,12 @@ export function Words({ run }: ViewProps): JSX.Element {
             onClick={() => addAction(run, { type: 'cut', left: Math.floor(plan.members / 2) })}
           />
         ) : (
-          <Act icon="heal" label="Heal the network" shortcut="H" onClick={() => addAction(run, { type: 'cut', left: 0 })} />
+          <Act
+            icon="heal"
+            label="Heal the network"
+            shortcut="H"
+            onClick={() => addAction(run, { type: 'cut', left: 0 })}
+          />
         )}
       </div>
       <Steps />

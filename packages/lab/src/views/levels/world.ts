@@ -232,7 +232,11 @@ function toReply(outcome: RegisterOutcome | undefined, afterUs: number): Reply {
   return { tag: outcome.tag, value: new TextDecoder().decode(outcome.value), afterUs };
 }
 
-function createSimulation(members: number, outcomes: Map<number, RegisterOutcome>, hosts: Map<number, RegistersHost>): World {
+function createSimulation(
+  members: number,
+  outcomes: Map<number, RegisterOutcome>,
+  hosts: Map<number, RegistersHost>,
+): World {
   const simulation = new Simulation({ protocol: captureHosts(registers(members), hosts), seed: 1, latency: LATENCY });
   simulation.attach({
     onTimer: () => {},

@@ -42,7 +42,10 @@ export function describeHealth(state: LiveState, scene: Scene): Caption {
     members.length === 1
       ? 'The only member is up.'
       : `All ${NUMBERS[members.length] ?? members.length} members are up.`;
-  return { main: [`${all} `, leader.id, ' leads, and every write reaches a majority.'], more: describeProgress(state, leader) };
+  return {
+    main: [`${all} `, leader.id, ' leads, and every write reaches a majority.'],
+    more: describeProgress(state, leader),
+  };
 }
 
 function describeNoQuorum(up: readonly SceneMember[], majority: number): string {

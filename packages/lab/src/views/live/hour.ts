@@ -74,7 +74,12 @@ export function hourShapes(
   };
 }
 
-function computeTicks(fromMs: number, toMs: number, width: number, formatTime: (atMs: number) => string): HourShapes['ticks'] {
+function computeTicks(
+  fromMs: number,
+  toMs: number,
+  width: number,
+  formatTime: (atMs: number) => string,
+): HourShapes['ticks'] {
   const intervals = width < 500 ? 1 : 4;
   return Array.from({ length: intervals + 1 }, (_, i) => ({
     x: (width * i) / intervals,

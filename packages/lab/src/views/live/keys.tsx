@@ -80,7 +80,11 @@ function Page({ connection, prefix, from, onOpen }: PageProps): JSX.Element {
             <button type="button" onClick={() => onOpen(row)}>
               <span class="key">{row.text.slice(prefix.length) || row.text}</span>
               <small>
-                {row.isPrefix ? 'prefix' : row.version === 1 ? 'written once' : `written ${formatCount(row.version)} times`}
+                {row.isPrefix
+                  ? 'prefix'
+                  : row.version === 1
+                    ? 'written once'
+                    : `written ${formatCount(row.version)} times`}
               </small>
             </button>
           </li>

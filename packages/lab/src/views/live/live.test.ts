@@ -80,7 +80,12 @@ describe('the health summary', () => {
       /^2 has no space left/,
       /disk is full/,
     ],
-    ['nobody answers', stateWith({ 1: UNREACHABLE, 2: UNREACHABLE, 3: UNREACHABLE, 4: UNREACHABLE, 5: UNREACHABLE }), /^No member answers/, /./],
+    [
+      'nobody answers',
+      stateWith({ 1: UNREACHABLE, 2: UNREACHABLE, 3: UNREACHABLE, 4: UNREACHABLE, 5: UNREACHABLE }),
+      /^No member answers/,
+      /./,
+    ],
   ])('%s', (_, state, main, more) => {
     const [first, second] = health(state);
     expect(first).toMatch(main);

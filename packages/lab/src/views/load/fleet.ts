@@ -2,7 +2,7 @@
 
 import type { FleetSample } from '@polder/resilience/fleet';
 import { signal } from '@preact/signals';
-import { toFleetOptions, formatSettings, type Settings } from './settings.ts';
+import { formatSettings, type Settings, toFleetOptions } from './settings.ts';
 
 export interface FleetResult {
   readonly settings: Settings;

@@ -1,7 +1,7 @@
 import { simulateFleet } from '@polder/resilience/fleet';
 import { describe, expect, test } from 'vitest';
 import { formatExperiment, parseExperiment, runExperiment } from './experiments.ts';
-import { DEFAULT_SETTINGS, toFleetOptions, formatSettings, parseSettings, type Settings } from './settings.ts';
+import { DEFAULT_SETTINGS, formatSettings, parseSettings, type Settings, toFleetOptions } from './settings.ts';
 import { chartShapes, countText, secondsText } from './shapes.ts';
 import { describeOutage } from './story.ts';
 
@@ -63,7 +63,8 @@ describe('settings in an address', () => {
 
 describe('the curves', () => {
   const samples = run({ ...DEFAULT_SETTINGS, breaker: true });
-  const drawShapes = (width: number) => chartShapes({ samples, before: null, settings: DEFAULT_SETTINGS, width, height: 800 });
+  const drawShapes = (width: number) =>
+    chartShapes({ samples, before: null, settings: DEFAULT_SETTINGS, width, height: 800 });
 
   test.each([358, 904])('stay within %i pixels and their panels', (width) => {
     const { panels } = drawShapes(width);

@@ -7,7 +7,7 @@ import { type Experiment, formatExperiment, parseExperiment, runExperiment } fro
 import { show, shown } from './fleet.ts';
 import { formatSettings, LOAD, OUTAGE, parseSettings, type Settings } from './settings.ts';
 import { countText } from './shapes.ts';
-import { type Story, describeOutage } from './story.ts';
+import { describeOutage, type Story } from './story.ts';
 
 /** The view's experiments, each with the prefix of its view state. */
 const TABS = [

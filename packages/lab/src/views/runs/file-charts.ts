@@ -41,7 +41,9 @@ export function historyChart(events: readonly HistoryEvent[], key: string | null
     open.delete(process);
     const outcome = end === null || end.type === 'invoke' ? 'info' : end.type;
     const value =
-      outcome === 'ok' ? (end?.value ?? (pending.invoke.f === 'read' ? null : pending.invoke.value)) : pending.invoke.value;
+      outcome === 'ok'
+        ? (end?.value ?? (pending.invoke.f === 'read' ? null : pending.invoke.value))
+        : pending.invoke.value;
     builder.bar(pending.mark, to, endX, formatOperation({ ...pending.invoke, value, outcome }), outcome);
   };
   let x = 0;

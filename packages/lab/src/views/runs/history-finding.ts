@@ -117,7 +117,11 @@ function describeCycle({ transactions, cycle }: TransactionViolation): Finding['
   return { title: 'Each must come before the next', steps, leftOut: 0 };
 }
 
-function findingWithoutViolation(result: Verdict['result'], reason: string | null, events: readonly HistoryEvent[]): Finding {
+function findingWithoutViolation(
+  result: Verdict['result'],
+  reason: string | null,
+  events: readonly HistoryEvent[],
+): Finding {
   if (result === 'unknown')
     return unknownFinding('The checker cannot decide this history.', `${capitalize(reason ?? 'it gave up')}.`, []);
   const invoked = events.reduce((count, { type }) => count + (type === 'invoke' ? 1 : 0), 0);
@@ -131,7 +135,11 @@ function unknownFinding(title: string, more: string, notes: readonly string[]): 
 }
 
 /** Describes a linearizability violation. `who` is the noun for the operations' processes. */
-export function describeViolation(violation: Violation, operations: readonly Operation[], who: 'Process' | 'Client'): Finding {
+export function describeViolation(
+  violation: Violation,
+  operations: readonly Operation[],
+  who: 'Process' | 'Client',
+): Finding {
   const { operation, order, sentence } = violation;
   const isRegister = ['read', 'write', 'cas'].includes(operation.f);
   const plain = sentence

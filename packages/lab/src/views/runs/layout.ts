@@ -167,7 +167,12 @@ function layOutLanes(
   return { lanes: shapes, titles, contentHeight: y + top + TICKS_HEIGHT };
 }
 
-function layOutBars({ bars }: Chart, window: Window, xOf: (x: number) => number, lanes: readonly LaneShape[]): BarShape[] {
+function layOutBars(
+  { bars }: Chart,
+  window: Window,
+  xOf: (x: number) => number,
+  lanes: readonly LaneShape[],
+): BarShape[] {
   const shapes: BarShape[] = [];
   const drawn = new Map<number, number>();
   for (const { lane, x, endX, from, to, text, outcome } of bars) {
@@ -278,7 +283,12 @@ function coneShapes(
   }));
 }
 
-function layOutTicks({ clock, length }: Chart, window: Window, xOf: (x: number) => number, scale: number): Shapes['ticks'] {
+function layOutTicks(
+  { clock, length }: Chart,
+  window: Window,
+  xOf: (x: number) => number,
+  scale: number,
+): Shapes['ticks'] {
   const step = roundStep(TICK_SPACING / scale);
   const ticks: { x: number; text: string }[] = [];
   for (let x = Math.ceil(Math.max(0, window.from) / step) * step; x <= Math.min(length, window.to); x += step) {

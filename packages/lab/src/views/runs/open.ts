@@ -13,7 +13,7 @@ import { ADVICE, rejectForeignFile } from './file-kind.ts';
 import { checkHistory } from './history-finding.ts';
 import type { Finding, NamedChart, OpenedFile, PostToView, ToWorker } from './opened.ts';
 import { type ReplayRequest, replay } from './replay.ts';
-import { toOpenedFile, type ReplayedRun, renumberSteps } from './replayed-run.ts';
+import { type ReplayedRun, renumberSteps, toOpenedFile } from './replayed-run.ts';
 import { plural, valueText } from './words.ts';
 
 /** Matches a line with a process and its vector clock, or a log's header line with the pattern for the clocks. */
@@ -151,7 +151,10 @@ function openLog(name: string, text: string, post: PostToView): void {
   post({ type: 'opened', opened });
 }
 
-function describeClockProblem({ label }: Trace, { line, process, reason, found, expected, absent }: ClockProblem): string {
+function describeClockProblem(
+  { label }: Trace,
+  { line, process, reason, found, expected, absent }: ClockProblem,
+): string {
   const where = label === '' ? '' : ` of ${label}`;
   const advice =
     absent === null

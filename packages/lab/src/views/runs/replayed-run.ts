@@ -5,7 +5,7 @@ import { causalSlice, type StoryStep, type TracedViolation } from '@polder/core/
 import { nameOf, withNames } from '../../run/scene.ts';
 import { describeViolation } from './history-finding.ts';
 import type { Finding, OpenedFile, Step } from './opened.ts';
-import { answerId, momentId, computeSpans, storyText, traceChart } from './trace-chart.ts';
+import { answerId, computeSpans, momentId, storyText, traceChart } from './trace-chart.ts';
 
 const SHOWN_MOMENTS = 5;
 /** The title of a finding's steps if no order of client operations explains the violation better. */
@@ -126,7 +126,9 @@ function capitalize(text: string): string {
 function explainResponse(steps: readonly StoryStep[], answer: StoryStep, members: number): string {
   const { member, atUs, asked } = answer;
   const begunUs = steps[asked]?.atUs ?? atUs;
-  const spans = computeSpans(steps, members).filter(({ fromUs, toUs }) => fromUs <= atUs && (toUs === null || atUs < toUs));
+  const spans = computeSpans(steps, members).filter(
+    ({ fromUs, toUs }) => fromUs <= atUs && (toUs === null || atUs < toUs),
+  );
   const isCut = spans.some((span) => span.member === member && span.type === 'cut');
   const leader = spans.find((span) => span.member !== member && span.type === 'leads');
   const hasHeard = steps.some((step) => {

@@ -10,7 +10,7 @@ import type { RunStore } from '../../run/store.ts';
 import type { Files } from './files.ts';
 import { currentPlan, currentRun, openFiles as files } from './open-files.ts';
 import type { ToWorker } from './opened.ts';
-import { SelectedEvent, Controls, Diagram, Overview, FindingView } from './viewer.tsx';
+import { Controls, Diagram, FindingView, Overview, SelectedEvent } from './viewer.tsx';
 
 export const view: View = { Words, Stage };
 

@@ -11,7 +11,7 @@ import { themeChanges } from '../../page/theme.ts';
 import type { Files } from './files.ts';
 import { layOut, markAt, type Shapes } from './layout.ts';
 import type { Finding } from './opened.ts';
-import { type Colours, readColours, Painter } from './paint.ts';
+import { type Colours, Painter, readColours } from './paint.ts';
 
 const ICONS: Readonly<Record<Finding['result'], string>> = {
   broken: 'M7 7l6 6M13 7l-6 6',

@@ -7,8 +7,8 @@ import { setupOfTrace } from '../../run/trace-link.ts';
 import { firstDifference } from '../../worlds/difference.ts';
 import { loadBugScenario } from './bug-scenario.ts';
 import { findBug, type ZooBug } from './bugs.ts';
-import { type WorldComparison, decorateScene } from './scenes.ts';
-import { listRequests, buildStory } from './story.ts';
+import { decorateScene, type WorldComparison } from './scenes.ts';
+import { buildStory, listRequests } from './story.ts';
 import { runTrial, shrinkRun } from './trials.ts';
 
 export function getBug(id: string): ZooBug {

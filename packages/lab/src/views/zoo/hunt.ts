@@ -16,7 +16,7 @@ import {
 } from './bugs.ts';
 import type { WorldComparison } from './scenes.ts';
 import { type Search, searchInWorkers } from './search.ts';
-import { listRequests, type Stop, stopAt, buildStory } from './story.ts';
+import { buildStory, listRequests, type Stop, stopAt } from './story.ts';
 import type { ShrunkRun } from './trials.ts';
 
 export interface FailingRun {
@@ -70,7 +70,10 @@ export function formatHeadline({ bug, seed }: FailingRun): string {
 }
 
 /** Says how both worlds end, or returns null if the run with the rule also has a violation. */
-export function describeOutcome({ bug }: FailingRun, { withRule, withoutRule }: WorldComparison['recordings']): string | null {
+export function describeOutcome(
+  { bug }: FailingRun,
+  { withRule, withoutRule }: WorldComparison['recordings'],
+): string | null {
   if ((withRule.ending?.violation?.atUs ?? Number.POSITIVE_INFINITY) <= withoutRule.endUs) return null;
   return `The run without the rule ${HARM[bug.guarantee]}; the same run with the rule did not.`;
 }
@@ -111,7 +114,9 @@ export class Hunt {
     this.protocol = computed(
       () => this.found.value?.bug.protocol ?? ZOO_PROTOCOLS.find((each) => each === run.viewState.value) ?? 'raft',
     );
-    this.found = computed(() => (run.setup.value.course.startsWith('trace-') ? parseFailingRun(run.viewState.value) : null));
+    this.found = computed(() =>
+      run.setup.value.course.startsWith('trace-') ? parseFailingRun(run.viewState.value) : null,
+    );
     this.story = computed(() => {
       const { recording } = run;
       return recording === null || this.found.value === null ? [] : buildStory(recording, this.found.value);

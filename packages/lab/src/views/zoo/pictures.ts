@@ -1,6 +1,6 @@
 /** The shapes of the zoo view: a thumbnail of a moment, and a strip with one line per run of a search. */
 import type { Layout, ReplicaPosition } from '../../ring/layout.ts';
-import { partitionGroups, getRiver } from '../../ring/river.ts';
+import { getRiver, partitionGroups } from '../../ring/river.ts';
 import { type Look, memberLook } from '../../ring/shapes.ts';
 import type { Scene, SceneEntry } from '../../run/scene.ts';
 import type { Trial } from './trials.ts';

@@ -36,7 +36,11 @@ export interface WorldComparison {
 }
 
 /** Returns a moment of both worlds. The same figure makes the same request in both. */
-export function decorateWorlds(scenes: Worlds<Scene>, story: readonly Stop[], compared: WorldComparison): Worlds<Scene> {
+export function decorateWorlds(
+  scenes: Worlds<Scene>,
+  story: readonly Stop[],
+  compared: WorldComparison,
+): Worlds<Scene> {
   const { recordings, difference, requests } = compared;
   const { withRule, withoutRule } = scenes;
   const isOnTheWay = withRule.atUs <= (difference?.atUs ?? 0) && difference?.atUs !== recordings.withoutRule.endUs;
@@ -62,7 +66,11 @@ function isSame(a: ClientOperation, b: ClientOperation): boolean {
 }
 
 /** Hides the clients' lines during a partition: a line across the river would suggest that the partition leaks. */
-function sceneClients({ members, atUs, cuts }: Scene, operations: readonly ClientOperation[], figures: number[]): SceneClient[] {
+function sceneClients(
+  { members, atUs, cuts }: Scene,
+  operations: readonly ClientOperation[],
+  figures: number[],
+): SceneClient[] {
   const clients = clientsAt(operations, members.length, atUs, 0, figures);
   return cuts.length > 0 ? clients.map((client) => ({ ...client, member: 0 })) : clients;
 }

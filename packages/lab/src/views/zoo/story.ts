@@ -47,7 +47,10 @@ interface RunInfo {
 }
 
 /** Returns all client operations of a run. */
-export function listRequests(recording: Recording, { asked: members }: Pick<RunInfo, 'asked'>): readonly ClientOperation[] {
+export function listRequests(
+  recording: Recording,
+  { asked: members }: Pick<RunInfo, 'asked'>,
+): readonly ClientOperation[] {
   const reads = listOperations(recording, []).findLastIndex(({ f }) => f === 'read') + 1;
   return listOperations(recording, [...Array<number>(Math.max(0, reads - members.length)).fill(0), ...members]);
 }
@@ -97,14 +100,24 @@ function explainLossUntilRead(recording: Recording, asked: readonly ClientOperat
   const end = {
     atUs: recording.endUs,
     title: `${formatWrite(lost)} is lost`,
-    main: [`The client that wrote ${formatWrite(lost)} asks `, read.member, ` for x, and gets ${valueText(read.value)}.`],
+    main: [
+      `The client that wrote ${formatWrite(lost)} asks `,
+      read.member,
+      ` for x, and gets ${valueText(read.value)}.`,
+    ],
     more: [`Nobody wrote anything later to replace ${formatWrite(lost)}. A saved write is gone.`],
   };
   return [...before, gone, { ...end, isEnd: true, lost, asked: [read] }];
 }
 
 /** Describes replicas that stop themselves, because a leader contradicts their committed entries. */
-function explainSelfStop(recording: Recording, lost: string, write: ClientOperation, fromUs: number, toUs: number): Stop[] {
+function explainSelfStop(
+  recording: Recording,
+  lost: string,
+  write: ClientOperation,
+  fromUs: number,
+  toUs: number,
+): Stop[] {
   const crashes = (id: number, atUs: number): boolean =>
     recording.faults.some((each) => each.atUs === atUs && each.fault.type === 'crash' && each.fault.member === id);
   const stops = recording.members.flatMap((states, id) => {
@@ -282,7 +295,11 @@ function lostWrite(recording: Recording, details: Details, before: Words): End {
     lost: text,
     title: `${formatWrite(text)} is lost`,
     main: joinWords(before, [...listNames(votes), ' vote for ', leader, `, which does not have ${formatWrite(text)}.`]),
-    more: ['The log of ', leader, ` counts now, and is to replace ${formatWrite(text)} everywhere. A saved write is gone.`],
+    more: [
+      'The log of ',
+      leader,
+      ` counts now, and is to replace ${formatWrite(text)} everywhere. A saved write is gone.`,
+    ],
   };
 }
 
@@ -365,7 +382,11 @@ function answerStops(
 
 type CompletedOperation = ClientOperation & { readonly atUs: number; readonly type: HistoryEvent['type'] };
 
-function describeResponse(recording: Recording, { member, f, value, atUs, type }: CompletedOperation, before: Words): MomentText {
+function describeResponse(
+  recording: Recording,
+  { member, f, value, atUs, type }: CompletedOperation,
+  before: Words,
+): MomentText {
   const text = valueText(value);
   const at: Words = member === 0 ? [] : [' at ', member];
   if (f === 'read') {
@@ -452,7 +473,8 @@ function phrase(members: readonly number[], one: string, many: string): Words {
 }
 
 function cutText(recording: Recording, fromUs: number, toUs: number): Words {
-  const groupsAt = (atUs: number): number[][] => partitionGroups(recording.size, latest(recording.cuts, atUs)?.links ?? []);
+  const groupsAt = (atUs: number): number[][] =>
+    partitionGroups(recording.size, latest(recording.cuts, atUs)?.links ?? []);
   const [before, now] = [groupsAt(fromUs), groupsAt(toUs)];
   if (JSON.stringify(before) === JSON.stringify(now)) return [];
   if (now.length === 1) return ['The network works again.'];

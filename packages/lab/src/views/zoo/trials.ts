@@ -86,7 +86,8 @@ function runSeed(bugScenario: BugScenario, bug: ZooBug, seed: number, options: R
   const report = run.play();
   const hasEnoughMembers = report.members >= (bug.protocol === 'pbft' ? MIN_REPLICAS.pbft : MIN_REPLICAS.others);
   const isExpectedRule = RULES[bug.guarantee].includes(report.violation?.rule ?? '');
-  const isShown = hasEnoughMembers && isExpectedRule && isDrawable(report) && bugScenario.isVisible(run, report, written);
+  const isShown =
+    hasEnoughMembers && isExpectedRule && isDrawable(report) && bugScenario.isVisible(run, report, written);
   return isShown ? report : { ...report, violation: null };
 }
 

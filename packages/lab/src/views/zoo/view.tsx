@@ -13,8 +13,8 @@ import { shownScene } from '../../run/store.ts';
 import { TwoWorlds } from '../../worlds/two-worlds.tsx';
 import { MembersTable } from '../cluster/members-table.tsx';
 import { bugsOfProtocol, findPaper, formatCitation, ZOO_PROTOCOLS, type ZooProtocol } from './bugs.ts';
-import { quizOptions, type FailingRun, type Hunt, formatHeadline, getHunt, describeOutcome } from './hunt.ts';
-import { PICTURE, type Picture, buildThumbnail, seedStrip } from './pictures.ts';
+import { describeOutcome, type FailingRun, formatHeadline, getHunt, type Hunt, quizOptions } from './hunt.ts';
+import { buildThumbnail, PICTURE, type Picture, seedStrip } from './pictures.ts';
 import { decorateScene, decorateWorlds } from './scenes.ts';
 import type { Stop } from './story.ts';
 
@@ -179,8 +179,7 @@ function Cause({ hunt, found }: { readonly hunt: Hunt; readonly found: FailingRu
 function Stage({ run }: ViewProps): JSX.Element {
   const hunt = getHunt(run);
   const found = hunt.found.value;
-  if (found === null)
-    return hunt.search.isWaiting.value ? <Seeds hunt={hunt} found={null} /> : <BugList hunt={hunt} />;
+  if (found === null) return hunt.search.isWaiting.value ? <Seeds hunt={hunt} found={null} /> : <BugList hunt={hunt} />;
   // The world with the rule would give the answer away.
   if (found.guess !== '') return <Comparison run={run} found={found} />;
   const scene = run.scene.value;

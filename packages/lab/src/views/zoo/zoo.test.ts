@@ -4,7 +4,7 @@ import { toPlainText as said } from '../../ring/names.tsx';
 import { type Scene, sceneAt } from '../../run/scene.ts';
 import { ZOO_BUGS } from './bugs.ts';
 import { findFailingRun, getBug } from './failing.test-support.ts';
-import { quizOptions, type FailingRun, formatFailingRun, formatHeadline, parseFailingRun } from './hunt.ts';
+import { type FailingRun, formatFailingRun, formatHeadline, parseFailingRun, quizOptions } from './hunt.ts';
 import { buildThumbnail, seedStrip } from './pictures.ts';
 import { firstFailure, Search, type Searcher, type ToSearch, type ToSearcher } from './search.ts';
 import { stopAt } from './story.ts';

@@ -8,7 +8,7 @@ import { DatabaseSync } from 'node:sqlite';
 import { gunzipSync } from 'node:zlib';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, it } from 'vitest';
-import { queryColumn, NAMES, SHORT_LOG, SqliteCluster } from '../cluster.test-support.ts';
+import { NAMES, queryColumn, SHORT_LOG, SqliteCluster } from '../cluster.test-support.ts';
 import { type ReplicatedSqlite, restoreSqlite } from '../index.ts';
 
 /** The migration that the fixture has already run, with different line endings. */

@@ -4,7 +4,7 @@
  */
 import type { DatabaseSync } from 'node:sqlite';
 import { openDatabase, quoteName } from '../sql/database.ts';
-import { createOwnTables, hasTable, digestToName, readSequence, recordMigration } from '../sql/own-tables.ts';
+import { createOwnTables, digestToName, hasTable, readSequence, recordMigration } from '../sql/own-tables.ts';
 
 const MAX_REPORTED_ROWS = 1_000;
 const USER_TABLES = `select name from pragma_table_list where schema = ? and type = 'table'

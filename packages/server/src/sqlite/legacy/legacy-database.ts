@@ -7,12 +7,12 @@ import { closeSync, fsync, openSync } from 'node:fs';
 import type { DatabaseSync } from 'node:sqlite';
 import { promisify } from 'node:util';
 import { ByteReader, ByteWriter, PolderError, SessionTable } from '@polder/core';
-import { isInTransaction, openDatabase, quoteName, SQLITE, getSqliteCode } from '../sql/database.ts';
-import { hashSql, digestToName } from '../sql/own-tables.ts';
+import { getSqliteCode, isInTransaction, openDatabase, quoteName, SQLITE } from '../sql/database.ts';
+import { digestToName, hashSql } from '../sql/own-tables.ts';
 import { Reader } from '../sql/reader.ts';
 import { readCallId } from '../write/call.ts';
 import { replaceClock } from './clock.ts';
-import { streamCopy, type DatabaseFiles } from './copy.ts';
+import { type DatabaseFiles, streamCopy } from './copy.ts';
 
 const SETUP = `
   pragma busy_timeout = 5000; pragma journal_mode = wal; pragma synchronous = normal;

@@ -6,7 +6,7 @@ import type { SqliteMachine } from '../machine/machine.ts';
 import type { SqliteMember } from '../member.ts';
 import { Subprocess } from '../subprocess/subprocess.ts';
 import type { Comparison } from './convert.ts';
-import { preConversionPath, moveOutOfStore } from './kept-file.ts';
+import { moveOutOfStore, preConversionPath } from './kept-file.ts';
 
 const REPORT_FILE = 'conversion-differences.json';
 const TIMEOUT_MS = 3_600_000;

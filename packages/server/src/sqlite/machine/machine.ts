@@ -14,7 +14,7 @@ import { checksumPage, PageChecksums } from '../pages/page-checksums.ts';
 import { corruptDatabase, Replica } from '../pages/replica.ts';
 import { testPublishing } from '../pages/self-test.ts';
 import { Shadow } from '../pages/shadow.ts';
-import { isCorruption, SQLITE, getSqliteCode } from '../sql/database.ts';
+import { getSqliteCode, isCorruption, SQLITE } from '../sql/database.ts';
 import { findMigration, readSequence } from '../sql/own-tables.ts';
 import { Reader } from '../sql/reader.ts';
 import { type AppliedBatch, Batches } from './batches.ts';

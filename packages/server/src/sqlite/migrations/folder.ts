@@ -52,11 +52,14 @@ export async function readMigrations(path: string | URL): Promise<FolderMigratio
   const folder = toPath(path);
   const files = await listMigrations(folder);
   if (files.length === 0) {
-    throw invalidFolderError(`The folder ${folder} has no migrations. Pass the one with the .sql files or NAME/migration.sql.`);
+    throw invalidFolderError(
+      `The folder ${folder} has no migrations. Pass the one with the .sql files or NAME/migration.sql.`,
+    );
   }
   const migrations = new Map<string, FolderMigration>();
   for (const { name, path: file } of files) {
-    if (migrations.has(name)) throw invalidFolderError(`The folder ${folder} has two migrations named "${name}". Rename one.`);
+    if (migrations.has(name))
+      throw invalidFolderError(`The folder ${folder} has two migrations named "${name}". Rename one.`);
     migrations.set(name, { name, sql: withoutDownSection(await readText(file)) });
   }
   return [...migrations.values()];
@@ -97,7 +100,9 @@ async function listMigrations(folder: string): Promise<MigrationFile[]> {
   if (nested.length === 0) return plain;
   // Prisma ignores files beside its folders. Without its lock file, skipping them would be a guess.
   if (plain[0] === undefined || names.includes('migration_lock.toml')) return nested;
-  throw invalidFolderError(`The folder ${folder} has both NAME/migration.sql and files such as ${plain[0].path}. Use one layout.`);
+  throw invalidFolderError(
+    `The folder ${folder} has both NAME/migration.sql and files such as ${plain[0].path}. Use one layout.`,
+  );
 }
 
 function isDownFile(name: string, names: readonly string[]): boolean {

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { describe, expect, it } from 'vitest';
-import { queryColumn, numbersCte, SqliteCluster, startAlone } from '../cluster.test-support.ts';
+import { numbersCte, queryColumn, SqliteCluster, startAlone } from '../cluster.test-support.ts';
 import { type Migration, type MigrationProgress, restoreSqlite } from '../index.ts';
 
 const TABLES = "select name from sqlite_schema where type = 'table' and name not like 'polder%' order by name";
@@ -28,7 +28,9 @@ it('named migrations run once and in order, although all members migrate concurr
   await Promise.all(all.map((db) => db.migrate(migrations)));
   await all[1].migrate({ name: 'first', sql: 'edited later' });
   expect(await queryColumn(all[2], 'select text from log')).toEqual(['step', 'after 1', 'step']);
-  expect(await queryColumn(all[1], 'select value from log')).toEqual(await queryColumn(all[2], 'select value from log'));
+  expect(await queryColumn(all[1], 'select value from log')).toEqual(
+    await queryColumn(all[2], 'select value from log'),
+  );
 });
 
 it('an unnamed migration is recognized with either line ending', async () => {

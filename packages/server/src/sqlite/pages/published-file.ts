@@ -6,7 +6,7 @@ import { randomBytes } from 'node:crypto';
 import { closeSync, fstatSync, fsync, fsyncSync, openSync } from 'node:fs';
 import type { DatabaseSync } from 'node:sqlite';
 import { promisify } from 'node:util';
-import { openDatabase, SQLITE, getSqliteCode } from '../sql/database.ts';
+import { getSqliteCode, openDatabase, SQLITE } from '../sql/database.ts';
 import { readAt, writeAt } from './file-io.ts';
 import {
   encodeFrames,

@@ -7,7 +7,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { PolderError } from '@polder/core';
 import { yieldToEventLoop } from '../../base/yield-to-event-loop.ts';
-import { isCorruption, SQLITE, getSqliteCode } from '../sql/database.ts';
+import { getSqliteCode, isCorruption, SQLITE } from '../sql/database.ts';
 import { lockPageNumber, type NumberedPage } from './format.ts';
 import { checksumPage, PageChecksums } from './page-checksums.ts';
 import { type PageReader, PublishedFile } from './published-file.ts';

@@ -9,7 +9,10 @@ const misuseErrors = new WeakSet<object>();
 
 export function lateStatementError(context: string): OperationError {
   const remedy = 'Await each statement before the function returns, and wait for nothing else';
-  return createMisuseError('TransactionEnded', `The statement did not run, because its ${context} has ended. ${remedy}.`);
+  return createMisuseError(
+    'TransactionEnded',
+    `The statement did not run, because its ${context} has ended. ${remedy}.`,
+  );
 }
 
 export function nestedCallError(): OperationError {
@@ -30,7 +33,8 @@ function createMisuseError(code: string, message: string): OperationError {
 
 function onUnhandledRejection(reason: unknown): void {
   const { cause } = Object(reason) as { cause?: object };
-  if (misuseErrors.has(reason as object) || (cause !== undefined && misuseErrors.has(cause))) process.emitWarning(reason as Error);
+  if (misuseErrors.has(reason as object) || (cause !== undefined && misuseErrors.has(cause)))
+    process.emitWarning(reason as Error);
   // Any other rejection ends the process, as it does without this listener.
   else if (process.listenerCount('unhandledRejection') === 1) throw reason;
 }

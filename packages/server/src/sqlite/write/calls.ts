@@ -121,7 +121,9 @@ export class PendingTransactions {
 
   /** Returns the call if this incarnation still waits for it. */
   find({ member, boot, sequence }: CallId): Call | null {
-    return member === this.#options.member && boot === this.#incarnation ? (this.#waiting.get(sequence)?.call ?? null) : null;
+    return member === this.#options.member && boot === this.#incarnation
+      ? (this.#waiting.get(sequence)?.call ?? null)
+      : null;
   }
 
   /** Called for all outcomes, also those of other members and earlier incarnations. */

@@ -4,7 +4,7 @@ import { PolderError } from '@polder/core';
 import { isThenable } from '../../embed/state-machine/execution.ts';
 import type { Outcome } from '../machine/commands.ts';
 import { Connection, Scope } from '../sql/connection.ts';
-import { isCorruption, isInTransaction, SQLITE, getSqliteCode } from '../sql/database.ts';
+import { getSqliteCode, isCorruption, isInTransaction, SQLITE } from '../sql/database.ts';
 import { describeError } from '../sql/error-fields.ts';
 import { createOwnTables, guardOwnTables, isOwnName, STORE_SEQUENCE } from '../sql/own-tables.ts';
 import { tokenize } from '../sql/tokens.ts';

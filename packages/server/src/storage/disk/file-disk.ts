@@ -185,7 +185,9 @@ export class FileDisk implements Disk {
     // An operation on the whole directory waits for all earlier ones.
     const before = names.length === 0 ? [...this.#tails.values()] : names.map((name) => this.#tails.get(name));
     const tail =
-      operation.type === 'append' ? this.#appendAfter(before, token, operation) : this.#runAfter(before, token, operation);
+      operation.type === 'append'
+        ? this.#appendAfter(before, token, operation)
+        : this.#runAfter(before, token, operation);
     const keys = names.length === 0 ? [''] : names;
     for (const key of keys) this.#tails.set(key, tail);
     // If the receiver throws, this becomes an unhandled rejection. The entry is removed only after the last operation.

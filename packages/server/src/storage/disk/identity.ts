@@ -99,7 +99,10 @@ function checkOwner(path: string, found: Identity, owner: Owner): void {
   const [logProtocol, ownProtocol] = [found.consensus ?? RAFT, owner.consensus ?? RAFT];
   if (logProtocol !== ownProtocol) {
     const how = `Start the member with consensus "${logProtocol}", or give it an empty directory in a new cluster.`;
-    throw new PolderError('WrongConsensus', `${path} contains a log of ${logProtocol}, which ${ownProtocol} cannot read. ${how}`);
+    throw new PolderError(
+      'WrongConsensus',
+      `${path} contains a log of ${logProtocol}, which ${ownProtocol} cannot read. ${how}`,
+    );
   }
 }
 

@@ -82,7 +82,9 @@ export class Certificates {
     this.ciphers = files.cipherSuites === undefined ? {} : { ciphers: toOpenSslCiphers(files.cipherSuites) };
     this.nameUsers = 'clientCertAuth' in files && files.clientCertAuth === true;
     if (this.nameUsers && files.trustedCaFile === undefined) {
-      throw invalidCertificate('clientCertAuth needs a trustedCaFile: without one, clients are not asked for a certificate');
+      throw invalidCertificate(
+        'clientCertAuth needs a trustedCaFile: without one, clients are not asked for a certificate',
+      );
     }
     if (files.allowedHostname !== undefined && files.trustedCaFile === undefined) {
       throw invalidCertificate('allowedHostname needs a trustedCaFile: without one, no certificates are requested');
@@ -101,7 +103,8 @@ export class Certificates {
     const { crlFile } = this.#files;
     const { ca } = this.#current;
     if (crlFile === undefined) return null;
-    if (ca === undefined) throw invalidCertificate('crlFile needs a trustedCaFile: without one, no certificates are requested');
+    if (ca === undefined)
+      throw invalidCertificate('crlFile needs a trustedCaFile: without one, no certificates are requested');
     return new Revocations(crlFile, ca, this.logger);
   }
 
@@ -180,7 +183,10 @@ function read(path: string, what: string): string {
     return readFileSync(path, 'utf8');
   } catch (cause) {
     const { code = 'unreadable' } = cause as NodeJS.ErrnoException;
-    throw invalidCertificate(`cannot read ${what} ${path} (${code}): name a file in PEM that this process may read`, cause);
+    throw invalidCertificate(
+      `cannot read ${what} ${path} (${code}): name a file in PEM that this process may read`,
+      cause,
+    );
   }
 }
 
@@ -189,7 +195,10 @@ function isSame(one: Credentials, other: Credentials): boolean {
 }
 
 /** Finds problems that would make each handshake fail. */
-function validateCredentials({ cert, key, ca }: Credentials, { certFile, keyFile, trustedCaFile = '' }: TlsFiles): void {
+function validateCredentials(
+  { cert, key, ca }: Credentials,
+  { certFile, keyFile, trustedCaFile = '' }: TlsFiles,
+): void {
   const certificate = parseOrThrow(certFile, 'a certificate', () => new X509Certificate(cert));
   const privateKey = parseOrThrow(keyFile, 'a private key without a passphrase', () => createPrivateKey(key));
   if (ca !== undefined) parseOrThrow(trustedCaFile, 'a certificate', () => new X509Certificate(ca));

@@ -75,7 +75,11 @@ function isSigned(data: Buffer, key: KeyObject, signature: Buffer): boolean {
   const { asymmetricKeyType: type = '', asymmetricKeyDetails: details } = key;
   // Some keys for RSASSA-PSS allow a single digest, and OpenSSL throws for all others.
   const requiredDigest = details?.hashAlgorithm;
-  const digests = type.startsWith('ed') ? [null] : requiredDigest === undefined ? ['sha256', 'sha384', 'sha512'] : [requiredDigest];
+  const digests = type.startsWith('ed')
+    ? [null]
+    : requiredDigest === undefined
+      ? ['sha256', 'sha384', 'sha512']
+      : [requiredDigest];
   // RSA signatures use either PKCS #1 v1.5 or PSS padding (RFC 4055).
   const paddings = type === 'rsa' ? [{}, { padding: constants.RSA_PKCS1_PSS_PADDING }] : [{}];
   return digests.some((digest) => paddings.some((padding) => verify(digest, data, { key, ...padding }, signature)));

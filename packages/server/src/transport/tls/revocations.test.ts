@@ -64,7 +64,11 @@ test('a file can have the lists of several CAs, and each applies only to its own
   const first = readFileSync(crlFile);
   await authority.revoke(crlFile, [bad]);
   appendFileSync(crlFile, first);
-  expect([good, bad, foreign].map((each) => rejectionCode(open(both), each))).toEqual([null, 'CERT_REVOKED', 'CERT_REVOKED']);
+  expect([good, bad, foreign].map((each) => rejectionCode(open(both), each))).toEqual([
+    null,
+    'CERT_REVOKED',
+    'CERT_REVOKED',
+  ]);
 });
 
 test('a certificate of a CA that is not in the trusted file is rejected, because it may be revoked', async () => {

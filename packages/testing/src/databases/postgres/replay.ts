@@ -61,8 +61,13 @@ export function replay(engine: Engine, entries: readonly LogEntry[], options: Re
   }
 }
 
-function replayEntry(engine: Engine, entry: LogEntry, { startUs, isMuted: isLockOnly = false, isSkippable }: ReplayOptions): void {
-  const send = (given: Message, tape = emptyTape()): Message[] => sendWithTape(engine, given, tape, startUs, isLockOnly);
+function replayEntry(
+  engine: Engine,
+  entry: LogEntry,
+  { startUs, isMuted: isLockOnly = false, isSkippable }: ReplayOptions,
+): void {
+  const send = (given: Message, tape = emptyTape()): Message[] =>
+    sendWithTape(engine, given, tape, startUs, isLockOnly);
   const sql = isStep(entry) ? entry.text : entry.sql;
   const statements = isLockOnly ? splitStatements(sql).map(({ text }) => text) : [];
   const unmuted = statements

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { draw, scaled } from '../../../base/random.ts';
-import { recorded, runs, type OperationTuple, TIMEOUT_MS, trials } from '../recorded.test-support.ts';
+import { type OperationTuple, recorded, runs, TIMEOUT_MS, trials } from '../recorded.test-support.ts';
 import type { RecordedOperation } from '../recorded.ts';
 import { isCausal } from './brute-force.test-support.ts';
 import { type CausalModel, checkCausal } from './index.ts';

@@ -1,6 +1,6 @@
 import { checkArgument, fields, oneOf } from '../../../base/argument-checks.ts';
 import { checkOperations, POSITIVE } from '../arguments.ts';
-import { inInvocationOrder, type RecordedOperation, buildVerdict, whyInconclusive } from '../recorded.ts';
+import { buildVerdict, inInvocationOrder, type RecordedOperation, whyInconclusive } from '../recorded.ts';
 import { Clocks } from './clocks.ts';
 import { CausalHistory } from './history.ts';
 import { checkMemory } from './memory.ts';

@@ -3,7 +3,7 @@ import type { Digraph } from '../graph/digraph.ts';
 import { Clocks } from './clocks.ts';
 import type { Access, CausalHistory } from './history.ts';
 import { CAUSAL, type CausalViolation, ORDER } from './model.ts';
-import { findCycleViolation, describeInitialRead, violation } from './patterns.ts';
+import { describeInitialRead, findCycleViolation, violation } from './patterns.ts';
 
 export type MemoryResult =
   | { readonly type: 'done'; readonly violations: readonly CausalViolation[] }

@@ -5,7 +5,7 @@ import type { Digraph } from '../graph/digraph.ts';
 import { clientOf } from '../history.ts';
 import { identityOf, type RecordedOperation, writtenBy } from '../recorded.ts';
 import { Clocks } from './clocks.ts';
-import { describePath, describeAccess, pathBetween } from './explain.ts';
+import { describeAccess, describePath, pathBetween } from './explain.ts';
 import type { Access, CausalHistory } from './history.ts';
 import { CAUSAL, type CausalPattern, type CausalViolation, ORDER } from './model.ts';
 
@@ -42,7 +42,8 @@ export function findCausalPatterns(history: CausalHistory, graph: Digraph, clock
       const write: Access | null = source === null ? first(clocks, read, writes) : clocks.latest(read, writes);
       if (write === null || write === source || (source !== null && !clocks.includes(write, source))) continue;
       const pattern = source === null ? 'WriteCOInitRead' : 'WriteCORead';
-      if (counts[pattern]++ < MAX_PER_PATTERN) found.push(staleReadViolation(pattern, history, graph, source, write, read));
+      if (counts[pattern]++ < MAX_PER_PATTERN)
+        found.push(staleReadViolation(pattern, history, graph, source, write, read));
       break;
     }
   }

@@ -2,12 +2,12 @@ import { checkArgument, FLAG, fields, ITERABLE, kind, listOf, objectWith } from 
 import { checkOperations } from '../arguments.ts';
 import { clientOf } from '../history.ts';
 import {
-  quoteKey,
+  buildVerdict,
   type ConsistencyVerdict,
   formatValue,
   inInvocationOrder,
+  quoteKey,
   type RecordedOperation,
-  buildVerdict,
 } from '../recorded.ts';
 import { type ConvergenceViolation, findDifference } from './differences.ts';
 

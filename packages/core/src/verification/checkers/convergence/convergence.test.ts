@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { recorded, type OperationTuple, TIMEOUT_MS, trials } from '../recorded.test-support.ts';
+import { type OperationTuple, recorded, TIMEOUT_MS, trials } from '../recorded.test-support.ts';
 import { checkConvergence, checkReplicaStates } from './index.ts';
 
 describe('final reads', () => {
@@ -42,7 +42,12 @@ describe('final reads', () => {
         fc.property(fc.array(step, { minLength: 1, maxLength: 10 }), (steps) => {
           const history = recorded(
             ...steps.map(
-              ([process, write, value, key]): OperationTuple => [process, write ? 'write' : 'read', value + 1, `k${key}`],
+              ([process, write, value, key]): OperationTuple => [
+                process,
+                write ? 'write' : 'read',
+                value + 1,
+                `k${key}`,
+              ],
             ),
           );
           const lastWrite = history.findLastIndex(({ f }) => f === 'write');

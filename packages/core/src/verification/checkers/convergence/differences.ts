@@ -1,4 +1,4 @@
-import { quoteKey, formatValue, identityOf } from '../recorded.ts';
+import { formatValue, identityOf, quoteKey } from '../recorded.ts';
 
 /** A key that does not have the same value everywhere. */
 export interface ConvergenceViolation {

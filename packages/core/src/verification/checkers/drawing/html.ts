@@ -4,7 +4,7 @@ import { type Chart, ChartBuilder, type ChartSpan, type ChartTone } from '../../
 import { chartSvg, escapeMarkup } from '../../../clocks/chart-drawing.ts';
 import { checkHistoryDrawing } from '../arguments.ts';
 import { clientOf } from '../history.ts';
-import { clientLabel, formatDuration, formatMilliseconds, plural, printable, fullLabel } from './describe.ts';
+import { clientLabel, formatDuration, formatMilliseconds, fullLabel, plural, printable } from './describe.ts';
 import { type Excerpt, selectExcerpt } from './excerpt.ts';
 import type { DrawnOperation, FaultKind, FaultSpan, HistoryDrawing } from './history-drawing.ts';
 import { drawSpaceTimeSvg } from './space-time.ts';

@@ -5,11 +5,11 @@ import {
   clientLabel,
   displayWidth,
   formatDuration,
+  fullLabel,
   labelOperation,
   pad,
   plural,
   printable,
-  fullLabel,
   truncate,
   wrap,
 } from './describe.ts';

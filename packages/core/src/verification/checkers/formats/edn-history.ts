@@ -58,7 +58,8 @@ function addEvent(reader: EdnReader, collector: EventCollector): void {
     throw malformed(where, `has no ${name}: write {:process :type :f :value}`);
   };
   const client = required(':process');
-  if (isNemesis(client)) return collector.leaveOutNemesis(keywordName(fields[':type']), keywordName(fields[':f']), line);
+  if (isNemesis(client))
+    return collector.leaveOutNemesis(keywordName(fields[':type']), keywordName(fields[':f']), line);
   const process = collector.processOf(clientName(client), line);
   const type = parseEventType(keywordName(required(':type')));
   if (type === undefined) throw malformed(where, 'has an unknown :type: use one of :invoke, :ok, :fail, :info');

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { TIMEOUT_MS, trials } from '../recorded.test-support.ts';
-import { findComponents, computeLevels } from './components.ts';
+import { computeLevels, findComponents } from './components.ts';
 import { CycleSearch, type CycleShape } from './cycles.ts';
 import { type Digraph, DigraphBuilder, type Edge } from './digraph.ts';
 

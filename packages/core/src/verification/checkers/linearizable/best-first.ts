@@ -107,7 +107,8 @@ export class BestFirst {
     const { seen, results } = tracked.round;
     this.#records += seen.count - tracked.seen + results.count - tracked.results;
     for (; tracked.seen < seen.count; tracked.seen++) this.#enqueue(number, seen, tracked.seen, tracked.seen);
-    for (; tracked.results < results.count; tracked.results++) this.#enqueue(number, results, tracked.results, ~tracked.results);
+    for (; tracked.results < results.count; tracked.results++)
+      this.#enqueue(number, results, tracked.results, ~tracked.results);
   }
 
   #enqueue(number: number, records: Configurations, index: number, record: number): void {

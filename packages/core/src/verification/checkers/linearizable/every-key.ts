@@ -51,7 +51,9 @@ export class AllKeysSearch {
       const model = this.#modelOf(this.#columns.keys[key] as string);
       if (isRegister(model)) clusters ??= new Int32Array(this.#columns.operations);
       const zones =
-        clusters === null ? null : Zones.of(this.#history, this.#columns, events, clusters, initialRegisterValue(model));
+        clusters === null
+          ? null
+          : Zones.of(this.#history, this.#columns, events, clusters, initialRegisterValue(model));
       if (zones !== null) {
         const operation = zones.firstImpossible();
         if (operation >= 0) this.#recordViolation(key, operation);

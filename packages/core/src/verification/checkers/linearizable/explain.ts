@@ -6,7 +6,12 @@ import { initialRegisterValue, isRegister } from '../models/registers.ts';
  * Explains why an operation cannot be linearized. `ofKey` contains the operations on the same object, and `first` is
  * the object's initial value.
  */
-export function explainViolation(operation: Operation, ofKey: readonly Operation[], model: Model, first: unknown): string {
+export function explainViolation(
+  operation: Operation,
+  ofKey: readonly Operation[],
+  model: Model,
+  first: unknown,
+): string {
   if (isRegister(model)) return explainRegisterViolation(operation, ofKey, canonical(initialRegisterValue(model)));
   const missing = missingElement(operation, ofKey, first);
   return missing === null ? explainGenerically(operation) : `${describeWithEvents(operation)}, but ${missing}.`;
@@ -66,7 +71,9 @@ function explainRegisterViolation(operation: Operation, ofKey: readonly Operatio
   const observed = canonical(operation.f === 'cas' ? (operation.value as unknown[])[0] : operation.value);
   const who = `Process ${clientOf(operation)} ${operation.f === 'cas' ? 'swapped' : 'read'} ${formatValue(observed)}`;
   const start = `${who}${atKey(key)} (events ${invokeIndex} to ${completeIndex})`;
-  const writers = ofKey.filter((other) => other !== operation && other.f !== 'read' && writtenValue(other) === observed);
+  const writers = ofKey.filter(
+    (other) => other !== operation && other.f !== 'read' && writtenValue(other) === observed,
+  );
   const inTime = writers.filter((other) => other.invokedAt < operation.completedAt && other.outcome !== 'fail');
   if (inTime.length === 0 && observed !== first) {
     const failed = writers.some((other) => other.invokedAt < operation.completedAt);

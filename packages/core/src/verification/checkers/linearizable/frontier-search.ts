@@ -434,7 +434,8 @@ export class FrontierSearch {
     const { results } = this.#round;
     results.clear();
     for (let i = 0; i < source.count; i++) {
-      if (source.read(i, this.#successor, this.#words) && change(this.#successor)) results.add(this.#successor, this.#used);
+      if (source.read(i, this.#successor, this.#words) && change(this.#successor))
+        results.add(this.#successor, this.#used);
     }
     this.#round.results = this.#frontier;
     this.#frontier = results;

@@ -4,7 +4,7 @@ import type { Model } from '../models/model.ts';
 import { CAS_REGISTER } from '../models/registers.ts';
 import { appendsAsSwaps } from './append-order.ts';
 import type { Columns } from './columns.ts';
-import { type KeySearchResult, KeySearch } from './key-search.ts';
+import { KeySearch, type KeySearchResult } from './key-search.ts';
 import { Trace } from './trace.ts';
 
 /** The operations of one key, and the searches that answer questions about them. */

@@ -1,7 +1,7 @@
 import type { HistoryEvent } from '../history.ts';
 import type { Call, Model } from '../models/model.ts';
 import { BestFirst } from './best-first.ts';
-import { type Columns, toCall, FAIL, INFO, OK } from './columns.ts';
+import { type Columns, FAIL, INFO, OK, toCall } from './columns.ts';
 import { TRACE } from './configurations.ts';
 import { FrontierSearch, MAXIMUM_WEIGHT, type Pending, STEPS_PER_STATE } from './frontier-search.ts';
 import { createMachine } from './machine.ts';

@@ -1,4 +1,4 @@
-import { toStoredValue, stringifyCanonical } from '../history.ts';
+import { stringifyCanonical, toStoredValue } from '../history.ts';
 
 /** Interns JSON values: equal values get the same id, starting from 0. */
 export class ValueTable {

@@ -45,7 +45,8 @@ export function firstValuesSeen(history: readonly HistoryEvent[]): ReadonlyMap<s
     // then shows.
     const certain = changes.filter(({ f, outcome }) => f !== 'cas' || outcome === 'ok');
     const first =
-      answers.find((each) => revealsInitialValue(each, changes)) ?? answers.find((each) => revealsInitialValue(each, certain));
+      answers.find((each) => revealsInitialValue(each, changes)) ??
+      answers.find((each) => revealsInitialValue(each, certain));
     if (first !== undefined) found.set(key, observedValue(first));
   }
   return found;

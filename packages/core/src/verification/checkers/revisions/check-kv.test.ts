@@ -2,9 +2,9 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { text, utf8 } from '../../../base/bytes.ts';
 import { encodeKvRequest, type KvRequest, KvStateMachine, type RequestOp, type ResponseOp } from '../../../kv/index.ts';
-import { type Pick, createPicker } from '../clients.test-support.ts';
+import { createPicker, type Pick } from '../clients.test-support.ts';
 import { checkKv, formatHistory, type HistoryEvent, type KvAnswered, type KvAsked } from '../index.ts';
-import { matches, KvState } from './kv-state.ts';
+import { KvState, matches } from './kv-state.ts';
 
 /** Polder's own store, adapted to the checker's request format. */
 class Store {
@@ -119,7 +119,12 @@ type Outcome = 'ok' | 'info';
  * Generates a history of concurrent clients. Each operation takes effect before it returns or, if it times out, later
  * or never.
  */
-function generateHistory(pick: Pick, requests: readonly KvAsked[], concurrency: number, infoPercent: number): HistoryEvent[] {
+function generateHistory(
+  pick: Pick,
+  requests: readonly KvAsked[],
+  concurrency: number,
+  infoPercent: number,
+): HistoryEvent[] {
   const store = new Store();
   const events: HistoryEvent[] = [];
   type Running = { process: number; asked: KvAsked; answer: KvAnswered | null };

@@ -119,7 +119,11 @@ function findShortestViolation(
   assert(last !== undefined && found.type === 'invalid', 'only a return can make a history impossible');
   return {
     reason: isProven ? null : 'the search of a shorter prefix was cut short, so there may be an earlier violation',
-    violation: { prefixLength: illegal, operation: last.operation, sentence: explainViolation(last.operation, found.why) },
+    violation: {
+      prefixLength: illegal,
+      operation: last.operation,
+      sentence: explainViolation(last.operation, found.why),
+    },
   };
 }
 

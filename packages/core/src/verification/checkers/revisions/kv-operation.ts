@@ -124,7 +124,8 @@ const TARGETS: readonly unknown[] = ['value', 'version', 'create', 'mod'];
 const RESULTS: readonly unknown[] = ['equal', 'notEqual', 'greater', 'less'];
 
 function validateRange(value: Record<string, unknown>): string | null {
-  const numbers = checkOptional(value, 'revision', 'number', 'range') ?? checkOptional(value, 'limit', 'number', 'range');
+  const numbers =
+    checkOptional(value, 'revision', 'number', 'range') ?? checkOptional(value, 'limit', 'number', 'range');
   if (numbers !== null) return numbers;
   for (const flag of ['serializable', 'countOnly', 'keysOnly']) {
     const complaint = checkOptional(value, flag, 'boolean', 'range');

@@ -142,7 +142,9 @@ function versionsInRange(keys: Keys, key: string, end: string | undefined): read
 function holds({ target, result, operand }: CompareAsked, present: Version | undefined): boolean {
   if (target === 'value' && present === undefined) return false;
   const order =
-    target === 'value' ? compareKeys(present?.value ?? '', String(operand)) : targetValue(target, present) - Number(operand);
+    target === 'value'
+      ? compareKeys(present?.value ?? '', String(operand))
+      : targetValue(target, present) - Number(operand);
   switch (result) {
     case 'equal':
       return order === 0;
@@ -175,7 +177,9 @@ export function matches(answered: KvAnswered, expected: KvAnswered): boolean {
   for (const name of ['revision', 'count', 'deleted', 'succeeded'] as const) {
     if (answered[name] !== undefined && expected[name] !== undefined && answered[name] !== expected[name]) return false;
   }
-  return listsMatch(answered.kvs, expected.kvs, keyMatches) && listsMatch(answered.responses, expected.responses, matches);
+  return (
+    listsMatch(answered.kvs, expected.kvs, keyMatches) && listsMatch(answered.responses, expected.responses, matches)
+  );
 }
 
 export function keyMatches(seen: KeySeen, expected: KeySeen): boolean {

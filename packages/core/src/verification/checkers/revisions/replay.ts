@@ -2,7 +2,7 @@ import { addTo } from '../add-to.ts';
 import { canonical, clientOf } from '../history.ts';
 import type { Call } from './calls.ts';
 import type { KeySeen, KvAnswered } from './kv-operation.ts';
-import { matches, KvState, keyMatches } from './kv-state.ts';
+import { KvState, keyMatches, matches } from './kv-state.ts';
 
 export type ReplayResult =
   | { readonly type: 'valid'; readonly states: number }

@@ -51,7 +51,11 @@ test('V5: accepts watches that receive every change once and in order, wherever 
 });
 
 test.each([
-  ['misses a revision', [put(2, 'a'), deletion(4, 'a')], 'm2 tells a watch of revision 3: nothing; m1 told: b=v3, c=v3'],
+  [
+    'misses a revision',
+    [put(2, 'a'), deletion(4, 'a')],
+    'm2 tells a watch of revision 3: nothing; m1 told: b=v3, c=v3',
+  ],
   ['misses a key of a revision', [put(2, 'a'), put(3, 'c')], 'revision 3: c=v3; m1 told: b=v3, c=v3'],
   ['is told another value', [put(2, 'a', 'x')], 'revision 2: a=x; m1 told: a=v2'],
   ['is told a change twice', [put(2, 'a'), put(2, 'a')], 'revision 2: a=v2, a=v2; m1 told: a=v2'],

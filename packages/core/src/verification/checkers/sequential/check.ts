@@ -1,13 +1,13 @@
 import { checkArgument, fields } from '../../../base/argument-checks.ts';
 import { checkOperations, POSITIVE } from '../arguments.ts';
 import {
+  buildVerdict,
   type ConsistencyVerdict,
   describeOperation,
+  describeThinAirRead,
   formatValue,
   inInvocationOrder,
   type RecordedOperation,
-  describeThinAirRead,
-  buildVerdict,
   whyInconclusive,
 } from '../recorded.ts';
 import { Program } from './program.ts';

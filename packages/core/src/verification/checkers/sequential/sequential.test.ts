@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { draw, scaled } from '../../../base/random.ts';
 import { checkCausal } from '../causal/index.ts';
-import { recorded, type OperationTuple, subsets, TIMEOUT_MS, trials } from '../recorded.test-support.ts';
+import { type OperationTuple, recorded, subsets, TIMEOUT_MS, trials } from '../recorded.test-support.ts';
 import type { RecordedOperation } from '../recorded.ts';
 import { checkSequential } from './index.ts';
 

@@ -2,11 +2,11 @@ import { checkArgument, fields, listOf, oneOf } from '../../../base/argument-che
 import { addTo } from '../add-to.ts';
 import { checkOperations } from '../arguments.ts';
 import {
+  buildVerdict,
   checkRegisterOperation,
   describeOperation,
-  inInvocationOrder,
   describeThinAirRead,
-  buildVerdict,
+  inInvocationOrder,
   whyAmbiguous,
 } from '../recorded.ts';
 import {

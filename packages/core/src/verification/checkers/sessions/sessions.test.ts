@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { checkCausal } from '../causal/index.ts';
-import { permutations, recorded, type OperationTuple, TIMEOUT_MS, trials } from '../recorded.test-support.ts';
+import { type OperationTuple, permutations, recorded, TIMEOUT_MS, trials } from '../recorded.test-support.ts';
 import type { RecordedOperation } from '../recorded.ts';
 import { checkSessions, type SessionGuarantee, type VersionedOperation } from './index.ts';
 

@@ -1,7 +1,7 @@
 import { findComponents } from '../graph/components.ts';
 import { CycleSearch } from '../graph/cycles.ts';
 import { type Digraph, DigraphBuilder, type Edge } from '../graph/digraph.ts';
-import { quoteKey, describeOperation, formatValue, identityOf, writtenBy } from '../recorded.ts';
+import { describeOperation, formatValue, identityOf, quoteKey, writtenBy } from '../recorded.ts';
 import {
   GUARANTEES,
   type SessionGuarantee,
@@ -123,7 +123,8 @@ export class ValueOrder {
     if (last !== undefined) this.#order('monotonic-writes', last.value, value, last.operation, at);
     this.#order('writes-follow-reads', session.behindReads, value, -1, at);
     if (!succeeded) return;
-    const behind = last === undefined ? -1 : this.#extendJunction('read-your-writes', last.behind, last.value, last.operation);
+    const behind =
+      last === undefined ? -1 : this.#extendJunction('read-your-writes', last.behind, last.value, last.operation);
     session.writes.push({ value, operation: at, behind });
   }
 

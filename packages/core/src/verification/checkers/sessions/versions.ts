@@ -1,4 +1,4 @@
-import { quoteKey, describeOperation } from '../recorded.ts';
+import { describeOperation, quoteKey } from '../recorded.ts';
 import type { SessionGuarantee, SessionViolation, VersionedOperation } from './model.ts';
 
 interface Newest {

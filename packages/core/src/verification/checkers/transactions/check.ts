@@ -1,9 +1,9 @@
 import { checkArgument, fields, oneOf } from '../../../base/argument-checks.ts';
 import { checkOperations, POSITIVE } from '../arguments.ts';
-import { formatValue, inInvocationOrder, type RecordedOperation, buildVerdict } from '../recorded.ts';
+import { buildVerdict, formatValue, inInvocationOrder, type RecordedOperation } from '../recorded.ts';
 import { findCycles } from './cycles.ts';
 import { Dependencies } from './dependencies.ts';
-import { formatKey, describeTransaction } from './describe.ts';
+import { describeTransaction, formatKey } from './describe.ts';
 import { Findings } from './findings.ts';
 import { ListAnalysis } from './list-append.ts';
 import { findLostUpdates } from './lost-updates.ts';

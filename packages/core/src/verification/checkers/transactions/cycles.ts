@@ -35,7 +35,8 @@ export function findCycles(
 ): boolean {
   const inTime = timeOrder === 'none' ? 0 : LABELS[timeOrder];
   /** Adds the rw and ww dependencies that follow only from process or real-time order. */
-  const withTimeEdges = (labels: number): number => labels | (labels & rw ? RW_IN_TIME : 0) | (labels & ww ? WW_IN_TIME : 0);
+  const withTimeEdges = (labels: number): number =>
+    labels | (labels & rw ? RW_IN_TIME : 0) | (labels & ww ? WW_IN_TIME : 0);
   const all = findComponents(graph, inTime === 0 ? ww | wr | rw : withTimeEdges(ww | wr | rw) | inTime);
   if (all.cyclic.length === 0) return true;
   const search = new CycleSearch(graph, maxVisits);
@@ -55,7 +56,8 @@ export function findCycles(
   for (const shape of SHAPES) searchShape(shape, shape.lesser);
   if (inTime !== 0) {
     for (const shape of SHAPES) {
-      if (shape.apart === undefined) searchShape({ start: withTimeEdges(shape.start), rest: withTimeEdges(shape.rest) | inTime }, true);
+      if (shape.apart === undefined)
+        searchShape({ start: withTimeEdges(shape.start), rest: withTimeEdges(shape.rest) | inTime }, true);
     }
   }
   return search.exhaustive;

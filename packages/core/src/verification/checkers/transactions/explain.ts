@@ -42,7 +42,12 @@ export function explainCycle(
 
 type EdgeFormatter = (before: string, after: string, first: Transaction, second: Transaction) => string;
 
-function edgeFormatter(type: DependencyType, { evidence: [one, other] }: Edge, interned: Interned, wrote: string): EdgeFormatter {
+function edgeFormatter(
+  type: DependencyType,
+  { evidence: [one, other] }: Edge,
+  interned: Interned,
+  wrote: string,
+): EdgeFormatter {
   const value = (element: number): string => formatElement(interned, element);
   const key = formatKey(interned, interned.keyOf[other === INITIAL ? one : other] ?? INITIAL);
   switch (type) {

@@ -1,5 +1,13 @@
 import type { Dependencies, Update } from './dependencies.ts';
-import { acyclicAnomaly, formatElement, formatKey, formatList, describeTransaction, describeRead, describeWrite } from './describe.ts';
+import {
+  acyclicAnomaly,
+  describeRead,
+  describeTransaction,
+  describeWrite,
+  formatElement,
+  formatKey,
+  formatList,
+} from './describe.ts';
 import type { Findings } from './findings.ts';
 import type { Transaction } from './model.ts';
 import { INITIAL, type Interned, NOBODY, type TransactionHistory } from './parse.ts';

@@ -1,5 +1,5 @@
 import type { Update } from './dependencies.ts';
-import { acyclicAnomaly, formatElement, formatKey, describeTransaction } from './describe.ts';
+import { acyclicAnomaly, describeTransaction, formatElement, formatKey } from './describe.ts';
 import type { Findings } from './findings.ts';
 import type { Transaction } from './model.ts';
 import { INITIAL, type Interned } from './parse.ts';

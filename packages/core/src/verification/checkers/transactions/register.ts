@@ -1,6 +1,13 @@
 import { addTo } from '../add-to.ts';
 import type { Dependencies, Update } from './dependencies.ts';
-import { acyclicAnomaly, formatElement, formatKey, describeTransaction, describeRead, describeWrite } from './describe.ts';
+import {
+  acyclicAnomaly,
+  describeRead,
+  describeTransaction,
+  describeWrite,
+  formatElement,
+  formatKey,
+} from './describe.ts';
 import type { Findings } from './findings.ts';
 import type { Transaction } from './model.ts';
 import { INITIAL, type Interned, NOBODY, type TransactionHistory } from './parse.ts';
@@ -117,7 +124,8 @@ export class RegisterAnalysis {
         continue;
       }
       // Below PL-2, a transaction may read a version that is installed after its own.
-      for (const element of elements) if (isCommitted(element) && !allowsDirtyReads) dependencies.follows(version, element);
+      for (const element of elements)
+        if (isCommitted(element) && !allowsDirtyReads) dependencies.follows(version, element);
       dependencies.overwritten(readers.get(version) ?? [], version, elements.filter(isCommitted));
     }
     dependencies.overwritten(readers.get(INITIAL) ?? [], INITIAL, first);

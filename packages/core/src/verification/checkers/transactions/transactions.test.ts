@@ -263,7 +263,7 @@ describe('examples from the literature', () => {
 });
 
 describe('other anomalies and edge cases', () => {
-  test("duplicate elements, thin-air reads and incompatible orders are detected", () => {
+  test('duplicate elements, thin-air reads and incompatible orders are detected', () => {
     expect(findAnomalies(txns([['append', 'x', 1]], [['r', 'x', [1, 1]]]))).toContain('duplicate-elements');
     expect(findAnomalies(txns([['append', 'x', 1]], [['r', 'x', [7]]]))).toContain('thin-air-read');
     const orders = txns([['append', 'x', 1]], [['append', 'x', 2]], [['r', 'x', [1, 2]]], [['r', 'x', [2, 1]]]);

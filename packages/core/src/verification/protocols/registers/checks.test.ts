@@ -56,7 +56,9 @@ describe('honest answers', () => {
   });
 
   it('never have a lower level than the client accepts', () => {
-    expect(checkSteps([{ ...WRITE, asked: 'strong' }])).toContain('served at eventual, where its client accepts strong');
+    expect(checkSteps([{ ...WRITE, asked: 'strong' }])).toContain(
+      'served at eventual, where its client accepts strong',
+    );
     expect(checkSteps([{ ...WRITE, asked: 'strong', degradeTo: 'causal' }])).toContain('accepts causal');
   });
 
@@ -78,13 +80,10 @@ describe('honest answers', () => {
 describe('sessions', () => {
   const written = { f: 'write', asked: 'causal', level: 'causal', v: 1, client: 1 } as const;
 
-  it.each(['causal', 'strong'] as const)(
-    'read their own causal writes at the %s level',
-    (level) => {
-      const seen = { f: 'read', asked: level, level, v: 1, client: 1 } as const;
-      expect(checkSteps([written, seen], causalSessions())).toBe('');
-      expect(checkSteps([written, { ...seen, v: null }], causalSessions())).not.toBe('');
-      expect(checkSteps([written, { ...seen, v: null, client: 2 }], causalSessions())).toBe('');
-    },
-  );
+  it.each(['causal', 'strong'] as const)('read their own causal writes at the %s level', (level) => {
+    const seen = { f: 'read', asked: level, level, v: 1, client: 1 } as const;
+    expect(checkSteps([written, seen], causalSessions())).toBe('');
+    expect(checkSteps([written, { ...seen, v: null }], causalSessions())).not.toBe('');
+    expect(checkSteps([written, { ...seen, v: null, client: 2 }], causalSessions())).toBe('');
+  });
 });

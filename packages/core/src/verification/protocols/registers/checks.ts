@@ -10,7 +10,7 @@ import {
   pairOperations,
 } from '../../checkers/index.ts';
 import { type Check, checkAtEnd, type Judgement } from '../../simulation/search/check.ts';
-import { type InvocationValue, DELETED_PREFIX, SIBLINGS } from './workload.ts';
+import { DELETED_PREFIX, type InvocationValue, SIBLINGS } from './workload.ts';
 
 const VALID: Judgement = { result: 'valid', sentence: '' };
 

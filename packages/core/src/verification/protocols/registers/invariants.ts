@@ -88,7 +88,8 @@ export class RegistersInvariants extends Archived {
         return this.#count('contended', outcome.code === 'Contended' ? 1 : 0);
       case 'written':
         this.#count(outcome.level, 1);
-        if (request.type === 'write' && outcome.level !== 'weak') this.#recordAcknowledged(member, request.key, outcome);
+        if (request.type === 'write' && outcome.level !== 'weak')
+          this.#recordAcknowledged(member, request.key, outcome);
         return;
       case 'read':
       case 'siblings':
@@ -99,7 +100,11 @@ export class RegistersInvariants extends Archived {
     }
   }
 
-  #recordAcknowledged(member: number, key: string, { level, tag }: Extract<RegisterOutcome, { type: 'written' }>): void {
+  #recordAcknowledged(
+    member: number,
+    key: string,
+    { level, tag }: Extract<RegisterOutcome, { type: 'written' }>,
+  ): void {
     const holder = level === 'strong' ? null : member;
     const name = `${holder ?? 0} ${key}`;
     const before = this.#acknowledgedTags.get(name);
@@ -139,7 +144,8 @@ export class RegistersInvariants extends Archived {
     if (beforeCrash === undefined) return;
     const reportForgotten = (what: string) =>
       this.#violated('Memory', `member ${member} starts again, and has forgotten ${what}`);
-    if (!includes(after.vector, beforeCrash.vector)) reportForgotten(`that it had seen ${beforeCrash.vector}: it says ${after.vector}`);
+    if (!includes(after.vector, beforeCrash.vector))
+      reportForgotten(`that it had seen ${beforeCrash.vector}: it says ${after.vector}`);
     if (beforeCrash.joined && !after.joined) reportForgotten('that it takes part in majorities');
     for (const [key, tag] of beforeCrash.tags) {
       if (compareTags(laterTag(after.tags.get(key) ?? null, after.collectedThrough), tag) < 0)
@@ -151,7 +157,8 @@ export class RegistersInvariants extends Archived {
   onDamaged(member: number): void {
     this.#memories.delete(member);
     this.#siblings.onDamaged(member);
-    for (const [name, promise] of this.#acknowledgedTags) if (promise.member === member) this.#acknowledgedTags.delete(name);
+    for (const [name, promise] of this.#acknowledgedTags)
+      if (promise.member === member) this.#acknowledgedTags.delete(name);
   }
 
   /** Checks the acknowledged writes. Called when every running member is idle. */
@@ -226,7 +233,10 @@ export class SiblingInvariants extends Archived {
   onAnswer(member: number, request: RegisterRequest, outcome: RegisterOutcome): void {
     if (outcome.type === 'siblings') {
       const name = toHex(outcome.context);
-      const values = new Set([...(this.#valuesByContext.get(name) ?? []), ...outcome.siblings.map(({ tag }) => tagToString(tag))]);
+      const values = new Set([
+        ...(this.#valuesByContext.get(name) ?? []),
+        ...outcome.siblings.map(({ tag }) => tagToString(tag)),
+      ]);
       this.#valuesByContext.set(name, [...values]);
     } else if (outcome.type === 'written' && request.type === 'writeSibling') {
       const value = request.value === null ? null : tagToString(outcome.tag);

@@ -174,7 +174,14 @@ export class RegistersCluster {
 
   write(id: number, key: string, value: string | null, level: Level, more: Partial<RegisterRequest> = {}): number {
     const bytes = value === null ? null : utf8(value);
-    return this.ask(id, { type: 'write', key, value: bytes, tag: null, ...requestDefaults(level), ...more } as RegisterRequest);
+    return this.ask(id, {
+      type: 'write',
+      key,
+      value: bytes,
+      tag: null,
+      ...requestDefaults(level),
+      ...more,
+    } as RegisterRequest);
   }
 
   read(id: number, key: string, level: Level, more: Partial<RegisterRequest> = {}): number {

@@ -18,8 +18,8 @@ import type { RegistersInvariants } from './invariants.ts';
 import {
   type AskedOfRegisters,
   QUICK_REGISTERS,
-  type RegistersSimulationOptions,
   type RegistersMemberStatus,
+  type RegistersSimulationOptions,
   SMALL_CHECKPOINTS,
 } from './types.ts';
 

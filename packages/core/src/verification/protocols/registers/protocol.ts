@@ -25,7 +25,7 @@ import { AgreedMembers } from './agreed-members.ts';
 import { toHex } from './hexadecimal.ts';
 import { RegistersInvariants } from './invariants.ts';
 import { decodeClientRequest, encodeClientRequest, RegistersProcess } from './process.ts';
-import type { RegistersSimulationOptions, RegistersMemberStatus, RegistersTypes } from './types.ts';
+import type { RegistersMemberStatus, RegistersSimulationOptions, RegistersTypes } from './types.ts';
 
 /** Returns the leaderless registers as a protocol for `scenario`, with `members` initial members. */
 export function registers(members: number, options: RegistersSimulationOptions = {}): Protocol<RegistersTypes> {

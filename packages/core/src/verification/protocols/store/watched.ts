@@ -121,7 +121,10 @@ export class WatchHistory extends Archived {
     });
     const nonexistent = changes.find(({ revision }) => revision > this.#reported.known);
     if (nonexistent !== undefined)
-      this.#violated('Watch', `member ${member} tells a watch of revision ${nonexistent.revision}, which does not exist`);
+      this.#violated(
+        'Watch',
+        `member ${member} tells a watch of revision ${nonexistent.revision}, which does not exist`,
+      );
     // Not counted for `new` watches, which start at different moments after a run is saved and loaded.
     if (watch !== namesOf(member).new) this.#events += changes.length;
     this.#reported.add({ type: 'changes', watch, changes, through: news.through });

@@ -17,14 +17,17 @@ const toTheEnd: Part = { type: 'run', untilS: 18 };
 
 /** The world that the question is about. */
 const askedWorld = ({ end }: ShownFrames<Frame>): World => end.worlds.at(-1) as World;
-const countAnswered = (seen: ShownFrames<Frame>): number => countAt(askedWorld(seen), seen.end.atMs, 'call', 'answered');
+const countAnswered = (seen: ShownFrames<Frame>): number =>
+  countAt(askedWorld(seen), seen.end.atMs, 'call', 'answered');
 /** Counts the service's crashes after the first one. */
 const countCrashes = (world: World | undefined): number =>
   world === undefined
     ? Number.NaN
     : statesAt(world, 'service', Infinity).filter(({ state }) => state === 'down').length - 1;
-const comesBack = (seen: ShownFrames<Frame>): boolean => countCrashes(askedWorld(seen)) === 0 && countAnswered(seen) === 40;
-const staysDown = (seen: ShownFrames<Frame>): boolean => countCrashes(askedWorld(seen)) > 1 && countAnswered(seen) === 0;
+const comesBack = (seen: ShownFrames<Frame>): boolean =>
+  countCrashes(askedWorld(seen)) === 0 && countAnswered(seen) === 40;
+const staysDown = (seen: ShownFrames<Frame>): boolean =>
+  countCrashes(askedWorld(seen)) > 1 && countAnswered(seen) === 0;
 const helpsSome = (seen: ShownFrames<Frame>): boolean => !comesBack(seen) && countAnswered(seen) > 0;
 /** The distinct times of all calls in seconds, comma-separated. */
 const callTimes = ({ calls }: World): string => [...new Set(calls.map(({ fromMs }) => fromMs / 1_000))].join();

@@ -78,7 +78,11 @@ export const breaker: PictureLesson<'calls'> = {
       question: {
         asks: 'How many calls does the half-open breaker let through?',
         options: [
-          ['None', (seen) => countSent(seen, BELOW) === 0, 'Without a call, it could never learn that the service is back.'],
+          [
+            'None',
+            (seen) => countSent(seen, BELOW) === 0,
+            'Without a call, it could never learn that the service is back.',
+          ],
           ['One', (seen) => countSent(seen, BELOW) === 1],
           [
             'Every second one',

@@ -68,7 +68,10 @@ export const bulkheads: PictureLesson<'calls'> = {
         asks: 'What happens to payments there?',
         options: [
           ['They go on', paymentsGoOn, 'Nothing keeps the new workers free for payments.'],
-          ['They stop a little later', (seen) => !paymentsGoOn(seen) && stopsAtS(askedWorld(seen)) > stopsAtS(upperWorld(seen))],
+          [
+            'They stop a little later',
+            (seen) => !paymentsGoOn(seen) && stopsAtS(askedWorld(seen)) > stopsAtS(upperWorld(seen)),
+          ],
           [
             'They stop at the same time',
             (seen) => stopsAtS(askedWorld(seen)) === stopsAtS(upperWorld(seen)),
@@ -79,7 +82,8 @@ export const bulkheads: PictureLesson<'calls'> = {
       shows: [toTheEnd],
       because: say`Calls that never end fill any number of workers. Twice as many only buy three more seconds.`,
       claims: {
-        'they stop three seconds later': (seen) => Math.round(stopsAtS(askedWorld(seen)) - stopsAtS(upperWorld(seen))) === 3,
+        'they stop three seconds later': (seen) =>
+          Math.round(stopsAtS(askedWorld(seen)) - stopsAtS(upperWorld(seen))) === 3,
         'all 16 wait for reviews': (seen) => count(askedWorld(seen), 'review', 'waiting') === 16,
       },
     },
@@ -122,7 +126,10 @@ export const bulkheads: PictureLesson<'calls'> = {
             (seen) => !rejectsReviews(upperWorld(seen)) && !rejectsReviews(askedWorld(seen)),
             'A bulkhead cannot tell a busy service from one that hangs: it only counts.',
           ],
-          ['The one with the bulkhead', (seen) => !rejectsReviews(upperWorld(seen)) && rejectsReviews(askedWorld(seen))],
+          [
+            'The one with the bulkhead',
+            (seen) => !rejectsReviews(upperWorld(seen)) && rejectsReviews(askedWorld(seen)),
+          ],
           [
             'Both',
             (seen) => rejectsReviews(upperWorld(seen)) && rejectsReviews(askedWorld(seen)),

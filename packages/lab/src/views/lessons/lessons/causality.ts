@@ -86,7 +86,8 @@ export const causality: PictureLesson<'clocks'> = {
       shows: [sort('wall')],
       because: say`The clock of ${B} is slow. So this log says that ${B} took the order before the customer existed, and blames the wrong computer.`,
       claims: {
-        'the order stands above the creation of its customer': (seen) => findLine(seen, ORDER) < findLine(seen, CUSTOMER),
+        'the order stands above the creation of its customer': (seen) =>
+          findLine(seen, ORDER) < findLine(seen, CUSTOMER),
         'both lines of B are marked as too early': (seen) => countEarly(seen) === 2,
       },
     },
@@ -113,7 +114,8 @@ export const causality: PictureLesson<'clocks'> = {
       shows: [sort('lamport')],
       because: say`Now no line stands above its cause, so the log tells the truth: ${B} did nothing wrong, and ${C} really got the order first.`,
       claims: {
-        'no line stands above its cause': (seen) => countEarly(seen) === 0 && findLine(seen, CUSTOMER) < findLine(seen, ORDER),
+        'no line stands above its cause': (seen) =>
+          countEarly(seen) === 0 && findLine(seen, CUSTOMER) < findLine(seen, ORDER),
       },
     },
     {

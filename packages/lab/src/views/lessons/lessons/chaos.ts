@@ -96,7 +96,11 @@ export const chaos: PictureLesson<'seeds'> = {
         options: [
           ['None', (seen) => countFailures(seen, CUTS) === 0, 'Nobody aims at the bug, but chance tries many moments.'],
           ['Some', (seen) => isSome(countFailures(seen, CUTS))],
-          ['All', (seen) => countFailures(seen, CUTS) === 20, 'Most cuts miss the leader, or heal before it is replaced.'],
+          [
+            'All',
+            (seen) => countFailures(seen, CUTS) === 20,
+            'Most cuts miss the leader, or heal before it is replaced.',
+          ],
         ],
       },
       shows: [{ type: 'search' }, { type: 'runs', runs: [{ ...FAILING, title: `Run ${SEED}` }] }, { type: 'run' }],

@@ -1,11 +1,11 @@
 import {
   allFollow,
+  candidateIds,
   cutOff,
   differ,
   heal,
   leaderIds,
   member,
-  candidateIds,
   running,
   someoneCampaigns,
   someoneLeads,

@@ -56,7 +56,11 @@ export const levels: PictureLesson<'registers'> = {
             (seen) => readResult(seen) === '2',
             'No message crosses the water, so A has never heard of the 2.',
           ],
-          ['No answer', (seen) => readResult(seen) === null, 'This read needs nobody else, so the cut does not stop it.'],
+          [
+            'No answer',
+            (seen) => readResult(seen) === null,
+            'This read needs nobody else, so the cut does not stop it.',
+          ],
         ],
       },
       shows: [read(A, 'eventual')],

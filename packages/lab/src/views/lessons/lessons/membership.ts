@@ -1,5 +1,4 @@
 import {
-  replicasWith,
   cutOff,
   differ,
   isSaved,
@@ -7,6 +6,7 @@ import {
   leads,
   member,
   members,
+  replicasWith,
   running,
   saved,
   stop,
@@ -38,7 +38,13 @@ const TWO_LEARNERS: readonly Cue[] = [
   members(C, { add: [E] }),
 ];
 /** D and E are promoted during a partition, so only C's side learns of it. */
-const PROMOTION: readonly Cue[] = [untilHas(E, 1), wait(40), cutOff([A, B], 5), wait(10), members(C, { promote: [D, E] })];
+const PROMOTION: readonly Cue[] = [
+  untilHas(E, 1),
+  wait(40),
+  cutOff([A, B], 5),
+  wait(10),
+  members(C, { promote: [D, E] }),
+];
 /** The side with the old configuration elects A. */
 const SPLIT: readonly Cue[] = [...PROMOTION, leads(A), wait(25)];
 const WRITES: readonly Cue[] = [

@@ -1,11 +1,11 @@
 import {
   allFollow,
-  replicasWith,
   cutOff,
   heal,
   isSaved,
   leaderIds,
   member,
+  replicasWith,
   running,
   someoneLeads,
   start,

@@ -1,16 +1,16 @@
 import type { Recording } from '../../../run/recording.ts';
 import type { Scene } from '../../../run/scene.ts';
 import {
-  readResultAt,
-  replicasWith,
   differ,
   isSaved,
   leaderIds,
+  logText,
   member,
   read,
+  readResultAt,
+  replicasWith,
   someoneLeads,
   until,
-  logText,
   wait,
   write,
 } from '../cues.ts';

@@ -1,6 +1,5 @@
 import {
   allFollow,
-  replicasWith,
   cutOff,
   differ,
   isAnswered,
@@ -8,6 +7,7 @@ import {
   leaderIds,
   leads,
   member,
+  replicasWith,
   running,
   saved,
   someoneLeads,

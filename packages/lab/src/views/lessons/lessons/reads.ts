@@ -1,5 +1,4 @@
 import {
-  readResultAt,
   allFollow,
   cutOff,
   differ,
@@ -9,6 +8,7 @@ import {
   member,
   messagesLabelled,
   read,
+  readResultAt,
   saved,
   slowClock,
   until,

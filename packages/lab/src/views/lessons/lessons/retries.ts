@@ -80,7 +80,8 @@ export const retries: PictureLesson<'fleet'> = {
       shows: [toTheEnd],
       because: say`Each call now comes four times, which is more than the service can do. So all of them wait too long, fail, and are repeated.`,
       claims: {
-        'there are four times as many calls': ({ end }) => Math.abs(sampleAt(end, 50).load / sampleAt(end, 50).offered - 4) < 0.3,
+        'there are four times as many calls': ({ end }) =>
+          Math.abs(sampleAt(end, 50).load / sampleAt(end, 50).offered - 4) < 0.3,
         'the service is busy, but nobody is answered in time': ({ end }) =>
           sampleAt(end, 50).served > 950 && sampleAt(end, 50).goodput < 10,
       },

@@ -1,8 +1,8 @@
 /** Plays the frames of a step: first up to the question, then the answer. */
 import { batch, signal } from '@preact/signals';
 import type { PicturePosition } from '../position.ts';
-import { beginStep, markSeen, type Player, getProgress } from '../progress.ts';
-import { type Frames, buildScript, type ToPage, type ToWorker } from './script.ts';
+import { beginStep, getProgress, markSeen, type Player } from '../progress.ts';
+import { buildScript, type Frames, type ToPage, type ToWorker } from './script.ts';
 
 /** The frames of the current step. Within one picture, the previous step's frames stay until the new ones arrive. */
 const shown = signal<Frames>({ frames: [], asked: 0 });

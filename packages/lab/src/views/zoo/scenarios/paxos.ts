@@ -21,10 +21,14 @@ type Rules = NonNullable<PaxosSimulationOptions['sabotage']>['rules'];
 const AS_IN_THE_PAPERS: Rules = { sticksToLeader: () => false, checksQuorum: () => false };
 
 /** A leader's opening no-op is compared correctly, because losing it is harmless but would end the run. */
-const LAST_PROMISE_WINS: Rules = { binds: (reported, known) => known.entry.origin !== null || reported.ballot > known.ballot };
+const LAST_PROMISE_WINS: Rules = {
+  binds: (reported, known) => known.entry.origin !== null || reported.ballot > known.ballot,
+};
 
 function bugRules({ id }: ZooBug): Rules {
-  return id === 'm4-last-answer-wins' ? LAST_PROMISE_WINS : (PAXOS_BUGS.find((bug) => bug.id === id)?.change.rules ?? {});
+  return id === 'm4-last-answer-wins'
+    ? LAST_PROMISE_WINS
+    : (PAXOS_BUGS.find((bug) => bug.id === id)?.change.rules ?? {});
 }
 
 /** The only invariant that is checked, because the picture cannot show violations of the others. */

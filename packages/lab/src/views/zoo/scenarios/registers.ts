@@ -43,7 +43,8 @@ function withVersionStatus(protocol: Protocol<RegistersTypes>): Protocol<Registe
       const hosts = new Map<number, RegistersHost>();
       const values = new Map<number, string>();
       const recordVersions = (frame: Uint8Array): void => {
-        for (const [index, value] of extractVersions(protocol.readable?.message(frame) ?? null)) values.set(index, value);
+        for (const [index, value] of extractVersions(protocol.readable?.message(frame) ?? null))
+          values.set(index, value);
       };
       run.createProcess = (environment) => {
         const { member, world } = environment;

@@ -35,7 +35,11 @@ export function recordWrites<Message>(inner: Outbox<Message>, written: WriteInde
 }
 
 /** Returns the acknowledged values at the lost log indexes. */
-export function lostValues({ history }: RunReport, written: WriteIndexes, isLost: (index: number) => boolean): unknown[] {
+export function lostValues(
+  { history }: RunReport,
+  written: WriteIndexes,
+  isLost: (index: number) => boolean,
+): unknown[] {
   return history.flatMap(({ type, f, value }) =>
     type === 'ok' && f === 'write' && isLost(written.get(`x=${String(value)}`) ?? 0) ? [value] : [],
   );

@@ -65,7 +65,9 @@ export class Choices extends SeededRandom {
 
   constructor(seed: number, disabled: readonly string[]) {
     super(seed);
-    this.#enabled = new Set(FEATURES.filter((feature) => this.chance(FEATURE_PROBABILITIES[feature]) && !disabled.includes(feature)));
+    this.#enabled = new Set(
+      FEATURES.filter((feature) => this.chance(FEATURE_PROBABILITIES[feature]) && !disabled.includes(feature)),
+    );
   }
 
   has(feature: Feature): boolean {

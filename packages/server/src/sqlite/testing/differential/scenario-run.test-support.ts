@@ -2,12 +2,12 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { retryOn } from '@polder/test-support/waiting';
 import type { Migration } from '../../index.ts';
-import { type Cluster, type Member, readJournal, CALL_LIMITS } from './cluster.test-support.ts';
+import { CALL_LIMITS, type Cluster, type Member, readJournal } from './cluster.test-support.ts';
 import { findDifference, readCleanup, readContents } from './contents.test-support.ts';
 import type { Coverage } from './coverage.test-support.ts';
 import { type Expected, isExpected, PlainSqlite } from './plain-sqlite.test-support.ts';
 import type { Call, ConcurrentStep, Fault, MigrationStep, Scenario, Step } from './scenario.test-support.ts';
-import { canonical, type Outcome, captureOutcome } from './script.test-support.ts';
+import { canonical, captureOutcome, type Outcome } from './script.test-support.ts';
 
 /** The result of a read made while calls were in flight. */
 interface Observation {

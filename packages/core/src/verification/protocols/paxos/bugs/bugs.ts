@@ -3,7 +3,7 @@ import { PAXOS_RULES, type PaxosMessage } from '../../../../consensus/paxos/inde
 import { noSabotage } from '../../store/sabotage.ts';
 import { ZOO_SEARCH } from '../../store/searches.ts';
 import type { StoreTypes } from '../../store/types.ts';
-import { halfIsEnough, createWrappers } from '../../zoo/broken-parts.ts';
+import { createWrappers, halfIsEnough } from '../../zoo/broken-parts.ts';
 import { defineBugs } from '../../zoo/bug.ts';
 import type { PaxosSabotage } from '../protocol.ts';
 import { generalPaxos, paxosMembershipStorm } from '../searches.ts';

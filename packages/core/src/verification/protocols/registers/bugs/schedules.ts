@@ -211,5 +211,9 @@ export function lateCopyOfADeletedValue(rules: Partial<RegisterRules>, recording
   cluster.kept = late;
   cluster.release();
   cluster.run(30 * SECOND);
-  return describeMismatch('a deleted key, when a late copy has arrived', cluster.told(cluster.read(3, 'x', 'eventual')), 'absent');
+  return describeMismatch(
+    'a deleted key, when a late copy has arrived',
+    cluster.told(cluster.read(3, 'x', 'eventual')),
+    'absent',
+  );
 }

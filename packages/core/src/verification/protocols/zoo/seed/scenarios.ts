@@ -7,15 +7,15 @@ import { type Scenario, scenario, swarm } from '../../../simulation/search/scena
 import { milliseconds, seconds } from '../../../simulation/search/spec.ts';
 import { type Choice, direct, type Intent } from '../../../simulation/workloads/index.ts';
 import {
+  describeLag,
   ELECTION_US,
   electionSafety,
   type RaftMessage,
   type RaftState,
   SeedRaft,
   stateMachineSafety,
-  describeLag,
 } from './raft.ts';
-import { SeedStore, type StoreMessage, type StoreState, describeDivergence } from './store.ts';
+import { describeDivergence, SeedStore, type StoreMessage, type StoreState } from './store.ts';
 import { NO_BUGS, type SeedBugSwitches } from './switches.ts';
 
 const MEMBERS = 3;

@@ -3,7 +3,7 @@ import { useState } from 'preact/hooks';
 import { useSize } from '../../../../page/size.ts';
 import { nameOf } from '../../../../run/scene.ts';
 import type { Stage } from '../pictures.ts';
-import { sortLog, type Sorting } from './log.ts';
+import { type Sorting, sortLog } from './log.ts';
 import type { Frame } from './recording.ts';
 import { type DiagramShapes, diagramShapes, type EventShape, formatTimestamp } from './shapes.ts';
 import './clocks.css';

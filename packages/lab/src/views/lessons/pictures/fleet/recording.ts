@@ -1,6 +1,6 @@
 /** The frames of a service with a short outage and its clients, as in the Load view. */
 import { BROWNOUT, type FleetSample, simulateFleet } from '@polder/resilience/fleet';
-import { DEFAULT_SETTINGS, toFleetOptions, formatSettings, type Settings } from '../../../load/settings.ts';
+import { DEFAULT_SETTINGS, formatSettings, type Settings, toFleetOptions } from '../../../load/settings.ts';
 
 export type Part =
   /** Restarts the outage with other client settings, shown from `atS` seconds. */

@@ -28,7 +28,10 @@ export function recording(past: readonly Part[], next: readonly Part[]): Frame[]
     past.findLast(({ type }) => type !== 'read'),
     acts,
   );
-  const frame = (part: Part | undefined): Frame => ({ moment: play(acts)[shownCount - 1] as Moment, ...readFields(part) });
+  const frame = (part: Part | undefined): Frame => ({
+    moment: play(acts)[shownCount - 1] as Moment,
+    ...readFields(part),
+  });
   if (next.length === 0) return [frame(past.at(-1))];
   return next.flatMap((part) => {
     if (part.type === 'read') return [frame(part)];

@@ -130,7 +130,8 @@ function runSeed({ bug, trouble }: Test, seed: number, tracer?: Tracer): Run<Raf
     .faults(...(trouble === 'none' ? [] : FAULT_MIXES[trouble]))
     .always(raft.leaderCompleteness);
   const run = new Run(spec, seed);
-  for (let isRunning = true; isRunning && run.simulation.nowUs < UNTIL_MS * 1_000; tracer?.onStep(run)) isRunning = run.step();
+  for (let isRunning = true; isRunning && run.simulation.nowUs < UNTIL_MS * 1_000; tracer?.onStep(run))
+    isRunning = run.step();
   return run;
 }
 
