@@ -2,7 +2,7 @@ import type { ClientHttp2Session, IncomingHttpHeaders } from 'node:http2';
 import { connect, constants } from 'node:http2';
 import { connect as connectTcp, isIP, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
-import { UnaryResponseReader } from './answer-reader.ts';
+import { AnswerReader } from './answer-reader.ts';
 import { type StreamOptions, streamCall } from './client-stream.ts';
 import { DETAILS_TRAILER, decodeDetails } from './details.ts';
 import { frameMessage } from './frame.ts';
@@ -193,7 +193,7 @@ export class GrpcClient {
       te: 'trailers',
       'grpc-timeout': formatGrpcTimeout(timeoutMs),
     });
-    const reader = new UnaryResponseReader(method === RANGE);
+    const reader = new AnswerReader(method === RANGE);
     let status: IncomingHttpHeaders | null = null;
     const release = this.#keepAlive.hold();
     const settle = (outcome: Uint8Array | GrpcError): void => {
@@ -211,7 +211,7 @@ export class GrpcClient {
     const onAbort = (): void => cancel(new GrpcError(GrpcCode.cancelled, 'cancelled by the caller'));
     const onTimeout = (): void =>
       cancel(new GrpcError(GrpcCode.deadlineExceeded, `no response within ${Math.round(timeoutMs)} ms`));
-    const timer = setTimeout(() => afterPendingIo(onTimeout), timeoutMs);
+    const timer = setTimeout(() => afterReading(onTimeout), timeoutMs);
     signal?.addEventListener('abort', onAbort, { once: true });
     stream.on('response', (headers) => {
       if (headers['grpc-status'] !== undefined) status = headers;
@@ -254,9 +254,9 @@ export class GrpcClient {
  * Runs `callback` after pending I/O, so that a blocked event loop does not time out a response that has already
  * arrived.
  */
-export function afterPendingIo(callback: () => void, ticks = READ_TICKS): void {
+export function afterReading(callback: () => void, ticks = READ_TICKS): void {
   if (ticks === 0) callback();
-  else setImmediate(() => afterPendingIo(callback, ticks - 1));
+  else setImmediate(() => afterReading(callback, ticks - 1));
 }
 
 function describeConnectFailure(cause: Error, tls: ClientCredentials | undefined): string {
