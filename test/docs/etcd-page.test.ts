@@ -57,7 +57,7 @@ ${differences('call or field', [...RPCS, ...FIELDS])}
 
 ## Flags
 
-\`polder serve\` refuses flags that it does not know, and has [its own](CONFIGURATION.md). etcd 3.5 puts \`experimental-\` before some of these names.
+\`polder serve\` rejects unknown flags, and has [its own](CONFIGURATION.md). etcd 3.5 puts \`experimental-\` before some of these names.
 
 ${differences('flag of etcd', FLAGS, '--')}
 `;

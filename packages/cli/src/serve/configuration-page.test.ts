@@ -42,7 +42,7 @@ const SECTIONS: Readonly<Record<string, Readonly<Record<string, Note>>>> = {
       meaning:
         '[Rejoin as a new member](MEMBERSHIP.md#a-damaged-log-or-a-lost-directory) whenever the log is damaged or the directory is lost',
     },
-    replace: { meaning: 'The same for one start of a member that has lost its data. It never founds a cluster' },
+    replace: { meaning: 'Rejoin as a new member once, after data loss. Never bootstraps a cluster' },
     consensus: { same: 'must', meaning: '`raft`, `paxos` or [`pbft`](PBFT.md). It cannot change later' },
     signingKeyFile: {},
     publicKeysFile: { same: 'must' },
@@ -119,12 +119,12 @@ const SECTIONS: Readonly<Record<string, Readonly<Record<string, Note>>>> = {
 };
 
 const TIMING: Readonly<Record<keyof RaftTiming, readonly [meaning: string, byDefault: string]>> = {
-  heartbeatUs: ['Time between the leader’s signs of life. etcd: `--heartbeat-interval`', '100,000'],
+  heartbeatUs: ['Interval between the leader’s heartbeats. etcd: `--heartbeat-interval`', '100,000'],
   electionTimeoutUs: [
     'Shortest time without a leader after which a member starts an election. etcd: `--election-timeout`',
     '1,000,000',
   ],
-  electionSpreadUs: ['Most random time that is added, so that two members rarely start at once', '`electionTimeoutUs`'],
+  electionSpreadUs: ['Maximum jitter added to the election timeout, to avoid split votes', '`electionTimeoutUs`'],
   proposalTimeoutUs: ['Time after which a request without an answer fails', '5,000,000'],
 };
 
@@ -203,7 +203,7 @@ These are the settings of \`polder serve\`. \`npm run commands\` generates this 
 2. as an environment variable: \`POLDER_MAX_TXN_OPS=256\`
 3. as a field of the JSON file that \`--config\` or \`POLDER_CONFIG\` names: \`{ "maxTxnOps": 256 }\`
 
-The first of these that is given counts. A member reads its settings when it starts. It refuses unknown flags, unknown fields and wrong
+They take precedence in this order. A member reads its settings when it starts. It rejects unknown flags, unknown fields and invalid
 values, and warns about unknown variables that begin with \`POLDER_\`, except those that Kubernetes sets for a service.
 
 ## Settings
@@ -234,7 +234,7 @@ If leaders change although no member fails, set \`heartbeatUs\` to the longest r
 { "timing": { "heartbeatUs": 300000, "electionTimeoutUs": 3000000, "proposalTimeoutUs": 15000000 } }
 \`\`\`
 
-The price is a longer pause when the leader falls silent: 6 s in the same test.
+The price is a longer pause when the leader stops responding: 6 s in the same test.
 `;
   await expect(page).toMatchFileSnapshot('../../../../docs/CONFIGURATION.md');
 });
