@@ -1,15 +1,18 @@
-/** The same programs talk to Debian's PostgreSQL on loopback and to the simulated one, and must print the same. */
+/**
+ * Runs the same programs against Debian's PostgreSQL on loopback and against the simulated server, and compares their
+ * output.
+ */
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { CONVERSATIONS, talking } from './conversations.test-support.ts';
+import { CONVERSATIONS, createConversationRunner } from './conversations.test-support.ts';
 import { postgres } from './postgres.ts';
 import { hasRealServer, type RealServer, startRealServer } from './real-server.test-support.ts';
 
 const { compared } = (await import(CONVERSATIONS.href)) as { readonly compared: object };
-const EMPTY = 'drop schema public cascade; create schema public; grant usage on schema public to public';
-const DUMPED = String.raw`
+const RESET_SCHEMA = 'drop schema public cascade; create schema public; grant usage on schema public to public';
+const SCHEMA_TO_DUMP = String.raw`
   create extension hstore; create extension pg_trgm; create extension "uuid-ossp";
   create type mood as enum ('ok', 'a;b');
   create table notes (id serial primary key, body text, mood mood, tags hstore, key uuid default uuid_generate_v4());
@@ -26,17 +29,17 @@ const DUMPED = String.raw`
   alter default privileges for role "Shop owner" grant select on tables to reader;
   alter database shop set work_mem = '7MB'`;
 
-describe.skipIf(!hasRealServer)('answers as the real server (apt-get install postgresql)', () => {
+describe.skipIf(!hasRealServer)('matches the real server (apt-get install postgresql)', () => {
   let real: RealServer;
-  let talk: Awaited<ReturnType<typeof talking>>;
+  let runSimulated: Awaited<ReturnType<typeof createConversationRunner>>;
 
   beforeAll(async () => {
     real = await startRealServer();
-    talk = await talking(postgres());
+    runSimulated = await createConversationRunner(postgres());
   });
   afterAll(() => real?.stop());
 
-  async function talkToReal(title: string, env: object = {}): Promise<string> {
+  async function runOnRealServer(title: string, env: object = {}): Promise<string> {
     const options = { env: { ...real.env, CONVERSATION: title, ...env }, timeout: 60_000 };
     const { stdout } = await promisify(execFile)(process.execPath, [fileURLToPath(CONVERSATIONS)], options);
     expect(stdout).toMatch(/\["done"\]\n$/);
@@ -44,13 +47,13 @@ describe.skipIf(!hasRealServer)('answers as the real server (apt-get install pos
   }
 
   it.each(Object.keys(compared))('%s', async (title) => {
-    await real.client('psql', '-Xc', EMPTY);
-    expect((await talk(title)).join('\n')).toBe(await talkToReal(title));
+    await real.client('psql', '-Xc', RESET_SCHEMA);
+    expect((await runSimulated(title)).join('\n')).toBe(await runOnRealServer(title));
   });
 
-  it('starts from the output of pg_dump', async () => {
+  it('loads its schema from the output of pg_dump', async () => {
     await real.client('psql', '-X', '-c', 'create role "Shop owner"; create role reader', '-c', 'create database shop');
-    await real.client('psql', '-Xc', DUMPED, 'shop');
+    await real.client('psql', '-Xc', SCHEMA_TO_DUMP, 'shop');
     const dumps = [
       await real.client('pg_dump', '--create', 'shop'),
       await real.client('pg_dump', '--clean', '--if-exists', '--inserts', '--use-set-session-authorization', 'shop'),
@@ -61,9 +64,9 @@ describe.skipIf(!hasRealServer)('answers as the real server (apt-get install pos
       `select tableowner, obj_description('notes'::regclass) from pg_tables where tablename = 'notes'`,
       'set role reader; select id from notes; delete from notes',
     ].join('\n');
-    const expected = await talkToReal('statements', { SQL: sql, PGDATABASE: 'shop' });
+    const expected = await runOnRealServer('statements', { SQL: sql, PGDATABASE: 'shop' });
     for (const schema of dumps) {
-      const restored = await talking(postgres({ schema }));
+      const restored = await createConversationRunner(postgres({ schema }));
       expect((await restored('statements', { sql })).join('\n')).toBe(expected);
     }
   });

@@ -6,17 +6,20 @@ import type { Postgres } from './postgres.ts';
 
 export const CONVERSATIONS = new URL('conversations.fixture.mjs', import.meta.url);
 
-export interface Talk {
+export interface ConversationOptions {
   /** The value of `SQL` in the program's environment. */
   readonly sql?: string;
   readonly seed?: number;
   readonly faults?: readonly FaultSource[];
-  /** Whether the moments of the story are returned instead. */
+  /** Whether to return the lines of the run's story (its formatted report) instead of the program's output. */
   readonly isTold?: boolean;
 }
 
-/** Returns a function that runs one of the conversations, and returns what it prints and the rule that it breaks. */
-export async function talking(db: Postgres): Promise<(title: string, talk?: Talk) => Promise<string[]>> {
+/**
+ * Returns a function that simulates one of the fixture's client scripts ("conversations") against `db`. That function
+ * returns the lines printed, followed by the violated rule, if any.
+ */
+export async function createConversationRunner(db: Postgres): Promise<(title: string, talk?: ConversationOptions) => Promise<string[]>> {
   let lines: string[] = [];
   let env = {};
   const replicas = await program(CONVERSATIONS, {
@@ -30,12 +33,12 @@ export async function talking(db: Postgres): Promise<(title: string, talk?: Talk
     lines = [];
     env = { CONVERSATION: title, SQL: sql };
     const budget = { damagedMembers: 1, driftPpm: 500 };
-    const talked = scenario({ replicas, budget, faultPhaseUs: seconds(10) }).faults(...faults);
+    const conversationScenario = scenario({ replicas, budget, faultPhaseUs: seconds(10) }).faults(...faults);
     if (isTold) {
-      const { story } = await tellRun(talked, seed);
+      const { story } = await tellRun(conversationScenario, seed);
       return formatStory(story, { members: 2, widthColumns: 2_000 }).split('\n');
     }
-    const { violation } = await play(talked, seed);
+    const { violation } = await play(conversationScenario, seed);
     return violation === null ? lines : [...lines, `${violation.rule}: ${violation.sentence}`];
   };
 }

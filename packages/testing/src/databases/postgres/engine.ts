@@ -9,15 +9,15 @@ import { dirname, join } from 'node:path';
 import { threadId } from 'node:worker_threads';
 import { PolderError } from '@polder/core/base';
 import { type AwaitedLock, type Globals, LockProbe } from './lock-probe.ts';
-import { bytesOf, type Message, message, parseMessages } from './messages.ts';
+import { encodeMessages, type Message, message, parseMessages } from './messages.ts';
 
 /** The services that the engine needs from the simulator. */
 export interface EngineEnvironment {
   /** The wall clock in microseconds. */
   nowUs(): number;
   randomByte(): number;
-  /** Handles a call of the SQL function `polder_ask`. */
-  ask(question: string): string;
+  /** Handles a call to the SQL function `polder_ask`, through which SQL code calls the simulator. */
+  ask(request: string): string;
 }
 
 /** The parts of Emscripten's file system that the snapshot needs. */
@@ -53,17 +53,17 @@ interface Library {
 
 type Imports = Record<string, Record<string, unknown>>;
 
-/** The part of the global that is used here. Only the types of browsers declare it. */
+/** The parts of the `WebAssembly` global used here. Only TypeScript's browser libraries declare it. */
 declare const WebAssembly: {
   compile(bytes: Uint8Array): Promise<object>;
   instantiate(module: object, imports: Imports): Promise<{ readonly exports: Globals }>;
 };
 
 const PACKAGE = '@electric-sql/pglite';
-/** `polder_ask` reads a file whose name is this and the question in hexadecimal. */
-export const QUESTION = '/polder/';
-const ANSWER = '/tmp/answer';
-/** The time at which the schema is created: before every run. */
+/** `polder_ask` calls the simulator by reading a file whose path is this prefix plus the hex-encoded request. */
+export const HOST_CALL_PREFIX = '/polder/';
+const HOST_REPLY_FILE = '/tmp/answer';
+/** The clock value during schema creation. It precedes the start of every run. */
 const SCHEMA_US = Date.UTC(2020, 0) * 1_000;
 const PAGE_BYTES = 65_536;
 /** Small buffers keep the snapshot small. */
@@ -85,7 +85,7 @@ export class Engine {
   #probe: LockProbe | null = null;
   #awaited: AwaitedLock | null = null;
 
-  /** Starts PGlite with these extensions of its folder `contrib`. */
+  /** Starts PGlite with the given extensions from its `contrib` folder. */
   static async start(extensions: readonly string[]): Promise<Engine> {
     const library = (await import(PACKAGE).catch((cause) => {
       const advice = `Install it: npm install --save-dev ${PACKAGE}@0.6`;
@@ -95,21 +95,21 @@ export class Engine {
     const pgliteWasmModule = await WebAssembly.compile(await readFile(join(folder, 'pglite.wasm')));
     const engine = new Engine();
     const instantiateWasm = (imports: Imports, done: (instance: object, module: object) => void): object => {
-      void WebAssembly.instantiate(pgliteWasmModule, engine.#surround(imports)).then((instance) => {
-        engine.#probe = new LockProbe(() => memoryOf(imports), instance.exports);
+      void WebAssembly.instantiate(pgliteWasmModule, engine.#patchImports(imports)).then((instance) => {
+        engine.#probe = new LockProbe(() => getMemory(imports), instance.exports);
         done(instance, pgliteWasmModule);
       });
       return {};
     };
     const setup = (_: unknown, options: { readonly preRun: readonly unknown[] }): object => {
-      const preRun = [...options.preRun, ({ FS }: Instance['Module']) => engine.#surroundFiles(FS)];
+      const preRun = [...options.preRun, ({ FS }: Instance['Module']) => engine.#patchFileSystem(FS)];
       return { emscriptenOpts: { ...options, instantiateWasm, preRun } };
     };
     engine.#pglite = await library.PGlite.create({
       pgliteWasmModule,
-      loadDataDir: await emptyDatabase(library, folder, pgliteWasmModule),
+      loadDataDir: await loadEmptyDatabase(library, folder, pgliteWasmModule),
       startParams: [...library.PGlite.defaultStartParams, ...SETTINGS.flatMap((setting) => ['-c', setting])],
-      extensions: { polder: { name: 'polder', setup }, ...(await extensionsOf(extensions)) },
+      extensions: { polder: { name: 'polder', setup }, ...(await importExtensions(extensions)) },
     });
     engine.#probe?.calibrate((sql) => engine.exchange([message('Q', sql)]));
     return engine;
@@ -121,7 +121,7 @@ export class Engine {
     const parts: Uint8Array[] = [];
     const onRawData = (bytes: Uint8Array): void => void parts.push(bytes.slice());
     // The call completes synchronously. If PostgreSQL exits, the caller notices the missing response.
-    this.#pglite.execProtocolRawStream(bytesOf(messages), { syncToFs: false, onRawData }).catch(() => {});
+    this.#pglite.execProtocolRawStream(encodeMessages(messages), { syncToFs: false, onRawData }).catch(() => {});
     this.#awaited = this.#probe?.take() ?? null;
     return parseMessages(Buffer.concat(parts)).messages;
   }
@@ -136,13 +136,14 @@ export class Engine {
   }
 
   /**
-   * Whether PostgreSQL has tried to load a library since `checkpoint`. That fails, because `reset` could not undo it.
+   * Whether PostgreSQL has tried to load a library since `checkpoint`. Such loads fail, because `reset` cannot undo
+   * them.
    */
   get loadedLate(): boolean {
     return this.#loadedLate;
   }
 
-  /** Saves the current state as the one to which `reset` returns. */
+  /** Snapshots the current state for `reset`. */
   checkpoint(): void {
     const { FS, HEAPU8 } = this.#pglite.Module;
     const [restoreMemory, restoreFiles] = [snapshotMemory(HEAPU8), snapshotFiles(FS)];
@@ -157,15 +158,15 @@ export class Engine {
     this.#restore?.();
   }
 
-  #surround(imports: Imports): Imports {
+  #patchImports(imports: Imports): Imports {
     const { env = {}, wasi_snapshot_preview1: wasi = {} } = imports;
     const nowMs = (): number => {
       this.#probe?.check();
       return this.surroundings.nowUs() / 1_000;
     };
-    const memory = (): ArrayBuffer => memoryOf(imports);
+    const memory = (): ArrayBuffer => getMemory(imports);
     const load = env['_dlopen_js'] as (handle: number) => number;
-    const own = {
+    const overrides = {
       emscripten_date_now: nowMs,
       emscripten_get_now: () => this.surroundings.nowUs() / 1_000,
       clock_time_get: (_clock: number, _precision: bigint, at: number) => {
@@ -187,28 +188,28 @@ export class Engine {
       },
     };
     // Libraries take their imports from the same objects, and Emscripten needs the signature of each function.
-    for (const [name, replaced] of Object.entries(own)) {
+    for (const [name, replaced] of Object.entries(overrides)) {
       for (const each of new Set([env, wasi])) each[name] = Object.assign(replaced, each[name]);
     }
     return imports;
   }
 
-  #surroundFiles(files: Files): void {
+  #patchFileSystem(files: Files): void {
     for (const name of ['random', 'urandom']) {
       files.unlink(`/dev/${name}`);
       files.createDevice('/dev', name, () => this.surroundings.randomByte());
     }
-    files.writeFile(ANSWER, '');
+    files.writeFile(HOST_REPLY_FILE, '');
     const open = files.open.bind(files);
     files.open = (path, ...rest) => {
-      if (typeof path !== 'string' || !path.startsWith(QUESTION)) return open(path, ...rest);
-      files.writeFile(ANSWER, this.surroundings.ask(Buffer.from(path.slice(QUESTION.length), 'hex').toString()));
-      return open(ANSWER, ...rest);
+      if (typeof path !== 'string' || !path.startsWith(HOST_CALL_PREFIX)) return open(path, ...rest);
+      files.writeFile(HOST_REPLY_FILE, this.surroundings.ask(Buffer.from(path.slice(HOST_CALL_PREFIX.length), 'hex').toString()));
+      return open(HOST_REPLY_FILE, ...rest);
     };
   }
 }
 
-function memoryOf({ env = {} }: Imports): ArrayBuffer {
+function getMemory({ env = {} }: Imports): ArrayBuffer {
   return (env['memory'] as { readonly buffer: ArrayBuffer }).buffer;
 }
 
@@ -221,15 +222,15 @@ function fixedEnvironment(): EngineEnvironment {
   };
 }
 
-/** Whether PGlite's folder `contrib` has this extension. */
+/** Whether PGlite ships this extension in its `contrib` folder. */
 export function hasExtension(name: string): Promise<boolean> {
-  return extensionsOf([name]).then(
+  return importExtensions([name]).then(
     () => true,
     () => false,
   );
 }
 
-async function extensionsOf(names: readonly string[]): Promise<Record<string, unknown>> {
+async function importExtensions(names: readonly string[]): Promise<Record<string, unknown>> {
   const modules = names.map((name) =>
     import(`${PACKAGE}/contrib/${name.replaceAll('-', '_')}`).catch((cause) => {
       const advice = 'Name one of those in its folder dist/contrib, such as "pgcrypto" or "uuid-ossp".';
@@ -240,7 +241,7 @@ async function extensionsOf(names: readonly string[]): Promise<Record<string, un
 }
 
 /** Returns the files of a new database. `initdb` takes seconds, so they are cached in `node_modules/.cache`. */
-async function emptyDatabase({ PGlite }: Library, folder: string, pgliteWasmModule: object): Promise<Blob> {
+async function loadEmptyDatabase({ PGlite }: Library, folder: string, pgliteWasmModule: object): Promise<Blob> {
   const { version } = JSON.parse(await readFile(join(folder, '../package.json'), 'utf8'));
   const file = join(folder, `../../../.cache/polder/pglite-${version}.tar`);
   const cached = await readFile(file).catch(() => null);
@@ -249,13 +250,13 @@ async function emptyDatabase({ PGlite }: Library, folder: string, pgliteWasmModu
   await first.exec('checkpoint');
   const bytes = await (await first.dumpDataDir('none')).bytes();
   await first.close();
-  const unfinished = `${file}.${process.pid}-${threadId}`;
+  const temporaryFile = `${file}.${process.pid}-${threadId}`;
   try {
     await mkdir(dirname(file), { recursive: true });
-    await writeFile(unfinished, bytes);
-    await rename(unfinished, file);
+    await writeFile(temporaryFile, bytes);
+    await rename(temporaryFile, file);
   } catch {
-    // A folder that cannot be written only makes the next start slow.
+    // If the cache is not writable, the next start is merely slower.
   }
   return new Blob([bytes]);
 }
@@ -263,12 +264,12 @@ async function emptyDatabase({ PGlite }: Library, folder: string, pgliteWasmModu
 /** Returns a function that restores the current content of the memory, which may have grown by then. */
 function snapshotMemory(memory: Uint8Array): (memory: Uint8Array) => void {
   const zeros = Buffer.alloc(PAGE_BYTES);
-  const pageOf = (bytes: Uint8Array, at: number): Uint8Array => bytes.subarray(at, at + PAGE_BYTES);
+  const getPage = (bytes: Uint8Array, at: number): Uint8Array => bytes.subarray(at, at + PAGE_BYTES);
   let used = memory.length;
-  while (zeros.equals(pageOf(memory, used - PAGE_BYTES))) used -= PAGE_BYTES;
-  const kept = memory.slice(0, used);
+  while (zeros.equals(getPage(memory, used - PAGE_BYTES))) used -= PAGE_BYTES;
+  const saved = memory.slice(0, used);
   // Memory beyond the snapshot is unallocated, and `malloc` guarantees nothing about its content.
-  return (now) => now.set(kept);
+  return (now) => now.set(saved);
 }
 
 /** Returns a function that restores the current files and descriptors. Files are copied on write. */
@@ -276,21 +277,21 @@ function snapshotFiles(files: Files): () => void {
   const fields = new Map<object, object>();
   const folders = new Map<FileNode, Record<string, FileNode>>();
   const shared = new Set<unknown>();
-  const keep = (node: FileNode): void => {
+  const saveNode = (node: FileNode): void => {
     fields.set(node, { ...node });
     const { contents } = node;
     if (ArrayBuffer.isView(contents)) shared.add(contents);
     else if (contents !== undefined) {
       folders.set(node, { ...contents });
-      for (const child of Object.values(contents)) keep(child);
+      for (const child of Object.values(contents)) saveNode(child);
     }
   };
-  keep(files.root);
+  saveNode(files.root);
   for (const stream of files.streams) if (stream) fields.set(stream.shared, { ...stream.shared });
   const streams = files.streams.map((stream) => stream && ([stream, { ...stream }] as const));
   const nameTable = [...files.nameTable];
-  // All plain files have the same operations.
-  const operations = files.lookupPath(ANSWER).node.stream_ops;
+  // All regular files share one operations table, so patching it once covers them all.
+  const operations = files.lookupPath(HOST_REPLY_FILE).node.stream_ops;
   const { write } = operations;
   operations.write = (stream, ...rest) => {
     const { node } = stream;
@@ -298,9 +299,9 @@ function snapshotFiles(files: Files): () => void {
     return write(stream, ...rest);
   };
   return () => {
-    for (const [object, kept] of fields) Object.assign(object, kept);
+    for (const [object, saved] of fields) Object.assign(object, saved);
     for (const [folder, children] of folders) folder.contents = { ...children };
-    files.streams = streams.map((kept) => kept && Object.assign(...kept));
+    files.streams = streams.map((saved) => saved && Object.assign(...saved));
     files.nameTable = [...nameTable];
   };
 }

@@ -4,7 +4,7 @@ import { literal } from './messages.ts';
 import type { Lock, Session } from './session.ts';
 import type { Tape, Transaction } from './transaction.ts';
 
-/** The handling of one message of a client. */
+/** The state of executing one client message. */
 export interface Execution {
   readonly transaction: Transaction;
   readonly tape: Tape;
@@ -18,15 +18,15 @@ export interface Execution {
 export interface Backends {
   readonly sessions: ReadonlySet<Session>;
   readonly customNames: Set<string>;
-  /** Cancels the statement of another connection, or terminates it. */
+  /** Cancels another connection's statement, or terminates that connection. */
   signal(target: Session, onlyCancels: boolean): void;
 }
 
-export function answerQuestion(words: readonly (string | null)[], execution: Execution, backends: Backends): string {
-  const [question, first = '', second = '', ...rest] = words as readonly string[];
+export function handleHostCall(words: readonly (string | null)[], execution: Execution, backends: Backends): string {
+  const [operation, first = '', second = '', ...rest] = words as readonly string[];
   const { transaction, effects } = execution;
   const { session } = transaction;
-  switch (question) {
+  switch (operation) {
     case 'lock':
     case 'try': {
       const lock = { key: first, mode: second, scope: rest[0] as Lock['scope'] };
@@ -34,7 +34,7 @@ export function answerQuestion(words: readonly (string | null)[], execution: Exe
         session.locks = [...session.locks, lock];
         return 't';
       }
-      if (question === 'try') return 'f';
+      if (operation === 'try') return 'f';
       if (session.wait?.error != null) return `!${session.wait.error}`;
       execution.blocked = { lock, timeouts: rest.slice(1) };
       return `!${CANCELLED}`;
@@ -66,7 +66,7 @@ export function answerQuestion(words: readonly (string | null)[], execution: Exe
     case 'channels':
       return JSON.stringify([...session.channels]);
     default:
-      return signal(transaction, question === 'cancel', Number(first), backends);
+      return signal(transaction, operation === 'cancel', Number(first), backends);
   }
 }
 
@@ -85,7 +85,7 @@ function signal(transaction: Transaction, onlyCancels: boolean, pid: number, bac
   return 't';
 }
 
-/** The statement continues immediately with an advanced clock, and its response is delayed instead. */
+/** Implements `pg_sleep` without blocking: advances the statement's clock and delays its response instead. */
 function sleep(transaction: Transaction, forUs: number, limitUs: number): string {
   const untilUs = transaction.sleptUs + Math.min(Math.ceil(Math.max(0, forUs || 0)), 2 ** 48);
   const isTooLong = limitUs > 0 && untilUs > limitUs;

@@ -2,31 +2,34 @@
  * Replaces the PostgreSQL functions that involve other connections or that wait. The replacements call `polder_ask`,
  * which the simulated server handles on behalf of the current connection.
  */
-import { QUESTION } from './engine.ts';
+import { HOST_CALL_PREFIX } from './engine.ts';
 
-/** A result that begins with `!` is an error's SQLSTATE and message. One with `?` is a warning, and means false. */
-const ASK = `
+/**
+ * A result that starts with `!` is an error: the SQLSTATE, then the message. A result that starts with `?` raises a
+ * warning and returns false.
+ */
+const HOST_CALL_FUNCTION = `
   create function pg_catalog.polder_ask(variadic words text[]) returns text language plpgsql security definer as $$
-  declare answer text := pg_read_file('${QUESTION}' || encode(convert_to(array_to_json(words)::text, 'UTF8'), 'hex'));
+  declare answer text := pg_read_file('${HOST_CALL_PREFIX}' || encode(convert_to(array_to_json(words)::text, 'UTF8'), 'hex'));
   begin
     if answer like '!%' then raise exception using errcode = substr(answer, 2, 5), message = substr(answer, 7); end if;
     if answer like '?%' then raise warning '%', substr(answer, 2); return 'f'; end if;
     return answer;
   end $$`;
 
-function replaced(name: string, parameters: string, result: string, body: string): string {
+function replaceFunction(name: string, parameters: string, result: string, body: string): string {
   return `
     alter function pg_catalog.${name}(${parameters}) rename to polder_${name};
     create function pg_catalog.${name}(${parameters}) returns ${result} language plpgsql
     ${['set_config', 'pg_notify'].includes(name) ? '' : 'strict'} as $$ begin ${body}; end $$`;
 }
 
-function asking(name: string, parameters: string, result: string, words: string): string {
+function replaceWithHostCall(name: string, parameters: string, result: string, words: string): string {
   const ask = `polder_ask(${words})`;
-  return replaced(name, parameters, result, result === 'void' ? `perform ${ask}` : `return ${ask}::${result}`);
+  return replaceFunction(name, parameters, result, result === 'void' ? `perform ${ask}` : `return ${ask}::${result}`);
 }
 
-const LIMITS = `current_setting('statement_timeout'), current_setting('lock_timeout')`;
+const TIMEOUT_SETTINGS = `current_setting('statement_timeout'), current_setting('lock_timeout')`;
 
 const LOCKS = [
   ['bigint', '$1::text'],
@@ -35,25 +38,25 @@ const LOCKS = [
   ['', '_shared'].flatMap((shared) => {
     const lock = `${key}, '${shared === '' ? 'ExclusiveLock' : 'ShareLock'}'`;
     return [
-      asking(`pg_advisory_lock${shared}`, parameters, 'void', `'lock', ${lock}, 'session', ${LIMITS}`),
-      asking(`pg_advisory_xact_lock${shared}`, parameters, 'void', `'lock', ${lock}, 'transaction', ${LIMITS}`),
-      asking(`pg_try_advisory_lock${shared}`, parameters, 'boolean', `'try', ${lock}, 'session'`),
-      asking(`pg_try_advisory_xact_lock${shared}`, parameters, 'boolean', `'try', ${lock}, 'transaction'`),
-      asking(`pg_advisory_unlock${shared}`, parameters, 'boolean', `'unlock', ${lock}`),
+      replaceWithHostCall(`pg_advisory_lock${shared}`, parameters, 'void', `'lock', ${lock}, 'session', ${TIMEOUT_SETTINGS}`),
+      replaceWithHostCall(`pg_advisory_xact_lock${shared}`, parameters, 'void', `'lock', ${lock}, 'transaction', ${TIMEOUT_SETTINGS}`),
+      replaceWithHostCall(`pg_try_advisory_lock${shared}`, parameters, 'boolean', `'try', ${lock}, 'session'`),
+      replaceWithHostCall(`pg_try_advisory_xact_lock${shared}`, parameters, 'boolean', `'try', ${lock}, 'transaction'`),
+      replaceWithHostCall(`pg_advisory_unlock${shared}`, parameters, 'boolean', `'unlock', ${lock}`),
     ];
   }),
 );
 
-const internal = (head: string, body: string): string =>
+const defineHelper = (head: string, body: string): string =>
   `create function pg_catalog.polder_${head} language plpgsql security definer set search_path = pg_catalog as $$ ${body} $$`;
-/** The locks of the running transaction on relations of the program. Those of prepared transactions have no `pid`. */
+/** The locks that the running transaction holds on user relations. Locks of prepared transactions have no `pid`. */
 const OWN_LOCKS = `pg_lock_status() l join pg_class c on c.oid = l.relation where l.pid is not null and l.relation >= 16384`;
 const UNLOCKED_SEQUENCES = `pg_sequence where seqrelid not in (select relation from pg_lock_status()
   where relation is not null and mode like '%ExclusiveLock' and mode <> 'RowExclusiveLock')`;
 
 /** The helper functions that `Multiplexer` calls. */
 const MULTIPLEXING = [
-  internal(
+  defineHelper(
     'inspect(out isolation text, out is_pinned boolean, out locks json)',
     `begin
       isolation := current_setting('transaction_isolation');
@@ -64,8 +67,8 @@ const MULTIPLEXING = [
       is_pinned := is_pinned is true or pg_current_xact_id_if_assigned() is not null;
     end`,
   ),
-  // The unique columns of the locked tables. No row if one of them runs code that a replay may not reproduce.
-  internal(
+  // Returns the unique columns of the locked tables, or no row if a table runs code that a replay may not reproduce.
+  defineHelper(
     'keys() returns setof json',
     `declare used oid[] := array(select c.oid from ${OWN_LOCKS} and mode <> 'AccessShareLock');
     begin
@@ -81,8 +84,9 @@ const MULTIPLEXING = [
       where indrelid = any (used) and indisunique and indisvalid and indnkeyatts = 1 and indpred is null;
     end`,
   ),
-  // No other transaction has run since this one got its ID, so the rows that are not older than it are its own.
-  internal(
+  // Hashes the rows that the running transaction wrote. No other transaction has run since it got its ID, so these are
+  // the rows with `age(xmin) <= 0`.
+  defineHelper(
     'digest() returns text',
     `declare name text; part text; digest text := '';
     begin
@@ -93,16 +97,17 @@ const MULTIPLEXING = [
       return digest;
     end`,
   ),
-  // The tables in which the running transaction may have deleted rows, and which others can still read.
-  internal(
+  // Returns the tables in which the running transaction may have deleted rows and that other transactions can still
+  // read.
+  defineHelper(
     'written() returns oid[]',
     `begin
       return array(select c.oid from ${OWN_LOCKS} and relkind = 'r' and relpersistence <> 't' group by c.oid
         having bool_or(mode = 'RowExclusiveLock') and not bool_or(mode = 'AccessExclusiveLock'));
     end`,
   ),
-  // A checksum of the positions of the visible rows, without those that the running transaction has written.
-  internal(
+  // Returns a checksum of the `ctid`s of all visible rows, excluding rows written by the running transaction.
+  defineHelper(
     'positions(tables oid[]) returns numeric',
     `declare id oid; part numeric; total numeric := 0;
     begin
@@ -113,7 +118,7 @@ const MULTIPLEXING = [
       return total;
     end`,
   ),
-  internal(
+  defineHelper(
     'sequences() returns table (id oid, next numeric)',
     `begin
       return query select seqrelid, last_value::numeric + is_called::int * seqincrement
@@ -121,7 +126,7 @@ const MULTIPLEXING = [
         pg_get_sequence_data(seqrelid) where last_value is not null;
     end`,
   ),
-  internal(
+  defineHelper(
     'rewind(ids oid[], nexts numeric[], seed float8) returns void',
     `begin
       perform setseed(seed);
@@ -132,7 +137,7 @@ const MULTIPLEXING = [
         where next between seqmin and seqmax and next <> last_value::numeric + is_called::int * seqincrement;
     end`,
   ),
-  internal(
+  defineHelper(
     'backend(out folder text, out database oid, out backend text, out transaction text)',
     `begin
       select current_setting('data_directory'), d.oid, split_part(virtualxid, '/', 1), split_part(virtualxid, '/', 2)
@@ -142,17 +147,17 @@ const MULTIPLEXING = [
   ),
 ];
 
-/** The statements that install the functions. The original of `name` remains as `polder_name`. */
+/** The statements that install the functions. Each replaced function stays available with the prefix `polder_`. */
 export const FUNCTIONS = [
-  ASK,
+  HOST_CALL_FUNCTION,
   ...LOCKS,
-  asking('pg_advisory_unlock_all', '', 'void', `'unlock all'`),
-  asking('pg_backend_pid', '', 'integer', `'pid'`),
-  asking('pg_cancel_backend', 'integer', 'boolean', `'cancel', $1::text`),
+  replaceWithHostCall('pg_advisory_unlock_all', '', 'void', `'unlock all'`),
+  replaceWithHostCall('pg_backend_pid', '', 'integer', `'pid'`),
+  replaceWithHostCall('pg_cancel_backend', 'integer', 'boolean', `'cancel', $1::text`),
   'alter function pg_catalog.pg_terminate_backend(integer, bigint) rename to polder_pg_terminate_backend',
   `create function pg_catalog.pg_terminate_backend(pid integer, timeout bigint default 0) returns boolean
     language sql strict as $$ select polder_ask('terminate', $1::text)::boolean $$`,
-  asking('pg_sleep', 'double precision', 'void', `'sleep', $1::text, ${LIMITS}`),
+  replaceWithHostCall('pg_sleep', 'double precision', 'void', `'sleep', $1::text, ${TIMEOUT_SETTINGS}`),
   ...[
     ['pg_sleep_for(interval)', 'extract(epoch from $1)'],
     ['pg_sleep_until(timestamptz)', 'extract(epoch from $1 - clock_timestamp())'],
@@ -160,19 +165,19 @@ export const FUNCTIONS = [
     ([head, seconds]) => `create or replace function pg_catalog.${head} returns void language plpgsql strict
       as $$ begin perform pg_sleep(${seconds}); end $$`,
   ),
-  replaced(
+  replaceFunction(
     'pg_listening_channels',
     '',
     'setof text',
     `return query select json_array_elements_text(polder_ask('channels')::json)`,
   ),
-  replaced(
+  replaceFunction(
     'set_config',
     'text, text, boolean',
     'text',
     `$2 := polder_set_config($1, $2, $3); perform polder_ask('set', $1, $2, $3::text); return $2`,
   ),
-  replaced(
+  replaceFunction(
     'pg_notify',
     'text, text',
     'void',

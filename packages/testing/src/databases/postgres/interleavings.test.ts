@@ -29,7 +29,9 @@ const { connect, outcomeOf } = (await import(FIXTURE.href)) as {
   outcomeOf(client: Client, statement: Statement): Promise<string>;
 };
 const SEEDS = Number(process.env['POSTGRES_SEEDS'] ?? 25);
-/** In these, `LOCK TABLE` meets the lock of a statement without rows, in a transaction with a savepoint. */
+/**
+ * Seeds in which `LOCK TABLE` conflicts with the lock of a zero-row statement in a transaction that has a savepoint.
+ */
 const RARE_SEEDS = [154, 216];
 const SESSIONS = 3;
 const SCHEMA = `
@@ -43,12 +45,12 @@ const BEGINS = [
   ...['begin isolation level repeatable read', 'begin; set transaction isolation level repeatable read'],
 ];
 
-function planOf(seed: number): Statement[][] {
+function generatePlan(seed: number): Statement[][] {
   let state = seed * 7_919;
-  const below = (bound: number): number => (state = (state * 48_271) % 2_147_483_647) % bound;
-  const pick = <Item>(items: readonly Item[]): Item => items[below(items.length)] as Item;
+  const randomInt = (bound: number): number => (state = (state * 48_271) % 2_147_483_647) % bound;
+  const pick = <Item>(items: readonly Item[]): Item => items[randomInt(items.length)] as Item;
   const query = (tx: string): string => {
-    const id = 1 + below(3);
+    const id = 1 + randomInt(3);
     return pick([
       ...Array(4).fill('select array_agg(n order by id) from accounts'),
       `select count(*) from names where name = ${id}`,
@@ -56,21 +58,21 @@ function planOf(seed: number): Statement[][] {
       `select nullif(current_setting('app.x', true), '') x`,
       `select set_config('app.x', '${id}', true)`,
       `select n from accounts where id = ${id} for ${pick(['update', 'share', 'update nowait', 'update skip locked'])}`,
-      `select pg_${pick(['', 'try_'])}advisory_xact_lock(${below(2)})`,
-      `update accounts set n = ${below(100)} where id = ${id}`,
+      `select pg_${pick(['', 'try_'])}advisory_xact_lock(${randomInt(2)})`,
+      `update accounts set n = ${randomInt(100)} where id = ${id}`,
       `update accounts set n = n + 1 where id = ${id} returning n`,
       `with changed as (update accounts set n = n + 2 where id = ${id} returning n) select n from changed`,
       `select add_to(${id})`,
-      `insert into names values (${id}, ${1 + below(3)}) ${pick(['', 'on conflict do nothing'])}`,
+      `insert into names values (${id}, ${1 + randomInt(3)}) ${pick(['', 'on conflict do nothing'])}`,
       `delete from names where name = ${id}`,
       `insert into events (tx) values ('${tx}') returning id, key volatile`,
       pick(['savepoint s', 'savepoint s', 'select 1 / 0', `lock names in ${pick(['share', 'access exclusive'])} mode`]),
     ]);
   };
   const transaction = (tx: string): string[] => {
-    if (below(4) === 0) return [query(`${tx} alone`)];
-    const body = Array.from({ length: 1 + below(4) }, () => query(tx));
-    if (below(3) === 0) body.splice(below(body.length), 0, 'savepoint s', query(tx), 'rollback to s');
+    if (randomInt(4) === 0) return [query(`${tx} alone`)];
+    const body = Array.from({ length: 1 + randomInt(4) }, () => query(tx));
+    if (randomInt(3) === 0) body.splice(randomInt(body.length), 0, 'savepoint s', query(tx), 'rollback to s');
     return [pick(BEGINS), ...body, pick(['commit', 'commit', 'commit', 'rollback'])];
   };
   const pausesMs = pick([
@@ -84,26 +86,26 @@ function planOf(seed: number): Statement[][] {
       .map((sql, at) => ({
         id: `${session}.${at}`,
         text: `/* ${session}.${at} */ ${sql}`,
-        isExtended: !sql.includes(';') && below(2) === 0,
+        isExtended: !sql.includes(';') && randomInt(2) === 0,
         afterMs: pick(pausesMs),
       })),
   );
 }
 
-/** Returns a function that simulates a plan. It returns the IDs of the statements in their order, and their results. */
-async function simulating() {
+/** Returns a function that simulates a plan and returns the statement IDs in execution order, with their results. */
+async function createSimulator() {
   const db = postgres({ schema: SCHEMA });
   let run = { plan: '', waits: 0, order: new Set<string>(), lines: [] as string[] };
-  const did: ReportAction = (deed) => {
-    const id = /^\/\* (\S+)/.exec('data' in deed ? String(deed.data) : '')?.[1];
-    if (JSON.stringify(deed).includes('the lock is taken')) {
+  const recordAction: ReportAction = (action) => {
+    const id = /^\/\* (\S+)/.exec('data' in action ? String(action.data) : '')?.[1];
+    if (JSON.stringify(action).includes('the lock is taken')) {
       run.waits++;
       if (id !== undefined) run.order.add(`${id} waits`);
     } else if (id !== undefined) run.order.add(id);
   };
   const replicas = await program(FIXTURE, {
     members: 1,
-    hosts: { db: { ...db, start: (node) => db.start({ ...node, host: { ...node.host, here: () => did } }) } },
+    hosts: { db: { ...db, start: (node) => db.start({ ...node, host: { ...node.host, here: () => recordAction } }) } },
     operation: () => null,
     env: () => ({ PGHOST: 'db', PGUSER: 'postgres', PLAN: run.plan }),
     print: (line) => void run.lines.push(line.replace(/^[\d.]+ ms, member 1: /, '')),
@@ -130,14 +132,14 @@ describe.skipIf(!hasRealServer)('concurrent transactions (apt-get install postgr
     await real?.stop();
   });
 
-  it('have only outcomes that the real server has for the same interleaving', {
+  it('the simulator and the real server give the same results for the same interleaving', {
     timeout: 120_000 + 5_000 * SEEDS,
   }, async () => {
-    const simulate = await simulating();
+    const simulate = await createSimulator();
     const seen = new Set<string>();
     let [rejected, waits] = [0, 0];
     for (const seed of new Set([...RARE_SEEDS, ...Array.from({ length: SEEDS }, (_, i) => i + 1)])) {
-      const plan = planOf(seed);
+      const plan = generatePlan(seed);
       const { order, outcomes, violation, ...counts } = await simulate(plan, seed);
       waits += counts.waits;
       if (violation === null) expect(outcomes.has('done'), `seed ${seed} ends`).toBe(true);
@@ -159,7 +161,7 @@ describe.skipIf(!hasRealServer)('concurrent transactions (apt-get install postgr
         const outcome = await outcomeOf(client, statement);
         if (!outcomes.has(id)) continue;
         seen.add(outcomes.get(id) as string);
-        // The victim of a deadlock waits for a lock, which is all that this order of statements can show.
+        // A sequential replay cannot deadlock, so on the real server a deadlock victim gets a lock timeout instead.
         simulated.push(`${statement.text}: ${outcomes.get(id)?.replace('40P01', '55P03')}`);
         expected.push(`${statement.text}: ${outcome}`);
       }

@@ -1,14 +1,14 @@
 /**
- * Cancels a statement when it begins to wait for a lock. The engine runs synchronously and nobody could release the
- * lock, so it would spin forever. PostgreSQL reads the clock before each such wait (`ProcSleep`), which is when `check`
- * looks at the backend's `PGPROC` in the engine's memory.
+ * Cancels a statement when it starts waiting for a lock. The engine runs synchronously, so nothing could release the
+ * lock and the wait would spin forever. PostgreSQL reads the clock before each lock wait (`ProcSleep`); on each clock
+ * read, `check` inspects the backend's `PGPROC` in the engine's memory.
  */
 import { assert } from '@polder/core/base';
 
 /** The lock that a statement was about to wait for. */
 export type AwaitedLock =
   | { readonly type: 'transaction'; readonly xid: number }
-  /** `mode` counts from 1, `AccessShareLock`, to 8, `AccessExclusiveLock`. */
+  /** `mode` ranges from 1 (`AccessShareLock`) to 8 (`AccessExclusiveLock`). */
   | { readonly type: 'relation'; readonly oid: number; readonly mode: number }
   | { readonly type: 'other' };
 
@@ -25,9 +25,9 @@ const LOCKTAG = { relation: 0, transaction: 5 };
 export class LockProbe {
   readonly #memory: () => ArrayBuffer;
   readonly #globals: Globals;
-  /** The address of `MyProc->waitProcLock`, which `waitLockMode` follows. Zero until it is known. */
+  /** The address of `MyProc->waitProcLock`, or zero before calibration. The next field is `waitLockMode`. */
   #address = 0;
-  /** The words of `MyProc` before the wait that `calibrate` provokes. */
+  /** The contents of `MyProc`, as 32-bit words, before the wait that `calibrate` provokes. */
   #before: number[] | null = null;
   #awaited: AwaitedLock | null = null;
 
@@ -36,10 +36,10 @@ export class LockProbe {
     this.#globals = globals;
   }
 
-  /** Finds the fields by provoking one wait, because the layout of `PGPROC` differs between versions. */
+  /** Locates the wait fields of `PGPROC` by provoking a lock wait, because the layout differs between versions. */
   calibrate(run: (sql: string) => void): void {
     run(`begin; select pg_advisory_xact_lock(0); prepare transaction 'probe'`);
-    this.#before = this.#procWords();
+    this.#before = this.#readProcWords();
     run('select pg_advisory_xact_lock(0)');
     run(`rollback prepared 'probe'`);
     assert(this.#address !== 0, 'PGlite shows its waits for locks');
@@ -49,26 +49,26 @@ export class LockProbe {
   onTimer(): void {
     const before = this.#before;
     if (before === null) return;
-    const words = this.#procWords();
+    const words = this.#readProcWords();
     const at = words.findIndex((word, at) => word === EXCLUSIVE_LOCK && before[at - 1] === 0 && words[at - 1] !== 0);
-    if (at > 0) this.#address = this.#word(this.#globals.MyProc.value) + 4 * (at - 1);
+    if (at > 0) this.#address = this.#readWord(this.#globals.MyProc.value) + 4 * (at - 1);
     this.#before = null;
     this.#setCancelPending(1);
   }
 
   check(): void {
-    const procLock = this.#address === 0 ? 0 : this.#word(this.#address);
+    const procLock = this.#address === 0 ? 0 : this.#readWord(this.#address);
     if (procLock === 0) return;
-    // A PROCLOCK begins with the address of its LOCK, and that with its LOCKTAG.
-    const tag = this.#word(procLock);
-    const type = (this.#word(tag + 12) >>> 16) & 0xff;
-    if (type === LOCKTAG.transaction) this.#awaited = { type: 'transaction', xid: this.#word(tag) };
+    // A PROCLOCK starts with a pointer to its LOCK, and a LOCK starts with its LOCKTAG.
+    const tag = this.#readWord(procLock);
+    const type = (this.#readWord(tag + 12) >>> 16) & 0xff;
+    if (type === LOCKTAG.transaction) this.#awaited = { type: 'transaction', xid: this.#readWord(tag) };
     else if (type !== LOCKTAG.relation) this.#awaited = { type: 'other' };
-    else this.#awaited = { type: 'relation', oid: this.#word(tag + 4), mode: this.#word(this.#address + 4) };
+    else this.#awaited = { type: 'relation', oid: this.#readWord(tag + 4), mode: this.#readWord(this.#address + 4) };
     this.#setCancelPending(1);
   }
 
-  /** Returns the lock for which a statement was cancelled since the last call. */
+  /** Returns and clears the lock wait that cancelled a statement since the last call, if any. */
   take(): AwaitedLock | null {
     const awaited = this.#awaited;
     this.#awaited = null;
@@ -79,16 +79,16 @@ export class LockProbe {
   #setCancelPending(value: number): void {
     const { InterruptPending, QueryCancelPending, MyLatch } = this.#globals;
     const view = new DataView(this.#memory());
-    for (const at of [InterruptPending.value, QueryCancelPending.value, this.#word(MyLatch.value)]) {
+    for (const at of [InterruptPending.value, QueryCancelPending.value, this.#readWord(MyLatch.value)]) {
       view.setInt32(at, value, true);
     }
   }
 
-  #procWords(): number[] {
-    return [...new Uint32Array(this.#memory(), this.#word(this.#globals.MyProc.value), MAX_PGPROC_WORDS)];
+  #readProcWords(): number[] {
+    return [...new Uint32Array(this.#memory(), this.#readWord(this.#globals.MyProc.value), MAX_PGPROC_WORDS)];
   }
 
-  #word(address: number): number {
+  #readWord(address: number): number {
     return new DataView(this.#memory()).getUint32(address, true);
   }
 }

@@ -10,13 +10,13 @@ const SHORT_TIMEOUT_MS = 1_000;
 const SET_TIMEOUT = /\b(?:lock|statement)_timeout\W+(?:to\W+|E')?(\d+ ?[a-z]*)/gi;
 const UNITS_MS: Readonly<Record<string, number>> = { ms: 1, s: 1_000, min: 60_000, h: 3_600_000, d: 86_400_000 };
 
-/** Returns the other connections whose advisory locks conflict with this one. */
-export function advisoryHolders(sessions: Iterable<Session>, { key, mode }: Lock, asking: Session): Session[] {
+/** Returns the other connections that hold an advisory lock conflicting with the requested lock. */
+export function advisoryHolders(sessions: Iterable<Session>, { key, mode }: Lock, requester: Session): Session[] {
   const conflicts = (held: Lock): boolean => held.key === key && [held.mode, mode].includes('ExclusiveLock');
-  return [...sessions].filter((session) => session !== asking && session.locks.some(conflicts));
+  return [...sessions].filter((session) => session !== requester && session.locks.some(conflicts));
 }
 
-/** Whether a connection waits for itself through others. */
+/** Whether the connection is part of a cycle in the wait-for graph. */
 export function isDeadlocked(session: Session): boolean {
   const holdersFor = ({ pause, wait }: Session): readonly Session[] => (pause === 'lock' && wait?.holders()) || [];
   const reached = new Set(holdersFor(session));
@@ -24,7 +24,7 @@ export function isDeadlocked(session: Session): boolean {
   return reached.has(session);
 }
 
-/** Returns when and how a wait times out, from `statement_timeout` and `lock_timeout` as `SHOW` prints them. */
+/** Returns a lock wait's timeout and its error, given `statement_timeout` and `lock_timeout` as `SHOW` prints them. */
 export function waitLimit(timeouts: readonly string[]): { readonly ms: number; readonly error: string } | null {
   const [statementMs = Number.POSITIVE_INFINITY, lockMs = Number.POSITIVE_INFINITY] = timeouts.map(
     (timeout) => parseTimeoutMs(timeout) || Number.POSITIVE_INFINITY,
@@ -33,7 +33,7 @@ export function waitLimit(timeouts: readonly string[]): { readonly ms: number; r
   return Number.isFinite(ms) ? { ms, error: lockMs < statementMs ? LOCK_TIMEOUT : STATEMENT_TIMEOUT } : null;
 }
 
-/** Whether a connection waits at most `SHORT_TIMEOUT_MS` for locks, by its settings or by one of these statements. */
+/** Whether the connection's settings, or one of the statements, limit lock waits to at most `SHORT_TIMEOUT_MS`. */
 export function hasShortTimeout({ settings }: Session, statements: readonly string[]): boolean {
   const local = statements.flatMap((sql) => [...sql.matchAll(SET_TIMEOUT)].map(([, value]) => value));
   return [settings.get('lock_timeout'), settings.get('statement_timeout'), ...local]

@@ -1,12 +1,12 @@
 /** Messages of PostgreSQL's protocol 3: https://www.postgresql.org/docs/current/protocol-message-formats.html */
 
-/** A message. `body` follows the letter and the length. */
+/** A protocol message. `body` excludes the type byte and the length field. */
 export interface Message {
   readonly type: string;
   readonly body: Buffer;
 }
 
-/** Builds a message. Strings are NUL-terminated, and numbers have four bytes. */
+/** Builds a message. Strings are NUL-terminated, and numbers are encoded as big-endian 32-bit integers. */
 export function message(type: string, ...parts: readonly (string | number | Uint8Array)[]): Message {
   const bytes = parts.map((part) => {
     if (typeof part === 'string') return Buffer.from(`${part}\0`);
@@ -15,7 +15,7 @@ export function message(type: string, ...parts: readonly (string | number | Uint
   return { type, body: Buffer.concat(bytes) };
 }
 
-export function bytesOf(messages: readonly Message[]): Buffer {
+export function encodeMessages(messages: readonly Message[]): Buffer {
   return Buffer.concat(
     messages.flatMap(({ type, body }) => {
       const head = Buffer.alloc(5, type);
@@ -44,7 +44,7 @@ export function readCString(bytes: Buffer): readonly [string, Buffer] {
   return [bytes.toString('utf8', 0, end), bytes.subarray(end + 1)];
 }
 
-/** Returns the values of a row or of `Bind`, which begin with their count. */
+/** Parses the count-prefixed value list of a `DataRow` or `Bind` message. */
 export function parseValues(bytes: Buffer): (Buffer | null)[] {
   const values: (Buffer | null)[] = [];
   for (let [left, at] = [bytes.length < 2 ? 0 : bytes.readUInt16BE(0), 2]; left > 0 && at + 4 <= bytes.length; left--) {
@@ -55,22 +55,22 @@ export function parseValues(bytes: Buffer): (Buffer | null)[] {
   return values;
 }
 
-/** Returns the fields of an error or notice by their letters: `C` is the SQLSTATE, and `M` the message. */
-export function fieldsOf({ body }: Message): Readonly<Record<string, string>> {
+/** Parses the fields of an error or notice, keyed by type code: `C` is the SQLSTATE and `M` is the message. */
+export function parseErrorFields({ body }: Message): Readonly<Record<string, string>> {
   const fields = body.toString().split('\0').filter(Boolean);
   return Object.fromEntries(fields.map((field) => [field[0], field.slice(1)]));
 }
 
 /** Builds the error with which PostgreSQL closes a connection. */
-export function fatal(code: string, sentence: string): Message {
-  return errorResponse(code, sentence, 'FATAL');
+export function fatal(code: string, text: string): Message {
+  return errorResponse(code, text, 'FATAL');
 }
 
-export function errorResponse(code: string, sentence: string, severity = 'ERROR'): Message {
-  return message('E', `S${severity}`, `V${severity}`, `C${code}`, `M${sentence}`, '');
+export function errorResponse(code: string, text: string, severity = 'ERROR'): Message {
+  return message('E', `S${severity}`, `V${severity}`, `C${code}`, `M${text}`, '');
 }
 
-/** Quotes text for a statement, whatever `standard_conforming_strings` says. */
+/** Quotes a string as a SQL literal that is valid regardless of `standard_conforming_strings`. */
 export function literal(text: string): string {
   return `E'${text.replaceAll('\\', '\\\\').replaceAll("'", "''")}'`;
 }

@@ -8,16 +8,16 @@
  * - Under stricter isolation the replay imports the original snapshot. An empty prepared transaction, the horizon,
  *   marks that snapshot and keeps its row versions from being removed.
  * - The guard of a SERIALIZABLE transaction runs under REPEATABLE READ. PostgreSQL never aborts a prepared transaction,
- *   so its rivals would fail, and fail again on each retry, before anyone has committed. The replay finds the conflicts
+ *   so conflicting ones would fail, and fail again on each retry, before anyone has committed. The replay finds the conflicts
  *   with those that have committed, so the first committer wins.
  */
 import type { Engine } from './engine.ts';
 import type { AwaitedLock } from './lock-probe.ts';
-import { fieldsOf, type Message, message, readCString } from './messages.ts';
+import { parseErrorFields, type Message, message, readCString } from './messages.ts';
 import { requiredKeys } from './plain-statements.ts';
 import { Divergence, FAILING_MESSAGE, FAILING_QUERY, replay } from './replay.ts';
-import { type Session, tagsIn } from './session.ts';
-import { AS_SUPERUSER, rowsOf, SqlError } from './settings.ts';
+import { type Session, getCommandTags } from './session.ts';
+import { AS_SUPERUSER, queryRows, SqlError } from './settings.ts';
 import { type Routines, takesSnapshot } from './sql-text.ts';
 import {
   emptyTape,
@@ -31,7 +31,10 @@ import {
 
 /** The state of a transaction from its first suspension to its end. */
 interface Suspension {
-  /** The IDs of its prepared transactions. `tableGuard` holds `tableLocks` while another transaction runs DDL. */
+  /**
+   * The IDs of its prepared transactions (see the top of this file). `tableGuard` holds `tableLocks` while another
+   * transaction runs DDL.
+   */
   guard: number | null;
   tableGuard: number | null;
   horizon: number | null;
@@ -42,11 +45,11 @@ interface Suspension {
   /** The OIDs of the sequences that the transaction has advanced, which a replay rewinds. */
   readonly drawn: Set<string>;
   isolation: string;
-  /** A digest of the rows that it has written, which a replay must reproduce. */
+  /** A digest of the rows that the transaction has written. A replay must reproduce it. */
   digest: string | null;
-  /** A checksum of the rows that it has deleted, which a function or trigger may do without a result that shows it. */
+  /** A checksum of the deleted rows. A function or trigger can delete rows without any result revealing it. */
   deleted: { readonly tables: string; readonly checksum: bigint } | null;
-  /** What a replay could not reproduce after another transaction writes, or null. */
+  /** Describes the state (such as a cursor) that a replay cannot reproduce once another transaction writes, if any. */
   fragility: string | null;
   /** Why the transaction cannot be resumed, or null. */
   divergence: Divergence | null;
@@ -56,7 +59,7 @@ const READ_COMMITTED = 'read committed';
 const SERIALIZATION_FAILURE = '40001';
 const LOCK_MODES =
   'AccessShare RowShare RowExclusive ShareUpdateExclusive Share ShareRowExclusive Exclusive AccessExclusive'.split(' ');
-/** For each of `LOCK_MODES`, the numbers of the modes that conflict with it. */
+/** For each of `LOCK_MODES`, the conflicting modes, as a string of 1-based indexes. */
 const LOCK_CONFLICTS = ['8', '78', '5678', '45678', '34678', '345678', '2345678', '12345678'];
 
 export class Multiplexer {
@@ -64,11 +67,9 @@ export class Multiplexer {
   readonly #routines: Routines;
   readonly #drawSeed: () => number;
   readonly #suspensions = new Map<Transaction, Suspension>();
-  /** The engine's settings as `Settings.apply` returned them. Null if they have changed since. */
-  #applied: string | null = null;
-  /**
-   * The sequences and the seed of `random()` when the running transaction got the engine, and its log's length then.
-   */
+  /** The settings currently applied to the engine, as returned by `Settings.apply`. Null if they have changed since. */
+  #appliedSettings: string | null = null;
+  /** The sequence values, `random()` seed and log position from when the running transaction acquired the engine. */
   #checkpoint: { readonly sequences: Map<string, string>; readonly seed: number; readonly at: number } | null = null;
   #lastGid = 0;
   readonly #gids = new Map<number, string>();
@@ -80,7 +81,7 @@ export class Multiplexer {
     this.#drawSeed = drawSeed;
     this.rollBack();
     this.#becomeSuperuser();
-    for (const [gid] of this.#rows('select gid from pg_prepared_xacts')) this.#rows(`rollback prepared '${gid}'`);
+    for (const [gid] of this.#query('select gid from pg_prepared_xacts')) this.#query(`rollback prepared '${gid}'`);
   }
 
   /** Whether the engine holds any prepared transaction. */
@@ -88,18 +89,21 @@ export class Multiplexer {
     return this.#gids.size > 0;
   }
 
-  /** Gives the engine the settings of a connection. Throws `SqlError` if its startup message had a wrong one. */
+  /** Applies a connection's settings to the engine. Throws `SqlError` if its startup message had an invalid setting. */
   applySettings(session: Session): void {
-    const present = this.#applied;
-    this.#applied = null;
-    this.#applied = session.settings.apply(present);
+    const current = this.#appliedSettings;
+    this.#appliedSettings = null;
+    this.#appliedSettings = session.settings.apply(current);
   }
 
   forgetSettings(): void {
-    this.#applied = null;
+    this.#appliedSettings = null;
   }
 
-  /** `Sync` alone would commit the statements before it, so an error comes first. */
+  /**
+   * Aborts the running transaction. Sends a failing message first, because `Sync` alone would commit pending
+   * statements.
+   */
   rollBack(): void {
     for (const each of [FAILING_MESSAGE, message('S'), message('Q', 'rollback')]) this.#engine.exchange([each]);
   }
@@ -108,10 +112,10 @@ export class Multiplexer {
   begin(transaction: Transaction, mayStayOpen: boolean): void {
     this.applySettings(transaction.session);
     this.#checkpoint = null;
-    if (mayStayOpen) this.#restart(transaction, this.#readSequences());
+    if (mayStayOpen) this.#startSegment(transaction, this.#readSequences());
   }
 
-  /** Whether the running transaction can be suspended at no risk, because it has only read under READ COMMITTED. */
+  /** Whether the running transaction is safe to suspend because it has only read, under READ COMMITTED. */
   canYield(transaction: Transaction): boolean {
     const { log, status } = transaction;
     if (transaction.hasCommitted || transaction.unsyncedFrom < log.length) return false;
@@ -121,8 +125,9 @@ export class Multiplexer {
   }
 
   /**
-   * Whether the running transaction has run only plain statements on plain tables, so that no write of another can
-   * change its replay. Under SERIALIZABLE a replay may meet conflicts that the original would not have met.
+   * Whether the running transaction has run only plain statements (see `plain-statements.ts`) on tables without
+   * triggers or rules, so that concurrent writes cannot change its replay. Always false under SERIALIZABLE, where a
+   * replay may hit conflicts that the original would not have hit.
    */
   isPlain(transaction: Transaction): boolean {
     const { log, status, hasCommitted, unsyncedFrom } = transaction;
@@ -133,12 +138,12 @@ export class Multiplexer {
       .map(({ text, answers }) =>
         answers.some(({ type }) => type === 'E') ? null : requiredKeys(text, this.#routines),
       );
-    if (required.includes(null) || String(this.#rows('show transaction_isolation')) === 'serializable') return false;
-    const keys = this.#rows('select * from polder_keys()')[0]?.[0];
+    if (required.includes(null) || String(this.#query('show transaction_isolation')) === 'serializable') return false;
+    const keys = this.#query('select * from polder_keys()')[0]?.[0];
     return keys != null && required.flat().every((key) => JSON.parse(keys).includes(key));
   }
 
-  /** Whether a write of another transaction would make this one impossible to resume. */
+  /** Whether a write by another transaction would make this transaction impossible to resume. */
   isFragile(transaction: Transaction): boolean {
     return (this.#suspensions.get(transaction)?.fragility ?? null) !== null;
   }
@@ -152,12 +157,12 @@ export class Multiplexer {
   }
 
   /**
-   * Takes the engine from the running transaction. `aborted` is the SQL of a message that the engine has failed and
-   * that is not in the log. Returns the transaction's `statement_timeout` and `lock_timeout` in that case.
+   * Suspends the running transaction. `aborted` is the SQL of a message that was aborted in the engine and is not in
+   * the log. If it is set, returns the transaction's `statement_timeout` and `lock_timeout`.
    */
   suspend(transaction: Transaction, aborted: string | null): string[] {
     const isAborted = aborted !== null;
-    const suspension = this.#suspensionOf(transaction);
+    const suspension = this.#getSuspension(transaction);
     const unsynced = transaction.log.splice(transaction.unsyncedFrom);
     const hasFailed = transaction.status === 'E';
     let timeouts: string[] = [];
@@ -168,7 +173,7 @@ export class Multiplexer {
         this.rollBack();
         sequences = this.#closeSegment(transaction);
         this.#replay(transaction, transaction.log);
-        if (isAborted) timeouts = this.#rows('show statement_timeout; show lock_timeout').flat() as string[];
+        if (isAborted) timeouts = this.#query('show statement_timeout; show lock_timeout').flat() as string[];
         if (isAborted && takesSnapshot(aborted)) this.#keepSnapshot(transaction);
       }
       if (transaction.log.some(isQuery)) this.#inspect(transaction);
@@ -180,21 +185,21 @@ export class Multiplexer {
     } catch (error) {
       this.#noteDivergence(suspension, error);
     }
-    if (sequences !== null) this.#restore(transaction, sequences);
+    if (sequences !== null) this.#restoreSequences(transaction, sequences);
     transaction.log.push(...unsynced);
     if (suspension.horizon === null && hasCursor(transaction.log)) suspension.fragility = 'a cursor';
-    if (transaction.changesSettings) this.#applied = null;
+    if (transaction.changesSettings) this.#appliedSettings = null;
     return timeouts;
   }
 
   /**
-   * Gives the engine back to a suspended transaction. `ending` is its next statement, if that ends it. Returns why the
-   * transaction cannot continue, or null.
+   * Resumes a suspended transaction. `ending` is set if its next statement is a commit or rollback. Returns the reason
+   * why the transaction cannot continue, or null on success.
    */
   resume(transaction: Transaction, ending: 'commit' | 'rollback' | null): Divergence | null {
-    const suspension = this.#suspensionOf(transaction);
+    const suspension = this.#getSuspension(transaction);
     const { guard, isGuardComplete, horizon } = suspension;
-    // The snapshots of others take every transaction ID below their horizon for one that never commits later.
+    // Other transactions' snapshots assume that no transaction ID below their horizon commits later.
     const isOlderThanHorizon = [...this.#suspensions.values()].some((other) => other !== suspension && other.horizon);
     const commitsGuard = ending === 'commit' && transaction.status === 'T' && isGuardComplete && !isOlderThanHorizon;
     suspension.guard = this.#finish(guard, commitsGuard ? 'commit' : 'rollback');
@@ -203,7 +208,7 @@ export class Multiplexer {
     const { divergence } = suspension;
     Object.assign(suspension, { isGuardComplete: false, fragility: null, divergence: null });
     const deleted = suspension.digest === null ? null : suspension.deleted;
-    const remaining = deleted && this.#positions(deleted.tables) - deleted.checksum;
+    const remaining = deleted && this.#checksumRowPositions(deleted.tables) - deleted.checksum;
     const sequences = transaction.isPinned ? this.#readSequences() : null;
     this.begin(transaction, sequences === null);
     try {
@@ -213,17 +218,17 @@ export class Multiplexer {
       if (suspension.digest !== null && horizon === null && suspension.digest !== this.#digest()) {
         throw new Divergence('it writes different rows when the simulator replays it');
       }
-      if (deleted !== null && this.#positions(deleted.tables) !== remaining) {
+      if (deleted !== null && this.#checksumRowPositions(deleted.tables) !== remaining) {
         throw new Divergence('it deletes different rows when the simulator replays it');
       }
-      if (sequences !== null) this.#restart(transaction, sequences);
+      if (sequences !== null) this.#startSegment(transaction, sequences);
       if (transaction.status === 'E') this.#engine.exchange([FAILING_QUERY]);
       replay(this.#engine, transaction.log.slice(synced.length), this.#replayOptions(transaction));
       return null;
     } catch (error) {
       if (!(error instanceof Divergence)) throw error;
       this.rollBack();
-      if (sequences !== null) this.#restore(transaction, sequences);
+      if (sequences !== null) this.#restoreSequences(transaction, sequences);
       this.#forgetWork(transaction);
       this.applySettings(transaction.session);
       this.#replay(transaction, transaction.log);
@@ -240,14 +245,16 @@ export class Multiplexer {
 
   /** Whether other transactions have table locks that the engine does not know of. */
   hasUnguardedTables(running: Transaction): boolean {
-    return this.#unguarded(running).length > 0;
+    return this.#findUnguarded(running).length > 0;
   }
 
-  /** Takes the table locks of the pruned queries of others, which only DDL and `LOCK` can conflict with. */
+  /**
+   * Acquires the table locks of other transactions' pruned queries. Only DDL and `LOCK` can conflict with these locks.
+   */
   guardTables(next: Transaction): void {
-    for (const suspension of this.#unguarded(next)) {
+    for (const suspension of this.#findUnguarded(next)) {
       this.#becomeSuperuser();
-      this.#rows('begin');
+      this.#query('begin');
       for (const sql of suspension.tableLocks) this.#engine.exchange([message('Q', sql)]);
       suspension.tableGuard = this.#prepare();
       if (suspension.tableGuard === null) suspension.tableLocks.clear();
@@ -261,7 +268,7 @@ export class Multiplexer {
       const modes = (LOCK_CONFLICTS[lock.mode - 1] ?? '')
         .split('')
         .map((mode) => `'${LOCK_MODES[Number(mode) - 1]}Lock'`);
-      xids = this.#rows(
+      xids = this.#query(
         `select own.transactionid from pg_locks held join pg_locks own using (virtualtransaction)
          where held.relation = ${lock.oid} and held.mode in (${modes.join()}) and own.locktype = 'transactionid'`,
       ).map(([xid]) => Number(xid));
@@ -271,7 +278,7 @@ export class Multiplexer {
       .map(([transaction]) => transaction);
   }
 
-  #suspensionOf(transaction: Transaction): Suspension {
+  #getSuspension(transaction: Transaction): Suspension {
     const suspension = this.#suspensions.get(transaction) ?? {
       guard: null,
       tableGuard: null,
@@ -289,55 +296,59 @@ export class Multiplexer {
     return suspension;
   }
 
-  #unguarded(except: Transaction): Suspension[] {
+  #findUnguarded(except: Transaction): Suspension[] {
     return [...this.#suspensions]
       .filter(([transaction, it]) => transaction !== except && it.tableLocks.size > 0 && it.tableGuard === null)
       .map(([, suspension]) => suspension);
   }
 
-  /** Asks the engine what the running transaction holds. This takes a snapshot, so it must have taken one before. */
+  /**
+   * Queries the running transaction's isolation level and locks. This takes a snapshot, so call it only after the
+   * transaction has taken its own.
+   */
   #inspect(transaction: Transaction): void {
-    const suspension = this.#suspensionOf(transaction);
-    const [isolation, isPinned, locks] = this.#rows('select * from polder_inspect()')[0] as string[];
+    const suspension = this.#getSuspension(transaction);
+    const [isolation, isPinned, locks] = this.#query('select * from polder_inspect()')[0] as string[];
     suspension.isolation = isolation === 'read uncommitted' ? READ_COMMITTED : (isolation as string);
     transaction.isPinned ||= isPinned === 't' || suspension.isolation !== READ_COMMITTED || hasCursor(transaction.log);
-    // A replay also leaves out statements without rows. After a savepoint their locks may yet be released.
+    // A replay also skips zero-row statements, so record their locks, unless a rollback to a savepoint may release
+    // them.
     if (transaction.isPinned && transaction.hasSavepoint) return;
     for (const sql of JSON.parse(locks ?? '[]')) suspension.tableLocks.add(sql);
   }
 
-  /** Under stricter isolation, a first query that waits for a lock keeps the snapshot from before its wait. */
+  /** Above READ COMMITTED, a first query that waits for a lock keeps the snapshot that it took before the wait. */
   #keepSnapshot(transaction: Transaction): void {
     if (transaction.status !== 'T' || transaction.log.some(isQuery)) return;
-    if (String(this.#rows('show transaction_isolation')).startsWith('read ')) return;
+    if (String(this.#query('show transaction_isolation')).startsWith('read ')) return;
     const query = message('Q', 'select');
     const answers = this.#engine.exchange([query]);
     const step = { message: query, definition: undefined, text: '', mayWrite: false, answers };
     transaction.log.push({ ...step, tape: emptyTape(), effects: [] });
   }
 
-  /** Leaves the running transaction as a prepared one. */
+  /** Turns the running transaction into its guard, a prepared transaction that keeps holding its locks. */
   #guard(transaction: Transaction, suspension: Suspension): void {
     const isStrict = suspension.isolation !== READ_COMMITTED;
     const isSerializable = suspension.isolation === 'serializable';
     suspension.digest = isStrict ? null : this.#digest();
-    const tables = isStrict ? null : String(this.#rows('select polder_written()'));
-    const remaining = tables === null ? 0n : this.#positions(tables);
+    const tables = isStrict ? null : String(this.#query('select polder_written()'));
+    const remaining = tables === null ? 0n : this.#checksumRowPositions(tables);
     if (isSerializable) this.rollBack();
     else suspension.guard = this.#prepare();
-    suspension.deleted = tables === null ? null : { tables, checksum: this.#positions(tables) - remaining };
+    suspension.deleted = tables === null ? null : { tables, checksum: this.#checksumRowPositions(tables) - remaining };
     suspension.isGuardComplete = suspension.guard !== null && !transaction.changesSettings;
     const sequences = this.#closeSegment(transaction);
     if (isStrict && suspension.horizon === null) {
       // A serializable horizon also keeps the predicate locks of the transactions that commit after it.
-      this.#rows(`begin isolation level ${suspension.isolation} read write`);
+      this.#query(`begin isolation level ${suspension.isolation} read write`);
       suspension.horizon = this.#prepare();
       if (suspension.horizon === null) suspension.fragility = 'a snapshot';
     }
     if (suspension.guard !== null) return;
     this.#replay(transaction, transaction.log, true);
     suspension.guard = this.#prepare();
-    this.#restore(transaction, sequences);
+    this.#restoreSequences(transaction, sequences);
     if (suspension.guard === null) suspension.fragility = 'a temporary table, `NOTIFY` or a deferred constraint';
   }
 
@@ -359,14 +370,14 @@ export class Multiplexer {
   #finish(xid: number | null, how: 'commit' | 'rollback' = 'rollback'): null {
     if (xid === null) return null;
     this.#becomeSuperuser();
-    this.#rows(`${how} prepared '${this.#gids.get(xid)}'`);
+    this.#query(`${how} prepared '${this.#gids.get(xid)}'`);
     this.#gids.delete(xid);
     return null;
   }
 
   /** Reduces a transaction to its `BEGIN`. */
   #forgetWork(transaction: Transaction): void {
-    const suspension = this.#suspensionOf(transaction);
+    const suspension = this.#getSuspension(transaction);
     transaction.log = transaction.hasBegun ? [{ sql: 'begin', kind: 'control' }] : [];
     transaction.isPinned = false;
     suspension.tableLocks.clear();
@@ -374,7 +385,7 @@ export class Multiplexer {
     this.#checkpoint = null;
   }
 
-  /** Removes the steps from the error on, so that the engine can run queries in the replayed transaction. */
+  /** Removes the failed step and all later steps from the log, so that the replayed transaction can run queries. */
   #dropFailure(transaction: Transaction): void {
     if (!transaction.hasSavepoint) {
       this.rollBack();
@@ -385,10 +396,10 @@ export class Multiplexer {
     const from = 1 + transaction.log.findLastIndex((entry) => !isStep(entry) || statusAfter(entry) === 'T');
     const failed = transaction.log.splice(from);
     transaction.log.push(...pruneQueries(failed));
-    const savepoint = failed.findLastIndex((entry) => isStep(entry) && tagsIn(entry.answers).includes('SAVEPOINT'));
+    const savepoint = failed.findLastIndex((entry) => isStep(entry) && getCommandTags(entry.answers).includes('SAVEPOINT'));
     const lost = failed
       .slice(0, savepoint + 1)
-      .find((entry) => isStep(entry) && entry.mayWrite && tagsIn(entry.answers).length > 0);
+      .find((entry) => isStep(entry) && entry.mayWrite && getCommandTags(entry.answers).length > 0);
     if (lost !== undefined && isStep(lost)) throw Divergence.of(lost.text);
   }
 
@@ -398,12 +409,12 @@ export class Multiplexer {
     suspension.divergence = error instanceof Divergence ? error : Divergence.of('', error.answer);
   }
 
-  /** Replays entries from the beginning of the transaction on. */
+  /** Replays log entries, starting at the beginning of the transaction. */
   #replay(transaction: Transaction, entries: readonly LogEntry[], isMuted = false): void {
-    const { horizon, isolation: asked } = this.#suspensionOf(transaction);
+    const { horizon, isolation: asked } = this.#getSuspension(transaction);
     const isolation = isMuted ? 'repeatable read' : asked;
     const [first] = entries;
-    // A rewind takes a snapshot, after which `SET TRANSACTION` would fail. So the first one precedes `BEGIN`.
+    // A rewind takes a snapshot, after which `SET TRANSACTION` would fail, so the first rewind runs before `BEGIN`.
     const rewinds = first !== undefined && !isStep(first) && first.kind === 'rewind' ? 1 : 0;
     const options = { ...this.#replayOptions(transaction), isMuted };
     replay(this.#engine, entries.slice(0, rewinds), options);
@@ -415,8 +426,8 @@ export class Multiplexer {
   }
 
   #replayOptions(transaction: Transaction) {
-    // Under SERIALIZABLE even a statement without rows takes predicate locks.
-    const isSerializable = this.#suspensionOf(transaction).isolation === 'serializable';
+    // Under SERIALIZABLE, even a statement that matches no rows takes predicate locks.
+    const isSerializable = this.#getSuspension(transaction).isolation === 'serializable';
     return {
       startUs: transaction.startUs ?? this.#engine.surroundings.nowUs(),
       isSkippable: (sql: string) => !isSerializable && !/^\s*with\b/i.test(sql) && !this.#routines.isCalledBy(sql),
@@ -428,7 +439,7 @@ export class Multiplexer {
    * exporter must still be running, so the file names the engine's next transaction, which imports it.
    */
   #writeSnapshot(horizon: number, isSerializable: boolean): string {
-    const [folder, database, backend, last] = this.#rows('select * from polder_backend()')[0] as string[];
+    const [folder, database, backend, last] = this.#query('select * from polder_backend()')[0] as string[];
     const running = [...this.#gids.keys()].filter((xid) => xid < horizon);
     const lines = [
       ...[`vxid:${backend}/${Number(last) + 1}`, 'pid:1', `dbid:${database}`, `iso:${isSerializable ? 3 : 2}`, 'ro:0'],
@@ -439,59 +450,61 @@ export class Multiplexer {
     return '0';
   }
 
-  /** Sets the sequences and `random()` for the steps to come, and notes their state. */
-  #restart(transaction: Transaction, sequences: Map<string, string>): void {
-    const seed = this.#restore(transaction, sequences);
+  /** Resets the sequences and reseeds `random()` for the next steps, and records that state as the checkpoint. */
+  #startSegment(transaction: Transaction, sequences: Map<string, string>): void {
+    const seed = this.#restoreSequences(transaction, sequences);
     this.#checkpoint = { sequences, seed, at: transaction.isPinned ? transaction.unsyncedFrom : 0 };
   }
 
   /** Undoes the rewinds of a replay, and returns the new seed of `random()`. */
-  #restore(transaction: Transaction, sequences: ReadonlyMap<string, string>): number {
+  #restoreSequences(transaction: Transaction, sequences: ReadonlyMap<string, string>): number {
     const seed = this.#drawSeed();
     const drawn = this.#suspensions.get(transaction)?.drawn;
-    this.#rows(rewindSql(new Map([...sequences].filter(([oid]) => drawn?.has(oid))), seed));
+    this.#query(rewindSql(new Map([...sequences].filter(([oid]) => drawn?.has(oid))), seed));
     return seed;
   }
 
-  /** Logs how to rewind what the transaction has drawn since it got the engine, and returns the current sequences. */
+  /**
+   * Logs a directive that rewinds the sequences and `random()` to the checkpoint. Returns the current sequence values.
+   */
   #closeSegment(transaction: Transaction): Map<string, string> {
-    const present = this.#readSequences();
-    if (this.#checkpoint === null) return present;
+    const current = this.#readSequences();
+    if (this.#checkpoint === null) return current;
     const { sequences, seed, at } = this.#checkpoint;
-    const drawn = new Map([...sequences].filter(([oid, next]) => present.has(oid) && present.get(oid) !== next));
-    for (const oid of drawn.keys()) this.#suspensionOf(transaction).drawn.add(oid);
+    const drawn = new Map([...sequences].filter(([oid, next]) => current.has(oid) && current.get(oid) !== next));
+    for (const oid of drawn.keys()) this.#getSuspension(transaction).drawn.add(oid);
     transaction.log.splice(at, 0, { sql: rewindSql(drawn, seed), kind: 'rewind' });
     this.#checkpoint = null;
-    return present;
+    return current;
   }
 
   /** Returns the next value of each sequence by its OID. */
   #readSequences(): Map<string, string> {
-    return new Map(this.#rows('select * from polder_sequences()') as [string, string][]);
+    return new Map(this.#query('select * from polder_sequences()') as [string, string][]);
   }
 
-  #positions(tables: string): bigint {
-    return BigInt(String(this.#rows(`select polder_positions('${tables}')`)));
+  #checksumRowPositions(tables: string): bigint {
+    return BigInt(String(this.#query(`select polder_positions('${tables}')`)));
   }
 
   #digest(): string {
-    return String(this.#rows('select polder_digest()'));
+    return String(this.#query('select polder_digest()'));
   }
 
   #becomeSuperuser(): void {
-    if (this.#applied === AS_SUPERUSER) return;
-    this.#rows(AS_SUPERUSER);
-    this.#applied = AS_SUPERUSER;
+    if (this.#appliedSettings === AS_SUPERUSER) return;
+    this.#query(AS_SUPERUSER);
+    this.#appliedSettings = AS_SUPERUSER;
   }
 
-  #rows(sql: string): (string | null)[][] {
-    return rowsOf(this.#engine, sql);
+  #query(sql: string): (string | null)[][] {
+    return queryRows(this.#engine, sql);
   }
 }
 
-/** Whether SERIALIZABLE has found a conflict, which it may report at any statement of a transaction. */
+/** Whether the message is an SSI serialization failure, which any statement of a transaction can raise. */
 export function isSerializationFailure(answer: Message | undefined): answer is Message {
-  const { C: code, F: file } = answer === undefined ? ({} as Record<string, string>) : fieldsOf(answer);
+  const { C: code, F: file } = answer === undefined ? ({} as Record<string, string>) : parseErrorFields(answer);
   return code === SERIALIZATION_FAILURE && file === 'predicate.c';
 }
 

@@ -1,6 +1,7 @@
 /**
- * Recognizes the statements whose replay has the same effect whatever other transactions have committed meanwhile:
- * reads, `INSERT … VALUES`, and `UPDATE` or `SELECT … FOR` of one row by a unique key. It errs towards false.
+ * Recognizes *plain* statements, whose replay has the same effect no matter what other transactions have committed
+ * meanwhile: reads, `INSERT … VALUES`, and `UPDATE` or `SELECT … FOR` of one row by a unique key. When in doubt, a
+ * statement counts as not plain.
  */
 import { splitStatements } from './sql-script.ts';
 import type { Routines } from './sql-text.ts';
@@ -12,17 +13,17 @@ const LOCKING = '(?:update|no key update|share|key share)';
 const INSERT = /^insert into [\w.]+(?: as \w+)? ?(?:\([^()]*\) ?)?(?:default )?values\b(.*)$/;
 const UPDATE = new RegExp(`^update ${TABLE} set (.*) ${BY_KEY}( returning .*)?$`);
 const SELECT = new RegExp(`^select (.*?) ?from ${TABLE} ${BY_KEY}(?: limit ${VALUE})? for ${LOCKING}$`);
-/** What reads other rows, or calls a function that a replay may not reproduce. */
+/** Matches SQL that reads other rows or calls a function that a replay may not reproduce. */
 const IMPURE = /\b(?:select|from|table|conflict)\b|\b(?!(?:now|gen_random_uuid|coalesce|lower|upper)\()\w+ ?\(/;
-/** What shows that a replay is another transaction. */
-const IDENTITY = /\b(?:txid_\w+|pg_current_\w+|xmin|xmax|ctid)\b/i;
+/** Matches SQL that exposes transaction IDs or row locations, which differ on replay. */
+const EXPOSES_TRANSACTION_ID = /\b(?:txid_\w+|pg_current_\w+|xmin|xmax|ctid)\b/i;
 
 /**
  * Returns the columns, as `table.column`, that must be unique keys for these statements to be plain. Returns null if
- * they are not plain in any case.
+ * the statements are not plain regardless of keys.
  */
 export function requiredKeys(sql: string, routines: Routines): string[] | null {
-  if (IDENTITY.test(sql) || routines.isCalledBy(sql)) return null;
+  if (EXPOSES_TRANSACTION_ID.test(sql) || routines.isCalledBy(sql)) return null;
   const keys = splitStatements(sql)
     .filter(({ text }) => routines.mayWrite(text))
     .map(({ text }) => keysOfWrite(normalize(text)));
@@ -38,7 +39,7 @@ function keysOfWrite(sql: string): string[] | null {
   return locked === undefined || IMPURE.test(columns) ? null : [`${locked}.${lockedBy}`];
 }
 
-/** Empties strings, and removes quotes around names, case and layout. */
+/** Empties string literals, unquotes identifiers, collapses whitespace and converts to lower case. */
 function normalize(sql: string): string {
   const bare = sql.replace(/'(?:[^']|'')*'|"/g, (token) => (token === '"' ? '' : `''`));
   return bare.replace(/\s+/g, ' ').trim().toLowerCase();

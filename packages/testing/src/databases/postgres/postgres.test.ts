@@ -2,7 +2,7 @@ import { type FaultSource, scenario, seconds } from '@polder/core/simulation';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { program } from '../../node/program.ts';
 import { run } from '../../runner/run.ts';
-import { CONVERSATIONS, talking } from './conversations.test-support.ts';
+import { CONVERSATIONS, createConversationRunner } from './conversations.test-support.ts';
 import { type Postgres, postgres } from './postgres.ts';
 
 const schema = `
@@ -20,22 +20,22 @@ const schema = `
 const extensions = ['intarray'];
 
 let db: Postgres;
-let talk: Awaited<ReturnType<typeof talking>>;
+let runConversation: Awaited<ReturnType<typeof createConversationRunner>>;
 
 beforeAll(async () => {
   db = postgres({ schema, extensions });
-  talk = await talking(db);
+  runConversation = await createConversationRunner(db);
 });
 
-/** Plans these steps at the first chance, and nothing else. */
-function once(steps: ReturnType<FaultSource['plan']>): FaultSource[] {
+/** Returns a fault source that injects these steps once, at the first opportunity. */
+function injectOnce(steps: ReturnType<FaultSource['plan']>): FaultSource[] {
   const left = [steps];
   return [{ name: 'once', weight: 1, plan: () => left.pop() ?? [] }];
 }
 
 const rows = (...numbers: number[]): string => JSON.stringify(['SELECT', numbers.length, numbers.map((n) => ({ n }))]);
 
-it('gives the same answers for a seed whatever ran before, also with another engine', async () => {
+it('gives the same results for a seed, regardless of earlier runs and of the engine instance', async () => {
   const sql = [
     'create table t as select n, random() r from generate_series(1, 50000) n',
     `select 't'::regclass::oid, txid_current(), now(), clock_timestamp(), gen_random_uuid(), gen_random_bytes(4)`,
@@ -43,50 +43,50 @@ it('gives the same answers for a seed whatever ran before, also with another eng
     'checkpoint',
     'drop table kept',
   ].join('\n');
-  const first = await talk('statements', { sql, seed: 5 });
+  const first = await runConversation('statements', { sql, seed: 5 });
   expect(first.join()).toMatch(/^\["SELECT",50000.*"txid_current".*"sum".*CHECKPOINT.*DROP.*done/);
-  expect(await talk('statements', { sql, seed: 6 })).not.toEqual(first);
-  await talk('the package postgres: pipelines, transactions, cursors and listening');
-  await talk('statements', { sql: 'vacuum full\nbegin; delete from kept' });
-  expect(await talk('statements', { sql, seed: 5 })).toEqual(first);
-  const other = await talking(postgres({ schema, extensions }));
+  expect(await runConversation('statements', { sql, seed: 6 })).not.toEqual(first);
+  await runConversation('the package postgres: pipelines, transactions, cursors and listening');
+  await runConversation('statements', { sql: 'vacuum full\nbegin; delete from kept' });
+  expect(await runConversation('statements', { sql, seed: 5 })).toEqual(first);
+  const other = await createConversationRunner(postgres({ schema, extensions }));
   expect(await other('statements', { sql, seed: 5 })).toEqual(first);
 });
 
-it('lets each run create the common extensions and those that the options name', async () => {
+it('lets each run create the common extensions and those listed in the options', async () => {
   const sql = `create extension "uuid-ossp"\ncreate extension citext; create extension intarray\nselect length(uuid_generate_v4()::text) n where 'a'::citext = 'A'`;
-  for (const seed of [1, 2]) expect(await talk('statements', { sql, seed })).toContain(rows(36));
+  for (const seed of [1, 2]) expect(await runConversation('statements', { sql, seed })).toContain(rows(36));
 });
 
-it('runs a list of migrations, each as one transaction where it can be', async () => {
+it('runs a list of migrations, each in one transaction if possible', async () => {
   const migrations = [
     `create type size as enum ('s'); create table t (n int primary key, next int references t initially deferred, size size);
      insert into t values (1, 2); insert into t values (2, 1); set search_path = ''`,
     `alter type size add value 'm'; update t set size = 'm' where n = 2; create index concurrently on t (size)`,
   ];
-  const migrated = await talking(postgres({ schema: migrations }));
+  const migrated = await createConversationRunner(postgres({ schema: migrations }));
   expect(await migrated('statements', { sql: `select n from t where size = 'm'` })).toContain(rows(2));
 });
 
-it('serves clients that ask for TLS', async () => {
-  expect(await talk('encryption')).toEqual([rows(1), '[[{"n":2}]]', '["done"]']);
+it('serves clients that request TLS', async () => {
+  expect(await runConversation('encryption')).toEqual([rows(1), '[[{"n":2}]]', '["done"]']);
 });
 
 it.each([true, false])('keeps what was committed, and nothing else, after a crash (power: %s)', async (power) => {
-  const faults = once([
+  const faults = injectOnce([
     { afterUs: seconds(0.5), act: { type: 'crash', member: 2, power } },
     { afterUs: seconds(0.6), act: { type: 'restart', member: 2 } },
   ]);
-  const lines = await talk('restart', { faults });
+  const lines = await runConversation('restart', { faults });
   expect(lines.slice(-4, -1)).toEqual([rows(1, 2), rows(), '["SELECT",1,[{"pg_try_advisory_lock":true}]]']);
 });
 
 it('has only the schema after its disk is lost', async () => {
-  const faults = once([
+  const faults = injectOnce([
     { afterUs: seconds(0.5), act: { type: 'wipe', member: 2 } },
     { afterUs: seconds(0.6), act: { type: 'restart', member: 2 } },
   ]);
-  expect((await talk('restart', { faults })).slice(-4, -2)).toEqual([rows(1), rows(1)]);
+  expect((await runConversation('restart', { faults })).slice(-4, -2)).toEqual([rows(1), rows(1)]);
 });
 
 describe.each(['begin\ninsert into kept values (2)\ncommit', 'insert into kept values (2)'])(
@@ -95,9 +95,9 @@ describe.each(['begin\ninsert into kept values (2)\ncommit', 'insert into kept v
     it.each([
       ['before', 0, rows(1)],
       ['after', 1, rows(1, 2)],
-    ])('resets the connection %s the commit takes effect', async (_moment, drawn, kept) => {
-      const faults = once(db.lostCommit().plan(null as never, () => drawn));
-      expect((await talk('lost commits', { sql, faults })).slice(-3, -1)).toEqual([
+    ])('resets the connection %s the commit takes effect', async (_moment, randomValue, kept) => {
+      const faults = injectOnce(db.lostCommit().plan(null as never, () => randomValue));
+      expect((await runConversation('lost commits', { sql, faults })).slice(-3, -1)).toEqual([
         '["ECONNRESET","read ECONNRESET"]',
         kept,
       ]);
@@ -105,9 +105,9 @@ describe.each(['begin\ninsert into kept values (2)\ncommit', 'insert into kept v
   },
 );
 
-it('lostCommit also meets a SELECT that writes, and no other', async () => {
-  const faults = once(db.lostCommit().plan(null as never, () => 1));
-  const lines = await talk('lost commits', { sql: 'select 7 n\nselect keep(2)', faults });
+it('lostCommit hits a SELECT that writes, but not a read-only SELECT', async () => {
+  const faults = injectOnce(db.lostCommit().plan(null as never, () => 1));
+  const lines = await runConversation('lost commits', { sql: 'select 7 n\nselect keep(2)', faults });
   expect(lines.slice(0, -1)).toEqual([rows(7), '["ECONNRESET","read ECONNRESET"]', rows(1, 2)]);
 });
 
@@ -123,8 +123,8 @@ it.each([
   [`create sequence s; select nextval('s')\nselect 1\nselect currval('s')`, '`currval` or `lastval`'],
   [`select convert_to('ä', 'LATIN2')`, 'The library that'],
   [`do $$ begin listen jobs; end $$`, '`LISTEN` inside'],
-])('rejects %j by name', async (sql, name) => {
-  expect((await talk('statements', { sql })).at(-1)).toContain(`NotSimulated: ${name}`);
+])('rejects %j and names the unsupported feature', async (sql, name) => {
+  expect((await runConversation('statements', { sql })).at(-1)).toContain(`NotSimulated: ${name}`);
 });
 
 it.each([
@@ -138,25 +138,25 @@ it.each([
   ],
   ['begin; do $$ begin delete from kept; end $$', 'deletes different rows'],
   ['begin; declare c cursor for table kept', 'it has a cursor'],
-])('rejects %j by name if a write of another connection changes its replay', async (first, why) => {
-  const last = (await talk('statements', { sql: `${first}\ninsert into kept values (7)\ntable kept` })).at(-1);
+])('rejects %j with a reason if a concurrent write changes its replay', async (first, why) => {
+  const last = (await runConversation('statements', { sql: `${first}\ninsert into kept values (7)\ntable kept` })).at(-1);
   expect(last).toContain('NotSimulated: A transaction that stays open while other connections work');
   expect(last).toContain(why);
 });
 
 it('rejects a block that commits and then waits for a lock, instead of running it twice', async () => {
   const block = 'do $$ begin insert into kept values (7); commit; update shows set id = id; end $$';
-  const lines = await talk('statements', { sql: `begin; update shows set id = id\n${block}` });
+  const lines = await runConversation('statements', { sql: `begin; update shows set id = id\n${block}` });
   expect(lines.at(-1)).toContain('NotSimulated: A procedure or a transaction that may have committed');
 });
 
-it.each([0, 1])('lostCommit meets the commit of a suspended transaction (moment %i)', async (drawn) => {
-  const faults = once(db.lostCommit().plan(null as never, () => drawn));
-  const lines = await talk('statements', {
+it.each([0, 1])('lostCommit hits the commit of a suspended transaction (moment %i)', async (randomValue) => {
+  const faults = injectOnce(db.lostCommit().plan(null as never, () => randomValue));
+  const lines = await runConversation('statements', {
     sql: 'select pg_sleep(0.5)\nselect 1\nbegin; select keep(2)\ntable kept\ncommit\ntable kept',
     faults,
   });
-  expect(lines.slice(-4, -1)).toEqual([rows(1), '["ECONNRESET","read ECONNRESET"]', drawn ? rows(1, 2) : rows(1)]);
+  expect(lines.slice(-4, -1)).toEqual([rows(1), '["ECONNRESET","read ECONNRESET"]', randomValue ? rows(1, 2) : rows(1)]);
 });
 
 it.each([
@@ -167,16 +167,16 @@ it.each([
   ['set lock_timeout = 20\ndelete from kept', '55P03'],
   [`begin; set local statement_timeout to '20ms'\ndelete from kept`, '57014'],
   [`begin; select set_config('lock_timeout', '20', true)\ndelete from kept`, '55P03'],
-])('lets %j meet a lock that is held for 50 ms', async (sql, outcome) => {
-  expect((await talk('a short lock', { sql })).at(-2)).toContain(outcome);
+])('%j observes a lock that is held for only 50 ms', async (sql, outcome) => {
+  expect((await runConversation('a short lock', { sql })).at(-2)).toContain(outcome);
 });
 
 describe('two transactions that book the last seat', () => {
   const REPEATABLE_READ = 'begin isolation level repeatable read';
 
-  async function outcomesOf(sql: string): Promise<string[]> {
+  async function collectOutcomes(sql: string): Promise<string[]> {
     const outcomes = new Set<string>();
-    for (let seed = 1; seed <= 8; seed++) outcomes.add((await talk('booking', { sql, seed })).join());
+    for (let seed = 1; seed <= 8; seed++) outcomes.add((await runConversation('booking', { sql, seed })).join());
     return [...outcomes];
   }
 
@@ -185,8 +185,8 @@ describe('two transactions that book the last seat', () => {
     `${REPEATABLE_READ}\nselect from shows where id = 1 for update`,
     'begin\nselect * from "shows" where "shows"."id" = 1 limit 1 for share',
     `begin\ninsert into audit (note) values ('select (1)') returning id`,
-  ])('both succeed with one of the seeds 1 to 8 after %j', async (sql) => {
-    expect(await outcomesOf(sql)).toContain('[2],["done"]');
+  ])('both bookings succeed for some seed from 1 to 8 after %j', async (sql) => {
+    expect(await collectOutcomes(sql)).toContain('[2],["done"]');
   });
 
   it.each([
@@ -195,28 +195,28 @@ describe('two transactions that book the last seat', () => {
     'begin\ninsert into audit (note) select count(*) from bookings',
     'begin\ninsert into stamped default values returning id',
     'begin\nselect from shows where hall = 1 for share',
-  ])('are neither interleaved nor rejected with the seeds 1 to 8 after %j', async (sql) => {
-    expect(await outcomesOf(sql)).toEqual(['[1],["done"]']);
+  ])('the bookings are neither interleaved nor rejected for seeds 1 to 8 after %j', async (sql) => {
+    expect(await collectOutcomes(sql)).toEqual(['[1],["done"]']);
   });
 });
 
 it('reports the line that waits for a lock', async () => {
-  const story = (await talk('a pool that waits for its own transaction', { isTold: true })).join('\n');
+  const story = (await runConversation('a pool that waits for its own transaction', { isTold: true })).join('\n');
   const [, line] = /runs `update kept set n = \$1.*the lock is taken` \(.*?:(\d+)\)/.exec(story) ?? [];
   expect(story).toMatch(new RegExp(`:${line} +await pool.query`));
   expect(story).not.toMatch(/bytes|\\0/);
 });
 
-it('has the report of a search name the races that it cannot find', async () => {
+it('lists the races that a search cannot find in its report', async () => {
   const replicas = await program(CONVERSATIONS, { members: 1, hosts: { db }, operation: () => null });
   const { evidence } = await run(scenario({ replicas, faultPhaseUs: seconds(0.1) }), { seeds: 2 });
   expect(evidence?.blindSpots).toEqual([expect.stringContaining('races under SERIALIZABLE')]);
 });
 
-it('says what is wrong with its options', async () => {
+it('rejects invalid options with a descriptive error', async () => {
   expect(() => postgres({ shema: '' } as never)).toThrow('no option "shema"');
-  await expect(talking(postgres({ extensions: ['postgis'] }))).rejects.toThrow('no extension "postgis"');
-  await expect(talking(postgres({ schema: 'select 1;\ncreate tabel t ()' }))).rejects.toThrow(
+  await expect(createConversationRunner(postgres({ extensions: ['postgis'] }))).rejects.toThrow('no extension "postgis"');
+  await expect(createConversationRunner(postgres({ schema: 'select 1;\ncreate tabel t ()' }))).rejects.toThrow(
     'line 2 of the string: syntax error at or near "tabel"',
   );
   const twice = program(CONVERSATIONS, { members: 1, hosts: { a: db, b: db }, operation: () => null });

@@ -7,26 +7,26 @@ import type { HostService } from '../../node/program.ts';
 import { Engine, hasExtension } from './engine.ts';
 import { FUNCTIONS } from './functions.ts';
 import { literal } from './messages.ts';
-import { extensionsIn, readScripts, runScript, type SchemaSource } from './schema.ts';
+import { findCreatedExtensions, readScripts, runScript, type SchemaSource } from './schema.ts';
 import { type CommitMoment, type Database, Server } from './server.ts';
-import { reportedSettings, rowsOf } from './settings.ts';
-import { customNamesIn, hidesSet, Routines } from './sql-text.ts';
+import { reportedSettings, queryRows } from './settings.ts';
+import { findCustomSettingNames, hidesSet, Routines } from './sql-text.ts';
 
 /** Options of `postgres`. */
 export interface PostgresOptions {
   /**
-   * Statements, the URL of a file with them such as the output of `pg_dump`, or a list of migrations in their order.
-   * Each run begins with the tables and rows that they create.
+   * SQL statements, the URL of a SQL file (such as the output of `pg_dump`), or an ordered list of migrations. Each run
+   * starts with the tables and rows that they create.
    */
   readonly schema?: string | URL | readonly (string | URL)[];
   /**
-   * Further extensions from PGlite's folder `contrib` that the program creates. `citext`, `pgcrypto`, `uuid-ossp` and
-   * those that the `schema` creates are always available.
+   * Additional extensions from PGlite's `contrib` folder that the program creates. `citext`, `pgcrypto`, `uuid-ossp`
+   * and the extensions that `schema` creates are always available.
    */
   readonly extensions?: readonly string[];
   /** Default: 5432. */
   readonly port?: number;
-  /** Whether faults spare the server's process, disk and clock. Its links can still fail. Default: false. */
+  /** Whether the server's process, disk and clock are exempt from faults. Its links can still fail. Default: false. */
   readonly reliable?: boolean;
 }
 
@@ -36,13 +36,13 @@ export interface Postgres extends HostService {
   lostCommit(): FaultSource;
 }
 
-/** The libraries that PostgreSQL loads by itself when it needs them. */
+/** The libraries that PostgreSQL loads on demand. */
 const LIBRARIES = ['plpgsql', 'dict_snowball'];
-/** ORMs create these when they connect. */
+/** Extensions that ORMs create when they connect. */
 const DEFAULT_EXTENSIONS = ['citext', 'pgcrypto', 'uuid-ossp'];
 const BLIND_SPOT =
   'PostgreSQL: the search cannot rule out races within one statement, races under SERIALIZABLE, or races and deadlocks after a transaction has written or locked rows, except by INSERT … VALUES or by UPDATE or SELECT … FOR with a unique key, on tables without triggers. docs/DATABASES.md has the exact rule.';
-const CUTS: Readonly<Record<string, CommitMoment>> = {
+const LOST_COMMIT_COMMANDS: Readonly<Record<string, CommitMoment>> = {
   resetTheConnectionBeforeTheNextCommit: 'before',
   resetTheConnectionAfterTheNextCommit: 'after',
 };
@@ -59,11 +59,11 @@ export function postgres(options: PostgresOptions = {}): Postgres {
   }
   if (!Number.isInteger(port) || port < 1 || port > 65_535)
     throwInvalidOptions(`${port} is not a valid port. Use an integer from 1 to 65535.`);
-  let preparing: ReturnType<typeof prepared> | null = null;
-  let fresh: () => Database;
+  let preparing: ReturnType<typeof prepareDatabase> | null = null;
+  let resetDatabase: () => Database;
   let member = 0;
-  /** The database on the current disk. Each run has a new disk, and so does a member whose disk was wiped. */
-  let present: { readonly disk: object; readonly database: Database } | null = null;
+  /** The database on the current disk. Each run starts with a new disk, and a wipe replaces the disk. */
+  let current: { readonly disk: object; readonly database: Database } | null = null;
   return {
     reliable,
     blindSpots: [BLIND_SPOT],
@@ -74,14 +74,14 @@ export function postgres(options: PostgresOptions = {}): Postgres {
         );
       }
       member = number;
-      preparing ??= prepared(schema, extensions);
-      fresh = await preparing;
+      preparing ??= prepareDatabase(schema, extensions);
+      resetDatabase = await preparing;
     },
     start: ({ host, load, onControl }) => {
       const disk = host.disk();
-      if (present?.disk !== disk) present = { disk, database: fresh() };
-      const server = new Server(host, present.database);
-      onControl(({ type }) => CUTS[type] && server.cutNextCommit(CUTS[type]));
+      if (current?.disk !== disk) current = { disk, database: resetDatabase() };
+      const server = new Server(host, current.database);
+      onControl(({ type }) => LOST_COMMIT_COMMANDS[type] && server.cutNextCommit(LOST_COMMIT_COMMANDS[type]));
       const { createServer } = load('node:net') as typeof net;
       const secure = (plain: net.Socket): tls.TLSSocket => {
         const { TLSSocket } = load('node:tls') as typeof tls;
@@ -95,31 +95,31 @@ export function postgres(options: PostgresOptions = {}): Postgres {
       plan: (_scene, draw) => {
         if (member === 0)
           throwInvalidOptions('`lostCommit` has no server. Put its PostgreSQL into `hosts` of `program`.');
-        return [{ afterUs: 0, act: { type: 'control', member, command: { type: Object.keys(CUTS)[draw(2)] ?? '' } } }];
+        return [{ afterUs: 0, act: { type: 'control', member, command: { type: Object.keys(LOST_COMMIT_COMMANDS)[draw(2)] ?? '' } } }];
       },
     }),
   };
 }
 
 /** Starts the engine and creates the schema. Returns a function that restores this state. */
-async function prepared(
+async function prepareDatabase(
   schema: SchemaSource | readonly SchemaSource[],
-  named: readonly string[],
+  requestedExtensions: readonly string[],
 ): Promise<() => Database> {
   const scripts = await readScripts(schema);
-  const extensions = [...new Set([...DEFAULT_EXTENSIONS, ...named])];
-  for (const name of extensionsIn(scripts)) {
+  const extensions = [...new Set([...DEFAULT_EXTENSIONS, ...requestedExtensions])];
+  for (const name of findCreatedExtensions(scripts)) {
     if (!extensions.includes(name) && (await hasExtension(name))) extensions.push(name);
   }
   const engine = await Engine.start(extensions);
-  const libraries = rowsOf(engine, `select pg_ls_dir(setting) from pg_config where name = 'PKGLIBDIR'`).flat();
-  const own = extensions.map((name) => (name === 'intarray' ? '_int' : name));
-  for (const name of [...LIBRARIES, ...own].filter((each) => libraries.includes(`${each}.so`))) {
-    rowsOf(engine, `load ${literal(name)}`);
+  const libraries = queryRows(engine, `select pg_ls_dir(setting) from pg_config where name = 'PKGLIBDIR'`).flat();
+  const extensionLibraries = extensions.map((name) => (name === 'intarray' ? '_int' : name));
+  for (const name of [...LIBRARIES, ...extensionLibraries].filter((each) => libraries.includes(`${each}.so`))) {
+    queryRows(engine, `load ${literal(name)}`);
   }
-  rowsOf(engine, FUNCTIONS);
+  queryRows(engine, FUNCTIONS);
   for (const script of scripts) runScript(engine, script);
-  rowsOf(engine, 'discard all');
+  queryRows(engine, 'discard all');
   const sql = scripts.flatMap(({ statements }) => statements.map(({ text }) => text)).join(';\n');
   const setsInRoutines = scripts.some(({ statements }) => statements.some(({ text }) => hidesSet(text)));
   const routines = new Routines();
@@ -132,13 +132,13 @@ async function prepared(
       engine,
       reported,
       routines: routines.copy(),
-      customNames: new Set(customNamesIn(sql)),
+      customNames: new Set(findCustomSettingNames(sql)),
       hidesSet: setsInRoutines,
       lastPid: 0,
     };
   };
 }
 
-function throwInvalidOptions(sentence: string): never {
-  throw new PolderError('InvalidArgument', sentence);
+function throwInvalidOptions(message: string): never {
+  throw new PolderError('InvalidArgument', message);
 }

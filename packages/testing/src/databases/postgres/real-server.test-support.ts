@@ -1,4 +1,4 @@
-/** Debian's PostgreSQL on loopback, as the oracle of tests. */
+/** Runs Debian's PostgreSQL on loopback as a test oracle. */
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readdirSync } from 'node:fs';

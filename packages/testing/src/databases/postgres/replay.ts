@@ -1,7 +1,7 @@
 /** Replays a transaction's log on the engine, with its original clock and randomness. */
 import type { Engine } from './engine.ts';
-import { bytesOf, fieldsOf, type Message, message, readCString } from './messages.ts';
-import { tagsIn } from './session.ts';
+import { encodeMessages, parseErrorFields, type Message, message, readCString } from './messages.ts';
+import { getCommandTags } from './session.ts';
 import { splitStatements } from './sql-script.ts';
 import { emptyTape, isStep, type LogEntry, type Step, type Tape, undoneEntries } from './transaction.ts';
 
@@ -17,33 +17,34 @@ export class Divergence extends Error {
 
   static of(sql: string, answer?: Message): Divergence {
     const what = sql === '' ? 'a statement' : `\`${sql}\``;
-    const result = answer === undefined ? 'has a different result' : `fails (${fieldsOf(answer)['M']})`;
+    const result = answer === undefined ? 'has a different result' : `fails (${parseErrorFields(answer)['M']})`;
     return new Divergence(`${what} ${result} when the simulator replays the transaction`, answer);
   }
 }
 
 /**
- * Messages that fail the open transaction: as a simple query, or in the extended protocol, which then skips to `Sync`.
+ * Messages that make the open transaction fail: one for the simple query protocol, and one for the extended protocol,
+ * where the server then skips to `Sync`.
  */
 export const FAILING_QUERY = message('Q', 'fail');
 export const FAILING_MESSAGE = message('E', 'no such portal', 0);
 
 const NO_ROWS = /^(?:SELECT|UPDATE|DELETE|INSERT 0) 0$/;
 /** Reads that must return the same result on replay, because they expose the transaction ID or change settings. */
-const LASTING = /\b(?:txid_current|pg_current_xact_id|xmin|set_config)\b/i;
+const MUST_MATCH_ON_REPLAY = /\b(?:txid_current|pg_current_xact_id|xmin|set_config)\b/i;
 const NO_PARAMETERS = Buffer.alloc(2);
-const errorIn = (answers: readonly Message[]): Message | undefined => answers.find(({ type }) => type === 'E');
-const resultOf = (answers: readonly Message[]): Buffer => bytesOf(answers.filter(({ type }) => 'DC'.includes(type)));
+const findError = (answers: readonly Message[]): Message | undefined => answers.find(({ type }) => type === 'E');
+const encodeResult = (answers: readonly Message[]): Buffer => encodeMessages(answers.filter(({ type }) => 'DC'.includes(type)));
 
 export interface ReplayOptions {
   /** The value of `now()`. */
   readonly startUs: number;
   /**
-   * Whether the replay only has to take the locks. It leaves out `NOTIFY` and `LISTEN`, which `PREPARE TRANSACTION`
-   * rejects, and asks for REPEATABLE READ instead of SERIALIZABLE.
+   * Whether the replay only has to take the locks. Such a replay skips `NOTIFY` and `LISTEN`, which `PREPARE
+   * TRANSACTION` rejects, and uses REPEATABLE READ instead of SERIALIZABLE.
    */
   readonly isMuted?: boolean;
-  /** Whether a statement may be left out if it has affected no rows. */
+  /** Whether a statement can be skipped if it affected no rows. */
   readonly isSkippable: (sql: string) => boolean;
 }
 
@@ -70,15 +71,15 @@ function replayEntry(
     sendWithTape(engine, given, tape, startUs, isLockOnly);
   const sql = isStep(entry) ? entry.text : entry.sql;
   const statements = isLockOnly ? splitStatements(sql).map(({ text }) => text) : [];
-  const unmuted = statements
+  const rewritten = statements
     .filter((text) => !/^(?:notify|listen|unlisten)\b/i.test(text))
     .map((text) => text.replace(/^((?:begin|start|set)\b.*)\bserializable\b/is, '$1repeatable read'));
-  if (unmuted.some((text, at) => text !== statements[at]) || unmuted.length < statements.length) {
-    if (unmuted.length > 0) send(message('Q', unmuted.join(';')), isStep(entry) ? entry.tape : undefined);
+  if (rewritten.some((text, at) => text !== statements[at]) || rewritten.length < statements.length) {
+    if (rewritten.length > 0) send(message('Q', rewritten.join(';')), isStep(entry) ? entry.tape : undefined);
   } else if (!isStep(entry)) {
-    const error = errorIn(send(message('Q', sql)));
+    const error = findError(send(message('Q', sql)));
     if (error !== undefined && entry.kind === 'control') throw Divergence.of(sql, error);
-  } else if (!(NO_ROWS.test(tagsIn(entry.answers).join()) && isSkippable(sql))) replayStep(entry, send);
+  } else if (!(NO_ROWS.test(getCommandTags(entry.answers).join()) && isSkippable(sql))) replayStep(entry, send);
   else if (entry.message.type === 'Q') {
     // Parsing takes the statement's table locks. In the extended protocol its `Bind` has done that.
     send(message('P', '', sql, NO_PARAMETERS));
@@ -90,26 +91,27 @@ function replayStep(step: Step, send: (given: Message, tape?: Tape) => Message[]
   const { type, body } = step.message;
   let answers: Message[] = [];
   if (type === 'B' && step.definition !== undefined) {
-    // The client may have replaced or closed its statement. No connection uses the engine's unnamed one.
+    // The client may have replaced or closed its statement, so parse it again as the engine's unnamed statement, which
+    // no connection uses.
     const [portal, rest] = readCString(body);
     answers = send(message('P', '', step.definition));
     answers.push(...send(message('B', portal, '', readCString(rest)[1]), step.tape));
   } else if ('QES'.includes(type) || (type === 'C' && readCString(body)[0].startsWith('P'))) {
     answers = send(step.message, step.tape);
   }
-  const error = errorIn(answers);
-  if (errorIn(step.answers) !== undefined) {
+  const error = findError(answers);
+  if (findError(step.answers) !== undefined) {
     if (error === undefined) send(type === 'Q' ? FAILING_QUERY : FAILING_MESSAGE);
   } else if (
     error !== undefined ||
-    ((step.mayWrite || LASTING.test(step.text)) && !resultOf(answers).equals(resultOf(step.answers)))
+    ((step.mayWrite || MUST_MATCH_ON_REPLAY.test(step.text)) && !encodeResult(answers).equals(encodeResult(step.answers)))
   ) {
     throw Divergence.of(step.text, error);
   }
 }
 
-export function isNotification(question: string): boolean {
-  return question.startsWith('["notify"');
+export function isNotification(request: string): boolean {
+  return request.startsWith('["notify"');
 }
 
 function sendWithTape(engine: Engine, given: Message, tape: Tape, startUs: number, isLockOnly: boolean): Message[] {
@@ -119,10 +121,10 @@ function sendWithTape(engine: Engine, given: Message, tape: Tape, startUs: numbe
   engine.surroundings = {
     nowUs: () => tape.clockUs[clock++] ?? tape.clockUs.at(-1) ?? startUs,
     randomByte: () => tape.randomBytes[random++] ?? live.randomByte(),
-    ask: (question) => {
+    ask: (request) => {
       const recorded = tape.replies[reply++] ?? 't';
-      if (isNotification(question)) notifications.push(question);
-      return isLockOnly && isNotification(question) ? 'f' : recorded;
+      if (isNotification(request)) notifications.push(request);
+      return isLockOnly && isNotification(request) ? 'f' : recorded;
     },
   };
   try {

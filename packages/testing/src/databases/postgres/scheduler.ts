@@ -1,9 +1,9 @@
 /**
  * Decides which connection gets the engine. A transaction that has only read under READ COMMITTED yields between any
- * two statements. Any other keeps the engine while its client keeps sending, because a replay after the writes of
- * others may have a different result. Its client may be waiting for one of those others, though, and clients have
- * timeouts, so every wait for the engine is bounded. In half of the runs, a short transaction of plain statements
- * yields, too.
+ * two statements. Any other transaction keeps the engine while its client keeps sending, because a replay after
+ * concurrent writes may have a different result. However, that client may itself be waiting for another connection, and
+ * clients have timeouts, so every wait for the engine is bounded. In half of the runs, short transactions of plain
+ * statements (see `plain-statements.ts`) also yield.
  */
 import type { Host } from '../../runtime/host.ts';
 import { hasShortTimeout } from './locks.ts';
@@ -15,26 +15,28 @@ import { isStep, type LogEntry, pruneQueries, type Transaction } from './transac
 
 /** How long a transaction must be idle to count as stalled, and the longest wait of an urgent request. */
 const STALL_US = 10_000;
-/** The longest wait of any other request. */
+/** The maximum wait of a non-urgent request. */
 const MAX_WRITE_WAIT_US = 100_000;
-/** A transaction that could not be resumed is pre-empted once it has been idle, or a request has waited, this long. */
+/**
+ * Idle time and request wait time after which even a fragile transaction (one that may not be resumable) is pre-empted.
+ */
 const FRAGILE_STALL_US = 400_000;
 const FRAGILE_MAX_WAIT_US = 1_000_000;
-/**
- * A log of more entries is costly to replay, so requests wait for its running transaction even after others have
- * passed.
- */
+/** A longer log is expensive to replay, so requests wait for its transaction even if it has been pre-empted before. */
 const LONG_LOG = 200;
-/** A stalled transaction that continues this soon after another connection's statement has probably waited for it. */
+/** A stalled transaction that continues this soon after another connection's statement was probably waiting for it. */
 const REACTION_US = 3_000;
 
 /** The next messages of a connection. */
 interface Request {
   readonly sinceUs: number;
   readonly mayWrite: boolean;
-  /** Whether it only reads, or would rather fail than wait for a lock. A delay would hide the lock from it. */
+  /**
+   * Whether the request only reads, or fails instead of waiting for a lock. If delayed, it would never observe the
+   * lock.
+   */
   readonly isUrgent: boolean;
-  /** Whether it adds nothing to a log that a replay might not reproduce. */
+  /** Whether a replay is sure to reproduce everything that the request adds to the log. */
   readonly isPlain: boolean;
 }
 
@@ -46,15 +48,16 @@ export class Scheduler {
   /** The connections that have messages, in the order of their arrival. */
   readonly #queue = new Map<Session, Request>();
   /**
-   * The statements after which a transaction has waited for another connection. Later ones are overtaken there without
-   * delay, because delays add up while they hold locks, until the clients of a correct program time out.
+   * Statements after which a transaction has waited for another connection. Later transactions are pre-empted
+   * immediately at these statements; otherwise, delays would accumulate while locks are held, until the clients of a
+   * correct program time out.
    */
   readonly #stallPoints = new Set<string>();
   #lastAdmissionUs = 0;
   /** Whether each transaction was plain when it last had the engine, and its last log entry then. */
-  readonly #verdicts = new WeakMap<Transaction, { readonly entry: LogEntry | undefined; readonly isPlain: boolean }>();
-  /** Whether plain transactions yield in this run. It is drawn when it first matters. */
-  #isEager: boolean | null = null;
+  readonly #classifications = new WeakMap<Transaction, { readonly entry: LogEntry | undefined; readonly isPlain: boolean }>();
+  /** Whether plain transactions yield in this run. Chosen randomly on first use. */
+  #doPlainTransactionsYield: boolean | null = null;
 
   constructor(
     transactions: ReadonlyMap<Session, Transaction>,
@@ -73,7 +76,7 @@ export class Scheduler {
     if (transaction?.isPinned === true && session.wait === null && !this.#queue.has(session)) {
       const hasStalled = this.#lastAdmissionUs >= transaction.lastActiveUs + STALL_US;
       if (hasStalled && this.#host.nowUs() < this.#lastAdmissionUs + REACTION_US)
-        this.#stallPoints.add(stallPointOf(transaction));
+        this.#stallPoints.add(getStallPoint(transaction));
     }
     const { texts } = session.upcoming();
     const mayWrite = texts.some((text) => this.#routines.mayWrite(text));
@@ -81,8 +84,8 @@ export class Scheduler {
       !mayWrite ||
       texts.some((text) => this.#routines.probesLocks(text)) ||
       hasShortTimeout(session, [...pruneQueries(transaction?.log ?? []).map(({ sql }) => sql), ...texts]);
-    const isAlone = transaction === undefined && !texts.some(beginsTransaction);
-    const isPlain = isAlone || texts.every((text) => requiredKeys(text, this.#routines) !== null);
+    const isAutocommit = transaction === undefined && !texts.some(beginsTransaction);
+    const isPlain = isAutocommit || texts.every((text) => requiredKeys(text, this.#routines) !== null);
     const sinceUs = this.#queue.get(session)?.sinceUs ?? this.#host.nowUs();
     this.#queue.set(session, { sinceUs, mayWrite, isUrgent, isPlain });
   }
@@ -91,18 +94,18 @@ export class Scheduler {
     this.#queue.delete(session);
   }
 
-  /** Returns the connection that may have the engine now, or else the microseconds after which to ask again. */
+  /** Returns the connection that gets the engine now, or else the delay in microseconds before the next call. */
   next(running: Transaction | null): Session | number {
     if (this.#queue.size === 0) return Number.POSITIVE_INFINITY;
-    const holding = running === null || this.#multiplexer.canYield(running) ? null : running;
-    if (holding !== null) this.#judge(holding);
+    const engineHolder = running === null || this.#multiplexer.canYield(running) ? null : running;
+    if (engineHolder !== null) this.#classify(engineHolder);
     const obstacles = [...this.#transactions.values()].filter(
-      (it) => it === holding || (it !== running && this.#isObstacle(it)),
+      (it) => it === engineHolder || (it !== running && this.#isObstacle(it)),
     );
     let delayUs = Number.POSITIVE_INFINITY;
     for (const [session, request] of this.#queue) {
       const others = obstacles.filter(
-        (it) => it.session !== session && (request.mayWrite || it === holding) && !this.#yieldsTo(it, request),
+        (it) => it.session !== session && (request.mayWrite || it === engineHolder) && !this.#yieldsTo(it, request),
       );
       const dueUs = Math.max(0, ...others.map((it) => this.#overtakableAtUs(it, request, it === running)));
       if (dueUs <= this.#host.nowUs()) return session;
@@ -123,26 +126,29 @@ export class Scheduler {
     }
   }
 
-  #judge(running: Transaction): void {
+  #classify(running: Transaction): void {
     const entry = running.log.at(-1);
-    if (this.#isEager === false || this.#verdicts.get(running)?.entry === entry) return;
+    if (this.#doPlainTransactionsYield === false || this.#classifications.get(running)?.entry === entry) return;
     const isPlain = running.log.length <= LONG_LOG && this.#multiplexer.isPlain(running);
-    if (isPlain) this.#isEager ??= this.#host.draw(2) === 0;
-    this.#verdicts.set(running, { entry, isPlain });
+    if (isPlain) this.#doPlainTransactionsYield ??= this.#host.draw(2) === 0;
+    this.#classifications.set(running, { entry, isPlain });
   }
 
   /**
-   * A request that is not plain lets the transaction finish first if it can. Otherwise its own transaction might come
-   * to wait for a lock of that one, and be suspended with a log that cannot be replayed.
+   * A non-plain request lets the transaction finish first if possible. Otherwise, the request's own transaction might
+   * block on that transaction's locks and be suspended with a log that cannot be replayed.
    */
   #yieldsTo(transaction: Transaction, request: Request): boolean {
-    const verdict = this.#verdicts.get(transaction);
-    if (!this.#isEager || !verdict?.isPlain || verdict.entry !== transaction.log.at(-1)) return false;
+    const classification = this.#classifications.get(transaction);
+    if (!this.#doPlainTransactionsYield || !classification?.isPlain || classification.entry !== transaction.log.at(-1)) return false;
     if (this.#multiplexer.isFragile(transaction)) return false;
     return request.isPlain || this.#queue.get(transaction.session)?.isPlain === false;
   }
 
-  /** Whether a suspended transaction delays writes. One that waits for a lock depends on the progress of others. */
+  /**
+   * Whether a suspended transaction delays writes. It does not while it waits for a lock, since others must then
+   * proceed.
+   */
   #isObstacle(transaction: Transaction): boolean {
     return (transaction.isPinned || this.#multiplexer.isFragile(transaction)) && transaction.session.pause !== 'lock';
   }
@@ -156,13 +162,13 @@ export class Scheduler {
     if (overtakenBy === 'all' || (overtakenBy === 'urgent' && isUrgent)) {
       return isRunning && log.length > LONG_LOG ? urgentAtUs : 0;
     }
-    if (this.#stallPoints.size > 0 && this.#stallPoints.has(stallPointOf(transaction))) return 0;
+    if (this.#stallPoints.size > 0 && this.#stallPoints.has(getStallPoint(transaction))) return 0;
     return isUrgent ? urgentAtUs : sinceUs + MAX_WRITE_WAIT_US;
   }
 }
 
 /** Returns the last statement of a transaction without its literals. */
-function stallPointOf({ log }: Transaction): string {
+function getStallPoint({ log }: Transaction): string {
   const step = log.filter(isStep).findLast(({ text }) => text !== '');
   return step?.text.replace(/'[^']*'|\d+/g, '') ?? '';
 }

@@ -4,13 +4,13 @@ import { fileURLToPath } from 'node:url';
 import { PolderError } from '@polder/core/base';
 import type { Engine } from './engine.ts';
 import { identifier } from './messages.ts';
-import { rowsOf, SqlError } from './settings.ts';
+import { queryRows, SqlError } from './settings.ts';
 import { type ScriptStatement, splitStatements } from './sql-script.ts';
 
 export type SchemaSource = string | URL;
 
 export interface Script {
-  /** How error messages call the script. */
+  /** The script's name in error messages. */
   readonly name: string;
   readonly sql: string;
   readonly statements: readonly ScriptStatement[];
@@ -19,7 +19,9 @@ export interface Script {
 const COPY_FILE = '/tmp/copy';
 const NAME = String.raw`(?:"(?:[^"]|"")+"|[\w$]+)`;
 const CREATE_EXTENSION = /^create\s+extension\s+(?:if\s+not\s+exists\s+)?"?([\w-]+)/i;
-/** The server has one database and its superuser already, and these meta-commands concern only `psql`. */
+/**
+ * Statements to skip: the server already has its one database and its superuser, and meta-commands are only for `psql`.
+ */
 const SKIPPED =
   /^(?:\\(?:restrict|unrestrict|connect|c|echo)\b|(?:create|drop)\s+database\b|create\s+role\s+postgres$)/i;
 const DATABASE_NAME = new RegExp(
@@ -43,12 +45,12 @@ export async function readScripts(schema: SchemaSource | readonly SchemaSource[]
 }
 
 /** Returns the extensions that the scripts create. */
-export function extensionsIn(scripts: readonly Script[]): string[] {
+export function findCreatedExtensions(scripts: readonly Script[]): string[] {
   const statements = scripts.flatMap((script) => script.statements);
   return statements.flatMap(({ text }) => CREATE_EXTENSION.exec(text)?.[1]?.toLowerCase() ?? []);
 }
 
-/** Runs a script in a session of its own. Throws `InvalidArgument` with the line of a statement that fails. */
+/** Runs a script in a fresh session. Throws `InvalidArgument` with the line number if a statement fails. */
 export function runScript(engine: Engine, script: Script): void {
   if (!tryAsOneTransaction(engine, script)) {
     for (const statement of script.statements.filter(({ text }) => !SKIPPED.test(text))) {
@@ -63,39 +65,43 @@ export function runScript(engine: Engine, script: Script): void {
       }
     }
   }
-  rowsOf(engine, 'commit');
-  rowsOf(engine, 'discard all');
+  queryRows(engine, 'commit');
+  queryRows(engine, 'discard all');
 }
 
-/** A migration may rely on one transaction, for deferred constraints or `SET LOCAL`. Others cannot run in one. */
+/**
+ * Tries to run the script as one transaction, which a migration may rely on for deferred constraints or `SET LOCAL`.
+ * Returns false if that fails, since some scripts cannot run in a transaction.
+ */
 function tryAsOneTransaction(engine: Engine, { sql, statements }: Script): boolean {
   if (statements.some(({ text, data }) => data !== undefined || /^(?:\\|commit\b|end\b)/i.test(text))) return false;
   try {
-    rowsOf(engine, sql);
+    queryRows(engine, sql);
     return true;
   } catch (error) {
     if (!(error instanceof SqlError)) throw error;
-    rowsOf(engine, 'rollback');
+    queryRows(engine, 'rollback');
     return false;
   }
 }
 
-/** A dump names roles without creating them, so each is created when it is first missed. */
+/** Runs a statement, creating missing roles on demand, because a dump refers to roles without creating them. */
 function runStatement(engine: Engine, statement: ScriptStatement): void {
   const { text, data } = statement;
   if (data !== undefined) engine.writeFile(COPY_FILE, data);
   const sql = data === undefined ? text : text.replace(/\bfrom\s+stdin\b/i, `from '${COPY_FILE}'`);
   try {
-    rowsOf(engine, sql.replace(DATABASE_NAME, '$1postgres'));
+    queryRows(engine, sql.replace(DATABASE_NAME, '$1postgres'));
   } catch (error) {
     const [, role] = (error instanceof SqlError && /^role "(.*)" does not exist$/.exec(error.message)) || [];
     if (role === undefined) throw error;
-    // An owner may also create tables and extensions. It is no superuser, which would bypass row-level security.
+    // An owner may also create tables and extensions. Do not make it a superuser, which would bypass row-level
+    // security.
     const isOwner = /\bowner\s+to\b|\bauthorization\b/i.test(text);
     try {
-      const user = rowsOf(engine, 'select session_user')[0]?.[0] as string;
+      const user = queryRows(engine, 'select session_user')[0]?.[0] as string;
       const create = `create role ${identifier(role)} login ${isOwner ? 'in role postgres' : ''}`;
-      rowsOf(engine, `set session authorization postgres; ${create}; set session authorization ${identifier(user)}`);
+      queryRows(engine, `set session authorization postgres; ${create}; set session authorization ${identifier(user)}`);
     } catch {
       throw error;
     }

@@ -6,20 +6,20 @@ import type { Socket } from 'node:net';
 import { NotSimulated } from '../../node/not-simulated.ts';
 import type { Host } from '../../runtime/host.ts';
 import type { Engine } from './engine.ts';
-import { answerQuestion, type Backends, type Execution } from './function-handlers.ts';
+import { handleHostCall, type Backends, type Execution } from './function-handlers.ts';
 import { advisoryHolders, CANCELLED, DEADLOCK, isDeadlocked, waitLimit } from './locks.ts';
-import { bytesOf, errorResponse, fatal, fieldsOf, identifier, type Message, message, readCString } from './messages.ts';
+import { encodeMessages, errorResponse, fatal, parseErrorFields, identifier, type Message, message, readCString } from './messages.ts';
 import { isSerializationFailure, Multiplexer } from './multiplexer.ts';
 import { FAILING_MESSAGE, FAILING_QUERY, isNotification } from './replay.ts';
 import { Scheduler } from './scheduler.ts';
-import { type Received, Session, type Statement, tagsIn, toStoryAction } from './session.ts';
-import { rowsOf, Settings, SqlError } from './settings.ts';
+import { type Received, Session, type Statement, getCommandTags, toStoryAction } from './session.ts';
+import { queryRows, Settings, SqlError } from './settings.ts';
 import {
   beginsTransaction,
   channelsAfter,
-  commitsIn,
-  customNamesIn,
-  endingOf,
+  willCommit,
+  findCustomSettingNames,
+  parseTransactionEnd,
   findUnsupported,
   hidesSet,
   mayLockTables,
@@ -33,9 +33,9 @@ export interface Database {
   readonly engine: Engine;
   readonly reported: ReadonlyMap<string, string>;
   readonly routines: Routines;
-  /** The settings with a dot in their name that statements have mentioned. */
+  /** The names of the custom settings (those containing a dot) that statements have mentioned. */
   readonly customNames: Set<string>;
-  /** Whether any statement may change settings, because a function does. */
+  /** Whether some function contains a `SET`, in which case any statement may change settings. */
   hidesSet: boolean;
   lastPid: number;
 }
@@ -47,8 +47,8 @@ const COMMIT_US = 500;
 const DEADLOCK_TIMEOUT_US = 1_000_000;
 
 const TERMINATED = fatal('57P01', 'terminating connection due to administrator command');
-const LOST = 'the transaction of a connection that is gone';
-const ONE_SESSION = 'the connections of the simulated PostgreSQL share one session';
+const CLOSED_CONNECTION_TARGET = 'the transaction of a connection that is gone';
+const SHARED_SESSION_REASON = 'the connections of the simulated PostgreSQL share one session';
 const UNSUPPORTED_TAGS = /^(?:PREPARE|DEALLOCATE|DISCARD ALL|CREATE DATABASE)/;
 
 export class Server {
@@ -65,10 +65,10 @@ export class Server {
   #running: Transaction | null = null;
   #execution: Execution | null = null;
   /** The connection that had the engine last. */
-  #last: Session | null = null;
+  #lastSession: Session | null = null;
   /** Whether the last connection may have left temporary tables or cursors. */
   #mayHaveLeftovers = false;
-  #cut: CommitMoment | null = null;
+  #pendingCommitFault: CommitMoment | null = null;
   #clockUs = 0;
   #cancelWakeUp: (() => void) | null = null;
 
@@ -81,36 +81,38 @@ export class Server {
       this.#deferred.push(() => (onlyCancels ? this.#cancel(target) : this.#close(target, [TERMINATED])));
     this.#backends = { sessions: this.#sessions, customNames, signal };
     engine.surroundings = {
-      nowUs: () => taped(this.#execution?.tape.clockUs, this.#nowUs()),
-      randomByte: () => taped(this.#execution?.tape.randomBytes, host.draw(256)),
+      nowUs: () => recordOnTape(this.#execution?.tape.clockUs, this.#nowUs()),
+      randomByte: () => recordOnTape(this.#execution?.tape.randomBytes, host.draw(256)),
       ask: (question) => {
         // Deferred triggers also run when the multiplexer prepares a transaction.
         if (this.#execution === null) return 't';
         if (isNotification(question)) this.#execution.tape.notifications.push(question);
-        return taped(
+        return recordOnTape(
           this.#execution.tape.replies,
-          answerQuestion(JSON.parse(question), this.#execution, this.#backends),
+          handleHostCall(JSON.parse(question), this.#execution, this.#backends),
         );
       },
     };
     const drawSeed = (): number => host.draw(2 ** 30) / 2 ** 30;
     this.#multiplexer = new Multiplexer(engine, routines, drawSeed);
     this.#scheduler = new Scheduler(this.#transactions, this.#multiplexer, routines, host);
-    this.#rows('discard all');
-    this.#rows(`select setseed(${drawSeed()})`);
-    const unlogged = this.#rows(`select oid::regclass from pg_class where relpersistence = 'u' and relkind = 'r'`);
-    // A crash empties these tables. The first incarnation has the rows of the schema.
-    if (database.lastPid > 0 && unlogged.length > 0) this.#rows(`truncate ${unlogged.join(', ')}`);
+    this.#query('discard all');
+    this.#query(`select setseed(${drawSeed()})`);
+    const unlogged = this.#query(`select oid::regclass from pg_class where relpersistence = 'u' and relkind = 'r'`);
+    // A crash truncates unlogged tables. The first incarnation keeps the rows that the schema inserted.
+    if (database.lastPid > 0 && unlogged.length > 0) this.#query(`truncate ${unlogged.join(', ')}`);
   }
 
   /** Resets the connection of the next commit. */
   cutNextCommit(moment: CommitMoment): void {
-    this.#cut = moment;
+    this.#pendingCommitFault = moment;
   }
 
   // ── Connections ─────────────────────────────────────────────────────────────────────────────────────────────────
 
-  /** Serves a connection. Its server must allow half-open connections: what a client sent before its FIN still runs. */
+  /**
+   * Serves a connection. The listener must allow half-open connections, so that statements sent before a FIN still run.
+   */
   accept(socket: Socket, secure: (plain: Socket) => Socket): void {
     readStartup(socket, {
       secure,
@@ -123,7 +125,7 @@ export class Server {
   }
 
   #open(socket: Socket, parameters: ReadonlyMap<string, string>, rest: Buffer): void {
-    if (parameters.has('replication')) return this.#failNotSimulated('A connection for replication', ONE_SESSION);
+    if (parameters.has('replication')) return this.#failNotSimulated('A connection for replication', SHARED_SESSION_REASON);
     const session = new Session(++this.#database.lastPid, socket, new Settings(this.#database.engine, parameters));
     this.#sessions.add(session);
     const reported = [...this.#database.reported].map(([name, value]) =>
@@ -137,7 +139,7 @@ export class Server {
       this.#enqueue(session);
       this.#work();
     };
-    socket.on('data', receive).on('end', () => receive(bytesOf([message('X')])));
+    socket.on('data', receive).on('end', () => receive(encodeMessages([message('X')])));
     socket.on('close', () => {
       this.#close(session, null);
       this.#work();
@@ -159,12 +161,12 @@ export class Server {
     const transaction = this.#transactions.get(session);
     this.#transactions.delete(session);
     if (transaction !== undefined) {
-      if (transaction.status !== 'I') this.#host.here()?.({ type: 'command', target: LOST, data: 'ROLLBACK' });
+      if (transaction.status !== 'I') this.#host.here()?.({ type: 'command', target: CLOSED_CONNECTION_TARGET, data: 'ROLLBACK' });
       this.#deferred.push(() => this.#multiplexer.release(transaction));
     }
     if (transaction === this.#running) {
       this.#multiplexer.rollBack();
-      // It may have committed settings before its last transaction began.
+      // The connection may have committed setting changes before its last transaction began.
       this.#multiplexer.forgetSettings();
       this.#running = null;
     }
@@ -179,22 +181,22 @@ export class Server {
 
   // ── Transactions ────────────────────────────────────────────────────────────────────────────────────────────────
 
-  /** Lets the engine work until every connection waits for its client, a timer or a lock. */
+  /** Runs the engine until every connection is waiting for its client, a timer or a lock. */
   #work(): void {
     this.#cancelWakeUp?.();
     for (;;) {
       const running = this.#running;
       if (running?.session.pause === null && running.session.hasRequest) {
-        this.#proceed(running);
+        this.#serveRequest(running);
         continue;
       }
-      if (running === null) for (const chore of this.#deferred.splice(0)) chore();
+      if (running === null) for (const task of this.#deferred.splice(0)) task();
       for (const session of this.#sessions) {
         if (session.pause === 'lock' && session.wait?.holders().length === 0) this.#endWait(session, null);
       }
       const next = this.#scheduler.next(running);
       if (typeof next === 'number') {
-        this.#cancelWakeUp = Number.isFinite(next) ? this.#later(next, () => {}) : null;
+        this.#cancelWakeUp = Number.isFinite(next) ? this.#schedule(next, () => {}) : null;
         return;
       }
       if (running === null) this.#activate(next);
@@ -205,19 +207,19 @@ export class Server {
   /** Gives the engine to a connection, for a new transaction or its suspended one. */
   #activate(session: Session): void {
     this.#scheduler.admit(session);
-    if (this.#last !== session) this.#displace(this.#last);
-    this.#last = session;
+    if (this.#lastSession !== session) this.#clearSessionState(this.#lastSession);
+    this.#lastSession = session;
     const suspended = this.#transactions.get(session);
     const transaction = suspended ?? new Transaction(session);
     const { texts, isSynced } = session.upcoming();
     if (texts.some(mayLockTables)) this.#multiplexer.guardTables(transaction);
     transaction.changesSettings ||= this.#database.hidesSet;
-    transaction.written = this.#cut === 'after' ? this.#written() : null;
+    transaction.written = this.#pendingCommitFault === 'after' ? this.#countWriteTransactions() : null;
     this.#transactions.set(session, transaction);
     this.#running = transaction;
     if (suspended !== undefined) {
       const runs = isSynced && session.inbox.find(({ type }) => 'QES'.includes(type))?.type !== 'S';
-      return this.#resume(transaction, runs && texts.length === 1 ? endingOf(texts[0] as string) : null);
+      return this.#resume(transaction, runs && texts.length === 1 ? parseTransactionEnd(texts[0] as string) : null);
     }
     try {
       this.#multiplexer.begin(transaction, !isSynced || texts.some(beginsTransaction));
@@ -228,7 +230,7 @@ export class Server {
   }
 
   #resume(transaction: Transaction, ending: 'commit' | 'rollback' | null): void {
-    const isCut = ending === 'commit' && this.#cut === 'before';
+    const isCut = ending === 'commit' && this.#pendingCommitFault === 'before';
     const divergence = this.#multiplexer.resume(transaction, isCut ? 'rollback' : ending);
     if (divergence === null) return;
     if (isSerializationFailure(divergence.answer)) transaction.pendingFailure = divergence.answer;
@@ -253,24 +255,24 @@ export class Server {
     return timeouts;
   }
 
-  /** Removes from the engine what the next connection must not see. */
-  #displace(last: Session | null): void {
+  /** Clears the previous connection's session state from the engine, so that the next connection cannot see it. */
+  #clearSessionState(last: Session | null): void {
     if (last === null) return;
     last.wasDisplaced = true;
-    this.#rows('discard sequences');
+    this.#query('discard sequences');
     if (!this.#mayHaveLeftovers) return;
     this.#mayHaveLeftovers = false;
-    const [left] = this.#rows(
+    const [left] = this.#query(
       `select 'The temporary table ' || relname from pg_class where relnamespace = pg_my_temp_schema() and relkind <> 'i'
        union all select 'The cursor ' || name || ' WITH HOLD' from pg_cursors where is_holdable`,
     );
     if (left !== undefined && !last.isClosed)
-      this.#failNotSimulated(`${left[0]}, which outlives its transaction,`, ONE_SESSION);
-    this.#rows('close all; discard temp');
+      this.#failNotSimulated(`${left[0]}, which outlives its transaction,`, SHARED_SESSION_REASON);
+    this.#query('close all; discard temp');
   }
 
-  /** Handles the messages of the connection up to its next `ReadyForQuery`, and answers. */
-  #proceed(transaction: Transaction): void {
+  /** Handles the connection's messages up to the next `ReadyForQuery`, and sends the responses. */
+  #serveRequest(transaction: Transaction): void {
     const { session } = transaction;
     if (this.#multiplexer.hasUnguardedTables(transaction) && session.upcoming().texts.some(mayLockTables)) {
       this.#suspend(transaction, null);
@@ -284,42 +286,42 @@ export class Server {
     }
     const isOver = isReady && transaction.status === 'I';
     const { sleptUs, written, hasFailed } = transaction;
-    const commits = isOver && !hasFailed && (transaction.commits || (written !== null && written !== this.#written()));
+    const commits = isOver && !hasFailed && (transaction.commits || (written !== null && written !== this.#countWriteTransactions()));
     transaction.sleptUs = 0;
     transaction.lastActiveUs = this.#host.nowUs();
     if (isOver) this.#end(transaction);
-    if (commits && this.#cut === 'after') return this.#cutCommit(session, 'after');
+    if (commits && this.#pendingCommitFault === 'after') return this.#injectLostCommit(session, 'after');
     const answer = (): void => {
       session.pause = null;
       session.flush();
-      if (isReady && !isOver) this.#limitIdleness(session);
+      if (isReady && !isOver) this.#startIdleTimeout(session);
       this.#enqueue(session);
     };
     if (sleptUs === 0 && !commits) return answer();
     session.pause = sleptUs > 0 ? 'sleep' : 'commit';
-    this.#later(sleptUs + (commits ? COMMIT_US : 0), answer);
+    this.#schedule(sleptUs + (commits ? COMMIT_US : 0), answer);
   }
 
   /** Returns whether the connection is ready for a new query after this message. */
-  #handle(transaction: Transaction, given: Received): boolean {
+  #handle(transaction: Transaction, request: Received): boolean {
     const { session } = transaction;
-    const statement = session.statementOf(given);
-    const text = (given.type === 'Q' || given.type === 'E' ? statement?.text : undefined) ?? '';
-    if (given.type === 'X') this.#close(session, []);
-    else if (!'QPBDECHS'.includes(given.type)) this.#close(session, [fatal('08P01', 'invalid frontend message type')]);
-    else if (text !== '') this.#prepareFor(transaction, statement as Statement, given);
+    const statement = session.statementOf(request);
+    const text = (request.type === 'Q' || request.type === 'E' ? statement?.text : undefined) ?? '';
+    if (request.type === 'X') this.#close(session, []);
+    else if (!'QPBDECHS'.includes(request.type)) this.#close(session, [fatal('08P01', 'invalid frontend message type')]);
+    else if (text !== '') this.#beforeStatement(transaction, statement as Statement, request);
     if (this.#running !== transaction) return false;
     const mayWrite = text !== '' && this.#database.routines.mayWrite(text);
     if (mayWrite) this.#multiplexer.onWrite(transaction);
     const execution: Execution = { transaction, tape: emptyTape(), effects: [], blocked: null };
-    const all = this.#execute(execution, given, text);
+    const all = this.#execute(execution, request, text);
     if (all === null) return false;
     const answers = all.filter(({ type }) => type !== 'A');
     transaction.notifications.push(...all.filter(({ type }) => type === 'A'));
     const { tape, effects } = execution;
     transaction.record({
-      message: given,
-      definition: session.definitionOf(given),
+      message: request,
+      definition: session.definitionOf(request),
       text,
       mayWrite,
       answers,
@@ -327,30 +329,30 @@ export class Server {
       effects,
     });
     const isReady = answers.some(({ type }) => type === 'Z');
-    if ('QS'.includes(given.type) && !isReady) this.#failNotSimulated('A statement that ends PGlite', statement?.text);
-    if (statement !== null) this.#examine(transaction, statement, answers);
+    if ('QS'.includes(request.type) && !isReady) this.#failNotSimulated('A statement that ends PGlite', statement?.text);
+    if (statement !== null) this.#afterStatement(transaction, statement, answers);
     session.clearWait();
     session.answer(answers);
     if (statement !== null && (text !== '' || answers.some(({ type }) => type === 'E'))) {
-      given.did?.(toStoryAction(statement, answers));
+      request.did?.(toStoryAction(statement, answers));
     }
     return isReady;
   }
 
-  /** Returns the engine's answers to a message, or null if the message waits for a lock or has ended its connection. */
-  #execute(execution: Execution, given: Received, text: string): Message[] | null {
+  /** Returns the engine's responses to a message, or null if the message blocks on a lock or closed its connection. */
+  #execute(execution: Execution, request: Received, text: string): Message[] | null {
     const { transaction } = execution;
     const { session, pendingFailure: doom } = transaction;
     const { engine } = this.#database;
-    if (doom !== null && 'QPBE'.includes(given.type)) {
+    if (doom !== null && 'QPBE'.includes(request.type)) {
       transaction.pendingFailure = null;
       // A `COMMIT` that fails ends its transaction.
-      if (endingOf(session.statementOf(given)?.text ?? '') === 'commit') this.#multiplexer.rollBack();
-      return replaceError(engine.exchange([given.type === 'Q' ? FAILING_QUERY : FAILING_MESSAGE]), doom);
+      if (parseTransactionEnd(session.statementOf(request)?.text ?? '') === 'commit') this.#multiplexer.rollBack();
+      return replaceError(engine.exchange([request.type === 'Q' ? FAILING_QUERY : FAILING_MESSAGE]), doom);
     }
     const { locks } = session;
     this.#execution = execution;
-    const answers = session.perform(given, (messages) => engine.exchange(messages));
+    const answers = session.perform(request, (messages) => engine.exchange(messages));
     this.#execution = null;
     if (transaction.terminatesItself) {
       this.#close(session, [TERMINATED]);
@@ -361,41 +363,41 @@ export class Server {
     if (error != null) return replaceError(answers, errorResponse(error.slice(0, 5), error.slice(5)));
     session.locks = locks;
     transaction.sleptUs = 0;
-    transaction.hasCommitted ||= tagsIn(answers).includes('COMMIT') || /\bconcurrently\b/i.test(text);
+    transaction.hasCommitted ||= getCommandTags(answers).includes('COMMIT') || /\bconcurrently\b/i.test(text);
     // Outside of a transaction block, a procedure may have committed a part of its work.
     transaction.hasCommitted ||= !transaction.hasBegun && /^\s*(?:call\b|do\b.*\bcommit\b)/is.test(text);
-    this.#block(execution, given);
+    this.#block(execution, request);
     return null;
   }
 
-  /** Inspects a statement before it runs. */
-  #prepareFor(transaction: Transaction, statement: Statement, { did }: Received): void {
-    const refused = findUnsupported(statement.text, this.#multiplexer.hasGuards);
-    if (refused !== undefined) {
-      this.#failNotSimulated(refused, ONE_SESSION);
+  /** Runs before a statement: rejects unsupported features, and injects a pending lost-commit fault. */
+  #beforeStatement(transaction: Transaction, statement: Statement, { did }: Received): void {
+    const unsupported = findUnsupported(statement.text, this.#multiplexer.hasGuards);
+    if (unsupported !== undefined) {
+      this.#failNotSimulated(unsupported, SHARED_SESSION_REASON);
       return this.#close(transaction.session, null);
     }
-    transaction.commits = commitsIn(statement.text, transaction.status !== 'I' || transaction.hasBegun);
-    if (!transaction.commits || this.#cut !== 'before') return;
+    transaction.commits = willCommit(statement.text, transaction.status !== 'I' || transaction.hasBegun);
+    if (!transaction.commits || this.#pendingCommitFault !== 'before') return;
     did?.({ ...toStoryAction(statement, []), error: 'a lost connection' });
-    this.#cutCommit(transaction.session, 'before');
+    this.#injectLostCommit(transaction.session, 'before');
   }
 
-  /** Inspects a statement's effects on the session. */
-  #examine(transaction: Transaction, { text }: Statement, answers: readonly Message[]): void {
+  /** Runs after a statement: records its effects on the session, and rejects unsupported features. */
+  #afterStatement(transaction: Transaction, { text }: Statement, answers: readonly Message[]): void {
     const database = this.#database;
-    const tags = tagsIn(answers);
-    const refused = tags.find((tag) => UNSUPPORTED_TAGS.test(tag));
-    if (refused !== undefined) this.#failNotSimulated(`\`${refused}\``, ONE_SESSION);
+    const tags = getCommandTags(answers);
+    const unsupported = tags.find((tag) => UNSUPPORTED_TAGS.test(tag));
+    if (unsupported !== undefined) this.#failNotSimulated(`\`${unsupported}\``, SHARED_SESSION_REASON);
     if (database.engine.loadedLate) {
       this.#failNotSimulated(`The library that \`${text}\` needs`, 'it is not among the `extensions` of `postgres(…)`');
     }
     const error = answers.find(({ type }) => type === 'E');
     if (
       transaction.session.wasDisplaced &&
-      /^(?:currval|lastval).* not yet defined/.test((error && fieldsOf(error)['M']) ?? '')
+      /^(?:currval|lastval).* not yet defined/.test((error && parseErrorFields(error)['M']) ?? '')
     ) {
-      this.#failNotSimulated('`currval` or `lastval` outside of the transaction of `nextval`', ONE_SESSION);
+      this.#failNotSimulated('`currval` or `lastval` outside of the transaction of `nextval`', SHARED_SESSION_REASON);
     }
     transaction.trackLocks(text, tags, error !== undefined);
     if (tags.length === 0) return;
@@ -405,7 +407,7 @@ export class Server {
     const sets = tags.some((tag) => /^(?:RE)?SET$/.test(tag)) && /set\s+(?!local\b|transaction\b)/i.test(text);
     if (sets || database.hidesSet) {
       transaction.changesSettings = true;
-      for (const name of customNamesIn(text)) database.customNames.add(name);
+      for (const name of findCustomSettingNames(text)) database.customNames.add(name);
     }
     this.#mayHaveLeftovers ||= /\b(?:temp|temporary|pg_temp|hold)\b/i.test(text);
     if (tags.some((tag) => tag.endsWith('LISTEN'))) transaction.channels = channelsAfter(transaction.channels, text);
@@ -420,7 +422,7 @@ export class Server {
       session.channels = transaction.channels;
       // The engine listens on the channels of all connections.
       const channels = [...this.#sessions].flatMap((each) => [...each.channels]);
-      this.#rows(channels.map((channel) => `listen ${identifier(channel)}`).join(';'));
+      this.#query(channels.map((channel) => `listen ${identifier(channel)}`).join(';'));
     }
     if (transaction.changesSettings) {
       session.settings.read(this.#database.customNames);
@@ -437,36 +439,39 @@ export class Server {
     }
   }
 
-  #cutCommit(session: Session, moment: CommitMoment): void {
-    this.#cut = null;
+  #injectLostCommit(session: Session, moment: CommitMoment): void {
+    this.#pendingCommitFault = null;
     this.#host.mark(`a connection that is lost ${moment} its commit takes effect`);
     this.#close(session, null);
   }
 
-  #limitIdleness(session: Session): void {
+  #startIdleTimeout(session: Session): void {
     const limitMs = Number(session.settings.get('idle_in_transaction_session_timeout'));
     if (!(limitMs > 0) || session.inbox.length > 0 || session.isClosed) return;
     const error = fatal('25P03', 'terminating connection due to idle-in-transaction timeout');
-    session.cancelLimit = this.#later(1_000 * limitMs, () => this.#close(session, [error]));
+    session.cancelLimit = this.#schedule(1_000 * limitMs, () => this.#close(session, [error]));
   }
 
   // ── Waits for locks ─────────────────────────────────────────────────────────────────────────────────────────────
 
-  /** The engine cannot stop within a statement. So the statement has been cancelled, and is retried after the wait. */
-  #block({ transaction, blocked }: Execution, given: Received): void {
+  /**
+   * Starts a lock wait. The engine cannot pause mid-statement, so the statement was cancelled and is retried
+   * afterwards.
+   */
+  #block({ transaction, blocked }: Execution, request: Received): void {
     const { session } = transaction;
     const { awaited } = this.#database.engine;
-    const statement = session.statementOf(given) ?? { text: 'COMMIT', values: [] };
+    const statement = session.statementOf(request) ?? { text: 'COMMIT', values: [] };
     const timeouts = this.#suspend(transaction, statement.text);
     if (session.isClosed) return;
-    session.inbox.unshift(given);
+    session.inbox.unshift(request);
     session.pause = 'lock';
     session.flush();
     if (session.wait === null) {
-      given.did?.({ ...toStoryAction(statement, []), result: 'nothing yet: the lock is taken' });
+      request.did?.({ ...toStoryAction(statement, []), result: 'nothing yet: the lock is taken' });
       const limit = waitLimit(blocked?.timeouts ?? timeouts);
       const cancelTimers =
-        limit === null ? [] : [this.#later(1_000 * limit.ms, () => this.#endWait(session, limit.error))];
+        limit === null ? [] : [this.#schedule(1_000 * limit.ms, () => this.#endWait(session, limit.error))];
       session.wait = { holders: () => [], error: null, cancelTimers };
     }
     if (blocked !== null) session.wait.holders = () => advisoryHolders(this.#sessions, blocked.lock, session);
@@ -476,14 +481,14 @@ export class Server {
         .map((holder) => holder.session)
         .filter((holder) => holder !== session);
       if (holders.length === 0) {
-        this.#failNotSimulated('A wait for this kind of lock', ONE_SESSION);
+        this.#failNotSimulated('A wait for this kind of lock', SHARED_SESSION_REASON);
         return this.#close(session, null);
       }
       const releases = holders.map((holder) => holder.releases);
       session.wait.holders = () => holders.filter((it, at) => !it.isClosed && it.releases === releases[at]);
     }
     const checkDeadlock = (): void => void (isDeadlocked(session) && this.#endWait(session, DEADLOCK));
-    session.wait.cancelTimers.push(this.#later(DEADLOCK_TIMEOUT_US, checkDeadlock));
+    session.wait.cancelTimers.push(this.#schedule(DEADLOCK_TIMEOUT_US, checkDeadlock));
   }
 
   #endWait(session: Session, error: string | null): void {
@@ -502,16 +507,16 @@ export class Server {
     return this.#clockUs + (this.#execution?.transaction.sleptUs ?? 0);
   }
 
-  #rows(sql: string): (string | null)[][] {
-    return rowsOf(this.#database.engine, sql);
+  #query(sql: string): (string | null)[][] {
+    return queryRows(this.#database.engine, sql);
   }
 
   /** Returns a counter that each writing transaction increments. */
-  #written(): string {
-    return String(this.#rows('select pg_snapshot_xmax(pg_current_snapshot())'));
+  #countWriteTransactions(): string {
+    return String(this.#query('select pg_snapshot_xmax(pg_current_snapshot())'));
   }
 
-  #later(afterUs: number, act: () => void): () => void {
+  #schedule(afterUs: number, act: () => void): () => void {
     return this.#host.setTimer(Math.ceil(afterUs), () => {
       act();
       this.#work();
@@ -523,7 +528,7 @@ export class Server {
   }
 }
 
-function taped<Value>(tape: Value[] | undefined, value: Value): Value {
+function recordOnTape<Value>(tape: Value[] | undefined, value: Value): Value {
   tape?.push(value);
   return value;
 }

@@ -1,7 +1,7 @@
-/** One connection: its socket, the messages that wait for the engine, and what PostgreSQL keeps for a session. */
+/** One connection: its socket, its pending messages and its PostgreSQL session state. */
 import type { Socket } from 'node:net';
 import type { ReportAction } from '../../runtime/host.ts';
-import { bytesOf, fieldsOf, type Message, message, parseMessages, parseValues, readCString } from './messages.ts';
+import { encodeMessages, parseErrorFields, type Message, message, parseMessages, parseValues, readCString } from './messages.ts';
 import type { Settings } from './settings.ts';
 
 /** A statement as the program sent it. */
@@ -10,7 +10,7 @@ export interface Statement {
   readonly values: readonly (Buffer | null)[];
 }
 
-/** A message from the client. `did` reports actions at the source line that sent it. */
+/** A message from the client, with a callback that reports story actions at the source line that sent it. */
 export interface Received extends Message {
   readonly did: ReportAction | null;
 }
@@ -24,37 +24,37 @@ export interface Lock {
 
 /** A statement that waits for a lock. Its transaction is suspended, and the statement is retried. */
 export interface Wait {
-  /** Returns the connections that it waits for. It is retried when there are none. */
+  /** Returns the connections that block the statement. The statement is retried when there are none. */
   holders: () => readonly Session[];
   /** The error with which the wait ends after a timeout, a cancel request or a deadlock. */
   error: string | null;
   readonly cancelTimers: (() => void)[];
 }
 
-const TOLD_ROWS = 3;
+const MAX_STORY_ROWS = 3;
 
 export class Session {
   readonly pid: number;
   readonly settings: Settings;
   /** The messages that the engine has not processed yet. */
   inbox: Received[] = [];
-  /** The advisory locks that it holds, each as often as it was taken. */
+  /** The advisory locks held, with one entry per acquisition. */
   locks: readonly Lock[] = [];
   channels: ReadonlySet<string> = new Set();
   wait: Wait | null = null;
   /** Why the session accepts no messages now, or null. */
   pause: 'commit' | 'sleep' | 'lock' | null = null;
-  /** Whether another connection has used the engine since this one began to. */
+  /** Whether another connection has used the engine since this connection first used it. */
   wasDisplaced = false;
   isClosed = false;
-  /** Counts the times that it has released row or table locks. */
+  /** How many times the session has released row or table locks. */
   releases = 0;
   /** Cancels the timer for `idle_in_transaction_session_timeout`. */
   cancelLimit: (() => void) | null = null;
   readonly #socket: Socket;
   #unread: Buffer = Buffer.alloc(0);
   #outbox: Message[] = [];
-  /** The `Parse` messages of the prepared statements from the text on, by the program's names. */
+  /** The body of each prepared statement's `Parse` message, without the name, keyed by the program's statement name. */
   readonly #definitions = new Map<string, Buffer>();
   /** The program's statement names. In the engine, each is named after the connection and its index in this list. */
   readonly #names: string[] = [];
@@ -77,22 +77,24 @@ export class Session {
   }
 
   flush(): void {
-    if (this.#outbox.length > 0 && !this.isClosed) this.#socket.write(bytesOf(this.#outbox));
+    if (this.#outbox.length > 0 && !this.isClosed) this.#socket.write(encodeMessages(this.#outbox));
     this.#outbox = [];
   }
 
-  /** Ends the connection after these last messages. With null it is reset, and unsent answers are lost. */
+  /**
+   * Sends the final messages and closes the connection. With null, resets the connection and drops unsent responses.
+   */
   close(last: readonly Message[] | null): void {
     this.isClosed = true;
     this.clearWait();
     this.cancelLimit?.();
     if (this.#socket.destroyed) return;
     if (last === null) this.#socket.resetAndDestroy();
-    else this.#socket.end(bytesOf([...this.#outbox, ...last]));
+    else this.#socket.end(encodeMessages([...this.#outbox, ...last]));
   }
 
   /**
-   * Whether the client waits for answers. Messages before a `Sync` or `Flush` wait for it, so that they run together.
+   * Whether the client is waiting for responses. Messages are buffered until a `Sync` or `Flush`, so they run together.
    */
   get hasRequest(): boolean {
     return this.inbox.some(({ type }) => !'PBDEC'.includes(type));
@@ -103,17 +105,19 @@ export class Session {
     this.wait = null;
   }
 
-  /** Releases what ends with a transaction, or with its failure. */
+  /** Releases the locks that end when a transaction finishes or fails. */
   releaseTransactionLocks(): void {
     this.locks = this.locks.filter(({ scope }) => scope === 'session');
     this.releases++;
   }
 
-  /** Returns the SQL of the messages that it has sent up to the next `ReadyForQuery`, and whether they include that. */
+  /**
+   * Returns the SQL of the pending messages up to the next `Query` or `Sync`, and whether such a message has arrived.
+   */
   upcoming(): { readonly texts: string[]; readonly isSynced: boolean } {
     const end = this.inbox.findIndex(({ type }) => type === 'Q' || type === 'S');
     const messages = end < 0 ? this.inbox : this.inbox.slice(0, end + 1);
-    // A `Bind` or `Execute` after a `Parse` refers to what that defines, which `statementOf` does not know yet.
+    // A `Bind` or `Execute` may refer to a pending `Parse`, whose statement `statementOf` does not know yet.
     const parsed = new Set<string>();
     const texts = messages.flatMap((each, at) => {
       const [name, rest] = readCString(each.body);
@@ -145,42 +149,42 @@ export class Session {
   }
 
   /**
-   * Lets the engine handle a message, under names of statements that no other connection has. The unnamed statement
-   * gets a name, too, because it must outlive the transactions of others.
+   * Sends a message to the engine, rewriting statement names to be unique per connection. The unnamed statement also
+   * gets a name, because it must survive other connections' transactions.
    */
   perform(given: Message, send: (messages: readonly Message[]) => Message[]): Message[] {
     const { type, body } = given;
     const [first, rest] = readCString(body);
     let answers: Message[];
     if (type === 'P') {
-      if (first === '') send([this.#closing('')]);
-      answers = send([message(type, this.#nameOf(first), rest)]);
+      if (first === '') send([this.#createCloseMessage('')]);
+      answers = send([message(type, this.#getEngineName(first), rest)]);
       if (answers.some((answer) => answer.type === '1')) this.#definitions.set(first, rest);
     } else if (type === 'B') {
       const [name, values] = readCString(rest);
       this.#portals.set(first, this.statementOf(given) as Statement);
-      answers = send([message(type, first, this.#nameOf(name), values)]);
+      answers = send([message(type, first, this.#getEngineName(name), values)]);
     } else if ((type === 'D' || type === 'C') && first.startsWith('S')) {
-      answers = send([message(type, `S${this.#nameOf(first.slice(1))}`)]);
+      answers = send([message(type, `S${this.#getEngineName(first.slice(1))}`)]);
     } else answers = send([given]);
-    return answers.map((answer) => (answer.type === 'E' ? this.#withOwnNames(answer) : answer));
+    return answers.map((answer) => (answer.type === 'E' ? this.#restoreClientNames(answer) : answer));
   }
 
-  /** Returns the messages that remove its prepared statements. */
+  /** Returns the messages that close this session's prepared statements. */
   unprepare(): Message[] {
-    return this.#names.map((name) => this.#closing(name));
+    return this.#names.map((name) => this.#createCloseMessage(name));
   }
 
-  #closing(name: string): Message {
-    return message('C', `S${this.#nameOf(name)}`);
+  #createCloseMessage(name: string): Message {
+    return message('C', `S${this.#getEngineName(name)}`);
   }
 
-  #nameOf(name: string): string {
+  #getEngineName(name: string): string {
     if (!this.#names.includes(name)) this.#names.push(name);
     return `polder_${this.pid}_${this.#names.indexOf(name)}`;
   }
 
-  #withOwnNames({ type, body }: Message): Message {
+  #restoreClientNames({ type, body }: Message): Message {
     const own = body.toString().replace(/"polder_\d+_(\d+)"/g, (_, at) => `"${this.#names[Number(at)]}"`);
     return { type, body: Buffer.from(own) };
   }
@@ -191,18 +195,18 @@ export function toStoryAction({ text, values }: Statement, answers: readonly Mes
   const valueText = (value: Buffer | null): string => value?.toString() ?? 'null';
   const given = values.map((value, at) => `$${at + 1} = ${valueText(value)}`).join(', ');
   const data = `${text.replace(/\s+/g, ' ').trim()}${given === '' ? '' : ` with ${given}`}`;
-  const deed = { type: 'command', target: 'PostgreSQL', data } as const;
+  const action = { type: 'command', target: 'PostgreSQL', data } as const;
   const error = answers.find(({ type }) => type === 'E');
-  if (error !== undefined) return { ...deed, error: `${fieldsOf(error)['C']} ${fieldsOf(error)['M']}` };
+  if (error !== undefined) return { ...action, error: `${parseErrorFields(error)['C']} ${parseErrorFields(error)['M']}` };
   const rows = answers.filter(({ type }) => type === 'D');
-  const shown = rows.slice(0, TOLD_ROWS).map(({ body }) => `(${parseValues(body).map(valueText).join(', ')})`);
-  if (rows.length > TOLD_ROWS) shown.push(`and ${rows.length - TOLD_ROWS} more rows`);
-  const tag = tagsIn(answers).at(-1) ?? '';
-  if (rows.length > 0) return { ...deed, result: shown.join(' ') };
-  return tag === data.toUpperCase() ? deed : { ...deed, result: tag === 'SELECT 0' ? 'no rows' : tag };
+  const shown = rows.slice(0, MAX_STORY_ROWS).map(({ body }) => `(${parseValues(body).map(valueText).join(', ')})`);
+  if (rows.length > MAX_STORY_ROWS) shown.push(`and ${rows.length - MAX_STORY_ROWS} more rows`);
+  const tag = getCommandTags(answers).at(-1) ?? '';
+  if (rows.length > 0) return { ...action, result: shown.join(' ') };
+  return tag === data.toUpperCase() ? action : { ...action, result: tag === 'SELECT 0' ? 'no rows' : tag };
 }
 
 /** Returns the command tags of the completed statements, such as `INSERT 0 1`. */
-export function tagsIn(answers: readonly Message[]): string[] {
+export function getCommandTags(answers: readonly Message[]): string[] {
   return answers.filter(({ type }) => type === 'C').map(({ body }) => readCString(body)[0]);
 }

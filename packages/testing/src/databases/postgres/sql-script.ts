@@ -37,7 +37,7 @@ export function splitStatements(script: string): ScriptStatement[] {
     } else if (token.startsWith('\\') && text === '') {
       statements.push({ text: token.trimEnd(), offset });
     } else if (token !== ';' || depth > 0) {
-      depth += nestingOf(token, text);
+      depth += getDepthChange(token, text);
       text += token;
     } else if (text !== '') {
       const copy = COPY_FROM_STDIN.test(text) ? readCopyData(script, at) : null;
@@ -48,20 +48,23 @@ export function splitStatements(script: string): ScriptStatement[] {
   return text === '' ? statements : [...statements, { text: text.trimEnd(), offset }];
 }
 
-/** A semicolon ends no statement inside parentheses or of the `BEGIN ATOMIC … END` of a routine. */
-function nestingOf(token: string, before: string): number {
+/**
+ * Returns the token's change in nesting depth. Semicolons inside parentheses or a routine's `BEGIN ATOMIC … END` do not
+ * end a statement.
+ */
+function getDepthChange(token: string, before: string): number {
   if (token === '(' || token === ')') return token === '(' ? 1 : -1;
   if (!/^(?:atomic|case|end)$/i.test(token) || !ROUTINE.test(before)) return 0;
   if (/^atomic$/i.test(token)) return /\bbegin\s+$/i.test(before) ? 1 : 0;
   return /^end$/i.test(token) ? -1 : 1;
 }
 
-/** Block comments nest. */
+/** Returns the offset after a block comment. Block comments can be nested. */
 function endOfComment(script: string, start: number): number {
   let depth = 0;
-  for (const { 0: mark, index } of script.slice(start).matchAll(/\/\*|\*\//g)) {
-    depth += mark === '/*' ? 1 : -1;
-    if (depth === 0) return start + index + mark.length;
+  for (const { 0: delimiter, index } of script.slice(start).matchAll(/\/\*|\*\//g)) {
+    depth += delimiter === '/*' ? 1 : -1;
+    if (depth === 0) return start + index + delimiter.length;
   }
   return script.length;
 }

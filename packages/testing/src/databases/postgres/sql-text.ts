@@ -5,8 +5,8 @@ const COMMENTS = /--.*|\/\*[\s\S]*?\*\//g;
 const LISTEN = /(?:^|;)\s*(un)?listen\s+(?:"((?:[^"]|"")+)"|([^\s;]+))/gi;
 
 /**
- * Statements that cannot work with one session. The system views show no other connections, which is correct for
- * queries about running transactions, and wrong for others.
+ * Statements that cannot work on a single shared session. The system views show no other connections, which gives
+ * correct results only for queries about running transactions.
  */
 const UNSUPPORTED: Readonly<Record<string, RegExp>> = {
   '`COPY FROM STDIN`': /(?:^|;)\s*copy\b[^;]*\bfrom\s+stdin\b/i,
@@ -20,7 +20,7 @@ const UNSUPPORTED: Readonly<Record<string, RegExp>> = {
 /** Returns the name of the unsupported feature that these statements use, if any. */
 export function findUnsupported(sql: string, hasGuards: boolean): string | undefined {
   const bare = sql.replace(COMMENTS, ' ');
-  // It would wait for a safe snapshot, which is no wait for a lock.
+  // A DEFERRABLE transaction would wait for a safe snapshot, and the simulator detects only lock waits.
   if (hasGuards && /^\s*(?:begin|start|set)\b[^;]*(?<!not\s+)\bdeferrable\b/i.test(bare)) {
     return 'A `DEFERRABLE` transaction beside one that stays open';
   }
@@ -28,21 +28,21 @@ export function findUnsupported(sql: string, hasGuards: boolean): string | undef
 }
 
 /** Whether the statements end with a commit, or write outside a transaction. */
-export function commitsIn(sql: string, isInTransaction: boolean): boolean {
+export function willCommit(sql: string, isInTransaction: boolean): boolean {
   const bare = sql.replace(COMMENTS, ' ');
   const isWrite = /^\s*(?:insert|update|delete|merge|call|with\b.*\b(?:insert|update|delete))\b/is.test(bare);
   return /(?:^|;)\s*(?:commit|end)(?:\s+\w+)?[\s;]*$/i.test(bare) || (isWrite && !isInTransaction);
 }
 
-/** Whether this text defines or runs code with a `SET` that outlives the code. No answer would show it. */
+/** Whether the SQL defines or runs a routine or block containing a non-local `SET`, which no response would reveal. */
 export function hidesSet(sql: string): boolean {
   return (
     /\b(?:do|function|procedure)\b/i.test(sql) && /(?:\b(?:begin|then|else|loop)|[;$'])\s*set\s+(?!local\b)/i.test(sql)
   );
 }
 
-/** Returns the names with a dot that the SQL sets. `pg_settings` does not list such settings. */
-export function customNamesIn(sql: string): string[] {
+/** Returns the custom settings (names containing a dot) that the SQL sets. `pg_settings` does not list them. */
+export function findCustomSettingNames(sql: string): string[] {
   return [...sql.matchAll(/\bset\s+(?:session\s+)?("?\w+"?(?:\."?\w+"?)+)/gi)].map(([, name = '']) =>
     name.replaceAll('"', ''),
   );
@@ -80,16 +80,16 @@ export function beginsTransaction(sql: string): boolean {
   return /\b(?:begin|start\s+transaction)\b/i.test(sql);
 }
 
-/** Returns how this statement ends its transaction, if that is all that it does. */
-export function endingOf(sql: string): 'commit' | 'rollback' | null {
+/** Returns the kind of a lone commit or rollback statement, or null for any other SQL. */
+export function parseTransactionEnd(sql: string): 'commit' | 'rollback' | null {
   const [, word] =
     /^\s*(commit|end|rollback|abort)(?:\s+(?:work|transaction))?[\s;]*$/i.exec(sql.replace(COMMENTS, ' ')) ?? [];
   if (word === undefined) return null;
   return /^(?:commit|end)$/i.test(word) ? 'commit' : 'rollback';
 }
 
-/** Returns what a statement does to which savepoint, or null. */
-export function savepointCommandOf(sql: string): { readonly verb: string; readonly name: string } | null {
+/** Parses a `SAVEPOINT`, `RELEASE` or `ROLLBACK TO` statement. Returns null for any other statement. */
+export function parseSavepointCommand(sql: string): { readonly verb: string; readonly name: string } | null {
   const [, verb, quoted, plain = ''] =
     /^(savepoint|release|rollback(?=.*\sto\s))\b.*?(?:"([^"]+)"|([^\s"]+))$/is.exec(sql) ?? [];
   return verb === undefined ? null : { verb: verb.toLowerCase(), name: quoted ?? plain.toLowerCase() };
@@ -114,34 +114,34 @@ export class Routines {
   }
 
   isCalledBy(sql: string): boolean {
-    return this.#calledBy(sql).length > 0;
+    return this.#findCalledRoutines(sql).length > 0;
   }
 
-  /** Whether the statements may write or lock rows. It errs towards true. */
+  /** Whether the statements may write or lock rows. Returns true when in doubt. */
   mayWrite(sql: string): boolean {
     const writes = ({ text }: { text: string }): boolean =>
-      endingOf(text) === null && (!READ.test(text) || WRITE.test(text));
+      parseTransactionEnd(text) === null && (!READ.test(text) || WRITE.test(text));
     return splitStatements(sql).some(writes) || this.isCalledBy(sql);
   }
 
-  /** Whether the statements call a routine that changes its transaction in a way that no lock or write shows. */
+  /** Whether the statements call a routine that runs `SET` or `NOTIFY`, whose effects no lock or write reveals. */
   hasHiddenEffects(sql: string): boolean {
-    return this.#reachedBy(sql).some((text) => /(?:\b(?:begin|then|else|loop)|[;$'])\s*(?:set|notify)\s/i.test(text));
+    return this.#findReachableRoutines(sql).some((text) => /(?:\b(?:begin|then|else|loop)|[;$'])\s*(?:set|notify)\s/i.test(text));
   }
 
-  /** Whether the statements ask for a lock in a way that does not wait for it. */
+  /** Whether the statements try to take a lock without waiting (`NOWAIT`, `SKIP LOCKED`, `pg_try_advisory_*`). */
   probesLocks(sql: string): boolean {
-    return [sql, ...this.#reachedBy(sql)].some((text) => /\b(?:nowait\b|skip\s+locked\b|pg_try_advisory_)/i.test(text));
+    return [sql, ...this.#findReachableRoutines(sql)].some((text) => /\b(?:nowait\b|skip\s+locked\b|pg_try_advisory_)/i.test(text));
   }
 
   /** Returns the definitions of the routines that the statements call, directly or not. */
-  #reachedBy(sql: string): string[] {
-    const reached = new Set(this.#calledBy(sql));
-    for (const definition of reached) for (const next of this.#calledBy(definition)) reached.add(next);
+  #findReachableRoutines(sql: string): string[] {
+    const reached = new Set(this.#findCalledRoutines(sql));
+    for (const definition of reached) for (const next of this.#findCalledRoutines(definition)) reached.add(next);
     return [...reached];
   }
 
-  #calledBy(sql: string): string[] {
+  #findCalledRoutines(sql: string): string[] {
     if (this.#definitions.size === 0) return [];
     return [...sql.matchAll(/([\w$]+)"?\s*\(/g)].flatMap(
       ([, name = '']) => this.#definitions.get(name.toLowerCase()) ?? [],

@@ -9,7 +9,7 @@ export interface StartupHandler {
   onCancel(pid: number): void;
 }
 
-/** A connection whose peer has lost power would hold its locks forever. */
+/** Without TCP keep-alive, a connection whose peer has lost power would hold its locks forever. */
 const KEEP_ALIVE_MS = 1_000;
 const STARTUP = { protocol3: 196_608, cancel: 80_877_102, tls: 80_877_103, kerberos: 80_877_104, maxBytes: 10_000 };
 

@@ -1,22 +1,24 @@
 /** A transaction, or a statement outside one, with the log from which it is replayed after a suspension. */
 import type { Message } from './messages.ts';
-import { type Lock, type Session, tagsIn } from './session.ts';
+import { type Lock, type Session, getCommandTags } from './session.ts';
 import { splitStatements } from './sql-script.ts';
-import { savepointCommandOf } from './sql-text.ts';
+import { parseSavepointCommand } from './sql-text.ts';
 
-/** The clock and random values that the engine consumed for one message. A replay gets the same. */
+/**
+ * A recording of the clock values, random bytes and simulator replies that one message consumed, for use in replays.
+ */
 export interface Tape {
   readonly clockUs: number[];
   readonly randomBytes: number[];
   readonly replies: string[];
-  /** Its calls of `pg_notify`, with their payloads. */
+  /** The message's calls to `pg_notify`, with their payloads. */
   readonly notifications: string[];
 }
 
 /** A message from the client, with its outcome. */
 export interface Step {
   readonly message: Message;
-  /** For `Bind`: the statement's `Parse` message, from the text on. */
+  /** For a `Bind`: the body of the statement's `Parse` message, without the name. */
   readonly definition: Buffer | undefined;
   /** The SQL that the message ran; empty if it ran none. */
   readonly text: string;
@@ -27,10 +29,10 @@ export interface Step {
   readonly effects: readonly string[];
 }
 
-/** A statement of the simulator's own in the log. */
+/** A log entry with a statement that the simulator generated. */
 export interface Directive {
   readonly sql: string;
-  /** `control` stands for steps that were pruned. `rewind` resets sequences and `random()` for the steps after it. */
+  /** `control` replaces pruned steps. `rewind` resets sequences and `random()` for the following steps. */
   readonly kind: 'control' | 'rewind';
 }
 
@@ -47,9 +49,9 @@ export class Transaction {
   readonly session: Session;
   log: LogEntry[] = [];
   readonly notifications: Message[] = [];
-  /** The channels of the connection if the transaction commits. */
+  /** The channels that the connection will listen on if the transaction commits. */
   channels: ReadonlySet<string>;
-  /** As in `ReadyForQuery`: idle, in a transaction, or in one that has failed. */
+  /** The `ReadyForQuery` status: `I` (idle), `T` (in a transaction) or `E` (in a failed transaction). */
   status = 'I';
   /** The value of `now()`. */
   startUs: number | null = null;
@@ -60,21 +62,28 @@ export class Transaction {
   hasFailed = true;
   changesSettings = false;
   terminatesItself = false;
-  /** Whether a statement has begun that commits changes. */
+  /** Whether the current statement commits changes. */
   commits = false;
-  /** The engine's count of writing transactions when this one got the engine, if a commit is to be cut. */
+  /**
+   * The engine's count of write transactions when this transaction acquired it. Set only if a lost-commit fault is
+   * pending.
+   */
   written: string | null = null;
-  /** How long the statements since the last answer have slept. */
+  /** Total `pg_sleep` time since the last response. */
   sleptUs = 0;
-  /** Whether it has committed and gone on, as with `COMMIT AND CHAIN`. Then it cannot be replayed. */
+  /** Whether the transaction has committed and continued, as with `COMMIT AND CHAIN`. If so, it cannot be replayed. */
   hasCommitted = false;
-  /** Whether its reads cannot be pruned from the log, because it has written, locked rows or keeps a snapshot. */
+  /**
+   * Whether its reads must stay in the log, because the transaction has written, has locked rows or holds a snapshot.
+   */
   isPinned = false;
-  /** Which requests have already pre-empted it. Further ones of this kind do not wait for it. */
+  /**
+   * The kind of request that has already pre-empted the transaction. Further requests of that kind do not wait for it.
+   */
   overtakenBy: 'nothing' | 'urgent' | 'all' = 'nothing';
   /** The serialization failure from its replay, which its next statement receives. */
   pendingFailure: Message | null = null;
-  /** The open savepoints, each with the advisory locks that the connection held at it. */
+  /** The open savepoints, each with the advisory locks held when it was created. */
   #savepoints: { readonly name: string; readonly locks: readonly Lock[] }[] = [];
 
   constructor(session: Session) {
@@ -85,7 +94,7 @@ export class Transaction {
   record(step: Step): void {
     this.log.push(step);
     this.startUs ??= step.tape.clockUs[0] ?? null;
-    const tags = tagsIn(step.answers);
+    const tags = getCommandTags(step.answers);
     const last = step.answers.findLast(({ type }) => type === 'C' || type === 'E');
     if (last !== undefined) this.hasFailed = last.type === 'E' || tags.at(-1) === 'ROLLBACK';
     this.status = statusAfter(step) ?? this.status;
@@ -94,11 +103,11 @@ export class Transaction {
     this.isPinned ||= tags.some((tag) => !CONTROL_TAG.test(tag) && !QUERY_TAG.test(tag));
   }
 
-  /** Follows savepoints, because an error or `ROLLBACK TO` releases the locks that were taken after one. */
+  /** Tracks savepoints, because an error or `ROLLBACK TO` releases the locks taken since the savepoint. */
   trackLocks(sql: string, tags: readonly string[], hasError: boolean): void {
     const statements = tags.some((tag) => /^(?:SAVEPOINT|RELEASE|ROLLBACK)$/.test(tag)) ? splitStatements(sql) : [];
     for (const [at, { text }] of statements.entries()) {
-      const command = at < tags.length ? savepointCommandOf(text) : null;
+      const command = at < tags.length ? parseSavepointCommand(text) : null;
       if (command === null) continue;
       const { verb, name } = command;
       const index = this.#savepoints.findLastIndex((savepoint) => savepoint.name === name);
@@ -122,7 +131,7 @@ export class Transaction {
     this.session.releases++;
   }
 
-  /** The index in the log from which on steps have had no `ReadyForQuery` yet. */
+  /** The index of the first log entry after the last `ReadyForQuery`. */
   get unsyncedFrom(): number {
     return 1 + this.log.findLastIndex((entry) => !isStep(entry) || statusAfter(entry) !== undefined);
   }
@@ -133,17 +142,17 @@ export function statusAfter({ answers }: Step): string | undefined {
   return last?.type === 'Z' ? last.body.toString() : undefined;
 }
 
-/** Whether an entry has taken a snapshot or a lock. A statement that failed may have. */
+/** Whether an entry may have taken a snapshot or a lock. This includes failed statements. */
 export function isQuery(entry: LogEntry): boolean {
   if (!isStep(entry)) return false;
-  return entry.answers.some(({ type }) => type === 'E') || tagsIn(entry.answers).some((tag) => !CONTROL_TAG.test(tag));
+  return entry.answers.some(({ type }) => type === 'E') || getCommandTags(entry.answers).some((tag) => !CONTROL_TAG.test(tag));
 }
 
-/** Returns what remains of entries without their queries: `BEGIN`, settings, savepoints and notifications. */
+/** Drops the queries from log entries, keeping only `BEGIN`, settings, savepoints and notifications. */
 export function pruneQueries(entries: readonly LogEntry[]): Directive[] {
   return entries.flatMap((entry): Directive[] => {
     if (!isStep(entry)) return entry.kind === 'control' ? [entry] : [];
-    const tags = tagsIn(entry.answers);
+    const tags = getCommandTags(entry.answers);
     const statements = tags.some((tag) => CONTROL_TAG.test(tag)) ? splitStatements(entry.text) : [];
     const kept = statements.filter((_, at) => CONTROL_TAG.test(tags[at] ?? '')).map(({ text }) => text);
     return [...kept, ...(tags.length > 0 ? entry.effects : [])].map((sql) => ({ sql, kind: 'control' }));
@@ -155,7 +164,7 @@ export function undoneEntries(entries: readonly LogEntry[]): Set<LogEntry> {
   const undone = new Set<LogEntry>();
   const open: { readonly name: string; readonly at: number }[] = [];
   for (const [at, entry] of entries.entries()) {
-    for (const { verb, name } of pruneQueries([entry]).flatMap(({ sql }) => savepointCommandOf(sql) ?? [])) {
+    for (const { verb, name } of pruneQueries([entry]).flatMap(({ sql }) => parseSavepointCommand(sql) ?? [])) {
       const index = open.findLastIndex((savepoint) => savepoint.name === name);
       if (verb === 'savepoint') open.push({ name, at });
       else if (verb === 'release') open.splice(index);

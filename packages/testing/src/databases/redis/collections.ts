@@ -1,20 +1,20 @@
-/** The commands on hashes, lists and sets. */
+/** The hash, list and set commands. */
 import {
   Blocked,
   type Call,
   type Commands,
   failArity,
   failSyntax,
-  float,
-  floatSumOf,
-  integer,
-  long,
-  natural,
-  pairsOf,
-  scanOf,
-  sliceOf,
-  sumOf,
-  timeoutOf,
+  parseDouble,
+  addFloats,
+  parseInteger,
+  parseInt64,
+  parseNonNegative,
+  toPairs,
+  parseScanArguments,
+  toSliceBounds,
+  addInt64,
+  parseTimeout,
 } from './command.ts';
 import { fail, NONE, OK, type Reply } from './resp.ts';
 
@@ -36,8 +36,8 @@ export const HASHES: Commands = {
   hincrby: [
     4,
     (call, key, field, text) => {
-      const step = long(text);
-      const sum = sumOf(long(call.db.read(key, 'hash').get(field) ?? '0', 'hash value is not an integer'), step);
+      const step = parseInt64(text);
+      const sum = addInt64(parseInt64(call.db.read(key, 'hash').get(field) ?? '0', 'hash value is not an integer'), step);
       setFields(call, key, [field, String(sum)]);
       return sum;
     },
@@ -45,10 +45,10 @@ export const HASHES: Commands = {
   hincrbyfloat: [
     4,
     (call, key, field, step) => {
-      if (!Number.isFinite(float(step))) fail('value is NaN or Infinity');
+      if (!Number.isFinite(parseDouble(step))) fail('value is NaN or Infinity');
       const before = call.db.read(key, 'hash').get(field) ?? '0';
-      float(before, 'hash value is not a float');
-      const sum = floatSumOf(before, step);
+      parseDouble(before, 'hash value is not a float');
+      const sum = addFloats(before, step);
       setFields(call, key, [field, sum]);
       return sum;
     },
@@ -56,7 +56,7 @@ export const HASHES: Commands = {
   hscan: [
     -3,
     ({ db }, key, ...args) => {
-      const { matches } = scanOf(args);
+      const { matches } = parseScanArguments(args);
       return ['0', [...db.read(key, 'hash')].filter(([field]) => matches(field)).flat()];
     },
   ],
@@ -66,7 +66,7 @@ function setFields({ db }: Call, key: string, args: readonly string[], command =
   if (args.length % 2 === 1) failArity(command);
   const hash = db.read(key, 'hash');
   const before = hash.size;
-  for (const [field, value] of pairsOf(args)) hash.set(field, value);
+  for (const [field, value] of toPairs(args)) hash.set(field, value);
   db.store(key, 'hash', hash);
   return hash.size - before;
 }
@@ -87,16 +87,16 @@ export const LISTS: Commands = {
   rpush: [-3, (call, key, ...items) => push(call, key, 'right', items)],
   lpushx: [-3, (call, key, ...items) => (call.db.get(key, 'list') ? push(call, key, 'left', items) : 0)],
   rpushx: [-3, (call, key, ...items) => (call.db.get(key, 'list') ? push(call, key, 'right', items) : 0)],
-  lpop: [-2, popping('lpop', 'left')],
-  rpop: [-2, popping('rpop', 'right')],
-  blpop: [-3, waiting('blpop', 'left')],
-  brpop: [-3, waiting('brpop', 'right')],
-  lmove: [5, (call, from, to, out, into) => move(call, from, to, endOf(out), endOf(into))],
+  lpop: [-2, createPopHandler('lpop', 'left')],
+  rpop: [-2, createPopHandler('rpop', 'right')],
+  blpop: [-3, createBlockingPopHandler('blpop', 'left')],
+  brpop: [-3, createBlockingPopHandler('brpop', 'right')],
+  lmove: [5, (call, from, to, out, into) => move(call, from, to, parseListEnd(out), parseListEnd(into))],
   rpoplpush: [3, (call, from, to) => move(call, from, to, 'right', 'left')],
-  blmove: [6, (call, from, to, out, into, time) => move(call, from, to, endOf(out), endOf(into), timeoutOf(time))],
-  brpoplpush: [4, (call, from, to, time) => move(call, from, to, 'right', 'left', timeoutOf(time))],
+  blmove: [6, (call, from, to, out, into, time) => move(call, from, to, parseListEnd(out), parseListEnd(into), parseTimeout(time))],
+  brpoplpush: [4, (call, from, to, time) => move(call, from, to, 'right', 'left', parseTimeout(time))],
   llen: [2, ({ db }, key) => db.read(key, 'list').length],
-  lindex: [3, ({ db }, key, at) => db.get(key, 'list')?.at(integer(at)) ?? null],
+  lindex: [3, ({ db }, key, at) => db.get(key, 'list')?.at(parseInteger(at)) ?? null],
   lrange: [4, range],
   ltrim: [
     4,
@@ -108,7 +108,7 @@ export const LISTS: Commands = {
   lset: [
     4,
     ({ db }, key, index, item) => {
-      const [list, at] = [db.get(key, 'list') ?? fail('no such key'), integer(index)];
+      const [list, at] = [db.get(key, 'list') ?? fail('no such key'), parseInteger(index)];
       if (list.at(at) === undefined) fail('index out of range');
       db.store(key, 'list', list.with(at, item));
       return OK;
@@ -127,8 +127,8 @@ export const LISTS: Commands = {
   lrem: [
     4,
     ({ db }, key, text, item) => {
-      const [count, list] = [integer(text), db.read(key, 'list')];
-      const found = new Set(positionsOf(list, item, count < 0).slice(0, Math.abs(count) || Infinity));
+      const [count, list] = [parseInteger(text), db.read(key, 'list')];
+      const found = new Set(findPositions(list, item, count < 0).slice(0, Math.abs(count) || Infinity));
       const kept = list.filter((_, at) => !found.has(at));
       if (found.size > 0) db.store(key, 'list', kept);
       return found.size;
@@ -137,7 +137,7 @@ export const LISTS: Commands = {
   lpos: [-3, position],
 };
 
-function endOf(text: string): End {
+function parseListEnd(text: string): End {
   const end = text.toLowerCase();
   return end === 'left' || end === 'right' ? end : failSyntax();
 }
@@ -156,18 +156,18 @@ function pop({ db }: Call, key: string, end: End, count: number): string[] {
   return items;
 }
 
-function popping(command: string, end: End): Commands[string][1] {
+function createPopHandler(command: string, end: End): Commands[string][1] {
   return (call, key, ...rest) => {
     if (rest.length > 1) failArity(command);
     if (rest.length === 0) return pop(call, key, end, 1)[0] ?? null;
-    const count = natural(rest[0]);
+    const count = parseNonNegative(rest[0]);
     return call.db.get(key, 'list') === undefined ? NONE : pop(call, key, end, count);
   };
 }
 
-function waiting(command: string, end: End): Commands[string][1] {
+function createBlockingPopHandler(command: string, end: End): Commands[string][1] {
   return (call, ...keys) => {
-    const timeoutMs = timeoutOf(keys.pop());
+    const timeoutMs = parseTimeout(keys.pop());
     const key = keys.find((each) => call.db.get(each, 'list') !== undefined);
     if (key !== undefined) return [key, ...pop(call, key, end, 1)];
     return new Blocked({
@@ -189,7 +189,7 @@ function move(call: Call, from: string, to: string, out: End, into: End, timeout
       : new Blocked({ kind: 'list', keys: [from], timeoutMs, retry, immediateReply: null });
   }
   call.db.get(to, 'list');
-  // The source is stored last, so that a list which is moved to itself keeps its expiry.
+  // Store the source last, so that a list keeps its expiry when it is both source and destination.
   const item = list[out === 'left' ? 'shift' : 'pop']() as string;
   push(call, to, into, [item]);
   call.db.store(from, 'list', list);
@@ -197,22 +197,22 @@ function move(call: Call, from: string, to: string, out: End, into: End, timeout
 }
 
 function range({ db }: Call, key: string, from: string, to: string): string[] {
-  const [first, last, list] = [integer(from), integer(to), db.read(key, 'list')];
-  return list.slice(...sliceOf(first, last, list.length));
+  const [first, last, list] = [parseInteger(from), parseInteger(to), db.read(key, 'list')];
+  return list.slice(...toSliceBounds(first, last, list.length));
 }
 
-function positionsOf(list: readonly string[], item: string, isBackwards: boolean): number[] {
+function findPositions(list: readonly string[], item: string, isBackwards: boolean): number[] {
   const positions = list.flatMap((each, at) => (each === item ? [at] : []));
   return isBackwards ? positions.reverse() : positions;
 }
 
 function position({ db }: Call, key: string, item: string, ...options: string[]): Reply {
-  let [rank, count, most]: [number, number | null, number] = [1, null, 0];
+  let [rank, count, maxLength]: [number, number | null, number] = [1, null, 0];
   while (options.length > 0) {
     const [name, value] = [options.shift()?.toLowerCase(), options.shift()];
-    if (name === 'rank') rank = integer(value);
-    else if (name === 'count') count = natural(value, "COUNT can't be negative");
-    else if (name === 'maxlen') most = natural(value, "MAXLEN can't be negative");
+    if (name === 'rank') rank = parseInteger(value);
+    else if (name === 'count') count = parseNonNegative(value, "COUNT can't be negative");
+    else if (name === 'maxlen') maxLength = parseNonNegative(value, "MAXLEN can't be negative");
     else failSyntax();
     if (rank === 0) {
       fail(
@@ -221,9 +221,9 @@ function position({ db }: Call, key: string, item: string, ...options: string[])
     }
   }
   const list = db.read(key, 'list');
-  const isLookedAt = (at: number): boolean => most === 0 || (rank < 0 ? list.length - 1 - at : at) < most;
-  const found = positionsOf(list, item, rank < 0)
-    .filter(isLookedAt)
+  const isWithinMaxLength = (at: number): boolean => maxLength === 0 || (rank < 0 ? list.length - 1 - at : at) < maxLength;
+  const found = findPositions(list, item, rank < 0)
+    .filter(isWithinMaxLength)
     .slice(Math.abs(rank) - 1);
   return count === null ? (found[0] ?? null) : found.slice(0, count || Infinity);
 }
@@ -242,10 +242,10 @@ export const SETS: Commands = {
   sadd: [-3, addMembers],
   srem: [-3, (call, key, ...members) => removeFrom(call, key, 'set', members)],
   scard: [2, ({ db }, key) => db.read(key, 'set').size],
-  smembers: [2, ({ db }, key) => ({ type: 'set', items: membersOf(db.read(key, 'set')) })],
+  smembers: [2, ({ db }, key) => ({ type: 'set', items: listMembers(db.read(key, 'set')) })],
   sismember: [3, ({ db }, key, member) => Number(db.read(key, 'set').has(member))],
   smismember: [-3, ({ db }, key, ...members) => members.map((member) => Number(db.read(key, 'set').has(member)))],
-  sscan: [-3, ({ db }, key, ...args) => ['0', membersOf(db.read(key, 'set')).filter(scanOf(args).matches)]],
+  sscan: [-3, ({ db }, key, ...args) => ['0', listMembers(db.read(key, 'set')).filter(parseScanArguments(args).matches)]],
   smove: [
     4,
     (call, from, to, member) => {
@@ -261,7 +261,7 @@ export const SETS: Commands = {
     -2,
     (call, key, ...rest) => {
       if (rest.length > 1) failSyntax();
-      const members = drawn(call, key, natural(rest[0] ?? '1'));
+      const members = pickRandomMembers(call, key, parseNonNegative(rest[0] ?? '1'));
       call.logged = ['srem', key, ...members];
       removeFrom(call, key, 'set', members);
       return rest.length === 0 ? (members[0] ?? null) : { type: 'set', items: members };
@@ -271,11 +271,11 @@ export const SETS: Commands = {
     -2,
     (call, key, ...rest) => {
       if (rest.length > 1) failSyntax();
-      const members = drawn(call, key, integer(rest[0] ?? '1'));
+      const members = pickRandomMembers(call, key, parseInteger(rest[0] ?? '1'));
       return rest.length === 0 ? (members[0] ?? null) : members;
     },
   ],
-  ...Object.fromEntries(Object.entries(COMBINATIONS).flatMap(([name, how]) => Object.entries(combining(name, how)))),
+  ...Object.fromEntries(Object.entries(COMBINATIONS).flatMap(([name, how]) => Object.entries(createSetOperation(name, how)))),
 };
 
 function addMembers({ db }: Call, key: string, ...members: string[]): number {
@@ -286,14 +286,14 @@ function addMembers({ db }: Call, key: string, ...members: string[]): number {
   return set.size - before;
 }
 
-/** Redis promises no order, but keeps small sets of integers sorted. */
-function membersOf(set: ReadonlySet<string>): string[] {
+/** Lists a set's members. Redis guarantees no order, but keeps small integer sets sorted. */
+function listMembers(set: ReadonlySet<string>): string[] {
   const members = [...set];
   return members.every((member) => /^-?\d+$/.test(member)) ? members.sort((a, b) => Number(a) - Number(b)) : members;
 }
 
-/** Draws different members, or with a negative count any. */
-function drawn({ db, draw }: Call, key: string, count: number): string[] {
+/** Picks random members: distinct ones for a positive count, and with replacement for a negative count. */
+function pickRandomMembers({ db, draw }: Call, key: string, count: number): string[] {
   const members = [...db.read(key, 'set')];
   const chosen: string[] = [];
   while (chosen.length < Math.abs(count) && members.length > 0) {
@@ -303,7 +303,7 @@ function drawn({ db, draw }: Call, key: string, count: number): string[] {
   return chosen;
 }
 
-function combining(name: string, combine: Combine): Commands {
+function createSetOperation(name: string, combine: Combine): Commands {
   const combined = ({ db }: Call, keys: readonly string[]): Set<string> => {
     const [first = new Set<string>(), ...others] = keys.map((key) => db.read(key, 'set'));
     return new Set(combine(first, others));
@@ -315,7 +315,7 @@ function combining(name: string, combine: Combine): Commands {
     return result.size;
   };
   return {
-    [name]: [-2, (call, ...keys) => ({ type: 'set', items: membersOf(combined(call, keys)) })],
+    [name]: [-2, (call, ...keys) => ({ type: 'set', items: listMembers(combined(call, keys)) })],
     [`${name}store`]: [-3, store],
   };
 }

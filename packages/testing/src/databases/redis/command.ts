@@ -1,4 +1,4 @@
-/** The interface of commands, and parsers for their arguments. Error messages match those of Redis 7.0. */
+/** Types for command handlers, and argument parsers. Error messages match those of Redis 7.0. */
 import { NotSimulated } from '../../node/not-simulated.ts';
 import type { Database, Kind } from './database.ts';
 import { fail, type Reply } from './resp.ts';
@@ -6,10 +6,13 @@ import { fail, type Reply } from './resp.ts';
 /** The context of a data command. */
 export interface Call {
   readonly db: Database;
-  /** The wall clock, which stands still during a script or transaction. */
+  /** The wall-clock time, which is frozen during a script or transaction. */
   readonly nowMs: number;
   readonly draw: (bound: number) => number;
-  /** What the append-only file records if the command changes data. A randomized command must replace it. */
+  /**
+   * The command to write to the append-only file if data changes. A randomized command must substitute a deterministic
+   * one.
+   */
   logged: readonly string[];
 }
 
@@ -17,7 +20,7 @@ export interface Call {
 export class Blocked {
   readonly kind: Kind;
   readonly keys: readonly string[];
-  /** 0: no limit. */
+  /** The timeout in milliseconds, or 0 to wait forever. */
   readonly timeoutMs: number;
   /** Returns the command to try when this key has changed. */
   readonly retry: (key: string) => readonly string[];
@@ -34,8 +37,8 @@ export class Blocked {
 }
 
 /**
- * Commands by their names in lower case. The arity counts the name, and a negative one is a minimum. A command must
- * throw before it changes anything.
+ * Command handlers by lower-case name. As in Redis, the arity includes the command name, and a negative arity means "at
+ * least". A handler may throw only before it has changed anything.
  */
 export type Commands<Context = Call> = Readonly<
   Record<string, readonly [arity: number, run: (call: Context, ...args: string[]) => Reply | Blocked]>
@@ -49,68 +52,65 @@ export function failArity(name: string): never {
   return fail(`wrong number of arguments for '${name}' command`);
 }
 
-/**
- * Ends the run. If this were an error reply, the program might catch it, and a search would pass without testing
- * anything.
- */
+/** Fails the run. The program could catch an error reply, and the search would then pass without testing anything. */
 export function throwNotSimulated(what: string): never {
   throw new NotSimulated(what, 'the simulated Redis has only what src/databases/README.md of @polder/testing lists');
 }
 
-const NO_INTEGER = 'value is not an integer or out of range';
+const NOT_AN_INTEGER = 'value is not an integer or out of range';
 
-/** Reads an integer of 64 bits. */
-export function long(text: string | undefined, complaint = NO_INTEGER): bigint {
+/** Parses a signed 64-bit integer. */
+export function parseInt64(text: string | undefined, errorMessage = NOT_AN_INTEGER): bigint {
   if (text === undefined) failSyntax();
-  if (!/^(?:0|-?[1-9]\d{0,18})$/.test(text)) fail(complaint);
+  if (!/^(?:0|-?[1-9]\d{0,18})$/.test(text)) fail(errorMessage);
   const value = BigInt(text);
-  return BigInt.asIntN(64, value) === value ? value : fail(complaint);
+  return BigInt.asIntN(64, value) === value ? value : fail(errorMessage);
 }
 
-export function integer(text: string | undefined, complaint?: string): number {
-  return Number(long(text, complaint));
+export function parseInteger(text: string | undefined, errorMessage?: string): number {
+  return Number(parseInt64(text, errorMessage));
 }
 
-export function natural(text: string | undefined, complaint = 'value is out of range, must be positive'): number {
-  const value = integer(text, complaint);
-  return value < 0 ? fail(complaint) : value;
+export function parseNonNegative(text: string | undefined, errorMessage = 'value is out of range, must be positive'): number {
+  const value = parseInteger(text, errorMessage);
+  return value < 0 ? fail(errorMessage) : value;
 }
 
 const DECIMAL = /^([+-]?)(?=\.?\d)(\d*)\.?(\d*)(?:e([+-]?\d+))?$/i;
 
-export function float(text: string | undefined, complaint = 'value is not a valid float'): number {
+export function parseDouble(text: string | undefined, errorMessage = 'value is not a valid float'): number {
   if (text === undefined) failSyntax();
   if (/^[+-]?inf(?:inity)?$/i.test(text)) return text.startsWith('-') ? -Infinity : Infinity;
-  return DECIMAL.test(text) && Number.isFinite(Number(text)) ? Number(text) : fail(complaint);
+  return DECIMAL.test(text) && Number.isFinite(Number(text)) ? Number(text) : fail(errorMessage);
 }
 
-/** Reads the seconds of a blocking command, and returns milliseconds. */
-export function timeoutOf(text: string | undefined): number {
-  const seconds = float(text, 'timeout is not a float or out of range');
+/** Parses a blocking command's timeout in seconds, and returns milliseconds. */
+export function parseTimeout(text: string | undefined): number {
+  const seconds = parseDouble(text, 'timeout is not a float or out of range');
   return seconds < 0 ? fail('timeout is negative') : Math.ceil(1_000 * seconds);
 }
 
-export function sumOf(a: bigint, b: bigint): bigint {
+export function addInt64(a: bigint, b: bigint): bigint {
   return BigInt.asIntN(64, a + b) === a + b ? a + b : fail('increment or decrement would overflow');
 }
 
-/** Bits after the point in `floatSumOf`. */
-const POINT = 256n;
+/** The number of fractional bits in fixed-point numbers. */
+const FRACTION_BITS = 256n;
 
-/** Adds as Redis does on x86: with a mantissa of 64 bits, and to 17 decimals. So 0.1 and 0.2 make 0.3. */
-export function floatSumOf(a: string, b: string): string {
-  if (!Number.isFinite(float(a) + float(b))) fail('increment would produce NaN or Infinity');
-  const sum = roundToMantissa(fixedPointOf(a) + fixedPointOf(b));
-  const decimals = shiftAndRound((sum < 0n ? -sum : sum) * 10n ** 17n, POINT);
+/** Adds floats as Redis does on x86: with a 64-bit mantissa, rounded to 17 decimals, so that 0.1 + 0.2 gives 0.3. */
+export function addFloats(a: string, b: string): string {
+  if (!Number.isFinite(parseDouble(a) + parseDouble(b))) fail('increment would produce NaN or Infinity');
+  const sum = roundToMantissa(parseFixedPoint(a) + parseFixedPoint(b));
+  const decimals = shiftAndRound((sum < 0n ? -sum : sum) * 10n ** 17n, FRACTION_BITS);
   const figures = String(decimals).padStart(18, '0');
   const sign = sum < 0n && decimals > 0n ? '-' : '';
   return `${sign}${figures.slice(0, -17)}${`.${figures.slice(-17)}`.replace(/\.?0*$/, '')}`;
 }
 
-function fixedPointOf(text: string): bigint {
+function parseFixedPoint(text: string): bigint {
   if (Number(text) === 0) return 0n;
   const [, sign, whole, fraction = '', power = '0'] = DECIMAL.exec(text) ?? [];
-  const [scaled, exponent] = [BigInt(`${whole}${fraction}`) << POINT, BigInt(Number(power) - fraction.length)];
+  const [scaled, exponent] = [BigInt(`${whole}${fraction}`) << FRACTION_BITS, BigInt(Number(power) - fraction.length)];
   const value = roundToMantissa(exponent < 0n ? scaled / 10n ** -exponent : scaled * 10n ** exponent);
   return sign === '-' ? -value : value;
 }
@@ -121,23 +121,23 @@ function roundToMantissa(value: bigint): bigint {
   return excess > 0n ? shiftAndRound(value, excess) << excess : value;
 }
 
-/** Shifts to the right, and rounds a tie to the even result. */
+/** Shifts right, rounding half to even. */
 function shiftAndRound(value: bigint, bits: bigint): bigint {
   return (value + (1n << (bits - 1n)) - 1n + ((value >> bits) & 1n)) >> bits;
 }
 
 /** Turns two inclusive positions, which may count from the end, into the arguments of `slice`. */
-export function sliceOf(first: number, last: number, length: number): [number, number] {
+export function toSliceBounds(first: number, last: number, length: number): [number, number] {
   const start = Math.max(0, first < 0 ? length + first : first);
   return [start, Math.max(start, Math.min(length, (last < 0 ? length + last : last) + 1))];
 }
 
-export function pairsOf<Item>(items: readonly Item[]): [Item, Item][] {
+export function toPairs<Item>(items: readonly Item[]): [Item, Item][] {
   return Array.from({ length: items.length >> 1 }, (_, at) => [items[2 * at] as Item, items[2 * at + 1] as Item]);
 }
 
-/** Returns a test for a pattern with `*`, `?`, `[a-z]` and `\`. */
-export function globOf(pattern: string): (text: string) => boolean {
+/** Compiles a glob pattern with `*`, `?`, `[a-z]` and `\` into a predicate. */
+export function compileGlob(pattern: string): (text: string) => boolean {
   const escaped = (part: string): string =>
     `\\x${part
       .charCodeAt(part.length - 1)
@@ -162,14 +162,14 @@ interface Scan {
 }
 
 /** Parses the arguments of `SCAN` and its variants. Only `SCAN` itself has `TYPE`. */
-export function scanOf([cursor = '', ...options]: readonly string[], hasType = false): Scan {
+export function parseScanArguments([cursor = '', ...options]: readonly string[], hasType = false): Scan {
   if (!/^\d+$/.test(cursor)) fail('invalid cursor');
   if (options.length % 2 === 1) failSyntax();
   let scan: Scan = { cursor: Number(cursor), count: 10, matches: () => true, kind: null };
-  for (const [name, value] of pairsOf(options)) {
+  for (const [name, value] of toPairs(options)) {
     const option = name.toLowerCase();
-    if (option === 'match') scan = { ...scan, matches: globOf(value) };
-    else if (option === 'count' && integer(value) > 0) scan = { ...scan, count: integer(value) };
+    if (option === 'match') scan = { ...scan, matches: compileGlob(value) };
+    else if (option === 'count' && parseInteger(value) > 0) scan = { ...scan, count: parseInteger(value) };
     else if (option === 'type' && hasType) scan = { ...scan, kind: value.toLowerCase() };
     else failSyntax();
   }

@@ -1,6 +1,4 @@
-/**
- * Debian's Redis and the simulated one must give the same replies, with the same types and the same words in errors.
- */
+/** Checks that the simulated Redis gives the same replies as Debian's Redis, including types and error messages. */
 import { readFileSync } from 'node:fs';
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -11,8 +9,7 @@ import { type Change, COMMANDS } from './server.ts';
 const KINDS = ['s', 'h', 'l', 't', 'z', 'x'];
 
 /**
- * Words in the shapes below that stand for one of several. Each kind of value has keys of its own, and some of all
- * kinds.
+ * The values of each placeholder in the command templates below. Each data type has its own keys; `k` is shared by all.
  */
 const CHOICES: Readonly<Record<string, readonly string[]>> = Object.fromEntries(
   Object.entries({
@@ -26,7 +23,7 @@ const CHOICES: Readonly<Record<string, readonly string[]>> = Object.fromEntries(
     $score: '0 1 (1 2 (2 3 -inf -inf +inf +inf 0.1 x',
     $lex: '- - + + [a (a [c (c [2 x',
     $glob: '* ?1 [a-c] [^s]* \\a h*',
-    // A time that has passed, and some in the year 2100.
+    // A timestamp in the past, and several in the year 2100.
     $at: '1 4102444800 4102444801 4102444802 0 x',
     $atMs: '1 4102444800000 4102444801499 4102444801500 -1',
     $id: '0 1 1-1 2 2-1 3 3-1 4 5-5 6 7 x',
@@ -37,8 +34,8 @@ const CHOICES: Readonly<Record<string, readonly string[]>> = Object.fromEntries(
   }).map(([name, words]) => [name, words.split(' ')]),
 );
 
-/** The shapes of random commands. A part in brackets may be missing. */
-const SHAPES = {
+/** Templates for random commands. Parts in brackets are optional. */
+const COMMAND_TEMPLATES = {
   strings: `GET $s|MGET $any $s|SET $s $word [$if] [GET] [KEEPTTL]|SET $any $word [NX] PXAT $atMs|SET $s $word EXAT $at
     SETNX $s $word|GETSET $s $word|GETDEL $s|GETEX $s [PERSIST] [EXAT $at]|MSET $s $word [$s] [$word]|MSETNX $s $word $s $word
     INCR $s|DECR $s|INCRBY $s $word|DECRBY $s $int|INCRBYFLOAT f $float|APPEND $s $word|STRLEN $s|GETRANGE $s $int $int`,
@@ -68,9 +65,9 @@ const SHAPES = {
 
 const RUNS = Number(process.env['POLDER_REDIS_RUNS'] ?? 20);
 const TRANSACTIONS = 'MULTI|EXEC|EXEC|EXEC|DISCARD|WATCH $any|UNWATCH|GET';
-const CALLED = 'return redis.pcall(unpack(ARGV))';
+const PCALL_SCRIPT = 'return redis.pcall(unpack(ARGV))';
 
-function commandsOf(shapes: string): fc.Arbitrary<string[]> {
+function arbitraryCommand(shapes: string): fc.Arbitrary<string[]> {
   const wordsOf = (text: string): fc.Arbitrary<string[]> =>
     fc.tuple(...text.split(' ').map((word) => fc.constantFrom(...(CHOICES[word] ?? [word]))));
   const partOf = (part: string): fc.Arbitrary<string[]> =>
@@ -79,22 +76,22 @@ function commandsOf(shapes: string): fc.Arbitrary<string[]> {
   return fc.oneof(...all).map((parts) => parts.flat());
 }
 
-/** Sorts what Redis gives in the order of its hash tables. */
-function ordered(words: readonly string[], reply: unknown): unknown {
+/** Sorts replies that Redis returns in hash-table order. */
+function normalizeOrder(words: readonly string[], reply: unknown): unknown {
   const isUnordered = words.some((word) => /^(?:KEYS|SMEMBERS|SUNION|SINTER|SDIFF)$/.test(word));
   return isUnordered && Array.isArray(reply) ? (reply as string[]).toSorted() : reply;
 }
 
-async function repliesOf(line: Line, commands: readonly (readonly string[])[]): Promise<unknown[]> {
-  line.send(...commands);
+async function sendAll(connection: Line, commands: readonly (readonly string[])[]): Promise<unknown[]> {
+  connection.send(...commands);
   const replies: unknown[] = [];
-  for (const words of commands) replies.push([words.join(' '), ordered(words, await line.reply())]);
+  for (const words of commands) replies.push([words.join(' '), normalizeOrder(words, await connection.reply())]);
   return replies;
 }
 
 /**
- * Written cases. A step begins with the number of its connection, or else uses the first. After `&` no reply is read,
- * and `?` reads one. A `PING` in the same write shows that a command with `&` has arrived.
+ * Handwritten cases. A step may start with a connection number (default 1). `&` sends a command without reading its
+ * reply, and `?` reads one reply. A `PING` in the same write confirms that an `&` command has arrived.
  */
 const CASES: Readonly<Record<string, string>> = {
   'the handshake': `PING|PING a|PING a b|ECHO a|CLIENT GETNAME|CLIENT SETNAME a|CLIENT GETNAME|CLIENT SETNAME \x01|HELLO 4|HELLO x
@@ -123,26 +120,26 @@ const CASES: Readonly<Record<string, string>> = {
     EVALSHA 63143b6f8007b98c53ca2149822777b3566f9241 0`,
 };
 
-async function played(side: Side, version: string, steps: string): Promise<unknown[]> {
+async function runSteps(side: Side, version: string, steps: string): Promise<unknown[]> {
   const lines = [side.connect(), side.connect(), side.connect()];
-  for (const line of lines) await repliesOf(line, [['HELLO', version], ['FLUSHALL']]);
+  for (const connection of lines) await sendAll(connection, [['HELLO', version], ['FLUSHALL']]);
   const replies: unknown[] = [];
   const blocked = new Set<Line>();
   for (const step of steps.split(/\||\n +/)) {
     const words = step.split(' ');
-    const line = lines[/^\d/.test(step) ? Number(words.shift()) - 1 : 0] as Line;
-    if (words[0] !== '&') replies.push([step, await (words[0] === '?' ? line.reply() : line.ask(...words))]);
-    else if (blocked.has(line)) line.send(words.slice(1));
+    const connection = lines[/^\d/.test(step) ? Number(words.shift()) - 1 : 0] as Line;
+    if (words[0] !== '&') replies.push([step, await (words[0] === '?' ? connection.reply() : connection.ask(...words))]);
+    else if (blocked.has(connection)) connection.send(words.slice(1));
     else {
-      line.send(['PING'], words.slice(1));
-      await line.reply();
+      connection.send(['PING'], words.slice(1));
+      await connection.reply();
     }
-    blocked[words[0] === '&' ? 'add' : 'delete'](line);
+    blocked[words[0] === '&' ? 'add' : 'delete'](connection);
   }
   return replies;
 }
 
-/** Each gets the key `k` and the arguments `7` and two bytes that are no text. */
+/** Lua scripts, one per line. Each gets the key `k` and two arguments: `7` and a two-byte binary string. */
 const SCRIPTS = String.raw`
 return {1, 2.9, -2.9, 'a', true, false, {KEYS[1], ARGV}, nil, 3}
 return {2^53, 1e18, 0x100000000 * 2097152, tostring(10 / 2), 10 / 4 .. '', 1700000000000 * 0x1000 .. '', tostring(1 % 0 ~= 0)}
@@ -190,35 +187,35 @@ describe.skipIf(!hasRealRedis)("the simulated Redis answers as Debian's redis-se
 
   test.each(Object.entries(CASES))('%s', async (_name, steps) => {
     for (const version of ['2', '3']) {
-      expect(await played(await ownRedis(), version, steps)).toEqual(await played(real, version, steps));
+      expect(await runSteps(await ownRedis(), version, steps)).toEqual(await runSteps(real, version, steps));
     }
   });
 
   test.each(SCRIPTS.trim().split('\n'))('the script %s', async (script) => {
     const commands = [['FLUSHALL'], ['EVAL', script, '1', 'k', '7', '\xff\0'], ['KEYS', '*']];
     const own = await ownRedis();
-    expect(await repliesOf(own.connect(), commands)).toEqual(await repliesOf(real.connect(), commands));
+    expect(await sendAll(own.connect(), commands)).toEqual(await sendAll(real.connect(), commands));
   });
 
-  const everything = Object.values(SHAPES).join('|');
+  const everything = Object.values(COMMAND_TEMPLATES).join('|');
   const inOrder = everything.replace(/\b(?:KEYS|SMEMBERS|SUNION|SINTER|SDIFF) [^|\n]*\|/g, '');
   const mixes: [string, fc.Arbitrary<string[]>][] = [
-    ...Object.entries(SHAPES).map(([name, shapes]): [string, fc.Arbitrary<string[]>] => [
+    ...Object.entries(COMMAND_TEMPLATES).map(([name, shapes]): [string, fc.Arbitrary<string[]>] => [
       `on ${name}`,
-      commandsOf(shapes),
+      arbitraryCommand(shapes),
     ]),
-    ['of all kinds', commandsOf(everything)],
-    ['in transactions', fc.oneof(commandsOf(TRANSACTIONS), commandsOf(inOrder), commandsOf(inOrder))],
-    ['in scripts', commandsOf(everything).map((words) => ['EVAL', CALLED, '0', ...words])],
+    ['of all kinds', arbitraryCommand(everything)],
+    ['in transactions', fc.oneof(arbitraryCommand(TRANSACTIONS), arbitraryCommand(inOrder), arbitraryCommand(inOrder))],
+    ['in scripts', arbitraryCommand(everything).map((words) => ['EVAL', PCALL_SCRIPT, '0', ...words])],
   ];
 
   test.each(mixes)('random commands %s', async (_name, command) => {
-    const line = real.connect();
+    const connection = real.connect();
     const sequences = fc.array(command, { maxLength: 200, size: 'max' });
     const property = fc.asyncProperty(fc.constantFrom('2', '3'), sequences, async (version, sequence) => {
       const [own, commands] = [(await ownRedis()).connect(), [['FLUSHALL'], ...sequence, ['DISCARD'], ['UNWATCH']]];
-      for (const each of [own, line]) await each.ask('HELLO', version);
-      expect(await repliesOf(own, commands)).toEqual(await repliesOf(line, commands));
+      for (const each of [own, connection]) await each.ask('HELLO', version);
+      expect(await sendAll(own, commands)).toEqual(await sendAll(connection, commands));
     });
     await fc.assert(property, { numRuns: RUNS });
   });
@@ -232,10 +229,10 @@ describe.skipIf(!hasRealRedis)("the simulated Redis answers as Debian's redis-se
 
 test('a server that runs the kept changes again has the same data', async () => {
   const drawing = 'SPOP $t|XADD $x * a b|SET $s a PX $count|PEXPIRE $any $count|SELECT 1|SELECT 0|SELECT 0|FLUSHDB';
-  const some = fc.oneof(commandsOf(Object.values(SHAPES).join('|')), commandsOf(`${drawing}|SADD $t $name $name`));
+  const some = fc.oneof(arbitraryCommand(Object.values(COMMAND_TEMPLATES).join('|')), arbitraryCommand(`${drawing}|SADD $t $name $name`));
   const command = fc.oneof(
     some,
-    some.map((words) => ['EVAL', CALLED, '0', ...words]),
+    some.map((words) => ['EVAL', PCALL_SCRIPT, '0', ...words]),
   );
   const readings = 'PEXPIRETIME $|GET $|HGETALL $|LRANGE $ 0 -1|SMEMBERS $|ZRANGE $ 0 -1 WITHSCORES|XRANGE $ - +'.split(
     '|',
@@ -251,14 +248,14 @@ test('a server that runs the kept changes again has the same data', async () => 
       draw: (bound: number) => bound - 1,
       persist: (changes: readonly Change[]) => kept.push(...changes),
     };
-    const line = (await ownRedis(around)).connect();
+    const connection = (await ownRedis(around)).connect();
     for (const words of commands) {
       // The clock also goes back.
       nowMs += words.length % 3 === 0 ? -1 : 2;
-      await line.ask(...words);
+      await connection.ask(...words);
     }
     const again = (await ownRedis({ wallMs: () => nowMs }, [...kept])).connect();
-    expect(await repliesOf(again, dump)).toEqual(await repliesOf(line, dump));
+    expect(await sendAll(again, dump)).toEqual(await sendAll(connection, dump));
   });
   await fc.assert(property, { numRuns: RUNS });
 });

@@ -1,6 +1,6 @@
 /** The libraries that Redis adds to Lua: `cjson`, `cmsgpack` and `bit`. */
 
-import { pairsOf } from './command.ts';
+import { toPairs } from './command.ts';
 import { type Functions, JSON_NULL, LuaError, type LuaValue, type Table, tableOf } from './lua.ts';
 import { numberText } from './resp.ts';
 
@@ -158,7 +158,7 @@ class Unpacker {
   #value(): LuaValue {
     const code = this.#integer(1);
     if (code < 0x80 || code >= 0xe0) return code < 0x80 ? code : code - 0x100;
-    if (code < 0x90) return new Map(pairsOf(this.#values(2 * (code - 0x80))));
+    if (code < 0x90) return new Map(toPairs(this.#values(2 * (code - 0x80))));
     if (code < 0xa0) return tableOf(this.#values(code - 0x90));
     if (code < 0xc0) return this.#take(code - 0xa0).toString('latin1');
     if (code === 0xc0) return null;
@@ -169,6 +169,6 @@ class Unpacker {
     if (code >= 0xd9 && code <= 0xdb) return this.#take(this.#integer(2 ** (code - 0xd9))).toString('latin1');
     if (code < 0xdc) return raise('Bad data format in input.');
     const size = this.#integer(code % 2 === 0 ? 2 : 4);
-    return code < 0xde ? tableOf(this.#values(size)) : new Map(pairsOf(this.#values(2 * size)));
+    return code < 0xde ? tableOf(this.#values(size)) : new Map(toPairs(this.#values(2 * size)));
   }
 }

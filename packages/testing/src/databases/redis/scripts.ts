@@ -1,6 +1,6 @@
 /** `EVAL` and related commands: the scripts' `redis` library, and the conversion between replies and Lua values. */
 import { createHash } from 'node:crypto';
-import { type Commands, failArity, integer, throwNotSimulated } from './command.ts';
+import { type Commands, failArity, parseInteger, throwNotSimulated } from './command.ts';
 import { type Functions, LuaError, type LuaValue, tableOf } from './lua.ts';
 import { LIBRARIES } from './lua-libraries.ts';
 import { fail, numberText, OK, plain, type Reply, ReplyError, status } from './resp.ts';
@@ -36,7 +36,7 @@ function load({ scripts, lua }: SessionCall, source: string): string {
 }
 
 function argumentsOf([count, ...args]: readonly string[]): [keys: string[], values: string[]] {
-  const keys = integer(count);
+  const keys = parseInteger(count);
   if (keys > args.length) fail("Number of keys can't be greater than number of args");
   if (keys < 0) fail("Number of keys can't be negative");
   return [args.slice(0, keys), args.slice(keys)];

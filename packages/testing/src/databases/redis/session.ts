@@ -1,5 +1,5 @@
 /** The state of one connection, and the commands that affect it: the handshake, transactions and subscriptions. */
-import { type Call, type Commands, failArity, globOf, integer, throwNotSimulated } from './command.ts';
+import { type Call, type Commands, failArity, compileGlob, parseInteger, throwNotSimulated } from './command.ts';
 import type { Database } from './database.ts';
 import type { Lua } from './lua.ts';
 import { encode, fail, NONE, OK, type Reply, status, type Version } from './resp.ts';
@@ -86,7 +86,7 @@ export const SERVER: Commands<SessionCall> = {
   select: [
     2,
     ({ session, databases }, text) => {
-      session.database = databases[integer(text)]?.number ?? fail('DB index is out of range');
+      session.database = databases[parseInteger(text)]?.number ?? fail('DB index is out of range');
       return OK;
     },
   ],
@@ -147,7 +147,7 @@ const INFO = [
 ].join('\r\n');
 
 function hello({ session }: SessionCall, ...args: string[]): Reply {
-  const version = integer(
+  const version = parseInteger(
     args.shift() ?? String(session.version),
     'Protocol version is not an integer or out of range',
   );
@@ -238,7 +238,7 @@ function subscribing(
 function publish({ sessions }: SessionCall, channel: string, message: string): number {
   let receivers = 0;
   for (const session of sessions) {
-    const patterns = [...session.patterns].filter((pattern) => globOf(pattern)(channel));
+    const patterns = [...session.patterns].filter((pattern) => compileGlob(pattern)(channel));
     const heads = [...(session.channels.has(channel) ? [['message']] : []), ...patterns.map((it) => ['pmessage', it])];
     for (const head of heads) session.push({ type: 'push', items: [...head, channel, message] });
     receivers += heads.length;

@@ -4,13 +4,13 @@ import {
   type Call,
   type Commands,
   failSyntax,
-  float,
-  integer,
-  natural,
-  pairsOf,
-  scanOf,
-  sliceOf,
-  timeoutOf,
+  parseDouble,
+  parseInteger,
+  parseNonNegative,
+  toPairs,
+  parseScanArguments,
+  toSliceBounds,
+  parseTimeout,
 } from './command.ts';
 import type { Scored, SortedSet } from './database.ts';
 import { double, fail, NONE, numberText, type Reply } from './resp.ts';
@@ -45,7 +45,7 @@ export const SORTED_SETS: Commands = {
   zscan: [
     -3,
     ({ db }, key, ...args) => {
-      const { matches } = scanOf(args);
+      const { matches } = parseScanArguments(args);
       const found = db.read(key, 'zset').order.filter(({ member }) => matches(member));
       return ['0', found.flatMap(({ member, score }) => [member, numberText(score, 17)])];
     },
@@ -79,7 +79,7 @@ function add({ db }: Call, key: string, ...args: string[]): Reply {
     fail('GT, LT, and/or NX options at the same time are not compatible');
   }
   if (flags.has('incr') && args.length > 2) fail('INCR option supports a single increment-element pair');
-  const given = pairsOf(args).map(([score, member]) => [float(score), member] as const);
+  const given = toPairs(args).map(([score, member]) => [parseDouble(score), member] as const);
   const set = db.read(key, 'zset');
   const size = set.scores.size;
   let [changed, last]: [number, Reply] = [0, null];
@@ -127,7 +127,7 @@ function limitOf(by: 'score' | 'lex', text: string, side: 1 | -1): (item: Scored
   const isOpen = text.startsWith('(');
   const admits = <Type>(value: Type, limit: Type): boolean => (value === limit ? !isOpen : value > limit === side > 0);
   if (by === 'score') {
-    const limit = float(text.slice(Number(isOpen)) || '0', 'min or max is not a float');
+    const limit = parseDouble(text.slice(Number(isOpen)) || '0', 'min or max is not a float');
     return ({ score }) => admits(score, limit);
   }
   if (text === '-' || text === '+') return () => (text === '-') === side > 0;
@@ -142,8 +142,8 @@ function between({ db }: Call, key: string, by: By, from: string, to: string, is
     return isReversed ? order.toReversed() : order;
   };
   if (by === 'rank') {
-    const [first, last, all] = [integer(from), integer(to), ordered()];
-    return all.slice(...sliceOf(first, last, all.length));
+    const [first, last, all] = [parseInteger(from), parseInteger(to), ordered()];
+    return all.slice(...toSliceBounds(first, last, all.length));
   }
   const limits = [limitOf(by, from, isReversed ? -1 : 1), limitOf(by, to, isReversed ? 1 : -1)];
   return ordered().filter((item) => limits.every((admits) => admits(item)));
@@ -161,7 +161,7 @@ function ranging(namedBy: By | null, namedReversed: boolean | null): Commands[st
       const option = options.shift()?.toLowerCase();
       if (option === 'withscores') hasScores = true;
       else if (option === 'limit' && options.length > 1)
-        [offset, count] = [integer(options.shift()), integer(options.shift())];
+        [offset, count] = [parseInteger(options.shift()), parseInteger(options.shift())];
       else if (option === 'rev' && isReversed === null) isReversed = true;
       else if (option === 'byscore' && by === null) by = 'score';
       else if (option === 'bylex' && by === null) by = 'lex';
@@ -197,14 +197,14 @@ function pop(call: Call, key: string, isMax: boolean, count: number): [Reply, Re
 function popping(isMax: boolean): Commands[string][1] {
   return (call, key, ...rest) => {
     if (rest.length > 1) failSyntax();
-    const pairs = pop(call, key, isMax, natural(rest[0] ?? '1'));
+    const pairs = pop(call, key, isMax, parseNonNegative(rest[0] ?? '1'));
     return rest.length === 0 ? pairs.flat(1) : { type: 'scores', pairs };
   };
 }
 
 function waiting(command: string, isMax: boolean): Commands[string][1] {
   return (call, ...keys) => {
-    const timeoutMs = timeoutOf(keys.pop());
+    const timeoutMs = parseTimeout(keys.pop());
     const key = keys.find((each) => call.db.get(each, 'zset') !== undefined);
     if (key !== undefined) return [key, ...pop(call, key, isMax, 1).flat(1)];
     return new Blocked({

@@ -1,5 +1,5 @@
 /** The commands on streams, without consumer groups. */
-import { Blocked, type Call, type Commands, failArity, failSyntax, integer } from './command.ts';
+import { Blocked, type Call, type Commands, failArity, failSyntax, parseInteger } from './command.ts';
 import type { Stream, StreamEntry } from './database.ts';
 import { fail, NONE, type Reply } from './resp.ts';
 
@@ -91,7 +91,7 @@ function optionsOf(args: string[]): { readonly trimming: Trimming | null; readon
 }
 
 function notNegative(text: string | undefined, option: string): number {
-  const value = integer(text);
+  const value = parseInteger(text);
   return value < 0 ? fail(`The ${option} argument must be >= 0.`) : value;
 }
 
@@ -126,7 +126,7 @@ function range({ db }: Call, key: string, from: string, to: string, options: str
   const [first, last] = [limitOf(from, true), limitOf(to, false)];
   let count = Infinity;
   while (options.length > 0)
-    count = options.shift()?.toLowerCase() === 'count' ? integer(options.shift()) : failSyntax();
+    count = options.shift()?.toLowerCase() === 'count' ? parseInteger(options.shift()) : failSyntax();
   const stream = db.get(key, 'stream');
   if (stream === undefined) return [];
   const found = stream.entries.filter(({ id }) => id >= first && id <= last);
@@ -136,8 +136,8 @@ function range({ db }: Call, key: string, from: string, to: string, options: str
 function read({ db }: Call, ...args: string[]): Reply | Blocked {
   let [count, timeoutMs]: [number, number | null] = [0, null];
   for (let option = args.shift()?.toLowerCase(); option !== 'streams'; option = args.shift()?.toLowerCase()) {
-    if (option === 'count') count = Math.max(0, integer(args.shift()));
-    else if (option === 'block') timeoutMs = integer(args.shift(), 'timeout is not an integer or out of range');
+    if (option === 'count') count = Math.max(0, parseInteger(args.shift()));
+    else if (option === 'block') timeoutMs = parseInteger(args.shift(), 'timeout is not an integer or out of range');
     else failSyntax();
     if ((timeoutMs ?? 0) < 0) fail('timeout is negative');
   }

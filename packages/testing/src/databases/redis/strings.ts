@@ -4,14 +4,14 @@ import {
   type Commands,
   failArity,
   failSyntax,
-  floatSumOf,
-  globOf,
-  integer,
-  long,
-  pairsOf,
-  scanOf,
-  sliceOf,
-  sumOf,
+  addFloats,
+  compileGlob,
+  parseInteger,
+  parseInt64,
+  toPairs,
+  parseScanArguments,
+  toSliceBounds,
+  addInt64,
 } from './command.ts';
 import type { Entry } from './database.ts';
 import { fail, OK, type Reply, status } from './resp.ts';
@@ -40,17 +40,17 @@ export const STRINGS: Commands = {
   msetnx: [-3, (call, ...args) => Number(setMany(call, 'msetnx', args))],
   incr: [2, (call, key) => add(call, key, 1n)],
   decr: [2, (call, key) => add(call, key, -1n)],
-  incrby: [3, (call, key, step) => add(call, key, long(step))],
-  decrby: [3, (call, key, step) => add(call, key, -long(step))],
-  incrbyfloat: [3, (call, key, step) => update(call, key, floatSumOf(call.db.get(key, 'string') ?? '0', step))],
+  incrby: [3, (call, key, step) => add(call, key, parseInt64(step))],
+  decrby: [3, (call, key, step) => add(call, key, -parseInt64(step))],
+  incrbyfloat: [3, (call, key, step) => update(call, key, addFloats(call.db.get(key, 'string') ?? '0', step))],
   append: [3, (call, key, more) => update(call, key, call.db.read(key, 'string') + more).length],
   strlen: [2, ({ db }, key) => db.read(key, 'string').length],
   getrange: [
     4,
     ({ db }, key, from, to) => {
-      const [first, last, text] = [integer(from), integer(to), db.read(key, 'string')];
+      const [first, last, text] = [parseInteger(from), parseInteger(to), db.read(key, 'string')];
       if (first < 0 && last < first) return '';
-      return text.slice(...sliceOf(first, last < -text.length ? 0 : last, text.length));
+      return text.slice(...toSliceBounds(first, last < -text.length ? 0 : last, text.length));
     },
   ],
 };
@@ -60,7 +60,7 @@ export const KEYS: Commands = {
   unlink: [-2, remove],
   exists: [-2, ({ db }, ...keys) => keys.filter((key) => db.find(key) !== undefined).length],
   type: [2, ({ db }, key) => status(db.find(key)?.kind ?? 'none')],
-  keys: [2, ({ db }, pattern) => db.keys().filter(globOf(pattern))],
+  keys: [2, ({ db }, pattern) => db.keys().filter(compileGlob(pattern))],
   dbsize: [1, ({ db }) => db.keys().length],
   flushdb: [-1, (call) => (remove(call, ...call.db.keys()), OK)],
   scan: [-2, scan],
@@ -93,16 +93,16 @@ function replace({ db }: Call, key: string, value: string, expiresMs: number | n
 }
 
 function add(call: Call, key: string, step: bigint): bigint {
-  return BigInt(update(call, key, String(sumOf(long(call.db.get(key, 'string') ?? '0'), step))));
+  return BigInt(update(call, key, String(addInt64(parseInt64(call.db.get(key, 'string') ?? '0'), step))));
 }
 
 function timeOf({ nowMs }: Call, unit: string, text: string, command: string): number {
-  const time = long(text) * (unit.startsWith('e') ? 1_000n : 1n) + BigInt(unit.endsWith('at') ? 0 : nowMs);
+  const time = parseInt64(text) * (unit.startsWith('e') ? 1_000n : 1n) + BigInt(unit.endsWith('at') ? 0 : nowMs);
   return BigInt.asIntN(64, time) === time ? Number(time) : fail(`invalid expire time in '${command}' command`);
 }
 
 function futureOf(call: Call, unit: string, text: string, command: string): number {
-  return long(text) > 0n ? timeOf(call, unit, text, command) : fail(`invalid expire time in '${command}' command`);
+  return parseInt64(text) > 0n ? timeOf(call, unit, text, command) : fail(`invalid expire time in '${command}' command`);
 }
 
 /** Reads options, of which at most one may come from each group. A unit of time takes the next word as its value. */
@@ -144,7 +144,7 @@ function getAndExpire(call: Call, key: string, ...words: string[]): Reply {
 
 function setMany(call: Call, name: 'mset' | 'msetnx', args: readonly string[]): boolean {
   if (args.length % 2 === 1) failArity(name);
-  const pairs = pairsOf(args);
+  const pairs = toPairs(args);
   if (name === 'msetnx' && pairs.some(([key]) => call.db.find(key) !== undefined)) return false;
   for (const [key, value] of pairs) replace(call, key, value, null);
   return true;
@@ -155,7 +155,7 @@ function remove({ db }: Call, ...keys: string[]): number {
 }
 
 function scan({ db }: Call, ...args: string[]): Reply {
-  const { cursor, count, matches, kind } = scanOf(args, true);
+  const { cursor, count, matches, kind } = parseScanArguments(args, true);
   const entryOf = (key: string): Entry => db.find(key) as Entry;
   const rest = db.keys().filter((key) => entryOf(key).serial >= cursor);
   const next = rest[count];
