@@ -11,11 +11,11 @@ export class KeyValue {
     this.#service = service;
   }
 
-  async read<T>(key: string, otherwise: T): Promise<T> {
+  async read<T>(key: string, fallback: T): Promise<T> {
     try {
       return (await this.#node.rpc(this.#service, { type: 'read', key }))['value'] as T;
     } catch (error) {
-      if (error instanceof RpcError && error.code === ErrorCode.keyDoesNotExist) return otherwise;
+      if (error instanceof RpcError && error.code === ErrorCode.keyDoesNotExist) return fallback;
       throw error;
     }
   }

@@ -5,7 +5,7 @@ export interface Body {
   readonly type: string;
   readonly msg_id?: number;
   readonly in_reply_to?: number;
-  // What else is in a message is known to its handler only.
+  // The other fields depend on the message type.
   // oxlint-disable-next-line typescript/no-explicit-any
   readonly [field: string]: any;
 }
@@ -37,7 +37,7 @@ export function isDefinite(code: number): boolean {
 export class RpcError extends Error {
   override readonly name = 'RpcError';
   readonly code: number;
-  /** The node that the client should ask instead, or null. */
+  /** The node that the client should be redirected to, or null. */
   readonly ask: string | null;
 
   constructor(code: number, text: string, ask: string | null = null) {

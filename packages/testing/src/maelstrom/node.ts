@@ -22,7 +22,7 @@ export interface Node {
    * error reply. The handler for `init` is called at startup.
    */
   on(type: string, handler: Handler): this;
-  /** Sends a message to another node, which may never arrive. */
+  /** Sends a message to another node. Delivery is not guaranteed. */
   send(dest: string, body: Body): void;
   /** Sends a request and waits for the reply. Throws an `RpcError` with the reply's code, or with code 0 on timeout. */
   rpc(dest: string, body: Body, timeoutMs?: number): Promise<Body>;
@@ -35,7 +35,7 @@ export interface Node {
   wallMs(): number;
   /** Returns a random integer from 0 to `bound` - 1. */
   draw(bound: number): number;
-  /** Shows a part of the node's state to the invariants of a simulation. */
+  /** Exposes part of the node's state to the simulation's invariants. */
   expose(state: () => Value): void;
 }
 
@@ -43,7 +43,7 @@ export interface Node {
 export type NodeProgram = (node: Node) => unknown;
 
 /** The operations that differ between a simulated node and a real process. */
-export interface Wire extends Pick<Node, 'nowMs' | 'wallMs' | 'draw' | 'save' | 'stored' | 'expose'> {
+export interface NodePlatform extends Pick<Node, 'nowMs' | 'wallMs' | 'draw' | 'save' | 'stored' | 'expose'> {
   send(src: string, dest: string, body: Body): void;
   /** Calls `expired` after this time. Returns a function that cancels the timer. */
   setTimer(afterMs: number, expired: () => void): () => void;
@@ -63,13 +63,13 @@ export class MessageNode implements Node {
   readonly draw: Node['draw'];
   readonly save: Node['save'];
   readonly expose: Node['expose'];
-  readonly #wire: Wire;
+  readonly #platform: NodePlatform;
   readonly #handlers = new Map<string, Handler>();
-  readonly #waiting = new Map<number, (answer: Body) => void>();
+  readonly #pendingRequests = new Map<number, (response: Body) => void>();
   #lastId = 0;
 
-  constructor(wire: Wire) {
-    this.#wire = wire;
+  constructor(platform: NodePlatform) {
+    this.#platform = platform;
     ({
       stored: this.stored,
       nowMs: this.nowMs,
@@ -77,7 +77,7 @@ export class MessageNode implements Node {
       draw: this.draw,
       save: this.save,
       expose: this.expose,
-    } = wire);
+    } = platform);
   }
 
   get peers(): string[] {
@@ -90,23 +90,23 @@ export class MessageNode implements Node {
   }
 
   send(dest: string, body: Body): void {
-    this.#wire.send(this.id, dest, body);
+    this.#platform.send(this.id, dest, body);
   }
 
   async rpc(dest: string, body: Body, timeoutMs = TIMEOUT_MS): Promise<Body> {
     const id = ++this.#lastId;
-    const answer = await new Promise<Body>((settle) => {
+    const response = await new Promise<Body>((settle) => {
       const text = `${dest} did not answer ${body.type} within ${timeoutMs} ms`;
-      const cancel = this.#wire.setTimer(timeoutMs, () => settle({ type: 'error', code: ErrorCode.timeout, text }));
-      this.#waiting.set(id, (answered) => {
+      const cancel = this.#platform.setTimer(timeoutMs, () => settle({ type: 'error', code: ErrorCode.timeout, text }));
+      this.#pendingRequests.set(id, (reply) => {
         cancel();
-        settle(answered);
+        settle(reply);
       });
       this.send(dest, { ...body, msg_id: id });
     });
-    this.#waiting.delete(id);
-    if (answer.type === 'error') throw new RpcError(answer['code'], answer['text'], answer['ask']);
-    return answer;
+    this.#pendingRequests.delete(id);
+    if (response.type === 'error') throw new RpcError(response['code'], response['text'], response['ask']);
+    return response;
   }
 
   sleep(ms: number): Promise<void> {
@@ -114,12 +114,12 @@ export class MessageNode implements Node {
       throw new TypeError(
         `Invalid delay ${JSON.stringify(ms)} for node.sleep. Use milliseconds, as in node.sleep(1000).`,
       );
-    return new Promise((done) => void this.#wire.setTimer(ms, done));
+    return new Promise((done) => void this.#platform.setTimer(ms, done));
   }
 
   receive(src: string, body: Body): void {
     if (body.in_reply_to === undefined) void this.#handle(src, body);
-    else this.#waiting.get(body.in_reply_to)?.(body);
+    else this.#pendingRequests.get(body.in_reply_to)?.(body);
   }
 
   async #handle(src: string, body: Body): Promise<void> {
@@ -130,22 +130,25 @@ export class MessageNode implements Node {
     try {
       reply = { ...(await handler(body, src)), type: `${type}_ok` };
     } catch (error) {
-      const code = codeOf(error);
-      if (code === null) this.#wire.failed(type, error);
+      const code = getErrorCode(error);
+      if (code === null) this.#platform.failed(type, error);
       const text = error instanceof Error ? error.message : String(error);
-      reply = { type: 'error', code: code ?? ErrorCode.crash, text, ...askOf(error) };
+      reply = { type: 'error', code: code ?? ErrorCode.crash, text, ...getRedirect(error) };
     }
     if (in_reply_to !== undefined) this.send(src, { ...reply, in_reply_to });
   }
 }
 
-/** Does not use `instanceof`, because the program may have an `RpcError` of its own. */
-function codeOf(error: unknown): number | null {
+/**
+ * Returns the code of an `RpcError`, or null. Avoids `instanceof`, because the program may load another copy of the
+ * class.
+ */
+function getErrorCode(error: unknown): number | null {
   const code = typeof error === 'object' && error !== null && 'code' in error ? error.code : null;
   return typeof code === 'number' ? code : null;
 }
 
-function askOf(error: unknown): { readonly ask?: unknown } {
+function getRedirect(error: unknown): { readonly ask?: unknown } {
   const hasAsk = typeof error === 'object' && error !== null && 'ask' in error && error.ask !== null;
   return hasAsk ? { ask: error.ask } : {};
 }

@@ -6,15 +6,15 @@ import { abortError, wrongType } from './errors.ts';
 type Callback = (...args: never[]) => void;
 
 /** The duration of an event-loop iteration. Without it, time would stand still in a program that keeps yielding. */
-const TURN_US = 50;
+const TICK_US = 50;
 
 /** Node's timers and clocks, on a member's virtual time. */
 export class Clock {
-  /** Milliseconds since 1970 at which this process began. */
+  /** The Unix time in milliseconds at which this process started. */
   readonly timeOrigin: number;
   readonly #host: Host;
   readonly #startUs: number;
-  readonly #numbered: Numbered = { last: 0, timers: new Map() };
+  readonly #registry: TimerRegistry = { last: 0, timers: new Map() };
   #promises: Record<string, unknown> | undefined;
 
   constructor(host: Host) {
@@ -33,10 +33,10 @@ export class Clock {
     return Math.floor(this.#host.wallMs());
   }
 
-  /** Returns what `process.hrtime` does: seconds and nanoseconds, since `earlier` if it is given. */
+  /** Implements `process.hrtime`: returns seconds and nanoseconds, relative to the argument if one is given. */
   hrtime([seconds, nanoseconds]: readonly [number, number] = [0, 0]): [number, number] {
-    const passed = this.hrtimeBigint() - BigInt(seconds) * 1_000_000_000n - BigInt(nanoseconds);
-    return [Number(passed / 1_000_000_000n), Number(passed % 1_000_000_000n)];
+    const elapsed = this.hrtimeBigint() - BigInt(seconds) * 1_000_000_000n - BigInt(nanoseconds);
+    return [Number(elapsed / 1_000_000_000n), Number(elapsed % 1_000_000_000n)];
   }
 
   hrtimeBigint(): bigint {
@@ -48,38 +48,38 @@ export class Clock {
     const controller = new AbortController();
     const abort = (): void =>
       controller.abort(new DOMException('The operation was aborted due to timeout', 'TimeoutError'));
-    new Timer(this.#host, { callback: abort, args: [], afterUs: delayUs(ms), isLimit: true }).unref();
+    new Timer(this.#host, { callback: abort, args: [], afterUs: toDelayUs(ms), isLimit: true }).unref();
     return controller.signal;
   }
 
   setTimeout(callback: Callback, ms?: number, ...args: never[]): Timeout {
-    return new Timeout(this.#host, this.#numbered, { callback, args, afterUs: delayUs(ms) });
+    return new Timeout(this.#host, this.#registry, { callback, args, afterUs: toDelayUs(ms) });
   }
 
   setInterval(callback: Callback, ms?: number, ...args: never[]): Timeout {
-    return new Timeout(this.#host, this.#numbered, { callback, args, afterUs: delayUs(ms), repeats: true });
+    return new Timeout(this.#host, this.#registry, { callback, args, afterUs: toDelayUs(ms), repeats: true });
   }
 
   setImmediate(callback: Callback, ...args: never[]): Immediate {
-    return new Immediate(this.#host, { callback, args, afterUs: TURN_US });
+    return new Immediate(this.#host, { callback, args, afterUs: TICK_US });
   }
 
   /** Accepts a timer or its numeric ID. */
   clearTimeout(timer: unknown): void {
     const isNumber = typeof timer === 'number' || typeof timer === 'string';
-    const found = isNumber ? this.#numbered.timers.get(Number(timer)) : timer;
+    const found = isNumber ? this.#registry.timers.get(Number(timer)) : timer;
     if (found instanceof Timeout) found.close();
   }
 
   /** The timer functions of the global scope and of `node:timers`. */
   globals(): Record<string, unknown> {
     const { setTimeout: wait, setImmediate: yieldNow } = this.promises();
-    const named = (act: Callback, promise: unknown) => Object.assign(act, { [promisify.custom]: promise });
+    const withPromisified = (act: Callback, promise: unknown) => Object.assign(act, { [promisify.custom]: promise });
     const clear = (timer: unknown): void => this.clearTimeout(timer);
     return {
-      setTimeout: named(this.setTimeout.bind(this), wait),
+      setTimeout: withPromisified(this.setTimeout.bind(this), wait),
       setInterval: this.setInterval.bind(this),
-      setImmediate: named(this.setImmediate.bind(this), yieldNow),
+      setImmediate: withPromisified(this.setImmediate.bind(this), yieldNow),
       clearTimeout: clear,
       clearInterval: clear,
       clearImmediate: (timer: unknown) => void (timer instanceof Immediate && timer.close()),
@@ -89,7 +89,7 @@ export class Clock {
   /** The functions of `node:timers/promises`. */
   promises(): Record<string, unknown> {
     const setTimeout = (ms?: number, value?: unknown, options?: unknown) =>
-      waitFor((done) => this.setTimeout(done, checkedDelay(ms)), value, options);
+      waitFor((done) => this.setTimeout(done, validateDelay(ms)), value, options);
     const setImmediate = (value?: unknown, options?: unknown) =>
       waitFor((done) => this.setImmediate(done), value, options);
     this.#promises ??= {
@@ -104,15 +104,15 @@ export class Clock {
     return this.#promises;
   }
 
-  /** The interval goes on while the reader is busy, and no tick is lost. */
+  /** The async iterator of `setInterval`. The timer keeps running while the consumer is busy, so no tick is lost. */
   async *#ticks(ms: number | undefined, value: unknown, options: unknown): AsyncGenerator {
-    const signal = signalOf(options);
+    const signal = parseSignal(options);
     let unread = 0;
     let wake = (): void => {};
     const timer = this.setInterval(() => {
       unread++;
       wake();
-    }, checkedDelay(ms));
+    }, validateDelay(ms));
     const abort = (): void => {
       timer.close();
       wake();
@@ -133,7 +133,7 @@ export class Clock {
 
 function waitFor<T>(start: (done: () => void) => Timer, value: T, options: unknown): Promise<T> {
   return new Promise((resolve, reject) => {
-    const signal = signalOf(options);
+    const signal = parseSignal(options);
     if (signal?.aborted) throw abortError(signal);
     const abort = (): void => {
       timer.close();
@@ -148,7 +148,7 @@ function waitFor<T>(start: (done: () => void) => Timer, value: T, options: unkno
   });
 }
 
-function signalOf(options: unknown = {}): AbortSignal | undefined {
+function parseSignal(options: unknown = {}): AbortSignal | undefined {
   if (typeof options !== 'object' || options === null) throw wrongType('options', 'of type object', options);
   const { signal, ref = true } = options as { readonly signal?: AbortSignal; readonly ref?: unknown };
   if (typeof ref !== 'boolean') throw wrongType('options.ref', 'of type boolean', ref);
@@ -156,12 +156,12 @@ function signalOf(options: unknown = {}): AbortSignal | undefined {
   throw wrongType('options.signal', 'an instance of AbortSignal', signal);
 }
 
-function checkedDelay(ms: unknown): number | undefined {
+function validateDelay(ms: unknown): number | undefined {
   if (ms === undefined || typeof ms === 'number') return ms;
   throw wrongType('delay', 'of type number', ms);
 }
 
-interface Setting {
+interface TimerOptions {
   readonly callback: Callback;
   readonly args: never[];
   readonly afterUs: number;
@@ -171,28 +171,28 @@ interface Setting {
 }
 
 /** Timers whose numeric ID the program has requested, until it clears them. */
-interface Numbered {
+interface TimerRegistry {
   last: number;
   readonly timers: Map<number, Timeout>;
 }
 
 /** The base class of `Timeout` and `Immediate`. The callback runs in the async context that set the timer. */
 class Timer {
-  /** Node's own name for "has expired or was cleared". Packages read it. */
+  /** Whether the timer has fired or was cleared. The name is Node's, and packages read it. */
   _destroyed = false;
   readonly #host: Host;
-  readonly #setting: Setting;
+  readonly #options: TimerOptions;
   readonly #context = new AsyncResource('SimulatedTimer');
-  readonly #did: ReportAction | null;
+  readonly #reportAction: ReportAction | null;
   #cancel: (() => void) | null = null;
   #isClosed = false;
   #hasRef = true;
 
-  constructor(host: Host, setting: Setting) {
-    if (typeof setting.callback !== 'function') throw wrongType('callback', 'of type function', setting.callback);
+  constructor(host: Host, options: TimerOptions) {
+    if (typeof options.callback !== 'function') throw wrongType('callback', 'of type function', options.callback);
     this.#host = host;
-    this.#setting = setting;
-    this.#did = setting.afterUs === TURN_US ? null : host.here();
+    this.#options = options;
+    this.#reportAction = options.afterUs === TICK_US ? null : host.here();
     this.refresh();
   }
 
@@ -201,7 +201,7 @@ class Timer {
     if (this.#isClosed) return this;
     this.#stop();
     this.#start();
-    this.#tell('set');
+    this.#report('set');
     return this;
   }
 
@@ -233,23 +233,23 @@ class Timer {
   #start(): void {
     this._destroyed = false;
     this.#cancel = this.#host.setTimer(
-      this.#setting.afterUs,
+      this.#options.afterUs,
       () => this.#expire(),
       () => this.#hasRef,
     );
   }
 
   #stop(): void {
-    if (this.#cancel !== null) this.#tell('clear');
+    if (this.#cancel !== null) this.#report('clear');
     this.#cancel?.();
     this.#cancel = null;
   }
 
   #expire(): void {
-    const { callback, args, repeats } = this.#setting;
+    const { callback, args, repeats } = this.#options;
     this.#cancel = null;
     if (repeats) this.#start();
-    this.#tell('expire');
+    this.#report('expire');
     try {
       this.#context.runInAsyncScope(callback as (...given: unknown[]) => void, this, ...args);
     } finally {
@@ -257,40 +257,40 @@ class Timer {
     }
   }
 
-  #tell(action: 'set' | 'expire' | 'clear'): void {
-    const { afterUs, isLimit = false } = this.#setting;
-    this.#did?.({ type: 'timer', action, afterMs: afterUs / 1_000, isLimit });
+  #report(action: 'set' | 'expire' | 'clear'): void {
+    const { afterUs, isLimit = false } = this.#options;
+    this.#reportAction?.({ type: 'timer', action, afterMs: afterUs / 1_000, isLimit });
   }
 }
 
 class Immediate extends Timer {}
 
 class Timeout extends Timer {
-  readonly #numbered: Numbered;
-  #number = 0;
+  readonly #registry: TimerRegistry;
+  #id = 0;
 
-  constructor(host: Host, numbered: Numbered, setting: Setting) {
-    super(host, setting);
-    this.#numbered = numbered;
+  constructor(host: Host, registry: TimerRegistry, options: TimerOptions) {
+    super(host, options);
+    this.#registry = registry;
   }
 
   override close(): this {
-    this.#numbered.timers.delete(this.#number);
+    this.#registry.timers.delete(this.#id);
     return super.close();
   }
 
   [Symbol.toPrimitive](): number {
-    this.#number ||= ++this.#numbered.last;
-    this.#numbered.timers.set(this.#number, this);
-    return this.#number;
+    this.#id ||= ++this.#registry.last;
+    this.#registry.timers.set(this.#id, this);
+    return this.#id;
   }
 }
 
 /** Node waits for a whole number of milliseconds, and at least one. */
-function delayUs(ms: number | undefined): number {
+function toDelayUs(ms: number | undefined): number {
   const whole = Math.trunc(Number(ms));
   return 1_000 * (whole >= 1 && whole < 2 ** 31 ? whole : 1);
 }
 
-/** All processes share these classes, so their changes to them must be watched. */
+/** All simulated processes share these classes, so the simulator must track modifications to them. */
 export const TIMER_CLASSES = [Immediate, Timeout];

@@ -1,8 +1,8 @@
 /** Node as one incarnation of a member sees it: the global names, and the modules that a program imports. */
 import type { EventEmitter } from 'node:events';
 import { builtinModules, isBuiltin } from 'node:module';
-import { type Opener, openerOf } from '../databases/sqlite/connection.ts';
-import { nodeSqliteOf } from '../databases/sqlite/node-sqlite.ts';
+import { type Opener, createOpener } from '../databases/sqlite/connection.ts';
+import { createNodeSqlite } from '../databases/sqlite/node-sqlite.ts';
 import { routeGlobals } from '../runtime/globals.ts';
 import type { Host } from '../runtime/host.ts';
 import { Clock, TIMER_CLASSES } from './clock.ts';
@@ -129,7 +129,7 @@ export function systemOf(context: Context, start: Start, ofMachine: OfMachine): 
   const crypto = webCryptoOf(host, pool);
   const compressionStreams = compressionStreamsOf(pool);
   const timers = clock.globals();
-  const sqlite = openerOf(context, files.kernel);
+  const sqlite = createOpener(context, files.kernel);
   const simulated: Record<string, () => unknown> = {
     ...networkModulesOf(context, (name) => load(name)),
     async_hooks: () => asyncHooksOf(realm),
@@ -146,7 +146,7 @@ export function systemOf(context: Context, start: Start, ofMachine: OfMachine): 
     'path/posix': () => load('path'),
     perf_hooks: () => perfHooksOf(clock),
     process: () => process,
-    sqlite: () => nodeSqliteOf(sqlite),
+    sqlite: () => createNodeSqlite(sqlite),
     'stream/web': () => ({ ...globalThis.process.getBuiltinModule('node:stream/web'), ...compressionStreams }),
     sys: () => load('util'),
     timers: () => ({ ...timers, promises: load('timers/promises') }),

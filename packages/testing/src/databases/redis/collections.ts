@@ -97,11 +97,11 @@ export const LISTS: Commands = {
   brpoplpush: [4, (call, from, to, time) => move(call, from, to, 'right', 'left', parseTimeout(time))],
   llen: [2, ({ db }, key) => db.read(key, 'list').length],
   lindex: [3, ({ db }, key, at) => db.get(key, 'list')?.at(parseInteger(at)) ?? null],
-  lrange: [4, range],
+  lrange: [4, sliceList],
   ltrim: [
     4,
     (call, key, first, last) => {
-      call.db.store(key, 'list', range(call, key, first, last));
+      call.db.store(key, 'list', sliceList(call, key, first, last));
       return OK;
     },
   ],
@@ -134,7 +134,7 @@ export const LISTS: Commands = {
       return found.size;
     },
   ],
-  lpos: [-3, position],
+  lpos: [-3, findElementPosition],
 };
 
 function parseListEnd(text: string): End {
@@ -196,7 +196,7 @@ function move(call: Call, from: string, to: string, out: End, into: End, timeout
   return item;
 }
 
-function range({ db }: Call, key: string, from: string, to: string): string[] {
+function sliceList({ db }: Call, key: string, from: string, to: string): string[] {
   const [first, last, list] = [parseInteger(from), parseInteger(to), db.read(key, 'list')];
   return list.slice(...toSliceBounds(first, last, list.length));
 }
@@ -206,7 +206,7 @@ function findPositions(list: readonly string[], item: string, isBackwards: boole
   return isBackwards ? positions.reverse() : positions;
 }
 
-function position({ db }: Call, key: string, item: string, ...options: string[]): Reply {
+function findElementPosition({ db }: Call, key: string, item: string, ...options: string[]): Reply {
   let [rank, count, maxLength]: [number, number | null, number] = [1, null, 0];
   while (options.length > 0) {
     const [name, value] = [options.shift()?.toLowerCase(), options.shift()];
@@ -304,18 +304,18 @@ function pickRandomMembers({ db, draw }: Call, key: string, count: number): stri
 }
 
 function createSetOperation(name: string, combine: Combine): Commands {
-  const combined = ({ db }: Call, keys: readonly string[]): Set<string> => {
+  const combineSets = ({ db }: Call, keys: readonly string[]): Set<string> => {
     const [first = new Set<string>(), ...others] = keys.map((key) => db.read(key, 'set'));
     return new Set(combine(first, others));
   };
   const store = (call: Call, target: string, ...keys: string[]): number => {
-    const result = combined(call, keys);
+    const result = combineSets(call, keys);
     call.db.remove(target);
     call.db.store(target, 'set', result);
     return result.size;
   };
   return {
-    [name]: [-2, (call, ...keys) => ({ type: 'set', items: listMembers(combined(call, keys)) })],
+    [name]: [-2, (call, ...keys) => ({ type: 'set', items: listMembers(combineSets(call, keys)) })],
     [`${name}store`]: [-3, store],
   };
 }

@@ -8,7 +8,7 @@ export interface Call {
   readonly db: Database;
   /** The wall-clock time, which is frozen during a script or transaction. */
   readonly nowMs: number;
-  readonly draw: (bound: number) => number;
+  /** Returns a random integer from 0 to `bound` - 1. */NEWLINE  readonly draw: (bound: number) => number;
   /**
    * The command to write to the append-only file if data changes. A randomized command must substitute a deterministic
    * one.
@@ -138,16 +138,16 @@ export function toPairs<Item>(items: readonly Item[]): [Item, Item][] {
 
 /** Compiles a glob pattern with `*`, `?`, `[a-z]` and `\` into a predicate. */
 export function compileGlob(pattern: string): (text: string) => boolean {
-  const escaped = (part: string): string =>
+  const toHexEscape = (part: string): string =>
     `\\x${part
       .charCodeAt(part.length - 1)
       .toString(16)
       .padStart(2, '0')}`;
   const source = pattern.replace(/\*+|\[(\^?)((?:\\.|[^\]])*)\]?|\\?./gs, (part, not: string, inner?: string) => {
     if (part === '?') return '.';
-    if (inner === undefined) return part.startsWith('*') ? '.*' : escaped(part);
+    if (inner === undefined) return part.startsWith('*') ? '.*' : toHexEscape(part);
     const range = (each: string): string =>
-      each.length === 3 ? [each.charAt(0), each.charAt(2)].sort().map(escaped).join('-') : escaped(each);
+      each.length === 3 ? [each.charAt(0), each.charAt(2)].sort().map(toHexEscape).join('-') : toHexEscape(each);
     return `[${not}${inner.replace(/\\.|.-.|./gs, range)}]`;
   });
   const expression = new RegExp(`^${source}$`, 's');

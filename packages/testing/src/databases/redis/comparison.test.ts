@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { hasRealRedis, type Line, ownRedis, realRedis, type Side } from './real.test-support.ts';
+import { hasRealRedis, type TestConnection, startSimulatedRedis, startRealRedis, type TestServer } from './real.test-support.ts';
 import { type Change, COMMANDS } from './server.ts';
 
 /** The first letters of keys for strings, hashes, lists, sets, sorted sets and streams. */
@@ -68,11 +68,11 @@ const TRANSACTIONS = 'MULTI|EXEC|EXEC|EXEC|DISCARD|WATCH $any|UNWATCH|GET';
 const PCALL_SCRIPT = 'return redis.pcall(unpack(ARGV))';
 
 function arbitraryCommand(shapes: string): fc.Arbitrary<string[]> {
-  const wordsOf = (text: string): fc.Arbitrary<string[]> =>
+  const arbitraryWords = (text: string): fc.Arbitrary<string[]> =>
     fc.tuple(...text.split(' ').map((word) => fc.constantFrom(...(CHOICES[word] ?? [word]))));
-  const partOf = (part: string): fc.Arbitrary<string[]> =>
-    part.startsWith('[') ? fc.oneof(fc.constant<string[]>([]), wordsOf(part.slice(1, -1))) : wordsOf(part);
-  const all = shapes.split(/\||\n +/).map((shape) => fc.tuple(...(shape.match(/\[.*?\]|\S+/g) ?? []).map(partOf)));
+  const arbitraryPart = (part: string): fc.Arbitrary<string[]> =>
+    part.startsWith('[') ? fc.oneof(fc.constant<string[]>([]), arbitraryWords(part.slice(1, -1))) : arbitraryWords(part);
+  const all = shapes.split(/\||\n +/).map((shape) => fc.tuple(...(shape.match(/\[.*?\]|\S+/g) ?? []).map(arbitraryPart)));
   return fc.oneof(...all).map((parts) => parts.flat());
 }
 
@@ -82,7 +82,7 @@ function normalizeOrder(words: readonly string[], reply: unknown): unknown {
   return isUnordered && Array.isArray(reply) ? (reply as string[]).toSorted() : reply;
 }
 
-async function sendAll(connection: Line, commands: readonly (readonly string[])[]): Promise<unknown[]> {
+async function sendAll(connection: TestConnection, commands: readonly (readonly string[])[]): Promise<unknown[]> {
   connection.send(...commands);
   const replies: unknown[] = [];
   for (const words of commands) replies.push([words.join(' '), normalizeOrder(words, await connection.reply())]);
@@ -120,14 +120,14 @@ const CASES: Readonly<Record<string, string>> = {
     EVALSHA 63143b6f8007b98c53ca2149822777b3566f9241 0`,
 };
 
-async function runSteps(side: Side, version: string, steps: string): Promise<unknown[]> {
-  const lines = [side.connect(), side.connect(), side.connect()];
-  for (const connection of lines) await sendAll(connection, [['HELLO', version], ['FLUSHALL']]);
+async function runSteps(side: TestServer, version: string, steps: string): Promise<unknown[]> {
+  const connections = [side.connect(), side.connect(), side.connect()];
+  for (const connection of connections) await sendAll(connection, [['HELLO', version], ['FLUSHALL']]);
   const replies: unknown[] = [];
-  const blocked = new Set<Line>();
+  const blocked = new Set<TestConnection>();
   for (const step of steps.split(/\||\n +/)) {
     const words = step.split(' ');
-    const connection = lines[/^\d/.test(step) ? Number(words.shift()) - 1 : 0] as Line;
+    const connection = connections[/^\d/.test(step) ? Number(words.shift()) - 1 : 0] as TestConnection;
     if (words[0] !== '&') replies.push([step, await (words[0] === '?' ? connection.reply() : connection.ask(...words))]);
     else if (blocked.has(connection)) connection.send(words.slice(1));
     else {
@@ -178,44 +178,44 @@ return cmsgpack.unpack('\147\1')
 for i = 1, 250 do redis.call('XADD', 'x', 'MAXLEN', '~', 120, i, 'a', 'b') end return {redis.call('XLEN', 'x'), redis.call('XTRIM', 'x', 'MAXLEN', '~', 10)}
 `;
 
-describe.skipIf(!hasRealRedis)("the simulated Redis answers as Debian's redis-server 7.0", () => {
-  let real: Side;
+describe.skipIf(!hasRealRedis)("the simulated Redis replies like Debian's redis-server 7.0", () => {
+  let real: TestServer;
   beforeAll(async () => {
-    real = await realRedis();
+    real = await startRealRedis();
   });
   afterAll(() => real.stop());
 
   test.each(Object.entries(CASES))('%s', async (_name, steps) => {
     for (const version of ['2', '3']) {
-      expect(await runSteps(await ownRedis(), version, steps)).toEqual(await runSteps(real, version, steps));
+      expect(await runSteps(await startSimulatedRedis(), version, steps)).toEqual(await runSteps(real, version, steps));
     }
   });
 
-  test.each(SCRIPTS.trim().split('\n'))('the script %s', async (script) => {
+  test.each(SCRIPTS.trim().split('\n'))('gives the same result for the script %s', async (script) => {
     const commands = [['FLUSHALL'], ['EVAL', script, '1', 'k', '7', '\xff\0'], ['KEYS', '*']];
-    const own = await ownRedis();
-    expect(await sendAll(own.connect(), commands)).toEqual(await sendAll(real.connect(), commands));
+    const simulated = await startSimulatedRedis();
+    expect(await sendAll(simulated.connect(), commands)).toEqual(await sendAll(real.connect(), commands));
   });
 
   const everything = Object.values(COMMAND_TEMPLATES).join('|');
-  const inOrder = everything.replace(/\b(?:KEYS|SMEMBERS|SUNION|SINTER|SDIFF) [^|\n]*\|/g, '');
+  const withOrderedReplies = everything.replace(/\b(?:KEYS|SMEMBERS|SUNION|SINTER|SDIFF) [^|\n]*\|/g, '');
   const mixes: [string, fc.Arbitrary<string[]>][] = [
     ...Object.entries(COMMAND_TEMPLATES).map(([name, shapes]): [string, fc.Arbitrary<string[]>] => [
       `on ${name}`,
       arbitraryCommand(shapes),
     ]),
     ['of all kinds', arbitraryCommand(everything)],
-    ['in transactions', fc.oneof(arbitraryCommand(TRANSACTIONS), arbitraryCommand(inOrder), arbitraryCommand(inOrder))],
+    ['in transactions', fc.oneof(arbitraryCommand(TRANSACTIONS), arbitraryCommand(withOrderedReplies), arbitraryCommand(withOrderedReplies))],
     ['in scripts', arbitraryCommand(everything).map((words) => ['EVAL', PCALL_SCRIPT, '0', ...words])],
   ];
 
-  test.each(mixes)('random commands %s', async (_name, command) => {
+  test.each(mixes)('gives the same replies to random commands %s', async (_name, command) => {
     const connection = real.connect();
     const sequences = fc.array(command, { maxLength: 200, size: 'max' });
     const property = fc.asyncProperty(fc.constantFrom('2', '3'), sequences, async (version, sequence) => {
-      const [own, commands] = [(await ownRedis()).connect(), [['FLUSHALL'], ...sequence, ['DISCARD'], ['UNWATCH']]];
-      for (const each of [own, connection]) await each.ask('HELLO', version);
-      expect(await sendAll(own, commands)).toEqual(await sendAll(connection, commands));
+      const [simulated, commands] = [(await startSimulatedRedis()).connect(), [['FLUSHALL'], ...sequence, ['DISCARD'], ['UNWATCH']]];
+      for (const each of [simulated, connection]) await each.ask('HELLO', version);
+      expect(await sendAll(simulated, commands)).toEqual(await sendAll(connection, commands));
     });
     await fc.assert(property, { numRuns: RUNS });
   });
@@ -227,35 +227,35 @@ describe.skipIf(!hasRealRedis)("the simulated Redis answers as Debian's redis-se
   });
 });
 
-test('a server that runs the kept changes again has the same data', async () => {
-  const drawing = 'SPOP $t|XADD $x * a b|SET $s a PX $count|PEXPIRE $any $count|SELECT 1|SELECT 0|SELECT 0|FLUSHDB';
-  const some = fc.oneof(arbitraryCommand(Object.values(COMMAND_TEMPLATES).join('|')), arbitraryCommand(`${drawing}|SADD $t $name $name`));
+test('replaying the persisted changes restores the same data', async () => {
+  const nondeterministic = 'SPOP $t|XADD $x * a b|SET $s a PX $count|PEXPIRE $any $count|SELECT 1|SELECT 0|SELECT 0|FLUSHDB';
+  const plainCommand = fc.oneof(arbitraryCommand(Object.values(COMMAND_TEMPLATES).join('|')), arbitraryCommand(`${nondeterministic}|SADD $t $name $name`));
   const command = fc.oneof(
-    some,
-    some.map((words) => ['EVAL', PCALL_SCRIPT, '0', ...words]),
+    plainCommand,
+    plainCommand.map((words) => ['EVAL', PCALL_SCRIPT, '0', ...words]),
   );
-  const readings = 'PEXPIRETIME $|GET $|HGETALL $|LRANGE $ 0 -1|SMEMBERS $|ZRANGE $ 0 -1 WITHSCORES|XRANGE $ - +'.split(
+  const readTemplates = 'PEXPIRETIME $|GET $|HGETALL $|LRANGE $ 0 -1|SMEMBERS $|ZRANGE $ 0 -1 WITHSCORES|XRANGE $ - +'.split(
     '|',
   );
   const keys = ['k', 'f', 'lex', ...KINDS.flatMap((kind) => [`${kind}1`, `${kind}2`])];
-  const all = keys.flatMap((key) => readings.map((reading) => reading.replace('$', key).split(' ')));
+  const all = keys.flatMap((key) => readTemplates.map((reading) => reading.replace('$', key).split(' ')));
   const dump = [['SELECT', '0'], ...all, ['SELECT', '1'], ...all];
   const property = fc.asyncProperty(fc.array(command, { maxLength: 100, size: 'max' }), async (commands) => {
     let nowMs = 1_000_000;
-    const kept: Change[] = [];
-    const around = {
+    const persisted: Change[] = [];
+    const environment = {
       wallMs: () => nowMs,
       draw: (bound: number) => bound - 1,
-      persist: (changes: readonly Change[]) => kept.push(...changes),
+      persist: (changes: readonly Change[]) => persisted.push(...changes),
     };
-    const connection = (await ownRedis(around)).connect();
+    const connection = (await startSimulatedRedis(environment)).connect();
     for (const words of commands) {
-      // The clock also goes back.
+      // Sometimes move the clock backwards.
       nowMs += words.length % 3 === 0 ? -1 : 2;
       await connection.ask(...words);
     }
-    const again = (await ownRedis({ wallMs: () => nowMs }, [...kept])).connect();
-    expect(await sendAll(again, dump)).toEqual(await sendAll(connection, dump));
+    const recovered = (await startSimulatedRedis({ wallMs: () => nowMs }, [...persisted])).connect();
+    expect(await sendAll(recovered, dump)).toEqual(await sendAll(connection, dump));
   });
   await fc.assert(property, { numRuns: RUNS });
 });

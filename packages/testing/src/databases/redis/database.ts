@@ -1,22 +1,22 @@
 /** The keys of one numbered database, with their values and their expiry. */
 import { fail } from './resp.ts';
 
-export interface Scored {
+export interface ScoredMember {
   readonly member: string;
   readonly score: number;
 }
 
 export interface SortedSet {
   readonly scores: Map<string, number>;
-  /** The members by score, and then by name. */
-  readonly order: Scored[];
+  /** The members, sorted by score and then by name. */
+  readonly order: ScoredMember[];
 }
 
 export interface StreamEntry {
   /** The milliseconds in the upper 64 bits, and the sequence number in the lower ones. */
   readonly id: bigint;
   readonly fields: string[];
-  /** Counts the entries that the stream ever had before this one. */
+  /** The number of entries that were added to the stream before this one. */
   readonly number: number;
 }
 
@@ -51,8 +51,8 @@ const EMPTY: { readonly [K in Kind]: () => Values[K] } = {
   stream: () => ({ entries: [], lastId: 0n, added: 0 }),
 };
 
-/** What a database needs of its server. */
-export interface Owner {
+/** The callbacks that a database needs from its server. */
+export interface DatabaseOwner {
   readonly nowMs: () => number;
   /** Called when a command has changed or removed a key. */
   readonly onChange: (db: Database, key: string) => void;
@@ -62,11 +62,11 @@ export interface Owner {
 
 export class Database {
   readonly number: number;
-  readonly #owner: Owner;
+  readonly #owner: DatabaseOwner;
   readonly #entries = new Map<string, Entry>();
   #serial = 0;
 
-  constructor(number: number, owner: Owner) {
+  constructor(number: number, owner: DatabaseOwner) {
     this.number = number;
     this.#owner = owner;
   }

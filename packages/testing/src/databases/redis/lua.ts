@@ -5,17 +5,21 @@
 import { PolderError } from '@polder/core/base';
 import { throwNotSimulated } from './command.ts';
 
-/** `cjson.null`, and what stands for a function. */
+/** Placeholders for `cjson.null` and for a Lua function. */
 export const JSON_NULL = Symbol('null');
 const FUNCTION = Symbol('function');
 
 export type Table = Map<LuaValue, LuaValue>;
 export type LuaValue = null | boolean | number | string | Table | typeof JSON_NULL | typeof FUNCTION;
 
-/** Functions for scripts, under names such as `cjson.encode`. One that returns an array has several results. */
+/**
+ * Host functions that scripts can call, by names such as `cjson.encode`. A returned array becomes multiple Lua results.
+ */
 export type Functions = Readonly<Record<string, (...args: LuaValue[]) => LuaValue | LuaValue[]>>;
 
-/** An error that a function raises in the script. Each other exception ends the script, and cannot be caught there. */
+/**
+ * Thrown by a host function to raise a Lua error. Any other exception aborts the script and cannot be caught in Lua.
+ */
 export class LuaError extends Error {
   readonly value: LuaValue;
 
@@ -25,15 +29,18 @@ export class LuaError extends Error {
   }
 }
 
-export function tableOf(items: readonly LuaValue[]): Table {
+export function toLuaTable(items: readonly LuaValue[]): Table {
   return new Map(items.map((item, at) => [at + 1, item]));
 }
 
-/** Time stands still while a script runs, so an endless one would hang the simulator. */
+/** Virtual time does not advance while a script runs, so an infinite loop would hang the simulator. */
 const MAX_INSTRUCTIONS = 100_000_000;
 const MAX_DEPTH = 100;
 
-/** Gets `imported`, which finds one of `Functions` by its name, and `cjson.null`. Returns `compile` and `run`. */
+/**
+ * Lua code that sets up the sandbox. Its arguments are `imported`, which looks up a host function by name, and
+ * `cjson.null`. It returns the functions `compile` and `run`.
+ */
 const PRELUDE = `
 local imported, null = ...
 local getinfo, sethook, format = debug.getinfo, debug.sethook, string.format
@@ -155,38 +162,38 @@ type CFunction =
   | '_free';
 
 /** Lua's C interface. The package's own conversions read strings as UTF-8, and Redis needs bytes. */
-interface C extends Readonly<Record<CFunction, (...args: number[]) => number>> {
+interface LuaCApi extends Readonly<Record<CFunction, (...args: number[]) => number>> {
   readonly HEAPU8: Uint8Array;
   readonly HEAPU32: Uint32Array;
-  addFunction(called: (state: number) => number, signature: string): number;
+  addFunction(callback: (state: number) => number, signature: string): number;
 }
 
 const TYPES = ['nil', 'boolean', 'pointer', 'number', 'string', 'table'] as const;
 /** The prelude's results stay at the bottom of Lua's stack. */
 const [COMPILE, RUN] = [1, 2];
-/** Where a function that `imported` has made finds its name. */
+/** The pseudo-index of the first upvalue, where a closure created by `imported` stores the host function's name. */
 const UPVALUE = -10_003;
 
 export class Lua {
-  readonly #c: C;
+  readonly #c: LuaCApi;
   readonly #state: number;
-  /** Memory in which Lua reports the length of a string. */
-  readonly #length: number;
+  /** The address of the out-parameter in which Lua returns a string's length. */
+  readonly #lengthPointer: number;
   #functions: Functions = {};
   /** The exception that has ended the current script. */
   #fatal: { readonly error: unknown } | null = null;
 
-  constructor(c: C) {
+  constructor(c: LuaCApi) {
     this.#c = c;
     this.#state = c._luaL_newstate();
-    this.#length = c._malloc(4);
+    this.#lengthPointer = c._malloc(4);
     c._luaL_openlibs(this.#state);
     this.#withBytes(`${PRELUDE}=redis\0`, (at) =>
       c._luaL_loadbuffer(this.#state, at, PRELUDE.length, at + PRELUDE.length),
     );
-    const called = c.addFunction(() => this.#onCall(), 'ii');
+    const callback = c.addFunction(() => this.#onCall(), 'ii');
     const imported = c.addFunction((state) => {
-      c._lua_pushcclosure(state, called, 1);
+      c._lua_pushcclosure(state, callback, 1);
       return 1;
     }, 'ii');
     c._lua_pushcclosure(this.#state, imported, 0);
@@ -199,7 +206,7 @@ export class Lua {
     return (this.#call(COMPILE, [sha, source])[0] ?? null) as string | null;
   }
 
-  /** Runs a script that was compiled. */
+  /** Runs a previously compiled script. */
   run(
     sha: string,
     keys: readonly string[],
@@ -207,16 +214,16 @@ export class Lua {
     functions: Functions,
   ): { readonly value: LuaValue } | { readonly error: string; readonly line: number } {
     [this.#functions, this.#fatal] = [functions, null];
-    const [isFine, value = null] = this.#call(RUN, [sha, tableOf(keys), tableOf(values)]);
+    const [isFine, value = null] = this.#call(RUN, [sha, toLuaTable(keys), toLuaTable(values)]);
     this.#functions = {};
-    this.#throwIfEnded();
+    this.#throwIfAborted();
     if (isFine === true) return { value };
-    // Lua does not call the handler of errors if it has no memory left.
+    // Lua does not call the error handler when it runs out of memory.
     if (!(value instanceof Map)) return { error: `ERR ${value as string}`, line: 1 };
     return { error: value.get(1) as string, line: value.get(2) as number };
   }
 
-  #throwIfEnded(): void {
+  #throwIfAborted(): void {
     if (this.#fatal !== null) throw this.#fatal.error;
   }
 
@@ -232,15 +239,15 @@ export class Lua {
     }
   }
 
-  /** Runs one of `Functions` for a script, and returns the number of its results. */
+  /** Runs a host function on behalf of a script, and returns the number of results. */
   #onCall(): number {
     const [c, state] = [this.#c, this.#state];
     try {
-      this.#throwIfEnded();
+      this.#throwIfAborted();
       const name = this.#read(UPVALUE) as string;
-      const called =
+      const callback =
         this.#functions[name] ?? throwNotSimulated(`${/ /.test(name) ? name : `\`${name}\``} in a Redis script`);
-      const results = ([] as LuaValue[]).concat(called(...this.#readFrom(1)));
+      const results = ([] as LuaValue[]).concat(callback(...this.#readFrom(1)));
       for (const result of results) this.#push(result);
       return results.length;
     } catch (error) {
@@ -271,7 +278,7 @@ export class Lua {
     else if (value instanceof Map) {
       c._lua_createtable(state, 0, 0);
       for (const [key, item] of value) {
-        // Lua would raise an error for such a key, through the frames of JavaScript.
+        // Lua would raise an error for a nil or NaN key, which would unwind through JavaScript frames.
         if (key === null || Number.isNaN(key)) continue;
         this.#push(key);
         this.#push(item);
@@ -296,8 +303,8 @@ export class Lua {
       case 'number':
         return c._lua_tonumber(state, at);
       case 'string': {
-        const pointer = c._lua_tolstring(state, at, this.#length);
-        return Buffer.from(c.HEAPU8.buffer, pointer, c.HEAPU32[this.#length >> 2]).toString('latin1');
+        const pointer = c._lua_tolstring(state, at, this.#lengthPointer);
+        return Buffer.from(c.HEAPU8.buffer, pointer, c.HEAPU32[this.#lengthPointer >> 2]).toString('latin1');
       }
       case 'table':
         return this.#readTable(at, depth);
@@ -332,7 +339,7 @@ export function loadLua(): Promise<Lua> {
   return loading;
 }
 
-async function start(loaded: { default: { LuaApi: { initialize(): Promise<{ module: C }> } } }): Promise<Lua> {
+async function start(loaded: { default: { LuaApi: { initialize(): Promise<{ module: LuaCApi }> } } }): Promise<Lua> {
   const names = new Set(Object.getOwnPropertyNames(globalThis));
   const { module } = await loaded.default.LuaApi.initialize();
   // The package adds a hundred global getters that only print warnings, under names such as `buffer`.

@@ -8,13 +8,13 @@ import { loadLua } from './lua.ts';
 import { decode, encode, type Message } from './resp.ts';
 import { type Change, Server, type ServerEnvironment } from './server.ts';
 
-/** Other versions word some errors differently. */
+/** Whether Redis 7.0 is installed. Other versions word some errors differently. */
 export const hasRealRedis = / v=7\.0\./.test(
   spawnSync('redis-server', ['--version'], { encoding: 'utf8' }).stdout ?? '',
 );
 
 /** A connection to either server. */
-export class Line {
+export class TestConnection {
   readonly #write: (bytes: string) => void;
   #input = '';
   #onInput = (): void => {};
@@ -28,19 +28,19 @@ export class Line {
     this.#onInput();
   }
 
-  /** Writes the commands at once. */
+  /** Sends all commands in a single write. */
   send(...commands: readonly (readonly string[])[]): void {
     this.#write(commands.map((words) => encode([...words], 2)).join(''));
   }
 
-  /** Returns the next reply, with the character that gives the type of each part. */
+  /** Returns the next reply. Each part is prefixed with its RESP type character. */
   async reply(): Promise<unknown> {
     for (;;) {
       const message = decode(this.#input, 0);
       if (message === 'wrong') throw new Error(`This is no RESP: ${this.#input}`);
       if (message !== 'short') {
         this.#input = this.#input.slice(message.end);
-        return shown(message);
+        return toComparable(message);
       }
       await new Promise<void>((resolve) => (this.#onInput = resolve));
     }
@@ -52,18 +52,18 @@ export class Line {
   }
 }
 
-function shown({ kind, content }: Message): unknown {
+function toComparable({ kind, content }: Message): unknown {
   return content === null || typeof content === 'string'
     ? `${kind}${content ?? '(nil)'}`
-    : [kind, ...content.map(shown)];
+    : [kind, ...content.map(toComparable)];
 }
 
-export interface Side {
-  readonly connect: () => Line;
+export interface TestServer {
+  readonly connect: () => TestConnection;
   readonly stop: () => Promise<void>;
 }
 
-export async function realRedis(): Promise<Side> {
+export async function startRealRedis(): Promise<TestServer> {
   const folder = temporaryDirectory();
   const path = join(folder, 'socket');
   const flags = ['--port', '0', '--unixsocket', path, '--dir', folder, '--save', ''];
@@ -75,9 +75,9 @@ export async function realRedis(): Promise<Side> {
   return {
     connect: () => {
       const socket = connect(path).on('error', () => {});
-      const line = new Line((bytes) => socket.write(bytes, 'latin1'));
-      socket.on('data', (bytes: Buffer) => line.onBytes(bytes.toString('latin1')));
-      return line;
+      const connection = new TestConnection((bytes) => socket.write(bytes, 'latin1'));
+      socket.on('data', (bytes: Buffer) => connection.onBytes(bytes.toString('latin1')));
+      return connection;
     },
     stop: async () => {
       child.kill();
@@ -87,28 +87,29 @@ export async function realRedis(): Promise<Side> {
 }
 
 /**
- * The simulated server by itself. Unless `around` says otherwise it has the real clock, and its timers expire at once.
+ * Starts the simulated server outside the simulator. By default it uses the real clock, and its timers fire
+ * immediately.
  */
-export async function ownRedis(around: Partial<ServerEnvironment> = {}, past: readonly Change[] = []): Promise<Side> {
+export async function startSimulatedRedis(overrides: Partial<ServerEnvironment> = {}, persistedChanges: readonly Change[] = []): Promise<TestServer> {
   const setTimer: ServerEnvironment['setTimer'] = (_afterUs, expired) => {
     const immediate = setImmediate(expired);
     return () => clearImmediate(immediate);
   };
-  const nothing = (): void => {};
-  const usual = {
+  const noop = (): void => {};
+  const defaults = {
     lua: await loadLua(),
     wallMs: Date.now,
     draw: () => 0,
     setTimer,
-    persist: nothing,
-    onExpiry: nothing,
+    persist: noop,
+    onExpiry: noop,
   };
-  const server = new Server({ ...usual, ...around }, past);
+  const server = new Server({ ...defaults, ...overrides }, persistedChanges);
   return {
     connect: () => {
-      const line = new Line((bytes) => server.receive(session, bytes));
-      const session = server.connect({ address: '', write: (bytes) => line.onBytes(bytes), close: nothing });
-      return line;
+      const connection = new TestConnection((bytes) => server.receive(session, bytes));
+      const session = server.connect({ address: '', write: (bytes) => connection.onBytes(bytes), close: noop });
+      return connection;
     },
     stop: async () => {},
   };

@@ -2,18 +2,18 @@ import { createRequire } from 'node:module';
 import { crash, type FaultSource, seconds } from '@polder/core/simulation';
 import { describe, expect, test } from 'vitest';
 import { linesOf } from '../../node/lines.test-support.ts';
-import { ownRedis } from './real.test-support.ts';
+import { startSimulatedRedis } from './real.test-support.ts';
 import { type RedisOptions, redis } from './redis.ts';
 import { encode } from './resp.ts';
 import { RespDecoder } from './story.ts';
 
-const pathOf = (name: string): string => JSON.stringify(createRequire(import.meta.url).resolve(name));
-const IOREDIS = `import Redis from ${pathOf('ioredis')};
+const resolveQuoted = (name: string): string => JSON.stringify(createRequire(import.meta.url).resolve(name));
+const IOREDIS = `import Redis from ${resolveQuoted('ioredis')};
   const connect = () => new Redis('redis://:secret@redis/1', { retryStrategy: () => 20 }).on('error', () => {});
   const client = connect();
   const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));`;
 
-test('ioredis gets expiry, waits and messages by the simulated clock', async () => {
+test('ioredis supports expiry, blocking commands and pub/sub in virtual time', async () => {
   const source = `${IOREDIS}
     await client.set('lock', 'a', 'PX', 60_000);
     const start = Date.now();
@@ -28,8 +28,8 @@ test('ioredis gets expiry, waits and messages by the simulated clock', async () 
   expect(lines).toEqual(['1: null 59 1', '1: null', '1: ["é"]']);
 });
 
-test('the package redis runs a transaction, and learns that a watched key has expired', async () => {
-  const source = `import { createClient } from ${pathOf('redis')};
+test('node-redis runs a transaction, and detects that a watched key has expired', async () => {
+  const source = `import { createClient } from ${resolveQuoted('redis')};
     const client = await createClient({ url: 'redis://redis:7000' }).connect();
     console.log(JSON.stringify(await client.multi().hSet('h', 'a', 1).hGetAll('h').pExpire('h', 50).exec()));
     await client.watch('h');
@@ -40,7 +40,7 @@ test('the package redis runs a transaction, and learns that a watched key has ex
 });
 
 describe('a crash of the server', () => {
-  // Prints when a crash has taken answered writes back.
+  // A program that prints a line whenever a crash has lost acknowledged writes.
   const source = `${IOREDIS}
     for (let last = 0; ; await sleep(100)) {
       const now = Date.now();
@@ -49,7 +49,7 @@ describe('a crash of the server', () => {
       if (before !== undefined) last = now;
     }`;
 
-  async function lossesOf(
+  async function collectLosses(
     persistence: NonNullable<RedisOptions['persistence']>,
     fault: FaultSource,
     seed: number,
@@ -61,19 +61,19 @@ describe('a crash of the server', () => {
       faultPhaseUs: seconds(5),
     });
     expect(report.violation).toBeNull();
-    return lines.map((line) => line.slice('1: '.length));
+    return lines.map((connection) => connection.slice('1: '.length));
   }
 
-  test('loses what `persistence` allows', async () => {
+  test('loses only the writes that `persistence` allows it to lose', async () => {
     let seed = 1;
-    while (!(await lossesOf('everysec', crash(), seed)).includes('some')) expect(++seed).toBeLessThan(20);
-    expect(new Set(await lossesOf('nothing', crash(), seed)), `seed ${seed}`).toEqual(new Set(['all']));
-    expect(await lossesOf('always', crash(), seed), `seed ${seed}`).toEqual([]);
-    expect(await lossesOf('everysec', crash({ loseUnsynced: false }), seed), `seed ${seed}`).toEqual([]);
+    while (!(await collectLosses('everysec', crash(), seed)).includes('some')) expect(++seed).toBeLessThan(20);
+    expect(new Set(await collectLosses('nothing', crash(), seed)), `seed ${seed}`).toEqual(new Set(['all']));
+    expect(await collectLosses('always', crash(), seed), `seed ${seed}`).toEqual([]);
+    expect(await collectLosses('everysec', crash({ loseUnsynced: false }), seed), `seed ${seed}`).toEqual([]);
   });
 });
 
-test('a command that is not simulated ends the run by its name, although the program catches errors', async () => {
+test('an unsupported command fails the run and is named, even if the program catches errors', async () => {
   const source = `${IOREDIS} await client.geoadd('places', 1, 2, 'a').catch(() => {});`;
   const { report } = await linesOf(source, { hosts: { redis: redis() } });
   expect(report.violation?.sentence).toMatch(/The Redis command GEOADD is not simulated/);
@@ -85,51 +85,51 @@ test.each([
   ['local t = {} t[1] = t return t', 'A table with more than 100 levels'],
   ['while true do pcall(function() while true do end end) end', 'A run of more than 100000000 instructions'],
 ])('the script `%s` is rejected, and the next one runs', async (script, what) => {
-  const side = await ownRedis();
-  expect(() => side.connect().send(['EVAL', script, '0'])).toThrow(what);
-  expect(await side.connect().ask('EVAL', 'return 1', '0')).toBe(':1');
+  const server = await startSimulatedRedis();
+  expect(() => server.connect().send(['EVAL', script, '0'])).toThrow(what);
+  expect(await server.connect().ask('EVAL', 'return 1', '0')).toBe(':1');
 });
 
 test('Lua leaves no global names behind that programs would see', async () => {
-  await ownRedis();
+  await startSimulatedRedis();
   expect('buffer' in globalThis).toBe(false);
 });
 
 test.each(['cjson.null = 1', 'redis.call = nil', "rawset(_G, 'a', 1)", 'table.insert(redis, 1)'])(
-  '`%s` leaves nothing for later scripts',
+  '`%s` is rejected, so it cannot affect later scripts',
   async (script) => {
-    const line = (await ownRedis()).connect();
-    expect(await line.ask('EVAL', script, '0')).toMatch(/readonly table/);
+    const connection = (await startSimulatedRedis()).connect();
+    expect(await connection.ask('EVAL', script, '0')).toMatch(/readonly table/);
   },
 );
 
-test('a scan returns each key once, although others come and go', async () => {
-  const line = (await ownRedis()).connect();
+test('a scan returns each key once, even if keys are deleted during the scan', async () => {
+  const connection = (await startSimulatedRedis()).connect();
   const keys = Array.from({ length: 25 }, (_, at) => `k${at}`);
-  for (const key of keys) await line.ask('SET', key, '1');
+  for (const key of keys) await connection.ask('SET', key, '1');
   const pages: string[][] = [];
   for (let cursor = '$0'; pages.length === 0 || cursor !== '$0'; ) {
-    const [, next, [, ...found]] = (await line.ask('SCAN', cursor.slice(1))) as [string, string, string[]];
+    const [, next, [, ...found]] = (await connection.ask('SCAN', cursor.slice(1))) as [string, string, string[]];
     cursor = next;
     pages.push(found.map((key) => key.slice(1)));
-    await line.ask('DEL', pages.at(-1)?.[0] ?? '');
+    await connection.ask('DEL', pages.at(-1)?.[0] ?? '');
   }
   expect(pages).toEqual([keys.slice(0, 10), keys.slice(10, 20), keys.slice(20)]);
 });
 
-test.each([{ persistence: 'all' }, { keep: 'always' }, { port: 0 }])('refuses the options %o', (options) => {
+test.each([{ persistence: 'all' }, { keep: 'always' }, { port: 0 }])('rejects the options %o', (options) => {
   expect(() => redis(options as RedisOptions)).toThrow(expect.objectContaining({ code: 'InvalidOptions' }));
 });
 
 test('a story quotes commands and replies, without the handshake, and leaves other protocols alone', () => {
-  const talk = new RespDecoder();
-  const told = (action: 'send' | 'receive', route: string, data: string): unknown =>
-    talk.decode({ type: 'socket', action, peer: '', route, data: Buffer.from(data, 'latin1') })?.data;
+  const decoder = new RespDecoder();
+  const decodeAction = (action: 'send' | 'receive', route: string, data: string): unknown =>
+    decoder.decode({ type: 'socket', action, peer: '', route, data: Buffer.from(data, 'latin1') })?.data;
   const command = encode(['set', 'a b', '\xff\0'], 2);
-  expect(told('send', '1:5 2:6', encode(['HELLO', '3'], 2) + command.slice(0, 15))).toBeUndefined();
-  expect(told('send', '1:5 2:6', command.slice(15))).toBe('SET "a b" [2 bytes]');
-  expect(told('receive', '2:6 1:5', '%0\r\n+OK\r\n*2\r\n_\r\n:1\r\n')).toBe('OK; [nil, 1]');
-  expect(String(told('send', '1:7 2:8', '+OK\r\n'))).toBe('+OK\r\n');
+  expect(decodeAction('send', '1:5 2:6', encode(['HELLO', '3'], 2) + command.slice(0, 15))).toBeUndefined();
+  expect(decodeAction('send', '1:5 2:6', command.slice(15))).toBe('SET "a b" [2 bytes]');
+  expect(decodeAction('receive', '2:6 1:5', '%0\r\n+OK\r\n*2\r\n_\r\n:1\r\n')).toBe('OK; [nil, 1]');
+  expect(String(decodeAction('send', '1:7 2:8', '+OK\r\n'))).toBe('+OK\r\n');
 });
 
 test('keeps is a deprecated alias of persistence', () => {

@@ -1,4 +1,4 @@
-/** Redis as a host of the simulator: the server of this folder, with the member's sockets, clock and disk. */
+/** Redis as a simulated host: connects `Server` to the member's sockets, clock and disk. */
 import type * as fs from 'node:fs';
 import type * as net from 'node:net';
 import { crc32 } from 'node:zlib';
@@ -28,7 +28,10 @@ export interface RedisOptions {
   readonly reliable?: boolean;
 }
 
-/** Returns a Redis server for the option `hosts` of `program`. `program` rejects with `MissingPackage` without Lua. */
+/**
+ * Returns a Redis server for the `hosts` option of `program`. `program` rejects with `MissingPackage` if the Lua
+ * package is not installed.
+ */
 export function redis(options: RedisOptions = {}): HostService {
   const { keeps, persistence = keeps ?? 'nothing', port = 6379, reliable = false, ...others } = options;
   const reject = (sentence: string): never => {
@@ -73,19 +76,21 @@ function serve(server: Server, socket: net.Socket): void {
     write: (bytes) => void (socket.writable && socket.write(bytes, 'latin1')),
     close: () => socket.end(),
   });
-  // Redis probes a silent client after 300 s.
+  // Redis sends TCP keep-alive probes after 300 s of inactivity.
   socket.setKeepAlive(true, 300_000);
   socket.on('data', (bytes: Buffer) => server.receive(session, bytes.toString('latin1')));
   for (const event of ['end', 'error', 'close']) socket.on(event, () => server.disconnect(session));
 }
 
-/** The append-only file. Changes that belong together are one line with a checksum, so a crash keeps all or none. */
+/**
+ * The append-only file. Each atomic group of changes is one checksummed line, so a crash preserves all of it or none.
+ */
 class AppendOnlyFile {
   readonly #host: Host;
   readonly #fs: typeof fs;
   readonly #persistence: 'everysec' | 'always';
   readonly #file: number;
-  #willSync = false;
+  #isSyncScheduled = false;
 
   constructor(host: Host, files: typeof fs, persistence: 'everysec' | 'always') {
     this.#host = host;
@@ -96,34 +101,34 @@ class AppendOnlyFile {
     if (isNew) files.fsyncSync(files.openSync('/', 'r'));
   }
 
-  /** Returns the changes up to the first damaged line, and cuts the file there. Call it before `append`. */
+  /** Returns the changes before the first corrupt line, and truncates the file there. Call it before `append`. */
   recover(): Change[] {
     const text = this.#fs.readFileSync(AOF_PATH, 'latin1');
     const changes: Change[][] = [];
     let end = 0;
     for (const [line, json = ''] of text.matchAll(/([^\n]*) \w+\n/gy)) {
-      if (line !== lineOf(json)) break;
+      if (line !== formatChecksummedLine(json)) break;
       changes.push(JSON.parse(json) as Change[]);
       end += line.length;
     }
     if (end < text.length) this.#fs.ftruncateSync(this.#file, end);
-    // A process that was killed leaves lines that nobody has synced.
+    // A killed process may have left unsynced lines.
     if (text !== '') this.#fs.fsyncSync(this.#file);
     return changes.flat(1);
   }
 
   append(changes: readonly Change[]): void {
-    this.#fs.writeSync(this.#file, Buffer.from(lineOf(JSON.stringify(changes)), 'latin1'));
+    this.#fs.writeSync(this.#file, Buffer.from(formatChecksummedLine(JSON.stringify(changes)), 'latin1'));
     if (this.#persistence === 'always') return this.#fs.fsyncSync(this.#file);
-    if (this.#willSync) return;
-    this.#willSync = true;
+    if (this.#isSyncScheduled) return;
+    this.#isSyncScheduled = true;
     this.#host.setTimer(SYNC_AFTER_US, () => {
-      this.#willSync = false;
+      this.#isSyncScheduled = false;
       this.#fs.fsyncSync(this.#file);
     });
   }
 }
 
-function lineOf(json: string): string {
+function formatChecksummedLine(json: string): string {
   return `${json} ${crc32(json).toString(16)}\n`;
 }

@@ -12,12 +12,12 @@ export type Reply =
   | Reply[]
   | { readonly type: 'status' | 'error' | 'text'; readonly text: string }
   | { readonly type: 'double'; readonly value: number }
-  /** The null of RESP 2 that stands for a missing list. */
+  /** RESP 2's null array. */
   | { readonly type: 'none' }
   | { readonly type: 'set' | 'push'; readonly items: Reply[] }
   /**
-   * RESP 3 has a `map` and `streams` as maps, and `scores` as pairs. RESP 2 has `streams` as pairs, and the others
-   * flat.
+   * RESP 3 encodes `map` and `streams` as maps, and `scores` as an array of pairs. RESP 2 encodes `streams` as an array
+   * of pairs, and the other two as flat arrays.
    */
   | { readonly type: 'map' | 'streams' | 'scores'; readonly pairs: [Reply, Reply][] };
 
@@ -41,22 +41,22 @@ export function fail(sentence: string, code = 'ERR'): never {
   throw new ReplyError(`${code} ${sentence}`);
 }
 
-/** Returns a reply without the types that RESP 2 lacks, at its top level. */
-export function plain(reply: Reply): Reply {
+/** Converts the top level of a reply to a type that RESP 2 supports. */
+export function toResp2(reply: Reply): Reply {
   if (reply === null || typeof reply !== 'object' || Array.isArray(reply)) return reply;
   if ('items' in reply) return reply.items;
   if ('pairs' in reply) return reply.type === 'streams' ? reply.pairs : reply.pairs.flat(1);
-  if (reply.type === 'double') return numberText(reply.value, 17);
+  if (reply.type === 'double') return formatNumber(reply.value, 17);
   return reply.type === 'text' ? reply.text : reply;
 }
 
 export function encode(given: Reply, version: Version): string {
-  const reply = version === 2 ? plain(given) : given;
-  const all = (items: readonly Reply[]): string => items.map((item) => encode(item, version)).join('');
+  const reply = version === 2 ? toResp2(given) : given;
+  const encodeAll = (items: readonly Reply[]): string => items.map((item) => encode(item, version)).join('');
   if (reply === null) return version === 2 ? '$-1\r\n' : '_\r\n';
   if (typeof reply === 'string') return `$${reply.length}\r\n${reply}\r\n`;
   if (typeof reply !== 'object') return `:${reply}\r\n`;
-  if (Array.isArray(reply)) return `*${reply.length}\r\n${all(reply)}`;
+  if (Array.isArray(reply)) return `*${reply.length}\r\n${encodeAll(reply)}`;
   switch (reply.type) {
     case 'status':
     case 'error':
@@ -64,27 +64,29 @@ export function encode(given: Reply, version: Version): string {
     case 'text':
       return `=${reply.text.length + 4}\r\ntxt:${reply.text}\r\n`;
     case 'double':
-      return `,${numberText(reply.value, 17)}\r\n`;
+      return `,${formatNumber(reply.value, 17)}\r\n`;
     case 'none':
       return version === 2 ? '*-1\r\n' : '_\r\n';
     case 'set':
     case 'push':
-      return `${reply.type === 'set' ? '~' : '>'}${reply.items.length}\r\n${all(reply.items)}`;
+      return `${reply.type === 'set' ? '~' : '>'}${reply.items.length}\r\n${encodeAll(reply.items)}`;
     case 'scores':
       return encode(reply.pairs, version);
     case 'map':
     case 'streams':
-      return `%${reply.pairs.length}\r\n${all(reply.pairs.flat(1))}`;
+      return `%${reply.pairs.length}\r\n${encodeAll(reply.pairs.flat(1))}`;
     default:
       return reply satisfies never;
   }
 }
 
-/** A message as it was written. `kind` is its first character. An aggregate has items, and a null has no content. */
+/**
+ * A parsed RESP message. `kind` is its type character. `content` is an array for aggregates, and null for a null value.
+ */
 export interface Message {
   readonly kind: string;
   readonly content: string | null | readonly Message[];
-  /** The position after it. */
+  /** The offset of the first byte after the message. */
   readonly end: number;
 }
 
@@ -115,15 +117,15 @@ export function decode(bytes: string, from: number): Message | 'short' | 'wrong'
   return { kind, content, end };
 }
 
-/** Returns the words of a command, or null if the message is not a command. */
-export function wordsOf({ kind, content }: Message): string[] | null {
+/** Returns a command's name and arguments, or null if the message is not a command. */
+export function parseCommand({ kind, content }: Message): string[] | null {
   if (kind !== '*' || content === null || typeof content === 'string') return null;
   const isCommand = content.every((word) => word.kind === '$' && word.content !== null);
   return isCommand ? content.map((word) => word.content as string) : null;
 }
 
 /** Writes a number as C's `%.Ng` does. Redis uses 17 digits, and Lua 14. */
-export function numberText(value: number, digits: number): string {
+export function formatNumber(value: number, digits: number): string {
   if (!Number.isFinite(value)) return Number.isNaN(value) ? 'nan' : value > 0 ? 'inf' : '-inf';
   if (Object.is(value, -0)) return '-0';
   if (Number.isSafeInteger(value) && Math.abs(value) < 10 ** digits) return String(value);
@@ -133,11 +135,11 @@ export function numberText(value: number, digits: number): string {
   const isEvenTie = new RegExp(`^-?\\d\\.\\d{${digits - 2}}[02468]50*e`).test(exact);
   const rounded = isEvenTie ? exact.replace(/50*e/, 'e') : value.toExponential(digits - 1);
   const [, sign, mantissa = '', power] = /^(-?)([\d.]+)e(.+)$/.exec(rounded) ?? [];
-  const [figures, exponent] = [mantissa.replace('.', ''), Number(power)];
-  const pointed = (text: string, at: number): string =>
+  const [digitString, exponent] = [mantissa.replace('.', ''), Number(power)];
+  const insertPoint = (text: string, at: number): string =>
     `${sign}${text.slice(0, at)}${`.${text.slice(at)}`.replace(/\.?0*$/, '')}`;
   if (exponent < -4 || exponent >= digits) {
-    return `${pointed(figures, 1)}e${exponent < 0 ? '-' : '+'}${String(Math.abs(exponent)).padStart(2, '0')}`;
+    return `${insertPoint(digitString, 1)}e${exponent < 0 ? '-' : '+'}${String(Math.abs(exponent)).padStart(2, '0')}`;
   }
-  return exponent < 0 ? pointed('0'.repeat(-exponent) + figures, 1) : pointed(figures, exponent + 1);
+  return exponent < 0 ? insertPoint('0'.repeat(-exponent) + digitString, 1) : insertPoint(digitString, exponent + 1);
 }

@@ -1,14 +1,14 @@
 /** `EVAL` and related commands: the scripts' `redis` library, and the conversion between replies and Lua values. */
 import { createHash } from 'node:crypto';
 import { type Commands, failArity, parseInteger, throwNotSimulated } from './command.ts';
-import { type Functions, LuaError, type LuaValue, tableOf } from './lua.ts';
+import { type Functions, LuaError, type LuaValue, toLuaTable } from './lua.ts';
 import { LIBRARIES } from './lua-libraries.ts';
-import { fail, numberText, OK, plain, type Reply, ReplyError, status } from './resp.ts';
+import { fail, formatNumber, OK, toResp2, type Reply, ReplyError, status } from './resp.ts';
 import type { SessionCall } from './session.ts';
 
 export const SCRIPTS: Commands<SessionCall> = {
-  eval: [-3, (call, source, ...args) => evaluate(call, argumentsOf(args), load(call, source))],
-  evalsha: [-3, (call, sha, ...args) => evaluate(call, argumentsOf(args), sha.toLowerCase())],
+  eval: [-3, (call, source, ...args) => evaluate(call, splitKeysAndArguments(args), load(call, source))],
+  evalsha: [-3, (call, sha, ...args) => evaluate(call, splitKeysAndArguments(args), sha.toLowerCase())],
   script: [
     -2,
     (call, given, ...args) => {
@@ -22,20 +22,20 @@ export const SCRIPTS: Commands<SessionCall> = {
   ],
 };
 
-function sha1Of(text: string): string {
+function sha1Hex(text: string): string {
   return createHash('sha1').update(text, 'latin1').digest('hex');
 }
 
 function load({ scripts, lua }: SessionCall, source: string): string {
   if (source.startsWith('#!')) throwNotSimulated('A Redis script that begins with `#!`');
-  const sha = sha1Of(source);
+  const sha = sha1Hex(source);
   const error = lua.compile(sha, source);
   if (error !== null) fail(`Error compiling script (new function): ${error}`);
   scripts.add(sha);
   return sha;
 }
 
-function argumentsOf([count, ...args]: readonly string[]): [keys: string[], values: string[]] {
+function splitKeysAndArguments([count, ...args]: readonly string[]): [keys: string[], values: string[]] {
   const keys = parseInteger(count);
   if (keys > args.length) fail("Number of keys can't be greater than number of args");
   if (keys < 0) fail("Number of keys can't be negative");
@@ -46,31 +46,31 @@ function evaluate(call: SessionCall, [keys, values]: [string[], string[]], sha: 
   const { session, scripts, lua } = call;
   if (!scripts.has(sha)) fail('No matching script. Please use EVAL.', 'NOSCRIPT');
   const { database } = session;
-  const outcome = lua.run(sha, keys, values, { ...LIBRARIES, ...functionsOf(call) });
+  const outcome = lua.run(sha, keys, values, { ...LIBRARIES, ...createRedisLibrary(call) });
   // `SELECT` in a script lasts only for the script.
   session.database = database;
-  if ('value' in outcome) return replyOf(outcome.value);
+  if ('value' in outcome) return toReply(outcome.value);
   return { type: 'error', text: `${outcome.error} script: ${sha}, on @user_script:${outcome.line}.` };
 }
 
-function functionsOf({ perform, draw }: SessionCall): Functions {
-  const attempt = (...args: LuaValue[]): LuaValue => {
+function createRedisLibrary({ perform, draw }: SessionCall): Functions {
+  const protectedCall = (...args: LuaValue[]): LuaValue => {
     try {
       if (args.length === 0) fail('Please specify at least one argument for this redis lib call');
-      return luaValueOf(perform(args.map(wordOf), true));
+      return toLuaValue(perform(args.map(toCommandArgument), true));
     } catch (error) {
       if (error instanceof ReplyError) return new Map([['err', error.message]]);
       throw error;
     }
   };
   return {
-    'redis.pcall': attempt,
+    'redis.pcall': protectedCall,
     'redis.call': (...args) => {
-      const result = attempt(...args);
+      const result = protectedCall(...args);
       if (result instanceof Map && result.has('err')) throw new LuaError(result);
       return result;
     },
-    'redis.sha1hex': (text) => sha1Of(typeof text === 'number' ? numberText(text, 14) : (text as string)),
+    'redis.sha1hex': (text) => sha1Hex(typeof text === 'number' ? formatNumber(text, 14) : (text as string)),
     'redis.status_reply': (text) => new Map([['ok', text]]),
     'redis.error_reply': (text) => {
       const message = (text as string).replace(/^-/, '');
@@ -86,20 +86,20 @@ function functionsOf({ perform, draw }: SessionCall): Functions {
   };
 }
 
-function wordOf(value: LuaValue): string {
-  if (typeof value === 'number') return numberText(value, 17);
+function toCommandArgument(value: LuaValue): string {
+  if (typeof value === 'number') return formatNumber(value, 17);
   return typeof value === 'string' ? value : fail('Lua redis lib command arguments must be strings or integers');
 }
 
-function luaValueOf(given: Reply): LuaValue {
-  const reply = plain(given);
+function toLuaValue(given: Reply): LuaValue {
+  const reply = toResp2(given);
   if (reply === null) return false;
   if (typeof reply !== 'object') return typeof reply === 'string' ? reply : Number(reply);
-  if (Array.isArray(reply)) return tableOf(reply.map(luaValueOf));
+  if (Array.isArray(reply)) return toLuaTable(reply.map(toLuaValue));
   return 'text' in reply ? new Map([[reply.type === 'error' ? 'err' : 'ok', reply.text]]) : false;
 }
 
-function replyOf(value: LuaValue): Reply {
+function toReply(value: LuaValue): Reply {
   if (typeof value === 'string') return value;
   if (typeof value === 'number') return Math.abs(value) < 2 ** 63 ? BigInt(Math.trunc(value)) : -(2n ** 63n);
   if (!(value instanceof Map)) return value === true ? 1 : null;
@@ -109,6 +109,6 @@ function replyOf(value: LuaValue): Reply {
   const typed = ['double', 'map', 'set', 'big_number', 'verbatim_string'].find((field) => value.has(field));
   if (typed !== undefined) throwNotSimulated(`A Redis script that returns a table with the field \`${typed}\``);
   const items: Reply[] = [];
-  while (value.has(items.length + 1)) items.push(replyOf(value.get(items.length + 1) as LuaValue));
+  while (value.has(items.length + 1)) items.push(toReply(value.get(items.length + 1) as LuaValue));
   return items;
 }

@@ -4,28 +4,28 @@
  */
 import { HASHES, LISTS, SETS } from './collections.ts';
 import { Blocked, type Commands, failArity, throwNotSimulated } from './command.ts';
-import { Database, type Owner } from './database.ts';
+import { Database, type DatabaseOwner } from './database.ts';
 import type { Lua } from './lua.ts';
-import { decode, fail, NONE, type Reply, ReplyError, status, wordsOf } from './resp.ts';
+import { decode, fail, NONE, type Reply, ReplyError, status, parseCommand } from './resp.ts';
 import { SCRIPTS } from './scripts.ts';
-import { CONNECTION, type Peer, SERVER, Session, type SessionCall, type Shared } from './session.ts';
+import { CONNECTION, type Peer, SERVER, Session, type SessionCall, type SharedState } from './session.ts';
 import { SORTED_SETS } from './sorted-sets.ts';
 import { STREAMS } from './streams.ts';
 import { KEYS, STRINGS } from './strings.ts';
 
 const DATABASES = 16;
 
-const ON_DATA = { ...STRINGS, ...KEYS, ...HASHES, ...LISTS, ...SETS, ...SORTED_SETS, ...STREAMS, ...SERVER };
-/** Scripts may call all of those but the blocking pops. */
-const SCRIPTABLE = new Set(Object.keys(ON_DATA).filter((name) => !/^b[lrz]/.test(name)));
+const DATA_COMMANDS = { ...STRINGS, ...KEYS, ...HASHES, ...LISTS, ...SETS, ...SORTED_SETS, ...STREAMS, ...SERVER };
+/** Scripts may call every data command except the blocking pops. */
+const SCRIPTABLE = new Set(Object.keys(DATA_COMMANDS).filter((name) => !/^b[lrz]/.test(name)));
 export const COMMANDS = new Map<string, Commands<SessionCall>[string]>(
-  Object.entries({ ...ON_DATA, ...CONNECTION, ...SCRIPTS }),
+  Object.entries({ ...DATA_COMMANDS, ...CONNECTION, ...SCRIPTS }),
 );
 
 const NEVER_QUEUED = ['exec', 'discard', 'multi', 'watch', 'quit'];
 const WHILE_SUBSCRIBED = ['subscribe', 'unsubscribe', 'psubscribe', 'punsubscribe', 'ping', 'quit'];
 
-/** A command that changed data. Running it again at the same time on the same data has the same effect. */
+/** A command that changed data. Replaying it with the same timestamp on the same data has the same effect. */
 export type Change = readonly [nowMs: number, database: number, ...words: string[]];
 
 /** The services that a server needs from its machine. */
@@ -39,45 +39,45 @@ export interface ServerEnvironment {
   readonly onExpiry: (key: string, sinceMs: number) => void;
 }
 
-interface Waiting {
+interface BlockedState {
   readonly blocked: Blocked;
   readonly cancelTimer: () => void;
 }
 
 export class Server {
-  readonly #around: ServerEnvironment;
-  readonly #shared: Shared;
+  readonly #environment: ServerEnvironment;
+  readonly #shared: SharedState;
   /** The blocked sessions, longest waiting first. */
-  readonly #waiting = new Map<Session, Waiting>();
+  readonly #waiting = new Map<Session, BlockedState>();
   /** Keys that have changed while a session is blocked. */
-  readonly #ready: (readonly [Database, string])[] = [];
+  readonly #readyKeys: (readonly [Database, string])[] = [];
   /** Sessions that may have commands to run. */
   readonly #runnable = new Set<Session>();
   #changes: Change[] = [];
   #hasChanged = false;
   #nowMs = 0;
-  #sessions = 0;
+  #lastSessionId = 0;
 
-  /** `past` is what `persist` got in earlier incarnations. */
-  constructor(around: ServerEnvironment, past: readonly Change[] = []) {
-    this.#around = around;
-    const owner: Owner = {
+  /** `persistedChanges` holds the changes that earlier incarnations passed to `persist`. They are replayed. */
+  constructor(environment: ServerEnvironment, persistedChanges: readonly Change[] = []) {
+    this.#environment = environment;
+    const owner: DatabaseOwner = {
       nowMs: () => this.#nowMs,
       onChange: (db, key) => {
         this.#hasChanged = true;
         this.#touch(db, key);
       },
       onExpiry: (db, key, expiresMs) => {
-        // The clock may be set back, and the key must not return then.
+        // Log the deletion, so that the key does not reappear if the clock moves backwards.
         this.#changes.push([expiresMs, db.number, 'del', key]);
         this.#touch(db, key);
-        around.onExpiry(key, this.#nowMs - expiresMs);
+        environment.onExpiry(key, this.#nowMs - expiresMs);
       },
     };
     const databases = Array.from({ length: DATABASES }, (_, number) => new Database(number, owner));
-    this.#shared = { databases, sessions: new Set(), scripts: new Set(), lua: around.lua };
+    this.#shared = { databases, sessions: new Set(), scripts: new Set(), lua: environment.lua };
     const session = new Session(0, { address: '', write: () => {}, close: () => {} });
-    for (const [nowMs, database, ...words] of past) {
+    for (const [nowMs, database, ...words] of persistedChanges) {
       this.#nowMs = nowMs;
       session.database = database;
       this.#perform(session, words);
@@ -86,16 +86,16 @@ export class Server {
   }
 
   connect(peer: Peer): Session {
-    const session = new Session(++this.#sessions, peer);
+    const session = new Session(++this.#lastSessionId, peer);
     this.#shared.sessions.add(session);
     return session;
   }
 
-  /** Runs the commands that these bytes complete. Throws `NotSimulated` for what Redis has and this server lacks. */
+  /** Buffers the bytes and runs every complete command. Throws `NotSimulated` for unsupported Redis features. */
   receive(session: Session, bytes: string): void {
     session.input += bytes;
     this.#runnable.add(session);
-    this.#work();
+    this.#runSessions();
   }
 
   disconnect(session: Session): void {
@@ -104,13 +104,13 @@ export class Server {
     this.#waiting.delete(session);
   }
 
-  #work(): void {
-    this.#nowMs = Math.floor(this.#around.wallMs());
+  #runSessions(): void {
+    this.#nowMs = Math.floor(this.#environment.wallMs());
     for (const session of this.#runnable) {
       this.#runnable.delete(session);
       this.#read(session);
     }
-    if (this.#changes.length > 0) this.#around.persist(this.#changes.splice(0));
+    if (this.#changes.length > 0) this.#environment.persist(this.#changes.splice(0));
     for (const session of this.#shared.sessions) {
       session.flush();
       if (session.isClosing) this.disconnect(session);
@@ -122,7 +122,7 @@ export class Server {
     while (!this.#waiting.has(session) && !session.isClosing) {
       const message = decode(session.input, at);
       if (message === 'short') break;
-      const words = message === 'wrong' ? null : wordsOf(message);
+      const words = message === 'wrong' ? null : parseCommand(message);
       if (message === 'wrong' || words === null) {
         throwNotSimulated(
           `A Redis command that is not an array of strings (${JSON.stringify(session.input.slice(at, at + 20))})`,
@@ -144,7 +144,7 @@ export class Server {
       result = { type: 'error', text: `ERR Can't execute '${name}': only ${allowed} are allowed in this context` };
     } else if (transaction !== null && !NEVER_QUEUED.includes(name)) {
       if (name.endsWith('subscribe')) throwNotSimulated(`The Redis command ${name.toUpperCase()} in a transaction`);
-      const isValid = fits(words);
+      const isValid = hasValidArity(words);
       if (isValid) transaction.queued.push(words);
       else transaction.isAborted = true;
       result = isValid ? status('QUEUED') : this.#perform(session, words);
@@ -163,14 +163,14 @@ export class Server {
       db,
       session,
       nowMs: this.#nowMs,
-      draw: this.#around.draw,
+      draw: this.#environment.draw,
       logged: words,
       perform: (inner, isScript) => this.#performInside(session, inner, isScript),
     };
     try {
-      if (!fits(words)) failArity(name.toLowerCase());
-      const result = commandOf(name)[1](call, ...args);
-      // The commands inside a script or transaction have cleared the flag, so they are kept instead of it.
+      if (!hasValidArity(words)) failArity(name.toLowerCase());
+      const result = getCommand(name)[1](call, ...args);
+      // A script or transaction is not logged itself: its inner commands were logged, and have cleared the flag.
       if (this.#hasChanged) this.#changes.push([this.#nowMs, db.number, ...call.logged]);
       return result;
     } catch (error) {
@@ -182,7 +182,7 @@ export class Server {
   }
 
   #performInside(session: Session, words: readonly string[], isScript: boolean): Reply {
-    if (isScript && !fits(words)) fail('Wrong number of args calling Redis command from script');
+    if (isScript && !hasValidArity(words)) fail('Wrong number of args calling Redis command from script');
     if (isScript && !SCRIPTABLE.has((words[0] as string).toLowerCase())) {
       fail('This Redis command is not allowed from script');
     }
@@ -192,16 +192,16 @@ export class Server {
 
   #touch(db: Database, key: string): void {
     for (const session of this.#shared.sessions) session.onChange(db, key);
-    if (this.#waiting.size > 0) this.#ready.push([db, key]);
+    if (this.#waiting.size > 0) this.#readyKeys.push([db, key]);
   }
 
   #wait(session: Session, blocked: Blocked): void {
     const onTimeout = (): void => {
       this.#wake(session, NONE);
-      this.#work();
+      this.#runSessions();
     };
     const { timeoutMs } = blocked;
-    const cancelTimer = timeoutMs === 0 ? () => {} : this.#around.setTimer(1_000 * timeoutMs, onTimeout);
+    const cancelTimer = timeoutMs === 0 ? () => {} : this.#environment.setTimer(1_000 * timeoutMs, onTimeout);
     this.#waiting.set(session, { blocked, cancelTimer });
   }
 
@@ -214,7 +214,7 @@ export class Server {
 
   /** Serves the sessions that are blocked on keys that the last command changed. That may change further keys. */
   #serveWaiting(): void {
-    for (const [db, key] of this.#ready) {
+    for (const [db, key] of this.#readyKeys) {
       for (const [session, { blocked }] of this.#waiting) {
         if (session.database !== db.number || !blocked.keys.includes(key)) continue;
         if (db.find(key)?.kind !== blocked.kind) continue;
@@ -222,16 +222,16 @@ export class Server {
         if (!(result instanceof Blocked)) this.#wake(session, result);
       }
     }
-    this.#ready.length = 0;
+    this.#readyKeys.length = 0;
   }
 }
 
-function commandOf(name: string): Commands<SessionCall>[string] {
+function getCommand(name: string): Commands<SessionCall>[string] {
   return COMMANDS.get(name.toLowerCase()) ?? throwNotSimulated(`The Redis command ${name.toUpperCase().slice(0, 40)}`);
 }
 
 /** Whether a command has the right number of arguments. */
-function fits(words: readonly string[]): boolean {
-  const [arity] = commandOf(words[0] as string);
+function hasValidArity(words: readonly string[]): boolean {
+  const [arity] = getCommand(words[0] as string);
   return arity < 0 ? words.length >= -arity : words.length === arity;
 }

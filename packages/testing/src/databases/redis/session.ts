@@ -14,8 +14,8 @@ export interface Peer {
   readonly close: () => void;
 }
 
-/** What all sessions of a server share. */
-export interface Shared {
+/** The state that all sessions of a server share. */
+export interface SharedState {
   readonly databases: readonly Database[];
   readonly sessions: Set<Session>;
   /** The SHA-1 of each script that the server has seen since its start. */
@@ -23,9 +23,9 @@ export interface Shared {
   readonly lua: Lua;
 }
 
-export interface SessionCall extends Call, Shared {
+export interface SessionCall extends Call, SharedState {
   readonly session: Session;
-  /** Runs a command as part of this one, without waiting. Throws a `ReplyError` if a script must not call it. */
+  /** Runs a nested command without blocking. Throws a `ReplyError` if scripts may not call that command. */
   readonly perform: (words: readonly string[], isScript: boolean) => Reply;
 }
 
@@ -34,7 +34,7 @@ export class Session {
   readonly peer: Peer;
   readonly channels = new Set<string>();
   readonly patterns = new Set<string>();
-  /** Bytes that have arrived and not been run, and replies that have not been sent. */
+  /** Unprocessed input bytes. `output` holds the unsent replies. */
   input = '';
   output = '';
   version: Version = 2;
@@ -59,7 +59,7 @@ export class Session {
     this.hasWatchedChange ||= this.watched.some((each) => each[0] === db && each[1] === key);
   }
 
-  /** Adds a reply to those that `flush` sends. */
+  /** Buffers a reply until the next `flush`. */
   push(reply: Reply): void {
     this.output += encode(reply, this.version);
   }
@@ -130,10 +130,10 @@ export const CONNECTION: Commands<SessionCall> = {
   ],
   watch: [-2, watch],
   unwatch: [1, ({ session }) => unwatch(session)],
-  subscribe: [-2, subscribing('subscribe', 'channels', 'add')],
-  psubscribe: [-2, subscribing('psubscribe', 'patterns', 'add')],
-  unsubscribe: [-1, subscribing('unsubscribe', 'channels', 'delete')],
-  punsubscribe: [-1, subscribing('punsubscribe', 'patterns', 'delete')],
+  subscribe: [-2, createSubscriptionHandler('subscribe', 'channels', 'add')],
+  psubscribe: [-2, createSubscriptionHandler('psubscribe', 'patterns', 'add')],
+  unsubscribe: [-1, createSubscriptionHandler('unsubscribe', 'channels', 'delete')],
+  punsubscribe: [-1, createSubscriptionHandler('punsubscribe', 'patterns', 'delete')],
 };
 
 // ── The handshake ─────────────────────────────────────────────────────────────────────────────────────────────────
@@ -169,19 +169,19 @@ function rename(session: Session, name: string): Reply {
   return OK;
 }
 
-/** Clients try these on every server, and continue if it is too old to know them. */
-const NEWER = ['setinfo', 'maint_notifications'];
+/** `CLIENT` subcommands of later Redis versions. Clients try them on every server, and ignore the error. */
+const NEWER_SUBCOMMANDS = ['setinfo', 'maint_notifications'];
 
 function client({ session, sessions }: SessionCall, given: string, ...args: string[]): Reply {
   const action = given.toLowerCase();
-  const lineOf = ({ id, peer, name, database }: Session): string =>
+  const formatClient = ({ id, peer, name, database }: Session): string =>
     `id=${id} addr=${peer.address} name=${name} db=${database}\n`;
-  if (NEWER.includes(action)) fail(`unknown subcommand '${given}'. Try CLIENT HELP.`);
+  if (NEWER_SUBCOMMANDS.includes(action)) fail(`unknown subcommand '${given}'. Try CLIENT HELP.`);
   if (action === 'setname') return args.length === 1 ? rename(session, args[0] as string) : failArity('client|setname');
   if (action === 'getname') return session.name || null;
   if (action === 'id') return session.id;
-  if (action === 'info') return { type: 'text', text: lineOf(session) };
-  if (action === 'list' && args.length === 0) return { type: 'text', text: [...sessions].map(lineOf).join('') };
+  if (action === 'info') return { type: 'text', text: formatClient(session) };
+  if (action === 'list' && args.length === 0) return { type: 'text', text: [...sessions].map(formatClient).join('') };
   return throwNotSimulated(
     `The Redis command CLIENT ${[given, ...args.slice(0, 1)].join(' ').toUpperCase().slice(0, 40)}`,
   );
@@ -206,32 +206,32 @@ function unwatch(session: Session): Reply {
 }
 
 function execute({ session, perform }: SessionCall): Reply {
-  const { queued, isAborted: isSpoilt } = session.transaction ?? fail('EXEC without MULTI');
+  const { queued, isAborted } = session.transaction ?? fail('EXEC without MULTI');
   // A watched key that has expired meanwhile counts as changed.
   for (const [db, key] of session.watched) db.find(key);
   const { hasWatchedChange } = session;
   session.transaction = null;
   unwatch(session);
-  if (isSpoilt) fail('Transaction discarded because of previous errors.', 'EXECABORT');
+  if (isAborted) fail('Transaction discarded because of previous errors.', 'EXECABORT');
   return hasWatchedChange ? NONE : queued.map((words) => perform(words, false));
 }
 
 // ── Subscriptions ─────────────────────────────────────────────────────────────────────────────────────────────────
 
-function subscribing(
+function createSubscriptionHandler(
   command: string,
   kind: 'channels' | 'patterns',
   action: 'add' | 'delete',
 ): Commands<SessionCall>[string][1] {
   return ({ session }, ...given) => {
-    const confirmed = (name: string | null): Reply => ({ type: 'push', items: [command, name, session.subscriptions] });
+    const createConfirmation = (name: string | null): Reply => ({ type: 'push', items: [command, name, session.subscriptions] });
     const replies = (given.length > 0 ? given : [...session[kind]]).map((name) => {
       session[kind][action](name);
-      return confirmed(name);
+      return createConfirmation(name);
     });
-    // Each name has a reply of its own.
+    // Redis sends a separate reply for each channel or pattern.
     for (const reply of replies.slice(0, -1)) session.push(reply);
-    return replies.at(-1) ?? confirmed(null);
+    return replies.at(-1) ?? createConfirmation(null);
   };
 }
 

@@ -12,52 +12,52 @@ import {
   toSliceBounds,
   parseTimeout,
 } from './command.ts';
-import type { Scored, SortedSet } from './database.ts';
-import { double, fail, NONE, numberText, type Reply } from './resp.ts';
+import type { ScoredMember, SortedSet } from './database.ts';
+import { double, fail, NONE, formatNumber, type Reply } from './resp.ts';
 
-/** What the two limits of a range mean. */
-type By = 'rank' | 'score' | 'lex';
+/** Whether the bounds of a range are ranks, scores or member names. */
+type RangeKind = 'rank' | 'score' | 'lex';
 
 export const SORTED_SETS: Commands = {
   zadd: [-4, add],
   zincrby: [4, (call, key, step, member) => add(call, key, 'incr', step, member)],
   zrem: [-3, (call, key, ...members) => remove(call, key, members)],
   zcard: [2, ({ db }, key) => db.read(key, 'zset').order.length],
-  zscore: [3, scoreOf],
-  zmscore: [-3, (call, key, ...members) => members.map((member) => scoreOf(call, key, member))],
-  zrank: [3, (call, key, member) => rankOf(call, key, member, false)],
-  zrevrank: [3, (call, key, member) => rankOf(call, key, member, true)],
-  zcount: [4, (call, key, min, max) => between(call, key, 'score', min, max).length],
-  zlexcount: [4, (call, key, min, max) => between(call, key, 'lex', min, max).length],
-  zrange: [-4, ranging(null, null)],
-  zrevrange: [-4, ranging('rank', true)],
-  zrangebyscore: [-4, ranging('score', false)],
-  zrevrangebyscore: [-4, ranging('score', true)],
-  zrangebylex: [-4, ranging('lex', false)],
-  zrevrangebylex: [-4, ranging('lex', true)],
-  zremrangebyrank: [4, removing('rank')],
-  zremrangebyscore: [4, removing('score')],
-  zremrangebylex: [4, removing('lex')],
-  zpopmin: [-2, popping(false)],
-  zpopmax: [-2, popping(true)],
-  bzpopmin: [-3, waiting('bzpopmin', false)],
-  bzpopmax: [-3, waiting('bzpopmax', true)],
+  zscore: [3, getScore],
+  zmscore: [-3, (call, key, ...members) => members.map((member) => getScore(call, key, member))],
+  zrank: [3, (call, key, member) => getRank(call, key, member, false)],
+  zrevrank: [3, (call, key, member) => getRank(call, key, member, true)],
+  zcount: [4, (call, key, min, max) => selectRange(call, key, 'score', min, max).length],
+  zlexcount: [4, (call, key, min, max) => selectRange(call, key, 'lex', min, max).length],
+  zrange: [-4, createRangeHandler(null, null)],
+  zrevrange: [-4, createRangeHandler('rank', true)],
+  zrangebyscore: [-4, createRangeHandler('score', false)],
+  zrevrangebyscore: [-4, createRangeHandler('score', true)],
+  zrangebylex: [-4, createRangeHandler('lex', false)],
+  zrevrangebylex: [-4, createRangeHandler('lex', true)],
+  zremrangebyrank: [4, createRemoveHandler('rank')],
+  zremrangebyscore: [4, createRemoveHandler('score')],
+  zremrangebylex: [4, createRemoveHandler('lex')],
+  zpopmin: [-2, createPopHandler(false)],
+  zpopmax: [-2, createPopHandler(true)],
+  bzpopmin: [-3, createBlockingPopHandler('bzpopmin', false)],
+  bzpopmax: [-3, createBlockingPopHandler('bzpopmax', true)],
   zscan: [
     -3,
     ({ db }, key, ...args) => {
       const { matches } = parseScanArguments(args);
       const found = db.read(key, 'zset').order.filter(({ member }) => matches(member));
-      return ['0', found.flatMap(({ member, score }) => [member, numberText(score, 17)])];
+      return ['0', found.flatMap(({ member, score }) => [member, formatNumber(score, 17)])];
     },
   ],
 };
 
-/** Returns the position at which this member stands or belongs. */
-function positionOf({ order }: SortedSet, member: string, score: number): number {
+/** Returns the member's index in the sorted order, or the index at which it would be inserted. */
+function findIndex({ order }: SortedSet, member: string, score: number): number {
   let [low, high] = [0, order.length];
   while (low < high) {
     const middle = (low + high) >> 1;
-    const other = order[middle] as Scored;
+    const other = order[middle] as ScoredMember;
     if (other.score < score || (other.score === score && other.member < member)) low = middle + 1;
     else high = middle;
   }
@@ -66,7 +66,7 @@ function positionOf({ order }: SortedSet, member: string, score: number): number
 
 function drop(set: SortedSet, member: string): boolean {
   const score = set.scores.get(member);
-  if (score !== undefined) set.order.splice(positionOf(set, member, score), 1);
+  if (score !== undefined) set.order.splice(findIndex(set, member, score), 1);
   return set.scores.delete(member);
 }
 
@@ -93,7 +93,7 @@ function add({ db }: Call, key: string, ...args: string[]): Reply {
     last = double(score);
     if (score === before) continue;
     drop(set, member);
-    set.order.splice(positionOf(set, member, score), 0, { member, score });
+    set.order.splice(findIndex(set, member, score), 0, { member, score });
     set.scores.set(member, score);
     changed++;
   }
@@ -109,54 +109,54 @@ function remove({ db }: Call, key: string, members: readonly string[]): number {
   return removed;
 }
 
-function scoreOf({ db }: Call, key: string, member: string): Reply {
+function getScore({ db }: Call, key: string, member: string): Reply {
   const score = db.read(key, 'zset').scores.get(member);
   return score === undefined ? null : double(score);
 }
 
-function rankOf({ db }: Call, key: string, member: string, isReversed: boolean): Reply {
+function getRank({ db }: Call, key: string, member: string, isReversed: boolean): Reply {
   const set = db.read(key, 'zset');
   const score = set.scores.get(member);
   if (score === undefined) return null;
-  const rank = positionOf(set, member, score);
+  const rank = findIndex(set, member, score);
   return isReversed ? set.order.length - 1 - rank : rank;
 }
 
-/** Returns a test for one limit of a range. `side` is 1 for the lower one, and -1 for the upper one. */
-function limitOf(by: 'score' | 'lex', text: string, side: 1 | -1): (item: Scored) => boolean {
+/** Returns a predicate for one bound of a range. `side` is 1 for the lower bound, and -1 for the upper bound. */
+function parseBound(by: 'score' | 'lex', text: string, side: 1 | -1): (item: ScoredMember) => boolean {
   const isOpen = text.startsWith('(');
-  const admits = <Type>(value: Type, limit: Type): boolean => (value === limit ? !isOpen : value > limit === side > 0);
+  const isWithinBound = <Type>(value: Type, limit: Type): boolean => (value === limit ? !isOpen : value > limit === side > 0);
   if (by === 'score') {
     const limit = parseDouble(text.slice(Number(isOpen)) || '0', 'min or max is not a float');
-    return ({ score }) => admits(score, limit);
+    return ({ score }) => isWithinBound(score, limit);
   }
   if (text === '-' || text === '+') return () => (text === '-') === side > 0;
   if (!isOpen && !text.startsWith('[')) fail('min or max not valid string range item');
-  return ({ member }) => admits(member, text.slice(1));
+  return ({ member }) => isWithinBound(member, text.slice(1));
 }
 
-/** Returns the members from one limit to the other. */
-function between({ db }: Call, key: string, by: By, from: string, to: string, isReversed = false): Scored[] {
-  const ordered = (): Scored[] => {
+/** Returns the members between two bounds. */
+function selectRange({ db }: Call, key: string, by: RangeKind, from: string, to: string, isReversed = false): ScoredMember[] {
+  const getOrdered = (): ScoredMember[] => {
     const { order } = db.read(key, 'zset');
     return isReversed ? order.toReversed() : order;
   };
   if (by === 'rank') {
-    const [first, last, all] = [parseInteger(from), parseInteger(to), ordered()];
+    const [first, last, all] = [parseInteger(from), parseInteger(to), getOrdered()];
     return all.slice(...toSliceBounds(first, last, all.length));
   }
-  const limits = [limitOf(by, from, isReversed ? -1 : 1), limitOf(by, to, isReversed ? 1 : -1)];
-  return ordered().filter((item) => limits.every((admits) => admits(item)));
+  const limits = [parseBound(by, from, isReversed ? -1 : 1), parseBound(by, to, isReversed ? 1 : -1)];
+  return getOrdered().filter((item) => limits.every((isWithinBound) => isWithinBound(item)));
 }
 
-function withScores(items: readonly Scored[]): [Reply, Reply][] {
+function withScores(items: readonly ScoredMember[]): [Reply, Reply][] {
   return items.map(({ member, score }) => [member, double(score)]);
 }
 
-/** What the command's name leaves open (null), its options may say. */
-function ranging(namedBy: By | null, namedReversed: boolean | null): Commands[string][1] {
+/** Creates the handler of a `ZRANGE` variant. A null argument means that the command's options decide, not its name. */
+function createRangeHandler(fixedKind: RangeKind | null, fixedReversed: boolean | null): Commands[string][1] {
   return (call, key, from, to, ...options) => {
-    let [by, isReversed, hasScores, offset, count] = [namedBy, namedReversed, false, 0, -1];
+    let [by, isReversed, hasScores, offset, count] = [fixedKind, fixedReversed, false, 0, -1];
     while (options.length > 0) {
       const option = options.shift()?.toLowerCase();
       if (option === 'withscores') hasScores = true;
@@ -172,29 +172,29 @@ function ranging(namedBy: By | null, namedReversed: boolean | null): Commands[st
       fail('syntax error, LIMIT is only supported in combination with either BYSCORE or BYLEX');
     }
     if (by === 'lex' && hasScores) fail('syntax error, WITHSCORES not supported in combination with BYLEX');
-    let found = between(call, key, by, from, to, isReversed === true);
+    let found = selectRange(call, key, by, from, to, isReversed === true);
     if (by !== 'rank') found = offset < 0 ? [] : found.slice(offset, count < 0 ? Infinity : offset + count);
     return hasScores ? { type: 'scores', pairs: withScores(found) } : found.map(({ member }) => member);
   };
 }
 
-function take(call: Call, key: string, items: Scored[]): Scored[] {
+function removeItems(call: Call, key: string, items: ScoredMember[]): ScoredMember[] {
   const members = items.map(({ member }) => member);
   remove(call, key, members);
   return items;
 }
 
-function removing(by: By): Commands[string][1] {
-  return (call, key, min, max) => take(call, key, between(call, key, by, min, max)).length;
+function createRemoveHandler(by: RangeKind): Commands[string][1] {
+  return (call, key, min, max) => removeItems(call, key, selectRange(call, key, by, min, max)).length;
 }
 
 function pop(call: Call, key: string, isMax: boolean, count: number): [Reply, Reply][] {
   const { order } = call.db.read(key, 'zset');
   const items = isMax ? order.slice(Math.max(0, order.length - count)).reverse() : order.slice(0, count);
-  return withScores(take(call, key, items));
+  return withScores(removeItems(call, key, items));
 }
 
-function popping(isMax: boolean): Commands[string][1] {
+function createPopHandler(isMax: boolean): Commands[string][1] {
   return (call, key, ...rest) => {
     if (rest.length > 1) failSyntax();
     const pairs = pop(call, key, isMax, parseNonNegative(rest[0] ?? '1'));
@@ -202,7 +202,7 @@ function popping(isMax: boolean): Commands[string][1] {
   };
 }
 
-function waiting(command: string, isMax: boolean): Commands[string][1] {
+function createBlockingPopHandler(command: string, isMax: boolean): Commands[string][1] {
   return (call, ...keys) => {
     const timeoutMs = parseTimeout(keys.pop());
     const key = keys.find((each) => call.db.get(each, 'zset') !== undefined);

@@ -1,74 +1,76 @@
-/** Turns what programs and Redis write to each other into commands and replies that a story can quote. */
+/**
+ * Decodes the traffic between programs and Redis into commands and replies for a story (the report of a failed run).
+ */
 import type { ProgramAction } from '@polder/core/simulator';
-import { decode, type Message, wordsOf } from './resp.ts';
+import { decode, type Message, parseCommand } from './resp.ts';
 
 type SocketAction = Extract<ProgramAction<string | Uint8Array>, { type: 'socket' }>;
 
-/** What clients send by themselves when they connect. */
+/** Commands that client libraries send automatically on connect. */
 const HANDSHAKE = /^(?:hello|auth|client|info)$/i;
-const LONGEST_SCRIPT_CHARACTERS = 120;
+const MAX_SCRIPT_CHARACTERS = 120;
 const SHORT_SHA_CHARACTERS = 7;
 
 /** One member's end of a connection on which commands have been seen. */
-interface End {
+interface Endpoint {
   /** Whether all commands so far belong to the handshake. */
   isGreeting: boolean;
-  /** How many replies to those commands are still to come. */
+  /** The number of outstanding replies to handshake commands. */
   greetings: number;
-  /** Which of the member's actions carry the commands. */
+  /** Whether this end sends or receives the commands. */
   readonly commands: SocketAction['action'];
-  /** The beginning of a message whose rest has not come yet. */
+  /** The buffered start of an incomplete message, for each direction. */
   readonly rest: { send: string; receive: string };
 }
 
 /** Decodes RESP for stories. It must see each socket action of a run, in order. */
 export class RespDecoder {
-  readonly #ends = new Map<string, End>();
+  readonly #ends = new Map<string, Endpoint>();
 
   /** Returns the action unchanged unless its connection speaks RESP. Returns null if it has nothing worth showing. */
-  decode(deed: SocketAction): SocketAction | null {
-    const { action, route, data } = deed;
-    if (route === undefined || data === undefined || action === 'close') return deed;
+  decode(socketAction: SocketAction): SocketAction | null {
+    const { action, route, data } = socketAction;
+    if (route === undefined || data === undefined || action === 'close') return socketAction;
     const name = action === 'send' ? route : route.split(' ').reverse().join(' ');
     const bytes = Buffer.from(data).toString('latin1');
     if (!this.#ends.has(name) && /^\*\d+\r\n\$\d+\r\n[a-z]+\r\n/i.test(bytes)) {
       this.#ends.set(name, { isGreeting: true, greetings: 0, commands: action, rest: { send: '', receive: '' } });
     }
     const end = this.#ends.get(name);
-    if (end === undefined) return deed;
+    if (end === undefined) return socketAction;
     const texts: string[] = [];
     end.rest[action] += bytes;
     for (let message = decode(end.rest[action], 0); message !== 'short'; message = decode(end.rest[action], 0)) {
       end.rest[action] = message === 'wrong' ? '' : end.rest[action].slice(message.end);
-      if (message === 'wrong') return deed;
-      const words = action === end.commands ? wordsOf(message) : null;
+      if (message === 'wrong') return socketAction;
+      const words = action === end.commands ? parseCommand(message) : null;
       if (words !== null) end.isGreeting &&= HANDSHAKE.test(words[0] ?? '');
       if (words !== null && end.isGreeting) end.greetings++;
       else if (words === null && end.greetings > 0) end.greetings--;
-      else texts.push(words === null ? replyText(message) : commandText(words));
+      else texts.push(words === null ? formatReply(message) : formatCommand(words));
     }
-    return texts.length === 0 ? null : { ...deed, data: texts.join('; ') };
+    return texts.length === 0 ? null : { ...socketAction, data: texts.join('; ') };
   }
 }
 
-function commandText([given = '', ...args]: readonly string[]): string {
+function formatCommand([given = '', ...args]: readonly string[]): string {
   const name = given.toUpperCase();
-  const words = args.map(wordText);
+  const words = args.map(formatArgument);
   const [first = ''] = args;
-  if (name === 'EVALSHA') words[0] = `${wordText(first.slice(0, SHORT_SHA_CHARACTERS))}…`;
-  if (name === 'EVAL' && first.length > LONGEST_SCRIPT_CHARACTERS) {
+  if (name === 'EVALSHA') words[0] = `${formatArgument(first.slice(0, SHORT_SHA_CHARACTERS))}…`;
+  if (name === 'EVAL' && first.length > MAX_SCRIPT_CHARACTERS) {
     words[0] = `[a script of ${first.length} bytes]`;
   }
   return [name, ...words].join(' ');
 }
 
-function replyText({ kind, content }: Message): string {
+function formatReply({ kind, content }: Message): string {
   if (content === null) return 'nil';
-  if (typeof content !== 'string') return `[${content.map(replyText).join(', ')}]`;
-  return kind === '$' ? wordText(content) : Buffer.from(content, 'latin1').toString();
+  if (typeof content !== 'string') return `[${content.map(formatReply).join(', ')}]`;
+  return kind === '$' ? formatArgument(content) : Buffer.from(content, 'latin1').toString();
 }
 
-function wordText(bytes: string): string {
+function formatArgument(bytes: string): string {
   const text = Buffer.from(bytes, 'latin1').toString();
   if (/\ufffd|[^\P{Cc}\s]/u.test(text)) return `[${bytes.length} bytes]`;
   return /^$|^nil$|\s/.test(text) ? JSON.stringify(text) : text;

@@ -3,9 +3,12 @@ import { Blocked, type Call, type Commands, failArity, failSyntax, parseInteger 
 import type { Stream, StreamEntry } from './database.ts';
 import { fail, NONE, type Reply } from './resp.ts';
 
-const LAST_PART = 2n ** 64n - 1n;
-const LAST_ID = 2n ** 128n - 1n;
-/** Redis trims with `~` only whole blocks of this many entries. Its blocks also end after 4 KiB, and these do not. */
+const MAX_ID_PART = 2n ** 64n - 1n;
+const MAX_ID = 2n ** 128n - 1n;
+/**
+ * With `~`, Redis trims only whole blocks of this many entries. Real blocks are also limited to 4 KiB, which is not
+ * simulated.
+ */
 const BLOCK_ENTRIES = 100;
 
 export const STREAMS: Commands = {
@@ -17,10 +20,10 @@ export const STREAMS: Commands = {
   xtrim: [
     -4,
     (call, key, ...args) => {
-      const { trimming } = optionsOf(args);
+      const { trimming } = parseTrimOptions(args);
       if (args.length > 0) failSyntax();
       if (trimming === null) fail('syntax error, XTRIM must be called with a trimming strategy');
-      return without(call, key, trimming(call.db.read(key, 'stream')));
+      return removeEntries(call, key, trimming(call.db.read(key, 'stream')));
     },
   ],
   xdel: [
@@ -28,109 +31,109 @@ export const STREAMS: Commands = {
     (call, key, ...texts) => {
       const stream = call.db.get(key, 'stream');
       if (stream === undefined) return 0;
-      const ids = texts.map((text) => idOf(text));
+      const ids = texts.map((text) => parseId(text));
       const found = stream.entries.filter(({ id }) => ids.includes(id));
-      return without(call, key, found);
+      return removeEntries(call, key, found);
     },
   ],
 };
 
-function idOf(text: string, missingSequence = 0n): bigint {
+function parseId(text: string, missingSequence = 0n): bigint {
   const [, time, sequence = missingSequence] = /^(\d{1,20})(?:-(\d{1,20}))?$/.exec(text) ?? [];
-  if (time === undefined || BigInt(time) > LAST_PART || BigInt(sequence) > LAST_PART) {
+  if (time === undefined || BigInt(time) > MAX_ID_PART || BigInt(sequence) > MAX_ID_PART) {
     fail('Invalid stream ID specified as stream command argument');
   }
   return (BigInt(time) << 64n) | BigInt(sequence);
 }
 
-function idText(id: bigint): string {
-  return `${id >> 64n}-${id & LAST_PART}`;
+function formatId(id: bigint): string {
+  return `${id >> 64n}-${id & MAX_ID_PART}`;
 }
 
-function replyOf(entries: readonly StreamEntry[]): Reply[] {
-  return entries.map(({ id, fields }) => [idText(id), fields]);
+function toReply(entries: readonly StreamEntry[]): Reply[] {
+  return entries.map(({ id, fields }) => [formatId(id), fields]);
 }
 
-function without({ db }: Call, key: string, entries: readonly StreamEntry[]): number {
+function removeEntries({ db }: Call, key: string, entries: readonly StreamEntry[]): number {
   if (entries.length === 0) return 0;
-  const [stream, gone] = [db.read(key, 'stream'), new Set(entries)];
-  stream.entries = stream.entries.filter((entry) => !gone.has(entry));
+  const [stream, removed] = [db.read(key, 'stream'), new Set(entries)];
+  stream.entries = stream.entries.filter((entry) => !removed.has(entry));
   db.store(key, 'stream', stream);
-  return gone.size;
+  return removed.size;
 }
 
-/** Returns the entries that must go. */
+/** Returns the entries to trim. */
 type Trimming = (stream: Stream) => StreamEntry[];
 
-/** Takes the options of `XADD` and `XTRIM` from the beginning of `args`. */
-function optionsOf(args: string[]): { readonly trimming: Trimming | null; readonly creates: boolean } {
-  let excessOf: ((entries: readonly StreamEntry[]) => number) | null = null;
-  let [creates, isRough, limit]: [boolean, boolean, number | null] = [true, false, null];
+/** Parses the options of `XADD` and `XTRIM`, and removes them from the start of `args`. */
+function parseTrimOptions(args: string[]): { readonly trimming: Trimming | null; readonly creates: boolean } {
+  let countExcess: ((entries: readonly StreamEntry[]) => number) | null = null;
+  let [creates, isApproximate, limit]: [boolean, boolean, number | null] = [true, false, null];
   while (args.length > 1 && /^(?:maxlen|minid|limit|nomkstream)$/i.test(args[0] ?? '')) {
     const option = args.shift()?.toLowerCase();
     if (option === 'nomkstream') creates = false;
-    else if (option === 'limit') limit = notNegative(args.shift(), 'LIMIT');
+    else if (option === 'limit') limit = parseNonNegativeOption(args.shift(), 'LIMIT');
     else {
-      if (excessOf !== null) fail('syntax error, MAXLEN and MINID options at the same time are not compatible');
-      if (args.length > 1 && /^[~=]$/.test(args[0] ?? '')) isRough = args.shift() === '~';
-      const bound = option === 'maxlen' ? notNegative(args.shift(), 'MAXLEN') : idOf(args.shift() ?? '');
-      excessOf = (entries) =>
+      if (countExcess !== null) fail('syntax error, MAXLEN and MINID options at the same time are not compatible');
+      if (args.length > 1 && /^[~=]$/.test(args[0] ?? '')) isApproximate = args.shift() === '~';
+      const bound = option === 'maxlen' ? parseNonNegativeOption(args.shift(), 'MAXLEN') : parseId(args.shift() ?? '');
+      countExcess = (entries) =>
         typeof bound === 'number' ? Math.max(0, entries.length - bound) : entries.filter(({ id }) => id < bound).length;
     }
   }
-  if (limit && excessOf === null) fail('syntax error, LIMIT cannot be used without specifying a trimming strategy');
-  if (limit !== null && !isRough) fail('syntax error, LIMIT cannot be used without the special ~ option');
+  if (limit && countExcess === null) fail('syntax error, LIMIT cannot be used without specifying a trimming strategy');
+  if (limit !== null && !isApproximate) fail('syntax error, LIMIT cannot be used without the special ~ option');
   const trimming: Trimming = ({ entries }) => {
-    const most = isRough ? (limit ?? 100 * BLOCK_ENTRIES) || Infinity : Infinity;
-    const excess = entries.slice(0, Math.min(excessOf?.(entries) ?? 0, most));
-    const blockOf = ({ number }: StreamEntry): number => Math.floor(number / BLOCK_ENTRIES);
+    const maxTrimmed = isApproximate ? (limit ?? 100 * BLOCK_ENTRIES) || Infinity : Infinity;
+    const excess = entries.slice(0, Math.min(countExcess?.(entries) ?? 0, maxTrimmed));
+    const getBlock = ({ number }: StreamEntry): number => Math.floor(number / BLOCK_ENTRIES);
     const next = entries[excess.length];
-    return isRough && next !== undefined ? excess.filter((entry) => blockOf(entry) < blockOf(next)) : excess;
+    return isApproximate && next !== undefined ? excess.filter((entry) => getBlock(entry) < getBlock(next)) : excess;
   };
-  return { trimming: excessOf === null ? null : trimming, creates };
+  return { trimming: countExcess === null ? null : trimming, creates };
 }
 
-function notNegative(text: string | undefined, option: string): number {
+function parseNonNegativeOption(text: string | undefined, option: string): number {
   const value = parseInteger(text);
   return value < 0 ? fail(`The ${option} argument must be >= 0.`) : value;
 }
 
 function add(call: Call, key: string, ...args: string[]): Reply {
-  const { trimming, creates } = optionsOf(args);
+  const { trimming, creates } = parseTrimOptions(args);
   const [text = '*', ...fields] = args;
-  const least = text === '*' ? BigInt(call.nowMs) << 64n : idOf(text.replace(/^(\d+)-\*$/, '$1'));
+  const minId = text === '*' ? BigInt(call.nowMs) << 64n : parseId(text.replace(/^(\d+)-\*$/, '$1'));
   if (fields.length === 0 || fields.length % 2 === 1) failArity('xadd');
-  if (least === 0n && !text.endsWith('*')) fail('The ID specified in XADD must be greater than 0-0');
+  if (minId === 0n && !text.endsWith('*')) fail('The ID specified in XADD must be greater than 0-0');
   if (!creates && call.db.get(key, 'stream') === undefined) return null;
   const stream = call.db.read(key, 'stream');
-  const id = least > stream.lastId ? least : stream.lastId + 1n;
-  if (text !== '*' && (text.endsWith('*') ? id >> 64n !== least >> 64n : id !== least)) {
+  const id = minId > stream.lastId ? minId : stream.lastId + 1n;
+  if (text !== '*' && (text.endsWith('*') ? id >> 64n !== minId >> 64n : id !== minId)) {
     fail('The ID specified in XADD is equal or smaller than the target stream top item');
   }
-  if (id > LAST_ID) fail('The stream has exhausted the last possible ID, unable to add more items');
+  if (id > MAX_ID) fail('The stream has exhausted the last possible ID, unable to add more items');
   stream.entries.push({ id, fields, number: stream.added++ });
   stream.lastId = id;
   call.db.store(key, 'stream', stream);
-  without(call, key, trimming?.(stream) ?? []);
-  return idText(id);
+  removeEntries(call, key, trimming?.(stream) ?? []);
+  return formatId(id);
 }
 
-function limitOf(text: string, isStart: boolean): bigint {
-  if (text === '-' || text === '+') return text === '-' ? 0n : LAST_ID;
+function parseBound(text: string, isStart: boolean): bigint {
+  if (text === '-' || text === '+') return text === '-' ? 0n : MAX_ID;
   const isOpen = text.startsWith('(');
-  const id = idOf(text.slice(Number(isOpen)), isStart ? 0n : LAST_PART) + (isOpen ? (isStart ? 1n : -1n) : 0n);
-  return id >= 0n && id <= LAST_ID ? id : fail(`invalid ${isStart ? 'start' : 'end'} ID for the interval`);
+  const id = parseId(text.slice(Number(isOpen)), isStart ? 0n : MAX_ID_PART) + (isOpen ? (isStart ? 1n : -1n) : 0n);
+  return id >= 0n && id <= MAX_ID ? id : fail(`invalid ${isStart ? 'start' : 'end'} ID for the interval`);
 }
 
 function range({ db }: Call, key: string, from: string, to: string, options: string[], isReversed: boolean): Reply {
-  const [first, last] = [limitOf(from, true), limitOf(to, false)];
+  const [first, last] = [parseBound(from, true), parseBound(to, false)];
   let count = Infinity;
   while (options.length > 0)
     count = options.shift()?.toLowerCase() === 'count' ? parseInteger(options.shift()) : failSyntax();
   const stream = db.get(key, 'stream');
   if (stream === undefined) return [];
   const found = stream.entries.filter(({ id }) => id >= first && id <= last);
-  return count <= 0 ? NONE : replyOf((isReversed ? found.reverse() : found).slice(0, count));
+  return count <= 0 ? NONE : toReply((isReversed ? found.reverse() : found).slice(0, count));
 }
 
 function read({ db }: Call, ...args: string[]): Reply | Blocked {
@@ -147,14 +150,14 @@ function read({ db }: Call, ...args: string[]): Reply | Blocked {
   const keys = args.splice(0, args.length / 2);
   const wanted = keys.map((key, at) => {
     const { entries, lastId } = db.read(key, 'stream');
-    const after = args[at] === '$' ? lastId : idOf(args[at] as string);
+    const after = args[at] === '$' ? lastId : parseId(args[at] as string);
     return { key, after, found: entries.filter(({ id }) => id > after).slice(0, count || Infinity) };
   });
-  const pairs = wanted.flatMap(({ key, found }): [Reply, Reply][] => (found.length > 0 ? [[key, replyOf(found)]] : []));
+  const pairs = wanted.flatMap(({ key, found }): [Reply, Reply][] => (found.length > 0 ? [[key, toReply(found)]] : []));
   if (pairs.length > 0) return { type: 'streams', pairs };
   if (timeoutMs === null) return NONE;
   const retry = (key: string): string[] => {
-    const after = idText(wanted[keys.indexOf(key)]?.after ?? 0n);
+    const after = formatId(wanted[keys.indexOf(key)]?.after ?? 0n);
     return ['xread', 'count', String(count), 'block', '0', 'streams', key, after];
   };
   return new Blocked({ kind: 'stream', keys, timeoutMs, retry, immediateReply: NONE });

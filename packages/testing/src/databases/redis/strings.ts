@@ -1,4 +1,4 @@
-/** The commands on strings, and those on keys of every kind. */
+/** The string commands, and the generic key commands. */
 import {
   type Call,
   type Commands,
@@ -16,16 +16,16 @@ import {
 import type { Entry } from './database.ts';
 import { fail, OK, type Reply, status } from './resp.ts';
 
-/** The ways to give a time: in seconds or milliseconds, from now or from 1970. */
+/** The expiry options: in seconds or milliseconds, and relative or as Unix time. */
 const UNITS = ['ex', 'px', 'exat', 'pxat'];
 
 export const STRINGS: Commands = {
   get: [2, ({ db }, key) => db.get(key, 'string') ?? null],
-  mget: [-2, ({ db }, ...keys) => keys.map((key) => textOf(db.find(key)))],
+  mget: [-2, ({ db }, ...keys) => keys.map((key) => getStringValue(db.find(key)))],
   set: [-3, set],
   setnx: [3, (call, key, value) => Number(set(call, key, value, 'nx') !== null)],
-  setex: [4, (call, key, time, value) => replace(call, key, value, futureOf(call, 'ex', time, 'setex'))],
-  psetex: [4, (call, key, time, value) => replace(call, key, value, futureOf(call, 'px', time, 'psetex'))],
+  setex: [4, (call, key, time, value) => replace(call, key, value, parsePositiveExpiry(call, 'ex', time, 'setex'))],
+  psetex: [4, (call, key, time, value) => replace(call, key, value, parsePositiveExpiry(call, 'px', time, 'psetex'))],
   getset: [3, (call, key, value) => set(call, key, value, 'get')],
   getex: [-2, getAndExpire],
   getdel: [
@@ -66,18 +66,18 @@ export const KEYS: Commands = {
   scan: [-2, scan],
   rename: [3, (call, from, to) => (rename(call, from, to, true), OK)],
   renamenx: [3, (call, from, to) => Number(rename(call, from, to, false))],
-  expire: [-3, expiring('expire', 'ex')],
-  pexpire: [-3, expiring('pexpire', 'px')],
-  expireat: [-3, expiring('expireat', 'exat')],
-  pexpireat: [-3, expiring('pexpireat', 'pxat')],
-  ttl: [2, (call, key) => expiryOf(call, key, call.nowMs, 1_000)],
-  pttl: [2, (call, key) => expiryOf(call, key, call.nowMs, 1)],
-  expiretime: [2, (call, key) => expiryOf(call, key, 0, 1_000)],
-  pexpiretime: [2, (call, key) => expiryOf(call, key, 0, 1)],
+  expire: [-3, createExpireHandler('expire', 'ex')],
+  pexpire: [-3, createExpireHandler('pexpire', 'px')],
+  expireat: [-3, createExpireHandler('expireat', 'exat')],
+  pexpireat: [-3, createExpireHandler('pexpireat', 'pxat')],
+  ttl: [2, (call, key) => getExpiry(call, key, call.nowMs, 1_000)],
+  pttl: [2, (call, key) => getExpiry(call, key, call.nowMs, 1)],
+  expiretime: [2, (call, key) => getExpiry(call, key, 0, 1_000)],
+  pexpiretime: [2, (call, key) => getExpiry(call, key, 0, 1)],
   persist: [2, (call, key) => Number(persist(call, key))],
 };
 
-function textOf(entry: Entry | undefined): string | null {
+function getStringValue(entry: Entry | undefined): string | null {
   return entry?.kind === 'string' ? entry.value : null;
 }
 
@@ -96,17 +96,19 @@ function add(call: Call, key: string, step: bigint): bigint {
   return BigInt(update(call, key, String(addInt64(parseInt64(call.db.get(key, 'string') ?? '0'), step))));
 }
 
-function timeOf({ nowMs }: Call, unit: string, text: string, command: string): number {
+function parseExpiry({ nowMs }: Call, unit: string, text: string, command: string): number {
   const time = parseInt64(text) * (unit.startsWith('e') ? 1_000n : 1n) + BigInt(unit.endsWith('at') ? 0 : nowMs);
   return BigInt.asIntN(64, time) === time ? Number(time) : fail(`invalid expire time in '${command}' command`);
 }
 
-function futureOf(call: Call, unit: string, text: string, command: string): number {
-  return parseInt64(text) > 0n ? timeOf(call, unit, text, command) : fail(`invalid expire time in '${command}' command`);
+function parsePositiveExpiry(call: Call, unit: string, text: string, command: string): number {
+  return parseInt64(text) > 0n ? parseExpiry(call, unit, text, command) : fail(`invalid expire time in '${command}' command`);
 }
 
-/** Reads options, of which at most one may come from each group. A unit of time takes the next word as its value. */
-function optionsOf(words: string[], ...groups: (readonly string[])[]): Map<string, string> {
+/**
+ * Parses options. Those within a group are mutually exclusive. An expiry option takes the next argument as its value.
+ */
+function parseOptions(words: string[], ...groups: (readonly string[])[]): Map<string, string> {
   const options = new Map<string, string>();
   while (words.length > 0) {
     const name = (words.shift() as string).toLowerCase();
@@ -117,14 +119,14 @@ function optionsOf(words: string[], ...groups: (readonly string[])[]): Map<strin
   return options;
 }
 
-function expiryIn(call: Call, options: ReadonlyMap<string, string>, command: string): number | null {
+function getExpiryOption(call: Call, options: ReadonlyMap<string, string>, command: string): number | null {
   const unit = UNITS.find((each) => options.has(each));
-  return unit === undefined ? null : futureOf(call, unit, options.get(unit) as string, command);
+  return unit === undefined ? null : parsePositiveExpiry(call, unit, options.get(unit) as string, command);
 }
 
 function set(call: Call, key: string, value: string, ...words: string[]): Reply {
-  const options = optionsOf(words, ['nx', 'xx'], ['get'], [...UNITS, 'keepttl']);
-  const expiresMs = expiryIn(call, options, 'set');
+  const options = parseOptions(words, ['nx', 'xx'], ['get'], [...UNITS, 'keepttl']);
+  const expiresMs = getExpiryOption(call, options, 'set');
   const before = options.has('get') ? (call.db.get(key, 'string') ?? null) : undefined;
   const entry = call.db.find(key);
   if (options.has(entry === undefined ? 'xx' : 'nx')) return before ?? null;
@@ -133,10 +135,10 @@ function set(call: Call, key: string, value: string, ...words: string[]): Reply 
 }
 
 function getAndExpire(call: Call, key: string, ...words: string[]): Reply {
-  const options = optionsOf(words, [...UNITS, 'persist']);
+  const options = parseOptions(words, [...UNITS, 'persist']);
   const value = call.db.get(key, 'string');
   if (value === undefined) return null;
-  const expiresMs = expiryIn(call, options, 'getex');
+  const expiresMs = getExpiryOption(call, options, 'getex');
   if (expiresMs !== null) expireAt(call, key, expiresMs);
   else if (options.has('persist')) persist(call, key);
   return value;
@@ -156,34 +158,34 @@ function remove({ db }: Call, ...keys: string[]): number {
 
 function scan({ db }: Call, ...args: string[]): Reply {
   const { cursor, count, matches, kind } = parseScanArguments(args, true);
-  const entryOf = (key: string): Entry => db.find(key) as Entry;
-  const rest = db.keys().filter((key) => entryOf(key).serial >= cursor);
+  const getEntry = (key: string): Entry => db.find(key) as Entry;
+  const rest = db.keys().filter((key) => getEntry(key).serial >= cursor);
   const next = rest[count];
-  const found = rest.slice(0, count).filter((key) => matches(key) && (kind === null || entryOf(key).kind === kind));
-  return [String(next === undefined ? 0 : entryOf(next).serial), found];
+  const found = rest.slice(0, count).filter((key) => matches(key) && (kind === null || getEntry(key).kind === kind));
+  return [String(next === undefined ? 0 : getEntry(next).serial), found];
 }
 
-function rename({ db }: Call, from: string, to: string, replaces: boolean): boolean {
+function rename({ db }: Call, from: string, to: string, canReplace: boolean): boolean {
   const { kind, value, expiresMs } = db.find(from) ?? fail('no such key');
-  if (from === to || (!replaces && db.find(to) !== undefined)) return false;
+  if (from === to || (!canReplace && db.find(to) !== undefined)) return false;
   db.remove(from);
   db.store(to, kind, value);
   db.expire(to, expiresMs);
   return true;
 }
 
-function expiring(command: string, unit: string): Commands[string][1] {
+function createExpireHandler(command: string, unit: string): Commands[string][1] {
   return (call, key, time, ...words) => {
     const unknown = words.find((word) => !/^(?:nx|xx|gt|lt)$/i.test(word));
     if (unknown !== undefined) fail(`Unsupported option ${unknown}`);
     const [nx, xx, gt, lt] = ['nx', 'xx', 'gt', 'lt'].map((name) => words.some((word) => word.toLowerCase() === name));
     if (nx && (xx || gt || lt)) fail('NX and XX, GT or LT options at the same time are not compatible');
     if (gt && lt) fail('GT and LT options at the same time are not compatible');
-    const expiresMs = timeOf(call, unit, time, command);
+    const expiresMs = parseExpiry(call, unit, time, command);
     const entry = call.db.find(key);
     if (entry === undefined || (entry.expiresMs === null ? xx : nx)) return 0;
-    const present = entry.expiresMs ?? Infinity;
-    if ((gt && expiresMs <= present) || (lt && expiresMs >= present)) return 0;
+    const currentExpiresMs = entry.expiresMs ?? Infinity;
+    if ((gt && expiresMs <= currentExpiresMs) || (lt && expiresMs >= currentExpiresMs)) return 0;
     expireAt(call, key, expiresMs);
     return 1;
   };
@@ -200,7 +202,7 @@ function persist({ db }: Call, key: string): boolean {
   return true;
 }
 
-function expiryOf({ db }: Call, key: string, fromMs: number, unitMs: number): number {
+function getExpiry({ db }: Call, key: string, fromMs: number, unitMs: number): number {
   const entry = db.find(key);
   if (entry === undefined) return -2;
   return entry.expiresMs === null ? -1 : Math.round((entry.expiresMs - fromMs) / unitMs);

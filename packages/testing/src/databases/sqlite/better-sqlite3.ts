@@ -1,38 +1,38 @@
 /**
- * The native addon of better-sqlite3. The package's own JavaScript runs unchanged on top of it: it checks options, and
- * has `transaction` and `pragma`.
+ * A replacement for the native addon of better-sqlite3. The package's own JavaScript runs unchanged on top of it: it
+ * validates options, and implements `transaction` and `pragma`.
  */
 import { NotSimulated } from '../../node/not-simulated.ts';
-import { Connection, leftOut, OPEN, type Opener, type Statement, storable, type Value } from './connection.ts';
-import { codeNameOf } from './result-codes.ts';
+import { Connection, unsupportedFeatureError, OPEN, type Opener, type Statement, toSqlValue, type Value } from './connection.ts';
+import { getCodeName } from './result-codes.ts';
 
 const BUSY = 'This database connection is busy executing a query';
 const NO_STATEMENT = /^(?:[\s;]|--.*|\/\*[\s\S]*?(?:\*\/|$))*/;
 const LIMITED_WRITE = /^\s*(?:update|delete)\b/i;
 
-type Act = (...args: unknown[]) => unknown;
+type Callback = (...args: unknown[]) => unknown;
 type ErrorClass = new (message: string, code: string) => Error;
 type Shape = 'flat' | 'pluck' | 'expand' | 'raw';
-/** The package passes 2 for "as the database has it". */
+/** 0 is off, 1 is on, and 2 means "use the database's default". */
 type SafeIntegers = 0 | 1 | 2;
-type Defined = [name: string, arity: number, safe: SafeIntegers, deterministic: boolean, directOnly: boolean];
-type Opening = [
+type FunctionArguments = [name: string, arity: number, safe: SafeIntegers, deterministic: boolean, directOnly: boolean];
+type OpenArguments = [
   path: string,
   name: string,
   memory: boolean,
   readonly: boolean,
   mustExist: boolean,
   timeoutMs: number,
-  log: Act | null,
+  log: Callback | null,
   content: Uint8Array | null,
   fd?: number | null,
 ];
 
-export function betterSqliteOf(opener: Opener): object {
+export function createBetterSqliteAddon(opener: Opener): object {
   let SqliteError: ErrorClass;
   const initialize = (given: ErrorClass): void => void (SqliteError = given);
-  const errorOf = (code: number, message: string): Error => new SqliteError(message, codeNameOf(code));
-  // The real build reads no URIs.
+  const errorOf = (code: number, message: string): Error => new SqliteError(message, getCodeName(code));
+  // The native build does not interpret `file:` URIs.
   const connect = (path: string, flags: number, timeoutMs: number): Connection =>
     new Connection(opener, { errorOf, syncsWalLess: true }, path.replace(/^file:/, './file:'), flags, timeoutMs);
   return { initialize, setErrorConstructor: initialize, Database: Database.bind(null, connect) };
@@ -48,11 +48,11 @@ class Database {
   hasSafeIntegers = false;
   iterators = 0;
   readonly #connect: Connect;
-  readonly #log: Act | null;
+  readonly #log: Callback | null;
   #isBusy = false;
   #isUnsafe = false;
 
-  constructor(connect: Connect, ...[path, name, memory, readonly, mustExist, timeoutMs, log, content, fd]: Opening) {
+  constructor(connect: Connect, ...[path, name, memory, readonly, mustExist, timeoutMs, log, content, fd]: OpenArguments) {
     if (typeof fd === 'number') throwNotSimulated('Opening a file descriptor');
     this.name = name;
     this.memory = memory;
@@ -77,19 +77,19 @@ class Database {
     return this.connection.inTransaction;
   }
 
-  prepare(sql: unknown, database: object, isPragma: boolean, isExplained = false): Prepared {
-    const source = textIn(sql);
+  prepare(sql: unknown, database: object, isPragma: boolean, isExplained = false): PreparedStatement {
+    const source = requireString(sql);
     this.require(isPragma ? 'write' : 'read');
     const { statement, rest } = rejectLimitClause(source, () => this.connection.prepare(source));
     if (statement === null) throw new RangeError('The supplied SQL string contains no statements');
     if (rest.replace(NO_STATEMENT, '') !== '') {
       throw new RangeError('The supplied SQL string contains more than one statement');
     }
-    return new Prepared(this, statement, { source, database, isPragma, isExplained });
+    return new PreparedStatement(this, statement, { source, database, isPragma, isExplained });
   }
 
   exec(sql: unknown): void {
-    const source = textIn(sql);
+    const source = requireString(sql);
     this.require('write');
     this.busy(() => rejectLimitClause(source, () => this.connection.exec(source, (statement) => this.log(statement))));
   }
@@ -116,32 +116,32 @@ class Database {
     return { transfer, close: copy.close };
   }
 
-  function(compute: Act, ...defined: Defined): void {
-    const { definition, read, write } = this.#definitionOf(defined);
+  function(compute: Callback, ...functionArguments: FunctionArguments): void {
+    const { definition, read, write } = this.#parseDefinition(functionArguments);
     this.connection.defineFunction(definition, (values) => write(compute(...values.map(read))));
   }
 
-  aggregate(start: unknown, step: Act, inverse: Act | null, result: Act | null, ...defined: Defined): void {
-    const { definition, read, write } = this.#definitionOf(defined);
-    const stepping = (act: Act) => (total: unknown, values: Value[]) => {
+  aggregate(start: unknown, step: Callback, inverse: Callback | null, result: Callback | null, ...functionArguments: FunctionArguments): void {
+    const { definition, read, write } = this.#parseDefinition(functionArguments);
+    const wrapStep = (act: Callback) => (total: unknown, values: Value[]) => {
       const next = act(total, ...values.map(read));
       return next === undefined ? total : next;
     };
     this.connection.defineAggregate(definition, {
       start: () => (typeof start === 'function' ? start() : start),
-      step: stepping(step),
-      inverse: inverse && stepping(inverse),
+      step: wrapStep(step),
+      inverse: inverse && wrapStep(inverse),
       result: (total) => write(result === null ? total : result(total)),
     });
   }
 
   defaultSafeIntegers(...args: unknown[]): void {
-    this.hasSafeIntegers = switchIn(args);
+    this.hasSafeIntegers = parseToggle(args);
   }
 
   unsafeMode(...args: unknown[]): void {
     if (!this.open) this.require('read');
-    this.#isUnsafe = switchIn(args);
+    this.#isUnsafe = parseToggle(args);
     this.connection.set('defensive', !this.#isUnsafe);
   }
 
@@ -156,11 +156,11 @@ class Database {
   /** Throws unless the connection is free for this kind of work. Open iterators allow only reads. */
   require(work: 'read' | 'write' | 'alone'): void {
     if (!this.open) throw new TypeError('The database connection is not open');
-    const minds = work === 'alone' || (work === 'write' && !this.#isUnsafe);
-    if (this.#isBusy || (minds && this.iterators > 0)) throw new TypeError(BUSY);
+    const conflictsWithIterators = work === 'alone' || (work === 'write' && !this.#isUnsafe);
+    if (this.#isBusy || (conflictsWithIterators && this.iterators > 0)) throw new TypeError(BUSY);
   }
 
-  /** Runs SQL, during which the program's functions must not use the connection. */
+  /** Runs `act` with the connection marked busy, so that user-defined functions cannot use it. */
   busy<Result>(act: () => Result): Result {
     this.#isBusy = true;
     try {
@@ -175,31 +175,31 @@ class Database {
     log?.(statement.expandedSql.trimStart());
   }
 
-  #definitionOf([name, arity, safe, deterministic, directOnly]: Defined) {
+  #parseDefinition([name, arity, safe, deterministic, directOnly]: FunctionArguments) {
     this.require('alone');
     const keepsBigInts = safe === 2 ? this.hasSafeIntegers : safe === 1;
     const write = (value: unknown): Value => {
-      const stored = storable(value ?? null);
+      const stored = toSqlValue(value ?? null);
       if (stored !== undefined) return stored;
       const prefix = `User-defined function ${name}() returned`;
       if (typeof value === 'bigint') throw new RangeError(`${prefix} a bigint that was too big`);
       throw new TypeError(`${prefix} an invalid value`);
     };
-    const read = (value: Value): unknown => readable(value, keepsBigInts);
+    const read = (value: Value): unknown => toJsValue(value, keepsBigInts);
     return { definition: { name, arity, deterministic, directOnly }, read, write };
   }
 }
 
-interface Origin {
+interface StatementOrigin {
   readonly source: string;
-  /** The object that the program knows. */
+  /** The package's JavaScript wrapper, which the program sees. */
   readonly database: object;
   readonly isPragma: boolean;
   readonly isExplained: boolean;
 }
 
-/** What `prepare` gives to the program. */
-class Prepared {
+/** The statement object that `prepare` returns to the program. */
+class PreparedStatement {
   readonly reader: boolean;
   readonly readonly: boolean;
   readonly source: string;
@@ -208,10 +208,10 @@ class Prepared {
   readonly #statement: Statement;
   #hasSafeIntegers: boolean;
   #isBound: boolean;
-  #isIterated = false;
+  #isIterating = false;
   #shape: Shape = 'flat';
 
-  constructor(db: Database, statement: Statement, { source, database, isPragma, isExplained }: Origin) {
+  constructor(db: Database, statement: Statement, { source, database, isPragma, isExplained }: StatementOrigin) {
     this.reader = isPragma || statement.names.length > 0;
     this.readonly = statement.isReadOnly;
     this.source = source;
@@ -223,41 +223,41 @@ class Prepared {
   }
 
   get busy(): boolean {
-    return this.#isIterated;
+    return this.#isIterating;
   }
 
   run(...args: unknown[]): object {
     const { connection } = this.#db;
     this.#begin('write', args);
     const before = connection.totalChanges;
-    this.#logged(() => this.#statement.rows(1));
+    this.#runLogged(() => this.#statement.rows(1));
     const { changes, lastInsertRowid } = connection.lastWrite;
     return {
       changes: connection.totalChanges === before ? 0 : Number(changes),
-      lastInsertRowid: readable(lastInsertRowid, this.#hasSafeIntegers),
+      lastInsertRowid: toJsValue(lastInsertRowid, this.#hasSafeIntegers),
     };
   }
 
   get(...args: unknown[]): unknown {
     this.#begin('read', args);
-    return this.#shaped(this.#logged(() => this.#statement.first()))[0];
+    return this.#shapeRows(this.#runLogged(() => this.#statement.first()))[0];
   }
 
   all(...args: unknown[]): unknown[] {
     this.#begin('read', args);
-    return this.#shaped(this.#logged(() => this.#statement.rows()));
+    return this.#shapeRows(this.#runLogged(() => this.#statement.rows()));
   }
 
   iterate(...args: unknown[]): IterableIterator<unknown> {
     const [db, statement] = [this.#db, this.#statement];
     this.#begin('read', args);
-    this.#isIterated = true;
+    this.#isIterating = true;
     db.iterators++;
     let state: 'new' | 'running' | 'over' = 'new';
     const end = (): IteratorResult<unknown> => {
       if (state !== 'over') {
         db.iterators--;
-        this.#isIterated = false;
+        this.#isIterating = false;
         statement.reset();
       }
       state = 'over';
@@ -273,7 +273,7 @@ class Prepared {
       db.require('read');
       try {
         const row = db.busy(step);
-        return row === undefined ? end() : { value: this.#shaped([row])[0], done: false };
+        return row === undefined ? end() : { value: this.#shapeRows([row])[0], done: false };
       } catch (error) {
         end();
         throw error;
@@ -305,7 +305,7 @@ class Prepared {
 
   safeIntegers(...args: unknown[]): this {
     this.#requireIdle('read');
-    this.#hasSafeIntegers = switchIn(args);
+    this.#hasSafeIntegers = parseToggle(args);
     return this;
   }
 
@@ -325,14 +325,14 @@ class Prepared {
 
   #requireIdle(work: 'read' | 'write'): void {
     this.#db.require('read');
-    if (this.#isIterated) throw new TypeError('This statement is busy executing a query');
+    if (this.#isIterating) throw new TypeError('This statement is busy executing a query');
     this.#db.require(work);
   }
 
   #reshape(shape: Shape, args: readonly unknown[]): this {
     this.#requireReader(shape);
     this.#requireIdle('read');
-    if (switchIn(args)) this.#shape = shape;
+    if (parseToggle(args)) this.#shape = shape;
     else if (this.#shape === shape) this.#shape = 'flat';
     return this;
   }
@@ -344,17 +344,17 @@ class Prepared {
     else if (args.length > 0) throw new TypeError('This statement already has bound parameters');
   }
 
-  #logged(run: () => Value[][]): Value[][] {
+  #runLogged(run: () => Value[][]): Value[][] {
     return this.#db.busy(() => {
       this.#db.log(this.#statement);
       return run();
     });
   }
 
-  #shaped(rows: readonly Value[][]): unknown[] {
+  #shapeRows(rows: readonly Value[][]): unknown[] {
     const { names } = this.#statement;
     return rows.map((row) => {
-      const values = row.map((value) => readable(value, this.#hasSafeIntegers));
+      const values = row.map((value) => toJsValue(value, this.#hasSafeIntegers));
       if (this.#shape === 'flat') return Object.fromEntries(names.map((name, i) => [name, values[i]]));
       if (this.#shape !== 'expand') return this.#shape === 'raw' ? values : values[0];
       const tables = new Map<string, object>();
@@ -366,13 +366,13 @@ class Prepared {
   }
 }
 
-/** Values and arrays of them fill the parameters without names, and one plain object those with names. */
+/** Binds values and arrays to the anonymous parameters, and one plain object to the named parameters. */
 function bindAll(statement: Statement, args: readonly unknown[]): void {
   const { parameters } = statement;
   const hasNames = parameters.some((name) => name !== null);
   const unnamed = parameters.flatMap((name, at) => (name === null ? [at] : []));
   const bind = (at: number | undefined, value: unknown): void => {
-    const stored = storable(value ?? null);
+    const stored = toSqlValue(value ?? null);
     if (stored === undefined && typeof value === 'bigint') {
       throw new RangeError('The bound string, buffer, or bigint is too big');
     }
@@ -387,7 +387,7 @@ function bindAll(statement: Statement, args: readonly unknown[]): void {
     else if (isPlain(argument as object)) {
       if (isNamed) throw new TypeError('You cannot specify named parameters in two different objects');
       isNamed = true;
-      for (const [at, name] of parameters.entries()) if (name !== null) bind(at, named(argument as object, name));
+      for (const [at, name] of parameters.entries()) if (name !== null) bind(at, getNamedValue(argument as object, name));
     } else if (hasNames) throw new TypeError('Named parameters can only be passed within plain objects');
     else bind(unnamed.shift(), argument);
   }
@@ -400,34 +400,37 @@ function isPlain(value: object): boolean {
   return prototype === null || Object.getPrototypeOf(prototype) === null;
 }
 
-function named(values: object, parameter: string): unknown {
+function getNamedValue(values: object, parameter: string): unknown {
   const name = parameter.slice(1);
   if (!Object.hasOwn(values, name)) throw new RangeError(`Missing named parameter "${name}"`);
   return Reflect.get(values, name);
 }
 
-function readable(value: Value, keepsBigInts: boolean): unknown {
+function toJsValue(value: Value, keepsBigInts: boolean): unknown {
   if (value instanceof Uint8Array) return Buffer.from(value.buffer);
   return typeof value === 'bigint' && !keepsBigInts ? Number(value) : value;
 }
 
-/** The native build has a larger grammar, so what is a syntax error here may be valid there. */
+/**
+ * Reports `UPDATE` or `DELETE` with `LIMIT` as not simulated. The native build accepts it, but here it is a syntax
+ * error.
+ */
 function rejectLimitClause<Result>(sql: string, compile: () => Result): Result {
   try {
     return compile();
   } catch (error) {
     const isLimit = /^near "(?:limit|order)": syntax error$/i.test(Object(error).message);
-    const isLeftOut = isLimit && sql.split(';').some((statement) => LIMITED_WRITE.test(statement));
-    throw isLeftOut ? leftOut('`UPDATE` and `DELETE` with `LIMIT`') : error;
+    const isUnsupported = isLimit && sql.split(';').some((statement) => LIMITED_WRITE.test(statement));
+    throw isUnsupported ? unsupportedFeatureError('`UPDATE` and `DELETE` with `LIMIT`') : error;
   }
 }
 
-function textIn(sql: unknown): string {
+function requireString(sql: unknown): string {
   if (typeof sql !== 'string') throw new TypeError('Expected first argument to be a string');
   return sql;
 }
 
-function switchIn(args: readonly unknown[]): boolean {
+function parseToggle(args: readonly unknown[]): boolean {
   if (args.length > 0 && typeof args[0] !== 'boolean') throw new TypeError('Expected first argument to be a boolean');
   return args[0] !== false;
 }

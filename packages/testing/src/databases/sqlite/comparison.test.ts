@@ -2,7 +2,7 @@ import { createRequire } from 'node:module';
 import { describe } from 'vitest';
 import { compare } from '../../node/comparison/compare.test-support.ts';
 
-/** `show` prints what each function returns or throws, and `ask` the rows of each statement. */
+/** Helpers for the programs: `show` prints each function's result or error, and `ask` prints each query's rows. */
 const PRELUDE = `
   import fs from 'node:fs';
   import { inspect } from 'node:util';
@@ -123,7 +123,7 @@ const COMMON = {
     ask(db, 'select moving(id) over (rows 1 preceding) m from t', 'select joined(fails()) from t', 'select joined(id) j from t');`,
 };
 
-describe('node:sqlite answers as in Node', () => {
+describe('the simulated node:sqlite behaves like the real module', () => {
   const programs = {
     'follows the options of databases and statements': `
       const db = filled('a.db', { readBigInts: true, enableDoubleQuotedStringLiterals: true });
@@ -154,7 +154,7 @@ describe('node:sqlite answers as in Node', () => {
   compare({ ...COMMON, ...programs }, { prelude, processes: 1 });
 });
 
-describe('better-sqlite3 answers as with its addon', () => {
+describe('better-sqlite3 behaves as it does with its native addon', () => {
   const programs = {
     'shapes rows': `
       const statement = filled().prepare('select id, v, 1 one from t where id = ?');
@@ -209,11 +209,11 @@ describe('libsql', () => {
       await db.exec('create table t (a); insert into t values (1)');
       console.log(await (await db.prepare('select * from t')).all(), await db.exec('nonsense').catch(({ code }) => code));`,
   };
-  const [file, promising] = ['libsql', 'libsql/promise'].map((name) =>
+  const [file, promiseFile] = ['libsql', 'libsql/promise'].map((name) =>
     JSON.stringify(createRequire(import.meta.url).resolve(name)),
   );
   compare(programs, {
-    prelude: `import Database from ${file}; import Promising from ${promising}; ${PRELUDE}`,
+    prelude: `import Database from ${file}; import Promising from ${promiseFile}; ${PRELUDE}`,
     processes: 1,
   });
 });

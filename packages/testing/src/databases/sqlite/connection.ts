@@ -11,17 +11,17 @@ const [OK, BUSY, LOCKED, ROW, DONE] = [0, 5, 6, 100, 101];
 const [INTEGER, FLOAT, TEXT, BLOB] = [1, 2, 3, 4];
 /** Tells SQLite to copy a value. */
 const TRANSIENT = -1;
-const TOLD_ROWS = 5;
-const TOLD_RESULT_CHARACTERS = 200;
+const MAX_REPORTED_ROWS = 5;
+const MAX_REPORTED_CHARACTERS = 200;
 export const OPEN = { readOnly: 0x1, readWrite: 0x2, create: 0x4, uri: 0x40 };
 const SETTINGS = { foreignKeys: 1_002, defensive: 1_010, quotedInQueries: 1_013, quotedInSchemas: 1_014 };
 /** Errors about features that the native builds have and the WebAssembly build lacks. */
-const LEFT_OUT = /^no such (?:module: (fts[34]|geopoly)|function: (soundex|geopoly_\w+))$/i;
+const MISSING_FEATURE_ERROR = /^no such (?:module: (fts[34]|geopoly)|function: (soundex|geopoly_\w+))$/i;
 
-/** The WebAssembly build has one encoding, and does not support this pragma. */
-const ASKS_FOR_ENCODING = /^\s*pragma\s+encoding[\s;]*$/i;
+/** The WebAssembly build supports only UTF-8, and lacks this pragma. */
+const ENCODING_PRAGMA = /^\s*pragma\s+encoding[\s;]*$/i;
 
-/** A value of SQL. Integers are `bigint`. */
+/** An SQL value. Integers are `bigint`. */
 export type Value = null | bigint | number | string | Uint8Array;
 
 /** What differs between the drivers. */
@@ -56,14 +56,17 @@ export interface Column {
   readonly type: string | null;
 }
 
-/** What a process needs to open connections. */
+/** Returns the VFS and the process identity that are needed to open a connection. */
 export type Opener = () => { readonly vfs: Vfs; readonly user: User };
 
-/** The SQLite of each incarnation of a member, by its network, which all its processes share. */
+/**
+ * One SQLite instance per incarnation of a member. The key is the member's network object, which all its processes
+ * share.
+ */
 const instances = new WeakMap<object, Vfs>();
 
-/** SQLite is loaded at the first call of the result. */
-export function openerOf({ host, network, handles }: Context, kernel: Kernel): Opener {
+/** Creates an opener that loads SQLite lazily, on its first call. */
+export function createOpener({ host, network, handles }: Context, kernel: Kernel): Opener {
   const user = { host, kernel };
   let vfs: Vfs | undefined;
   return () => {
@@ -80,17 +83,17 @@ export class Connection implements Caller {
   readonly engine: Engine;
   /** The address of SQLite's own object; 0 after `close`. */
   db = 0;
-  /** The busy timeout, as far as `withoutWaiting` needs it. */
+  /** A copy of the busy timeout, for `withoutWaiting`. */
   busyTimeoutMs: number;
   readonly #vfs: Vfs;
   readonly #driver: Driver;
   readonly #name: string;
-  /** The addresses of the statements that `close` must end. */
+  /** The addresses of the statements that `close` must finalize. */
   readonly #prepared = new Set<number>();
   #path: string | null = null;
   #isWal = false;
-  /** Whether `synchronous` has been lowered for WAL; null if the program has set it. */
-  #syncsLess: boolean | null = false;
+  /** Whether `synchronous` has been lowered for WAL mode, or null if the program has set it explicitly. */
+  #isSyncLowered: boolean | null = false;
   /**
    * Reports the statement in progress when a crash interrupts it. `next` describes the step that it was about to take.
    */
@@ -106,7 +109,7 @@ export class Connection implements Caller {
     this.#driver = driver;
     this.busyTimeoutMs = timeoutMs;
     this.#name = posix.basename(path) || 'a temporary database';
-    const code = engine.lend(path, (name) => this.#enter('open_v2', name, engine.out, flags, 0));
+    const code = engine.lend(path, (name) => this.#callSqlite('open_v2', name, engine.out, flags, 0));
     this.db = engine.bytes.readInt32LE(engine.out);
     if (code !== OK) {
       const error = this.#error();
@@ -128,7 +131,7 @@ export class Connection implements Caller {
   }
 
   /**
-   * Runs `act` such that a lock fails it immediately. `wouldWaitMs` is how long SQLite would have waited for that lock.
+   * Runs `act` so that it fails immediately on a locked database. `wouldWaitMs` is how long SQLite would have waited.
    */
   withoutWaiting<T>(act: () => T): { readonly result?: T; readonly error: Error | null; readonly wouldWaitMs: number } {
     // SQLite does not call the handler if waiting would be a deadlock.
@@ -154,15 +157,18 @@ export class Connection implements Caller {
     this.engine.call('_wasm_db_config_ip', this.db, SETTINGS[setting], Number(isOn), 0);
   }
 
-  /** Compiles the first statement of a string. It is null if there are only comments. */
+  /** Compiles the first statement in `sql`. `statement` is null if `sql` contains only comments. */
   prepare(sql: string): { readonly statement: Statement | null; readonly rest: string } {
-    return this.engine.lend(ASKS_FOR_ENCODING.test(sql) ? "SELECT 'UTF-8' AS encoding" : sql, (text) => {
+    return this.engine.lend(ENCODING_PRAGMA.test(sql) ? "SELECT 'UTF-8' AS encoding" : sql, (text) => {
       const { statement, rest } = this.#compile(text);
       return { statement, rest: this.engine.text(rest) ?? '' };
     });
   }
 
-  /** Runs all statements of a string from the byte `progress.offset` on, and moves that past each one that succeeds. */
+  /**
+   * Runs all statements in `sql`, starting at byte `progress.offset`. Advances the offset after each successful
+   * statement.
+   */
   exec(sql: string, before?: (statement: Statement) => void, progress = { offset: 0 }): void {
     this.engine.lend(sql, (text) => {
       for (let next = this.#compile(text + progress.offset); next.statement !== null; next = this.#compile(next.rest)) {
@@ -179,8 +185,8 @@ export class Connection implements Caller {
 
   #compile(text: number): { readonly statement: Statement | null; readonly rest: number } {
     const { engine } = this;
-    this.#followFormat();
-    if (this.#enter('prepare_v2', this.db, text, -1, engine.out, engine.out + 8) !== OK) {
+    this.#applyWalSyncDefault();
+    if (this.#callSqlite('prepare_v2', this.db, text, -1, engine.out, engine.out + 8) !== OK) {
       const [error, data] = [this.#error(), engine.text(text)?.trim() ?? ''];
       this.user.host.here()?.({ type: 'command', target: this.#name, data, error: error.message });
       throw error;
@@ -191,31 +197,34 @@ export class Connection implements Caller {
     return { statement: new Statement(this, address), rest };
   }
 
-  /** Runs a statement for at most `limit` rows, and reports it. `after` says what happens if it has more rows. */
+  /**
+   * Steps a statement for at most `limit` rows, and reports it to the tracer. If rows remain, `after` decides whether
+   * the statement stays open, is reset, or is reset with errors ignored.
+   */
   run(statement: Statement, limit: number, after: 'stay' | 'end' | 'end unchecked'): Value[][] {
     const did = this.user.host.here();
-    const told = did && ({ type: 'command', target: this.#name, data: statement.expandedSql.trim() } as const);
+    const commandAction = did && ({ type: 'command', target: this.#name, data: statement.expandedSql.trim() } as const);
     const [outer, steps] = [this.#reportInterrupted, this.#steps];
     const changes = did && this.totalChanges;
     const rows: Value[][] = [];
-    this.#followFormat();
-    this.#reportInterrupted = told && ((next) => did({ ...told, cutBefore: next }));
+    this.#applyWalSyncDefault();
+    this.#reportInterrupted = commandAction && ((next) => did({ ...commandAction, cutBefore: next }));
     try {
       let code = ROW;
       while (code === ROW && rows.length < limit) {
-        code = this.#enter('step', statement.address);
+        code = this.#callSqlite('step', statement.address);
         if (code === ROW) rows.push(statement.values());
       }
-      const stays = code === ROW && after === 'stay';
-      const error = stays || this.#enter('reset', statement.address) === OK ? null : this.#error();
+      const staysOpen = code === ROW && after === 'stay';
+      const error = staysOpen || this.#callSqlite('reset', statement.address) === OK ? null : this.#error();
       if (error !== null && (code !== ROW || after === 'end')) throw error;
       if (this.#steps > steps) this.onStep('return');
-      if (told !== null)
-        did?.({ ...told, ...this.#outcomeOf(statement, rows, changes ?? 0), ...(error && { error: error.message }) });
+      if (commandAction !== null)
+        did?.({ ...commandAction, ...this.#describeOutcome(statement, rows, changes ?? 0), ...(error && { error: error.message }) });
       return rows;
     } catch (error) {
       this.reset(statement);
-      if (told !== null) did?.({ ...told, error: error instanceof Error ? error.message : String(error) });
+      if (commandAction !== null) did?.({ ...commandAction, error: error instanceof Error ? error.message : String(error) });
       throw error;
     } finally {
       this.#reportInterrupted = outer;
@@ -223,33 +232,33 @@ export class Connection implements Caller {
   }
 
   reset(statement: Statement): void {
-    this.#enter('reset', statement.address);
+    this.#callSqlite('reset', statement.address);
   }
 
   finalize({ address }: Statement): void {
     this.#prepared.delete(address);
-    this.#enter('finalize', address);
+    this.#callSqlite('finalize', address);
   }
 
   get totalChanges(): number {
     return this.engine.call('total_changes', this.db);
   }
 
-  /** The rows that the last statement which writes has changed, and the ID of the last inserted row. */
+  /** The number of rows that the last write changed, and the ID of the last inserted row. */
   get lastWrite(): { readonly changes: bigint; readonly lastInsertRowid: bigint } {
     const [changes, id] = ['changes64', 'last_insert_rowid'].map((name) => this.engine.call<bigint>(name, this.db));
     return { changes: changes ?? 0n, lastInsertRowid: id ?? 0n };
   }
 
   close(): void {
-    for (const address of this.#prepared) this.#enter('finalize', address);
-    this.#enter('close_v2', this.db);
+    for (const address of this.#prepared) this.#callSqlite('finalize', address);
+    this.#callSqlite('close_v2', this.db);
     this.db = 0;
   }
 
   serialize(schema: string): Buffer {
     const { engine } = this;
-    const address = engine.lend(schema, (name) => this.#enter('serialize', this.db, name, engine.out, 0));
+    const address = engine.lend(schema, (name) => this.#callSqlite('serialize', this.db, name, engine.out, 0));
     const length = Number(engine.bytes.readBigInt64LE(engine.out));
     if (address === 0 && length !== 0) throw this.#error();
     const bytes = Buffer.from(engine.bytes.subarray(address, address + length));
@@ -259,20 +268,23 @@ export class Connection implements Caller {
 
   deserialize(schema: string, bytes: Uint8Array, isReadOnly: boolean): void {
     const [address, length] = [this.engine.store(bytes), BigInt(bytes.length)];
-    // SQLite frees the copy, and may let it grow.
+    // The flags are FREEONCLOSE, RESIZEABLE and optionally READONLY.
     const flags = 1 | 2 | (isReadOnly ? 4 : 0);
-    const load = (name: number): number => this.#enter('deserialize', this.db, name, address, length, length, flags);
+    const load = (name: number): number => this.#callSqlite('deserialize', this.db, name, address, length, length, flags);
     if (this.engine.lend(schema, load) !== OK) throw this.#error();
   }
 
-  /** Begins to copy a database of `source` over one of this connection. `transfer` copies so many pages. */
+  /**
+   * Starts a backup from a database of `source` into a database of this connection. `transfer` copies the given number
+   * of pages.
+   */
   copy(source: Connection, from: string, to: string) {
     const { engine } = this;
-    const copy = engine.lend(to, (a) => engine.lend(from, (b) => this.#enter('backup_init', this.db, a, source.db, b)));
+    const copy = engine.lend(to, (a) => engine.lend(from, (b) => this.#callSqlite('backup_init', this.db, a, source.db, b)));
     if (copy === 0) throw this.#error();
     return {
       transfer: (pages: number) => {
-        const code = this.#enter('backup_step', copy, pages);
+        const code = this.#callSqlite('backup_step', copy, pages);
         if (![OK, DONE, BUSY, LOCKED].includes(code)) {
           throw this.#driver.errorOf(code, engine.text(engine.call('errstr', code)) ?? '');
         }
@@ -280,48 +292,48 @@ export class Connection implements Caller {
         return { totalPages, remainingPages, isDone: code === DONE };
       },
       close: (): void => {
-        this.#enter('backup_finish', copy);
+        this.#callSqlite('backup_finish', copy);
         this.close();
       },
     };
   }
 
-  // ── Functions of the program ────────────────────────────────────────────────────────────────────────────────────
+  // ── User-defined functions ──────────────────────────────────────────────────────────────────────────────────────
 
   defineFunction(definition: Definition, compute: (values: Value[]) => Value): void {
-    const call = this.#callback('viii', (context, values) => put(this.engine, 'result', [context], compute(values)));
+    const call = this.#callback('viii', (context, values) => writeValue(this.engine, 'result', [context], compute(values)));
     this.#define('create_function_v2', definition, [call, 0, 0, 0]);
   }
 
   defineAggregate(definition: Definition, { start, step, inverse, result }: Aggregate): void {
     const groups = new Map<number, { total: unknown; isWindow: boolean }>();
-    const keyOf = (context: number): number => this.engine.call('aggregate_context', context, 1);
-    const groupOf = (context: number) => {
-      const group = groups.get(keyOf(context)) ?? { total: start(), isWindow: false };
-      groups.set(keyOf(context), group);
+    const getGroupKey = (context: number): number => this.engine.call('aggregate_context', context, 1);
+    const getGroup = (context: number) => {
+      const group = groups.get(getGroupKey(context)) ?? { total: start(), isWindow: false };
+      groups.set(getGroupKey(context), group);
       return group;
     };
-    const stepping = (next: Aggregate['step']): number =>
+    const createStepCallback = (next: Aggregate['step']): number =>
       this.#callback('viii', (context, values) => {
-        const group = groupOf(context);
+        const group = getGroup(context);
         group.total = next(group.total, values);
       });
     const value = this.#callback('vi', (context) => {
-      const group = Object.assign(groupOf(context), { isWindow: true });
-      put(this.engine, 'result', [context], result(group.total));
+      const group = Object.assign(getGroup(context), { isWindow: true });
+      writeValue(this.engine, 'result', [context], result(group.total));
     });
     const final = this.#callback('vi', (context) => {
-      const group = this.#vfs.thrown === null ? groupOf(context) : null;
-      groups.delete(keyOf(context));
-      if (group?.isWindow === false) put(this.engine, 'result', [context], result(group.total));
+      const group = this.#vfs.thrown === null ? getGroup(context) : null;
+      groups.delete(getGroupKey(context));
+      if (group?.isWindow === false) writeValue(this.engine, 'result', [context], result(group.total));
     });
-    const window = inverse === null ? [0, 0] : [value, stepping(inverse)];
-    this.#define('create_window_function', definition, [stepping(step), final, ...window, 0]);
+    const window = inverse === null ? [0, 0] : [value, createStepCallback(inverse)];
+    this.#define('create_window_function', definition, [createStepCallback(step), final, ...window, 0]);
   }
 
-  #define(how: string, { name, arity, deterministic, directOnly }: Definition, pointers: readonly number[]): void {
+  #define(apiFunction: string, { name, arity, deterministic, directOnly }: Definition, pointers: readonly number[]): void {
     const flags = 1 | (deterministic ? 0x800 : 0) | (directOnly ? 0x80000 : 0);
-    const code = this.engine.lend(name, (text) => this.#enter(how, this.db, text, arity, flags, 0, ...pointers));
+    const code = this.engine.lend(name, (text) => this.#callSqlite(apiFunction, this.db, text, arity, flags, 0, ...pointers));
     if (code !== OK) throw this.#error();
   }
 
@@ -330,7 +342,7 @@ export class Connection implements Caller {
     return engine.pointerTo(signature, (context: number, count: number = 0, first: number = 0) => {
       try {
         const addresses = Array.from({ length: count }, (_, i) => engine.bytes.readInt32LE(first + 4 * i));
-        const values = addresses.map((address) => take(engine, 'value', [address]));
+        const values = addresses.map((address) => readValue(engine, 'value', [address]));
         act(context, values);
       } catch (error) {
         this.#vfs.thrown ??= { error };
@@ -353,19 +365,21 @@ export class Connection implements Caller {
   onPragma(name: string, value: string | null): void {
     if (value === null) return;
     if (name === 'busy_timeout') this.busyTimeoutMs = Number(value) || 0;
-    if (name === 'synchronous') this.#syncsLess = null;
-    if (name === 'encoding' && /16/.test(value)) throw leftOut('UTF-16');
+    if (name === 'synchronous') this.#isSyncLowered = null;
+    if (name === 'encoding' && /16/.test(value)) throw unsupportedFeatureError('UTF-16');
   }
 
-  // ── Calls of SQLite ─────────────────────────────────────────────────────────────────────────────────────────────
+  // ── Calls into SQLite ───────────────────────────────────────────────────────────────────────────────────────────
 
-  /** Calls a function that may use the file system or the program's functions, and throws what those have thrown. */
-  #enter(name: string, ...args: (number | bigint)[]): number {
+  /**
+   * Calls an SQLite function that may call back into the VFS or a user-defined function, and rethrows their exceptions.
+   */
+  #callSqlite(name: string, ...args: (number | bigint)[]): number {
     const [vfs, { kernel, host }] = [this.#vfs, this.user];
     const [{ caller, thrown: outer }, { did }] = [vfs, kernel];
     vfs.caller = this;
     vfs.thrown = null;
-    kernel.did = internal(host);
+    kernel.did = createInternalReporter(host);
     try {
       const result = this.engine.call(name, ...args);
       const thrown = vfs.thrown as Vfs['thrown'];
@@ -379,37 +393,37 @@ export class Connection implements Caller {
   }
 
   /** Does what the option SQLITE_DEFAULT_WAL_SYNCHRONOUS does in the build of better-sqlite3. */
-  #followFormat(): void {
+  #applyWalSyncDefault(): void {
     const isWal = this.#isWal;
-    if (!this.#driver.syncsWalLess || this.#syncsLess !== !isWal || this.inTransaction) return;
+    if (!this.#driver.syncsWalLess || this.#isSyncLowered !== !isWal || this.inTransaction) return;
     const isSet = this.#runUnreported(`PRAGMA synchronous = ${isWal ? 'NORMAL' : 'FULL'}`);
-    this.#syncsLess = isSet ? isWal : !isWal;
+    this.#isSyncLowered = isSet ? isWal : !isWal;
   }
 
   /** Runs a statement without reporting it to the story. Returns whether it succeeded. */
   #runUnreported(sql: string): boolean {
-    return this.engine.lend(sql, (text) => this.#enter('exec', this.db, text, 0, 0, 0)) === OK;
+    return this.engine.lend(sql, (text) => this.#callSqlite('exec', this.db, text, 0, 0, 0)) === OK;
   }
 
   #error(): Error {
     const message = this.engine.text(this.engine.call('errmsg', this.db)) ?? '';
-    const [, module, name = module] = LEFT_OUT.exec(message) ?? [];
-    if (name !== undefined) return leftOut(`\`${name}\``);
+    const [, module, name = module] = MISSING_FEATURE_ERROR.exec(message) ?? [];
+    if (name !== undefined) return unsupportedFeatureError(`\`${name}\``);
     return this.#driver.errorOf(this.engine.call('extended_errcode', this.db), message);
   }
 
-  #outcomeOf(statement: Statement, rows: readonly Value[][], changesBefore: number): { readonly result?: string } {
+  #describeOutcome(statement: Statement, rows: readonly Value[][], changesBefore: number): { readonly result?: string } {
     const { names } = statement;
     if (names.length === 0) {
       const changes = this.totalChanges === changesBefore ? 0n : this.lastWrite.changes;
       const writes = /^\s*(?:insert|update|delete|replace)\b/i.test(statement.sql);
       return writes ? { result: `${changes} ${changes === 1n ? 'change' : 'changes'}` } : {};
     }
-    const textOf = (value: Value): string => (value instanceof Uint8Array ? `[${value.length} bytes]` : String(value));
-    const texts = rows.slice(0, TOLD_ROWS).map((row) => row.map((it, i) => `${names[i]}: ${textOf(it)}`).join(', '));
+    const formatValue = (value: Value): string => (value instanceof Uint8Array ? `[${value.length} bytes]` : String(value));
+    const texts = rows.slice(0, MAX_REPORTED_ROWS).map((row) => row.map((it, i) => `${names[i]}: ${formatValue(it)}`).join(', '));
     const shown = texts.map((text) => `{${text}}`).join(' ');
-    const isCut = rows.length > TOLD_ROWS || shown.length > TOLD_RESULT_CHARACTERS;
-    return { result: isCut ? `${shown.slice(0, TOLD_RESULT_CHARACTERS)}… (${rows.length} in all)` : shown || 'no row' };
+    const isTruncated = rows.length > MAX_REPORTED_ROWS || shown.length > MAX_REPORTED_CHARACTERS;
+    return { result: isTruncated ? `${shown.slice(0, MAX_REPORTED_CHARACTERS)}… (${rows.length} in all)` : shown || 'no row' };
   }
 }
 
@@ -429,7 +443,7 @@ export class Statement {
     return this.#text('sql') ?? '';
   }
 
-  /** The text with the values of its parameters. */
+  /** The SQL with its bound parameters substituted. */
   get expandedSql(): string {
     const address = this.#engine.call('expanded_sql', this.address);
     const text = this.#engine.text(address);
@@ -460,26 +474,26 @@ export class Statement {
     }));
   }
 
-  /** `at` counts from 0. */
+  /** Binds a value to the parameter with the zero-based index `at`. */
   bind(at: number, value: Value): void {
-    put(this.#engine, 'bind', [this.address, at + 1], value);
+    writeValue(this.#engine, 'bind', [this.address, at + 1], value);
   }
 
   unbind(): void {
     this.#engine.call('clear_bindings', this.address);
   }
 
-  /** Runs the statement for at most so many rows, and ends it. */
+  /** Returns at most `limit` rows, and resets the statement. */
   rows(limit = Number.POSITIVE_INFINITY): Value[][] {
     return this.#connection.run(this, limit, 'end');
   }
 
-  /** Returns at most one row. As in both real packages, nobody learns if the commit after that row fails. */
+  /** Returns at most one row. As in the native drivers, a commit error after that row is ignored. */
   first(): Value[][] {
     return this.#connection.run(this, 1, 'end unchecked');
   }
 
-  /** Runs the statement up to its next row. Whoever stops before the last one calls `reset`. */
+  /** Returns the next row. A caller that stops before the last row must call `reset`. */
   next(): Value[] | undefined {
     return this.nextRows(1)[0];
   }
@@ -492,9 +506,9 @@ export class Statement {
     this.#connection.reset(this);
   }
 
-  /** Returns the row at which the statement stands. */
+  /** Returns the current row. */
   values(): Value[] {
-    return this.#each('column_count', (i) => take(this.#engine, 'column', [this.address, i]));
+    return this.#each('column_count', (i) => readValue(this.#engine, 'column', [this.address, i]));
   }
 
   #text(name: string, ...args: number[]): string | null {
@@ -506,42 +520,45 @@ export class Statement {
   }
 }
 
-/** Returns what SQLite can store of a value, or undefined. */
-export function storable(value: unknown): Value | undefined {
+/** Converts a value to an SQL value, or returns undefined if SQLite cannot store it. */
+export function toSqlValue(value: unknown): Value | undefined {
   if (ArrayBuffer.isView(value)) return new Uint8Array(value.buffer, value.byteOffset, value.byteLength);
   if (typeof value === 'bigint') return BigInt.asIntN(64, value) === value ? value : undefined;
   return value === null || typeof value === 'number' || typeof value === 'string' ? value : undefined;
 }
 
-export function leftOut(what: string): Error {
+export function unsupportedFeatureError(what: string): Error {
   return new NotSimulated(`${what} of SQLite`, 'its WebAssembly build lacks it');
 }
 
-function take(engine: Engine, from: 'column' | 'value', place: readonly number[]): Value {
-  const type = engine.call(`${from}_type`, ...place);
-  if (type === INTEGER) return engine.call<bigint>(`${from}_int64`, ...place);
-  if (type === FLOAT) return engine.call(`${from}_double`, ...place);
+function readValue(engine: Engine, from: 'column' | 'value', targetArgs: readonly number[]): Value {
+  const type = engine.call(`${from}_type`, ...targetArgs);
+  if (type === INTEGER) return engine.call<bigint>(`${from}_int64`, ...targetArgs);
+  if (type === FLOAT) return engine.call(`${from}_double`, ...targetArgs);
   if (type !== TEXT && type !== BLOB) return null;
-  const start = engine.call(`${from}_${type === TEXT ? 'text' : 'blob'}`, ...place);
-  const end = start + engine.call(`${from}_bytes`, ...place);
+  const start = engine.call(`${from}_${type === TEXT ? 'text' : 'blob'}`, ...targetArgs);
+  const end = start + engine.call(`${from}_bytes`, ...targetArgs);
   return type === TEXT ? engine.bytes.toString('utf8', start, end) : new Uint8Array(engine.bytes.subarray(start, end));
 }
 
-function put(engine: Engine, to: 'bind' | 'result', place: readonly number[], value: Value): void {
-  if (value === null) engine.call(`${to}_null`, ...place);
-  else if (typeof value === 'bigint') engine.call(`${to}_int64`, ...place, value);
-  else if (typeof value === 'number') engine.call(`${to}_double`, ...place, value);
+function writeValue(engine: Engine, to: 'bind' | 'result', targetArgs: readonly number[], value: Value): void {
+  if (value === null) engine.call(`${to}_null`, ...targetArgs);
+  else if (typeof value === 'bigint') engine.call(`${to}_int64`, ...targetArgs, value);
+  else if (typeof value === 'number') engine.call(`${to}_double`, ...targetArgs, value);
   else {
     const name = `${to}_${typeof value === 'string' ? 'text' : 'blob'}`;
-    engine.lend(value, (address) => engine.call(name, ...place, address, Buffer.byteLength(value), TRANSIENT));
+    engine.lend(value, (address) => engine.call(name, ...targetArgs, address, Buffer.byteLength(value), TRANSIENT));
   }
 }
 
-/** Stories show statements instead of SQLite's pages. They mention its files only if a crash changes them. */
-function internal(host: Host): ReportAction {
-  return (deed) => {
-    if (deed.type !== 'file' || deed.action === 'read') return;
-    const { data: _, ...rest } = deed;
+/**
+ * Reports SQLite's file writes as internal. Failure reports show statements instead, unless a crash affects those
+ * writes.
+ */
+function createInternalReporter(host: Host): ReportAction {
+  return (action) => {
+    if (action.type !== 'file' || action.action === 'read') return;
+    const { data: _, ...rest } = action;
     host.here()?.({ ...rest, isInternal: true });
   };
 }

@@ -8,7 +8,7 @@ import { PolderError } from '@polder/core/base';
 import { NotSimulated } from '../../node/not-simulated.ts';
 
 const PACKAGE = '@sqlite.org/sqlite-wasm';
-/** The imports and exports of the binary are no public interface, so only this version fits. */
+/** The binary's imports and exports are not a public interface, so the version is pinned. */
 const VERSION = '3.55.0-build1';
 const MEMORY_PAGES = { initial: 128, maximum: 32_768 };
 const PAGE_BYTES = 65_536;
@@ -27,12 +27,15 @@ interface Table {
 
 const Wasm = Reflect.get(globalThis, 'WebAssembly');
 let compiled: unknown;
-/** For each signature, a module that exports the function that it imports. A table accepts only such functions. */
+/**
+ * For each signature, a module that re-exports an imported function, because a WebAssembly table rejects plain
+ * JavaScript functions.
+ */
 const adapters = new Map<string, unknown>();
 
 /** One instance of SQLite, with its own memory. Addresses are numbers. */
 export class Engine {
-  /** Eight bytes for each of two results that a function stores through a pointer. */
+  /** The address of scratch space for two 8-byte out-parameters. */
   readonly out: number;
   readonly #memory: Memory = new Wasm.Memory(MEMORY_PAGES);
   readonly #functions = new Map<string, (...args: Argument[]) => never>();
@@ -40,7 +43,7 @@ export class Engine {
   #bytes = Buffer.from(this.#memory.buffer);
 
   constructor() {
-    compiled ??= new Wasm.Module(binary());
+    compiled ??= new Wasm.Module(readWasmBinary());
     const provided = {
       memory: this.#memory,
       emscripten_get_heap_max: () => MEMORY_PAGES.maximum * PAGE_BYTES,
@@ -53,7 +56,7 @@ export class Engine {
       _tzset_js: () => {},
       _localtime_js: (seconds: bigint, address: number) => this.#localTime(seconds, address),
     };
-    // The other imports serve the file systems that are built in.
+    // The remaining imports are used only by SQLite's built-in file systems.
     const imports = new Proxy(provided, { get: (_, name) => Reflect.get(provided, name) ?? rejectFileSystem });
     this.#exports = new Wasm.Instance(compiled, { env: imports, wasi_snapshot_preview1: imports }).exports;
     Reflect.apply(this.#exports['__wasm_call_ctors'] as never, null, []);
@@ -61,7 +64,7 @@ export class Engine {
     this.out = this.allocate(16);
   }
 
-  /** The whole memory. Each call of SQLite may replace it. */
+  /** The instance's memory. Any call into SQLite may replace this buffer. */
   get bytes(): Buffer {
     return this.#bytes;
   }
@@ -92,7 +95,7 @@ export class Engine {
     return address;
   }
 
-  /** Calls `use` with a temporary copy. */
+  /** Copies `data` into SQLite's memory, calls `use` with its address, and frees the copy. */
   lend<Result>(data: string | Uint8Array, use: (address: number) => Result): Result {
     const address = this.store(data);
     try {
@@ -108,24 +111,24 @@ export class Engine {
   }
 
   /**
-   * Returns a pointer to a function, which must not throw. The signature is the result and then the parameters: `i` for
-   * 32 bits, `j` for 64, and `v` for no result.
+   * Returns a C function pointer for `callback`, which must not throw. The signature lists the result and then the
+   * parameters: `i` for i32, `j` for i64, and `v` for void.
    */
   pointerTo(signature: string, callback: Callback): number {
-    if (!adapters.has(signature)) adapters.set(signature, new Wasm.Module(adapterFor(signature)));
+    if (!adapters.has(signature)) adapters.set(signature, new Wasm.Module(encodeAdapterModule(signature)));
     const { f } = new Wasm.Instance(adapters.get(signature), { m: { f: callback } }).exports;
     return (this.#exports['__indirect_function_table'] as unknown as Table).grow(1, f);
   }
 
   #grow(bytes: number): number {
-    const [has, needs] = [this.#bytes.length / PAGE_BYTES, Math.ceil(bytes / PAGE_BYTES)];
-    if (needs > MEMORY_PAGES.maximum) return 0;
-    this.#memory.grow(Math.min(MEMORY_PAGES.maximum, Math.max(needs, 2 * has)) - has);
+    const [currentPages, neededPages] = [this.#bytes.length / PAGE_BYTES, Math.ceil(bytes / PAGE_BYTES)];
+    if (neededPages > MEMORY_PAGES.maximum) return 0;
+    this.#memory.grow(Math.min(MEMORY_PAGES.maximum, Math.max(neededPages, 2 * currentPages)) - currentPages);
     this.#bytes = Buffer.from(this.#memory.buffer);
     return 1;
   }
 
-  /** Fills the fields of C's `struct tm` that SQLite reads, in the time zone that `Date` has. */
+  /** Fills the fields of C's `struct tm` that SQLite reads, using the time zone of `Date`. */
   #localTime(seconds: bigint, address: number): number {
     const date = new Date(1_000 * Number(seconds));
     const time = [date.getSeconds(), date.getMinutes(), date.getHours()];
@@ -139,7 +142,7 @@ function rejectFileSystem(): never {
   throw new NotSimulated('The option `vfs` of SQLite');
 }
 
-function binary(): Uint8Array {
+function readWasmBinary(): Uint8Array {
   const require = createRequire(import.meta.url);
   try {
     const { version } = require(`${PACKAGE}/package.json`);
@@ -153,14 +156,14 @@ function binary(): Uint8Array {
 }
 
 /** Encodes `(module (import "m" "f" (func …)) (export "f" (func 0)))`. */
-function adapterFor(signature: string): Uint8Array {
-  const counted = (items: readonly number[]): number[] => [items.length, ...items];
-  const types = (letters: string): number[] => counted(Array.from(letters, (letter) => (letter === 'j' ? 0x7e : 0x7f)));
-  const [m, f] = [counted([0x6d]), counted([0x66])];
+function encodeAdapterModule(signature: string): Uint8Array {
+  const withLength = (items: readonly number[]): number[] => [items.length, ...items];
+  const types = (letters: string): number[] => withLength(Array.from(letters, (letter) => (letter === 'j' ? 0x7e : 0x7f)));
+  const [m, f] = [withLength([0x6d]), withLength([0x66])];
   return Uint8Array.from([
     ...[0, 0x61, 0x73, 0x6d, 1, 0, 0, 0],
-    ...[1, ...counted([1, 0x60, ...types(signature.slice(1)), ...types(signature.slice(0, 1).replace('v', ''))])],
-    ...[2, ...counted([1, ...m, ...f, 0, 0])],
-    ...[7, ...counted([1, ...f, 0, 0])],
+    ...[1, ...withLength([1, 0x60, ...types(signature.slice(1)), ...types(signature.slice(0, 1).replace('v', ''))])],
+    ...[2, ...withLength([1, ...m, ...f, 0, 0])],
+    ...[7, ...withLength([1, ...f, 0, 0])],
   ]);
 }

@@ -3,15 +3,15 @@
  */
 import { NotSimulated } from '../../node/not-simulated.ts';
 import type { ThreadPool } from '../../node/thread-pool.ts';
-import { Connection, OPEN, type Opener, type Statement, storable, type Value } from './connection.ts';
-import { codeNameOf } from './result-codes.ts';
+import { Connection, OPEN, type Opener, type Statement, toSqlValue, type Value } from './connection.ts';
+import { getCodeName } from './result-codes.ts';
 
 interface Database {
   readonly connection: Connection;
   hasSafeIntegers: boolean;
 }
 
-interface Prepared extends Database {
+interface PreparedStatement extends Database {
   readonly statement: Statement;
   isRaw: boolean;
 }
@@ -19,7 +19,7 @@ interface Prepared extends Database {
 type Bindings = readonly unknown[] | Readonly<Record<string, unknown>>;
 
 interface Rows {
-  readonly prepared: Prepared;
+  readonly prepared: PreparedStatement;
 }
 
 const UNSUPPORTED = [
@@ -28,22 +28,22 @@ const UNSUPPORTED = [
   ...['databaseLoadExtension', 'databaseInterrupt', 'statementInterrupt'],
 ];
 
-export function libsqlOf(opener: Opener, pool: ThreadPool): object {
-  const later = (name: keyof typeof SYNCHRONOUS) =>
+export function createLibsqlAddon(opener: Opener, pool: ThreadPool): object {
+  const toAsync = (name: keyof typeof SYNCHRONOUS) =>
     function (this: unknown, ...args: unknown[]): Promise<unknown> {
       return pool.run(() => Reflect.apply(SYNCHRONOUS[name], this, args));
     };
   return {
-    ...Object.fromEntries(UNSUPPORTED.map((name) => [name, () => reject(`\`${name}\``)])),
+    ...Object.fromEntries(UNSUPPORTED.map((name) => [name, () => throwNotSimulated(`\`${name}\``)])),
     ...SYNCHRONOUS,
     databaseOpen: (path: string, _token: string, _cipher: string, key = '', timeoutMs = 0): Database => {
-      if (/^(?:libsql|https?):\/\//.test(path)) reject('A remote database');
-      if (key !== '') reject('Encryption');
+      if (/^(?:libsql|https?):\/\//.test(path)) throwNotSimulated('A remote database');
+      if (key !== '') throwNotSimulated('Encryption');
       return { connection: open(opener, path, timeoutMs), hasSafeIntegers: false };
     },
-    databaseExecAsync: later('databaseExecSync'),
-    databasePrepareAsync: later('databasePrepareSync'),
-    statementRowsAsync: later('statementRowsSync'),
+    databaseExecAsync: toAsync('databaseExecSync'),
+    databasePrepareAsync: toAsync('databasePrepareSync'),
+    statementRowsAsync: toAsync('statementRowsSync'),
   };
 }
 
@@ -53,52 +53,52 @@ const SYNCHRONOUS = {
     if (this.connection.db !== 0) this.connection.close();
   },
   databaseExecSync(this: Database, sql: string): void {
-    openConnectionOf(this).exec(sql);
+    getOpenConnection(this).exec(sql);
   },
-  databasePrepareSync(this: Database, sql: string): Prepared {
-    const { statement } = openConnectionOf(this).prepare(sql);
+  databasePrepareSync(this: Database, sql: string): PreparedStatement {
+    const { statement } = getOpenConnection(this).prepare(sql);
     if (statement === null) throw errorOf(0, 'not an error');
     return { ...this, statement, isRaw: false };
   },
   databaseDefaultSafeIntegers(this: Database, isOn: boolean): void {
     this.hasSafeIntegers = isOn;
   },
-  statementSafeIntegers(this: Prepared, isOn: boolean): void {
+  statementSafeIntegers(this: PreparedStatement, isOn: boolean): void {
     this.hasSafeIntegers = isOn;
   },
-  statementRaw(this: Prepared, isOn: boolean): void {
-    if (statementOf(this).names.length === 0)
+  statementRaw(this: PreparedStatement, isOn: boolean): void {
+    if (getStatement(this).names.length === 0)
       throw new Error('The raw() method is only for statements that return data');
     this.isRaw = isOn;
   },
-  statementIsReader(this: Prepared): boolean {
-    return statementOf(this).names.length > 0;
+  statementIsReader(this: PreparedStatement): boolean {
+    return getStatement(this).names.length > 0;
   },
-  statementColumns(this: Prepared): object[] {
-    return statementOf(this).columns;
+  statementColumns(this: PreparedStatement): object[] {
+    return getStatement(this).columns;
   },
-  statementRun(this: Prepared, bindings: Bindings): object {
-    const before = openConnectionOf(this).totalChanges;
-    const isUnfinished = bound(this, bindings).rows(1).length > 0;
+  statementRun(this: PreparedStatement, bindings: Bindings): object {
+    const before = getOpenConnection(this).totalChanges;
+    const isUnfinished = bindParameters(this, bindings).rows(1).length > 0;
     const { changes, lastInsertRowid } = this.connection.lastWrite;
     const hasChanged = !isUnfinished && this.connection.totalChanges !== before;
     return { changes: hasChanged ? Number(changes) : 0, duration: 0, lastInsertRowid: Number(lastInsertRowid) };
   },
-  statementGet(this: Prepared, bindings: Bindings): object | undefined {
-    const [values] = bound(this, bindings).first();
-    const row = values && rowOf(this, values, (bytes) => Buffer.from(bytes.buffer));
+  statementGet(this: PreparedStatement, bindings: Bindings): object | undefined {
+    const [values] = bindParameters(this, bindings).first();
+    const row = values && toRow(this, values, (bytes) => Buffer.from(bytes.buffer));
     return row === undefined || this.isRaw ? row : { ...row, _metadata: { duration: 0 } };
   },
-  statementRowsSync(this: Prepared, bindings: Bindings): Rows {
-    bound(this, bindings);
+  statementRowsSync(this: PreparedStatement, bindings: Bindings): Rows {
+    bindParameters(this, bindings);
     return { prepared: this };
   },
-  /** Fills `batch` from its beginning. */
+  /** Fills `batch` with the next rows, starting at index 0. */
   rowsNext(this: Rows, batch: unknown[]): void {
     const { prepared } = this;
-    const rows = statementOf(prepared).nextRows(batch.length);
+    const rows = getStatement(prepared).nextRows(batch.length);
     for (const [i, values] of rows.entries()) {
-      batch[i] = rowOf(prepared, values, (bytes) => (prepared.isRaw ? Buffer.from(bytes.buffer) : bytes.buffer));
+      batch[i] = toRow(prepared, values, (bytes) => (prepared.isRaw ? Buffer.from(bytes.buffer) : bytes.buffer));
     }
   },
 };
@@ -117,40 +117,40 @@ function open(opener: Opener, path: string, timeoutMs: number): Connection {
   }
 }
 
-function openConnectionOf({ connection }: Database): Connection {
+function getOpenConnection({ connection }: Database): Connection {
   if (connection.db === 0) throw new TypeError('The database connection is not open');
   return connection;
 }
 
-/** The real addon keeps the connection of a statement open. */
-function statementOf({ connection, statement }: Prepared): Statement {
-  return connection.db === 0 ? reject('A statement of a closed database') : statement;
+/** Rejects a statement whose database is closed. The real addon would keep the connection open for it. */
+function getStatement({ connection, statement }: PreparedStatement): Statement {
+  return connection.db === 0 ? throwNotSimulated('A statement of a closed database') : statement;
 }
 
-/** Parameters that have no value are NULL, and values that have no parameter are ignored. */
-function bound(prepared: Prepared, bindings: Bindings): Statement {
-  const statement = statementOf(prepared);
+/** Binds parameters. Missing values become NULL, and extra values are ignored. */
+function bindParameters(prepared: PreparedStatement, bindings: Bindings): Statement {
+  const statement = getStatement(prepared);
   statement.reset();
   for (const [at, name] of statement.parameters.entries()) {
-    const value = storable(Reflect.get(bindings, Array.isArray(bindings) ? at : (name?.slice(1) ?? '')) ?? null);
+    const value = toSqlValue(Reflect.get(bindings, Array.isArray(bindings) ? at : (name?.slice(1) ?? '')) ?? null);
     if (value === undefined) throw new TypeError('SQLite3 can only bind numbers, strings, bigints, buffers, and null');
     statement.bind(at, value);
   }
   return statement;
 }
 
-function rowOf(prepared: Prepared, values: readonly Value[], blobOf: (bytes: Uint8Array) => unknown): object {
+function toRow(prepared: PreparedStatement, values: readonly Value[], convertBlob: (bytes: Uint8Array) => unknown): object {
   const row = values.map((value) => {
-    if (value instanceof Uint8Array) return blobOf(value);
+    if (value instanceof Uint8Array) return convertBlob(value);
     return typeof value === 'bigint' && !prepared.hasSafeIntegers ? Number(value) : value;
   });
   return prepared.isRaw ? row : Object.fromEntries(prepared.statement.names.map((name, i) => [name, row[i]]));
 }
 
 function errorOf(rawCode: number, message: string): Error {
-  return Object.assign(new Error(message), { libsqlError: true, code: codeNameOf(rawCode), rawCode });
+  return Object.assign(new Error(message), { libsqlError: true, code: getCodeName(rawCode), rawCode });
 }
 
-function reject(what: string): never {
+function throwNotSimulated(what: string): never {
   throw new NotSimulated(`${what} of libsql`, 'the simulated SQLite does not have it');
 }

@@ -2,13 +2,13 @@
 import { fileURLToPath } from 'node:url';
 import { nodeError } from '../../node/errors.ts';
 import { type Exports, NotSimulated } from '../../node/not-simulated.ts';
-import { Connection, type Definition, OPEN, type Opener, type Statement, storable, type Value } from './connection.ts';
+import { Connection, type Definition, OPEN, type Opener, type Statement, toSqlValue, type Value } from './connection.ts';
 
 const ERROR_RANGE = 25;
 const NAME_PREFIX = /^[:$@]/;
 
 type Options = Readonly<Record<string, unknown>>;
-type Act = (...args: unknown[]) => unknown;
+type Callback = (...args: unknown[]) => unknown;
 
 /** How a statement takes parameters and returns rows. */
 const STATEMENT_DEFAULTS = {
@@ -31,7 +31,7 @@ const DEFAULTS = {
 
 const connections = new WeakMap<object, Connection>();
 
-export function nodeSqliteOf(opener: Opener): Exports {
+export function createNodeSqlite(opener: Opener): Exports {
   return {
     DatabaseSync: class DatabaseSync extends Database {
       constructor(path: unknown, options?: unknown) {
@@ -42,7 +42,7 @@ export function nodeSqliteOf(opener: Opener): Exports {
     Session: function Session() {
       throwNotSimulated('Session');
     },
-    backup: (source: object, path: unknown, options: Options = {}) => backup(opener, source, pathOf(path), options),
+    backup: (source: object, path: unknown, options: Options = {}) => backup(opener, source, parsePath(path), options),
     constants: process.getBuiltinModule('node:sqlite').constants,
   };
 }
@@ -52,10 +52,10 @@ class Database {
   readonly #settings: StatementSettings;
 
   constructor(opener: Opener, given: unknown, options: unknown = {}) {
-    const path = pathOf(given);
-    const settings = flagsIn(options, DEFAULTS);
+    const path = parsePath(given);
+    const settings = parseFlags(options, DEFAULTS);
     const { timeout = 0, limits } = options as Options;
-    if (!Number.isInteger(timeout)) throw wrongArgument('options.timeout', 'an integer');
+    if (!Number.isInteger(timeout)) throw invalidArgumentError('options.timeout', 'an integer');
     if (limits !== undefined) throwNotSimulated('The option `limits`');
     this.#settings = settings;
     this.#open = () => {
@@ -74,7 +74,7 @@ class Database {
   }
 
   get isTransaction(): boolean {
-    return connectionOf(this).inTransaction;
+    return getConnection(this).inTransaction;
   }
 
   /** Packages such as Drizzle recognise a database by this. */
@@ -83,12 +83,12 @@ class Database {
   }
 
   open(): void {
-    if (this.isOpen) throw wrongState('database is already open');
+    if (this.isOpen) throw invalidStateError('database is already open');
     connections.set(this, this.#open());
   }
 
   close(): void {
-    connectionOf(this).close();
+    getConnection(this).close();
     connections.delete(this);
   }
 
@@ -97,59 +97,59 @@ class Database {
   }
 
   exec(sql: unknown): void {
-    connectionOf(this).exec(textIn('sql', sql));
+    getConnection(this).exec(requireString('sql', sql));
   }
 
   prepare(sql: unknown, options: unknown = {}): StatementSync {
-    const connection = connectionOf(this);
-    const { statement } = connection.prepare(textIn('sql', sql));
+    const connection = getConnection(this);
+    const { statement } = connection.prepare(requireString('sql', sql));
     if (statement === null)
       throw nodeError('ERR_INVALID_ARG_VALUE', 'The SQL query contains no statements.', TypeError);
-    return new StatementSync(connection, statement, flagsIn(options, this.#settings));
+    return new StatementSync(connection, statement, parseFlags(options, this.#settings));
   }
 
   location(name: unknown = 'main'): string | null {
-    return connectionOf(this).pathOf(textIn('dbName', name));
+    return getConnection(this).pathOf(requireString('dbName', name));
   }
 
   function(name: unknown, ...rest: unknown[]): void {
-    const connection = connectionOf(this);
+    const connection = getConnection(this);
     const [options, compute] = rest.length < 2 ? [{}, rest[0]] : rest;
-    if (typeof compute !== 'function') throw wrongArgument('function', 'a function');
-    const { definition, read } = definitionOf(name, options, compute.length);
-    connection.defineFunction(definition, (values) => resultOf(compute(...values.map(read))));
+    if (typeof compute !== 'function') throw invalidArgumentError('function', 'a function');
+    const { definition, read } = parseDefinition(name, options, compute.length);
+    connection.defineFunction(definition, (values) => toSqlResult(compute(...values.map(read))));
   }
 
   aggregate(name: unknown, options: Options): void {
-    const connection = connectionOf(this);
-    const { start, step, inverse, result } = options as { start: unknown; step: Act; inverse?: Act; result?: Act };
-    if (start === undefined) throw wrongArgument('options.start', 'a function or a primitive value');
-    if (typeof step !== 'function') throw wrongArgument('options.step', 'a function');
-    const { definition, read } = definitionOf(name, options, Math.max(1, step.length, inverse?.length ?? 0) - 1);
+    const connection = getConnection(this);
+    const { start, step, inverse, result } = options as { start: unknown; step: Callback; inverse?: Callback; result?: Callback };
+    if (start === undefined) throw invalidArgumentError('options.start', 'a function or a primitive value');
+    if (typeof step !== 'function') throw invalidArgumentError('options.step', 'a function');
+    const { definition, read } = parseDefinition(name, options, Math.max(1, step.length, inverse?.length ?? 0) - 1);
     connection.defineAggregate(definition, {
       start: () => (typeof start === 'function' ? start() : start),
       step: (total, values) => step(total, ...values.map(read)),
       inverse: inverse === undefined ? null : (total, values) => inverse(total, ...values.map(read)),
-      result: (total) => resultOf(result === undefined ? total : result(total)),
+      result: (total) => toSqlResult(result === undefined ? total : result(total)),
     });
   }
 
   createTagStore(capacity = 1_000): TagStore {
-    connectionOf(this);
+    getConnection(this);
     return new TagStore(this, capacity);
   }
 
   enableDefensive(active: unknown): void {
-    connectionOf(this).set('defensive', flagIn('active', active));
+    getConnection(this).set('defensive', requireBoolean('active', active));
   }
 
   serialize(name: unknown = 'main'): Uint8Array {
-    return new Uint8Array(connectionOf(this).serialize(textIn('dbName', name)));
+    return new Uint8Array(getConnection(this).serialize(requireString('dbName', name)));
   }
 
   deserialize(bytes: unknown, { dbName = 'main' }: Options = {}): void {
-    if (!(bytes instanceof Uint8Array)) throw wrongArgument('buffer', 'a Uint8Array');
-    connectionOf(this).deserialize(textIn('options.dbName', dbName), bytes, false);
+    if (!(bytes instanceof Uint8Array)) throw invalidArgumentError('buffer', 'a Uint8Array');
+    getConnection(this).deserialize(requireString('options.dbName', dbName), bytes, false);
   }
 
   get limits(): never {
@@ -168,14 +168,14 @@ class StatementSync {
   readonly #connection: Connection;
   readonly #compiled: Statement;
   readonly #settings: StatementSettings;
-  /** Counts the runs. An iterator belongs to one of them. */
+  /** The number of executions so far. A new execution invalidates the iterators of earlier ones. */
   #runs = 0;
 
-  constructor(connection: Connection, statement: Statement, manners: StatementSettings) {
+  constructor(connection: Connection, statement: Statement, settings: StatementSettings) {
     if (!(connection instanceof Connection)) throw nodeError('ERR_ILLEGAL_CONSTRUCTOR', 'Illegal constructor');
     this.#connection = connection;
     this.#compiled = statement;
-    this.#settings = manners;
+    this.#settings = settings;
   }
 
   get sourceSQL(): string {
@@ -187,30 +187,30 @@ class StatementSync {
   }
 
   run(...args: unknown[]): object {
-    this.#bound(args).rows(1);
+    this.#bind(args).rows(1);
     const { changes, lastInsertRowid } = this.#connection.lastWrite;
     const read = this.#settings.readBigInts ? BigInt : Number;
     return { changes: read(changes), lastInsertRowid: read(lastInsertRowid) };
   }
 
   get(...args: unknown[]): unknown {
-    return this.#shaped(this.#bound(args).first())[0];
+    return this.#shapeRows(this.#bind(args).first())[0];
   }
 
   all(...args: unknown[]): unknown[] {
-    return this.#shaped(this.#bound(args).rows());
+    return this.#shapeRows(this.#bind(args).rows());
   }
 
   iterate(...args: unknown[]): Iterator<unknown> {
-    this.#bound(args);
+    this.#bind(args);
     const run = this.#runs;
     let done = false;
     const next = (): object => {
       const statement = this.#statement;
-      if (!done && run !== this.#runs) throw wrongState('iterator was invalidated');
+      if (!done && run !== this.#runs) throw invalidStateError('iterator was invalidated');
       const row = done ? undefined : statement.next();
       done = row === undefined;
-      return { __proto__: null, done, value: row === undefined ? null : this.#shaped([row])[0] };
+      return { __proto__: null, done, value: row === undefined ? null : this.#shapeRows([row])[0] };
     };
     const end = (): object => {
       this.#statement.reset();
@@ -227,31 +227,31 @@ class StatementSync {
   }
 
   setReadBigInts(isOn: unknown): void {
-    this.#settings.readBigInts = flagIn('readBigInts', isOn);
+    this.#settings.readBigInts = requireBoolean('readBigInts', isOn);
   }
 
   setReturnArrays(isOn: unknown): void {
-    this.#settings.returnArrays = flagIn('returnArrays', isOn);
+    this.#settings.returnArrays = requireBoolean('returnArrays', isOn);
   }
 
   setAllowBareNamedParameters(isOn: unknown): void {
-    this.#settings.allowBareNamedParameters = flagIn('allowBareNamedParameters', isOn);
+    this.#settings.allowBareNamedParameters = requireBoolean('allowBareNamedParameters', isOn);
   }
 
   setAllowUnknownNamedParameters(isOn: unknown): void {
-    this.#settings.allowUnknownNamedParameters = flagIn('enabled', isOn);
+    this.#settings.allowUnknownNamedParameters = requireBoolean('enabled', isOn);
   }
 
   get #statement(): Statement {
-    if (this.#connection.db === 0) throw wrongState('statement has been finalized');
+    if (this.#connection.db === 0) throw invalidStateError('statement has been finalized');
     return this.#compiled;
   }
 
-  #bound(args: readonly unknown[]): Statement {
+  #bind(args: readonly unknown[]): Statement {
     const statement = this.#statement;
     const { parameters } = statement;
     const bind = (at: number, value: unknown): void => {
-      const stored = parameterOf(value, at);
+      const stored = toSqlParameter(value, at);
       if (at >= parameters.length) throw errorOf(this.#connection.engine, ERROR_RANGE, 'column index out of range');
       statement.bind(at, stored);
     };
@@ -260,11 +260,11 @@ class StatementSync {
     statement.unbind();
     const [first] = args;
     const hasNames = Object(first) === first && !ArrayBuffer.isView(first);
-    const bare = hasNames && this.#settings.allowBareNamedParameters ? bareNamesOf(parameters) : null;
+    const bare = hasNames && this.#settings.allowBareNamedParameters ? mapBareNames(parameters) : null;
     for (const [name, value] of hasNames ? Object.entries(first as object) : []) {
       const at = parameters.indexOf(bare?.get(name) ?? name);
       if (at >= 0) bind(at, value);
-      else if (!this.#settings.allowUnknownNamedParameters) throw wrongState(`Unknown named parameter '${name}'`);
+      else if (!this.#settings.allowUnknownNamedParameters) throw invalidStateError(`Unknown named parameter '${name}'`);
     }
     let at = 0;
     for (const value of args.slice(Number(hasNames))) {
@@ -274,18 +274,18 @@ class StatementSync {
     return statement;
   }
 
-  #shaped(rows: readonly Value[][]): unknown[] {
+  #shapeRows(rows: readonly Value[][]): unknown[] {
     const { readBigInts, returnArrays } = this.#settings;
     const { names } = this.#statement;
     return rows.map((row) => {
-      const values = row.map((value) => readable(value, readBigInts));
+      const values = row.map((value) => toJsValue(value, readBigInts));
       if (returnArrays) return values;
       return Object.setPrototypeOf(Object.fromEntries(names.map((name, i) => [name, values[i]])), null);
     });
   }
 }
 
-/** Statements from template strings. The most recently used ones are kept. */
+/** Runs statements from tagged templates, and keeps them in an LRU cache. */
 class TagStore {
   readonly db: Database;
   readonly capacity: number;
@@ -313,7 +313,7 @@ class TagStore {
         this.#statements.set(sql, statement);
         const [oldest = ''] = this.#statements.keys();
         if (this.size > this.capacity) this.#statements.delete(oldest);
-        return statement[name](...values.map(parameterOf));
+        return statement[name](...values.map(toSqlParameter));
       }
       Object.defineProperty(TagStore.prototype, name, { value, writable: true, configurable: true });
     }
@@ -322,7 +322,7 @@ class TagStore {
 
 async function backup(opener: Opener, database: object, path: string, options: Options): Promise<unknown> {
   const { source = 'main', target = 'main', rate = 100, progress } = options;
-  const from = connectionOf(database);
+  const from = getConnection(database);
   const copy = connect(opener, path, false, 0).copy(from, String(source), String(target));
   try {
     for (;;) {
@@ -343,21 +343,21 @@ function connect(opener: Opener, path: string, isReadOnly: boolean, timeoutMs: n
   return new Connection(opener, driver, path, flags, timeoutMs);
 }
 
-function connectionOf(database: object): Connection {
+function getConnection(database: object): Connection {
   const connection = connections.get(database);
-  if (connection === undefined) throw wrongState('database is not open');
+  if (connection === undefined) throw invalidStateError('database is not open');
   return connection;
 }
 
 // ── Values ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** Returns the names of parameters by what follows their prefixes. */
-function bareNamesOf(parameters: readonly (string | null)[]): ReadonlyMap<string, string> {
+/** Maps each bare parameter name to the name with its prefix. */
+function mapBareNames(parameters: readonly (string | null)[]): ReadonlyMap<string, string> {
   const names = new Map<string, string>();
   for (const name of parameters.filter((each) => each !== null)) {
     const [bare, other] = [name.slice(1), names.get(name.slice(1))];
     if (other !== undefined) {
-      throw wrongState(
+      throw invalidStateError(
         `Cannot create bare named parameter '${bare}' because of conflicting names '${other}' and '${name}'.`,
       );
     }
@@ -366,23 +366,23 @@ function bareNamesOf(parameters: readonly (string | null)[]): ReadonlyMap<string
   return names;
 }
 
-function readable(value: Value, keepsBigInts: boolean): unknown {
+function toJsValue(value: Value, keepsBigInts: boolean): unknown {
   if (typeof value !== 'bigint' || keepsBigInts) return value;
   if (Number.isSafeInteger(Number(value))) return Number(value);
   const message = `Value is too large to be represented as a JavaScript number: ${value}`;
   throw nodeError('ERR_OUT_OF_RANGE', message, RangeError);
 }
 
-function parameterOf(value: unknown, at: number): Value {
-  const stored = storable(typeof value === 'boolean' ? BigInt(value) : value);
+function toSqlParameter(value: unknown, at: number): Value {
+  const stored = toSqlValue(typeof value === 'boolean' ? BigInt(value) : value);
   if (stored !== undefined) return stored;
   if (typeof value === 'bigint')
     throw nodeError('ERR_INVALID_ARG_VALUE', 'BigInt value is too large to bind.', TypeError);
   throw nodeError('ERR_INVALID_ARG_TYPE', `Provided value cannot be bound to SQLite parameter ${at + 1}.`, TypeError);
 }
 
-function resultOf(value: unknown): Value {
-  const stored = storable(value ?? null);
+function toSqlResult(value: unknown): Value {
+  const stored = toSqlValue(value ?? null);
   if (stored !== undefined) return stored;
   let message = 'Returned JavaScript value cannot be converted to a SQLite value';
   if (typeof value === 'bigint') message = 'BigInt value is too large for SQLite';
@@ -392,40 +392,40 @@ function resultOf(value: unknown): Value {
 
 // ── Arguments and errors ──────────────────────────────────────────────────────────────────────────────────────────
 
-function definitionOf(name: unknown, options: unknown, arity: number) {
-  const flags = flagsIn(options, {
+function parseDefinition(name: unknown, options: unknown, arity: number) {
+  const flags = parseFlags(options, {
     deterministic: false,
     directOnly: false,
     useBigIntArguments: false,
     varargs: false,
   });
-  const definition: Definition = { ...flags, name: textIn('name', name), arity: flags.varargs ? -1 : arity };
-  return { definition, read: (value: Value) => readable(value, flags.useBigIntArguments) };
+  const definition: Definition = { ...flags, name: requireString('name', name), arity: flags.varargs ? -1 : arity };
+  return { definition, read: (value: Value) => toJsValue(value, flags.useBigIntArguments) };
 }
 
-function pathOf(given: unknown): string {
+function parsePath(given: unknown): string {
   let path = given instanceof Uint8Array ? Buffer.from(given).toString() : given;
   if (given instanceof URL) path = given.search === '' ? fileURLToPath(given) : given.href;
   if (typeof path === 'string' && !path.includes('\0')) return path;
-  throw wrongArgument('path', 'a string, Uint8Array, or URL without null bytes');
+  throw invalidArgumentError('path', 'a string, Uint8Array, or URL without null bytes');
 }
 
-function flagsIn<Flags extends Record<string, boolean>>(options: unknown, defaults: Flags): Flags {
-  if (typeof options !== 'object' || options === null) throw wrongArgument('options', 'an object');
-  const flags = Object.entries(defaults).map(([name, standard]) => {
+function parseFlags<Flags extends Record<string, boolean>>(options: unknown, defaults: Flags): Flags {
+  if (typeof options !== 'object' || options === null) throw invalidArgumentError('options', 'an object');
+  const flags = Object.entries(defaults).map(([name, defaultValue]) => {
     const given = Reflect.get(options, name);
-    return [name, given === undefined ? standard : flagIn(`options.${name}`, given)];
+    return [name, given === undefined ? defaultValue : requireBoolean(`options.${name}`, given)];
   });
   return Object.fromEntries(flags);
 }
 
-function flagIn(name: string, value: unknown): boolean {
-  if (typeof value !== 'boolean') throw wrongArgument(name, 'a boolean');
+function requireBoolean(name: string, value: unknown): boolean {
+  if (typeof value !== 'boolean') throw invalidArgumentError(name, 'a boolean');
   return value;
 }
 
-function textIn(name: string, value: unknown): string {
-  if (typeof value !== 'string') throw wrongArgument(name, 'a string');
+function requireString(name: string, value: unknown): string {
+  if (typeof value !== 'string') throw invalidArgumentError(name, 'a string');
   return value;
 }
 
@@ -434,11 +434,11 @@ function errorOf(engine: Connection['engine'], errcode: number, message: string)
   return Object.assign(nodeError('ERR_SQLITE_ERROR', message), { errcode, errstr });
 }
 
-function wrongArgument(name: string, expected: string): Error {
+function invalidArgumentError(name: string, expected: string): Error {
   return nodeError('ERR_INVALID_ARG_TYPE', `The "${name}" argument must be ${expected}.`, TypeError);
 }
 
-function wrongState(message: string): Error {
+function invalidStateError(message: string): Error {
   return nodeError('ERR_INVALID_STATE', message);
 }
 

@@ -1,4 +1,7 @@
-/** The names of SQLite's result codes, from 0, each followed by those of its extended codes, from 1. */
+/**
+ * The names of SQLite's result codes, indexed by primary code. Each entry is the primary name followed by the suffixes
+ * of its extended codes, in order.
+ */
 const CODES = [
   ...['OK', 'ERROR MISSING_COLLSEQ RETRY SNAPSHOT', 'INTERNAL', 'PERM', 'ABORT - ROLLBACK', 'BUSY RECOVERY SNAPSHOT'],
   ...['LOCKED SHAREDCACHE VTAB', 'NOMEM', 'READONLY RECOVERY CANTLOCK ROLLBACK DBMOVED', 'INTERRUPT'],
@@ -12,7 +15,7 @@ const CODES = [
 export const PRIMARY_CODES = Object.fromEntries(CODES.map(([name = ''], code) => [name, code]));
 
 /** Returns the name of a result code, such as `SQLITE_CONSTRAINT_UNIQUE`. */
-export function codeNameOf(code: number): string {
+export function getCodeName(code: number): string {
   const names = CODES[code & 0xff] ?? [];
   return ['SQLITE', names[0], ...(code > 0xff ? [names[code >> 8]] : [])].join('_');
 }

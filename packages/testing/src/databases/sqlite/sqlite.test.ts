@@ -6,8 +6,8 @@ import { linesOf } from '../../node/lines.test-support.ts';
 const NODE = `import { DatabaseSync as Database } from 'node:sqlite';`;
 const BETTER = `import Database from ${JSON.stringify(createRequire(import.meta.url).resolve('better-sqlite3'))};`;
 
-/** Moves money all the time. Each start says what it finds, and each transfer that it is done. */
-function bank(header: string, pragmas: string): string {
+/** Returns a program that transfers money in a loop. It prints the balances at startup, and after each transfer. */
+function createBankProgram(header: string, pragmas: string): string {
   return `${header}
     const db = new Database('bank.db');
     db.exec(\`${pragmas}; begin; create table if not exists accounts (id integer primary key, money, padding);
@@ -24,23 +24,23 @@ function bank(header: string, pragmas: string): string {
     }, 60);`;
 }
 
-/** Interrupts calls at one step after the other, and starts the member again each time. */
-function everyStep(power: boolean, steps: number): FaultSource {
+/** Crashes the member at each successive step within a call, and restarts it each time. */
+function crashAtEveryStep(power: boolean, steps: number): FaultSource {
   const plan: FaultSource['plan'] = () =>
     Array.from({ length: 24 }, (_, i) => [
       { afterUs: 1 + i * 200_000, act: { type: 'crashInCall', member: 1, step: 1 + (i % steps), power } } as const,
       { afterUs: 190_000 + i * 200_000, act: { type: 'restart', member: 1 } } as const,
     ]).flat();
   let isPlanned = false;
-  const once: FaultSource['plan'] = (scene, draw) => {
+  const planOnce: FaultSource['plan'] = (scene, draw) => {
     const steps = isPlanned ? [] : plan(scene, draw);
     isPlanned = true;
     return steps;
   };
-  return { name: 'every step', weight: 1, plan: once };
+  return { name: 'every step', weight: 1, plan: planOnce };
 }
 
-/** Returns for each start after the first how many transfers it finds beyond those that were done. */
+/** Returns, for each restart, the number of recovered transfers minus the number of acknowledged ones. */
 async function surplusAfterCrashes(source: string, faults: FaultSource): Promise<number[]> {
   const { lines, report } = await linesOf(source, { faults: [faults], faultPhaseUs: seconds(6) });
   expect(report.violation).toBeNull();
@@ -49,13 +49,13 @@ async function surplusAfterCrashes(source: string, faults: FaultSource): Promise
   return lines.flatMap((line, i) => (i > 0 && line.includes('finds') ? (counts[i] ?? 0) - (counts[i - 1] ?? 0) : []));
 }
 
-describe('a crash inside a call leaves whole transactions', () => {
+describe('a crash inside a call keeps transactions atomic', () => {
   it.each([
     ['node:sqlite with WAL', NODE, 'pragma journal_mode = wal', 6],
     ['a journal and EXTRA', NODE, 'pragma synchronous = extra', 24],
     ['better-sqlite3 with WAL and FULL', BETTER, 'pragma journal_mode = wal; pragma synchronous = full', 6],
-  ])('%s keeps every commit, and some that have not returned', async (_name, header, pragmas, steps) => {
-    const surplus = await surplusAfterCrashes(bank(header, pragmas), everyStep(true, steps));
+  ])('%s keeps all acknowledged commits and some in-flight ones', async (_name, header, pragmas, steps) => {
+    const surplus = await surplusAfterCrashes(createBankProgram(header, pragmas), crashAtEveryStep(true, steps));
     expect(surplus.length).toBeGreaterThan(15);
     expect(new Set(surplus)).toEqual(new Set([0, 1]));
   });
@@ -63,23 +63,23 @@ describe('a crash inside a call leaves whole transactions', () => {
   it.each([
     ['a journal whose removal is not synced', NODE, 'pragma journal_mode = delete', 24],
     ['better-sqlite3 with WAL', BETTER, 'pragma journal_mode = wal', 5],
-  ])('%s loses commits with the power, but not with the process', async (_name, header, pragmas, steps) => {
-    expect(Math.min(...(await surplusAfterCrashes(bank(header, pragmas), everyStep(true, steps))))).toBeLessThan(0);
-    expect(Math.min(...(await surplusAfterCrashes(bank(header, pragmas), everyStep(false, steps))))).toBe(0);
+  ])('%s loses commits on power loss, but not on a process crash', async (_name, header, pragmas, steps) => {
+    expect(Math.min(...(await surplusAfterCrashes(createBankProgram(header, pragmas), crashAtEveryStep(true, steps))))).toBeLessThan(0);
+    expect(Math.min(...(await surplusAfterCrashes(createBankProgram(header, pragmas), crashAtEveryStep(false, steps))))).toBe(0);
   });
 
-  it('but not without a journal', async () => {
-    const { lines } = await linesOf(bank(NODE, 'pragma journal_mode = memory'), {
-      faults: [everyStep(false, 4)],
+  it('without an on-disk journal, a crash can leave half a transaction', async () => {
+    const { lines } = await linesOf(createBankProgram(NODE, 'pragma journal_mode = memory'), {
+      faults: [crashAtEveryStep(false, 4)],
       faultPhaseUs: seconds(5),
     });
     expect(lines).toContainEqual(expect.stringMatching(/finds \d+ 1 ok/));
   });
 });
 
-it('`crash` interrupts calls only of programs that use SQLite', async () => {
+it('`crash` interrupts synchronous calls only in programs that use SQLite', async () => {
   const options = { faults: [crash()], faultPhaseUs: seconds(5) };
-  expect((await linesOf(bank(NODE, ''), options)).report.faults).toHaveProperty('crashInCall');
+  expect((await linesOf(createBankProgram(NODE, ''), options)).report.faults).toHaveProperty('crashInCall');
   expect((await linesOf('setInterval(() => {}, 100)', options)).report.faults).not.toHaveProperty('crashInCall');
 });
 
@@ -101,7 +101,7 @@ it('takes time and random numbers from the simulation', async () => {
 it('reports a full disk as SQLite does', async () => {
   const act = { type: 'diskFull', member: 1, full: true } as const;
   const full: FaultSource = { name: 'full', weight: 1, plan: () => [{ afterUs: 0, act }] };
-  const { lines } = await linesOf(bank(NODE, ''), { members: 3, faults: [full], faultPhaseUs: seconds(3) });
+  const { lines } = await linesOf(createBankProgram(NODE, ''), { members: 3, faults: [full], faultPhaseUs: seconds(3) });
   expect(lines).toContain('1: catches database or disk is full');
 });
 
@@ -126,11 +126,11 @@ describe('processes of one member', () => {
       process.send('holds');
     }`;
 
-  it('share a database, and a dead one leaves no lock', async () => {
+  it('share a database, and a killed process releases its locks', async () => {
     expect((await linesOf(source(0))).lines).toEqual(['1: database is locked', '1: 11']);
   });
 
-  it('cannot wait for each other', async () => {
+  it('cannot wait for each other’s locks', async () => {
     expect((await linesOf(source(100))).lines[0]).toMatch(/Waiting for a lock of SQLite .* is not simulated/);
   });
 });
@@ -142,7 +142,7 @@ it.each([
     ['table("a", () => {})', 'loadExtension("a")', 'exec("delete from t limit 1")', 'exec("select soundex(1)")'],
   ],
   [NODE, ['exec("create virtual table f using fts4(a)")', `exec("attach 'file:b?vfs=unix' as b")`]],
-])('rejects by name what it lacks (%#)', async (header, calls) => {
+])('throws an error that names the unsupported feature (%#)', async (header, calls) => {
   const tries = calls.map((call) => `try { db.${call}; } catch (error) { console.log(error.code, error.message); }`);
   const { lines } = await linesOf(
     `${header} const db = new Database('a.db'); db.exec('create table t (a)'); ${tries.join('\n')}`,

@@ -6,7 +6,7 @@ import { linesOf } from '../../node/lines.test-support.ts';
 
 const sqlite3 = JSON.stringify(createRequire(import.meta.url).resolve('sqlite3'));
 
-it.each([1, 2, 3])('answers as the real addon of sqlite3 does, with seed %i', async (seed) => {
+it.each([1, 2, 3])('behaves like the native sqlite3 addon, with seed %i', async (seed) => {
   const recorded = readFileSync(new URL('sqlite3.fixture.txt', import.meta.url), 'utf8');
   const source = `import ${JSON.stringify(`${import.meta.dirname}/sqlite3.fixture.mjs`)};`;
   const { lines, report } = await linesOf(source, { seed, faultPhaseUs: seconds(2) });

@@ -1,6 +1,7 @@
 /**
- * The native addon of the package sqlite3. Calls wait in the queues of their database and statement as they do there,
- * and run on the thread pool. So without `serialize` they can overtake each other, and they can wait for a lock.
+ * A replacement for the native addon of the sqlite3 package. As in the real addon, calls are queued per database and
+ * per statement, and run on the thread pool. Without `serialize` they can therefore be reordered, and they can wait for
+ * a lock.
  */
 import { AsyncResource } from 'node:async_hooks';
 import type { EventEmitter } from 'node:events';
@@ -8,10 +9,10 @@ import { NotSimulated } from '../../node/not-simulated.ts';
 import type { ThreadPool } from '../../node/thread-pool.ts';
 import type { Host } from '../../runtime/host.ts';
 import { type Statement as Compiled, Connection, OPEN, type Opener, type Value } from './connection.ts';
-import { codeNameOf, PRIMARY_CODES } from './result-codes.ts';
+import { getCodeName, PRIMARY_CODES } from './result-codes.ts';
 
 type Callback = (this: unknown, error: unknown, ...results: unknown[]) => void;
-/** Values by position, from 1, or by name. */
+/** Parameter values, keyed by one-based position or by name. */
 type Parameters = readonly (readonly [key: number | string, value: Value | undefined])[];
 
 interface Environment {
@@ -35,7 +36,7 @@ const OPEN_FLAGS = {
   ...{ OPEN_FULLMUTEX: 0x1_0000, OPEN_SHAREDCACHE: 0x2_0000, OPEN_PRIVATECACHE: 0x4_0000 },
 };
 
-export function sqlite3Of(opener: Opener, pool: ThreadPool, host: Host): object {
+export function createSqlite3Addon(opener: Opener, pool: ThreadPool, host: Host): object {
   const { engine } = opener().vfs;
   return {
     ...OPEN_FLAGS,
@@ -51,7 +52,7 @@ export function sqlite3Of(opener: Opener, pool: ThreadPool, host: Host): object 
     },
     Statement: class Statement extends StatementBase {},
     Backup: function Backup(): never {
-      return reject('`backup`');
+      return throwNotSimulated('`backup`');
     },
   };
 }
@@ -98,7 +99,7 @@ class Scheduler {
     }
   }
 
-  /** Runs `work` on the thread pool, and again while SQLite would wait for a lock. */
+  /** Runs `work` on the thread pool, and retries it for as long as SQLite would wait for a lock. */
   submit<T>(work: (connection: Connection) => T, complete: (error: Error | null, result: T) => void): void {
     const { pool, host } = this.#environment;
     const attempt = (retries: number, waitedMs: number): void => {
@@ -117,7 +118,7 @@ class Scheduler {
     pool.submit(() => attempt(0, 0));
   }
 
-  /** `complete` of `submit` must call this. */
+  /** Marks a call as finished. The `complete` callback passed to `submit` must call this. */
   release(): void {
     this.#pending--;
   }
@@ -131,7 +132,7 @@ class DatabaseBase {
   constructor(environment: Environment, filename: unknown, rest: readonly unknown[]) {
     if (typeof filename !== 'string') throw new TypeError('String expected');
     const [mode] = rest;
-    const callback = callbackIn(rest);
+    const callback = getTrailingCallback(rest);
     const scheduler = new Scheduler(environment, this);
     this.filename = filename;
     this.mode = typeof mode === 'number' ? mode : OPEN.readWrite | OPEN.create | OPEN_FLAGS.OPEN_FULLMUTEX;
@@ -161,14 +162,14 @@ class DatabaseBase {
       connection.close();
       Object.assign(this.#scheduler, { connection: null, isClosed: true });
     };
-    return this.#alone(close, callback, () => emit(this, 'close'));
+    return this.#runExclusively(close, callback, () => emit(this, 'close'));
   }
 
   exec(sql: unknown, callback?: Callback): this {
     if (typeof sql !== 'string') throw new TypeError('Argument 0 must be a string');
-    // After a wait for a lock, the statements that have run are not repeated.
+    // A retry after a lock wait skips the statements that have already run.
     const progress = { offset: 0 };
-    return this.#alone((connection) => connection.exec(sql, undefined, progress), callback);
+    return this.#runExclusively((connection) => connection.exec(sql, undefined, progress), callback);
   }
 
   wait(callback?: Callback): this {
@@ -177,15 +178,15 @@ class DatabaseBase {
   }
 
   serialize(body?: () => void): this {
-    return this.#within(true, body);
+    return this.#withSerialization(true, body);
   }
 
   parallelize(body?: () => void): this {
-    return this.#within(false, body);
+    return this.#withSerialization(false, body);
   }
 
   configure(option: string, value: unknown): this {
-    if (option !== 'busyTimeout') return value === false ? this : reject(`\`configure('${option}')\``);
+    if (option !== 'busyTimeout') return value === false ? this : throwNotSimulated(`\`configure('${option}')\``);
     if (typeof value !== 'number') throw new TypeError('Value must be an integer');
     const begin = (): void => void Object.assign(this.#scheduler.connection as Connection, { busyTimeoutMs: value });
     this.#scheduler.schedule({ begin, callback: undefined });
@@ -193,14 +194,14 @@ class DatabaseBase {
   }
 
   loadExtension(): never {
-    return reject('`loadExtension`');
+    return throwNotSimulated('`loadExtension`');
   }
 
   interrupt(): never {
-    return reject('`interrupt`');
+    return throwNotSimulated('`interrupt`');
   }
 
-  #within(isSerialized: boolean, body?: () => void): this {
+  #withSerialization(isSerialized: boolean, body?: () => void): this {
     const scheduler = this.#scheduler;
     const before = scheduler.isSerialized;
     scheduler.isSerialized = isSerialized;
@@ -210,7 +211,7 @@ class DatabaseBase {
     return this;
   }
 
-  #alone(work: (connection: Connection) => void, callback: Callback | undefined, onSuccess?: () => void): this {
+  #runExclusively(work: (connection: Connection) => void, callback: Callback | undefined, onSuccess?: () => void): this {
     const scheduler = this.#scheduler;
     const complete = (error: Error | null): void => {
       scheduler.release();
@@ -277,7 +278,7 @@ class StatementBase {
   /** As in the real addon, the statement keeps its lock until it is reset or finalized. */
   get(...args: unknown[]): this {
     const work = (compiled: Compiled): object[] => {
-      const rows = this.#isDone ? [] : rowsOf(compiled, compiled.nextRows(1));
+      const rows = this.#isDone ? [] : toRowObjects(compiled, compiled.nextRows(1));
       this.#isDone = rows.length === 0;
       return rows;
     };
@@ -293,7 +294,7 @@ class StatementBase {
   }
 
   each(...args: unknown[]): this {
-    const onComplete = typeof args.at(-2) === 'function' ? callbackIn(args) : undefined;
+    const onComplete = typeof args.at(-2) === 'function' ? getTrailingCallback(args) : undefined;
     const deliver = (callback: Callback, rows: readonly object[]): void => {
       for (const row of rows) callback.call(this, null, row);
       onComplete?.call(this, null, rows.length);
@@ -314,7 +315,7 @@ class StatementBase {
 
   #all(compiled: Compiled): object[] {
     this.#reset(compiled);
-    const rows = rowsOf(compiled, compiled.rows());
+    const rows = toRowObjects(compiled, compiled.rows());
     this.#isDone = true;
     return rows;
   }
@@ -330,8 +331,8 @@ class StatementBase {
     work: (compiled: Compiled, connection: Connection) => T,
     deliver: (callback: Callback, result: T) => void,
   ): this {
-    const callback = callbackIn(args);
-    const parameters = parametersOf(callback === undefined ? args : args.slice(0, -1));
+    const callback = getTrailingCallback(args);
+    const parameters = parseParameters(callback === undefined ? args : args.slice(0, -1));
     const bindAndWork = (connection: Connection): T => {
       if (this.#compiled === null) throw errorOf(MISUSE, 'not an error');
       if (parameters.length > 0) this.#reset(this.#compiled);
@@ -360,13 +361,13 @@ class StatementBase {
   #process(): void {
     while (this.#state === 'idle' && this.#queue.length > 0) this.#queue.shift()?.begin();
     if (this.#state === 'finalized') failAll(this, this.#queue, 'Statement is already finalized');
-    // The callback of the constructor has had the error.
+    // The constructor's callback has already received the error.
     if (this.#state === 'failed') this.#queue.length = 0;
   }
 }
 
 function open(opener: Opener, filename: string, mode: number): Connection {
-  if ((mode & OPEN_FLAGS.OPEN_SHAREDCACHE) !== 0) reject('`OPEN_SHAREDCACHE`');
+  if ((mode & OPEN_FLAGS.OPEN_SHAREDCACHE) !== 0) throwNotSimulated('`OPEN_SHAREDCACHE`');
   const path = (mode & OPEN.uri) === 0 ? filename.replace(/^file:/, './file:') : filename;
   const connection = new Connection(opener, { errorOf, syncsWalLess: false }, path, mode, DEFAULT_BUSY_TIMEOUT_MS);
   connection.set('foreignKeys', false);
@@ -375,16 +376,18 @@ function open(opener: Opener, filename: string, mode: number): Connection {
   return connection;
 }
 
-function parametersOf(args: readonly unknown[]): Parameters {
+function parseParameters(args: readonly unknown[]): Parameters {
   const [first] = args;
   const isValue = Object(first) !== first || first instanceof RegExp || first instanceof Date || Buffer.isBuffer(first);
-  if (Array.isArray(first)) return first.map((value, i) => [i + 1, valueOf(value)]);
-  if (isValue) return args.map((value, i) => [i + 1, valueOf(value)]);
-  return Object.entries(first as object).map(([key, value]) => [/^\d+$/.test(key) ? Number(key) : key, valueOf(value)]);
+  if (Array.isArray(first)) return first.map((value, i) => [i + 1, toSqlValue(value)]);
+  if (isValue) return args.map((value, i) => [i + 1, toSqlValue(value)]);
+  return Object.entries(first as object).map(([key, value]) => [/^\d+$/.test(key) ? Number(key) : key, toSqlValue(value)]);
 }
 
-/** The addon skips what it does not know, such as `undefined` and a `bigint`. */
-function valueOf(value: unknown): Value | undefined {
+/**
+ * Converts a parameter to an SQL value. Like the addon, it skips unsupported types such as `undefined` and `bigint`.
+ */
+function toSqlValue(value: unknown): Value | undefined {
   if (typeof value === 'number') return value === (value | 0) ? BigInt(value) : value;
   if (typeof value === 'boolean') return BigInt(value);
   if (typeof value === 'string' || value === null) return value;
@@ -405,7 +408,7 @@ function bindAll(compiled: Compiled, parameters: Parameters): void {
   }
 }
 
-function rowsOf({ names }: Compiled, rows: readonly Value[][]): object[] {
+function toRowObjects({ names }: Compiled, rows: readonly Value[][]): object[] {
   const read = (value: Value | undefined): unknown => {
     if (value instanceof Uint8Array) return Buffer.from(value.buffer);
     return typeof value === 'bigint' ? Number(value) : value;
@@ -413,7 +416,7 @@ function rowsOf({ names }: Compiled, rows: readonly Value[][]): object[] {
   return rows.map((row) => Object.fromEntries(names.map((name, i) => [name, read(row[i])])));
 }
 
-function callbackIn(args: readonly unknown[]): Callback | undefined {
+function getTrailingCallback(args: readonly unknown[]): Callback | undefined {
   const last = args.at(-1);
   return typeof last === 'function' ? (last as Callback) : undefined;
 }
@@ -438,10 +441,10 @@ function emit(owner: object, event: string, ...args: unknown[]): void {
 
 function errorOf(extendedCode: number, message: string): Error {
   const errno = extendedCode & 0xff;
-  const code = codeNameOf(errno);
+  const code = getCodeName(errno);
   return Object.assign(new Error(`${code}: ${message}`), { errno, code });
 }
 
-function reject(what: string): never {
+function throwNotSimulated(what: string): never {
   throw new NotSimulated(`${what} of sqlite3`, 'the simulated SQLite does not have it');
 }

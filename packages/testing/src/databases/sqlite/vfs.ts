@@ -12,16 +12,16 @@ import { Engine } from './engine.ts';
 
 const [OK, BUSY, NOT_FOUND, FULL, CANNOT_OPEN] = [0, 5, 12, 13, 14];
 const IO_ERROR = { any: 10, read: 266, short: 522, write: 778, sync: 1_034, truncate: 1_546, delete: 2_570 };
-const NOTHING_TO_DELETE = 5_898;
+const DELETE_NOT_FOUND = 5_898;
 const OPEN = { readWrite: 0x2, create: 0x4, database: 0x100, anyJournal: 0x800 | 0x4000 | 0x80000 };
 const [SHARED, RESERVED, PENDING, EXCLUSIVE] = [1, 2, 3, 4];
 const MEMORY_LOCK = { unlock: 1, shared: 4 };
 const CONTROL_PRAGMA = 14;
-/** A write changes no bytes but its own, even if the power fails. */
+/** Tells SQLite that a write never damages neighbouring bytes, even on power loss. */
 const POWERSAFE_OVERWRITE = 0x1000;
 const PATH_BYTES_MAX = 512;
-/** The byte of a database's header that is 2 in the mode WAL. */
-const FORMAT_AT = 18;
+/** The offset of the header byte that is 2 in WAL mode. */
+const FORMAT_OFFSET = 18;
 const JULIAN_MS_IN_1970 = 210_866_760_000_000n;
 
 /** A process or thread that uses SQLite. */
@@ -30,11 +30,12 @@ export interface User {
   readonly kernel: Kernel;
 }
 
-/** The connection for which SQLite works at the moment. */
+/** The connection whose call SQLite is currently executing. */
 export interface Caller {
   readonly user: User;
   /**
-   * Called before each change of the disk, with words such as `sync shop.db-wal`. It throws if the process ends there.
+   * Called before each disk operation with a description such as `sync shop.db-wal`. Throws if the process crashes
+   * there.
    */
   onStep(next: string): void;
   /** Called when the header of a database has been read or written. */
@@ -50,9 +51,12 @@ interface File {
   /** Whether the next sync includes the directory, which makes the name of a new journal durable. */
   isNew: boolean;
   lock: number;
-  /** The addresses of the regions of shared memory, or null. All files of one path have the same list. */
+  /**
+   * The addresses of the shared-memory regions, or null if not mapped. All open files with the same path share the
+   * array.
+   */
   regions: number[] | null;
-  /** The locks on shared memory, one bit each. */
+  /** Bitmasks of the shared and exclusive locks held on shared memory. */
   shared: number;
   exclusive: number;
 }
@@ -65,21 +69,21 @@ export class Vfs {
   caller: Caller | null = null;
   /** An exception that could not propagate through SQLite. The caller rethrows it afterwards. */
   thrown: { readonly error: unknown } | null = null;
-  /** The open files, by the address at which SQLite keeps each. */
+  /** The open files, by the address of their `sqlite3_file`. */
   readonly #files = new Map<number, File>();
   readonly #methods: number;
   /** The holder of the lock that was last denied. */
   #holder: User | null = null;
-  #temporaries = 0;
+  #temporaryFileCount = 0;
 
   constructor() {
     const { engine } = this;
-    this.#methods = this.#struct([2], this.#fileMethods());
-    const vfs = this.#struct([2, 4, PATH_BYTES_MAX, 0, engine.store('simulated'), 0], this.#systemMethods());
+    this.#methods = this.#allocateStruct([2], this.#fileMethods());
+    const vfs = this.#allocateStruct([2, 4, PATH_BYTES_MAX, 0, engine.store('simulated'), 0], this.#systemMethods());
     engine.call('vfs_register', vfs, 1);
   }
 
-  /** Frees the locks of a process that has ended. Nothing is written, so others find what it has left undone. */
+  /** Releases the locks of a dead process. Nothing is written, so other processes see its unfinished transactions. */
   forget(user: User): void {
     for (const [address, file] of this.#files) if (file.user === user) this.#files.delete(address);
   }
@@ -88,24 +92,24 @@ export class Vfs {
     return this.caller as Caller;
   }
 
-  /** The functions of `sqlite3_vfs`, in its order. */
+  /** The methods of `sqlite3_vfs`, in struct order. */
   #systemMethods(): readonly Method[] {
     const { engine } = this;
     const text = (address: number): string => engine.text(address) ?? '';
     const open = (_: number, name: number, address: number, flags: number, outFlags: number): void => {
-      this.#put(address, 0);
+      this.#writeInt32(address, 0);
       this.#files.set(address, this.#open(engine.text(name), flags));
-      this.#put(address, this.#methods);
-      if (outFlags !== 0) this.#put(outFlags, flags);
+      this.#writeInt32(address, this.#methods);
+      if (outFlags !== 0) this.#writeInt32(outFlags, flags);
     };
     const access = (_: number, name: number, _flags: number, out: number): void => {
       const { kernel } = this.#caller.user;
-      this.#put(out, Number(kernel.find(text(name)) !== null && kernel.status(text(name), 'stat').size > 0));
+      this.#writeInt32(out, Number(kernel.find(text(name)) !== null && kernel.status(text(name), 'stat').size > 0));
     };
-    const fullPath = (_: number, name: number, room: number, out: number): number => {
+    const fullPath = (_: number, name: number, capacity: number, out: number): number => {
       const path = Buffer.from(`${this.#caller.user.kernel.resolve(text(name))}\0`);
-      if (path.length <= room) engine.bytes.set(path, out);
-      return path.length <= room ? OK : CANNOT_OPEN;
+      if (path.length <= capacity) engine.bytes.set(path, out);
+      return path.length <= capacity ? OK : CANNOT_OPEN;
     };
     const random = (_: number, length: number, out: number): number => {
       for (let i = 0; i < length; i++) engine.bytes[out + i] = this.#caller.user.host.draw(256);
@@ -127,9 +131,9 @@ export class Vfs {
     ];
   }
 
-  /** The functions of `sqlite3_io_methods`, in its order. */
+  /** The methods of `sqlite3_io_methods`, in struct order. */
   #fileMethods(): readonly Method[] {
-    const of = (signature: string, error: number, act: (file: File, ...args: never[]) => number | void): Method => [
+    const fileMethod = (signature: string, error: number, act: (file: File, ...args: never[]) => number | void): Method => [
       signature,
       error,
       (address: number, ...args) => {
@@ -146,36 +150,36 @@ export class Vfs {
       this.engine.bytes.writeBigInt64LE(BigInt(user.kernel.status(fd, 'fstat').size), out);
     };
     const isReserved = (file: File, out: number): void =>
-      this.#put(out, Number([file, ...this.#others(file)].some(({ lock }) => lock >= RESERVED)));
+      this.#writeInt32(out, Number([file, ...this.#otherHandles(file)].some(({ lock }) => lock >= RESERVED)));
     return [
       ['ii', IO_ERROR.any, close],
-      of('iiiij', IO_ERROR.read, this.#read.bind(this)),
-      of('iiiij', IO_ERROR.write, this.#write.bind(this)),
-      of('iij', IO_ERROR.truncate, ({ user, fd, path }, length: bigint) => {
+      fileMethod('iiiij', IO_ERROR.read, this.#read.bind(this)),
+      fileMethod('iiiij', IO_ERROR.write, this.#write.bind(this)),
+      fileMethod('iij', IO_ERROR.truncate, ({ user, fd, path }, length: bigint) => {
         this.#step('truncate', path);
         user.kernel.truncate(fd, Number(length));
       }),
-      of('iii', IO_ERROR.sync, this.#sync.bind(this)),
-      of('iii', IO_ERROR.any, size),
-      of('iii', IO_ERROR.any, this.#lock.bind(this)),
-      of('iii', IO_ERROR.any, (file, level: number) => void (file.lock = Math.min(file.lock, level))),
-      of('iii', IO_ERROR.any, isReserved),
-      of('iiii', IO_ERROR.any, (_, operation: number, argument: number) => this.#control(operation, argument)),
+      fileMethod('iii', IO_ERROR.sync, this.#sync.bind(this)),
+      fileMethod('iii', IO_ERROR.any, size),
+      fileMethod('iii', IO_ERROR.any, this.#lock.bind(this)),
+      fileMethod('iii', IO_ERROR.any, (file, level: number) => void (file.lock = Math.min(file.lock, level))),
+      fileMethod('iii', IO_ERROR.any, isReserved),
+      fileMethod('iiii', IO_ERROR.any, (_, operation: number, argument: number) => this.#control(operation, argument)),
       ['ii', 0, () => 4_096],
       ['ii', 0, () => POWERSAFE_OVERWRITE],
-      of('iiiiii', IO_ERROR.any, this.#map.bind(this)),
-      of('iiiii', IO_ERROR.any, this.#lockMemory.bind(this)),
+      fileMethod('iiiiii', IO_ERROR.any, this.#map.bind(this)),
+      fileMethod('iiiii', IO_ERROR.any, this.#lockMemory.bind(this)),
       ['vi', 0, () => {}],
-      of('iii', IO_ERROR.any, this.#unmap.bind(this)),
+      fileMethod('iii', IO_ERROR.any, this.#unmap.bind(this)),
     ];
   }
 
-  /** Returns the address of these numbers and of pointers to these functions. */
-  #struct(numbers: readonly number[], methods: readonly Method[]): number {
+  /** Allocates a C struct of these integers followed by pointers to these methods, and returns its address. */
+  #allocateStruct(numbers: readonly number[], methods: readonly Method[]): number {
     const fields = [...numbers, ...methods.map((method) => (method === null ? 0 : this.#pointerTo(method)))];
     // Later versions of the structures have up to three more fields.
     const address = this.engine.allocate(4 * (fields.length + 3));
-    for (const [i, field] of fields.entries()) this.#put(address + 4 * i, field);
+    for (const [i, field] of fields.entries()) this.#writeInt32(address + 4 * i, field);
     return address;
   }
 
@@ -191,7 +195,7 @@ export class Vfs {
     });
   }
 
-  #put(address: number, value: number): void {
+  #writeInt32(address: number, value: number): void {
     this.engine.bytes.writeInt32LE(value, address);
   }
 
@@ -204,7 +208,7 @@ export class Vfs {
   /** A file without a name is temporary. */
   #open(name: string | null, flags: number): File {
     const { user } = this.#caller;
-    const path = name ?? `/tmp/etilqs_${++this.#temporaries}`;
+    const path = name ?? `/tmp/etilqs_${++this.#temporaryFileCount}`;
     const creates = (flags & OPEN.create) !== 0;
     const access = (flags & OPEN.readWrite) === 0 ? constants.O_RDONLY : constants.O_RDWR;
     const fd = user.kernel.open(path, access | (creates ? constants.O_CREAT : 0), 0o644);
@@ -228,7 +232,7 @@ export class Vfs {
   }
 
   #noteFormat({ isDatabase, path }: File, bytes: Uint8Array, offset: bigint): void {
-    if (isDatabase && offset === 0n) this.#caller.onFormat(path, bytes[FORMAT_AT] === 2);
+    if (isDatabase && offset === 0n) this.#caller.onFormat(path, bytes[FORMAT_OFFSET] === 2);
   }
 
   #sync(file: File): void {
@@ -240,7 +244,7 @@ export class Vfs {
 
   #delete(path: string, syncsDirectory: boolean): number {
     const { kernel } = this.#caller.user;
-    if (kernel.find(path) === null) return NOTHING_TO_DELETE;
+    if (kernel.find(path) === null) return DELETE_NOT_FOUND;
     this.#step('remove', path);
     kernel.unlink(path);
     if (syncsDirectory) this.#syncDirectoryOf(path);
@@ -267,26 +271,26 @@ export class Vfs {
 
   // ── Locks and shared memory ─────────────────────────────────────────────────────────────────────────────────────
 
-  #others(file: File): File[] {
+  #otherHandles(file: File): File[] {
     return [...this.#files.values()].filter((other) => other !== file && other.path === file.path);
   }
 
   #isHeld(file: File, holds: (other: File) => boolean): boolean {
-    this.#holder = this.#others(file).find(holds)?.user ?? null;
+    this.#holder = this.#otherHandles(file).find(holds)?.user ?? null;
     return this.#holder !== null;
   }
 
   #lock(file: File, level: number): number {
     if (file.lock >= level) return OK;
     if (this.#isHeld(file, ({ lock }) => lock >= (level === SHARED ? PENDING : RESERVED))) return BUSY;
-    // A writer that waits for readers lets no new ones in.
+    // A writer that is waiting for readers blocks new readers.
     if (level === EXCLUSIVE && file.lock === RESERVED) file.lock = PENDING;
     if (level === EXCLUSIVE && this.#isHeld(file, ({ lock }) => lock >= SHARED)) return BUSY;
     file.lock = level;
     return OK;
   }
 
-  /** A lock of the same thread stays however long SQLite waits, so that wait may take no time. */
+  /** Returns immediately if the lock is held by the same thread, because no wait could release it. */
   #sleep(): void {
     if (this.#holder === null || this.#holder === this.#caller.user) return;
     throw new NotSimulated(
@@ -296,13 +300,13 @@ export class Vfs {
   }
 
   #map(file: File, region: number, bytes: number, extend: number, out: number): void {
-    file.regions ??= this.#others(file).find(({ regions }) => regions !== null)?.regions ?? [];
+    file.regions ??= this.#otherHandles(file).find(({ regions }) => regions !== null)?.regions ?? [];
     while (extend !== 0 && file.regions.length <= region) file.regions.push(this.engine.allocate(bytes));
-    this.#put(out, file.regions[region] ?? 0);
+    this.#writeInt32(out, file.regions[region] ?? 0);
   }
 
   #unmap(file: File): void {
-    const isLast = this.#others(file).every(({ regions }) => regions === null);
+    const isLast = this.#otherHandles(file).every(({ regions }) => regions === null);
     if (isLast) for (const address of file.regions ?? []) this.engine.call('free', address);
     Object.assign(file, { regions: null, shared: 0, exclusive: 0 });
   }

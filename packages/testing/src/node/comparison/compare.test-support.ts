@@ -13,21 +13,21 @@ import { play } from '../../runner/run.ts';
 import { program } from '../program.ts';
 
 /**
- * The text of a module, or files by their names, of which the first is started. A program prints with `console.log`,
- * closes what it opens, and changes nothing that the next program of its process could see. It starts in an empty
- * working directory.
+ * The source of one module, or a map from file names to sources whose first entry is the entry point. A program must
+ * print with `console.log`, close what it opens, and leave no state for the next program in its process. It starts in
+ * an empty working directory.
  */
 export type Source = string | Readonly<Record<string, string>>;
 
 interface Options {
-  /** What stands before each program that is a text, such as imports. */
+  /** Code, such as imports, that is prepended to each single-module program. */
   readonly prelude?: string;
-  /** How many real processes share the programs. More help if the programs wait much. */
+  /** The number of real processes that run the programs. Raise it if the programs spend much time waiting. */
   readonly processes?: number;
   readonly virtualSeconds?: number;
 }
 
-/** Starts each program when the one before has left nothing to do, and prints the lines of all as JSON. */
+/** The driver for real Node. It starts each program once the event loop is empty, and prints all output as JSON. */
 const REAL = `
   import { mkdtempSync } from 'node:fs';
   import { format } from 'node:util';
@@ -69,8 +69,8 @@ export function compare(programs: Readonly<Record<string, Source>>, options: Opt
   beforeAll(async () => {
     folder = await realpath(temporaryDirectory());
     await writePrograms(folder, sources);
-    simulate = await simulatorOf(folder, virtualSeconds);
-    real = await linesInNode(folder, sources.length, processes);
+    simulate = await createSimulatorRunner(folder, virtualSeconds);
+    real = await runInNode(folder, sources.length, processes);
   });
 
   it.each(Object.keys(programs).map((title, number) => [title, number] as const))('%s', async (_title, number) => {
@@ -81,9 +81,9 @@ export function compare(programs: Readonly<Record<string, Source>>, options: Opt
 }
 
 async function writePrograms(folder: string, sources: readonly Readonly<Record<string, string>>[]): Promise<void> {
-  const starts = sources.map((files, number) => `() => import('./${number}/${Object.keys(files)[0]}')`);
+  const importers = sources.map((files, number) => `() => import('./${number}/${Object.keys(files)[0]}')`);
   const files = [
-    ['programs.mjs', `export const programs = [${starts.join(',\n')}];`],
+    ['programs.mjs', `export const programs = [${importers.join(',\n')}];`],
     ['real.mjs', REAL],
     ['simulated.mjs', SIMULATED],
     ...sources.flatMap((each, number) => Object.entries(each).map(([name, text]) => [`${number}/${name}`, text])),
@@ -96,18 +96,18 @@ async function writePrograms(folder: string, sources: readonly Readonly<Record<s
   );
 }
 
-async function linesInNode(folder: string, count: number, processes: number) {
+async function runInNode(folder: string, count: number, processes: number) {
   const numbers = Array.from({ length: count }, (_, number) => number);
   const shares = Array.from({ length: processes }, async (_, share) => {
-    const own = numbers.filter((number) => number % processes === share).map(String);
+    const assigned = numbers.filter((number) => number % processes === share).map(String);
     const env = { MEMBER: '1', MEMBERS: '1' };
-    const { stdout } = await promisify(execFile)(process.execPath, [join(folder, 'real.mjs'), ...own], { env });
+    const { stdout } = await promisify(execFile)(process.execPath, [join(folder, 'real.mjs'), ...assigned], { env });
     return JSON.parse(stdout);
   });
   return Object.assign({}, ...(await Promise.all(shares))) as Record<number, readonly string[]>;
 }
 
-async function simulatorOf(folder: string, virtualSeconds: number) {
+async function createSimulatorRunner(folder: string, virtualSeconds: number) {
   let lines: string[] = [];
   let chosen = 0;
   const replicas = await program(join(folder, 'simulated.mjs'), {
@@ -116,11 +116,11 @@ async function simulatorOf(folder: string, virtualSeconds: number) {
     env: () => ({ PROGRAM: String(chosen) }),
     print: (line) => void lines.push(line.replace(/^[\d.]+ ms, member 1: /, '')),
   });
-  const calm = scenario({ replicas, faultPhaseUs: seconds(virtualSeconds) });
+  const faultFreeScenario = scenario({ replicas, faultPhaseUs: seconds(virtualSeconds) });
   return async (number: number): Promise<readonly string[]> => {
     lines = [];
     chosen = number;
-    const { violation } = await play(calm, 1);
+    const { violation } = await play(faultFreeScenario, 1);
     return violation === null ? lines : [...lines, `${violation.rule}: ${violation.sentence}`];
   };
 }

@@ -1,7 +1,7 @@
 /** Stubs for the native addons of some packages. The packages' own JavaScript runs unchanged on top. */
-import { betterSqliteOf } from '../../databases/sqlite/better-sqlite3.ts';
-import { libsqlOf } from '../../databases/sqlite/libsql.ts';
-import { sqlite3Of } from '../../databases/sqlite/sqlite3.ts';
+import { createBetterSqliteAddon } from '../../databases/sqlite/better-sqlite3.ts';
+import { createLibsqlAddon } from '../../databases/sqlite/libsql.ts';
+import { createSqlite3Addon } from '../../databases/sqlite/sqlite3.ts';
 import type { Stub } from '../modules/resolver.ts';
 import type { System } from '../system.ts';
 import { argon2CryptoOf, argon2Of, bcryptOf } from './password-hashes.ts';
@@ -10,9 +10,9 @@ import { argon2CryptoOf, argon2Of, bcryptOf } from './password-hashes.ts';
 const ADDONS: Readonly<Record<string, (system: System, file: string) => object>> = {
   argon2: ({ pool }) => argon2Of(pool),
   bcrypt: ({ pool }, file) => bcryptOf(pool, file),
-  'better-sqlite3': ({ sqlite }) => betterSqliteOf(sqlite),
-  libsql: ({ sqlite, pool }) => libsqlOf(sqlite, pool),
-  sqlite3: ({ sqlite, pool, host }) => sqlite3Of(sqlite, pool, host),
+  'better-sqlite3': ({ sqlite }) => createBetterSqliteAddon(sqlite),
+  libsql: ({ sqlite, pool }) => createLibsqlAddon(sqlite, pool),
+  sqlite3: ({ sqlite, pool, host }) => createSqlite3Addon(sqlite, pool, host),
 };
 
 const PACKAGE_FILE = /[\\/]node_modules[\\/]([\w-]+)[\\/](?:lib[\\/])?[\w-]+\.c?js$/;
