@@ -1,7 +1,7 @@
 import { AsyncResource } from 'node:async_hooks';
 import { promisify } from 'node:util';
 import type { Host, ReportAction } from '../runtime/host.ts';
-import { abortError, wrongType } from './errors.ts';
+import { abortError, invalidTypeError } from './errors.ts';
 
 type Callback = (...args: never[]) => void;
 
@@ -149,16 +149,16 @@ function waitFor<T>(start: (done: () => void) => Timer, value: T, options: unkno
 }
 
 function parseSignal(options: unknown = {}): AbortSignal | undefined {
-  if (typeof options !== 'object' || options === null) throw wrongType('options', 'of type object', options);
+  if (typeof options !== 'object' || options === null) throw invalidTypeError('options', 'of type object', options);
   const { signal, ref = true } = options as { readonly signal?: AbortSignal; readonly ref?: unknown };
-  if (typeof ref !== 'boolean') throw wrongType('options.ref', 'of type boolean', ref);
+  if (typeof ref !== 'boolean') throw invalidTypeError('options.ref', 'of type boolean', ref);
   if (signal === undefined || 'aborted' in Object(signal)) return signal;
-  throw wrongType('options.signal', 'an instance of AbortSignal', signal);
+  throw invalidTypeError('options.signal', 'an instance of AbortSignal', signal);
 }
 
 function validateDelay(ms: unknown): number | undefined {
   if (ms === undefined || typeof ms === 'number') return ms;
-  throw wrongType('delay', 'of type number', ms);
+  throw invalidTypeError('delay', 'of type number', ms);
 }
 
 interface TimerOptions {
@@ -189,7 +189,7 @@ class Timer {
   #hasRef = true;
 
   constructor(host: Host, options: TimerOptions) {
-    if (typeof options.callback !== 'function') throw wrongType('callback', 'of type function', options.callback);
+    if (typeof options.callback !== 'function') throw invalidTypeError('callback', 'of type function', options.callback);
     this.#host = host;
     this.#options = options;
     this.#reportAction = options.afterUs === TICK_US ? null : host.here();

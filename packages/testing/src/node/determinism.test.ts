@@ -19,7 +19,7 @@ const SERVICE = `
   }).listen(80);
 `;
 
-it('the same seed gives the same run, again and in a new process', async () => {
+it('the same seed gives the same run, both in this process and in a new one', async () => {
   const folder = temporaryDirectory();
   const file = join(folder, 'service.ts');
   await writeFile(file, SERVICE);

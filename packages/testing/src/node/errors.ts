@@ -2,7 +2,7 @@ import { getSystemErrorMap, inspect } from 'node:util';
 
 const SYSTEM_ERRORS = new Map([...getSystemErrorMap()].map(([errno, [code, text]]) => [code, { errno, text }]));
 
-/** Creates an error as Node reports a failed system call. */
+/** Creates an error in the format that Node uses for a failed system call. */
 export function fileError(code: string, syscall: string, path?: string, dest?: string): Error {
   const { errno, text = 'unknown error' } = SYSTEM_ERRORS.get(code) ?? {};
   const paths = `${path === undefined ? '' : ` '${path}'`}${dest === undefined ? '' : ` -> '${dest}'`}`;
@@ -15,12 +15,12 @@ export function nodeError(code: string, message: string, Kind: new (message: str
   return Object.assign(new Kind(message), { code });
 }
 
-export function wrongType(name: string, expected: string, value: unknown): Error {
-  const message = `The "${name}" argument must be ${expected}. Received ${described(value)}`;
+export function invalidTypeError(name: string, expected: string, value: unknown): Error {
+  const message = `The "${name}" argument must be ${expected}. Received ${describeValue(value)}`;
   return nodeError('ERR_INVALID_ARG_TYPE', message, TypeError);
 }
 
-export function wrongValue(name: string, value: unknown, reason = 'is invalid'): Error {
+export function invalidValueError(name: string, value: unknown, reason = 'is invalid'): Error {
   return nodeError('ERR_INVALID_ARG_VALUE', `The argument '${name}' ${reason}. Received ${inspect(value)}`, TypeError);
 }
 
@@ -29,13 +29,13 @@ export function outOfRange(name: string, range: string, value: unknown): Error {
   return nodeError('ERR_OUT_OF_RANGE', message, RangeError);
 }
 
-/** Creates what Node's own promises reject with, whatever the reason is. */
+/** Creates the `AbortError` that Node's APIs reject with. The signal's reason becomes its cause. */
 export function abortError(signal: AbortSignal | undefined): Error {
   const error = new Error('The operation was aborted', { cause: signal?.reason });
   return Object.assign(error, { name: 'AbortError', code: 'ABORT_ERR' });
 }
 
-function described(value: unknown): string {
+function describeValue(value: unknown): string {
   if (value === null || value === undefined) return String(value);
   if (typeof value === 'function') return `function ${value.name}`;
   if (typeof value !== 'object') return `type ${typeof value} (${inspect(value)})`;

@@ -5,25 +5,25 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { record } from '../runner/run.ts';
 import { type ProgramOptions, program } from './program.ts';
 
-interface Setting {
+interface RunOptions {
   readonly seed: number;
   readonly faultPhaseUs: number;
   readonly mayStop: boolean;
-  /** The programs of further hosts, by their names. */
+  /** The source code of additional hosts, by host name. */
   readonly sources: Readonly<Record<string, string>>;
   readonly faults: readonly FaultSource[];
 }
 
-interface Lines {
+interface RunOutput {
   /** What the members printed, such as `2: hello`. */
   readonly lines: readonly string[];
   readonly report: RunReport;
 }
 
-const asking = direct('asking', 'none', () => ({ f: 'ask', key: '', value: null }));
+const dummyWorkload = direct('asking', 'none', () => ({ f: 'ask', key: '', value: null }));
 
-/** Runs a program, without clients unless there is an `operation`. */
-export async function linesOf(
+/** Runs a program, and returns its output and the report. Clients run only if `operation` is given. */
+export async function runProgram(
   source: string,
   {
     seed = 1,
@@ -32,8 +32,8 @@ export async function linesOf(
     faults = [],
     sources = {},
     ...options
-  }: Partial<ProgramOptions & Setting> = {},
-): Promise<Lines> {
+  }: Partial<ProgramOptions & RunOptions> = {},
+): Promise<RunOutput> {
   const lines: string[] = [];
   const folder = temporaryDirectory();
   await writeFile(join(folder, 'program.ts'), source);
@@ -47,7 +47,7 @@ export async function linesOf(
     hosts,
     ...options,
   });
-  const alone = scenario({ replicas, faultPhaseUs, mayStop }).faults(...faults);
-  const report = await record(options.operation === undefined ? alone : alone.workload(asking), seed);
+  const withoutClients = scenario({ replicas, faultPhaseUs, mayStop }).faults(...faults);
+  const report = await record(options.operation === undefined ? withoutClients : withoutClients.workload(dummyWorkload), seed);
   return { lines, report };
 }

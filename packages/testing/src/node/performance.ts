@@ -3,7 +3,7 @@
  */
 import real from 'node:perf_hooks';
 import type { Clock } from './clock.ts';
-import { nodeError, wrongType } from './errors.ts';
+import { nodeError, invalidTypeError } from './errors.ts';
 import { type Exports, withStubs } from './not-simulated.ts';
 
 class PerformanceEntry {
@@ -145,7 +145,7 @@ function userTimingOf(
 
 function timerifyOf(clock: Clock, timeline: Timeline) {
   return (timed: (...args: unknown[]) => unknown, options?: { readonly histogram?: real.RecordableHistogram }) => {
-    if (typeof timed !== 'function') throw wrongType('fn', 'of type function', timed);
+    if (typeof timed !== 'function') throw invalidTypeError('fn', 'of type function', timed);
     return function timerified(this: unknown, ...args: unknown[]): unknown {
       const start = clock.now();
       const finish = (): void => {
@@ -168,7 +168,7 @@ function observerClassOf(clock: Clock, timeline: Timeline) {
     #queue: PerformanceEntry[] = [];
 
     constructor(callback: () => void) {
-      if (typeof callback !== 'function') throw wrongType('callback', 'of type function', callback);
+      if (typeof callback !== 'function') throw invalidTypeError('callback', 'of type function', callback);
       this.#callback = callback;
     }
 

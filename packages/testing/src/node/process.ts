@@ -3,7 +3,7 @@ import { EventEmitter } from 'node:events';
 import { Readable, Writable } from 'node:stream';
 import util from 'node:util';
 import type { Clock } from './clock.ts';
-import { modeOf, pathOf } from './files/arguments.ts';
+import { parseMode, parsePath } from './files/arguments.ts';
 import type { Files } from './files/files.ts';
 import type { OwnFiles } from './files/own-files.ts';
 import { type Exports, NotSimulated, notSimulated, stubMethods } from './not-simulated.ts';
@@ -60,10 +60,10 @@ export function createProcess(clock: Clock, files: Files, { file, args, env, pri
     stdout: outputOf(1),
     stderr: outputOf(2),
     cwd: () => kernel.cwd(),
-    chdir: (path: unknown) => kernel.chdir(pathOf(path, 'directory')),
+    chdir: (path: unknown) => kernel.chdir(parsePath(path, 'directory')),
     umask: (mask?: unknown) => {
       const before = kernel.umask;
-      kernel.umask = modeOf(mask, before);
+      kernel.umask = parseMode(mask, before);
       return before;
     },
     loadEnvFile: (path: unknown = '.env') => {

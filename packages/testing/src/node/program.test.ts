@@ -3,12 +3,12 @@ import { createRequire } from 'node:module';
 import type * as net from 'node:net';
 import { crash, doubts, restartAll, seconds } from '@polder/core/simulation';
 import { expect, it } from 'vitest';
-import { linesOf } from './lines.test-support.ts';
+import { runProgram } from './lines.test-support.ts';
 import type { HostService } from './program.ts';
 
 it('lets a program call an external API, and sends clients only to the members of the program', async () => {
   const asked = new Set<number>();
-  const { report } = await linesOf(
+  const { report } = await runProgram(
     `import { createServer } from 'node:http';
      createServer(async (_, response) => response.end(await (await fetch('http://API.example.com/')).text())).listen(80);`,
     {
@@ -39,7 +39,7 @@ it('starts a service of a package as a host, and members under their own names',
     start: ({ load }) =>
       void (load('node:net') as typeof net).createServer((socket) => socket.end('+PONG')).listen(6379),
   };
-  const { lines } = await linesOf(
+  const { lines } = await runProgram(
     `import { connect, createServer } from 'node:net';
      createServer((socket) => socket.end('web')).listen(80);
      setTimeout(() => connect(6379, 'redis').on('data', (data) => console.log(String(data))), 10);
@@ -55,13 +55,13 @@ it('never crashes a reliable host', async () => {
     frail: { start: () => void starts.frail++ },
     reliable: { start: () => void starts.reliable++, reliable: true },
   };
-  await linesOf('', { hosts, faults: [crash(), restartAll()], faultPhaseUs: seconds(5) });
+  await runProgram('', { hosts, faults: [crash(), restartAll()], faultPhaseUs: seconds(5) });
   expect(starts.frail).toBeGreaterThan(1);
   expect(starts.reliable).toBe(1);
 });
 
 it.each(['redis://redis', 'redis:6379', 'localhost', 'member-1', ''])('refuses the host name "%s"', async (name) => {
-  await expect(linesOf('', { hosts: { [name]: { start: () => {} } } })).rejects.toMatchObject({
+  await expect(runProgram('', { hosts: { [name]: { start: () => {} } } })).rejects.toMatchObject({
     code: 'InvalidHostName',
   });
 });
@@ -73,13 +73,13 @@ it('gives each member its own table of MIME types if the program can change it',
   const source = `import express from ${express}; import mime from ${mime};
     if (process.env.MEMBER === '1') mime.types.own = 'image/own';
     setTimeout(() => express.response.type.call({ set: console.log }, 'own'), 10 * process.env.MEMBER);`;
-  const { lines } = await linesOf(source, { members: 2 });
+  const { lines } = await runProgram(source, { members: 2 });
   expect(lines).toEqual(['1: Content-Type image/own', '2: Content-Type application/octet-stream']);
 });
 
 it('counts the responses that clients get by route and status, with one name for all ids', async () => {
   let id = 0;
-  const { report } = await linesOf(
+  const { report } = await runProgram(
     `import { createServer } from 'node:http';
      createServer(({ method }, response) => response.writeHead(method === 'GET' ? 200 : 404).end()).listen(80);`,
     {
@@ -95,7 +95,7 @@ it('counts the responses that clients get by route and status, with one name for
 });
 
 it('names the listening ports if clients ask another one', async () => {
-  const { report } = await linesOf(
+  const { report } = await runProgram(
     `import { createServer } from 'node:http';
      for (const port of [9173, 81, '/tmp/socket']) createServer().listen(port);`,
     { operation: async (_, { fetch }) => (await fetch('http://localhost:3000/')).text() },
@@ -106,7 +106,7 @@ it('names the listening ports if clients ask another one', async () => {
 });
 
 it('warns of a rejected call whose error the program has caught', async () => {
-  const { report } = await linesOf(`try { require('fs').symlinkSync('a', 'b'); } catch {}`);
+  const { report } = await runProgram(`try { require('fs').symlinkSync('a', 'b'); } catch {}`);
   expect(report.violation).toBeNull();
   expect(doubts({ counts: report.counts } as never)).toEqual([
     expect.stringMatching(/caught NotSimulated.*symlinkSync/),

@@ -2,13 +2,13 @@
 import { readFile } from 'node:fs/promises';
 import { seconds } from '@polder/core/simulation';
 import { describe, expect, it } from 'vitest';
-import { linesOf } from './lines.test-support.ts';
+import { runProgram } from './lines.test-support.ts';
 
 const sorted = (lines: readonly string[]): string[] => [...lines].sort();
 
 describe('time', () => {
   it('passes by the clock of the member, in all of its forms', async () => {
-    const { lines } = await linesOf(`
+    const { lines } = await runProgram(`
       import { performance } from 'node:perf_hooks';
       import { setInterval, setTimeout as sleep } from 'node:timers/promises';
       import { promisify } from 'node:util';
@@ -36,7 +36,7 @@ describe('time', () => {
   });
 
   it('has timers that can be cancelled and set again', async () => {
-    const { lines } = await linesOf(`
+    const { lines } = await runProgram(`
       clearTimeout(setTimeout(() => console.log('cancelled'), 10));
       const late = setTimeout(() => console.log('late'), 20);
       setTimeout(() => late.refresh(), 15);
@@ -51,7 +51,7 @@ describe('time', () => {
   });
 
   it('passes while a program only yields', async () => {
-    const { lines } = await linesOf(
+    const { lines } = await runProgram(
       `
         import { scheduler } from 'node:timers/promises';
         let isOver = false;
@@ -67,7 +67,7 @@ describe('time', () => {
   });
 
   it('rejects an aborted wait as Node does, with the reason as the cause', async () => {
-    const { lines } = await linesOf(`
+    const { lines } = await runProgram(`
       import { setTimeout as sleep } from 'node:timers/promises';
       const tell = ({ name, code, cause }) => console.log(name, code, cause);
       await sleep(100, null, { signal: AbortSignal.abort('before') }).catch(tell);
@@ -84,16 +84,16 @@ it('draws random numbers by the seed, others for each member', async () => {
     import { randomBytes, randomInt } from 'node:crypto';
     console.log(Math.random(), crypto.randomUUID(), randomBytes(3).toString('hex'), randomInt(5, 1_000_000));
   `;
-  const first = await linesOf(source, { members: 2 });
+  const first = await runProgram(source, { members: 2 });
   const [one = '', two = ''] = first.lines.map((line) => line.slice(3));
   expect(one).toMatch(/^0\.\d+ \w{8}-\w{4}-4\w{3}-[89ab]\w{3}-\w{12} \w{6} \d+$/);
   expect(one).not.toBe(two);
-  expect((await linesOf(source, { members: 2 })).lines).toEqual(first.lines);
-  expect((await linesOf(source, { members: 2, seed: 2 })).lines).not.toEqual(first.lines);
+  expect((await runProgram(source, { members: 2 })).lines).toEqual(first.lines);
+  expect((await runProgram(source, { members: 2, seed: 2 })).lines).not.toEqual(first.lines);
 });
 
 it('gives each member its own globals, modules, arguments and environment', async () => {
-  const { lines } = await linesOf(
+  const { lines } = await runProgram(
     `
       import { hostname } from 'node:os';
       globalThis.shared = (globalThis.shared ?? 0) + 1;
@@ -119,7 +119,7 @@ describe('what would act on the real system', () => {
     [`Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1);`, 'Atomics.wait', 1],
     [`\nnew EventSource('http://localhost');`, 'EventSource', 2],
   ])('is rejected by name, with the line that calls it: %s', async (source, name, line) => {
-    const { report } = await linesOf(source);
+    const { report } = await runProgram(source);
     expect(report.violation).toMatchObject({
       rule: 'No crash',
       sentence: expect.stringMatching(new RegExp(`NotSimulated: ${name} is not simulated: .*/program.ts:${line}\\)$`)),
@@ -127,7 +127,7 @@ describe('what would act on the real system', () => {
   });
 
   it('may be imported if it is not called', async () => {
-    const { lines } = await linesOf(`
+    const { lines } = await runProgram(`
       import * as children from 'node:child_process';
       import { isMainThread } from 'node:worker_threads';
       console.log(typeof children.spawn, isMainThread);
@@ -211,7 +211,7 @@ describe('a program runs as in Node:', () => {
       ['function', 'written'],
     ],
   ])('%s', async (_title, source, expected) => {
-    const { lines, report } = await linesOf(source);
+    const { lines, report } = await runProgram(source);
     expect(report.violation).toBeNull();
     expect(lines).toEqual(expected.map((line) => `1: ${line}`));
   });
@@ -221,31 +221,31 @@ describe('a program runs as in Node:', () => {
     // Node creates its own with the first request.
     expect(new Request('http://localhost').url).toBe('http://localhost/');
     expect(Reflect.get(globalThis, dispatcher)).toBeDefined();
-    const { lines } = await linesOf(`console.log(globalThis[Symbol.for('undici.globalDispatcher.1')]);`);
+    const { lines } = await runProgram(`console.log(globalThis[Symbol.for('undici.globalDispatcher.1')]);`);
     expect(lines).toEqual(['1: undefined']);
   });
 });
 
 it('gives its network to the clients of a scenario, also as the global `fetch`', async () => {
   const source = `require('node:http').createServer((_, response) => response.end('5')).listen(80);`;
-  const { report } = await linesOf(source, { operation: async () => (await fetch('http://localhost/')).text() });
+  const { report } = await runProgram(source, { operation: async () => (await fetch('http://localhost/')).text() });
   expect(report.violation).toBeNull();
   expect(report.history).toContainEqual(expect.objectContaining({ type: 'ok', value: '5' }));
 });
 
 it('rejects the same to the clients of a scenario', async () => {
-  const { report } = await linesOf('', { operation: () => readFile('/etc/hosts', 'utf8') });
+  const { report } = await runProgram('', { operation: () => readFile('/etc/hosts', 'utf8') });
   expect(report.violation?.sentence).toContain('NotSimulated: fs/promises.readFile is not simulated');
 });
 
 it('names packages that are not installed', async () => {
-  await expect(linesOf(`import missing from 'not-installed'; missing();`)).rejects.toThrow(
+  await expect(runProgram(`import missing from 'not-installed'; missing();`)).rejects.toThrow(
     /not installed: not-installed/,
   );
 });
 
 it('stops the member when the program exits', async () => {
-  const { lines, report } = await linesOf(`
+  const { lines, report } = await runProgram(`
     setTimeout(() => {
       process.exit(3);
       console.log('Node would not come here.');
@@ -260,7 +260,7 @@ it.each([
   ['exits', 'process.exit(2)', 'No stop'],
   ['throws', 'null.a', 'No crash'],
 ])('ends only the member if its listener for uncaught errors %s', async (_title, act, rule) => {
-  const { report } = await linesOf(`
+  const { report } = await runProgram(`
     process.on('uncaughtException', () => ${act});
     process.nextTick(() => { throw new Error('first'); });`);
   expect(report.violation?.rule).toBe(rule);
@@ -271,5 +271,5 @@ it('lets the listeners of `exit` finish, and then runs nothing more', async () =
     process.on('exit', (code) => console.log('exit', code));
     process.exitCode = 4;
     for (;;) process.exit();`;
-  expect((await linesOf(source, { mayStop: true })).lines.slice(0, 1)).toEqual(['1: exit 4']);
+  expect((await runProgram(source, { mayStop: true })).lines.slice(0, 1)).toEqual(['1: exit 4']);
 });

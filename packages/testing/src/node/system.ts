@@ -6,12 +6,12 @@ import { createNodeSqlite } from '../databases/sqlite/node-sqlite.ts';
 import { routeGlobals } from '../runtime/globals.ts';
 import type { Host } from '../runtime/host.ts';
 import { Clock, TIMER_CLASSES } from './clock.ts';
-import { cryptoOf, webCryptoOf } from './crypto/module.ts';
-import { promisesOf } from './files/file-handle.ts';
+import { createCryptoModule, createWebCrypto } from './crypto/module.ts';
+import { createFsPromises } from './files/file-handle.ts';
 import { Files } from './files/files.ts';
-import { fsOf } from './files/module.ts';
+import { createFsModule } from './files/module.ts';
 import { OwnFiles } from './files/own-files.ts';
-import { pathModuleOf, urlModuleOf } from './files/paths.ts';
+import { createPathModule, createUrlModule } from './files/paths.ts';
 import type { Context } from './network/context.ts';
 import { interfacesOf } from './network/dns.ts';
 import { fetchOf } from './network/fetch.ts';
@@ -126,7 +126,7 @@ export function systemOf(context: Context, start: Start, ofMachine: OfMachine): 
   const files = new Files(host, start.own ?? new OwnFiles('/app', []), (bytes) => process.stdout.write(bytes));
   const process = createProcess(clock, files, start);
   const pool = new ThreadPool(host);
-  const crypto = webCryptoOf(host, pool);
+  const crypto = createWebCrypto(host, pool);
   const compressionStreams = compressionStreamsOf(pool);
   const timers = clock.globals();
   const sqlite = createOpener(context, files.kernel);
@@ -134,15 +134,15 @@ export function systemOf(context: Context, start: Start, ofMachine: OfMachine): 
     ...networkModulesOf(context, (name) => load(name)),
     async_hooks: () => asyncHooksOf(realm),
     console: () => consoleOf(clock, process),
-    crypto: () => cryptoOf(host, pool, crypto),
+    crypto: () => createCryptoModule(host, pool, crypto),
     diagnostics_channel: () => diagnosticsChannelOf(realm),
-    fs: () => fsOf(context, files, load('fs/promises')),
-    'fs/promises': () => promisesOf(context, files),
+    fs: () => createFsModule(context, files, load('fs/promises')),
+    'fs/promises': () => createFsPromises(context, files),
     // The module loader provides a whole one.
     module: () => withStubs('node:module', { builtinModules, isBuiltin }),
     inspector: () => withStubs('node:inspector', { url: () => undefined }),
     os: () => withStubs('node:os', { ...osOf(clock), ...interfacesOf(context) }),
-    path: () => pathModuleOf(() => files.kernel.cwd()),
+    path: () => createPathModule(() => files.kernel.cwd()),
     'path/posix': () => load('path'),
     perf_hooks: () => perfHooksOf(clock),
     process: () => process,
@@ -152,7 +152,7 @@ export function systemOf(context: Context, start: Start, ofMachine: OfMachine): 
     timers: () => ({ ...timers, promises: load('timers/promises') }),
     'timers/promises': () => clock.promises(),
     tty: () => withStubs('node:tty', { isatty: () => false }),
-    url: () => urlModuleOf(() => files.kernel.cwd()),
+    url: () => createUrlModule(() => files.kernel.cwd()),
     util: () => utilOf(process),
     v8: v8Of,
     zlib: () => zlibOf(pool),

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { linesOf } from './lines.test-support.ts';
+import { runProgram } from './lines.test-support.ts';
 
 const IMPORTS = `
   import { AsyncLocalStorage } from 'node:async_hooks';
@@ -31,7 +31,7 @@ const CALLS = [
 ];
 
 it.each(CALLS)('virtual time passes during %s', async (call) => {
-  const { lines, report } = await linesOf(`${IMPORTS} await ${call}; console.log(performance.now() > 0);`);
+  const { lines, report } = await runProgram(`${IMPORTS} await ${call}; console.log(performance.now() > 0);`);
   expect([report.violation, lines]).toEqual([null, ['1: true']]);
 });
 
@@ -40,6 +40,6 @@ it('completes password hashes in an order that depends on the seed, each in its 
     const user = new AsyncLocalStorage();
     for (const name of ['ann', 'bob']) user.run(name, () => crypto.scrypt('a', 'b', 8, { N: 2 }, () => console.log(user.getStore())));`;
   const orders = new Set<string>();
-  for (let seed = 1; seed <= 8; seed++) orders.add((await linesOf(source, { seed })).lines.join());
+  for (let seed = 1; seed <= 8; seed++) orders.add((await runProgram(source, { seed })).lines.join());
   expect(orders).toEqual(new Set(['1: ann,1: bob', '1: bob,1: ann']));
 });

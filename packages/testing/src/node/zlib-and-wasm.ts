@@ -4,7 +4,7 @@
  */
 import { Duplex, type Transform } from 'node:stream';
 import zlib from 'node:zlib';
-import { nodeError, wrongType } from './errors.ts';
+import { nodeError, invalidTypeError } from './errors.ts';
 import type { Exports } from './not-simulated.ts';
 import type { ThreadPool } from './thread-pool.ts';
 
@@ -46,7 +46,7 @@ function inThisThread(pool: ThreadPool, engine: Engine): Engine {
 function withCallback(pool: ThreadPool, compute: Act): Act {
   return (data, ...rest) => {
     const done = rest.pop();
-    if (typeof done !== 'function') throw wrongType('callback', 'of type function', done);
+    if (typeof done !== 'function') throw invalidTypeError('callback', 'of type function', done);
     try {
       const result = compute(data, ...rest);
       pool.submit(() => done(null, result));

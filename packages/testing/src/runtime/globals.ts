@@ -6,7 +6,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { syncBuiltinESMExports } from 'node:module';
 import { Clock } from '../node/clock.ts';
-import { cryptoOf } from '../node/crypto/module.ts';
+import { createCryptoModule } from '../node/crypto/module.ts';
 import { notSimulated } from '../node/not-simulated.ts';
 import { ThreadPool } from '../node/thread-pool.ts';
 import { PRESENT } from './drive.ts';
@@ -50,7 +50,7 @@ function simulatedFor(host: Host) {
     abortAfter: (ms: number) => clock.abortAfter(ms),
     random: () => host.draw(2 ** 32) / 2 ** 32,
     // Created lazily, because it is slow and few members need it.
-    crypto: () => (crypto ??= cryptoOf(host, new ThreadPool(host))),
+    crypto: () => (crypto ??= createCryptoModule(host, new ThreadPool(host))),
   };
 }
 

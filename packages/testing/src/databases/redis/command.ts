@@ -8,7 +8,8 @@ export interface Call {
   readonly db: Database;
   /** The wall-clock time, which is frozen during a script or transaction. */
   readonly nowMs: number;
-  /** Returns a random integer from 0 to `bound` - 1. */NEWLINE  readonly draw: (bound: number) => number;
+  /** Returns a random integer from 0 to `bound` - 1. */
+  readonly draw: (bound: number) => number;
   /**
    * The command to write to the append-only file if data changes. A randomized command must substitute a deterministic
    * one.

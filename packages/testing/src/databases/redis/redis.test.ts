@@ -1,7 +1,7 @@
 import { createRequire } from 'node:module';
 import { crash, type FaultSource, seconds } from '@polder/core/simulation';
 import { describe, expect, test } from 'vitest';
-import { linesOf } from '../../node/lines.test-support.ts';
+import { runProgram } from '../../node/lines.test-support.ts';
 import { startSimulatedRedis } from './real.test-support.ts';
 import { type RedisOptions, redis } from './redis.ts';
 import { encode } from './resp.ts';
@@ -23,7 +23,7 @@ test('ioredis supports expiry, blocking commands and pub/sub in virtual time', a
     const other = connect().on('message', (_channel, text) => console.log(text));
     await other.subscribe('news');
     await client.eval("redis.call('PUBLISH', 'news', cjson.encode({ARGV[1]}))", 0, 'é');`;
-  const { lines, report } = await linesOf(source, { hosts: { redis: redis() }, faultPhaseUs: seconds(70) });
+  const { lines, report } = await runProgram(source, { hosts: { redis: redis() }, faultPhaseUs: seconds(70) });
   expect(report.violation).toBeNull();
   expect(lines).toEqual(['1: null 59 1', '1: null', '1: ["é"]']);
 });
@@ -35,7 +35,7 @@ test('node-redis runs a transaction, and detects that a watched key has expired'
     await client.watch('h');
     await new Promise((resolve) => setTimeout(resolve, 100));
     console.log(await client.multi().del('h').exec().catch((error) => error.constructor.name));`;
-  const { lines } = await linesOf(source, { hosts: { redis: redis({ port: 7000 }) } });
+  const { lines } = await runProgram(source, { hosts: { redis: redis({ port: 7000 }) } });
   expect(lines).toEqual(['1: [1,{"a":"1"},1]', '1: WatchError']);
 });
 
@@ -54,7 +54,7 @@ describe('a crash of the server', () => {
     fault: FaultSource,
     seed: number,
   ): Promise<string[]> {
-    const { lines, report } = await linesOf(source, {
+    const { lines, report } = await runProgram(source, {
       hosts: { redis: redis({ persistence }) },
       faults: [fault],
       seed,
@@ -75,7 +75,7 @@ describe('a crash of the server', () => {
 
 test('an unsupported command fails the run and is named, even if the program catches errors', async () => {
   const source = `${IOREDIS} await client.geoadd('places', 1, 2, 'a').catch(() => {});`;
-  const { report } = await linesOf(source, { hosts: { redis: redis() } });
+  const { report } = await runProgram(source, { hosts: { redis: redis() } });
   expect(report.violation?.sentence).toMatch(/The Redis command GEOADD is not simulated/);
 });
 

@@ -1,7 +1,7 @@
 import { createRequire } from 'node:module';
 import { crash, type FaultSource, seconds } from '@polder/core/simulation';
 import { describe, expect, it } from 'vitest';
-import { linesOf } from '../../node/lines.test-support.ts';
+import { runProgram } from '../../node/lines.test-support.ts';
 
 const NODE = `import { DatabaseSync as Database } from 'node:sqlite';`;
 const BETTER = `import Database from ${JSON.stringify(createRequire(import.meta.url).resolve('better-sqlite3'))};`;
@@ -42,7 +42,7 @@ function crashAtEveryStep(power: boolean, steps: number): FaultSource {
 
 /** Returns, for each restart, the number of recovered transfers minus the number of acknowledged ones. */
 async function surplusAfterCrashes(source: string, faults: FaultSource): Promise<number[]> {
-  const { lines, report } = await linesOf(source, { faults: [faults], faultPhaseUs: seconds(6) });
+  const { lines, report } = await runProgram(source, { faults: [faults], faultPhaseUs: seconds(6) });
   expect(report.violation).toBeNull();
   expect(lines.filter((line) => !/^1: (?:done \d+|finds \d+ 0 ok)$/.test(line))).toEqual([]);
   const counts = lines.map((line) => Number(line.split(' ')[2]));
@@ -69,7 +69,7 @@ describe('a crash inside a call keeps transactions atomic', () => {
   });
 
   it('without an on-disk journal, a crash can leave half a transaction', async () => {
-    const { lines } = await linesOf(createBankProgram(NODE, 'pragma journal_mode = memory'), {
+    const { lines } = await runProgram(createBankProgram(NODE, 'pragma journal_mode = memory'), {
       faults: [crashAtEveryStep(false, 4)],
       faultPhaseUs: seconds(5),
     });
@@ -79,8 +79,8 @@ describe('a crash inside a call keeps transactions atomic', () => {
 
 it('`crash` interrupts synchronous calls only in programs that use SQLite', async () => {
   const options = { faults: [crash()], faultPhaseUs: seconds(5) };
-  expect((await linesOf(createBankProgram(NODE, ''), options)).report.faults).toHaveProperty('crashInCall');
-  expect((await linesOf('setInterval(() => {}, 100)', options)).report.faults).not.toHaveProperty('crashInCall');
+  expect((await runProgram(createBankProgram(NODE, ''), options)).report.faults).toHaveProperty('crashInCall');
+  expect((await runProgram('setInterval(() => {}, 100)', options)).report.faults).not.toHaveProperty('crashInCall');
 });
 
 it('takes time and random numbers from the simulation', async () => {
@@ -91,7 +91,7 @@ it('takes time and random numbers from the simulation', async () => {
       console.log(now === new Date().toISOString(), random);
     }, 500);`;
   const [first, again, other] = await Promise.all(
-    [1, 1, 2].map(async (seed) => (await linesOf(source, { seed })).lines),
+    [1, 1, 2].map(async (seed) => (await runProgram(source, { seed })).lines),
   );
   expect(first).toEqual([expect.stringMatching(/^1: true \w{16}/)]);
   expect(again).toEqual(first);
@@ -101,7 +101,7 @@ it('takes time and random numbers from the simulation', async () => {
 it('reports a full disk as SQLite does', async () => {
   const act = { type: 'diskFull', member: 1, full: true } as const;
   const full: FaultSource = { name: 'full', weight: 1, plan: () => [{ afterUs: 0, act }] };
-  const { lines } = await linesOf(createBankProgram(NODE, ''), { members: 3, faults: [full], faultPhaseUs: seconds(3) });
+  const { lines } = await runProgram(createBankProgram(NODE, ''), { members: 3, faults: [full], faultPhaseUs: seconds(3) });
   expect(lines).toContain('1: catches database or disk is full');
 });
 
@@ -127,11 +127,11 @@ describe('processes of one member', () => {
     }`;
 
   it('share a database, and a killed process releases its locks', async () => {
-    expect((await linesOf(source(0))).lines).toEqual(['1: database is locked', '1: 11']);
+    expect((await runProgram(source(0))).lines).toEqual(['1: database is locked', '1: 11']);
   });
 
   it('cannot wait for each other’s locks', async () => {
-    expect((await linesOf(source(100))).lines[0]).toMatch(/Waiting for a lock of SQLite .* is not simulated/);
+    expect((await runProgram(source(100))).lines[0]).toMatch(/Waiting for a lock of SQLite .* is not simulated/);
   });
 });
 
@@ -144,7 +144,7 @@ it.each([
   [NODE, ['exec("create virtual table f using fts4(a)")', `exec("attach 'file:b?vfs=unix' as b")`]],
 ])('throws an error that names the unsupported feature (%#)', async (header, calls) => {
   const tries = calls.map((call) => `try { db.${call}; } catch (error) { console.log(error.code, error.message); }`);
-  const { lines } = await linesOf(
+  const { lines } = await runProgram(
     `${header} const db = new Database('a.db'); db.exec('create table t (a)'); ${tries.join('\n')}`,
   );
   expect(lines).toEqual(calls.map(() => expect.stringMatching(/^1: NotSimulated .+ of \S*sqlite3? is not simulated/i)));

@@ -2,14 +2,14 @@ import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { seconds } from '@polder/core/simulation';
 import { expect, it } from 'vitest';
-import { linesOf } from '../../node/lines.test-support.ts';
+import { runProgram } from '../../node/lines.test-support.ts';
 
 const sqlite3 = JSON.stringify(createRequire(import.meta.url).resolve('sqlite3'));
 
 it.each([1, 2, 3])('behaves like the native sqlite3 addon, with seed %i', async (seed) => {
   const recorded = readFileSync(new URL('sqlite3.fixture.txt', import.meta.url), 'utf8');
   const source = `import ${JSON.stringify(`${import.meta.dirname}/sqlite3.fixture.mjs`)};`;
-  const { lines, report } = await linesOf(source, { seed, faultPhaseUs: seconds(2) });
+  const { lines, report } = await runProgram(source, { seed, faultPhaseUs: seconds(2) });
   expect(report.violation).toBeNull();
   expect(lines.map((line) => `${line.slice('1: '.length)}\n`).join('')).toBe(recorded);
 });
@@ -20,6 +20,6 @@ it('lets statements overtake each other outside serialize', async () => {
     db.run('create table t (a)');
     db.run('insert into t values (1)', (error) => console.log(error?.message ?? 'inserted'));`;
   const outcomes = new Set<string | undefined>();
-  for (let seed = 1; seed <= 30 && outcomes.size < 2; seed++) outcomes.add((await linesOf(source, { seed })).lines[0]);
+  for (let seed = 1; seed <= 30 && outcomes.size < 2; seed++) outcomes.add((await runProgram(source, { seed })).lines[0]);
   expect(outcomes).toEqual(new Set(['1: inserted', '1: SQLITE_ERROR: no such table: t']));
 });

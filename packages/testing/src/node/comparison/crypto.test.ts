@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { linesOf } from '../lines.test-support.ts';
+import { runProgram } from '../lines.test-support.ts';
 import { compare } from './compare.test-support.ts';
 
 const prelude = `
@@ -55,7 +55,7 @@ compare(
         const unwrapped = await subtle.unwrapKey(format, wrapped, key.privateKey ?? key, algorithm, 'AES-GCM', true, ['encrypt']);
         console.log(wrapped.byteLength, await show(subtle.exportKey('raw', unwrapped)));
       }`,
-    'subtle rejects wrong keys and arguments': `
+    'subtle rejects invalid keys and arguments': `
       const key = await subtle.importKey('raw', bytes(9), { name: 'HMAC', hash: 'SHA-256' }, false, ['sign']);
       for (const call of [
         subtle.sign('HMAC', key, new DataView(new ArrayBuffer(4), 1)), subtle.verify('HMAC', key, data, data), subtle.sign('Ed25519', key, data), subtle.sign('HMAC', {}, data),
@@ -88,8 +88,8 @@ it('takes keys, nonces and salts from the seed', async () => {
   const source = `${prelude}
     ${SIGNATURES.replace('signature.byteLength', "Buffer.from(signature).toString('hex')")}
     console.log(nodeCrypto.publicEncrypt(nodeCrypto.generateKeyPairSync('rsa', { modulusLength: 1024 }).publicKey, data).toString('hex'));`;
-  const valuesOf = async (seed: number) => (await linesOf(source, { seed })).lines.join().match(/\w{64,}/g) ?? [];
-  const first = await valuesOf(1);
-  expect(await valuesOf(1)).toEqual(first);
-  expect(new Set([...first, ...(await valuesOf(2))]).size).toBe(16);
+  const collectValues = async (seed: number) => (await runProgram(source, { seed })).lines.join().match(/\w{64,}/g) ?? [];
+  const first = await collectValues(1);
+  expect(await collectValues(1)).toEqual(first);
+  expect(new Set([...first, ...(await collectValues(2))]).size).toBe(16);
 });

@@ -14,7 +14,10 @@ const prelude = `
   const code = async (act) => { try { await act(); log('no error'); } catch (e) { log(e instanceof TypeError, e.code); } };
 `;
 
-/** The same call, synchronous, with a callback and with a promise, in a directory with a file and two directories. */
+/**
+ * Returns a program that makes the call in its synchronous, callback and promise forms. Each form starts in a directory
+ * with one file and two subdirectories.
+ */
 function inEachForm(name: string, args: string, show = 'failure'): string {
   return `
     for (const [form, call] of Object.entries({ sync: fs.${name}Sync, callback: promisify(fs.${name}), promise: fsp.${name} })) {
@@ -58,8 +61,8 @@ const CALLS: Readonly<Record<string, readonly string[]>> = {
   ],
 };
 
-/** Calls whose errors have the code of Node's, in other words. */
-const REJECTED: Readonly<Record<string, readonly string[]>> = {
+/** Calls whose errors have the same code as in Node, but a different message. Only the code is compared. */
+const CODE_ONLY_CALLS: Readonly<Record<string, readonly string[]>> = {
   cp: [
     ...[`'full', 'a/b', { recursive: true }`, `'full', 'new'`, `'file', 'full/inner', { force: false }`],
     ...[`'file', 'full/inner', { force: false, errorOnExist: true }`, `'full', 'full/new', { recursive: true }`],
@@ -76,12 +79,12 @@ const REJECTED: Readonly<Record<string, readonly string[]>> = {
   writeFile: [`'file', { a: 1 }`, `'file', 5`, `'file', undefined`, `'file', 'g', { flush: 'yes' }`],
 };
 
-const formsOf = (calls: typeof CALLS, show: string) =>
+const createPrograms = (calls: typeof CALLS, show: string) =>
   Object.entries(calls).flatMap(([name, all]) => all.map((args) => [`${name}(${args})`, inEachForm(name, args, show)]));
 
 compare(
   {
-    ...Object.fromEntries([...formsOf(CALLS, 'failure'), ...formsOf(REJECTED, 'code')]),
+    ...Object.fromEntries([...createPrograms(CALLS, 'failure'), ...createPrograms(CODE_ONLY_CALLS, 'code')]),
     'each flag decides what can be read and where writes land': `
       for (const flag of ['r', 'r+', 'rs+', 'w', 'w+', 'a', 'a+', 'as', 'wx', 'ax+', constants.O_WRONLY, constants.O_RDWR | constants.O_TRUNC]) {
         put('a');
@@ -111,7 +114,7 @@ compare(
       log(fs.readSync(fd, b, 0, 2, 3), fs.readSync(fd, b, 2, 2, null), String(b), fs.readSync(fd, b, { position: 5n }), fs.readSync(fd, b, 0, 1, 99));
       log(fs.readFileSync(fd, 'utf8'), fs.readSync(fd, b, 0, 1, -1));
       fs.closeSync(fd);`,
-    'ranges outside of a buffer are refused': `
+    'ranges outside a buffer are rejected': `
       const fd = fs.openSync('a', 'w+');
       for (const range of [[5], [0, 5], [-1], [1, -1], [0.5, 1], [4, 0]]) {
         await code(() => fs.writeSync(fd, Buffer.alloc(4), ...range));
@@ -124,7 +127,7 @@ compare(
       b.fill('x');
       fs.readFileSync('a').fill('y');
       log(text('a'));`,
-    'several buffers are written and read at once': `
+    'writev and readv transfer several buffers in one call': `
       const file = await fsp.open('a', 'w+');
       log(await file.writev([Buffer.from('ab'), Buffer.from('cd')]), fs.writevSync(file.fd, [Buffer.from('X')], 1));
       log(await file.readv([Buffer.alloc(3), Buffer.alloc(3)], 0));
@@ -133,21 +136,21 @@ compare(
       const fd = await promisify(fs.open)('a', 'w+');
       log(await promisify(fs.write)(fd, 'abc'), await promisify(fs.read)(fd, Buffer.alloc(2), 0, 2, 1));
       fs.read(fd, { position: 0 }, (error, count, buffer) => fs.close(fd, (...args) => log(error, count, buffer.length, args)));`,
-    'a closed descriptor is bad': `
+    'a closed descriptor fails with EBADF': `
       const fd = fs.openSync('a', 'w');
       fs.closeSync(fd);
       for (const name of ['close', 'fsync', 'fstat', 'ftruncate']) await failure(() => fs[name + 'Sync'](fd));`,
-    'a closed handle is bad, and may be closed again': `
+    'a closed handle fails with EBADF, and may be closed again': `
       const file = await fsp.open('a', 'w');
       await file.close();
       await file.close();
       await failure(() => file.write('a'));
       log(file.fd);`,
-    'a handle closes after the writes that have begun': `
+    'a handle closes only after its in-flight writes': `
       const file = await fsp.open('a', 'w');
       await Promise.all([file.writeFile('abc'), file.close()]);
       log(text('a'));`,
-    'an open file outlives its name': `
+    'an open file stays usable after its path is replaced': `
       put('a');
       const file = await fsp.open('a', 'r+');
       put('b', 'new');
@@ -156,7 +159,7 @@ compare(
       await file.sync();
       log(await file.readFile('utf8'), (await file.stat()).nlink, text('a'));
       await file.close();`,
-    'an open file follows its directory': `
+    'an open file stays usable after its directory is renamed': `
       fs.mkdirSync('d');
       const fd = fs.openSync('d/a', 'a');
       fs.renameSync('d', 'e');
@@ -179,17 +182,17 @@ compare(
     'one of several exclusive creators wins': `
       const all = await Promise.allSettled([1, 2, 3].map(() => fsp.writeFile('lock', '', { flag: 'wx' })));
       log(all.map(({ reason }) => reason?.code ?? 'won').sort());`,
-    'stat tells kind, size and permissions': `
+    'stat reports type, size and permissions': `
       fs.writeFileSync('a', 'abc', { mode: 0o600 });
       const [a, d] = [fs.statSync('a'), await fsp.lstat('.')];
       log(a.isFile(), a.isDirectory(), a.isSymbolicLink(), a.size, a.mode.toString(8), d.isDirectory(), a instanceof fs.Stats, Object.keys(a));
       fs.chmodSync('a', '755');
       log(fs.statSync('a').mode.toString(8), fs.statSync('none', { throwIfNoEntry: false }));`,
-    'stat has big integers': `
+    'stat supports the bigint option': `
       put('a');
       const a = fs.statSync('a', { bigint: true });
       log(a.size, a.isFile(), typeof a.mtimeNs, a.mtime instanceof Date);`,
-    'times can be set, and a write renews them': `
+    'utimes sets the times, and a write updates mtime': `
       put('a');
       await fsp.utimes('a', 1000.5, new Date(2_000_000));
       log(fs.statSync('a').atimeMs, fs.statSync('a').mtime);
@@ -201,10 +204,10 @@ compare(
     'a recursive mkdir returns the first directory that it made': `
       const made = [fs.mkdirSync(path.resolve('a/b/c'), { recursive: true }), await fsp.mkdir('a/b', { recursive: true })];
       log(path.relative('', made[0]), made[1]);`,
-    'temporary directories are new': `
+    'mkdtemp creates distinct empty directories': `
       const [a, b] = [fs.mkdtempSync('t-'), await fsp.mkdtemp('t-')];
       log(a.length, a !== b, fs.readdirSync(b));`,
-    'an open directory gives each entry once': `
+    'opendir yields each entry once': `
       fs.mkdirSync('d');
       put('a');
       const [dir, seen] = [await fsp.opendir('.'), []];
@@ -220,7 +223,7 @@ compare(
       log(fs.realpathSync('./a') === path.join(process.cwd(), 'a'), fs.realpathSync.native('.') === process.cwd());
       await code(() => process.chdir('none'));
       await code(() => process.chdir('a'));`,
-    'promises write streams and iterables': `
+    'fs/promises writes streams and iterables': `
       await fsp.writeFile('a', (async function* () { yield 'ab'; yield Buffer.from('cd'); })());
       await fsp.appendFile('a', ['e', 'f']);
       log(text('a'));`,
@@ -229,23 +232,23 @@ compare(
       await code(() => fsp.readFile('a', { signal: AbortSignal.abort() }));
       await code(() => fsp.writeFile('a', 'x', { signal: AbortSignal.abort() }));
       log(text('a'));`,
-    'a callback is required, and comes later': `
+    'the callback is required, and is called asynchronously': `
       await code(() => fs.readFile('a'));
       await code(() => fs.stat(5, () => {}));
       fs.writeFile('a', 'x', (...args) => log('later', args));
       log('first', fs.promises.readFile === fsp.readFile);`,
-    'nothing comes of /dev/null': `put('/dev/null'); log(text('/dev/null'));`,
+    '/dev/null discards writes and reads as empty': `put('/dev/null'); log(text('/dev/null'));`,
     'a read stream gives a range in chunks': `
       put('a');
       const stream = fs.createReadStream('a', { start: 1, end: 4, highWaterMark: 3, encoding: 'utf8' });
       for (const event of ['ready', 'data', 'end', 'close']) stream.on(event, (chunk) => log(event, chunk, stream.bytesRead));
       log(stream instanceof fs.ReadStream, stream.path, stream.pending);`,
     'a read stream reports a missing file': `fs.createReadStream('none').on('error', (error) => log(error.message));`,
-    'a write stream keeps the order, and tells when to wait': `
+    'a write stream preserves order, and signals backpressure': `
       const stream = fs.createWriteStream('a', { highWaterMark: 4, flush: true });
       log(['ab', 'cd', 'ef'].map((chunk) => stream.write(chunk)));
       stream.on('drain', () => stream.end('g')).on('close', () => log(text('a'), stream.bytesWritten));`,
-    'write streams append, or begin inside': `
+    'write streams can append, or start at an offset': `
       const { finished } = await import('node:stream/promises');
       put('a');
       await finished(fs.createWriteStream('a', { flags: 'a' }).end('g'));
@@ -256,7 +259,7 @@ compare(
       put('a', 'x'.repeat(200_000));
       await pipeline(fs.createReadStream('a'), fs.createWriteStream('b'));
       log(fs.statSync('b').size);`,
-    'handles have streams and lines': `
+    'file handles support createWriteStream and readLines': `
       const { finished } = await import('node:stream/promises');
       const file = await fsp.open('a', 'w');
       await finished(file.createWriteStream().end('one\\r\\ntwo\\n'));

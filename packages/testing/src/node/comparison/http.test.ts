@@ -39,13 +39,13 @@ const prelude = `
   const unmasked = (frame) => Buffer.from(frame.subarray(6).map((byte, at) => byte ^ frame[2 + (at % 4)]));
 `;
 
-const unpacks = (coding: string, bytes: Buffer): string => `
+const createDecompressionProgram = (coding: string, bytes: Buffer): string => `
   await serving(packed('${coding}', '${bytes.toString('hex')}'), async (url) => {
     const response = await fetch(url);
     log(response.headers.get('content-encoding'), await response.text().catch(({ name }) => name));
   });`;
 
-const follows = (status: number): string => `
+const createRedirectProgram = (status: number): string => `
   await serving(redirecting(${status}), async (url) => {
     const response = await fetch(url, { method: 'POST', body: 'content' });
     log(response.status, response.redirected, response.url.replace(url, ''), await response.text());
@@ -53,7 +53,7 @@ const follows = (status: number): string => `
 
 compare(
   {
-    'a body of fetch that has arrived whole is read once, in any way': `await serving(
+    'a fully received fetch body can be read exactly once, by any method': `await serving(
       (request, response) => response.setHeader('content-type', 'application/x-www-form-urlencoded').end('\\ufeff[1]'),
       async (url) => {
         for (const how of ['text', 'json', 'bytes', 'arrayBuffer', 'blob', 'formData']) {
@@ -64,33 +64,33 @@ compare(
           log(response instanceof Response, response.constructor.name, response.url === url + '/', response.ok);
         }
       });`,
-    'a server answers with these bytes': `
+    'a server sends the same raw response': `
       await serving(hello, async (url) => log(undated(await raw(url, 'GET / HTTP/1.1\\r\\nHost: x\\r\\nConnection: close\\r\\n\\r\\n'))));`,
-    'a program does not see the date among its own headers': `
+    'the automatic Date header is not listed by getHeaderNames': `
       await serving((_, response) => response.setHeader('a', '1').end(response.getHeaderNames() + ' ' + response.sendDate), async (url) => {
         const response = await answer(http.get(url));
         log(await text(response), Object.keys(response.headers), Math.abs(Date.parse(response.headers.date) - Date.now()) < 60_000);
       });`,
-    'a program can set the date, or leave it out': `
+    'a program can set or omit the Date header': `
       const handler = ({ url }, response) => (url === '/' ? response.writeHead(200, ['Date', 'mine']) : Object.assign(response, { sendDate: false })).end();
       await serving(handler, async (url) => log((await fetch(url)).headers.get('date'), (await fetch(url + '/none')).headers.get('date')));`,
-    'a client sends these bytes': `
+    'a client sends the same raw request': `
       const server = net.createServer((socket) => socket.once('data', (head) => (log(String(head).replace(/:\\d+/, '')), socket.destroy())));
       await serving(server, (url) => failure(http.request(url + '/a?b', { method: 'PUT', auth: 'a:b', headers: { X: '1' } }).end('body')));`,
     'pipelined requests are answered in order': `
       await serving(async ({ url }, response) => response.end(await sleep(url === '/a' ? 10 : 0, url)), async (url) => {
         log(undated(await raw(url, 'GET /a HTTP/1.1\\r\\nHost: x\\r\\n\\r\\nGET /b HTTP/1.1\\r\\nHost: x\\r\\nConnection: close\\r\\n\\r\\n')));
       });`,
-    'nonsense gets 400': `await serving(hello, async (url) => log(await raw(url, 'nonsense\\r\\n\\r\\n')));`,
-    'too large a head gets 431': `
+    'a malformed request gets 400': `await serving(hello, async (url) => log(await raw(url, 'nonsense\\r\\n\\r\\n')));`,
+    'oversized headers get 431': `
       await serving(hello, async (url) => log((await fetch(url, { headers: { a: 'x'.repeat(2_000) } })).status), { maxHeaderSize: 1_000 });`,
-    'a head that never ends gets 408': `
+    'incomplete headers get 408': `
       const limits = { headersTimeout: 500, requestTimeout: 5_000, connectionsCheckingInterval: 10 };
       await serving(hello, async (url) => log(await raw(url, 'GET / HTTP/1.1\\r\\n')), limits);`,
     'a body that never ends gets 408': `
       const limits = { headersTimeout: 20, requestTimeout: 30, connectionsCheckingInterval: 10 };
       await serving(() => {}, async (url) => log(await raw(url, 'PUT / HTTP/1.1\\r\\nHost: x\\r\\nContent-Length: 5\\r\\n\\r\\nab')), limits);`,
-    'an agent uses its connection again': `
+    'an agent reuses its connection': `
       await serving(hello, async (url) => {
         for (const _ of [1, 2]) {
           const request = http.get(url);
@@ -107,14 +107,14 @@ compare(
       agent.destroy();`,
     'a request without an agent closes its connection': `
       await serving(({ headers }, response) => response.end(headers.connection), async (url) => log(await text(await answer(http.get(url, { agent: false })))));`,
-    'an agent can be inherited from in both ways': `
+    'Agent can be subclassed with util.inherits and with extends': `
       function Old() { http.Agent.call(this, {}); }
       util.inherits(Old, http.Agent);
       class New extends http.Agent { createConnection(...args) { log('mine'); return super.createConnection(...args); } }
       await serving(hello, async (url) => {
         for (const agent of [new Old(), new New()]) log(await text(await answer(http.get(url, { agent }))), agent instanceof New);
       });`,
-    'servers and requests have their classes': `
+    'servers and requests are instances of the expected classes': `
       await serving(http.Server(hello), async (url, server) => {
         const request = new http.ClientRequest(url).end();
         log(server instanceof http.Server, server instanceof net.Server, server.constructor.name, server.listenerCount('request'));
@@ -123,21 +123,21 @@ compare(
     'a server uses the classes that it is given': `
       class Mine extends http.ServerResponse { greet() { this.end(this.constructor.name); } }
       await serving((_, response) => response.greet(), async (url) => log(await (await fetch(url)).text()), { ServerResponse: Mine });`,
-    'the module has its tables and checks': `
+    'the module exports its constants and validators': `
       log(http.STATUS_CODES[418], http.METHODS.length, http.maxHeaderSize, http.globalAgent.keepAlive);
       try { http.validateHeaderName('a b'); } catch ({ code }) { log(code); }
       try { http.request('https://127.0.0.1'); } catch ({ code }) { log(code); }`,
-    'a server that hangs up is an ECONNRESET': `
+    'a server that hangs up causes ECONNRESET': `
       await serving(({ socket }) => socket.destroy(), async (url) => {
         const { code, message } = await failure(http.get(url));
         log(code, message);
       });`,
-    'an answer that is cut off is aborted': `
+    'a truncated response is aborted': `
       await serving(({ socket }, response) => response.write('part', () => socket.destroy()), async (url) => {
         const response = await answer(http.get(url));
         await text(response).catch(({ code, message }) => log(code, message, response.complete));
       });`,
-    'a server notices a client that leaves': `
+    'a server detects a client disconnect': `
       await serving(() => {}, async (url, server) => {
         const request = http.get(url).on('error', () => {});
         const [, response] = await once(server, 'request');
@@ -145,13 +145,13 @@ compare(
         await once(response, 'close');
         log(response.writableFinished, response.destroyed);
       });`,
-    'the time-out of a request only tells': `
+    'a request timeout emits an event without destroying the request': `
       await serving(() => {}, async (url) => {
         const request = http.get(url, { timeout: 10 });
         await once(request, 'timeout');
         log(request.destroyed, (await failure(request.destroy())).code);
       });`,
-    'the time-out of a server closes the connection': `
+    'a server timeout closes the connection': `
       await serving(http.createServer(() => {}).setTimeout(10), async (url) => log((await failure(http.get(url))).code));`,
     'a signal aborts a request': `
       await serving(() => {}, async (url) => log((await failure(http.get(url, { signal: AbortSignal.timeout(10) }))).name));`,
@@ -165,7 +165,7 @@ compare(
         const response = await answer(http.get(url));
         log(await text(response), { ...response.trailers });
       });`,
-    'an upgraded connection carries other bytes': `
+    'an upgraded connection carries non-HTTP data': `
       const server = http.createServer().on('upgrade', (_, socket) => socket.end('HTTP/1.1 101 OK\\r\\nUpgrade: x\\r\\nConnection: Upgrade\\r\\n\\r\\nown'));
       await serving(server, async (url) => {
         const [, socket, head] = await once(http.get(url, { headers: { connection: 'upgrade', upgrade: 'x' } }), 'upgrade');
@@ -186,7 +186,7 @@ compare(
       const server = http.createServer(hello).listen('http.sock');
       log(await text(await answer(http.get({ socketPath: 'http.sock', agent: false }))));
       server.close();`,
-    'each answer keeps the context of its request': `
+    'each response keeps the async context of its request': `
       const storage = new AsyncLocalStorage();
       await serving(hello, async (url) => {
         for (const name of ['first', 'second']) {
@@ -195,17 +195,17 @@ compare(
         }
       });`,
 
-    'fetch sends these headers': `
+    'fetch sends the same headers': `
       await serving(({ rawHeaders }, response) => response.end(rawHeaders.join(' ').replace(/:\\d+/, '')), async (url) => {
         for (const init of [{}, { method: 'POST' }, { method: 'PUT', body: 'é', headers: { 'X-Mine': '1', Accept: 'a/b' } }]) {
           log(await (await fetch(url, init)).text());
         }
       });`,
-    'fetch rejects the headers of a connection': `
+    'fetch rejects connection-level headers': `
       await serving(hello, async (url) => {
         for (const name of ['Transfer-Encoding', 'keep-alive', 'upgrade', 'expect']) await fetch(url, { headers: { [name]: 'a' } }).catch(failed);
       });`,
-    'fetch describes the answer': `
+    'fetch exposes the status, URL and headers of the response': `
       await serving((_, response) => response.writeHead(404, 'Gone', { 'set-cookie': ['a=1', 'b=2'] }).end('{"a":1}'), async (url) => {
         const response = await fetch(url + '/x#y');
         const { ok, status, statusText, type, redirected } = response;
@@ -216,7 +216,7 @@ compare(
       await serving(({ url }, response) => response.writeHead(url === '/' ? 200 : 204).end(), async (url) => {
         log((await fetch(url, { method: 'HEAD' })).body, (await fetch(url + '/empty')).body);
       });`,
-    'fetch takes a Request, and parameters as a body': `
+    'fetch accepts a Request with a URLSearchParams body': `
       await serving(echo, async (url) => log(await (await fetch(new Request(url + '/a?b', { method: 'POST', body: new URLSearchParams({ c: 'd e' }) }))).text()));`,
     'fetch sends a form': `
       const parse = async (request, response) => {
@@ -227,7 +227,7 @@ compare(
       body.append('a', 'b');
       body.append('file', new Blob(['content']), 'name');
       await serving(parse, async (url) => log(await (await fetch(url, { method: 'POST', body })).text()));`,
-    'fetch sends the parts of a stream as they come': `
+    'fetch streams the request body': `
       await serving((request, response) => request.once('data', (part) => response.end(request.headers['transfer-encoding'] + part)), async (url) => {
         const body = new ReadableStream({ start: (stream) => stream.enqueue(Buffer.from(' a')) });
         log(await (await fetch(url, { method: 'POST', body, duplex: 'half' })).text());
@@ -235,16 +235,16 @@ compare(
     'fetch sends what a generator yields': `
       async function* parts() { yield Buffer.from('a'); await sleep(2); yield Buffer.from('b'); }
       await serving(echo, async (url) => log(await (await fetch(url, { method: 'POST', body: parts(), duplex: 'half' })).text()));`,
-    'fetch gives the parts of an answer as they come': `
+    'fetch streams the response body': `
       await serving((_, response) => response.write('event'), async (url) => {
         for await (const part of (await fetch(url)).body) { log(part.constructor.name, Buffer.from(part).toString()); break; }
       });`,
-    'fetch reads a large answer': `
+    'fetch reads a large response': `
       await serving((_, response) => response.end(Buffer.alloc(1_000_000)), async (url) => log((await (await fetch(url)).bytes()).length));`,
-    'fetch follows 302 with GET': follows(302),
-    'fetch follows 303 with GET': follows(303),
-    'fetch follows 307 with the body': follows(307),
-    'fetch returns or refuses a redirect if it is told to': `
+    'fetch follows 302 with GET': createRedirectProgram(302),
+    'fetch follows 303 with GET': createRedirectProgram(303),
+    'fetch follows 307 with the body': createRedirectProgram(307),
+    'fetch honours the redirect modes manual and error': `
       await serving(redirecting(301), async (url) => {
         const response = await fetch(url, { redirect: 'manual' });
         log(response.status, response.headers.get('location'), await response.text());
@@ -254,27 +254,27 @@ compare(
       let requests = 0;
       await serving((_, response) => response.writeHead(302, { location: '/' + ++requests }).end(), (url) => fetch(url).catch(failed));
       log(requests);`,
-    'fetch keeps credentials from another origin': `
+    'fetch drops credentials on a cross-origin redirect': `
       await serving(({ headers }, response) => response.end(headers.authorization + ' ' + headers.other), (there) =>
         serving((_, response) => response.writeHead(302, { location: there }).end(), async (url) => {
           log(await (await fetch(url, { headers: { authorization: 'secret', other: 'kept' } })).text());
         }));`,
-    'fetch unpacks gzip': unpacks('gzip', gzipSync('content')),
-    'fetch unpacks deflate': unpacks('deflate', deflateSync('content')),
-    'fetch unpacks deflate without a head': unpacks('deflate', deflateRawSync('content')),
-    'fetch unpacks two codings': unpacks('gzip, br', brotliCompressSync(gzipSync('content'))),
-    'fetch leaves an unknown coding': unpacks('other', Buffer.from('content')),
-    'fetch fails on damaged gzip': unpacks('gzip', Buffer.from('no gzip at all')),
-    'fetch fails where nobody listens': `
+    'fetch decompresses gzip': createDecompressionProgram('gzip', gzipSync('content')),
+    'fetch decompresses deflate': createDecompressionProgram('deflate', deflateSync('content')),
+    'fetch decompresses raw deflate': createDecompressionProgram('deflate', deflateRawSync('content')),
+    'fetch decodes two stacked content encodings': createDecompressionProgram('gzip, br', brotliCompressSync(gzipSync('content'))),
+    'fetch passes an unknown content encoding through': createDecompressionProgram('other', Buffer.from('content')),
+    'fetch fails on damaged gzip': createDecompressionProgram('gzip', Buffer.from('no gzip at all')),
+    'fetch fails if the connection is refused': `
       let gone;
       await serving(hello, (url) => void (gone = url));
       await fetch(gone).catch(failed);`,
     'fetch fails if the server hangs up': `await serving(({ socket }) => socket.destroy(), (url) => fetch(url).catch(failed));`,
-    'fetch fails if the answer is cut off': `
+    'fetch fails if the response is truncated': `
       await serving(({ socket }, response) => response.write('part', () => setTimeout(() => socket.destroy(), 5)), async (url) => {
         await (await fetch(url)).text().catch(failed);
       });`,
-    'fetch is aborted before and within the answer': `
+    'fetch can be aborted before and during the response': `
       await serving(({ url }, response) => url === '/' || response.write('part'), async (url) => {
         await fetch(url, { signal: AbortSignal.timeout(10) }).catch(failed);
         const controller = new AbortController();
@@ -283,7 +283,7 @@ compare(
         controller.abort();
         await read;
       });`,
-    'fetch refuses wrong arguments': `
+    'fetch rejects invalid arguments': `
       for (const args of [['nonsense'], ['ftp://127.0.0.1/'], ['http://127.0.0.1/', { body: 'x' }]]) await fetch(...args).catch(failed);`,
 
     'a WebSocket exchanges messages and closes': `
@@ -313,7 +313,7 @@ compare(
         const { code, wasClean } = await new Promise((done) => (socket.onclose = done));
         log(code, wasClean);
       });`,
-    'a WebSocket fails at a server of plain HTTP': `
+    'a WebSocket fails against a plain HTTP server': `
       await serving(hello, async (url) => {
         const socket = new WebSocket(url);
         try { socket.send('early'); } catch ({ name }) { log(name); }

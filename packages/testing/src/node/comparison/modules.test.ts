@@ -6,7 +6,7 @@ const FAILURE =
 const MODE = '(function () { return this === undefined ? "strict" : "sloppy"; })()';
 
 compare({
-  'classes and functions of the same name keep it': {
+  'same-named classes and functions in different modules keep their names': {
     'main.mjs': `import * as a from './a.mjs'; import * as b from './b.mjs';
       for (const each of [a, b]) console.log(new each.NotFound().name, each.find.name, each.arrow.name, each.default.name);`,
     'a.mjs': `export ${NOT_FOUND} export function find() {} export const arrow = () => {}; export default class Service {}`,
@@ -16,31 +16,31 @@ compare({
     'main.mjs': `import { Map as Own } from './a.mjs'; console.log(Own.name, new Own(), new Map());`,
     'a.mjs': 'export class Map { static self = Map.name; }',
   },
-  'each file has its own mode': {
+  'strict mode is decided per file': {
     'main.mjs': `import a from './sloppy.cjs'; import b from './strict.cjs'; import c from './plain.js'; console.log(${MODE}, a, b, c);`,
     'sloppy.cjs': `module.exports = ${MODE};`,
     'strict.cjs': `'use strict'; module.exports = ${MODE};`,
     'plain.js': `module.exports = ${MODE};`,
   },
-  'a module that CommonJS requires or imports is strict, and runs once': {
+  'an ES module that CommonJS requires or imports is strict, and runs once': {
     'main.cjs': `console.log(${MODE}, require('./a.mjs').mode); import('./a.mjs').then(({ mode }) => console.log(mode));`,
     'a.mjs': `console.log('runs'); export const mode = ${MODE};`,
   },
-  'old syntax works in CommonJS': {
+  'sloppy-mode syntax works in CommonJS': {
     'main.cjs': `#!/usr/bin/env node
       with ({ a: 010 }) console.log(a, Object.freeze({ b: 1 }).b = 2, arguments.length > 0, this === exports);
       var package = 1, interface = 2;
       return;
       console.log('not reached');`,
   },
-  'a file without a type is a module if it looks like one': {
+  'a .js file without a package type is detected as ESM by its syntax': {
     'main.js': `import { a } from './a.js'; console.log(a, ${MODE});`,
     'a.js': 'exports.a = 1;',
   },
   'CommonJS may declare the names of globals': {
     'main.cjs': `const process = require('node:process'); const { setTimeout } = require('timers'); const crypto = 1; setTimeout(console.log, 1, typeof process.pid, crypto);`,
   },
-  'files are required by computed names, once': {
+  'require accepts computed names, and loads each file once': {
     'main.cjs': `const path = require('path');
       for (const name of ['a', 'a.js', 'b', 'folder']) console.log(require(path.join(__dirname, name)));
       console.log(require('./a') === require('./' + 'a'));`,
@@ -48,7 +48,7 @@ compare({
     'b.json': '{ "b": 2 }',
     'folder/index.js': 'module.exports = 3;',
   },
-  'a module and CommonJS share a required file': {
+  'import and require share one instance of a CommonJS file': {
     'main.mjs': `import { createRequire } from 'node:module'; import a from './a.cjs';
       const name = './a.cjs';
       console.log(createRequire(import.meta.url)(name) === a, (await import(name)).default === a, (await import(new URL(name, import.meta.url))).n);`,
@@ -58,7 +58,7 @@ compare({
     'main.cjs': `${FAILURE} console.log(failure(() => require('not-installed')), failure(() => require.resolve('./none')));
       import('not-installed').catch(({ code }) => console.log(code));`,
   },
-  'a cycle sees the exports so far': {
+  'a require cycle sees partial exports': {
     'main.cjs': `exports.early = 1; require('./a.cjs'); exports.late = 2;`,
     'a.cjs': `console.log(Object.keys(require('./main.cjs')));`,
   },
@@ -68,7 +68,7 @@ compare({
     'throws.cjs': `console.log('tries'); throw new RangeError();`,
     'a.cjs': `console.log('runs', module.loaded, require('path').basename(module.parent.filename), require.main === module);`,
   },
-  'a package has other files for import and require': {
+  'a package can export different files for import and require': {
     'main.mjs': `import a from 'both'; import b from './b.cjs'; console.log(a, b);`,
     'b.cjs': `module.exports = require('both');`,
     'node_modules/both/package.json': '{ "exports": { "import": "./i.mjs", "require": "./r.js" } }',
@@ -88,7 +88,7 @@ compare({
     'main.mjs': `import a from './a.json' with { type: 'json' }; console.log(a);`,
     'a.json': '{ "a": [1] }',
   },
-  'the default of CommonJS is all of its exports': {
+  'the default import of a CommonJS module is its whole exports object': {
     'main.mjs': `import a, { named } from './a.cjs'; console.log(a.default, named);`,
     'a.cjs': `Object.defineProperty(exports, '__esModule', { value: true }); exports.default = 1; exports.named = 2;`,
   },
@@ -106,13 +106,13 @@ compare({
     'routes/a.mjs': `import { next } from '../shared.mjs'; export default next();`,
     'routes/b.mjs': `import { next } from '../shared.mjs'; await 0; export default next();`,
   },
-  'an import that is hidden in a string loads the same module': {
+  'an import inside eval or new Function loads the same module': {
     'main.cjs': `const own = require('./a.mjs'), url = require('url').pathToFileURL(__dirname + '/a.mjs').href;
       Promise.all([new Function('path', 'return import(path)')(url), Function("return path => import(path)")()(url), eval('import(url)')])
         .then((all) => console.log(all.map(({ state }) => state === own.state)));`,
     'a.mjs': 'export const state = {};',
   },
-  'every form of export arrives': {
+  'every form of export can be imported': {
     'main.mjs': `import * as all from './all.mjs'; import anonymous, { 'a name' as spaced, inner } from './all.mjs';
       console.log(Object.keys(all).filter((name) => name !== 'module.exports').sort(), anonymous.name, spaced, inner.a, all.fromCommonJs, all.b, all.rest, String(all[Symbol.toStringTag]));`,
     'all.mjs': `export * from './a.mjs'; export * from './c.cjs'; export * as inner from './a.mjs'; export * from './all.mjs'
@@ -132,11 +132,11 @@ compare({
         (a) => a = 'shadowed', () => { a--
           [b] = [a] }]`,
   },
-  'a cycle of ES modules sees functions at once, and variables once they are set': {
+  'a cycle of ES modules sees hoisted functions immediately, and variables once they are set': {
     'main.mjs': `import { early, late } from './a.mjs'; export function hoisted() { return early; } export const own = 2; console.log(late());`,
     'a.mjs': `import { hoisted, own } from './main.mjs'; export const early = 1; console.log(hoisted()); export const late = () => own;`,
   },
-  'a top-level await holds up importers, but not siblings': {
+  'a top-level await delays importers, but not siblings': {
     'main.mjs': `import './a.mjs'; import './b.mjs'; console.log('main');`,
     'a.mjs': `import './slow.mjs'; console.log('a');`,
     'slow.mjs': `console.log('slow begins'); for await (const each of [1]) await new Promise((done) => setTimeout(done, each)); console.log('slow ends');`,
@@ -156,7 +156,7 @@ compare({
     'b.mjs': `const all = 2; export { all as 'module.exports' };`,
     'c.mjs': 'await 0;',
   },
-  'each query has an instance of its own': {
+  'each URL query creates a separate module instance': {
     'main.mjs': `for (const query of ['', '?a', '?b', '?a', '#c']) await import('./a.mjs' + query);`,
     'a.mjs': `console.log(import.meta.url.replace(/.*\\//, ''));`,
   },
@@ -177,17 +177,17 @@ compare({
       console.log(fetch === real);`,
     'a.mjs': 'export const call = () => fetch();',
   },
-  'an ES module knows where it is': {
+  'import.meta describes the location of an ES module': {
     'main.mjs': `const { url, dirname, filename, resolve } = import.meta;
       console.log(url.endsWith(filename), filename.slice(dirname.length), resolve('./a.mjs').slice(-6), resolve('fs'), /main.mjs:\\d+:\\d+/.exec(new Error().stack)[0]);`,
   },
-  'stacks of CommonJS name file and line': {
+  'CommonJS stack traces include the file and line': {
     'main.cjs': `\n\nconsole.log(/main.cjs:\\d+:\\d+/.exec(new Error().stack)[0]);`,
   },
-  'texts that look like imports stay': {
+  'strings and methods that look like imports are not rewritten': {
     'main.cjs': `const a = { import(x) { return x; } }; console.log(a.import('é import("x")'), "require('y')");`,
   },
-  'modules of Node are the same under each name': `
+  'built-in modules are identical however they are loaded': `
     import fs from 'fs';
     import Module, { builtinModules, createRequire, isBuiltin } from 'node:module';
     console.log(fs === createRequire(import.meta.url)('node:fs'), fs === process.getBuiltinModule('fs'), process.getBuiltinModule('none'));

@@ -20,17 +20,17 @@ const prelude = `
 `;
 
 const FORMATS = { Gzip: 'Gunzip', Deflate: 'Inflate', DeflateRaw: 'InflateRaw', BrotliCompress: 'BrotliDecompress' };
-const lower = (name: string): string => name.replace(/^./, (letter) => letter.toLowerCase());
+const lowerFirst = (name: string): string => name.replace(/^./, (letter) => letter.toLowerCase());
 
 compare(
   {
     ...Object.fromEntries(
       Object.entries(FORMATS).flatMap(([pack, unpack]) => [
         [
-          `${pack} works at once and with a callback`,
-          `const packed = await promisify(zlib.${lower(pack)})('abcabc');
-           log(packed, String(zlib.${lower(unpack)}Sync(packed)));
-           await code(() => promisify(zlib.${lower(unpack)})(packed.subarray(0, 3)));`,
+          `${pack} works synchronously and with a callback`,
+          `const packed = await promisify(zlib.${lowerFirst(pack)})('abcabc');
+           log(packed, String(zlib.${lowerFirst(unpack)}Sync(packed)));
+           await code(() => promisify(zlib.${lowerFirst(unpack)})(packed.subarray(0, 3)));`,
         ],
         [
           `${pack} works as a stream`,
@@ -39,7 +39,7 @@ compare(
         ],
       ]),
     ),
-    'a flushed stream gives what it has so far': `
+    'a flushed stream emits the data written so far': `
       const [pack, unpack] = [zlib.createDeflateRaw(), zlib.createInflateRaw()];
       pack.pipe(unpack);
       for (const word of ['one', 'two']) {
@@ -51,7 +51,7 @@ compare(
     'a damaged stream fails': `await code(() => pipeline(Readable.from(['no gzip']), zlib.createGunzip(), text));`,
     'a stream ignores what follows the compressed data': `
       log(await text(zlib.createInflate().end(Buffer.concat([zlib.deflateSync('a'), Buffer.from('rest')]))));`,
-    'decompression has a limit': `await code(() => promisify(zlib.gunzip)(zlib.gzipSync(long), { maxOutputLength: 9 }));`,
+    'decompression honours maxOutputLength': `await code(() => promisify(zlib.gunzip)(zlib.gzipSync(long), { maxOutputLength: 9 }));`,
     'web streams compress': `
       for (const format of ['gzip', 'deflate', 'deflate-raw']) {
         const packed = new Blob([long]).stream().pipeThrough(new CompressionStream(format));
@@ -61,10 +61,10 @@ compare(
     'WebAssembly is compiled and called': `
       const { instance, module } = await WebAssembly.instantiate(wasm);
       log(instance.exports.add(1, 2), module instanceof WebAssembly.Module, (await WebAssembly.instantiate(await WebAssembly.compile(wasm))).exports.add(3, 4));`,
-    'WebAssembly comes from a response': `
+    'WebAssembly is instantiated from a Response': `
       const response = new Response(wasm, { headers: { 'content-type': 'application/wasm' } });
       log((await WebAssembly.instantiateStreaming(response)).instance.exports.add(5, 6));`,
-    'wrong WebAssembly is rejected': `await code(() => WebAssembly.compile(Buffer.from('no'))); log(WebAssembly.validate(wasm));`,
+    'invalid WebAssembly is rejected': `await code(() => WebAssembly.compile(Buffer.from('no'))); log(WebAssembly.validate(wasm));`,
     'keys are derived with callbacks': `
       log(await promisify(crypto.pbkdf2)('a', 'b', 2, 4, 'sha256'), await promisify(crypto.scrypt)('a', 'b', 4, { N: 2 }));
       log(await promisify(crypto.hkdf)('sha256', 'a', 'b', 'c', 4), crypto.createSecretKey('a') instanceof crypto.KeyObject);`,
@@ -73,25 +73,25 @@ compare(
     'random functions keep to their ranges': `
       log(crypto.randomInt(5, 6), crypto.randomBytes(3).length, crypto.randomFillSync(Buffer.alloc(4), 4), crypto.randomFillSync(new ArrayBuffer(2)).byteLength);
       for (const range of [[0], [3, 3], ['a']]) await code(() => crypto.randomInt(...range));`,
-    'the environment holds texts': `
+    'process.env coerces values to strings': `
       process.env.COUNT = 1;
       process.env.NOTHING = undefined;
       log([process.env.COUNT, process.env.NOTHING], 'COUNT' in process.env, delete process.env.COUNT, delete process.env.NOTHING);`,
-    'a file adds to the environment': `
+    'loadEnvFile adds variables without overriding existing ones': `
       fs.writeFileSync('.env', 'ADDED="a b"\\nMEMBER=9');
       process.loadEnvFile();
       log(process.env.ADDED, process.env.MEMBER, delete process.env.ADDED);`,
-    'the process describes itself': `
+    'process has the usual properties': `
       for (const name of ['argv0', 'execPath', 'execArgv', 'ppid', 'title', 'stdin', 'send', 'exitCode', 'kill', 'config']) log(name, name === 'stdin' ? name in process : typeof process[name]);
       log(String(process), typeof process.getuid(), Object.keys(process.cpuUsage()), typeof process.memoryUsage.rss(), process.stdout.fd, process.stderr.fd);`,
-    'the mask takes permissions from new files': `
+    'umask removes permissions from new files': `
       const before = process.umask(0o077);
       fs.writeFileSync('a', '');
       log(fs.statSync('a').mode.toString(8), process.umask(before));`,
-    'the system describes itself': `
+    'node:os has the usual functions': `
       for (const name of ['homedir', 'tmpdir', 'type', 'release', 'totalmem', 'freemem', 'loadavg', 'endianness', 'hostname']) log(typeof os[name]());
       log(JSON.stringify(os.EOL), os.constants.signals.SIGTERM);`,
-    'arguments are parsed from the own process': `
+    'parseArgs reads the arguments of the simulated process': `
       const given = process.argv.splice(2, Infinity, '--port', '80');
       log(util.parseArgs({ options: { port: { type: 'string' } } }).values);
       process.argv.splice(2, Infinity, ...given);`,
@@ -104,7 +104,7 @@ compare(
       await code(() => assert.deepStrictEqual([1], [2]));
       await code(() => new URL('nowhere'));
       await fs.promises.stat('none').catch((e) => log(e instanceof Error, e.errno, util.getSystemErrorName(e.errno), Object.keys(e)));`,
-    'a slow writer holds back its reader': `
+    'a slow writer applies backpressure to its reader': `
       let read = 0;
       const source = new Readable({ objectMode: true, highWaterMark: 1, read() { this.push(read < 4 ? read++ : null); } });
       await pipeline(source, new Writable({ objectMode: true, highWaterMark: 1, write: (n, _, done) => setTimeout(() => done(log(n, read)), 1) }));`,
@@ -112,7 +112,7 @@ compare(
       const streams = [Readable.from(['a']), new Transform({ transform: (_, __, done) => setImmediate(done, new RangeError()) }), fs.createWriteStream('a')];
       await code(() => pipeline(streams));
       log(streams.map(({ destroyed }) => destroyed));`,
-    'a signal ends a pipeline': `
+    'a signal aborts a pipeline': `
       const held = setTimeout(() => {}, 2_000);
       await code(() => pipeline(new PassThrough(), new PassThrough().resume(), { signal: AbortSignal.timeout(1) }));
       clearTimeout(held);`,

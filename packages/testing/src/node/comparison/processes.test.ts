@@ -12,8 +12,11 @@ const prelude = `
   const log = console.log;
 `;
 
-/** The parent finds the child's file in `other`. Only the parent prints. */
-function both(parent: string, child: string): Record<string, string> {
+/**
+ * Returns the files of a parent and a child program. The parent has the child's path in `other`. Only the parent
+ * prints.
+ */
+function parentAndChild(parent: string, child: string): Record<string, string> {
   return {
     'main.mjs': `${prelude} const other = fileURLToPath(new URL('./child.mjs', import.meta.url)); ${parent}`,
     'child.mjs': `${prelude} ${child}`,
@@ -22,7 +25,7 @@ function both(parent: string, child: string): Record<string, string> {
 
 compare(
   {
-    'a child exchanges messages as JSON, and ends when its channel is closed': both(
+    'a child exchanges messages as JSON, and ends when its channel is closed': parentAndChild(
       `const child = fork(other, ['a', 1], { env: { NAME: 'mine' } });
        for (const name of ['spawn', 'disconnect']) child.on(name, () => log(name));
        child.send({ date: new Date(0), gone: undefined });
@@ -32,14 +35,14 @@ compare(
        child.send('late', ({ code }) => log(code));`,
       `process.on('message', (message) => process.send([message, process.argv.slice(2), process.env.NAME, process.connected]));`,
     ),
-    'a child ends when it has nothing left to do': both(
+    'a child ends when it has nothing left to do': parentAndChild(
       `log(await once(fork(other).on('message', (message) => log(message)), 'close'));`,
       `setInterval(() => {}, 1_000).unref();
        net.createServer().listen(0, '127.0.0.1').unref();
        setTimeout(() => (process.exitCode = 3), 5);
        process.once('beforeExit', () => process.send('before exit'));`,
     ),
-    'a child shares files and ports with its parent, and its port closes with it': both(
+    'a child shares files and ports with its parent, and its port closes with it': parentAndChild(
       `writeFileSync('shared', 'from the parent');
        const child = fork(other);
        const [port] = await once(child, 'message');
@@ -49,7 +52,7 @@ compare(
       `const server = net.createServer((socket) => socket.end(readFileSync('shared')));
        server.listen(0, '127.0.0.1', () => process.send(server.address().port));`,
     ),
-    'a child handles a signal, but not SIGKILL': both(
+    'a child handles a signal, but not SIGKILL': parentAndChild(
       `const child = fork(other);
        log((await once(child, 'message'))[0] === process.pid, process.kill(child.pid, 0));
        process.kill(child.pid, 'SIGINT');
@@ -59,18 +62,18 @@ compare(
        try { process.kill(child.pid, 'SIGNONE'); } catch ({ code }) { log(code); }`,
       `process.on('SIGINT', (...args) => process.send(args)).on('message', () => {}).send(process.ppid);`,
     ),
-    'a thread gets data, answers with copies, and ends': both(
+    'a thread receives workerData, posts cloned messages, and exits': parentAndChild(
       `const worker = new Worker(other, { workerData: new Map([['a', 1n]]), argv: [1] });
        worker.on('online', () => log('online')).on('message', (message) => log(message));
        log(isMainThread, parentPort, await once(worker, 'exit'), worker.threadId);`,
       `for (const message of [workerData, isMainThread, process.argv.slice(2)]) parentPort.postMessage(message);`,
     ),
-    'a thread that throws gives its parent the error': both(
+    'a thread that throws gives its parent the error': parentAndChild(
       `const worker = new Worker(other);
        worker.on('error', ({ name, message }) => log(name, message)).on('exit', (code) => log(code));`,
       `setTimeout(() => { throw new RangeError('in the thread'); }, 1);`,
     ),
-    'a thread exits or is terminated without its process': both(
+    'a thread exits or is terminated without ending its process': parentAndChild(
       `log(await once(new Worker(other, { workerData: 7 }), 'exit'));
        const worker = new Worker(other);
        await once(worker, 'message');
@@ -78,7 +81,7 @@ compare(
       `if (workerData) process.exit(workerData);
        parentPort.on('message', () => {}).postMessage('waiting');`,
     ),
-    'a thread takes over buffers and ports, and shares memory': both(
+    'a thread receives transferred buffers and ports, and shares memory': parentAndChild(
       `const { port1, port2 } = new MessageChannel();
        const [moved, shared] = [new ArrayBuffer(4), new Int32Array(new SharedArrayBuffer(4))];
        new Worker(other).postMessage({ moved, shared, ports: [port2] }, [moved, port2]);
@@ -89,14 +92,14 @@ compare(
          port.postMessage(moved.byteLength);
        });`,
     ),
-    'a channel keeps messages until somebody listens': `${prelude}
+    'a channel buffers messages until a listener is added': `${prelude}
       const { port1, port2 } = new globalThis.MessageChannel();
       for (const message of [1, 2, 3]) port1.postMessage(message);
       log(receiveMessageOnPort(port2));
       port2.onmessage = ({ data }) => (log(data), data === 3 && port1.close());
       port2.on('close', () => log('closed'));
       try { port1.postMessage(() => {}); } catch ({ name }) { log(name); }`,
-    'the workers of a cluster share a port, and leave in order': both(
+    'the workers of a cluster share a port, and report how they exited': parentAndChild(
       `cluster.setupPrimary({ exec: other, args: [] });
        const workers = ['a', 'b'].map((NAME) => cluster.fork({ NAME }));
        const [[{ port }], [second]] = await Promise.all(workers.map((worker) => once(worker, 'listening')));

@@ -45,8 +45,8 @@ compare(
     'lookup finds localhost': `
       dns.lookup('localhost', 4, (...found) => log(...found));
       log('asked');`,
-    'lookup gives an address back': `dns.lookup('127.0.0.9', { all: true }, (...found) => log(...found));`,
-    'lookup has both forms with promises': `
+    'lookup returns an IP address unchanged': `dns.lookup('127.0.0.9', { all: true }, (...found) => log(...found));`,
+    'lookup works through dns.promises and promisify': `
       log(await dns.promises.lookup('localhost', { family: 4 }), await util.promisify(dns.lookup)('::1'));
       log((await import('node:dns/promises')).lookup === dns.promises.lookup);`,
     'lookup checks its arguments': `
@@ -61,7 +61,7 @@ compare(
       const [message, from] = await once(receiver, 'message');
       log(message, { ...from, port: from.port === sender.address().port });
       sender.close(), receiver.close();`,
-    'datagrams keep their borders, also empty ones': `
+    'datagrams keep their boundaries, even if they are empty': `
       const socket = await bound();
       const { port } = socket.address();
       for (const args of [[['a', Buffer.from('b')]], [''], [Buffer.from('abcdef'), 2, 3]]) {
@@ -69,7 +69,7 @@ compare(
         log(JSON.stringify(String((await once(socket, 'message'))[0])));
       }
       socket.close();`,
-    'a sender binds by itself, and can be answered': `
+    'an unbound sender binds implicitly, and can receive replies': `
       const server = await bound();
       server.on('message', (message, { port, address }) => server.send(message, port, address));
       const client = dgram.createSocket('udp4', (message) => (log(String(message)), client.close(), server.close()));
@@ -82,16 +82,16 @@ compare(
       log(String((await once(server, 'message'))[0]), client.remoteAddress().address);
       thrown(() => client.send('x', 0, 1, 9, host));
       client.close(), server.close();`,
-    'too large a datagram fails': `
+    'an oversized datagram fails': `
       const socket = await bound();
       socket.send(Buffer.alloc(70_000), 9, host, ({ code, syscall }) => (log(code, syscall), socket.close()));`,
-    'a datagram port in use is refused': `
+    'binding a UDP port that is in use fails': `
       const first = await bound();
       const second = dgram.createSocket('udp4').bind(first.address().port, host);
       const { code, syscall } = await failure(second);
       log(code, syscall);
       first.close(), second.close();`,
-    'datagram sockets share a port if both agree': `
+    'datagram sockets share a port if both set reuseAddr': `
       const options = { type: 'udp4', reuseAddr: true };
       const first = await bound(options);
       const second = dgram.createSocket(options).bind(first.address().port, host);
@@ -114,7 +114,7 @@ compare(
         for (const name of ['connect', 'secureConnect']) client.on(name, () => log(name, client.authorized));
         log((await buffer(client.end(Buffer.alloc(400_000)))).length, client.encrypted, client instanceof net.Socket, client instanceof tls.TLSSocket);
       });`,
-    'TLS agrees on a protocol and tells the name': `
+    'TLS negotiates ALPN and passes the server name': `
       const server = tls.createServer({ ...keys, ALPNProtocols: ['b', 'a'] }, (socket) => socket.end(socket.alpnProtocol + socket.servername));
       await serving(server, async (port) => {
         const client = tls.connect(port, host, { ...trust, servername: 'localhost', ALPNProtocols: ['a', 'b'] });
@@ -124,27 +124,27 @@ compare(
       await serving(tls.createServer({ ...keys, ALPNProtocols: ['a'] }), async (port) => {
         log((await failure(tls.connect({ ...trust, port, ALPNProtocols: ['b'] }))).code);
       });`,
-    'TLS fails at a server of plain HTTP': `
+    'TLS fails against a plain HTTP server': `
       await serving(http.createServer(), async (port) => log((await failure(tls.connect({ ...trust, port }))).code.startsWith('ERR_SSL_')));`,
-    'plain HTTP fails at a server of HTTPS': `
+    'plain HTTP fails against an HTTPS server': `
       await serving(https.createServer(keys), async (port, server) => {
         const [[refusal], error] = await Promise.all([once(server, 'tlsClientError'), failure(http.get({ host, port }))]);
         log(refusal.code, error.code);
       });`,
-    'a server tells of a handshake that never begins': `
+    'a server reports a handshake timeout': `
       await serving(tls.createServer({ ...keys, handshakeTimeout: 10 }), async (port, server) => {
         const client = net.connect(port, host);
         const [{ code }, socket] = await once(server, 'tlsClientError');
         log(code);
         client.destroy(), socket.destroy();
       });`,
-    'a server can demand a certificate': `
+    'a server can require a client certificate': `
       const server = tls.createServer({ ...keys, ca: keys.cert, requestCert: true }, (socket) => socket.end(String(socket.authorized)));
       await serving(server, async (port) => {
         log(await text(tls.connect({ ...trust, ...keys, port })));
         log((await failure(tls.connect({ ...trust, port }).resume())).code);
       });`,
-    'a plain connection can go on with TLS': `
+    'a plain connection can be upgraded to TLS': `
       const server = net.createServer((plain) => plain.once('data', () => {
         plain.write('S');
         const secure = new tls.TLSSocket(plain, { ...keys, isServer: true });
@@ -158,7 +158,7 @@ compare(
         secure.write('secret');
         log(await text(secure));
       });`,
-    'HTTPS answers, and uses its connection again': `
+    'HTTPS responds, and reuses its connection': `
       await serving(https.createServer(keys, ({ socket }, response) => response.end(String(socket.encrypted))), async (port, server) => {
         for (const _ of [1, 2]) {
           const request = https.get('https://127.0.0.1:' + port, trust);
@@ -167,7 +167,7 @@ compare(
         }
         log(server instanceof https.Server, https.globalAgent instanceof http.Agent, https.globalAgent.defaultPort);
       });`,
-    'HTTP/2 answers with a date': `
+    'HTTP/2 responses have a Date header': `
       await serving(http2.createServer((_, response) => response.end('hello')), async (port) => {
         const session = http2.connect('http://127.0.0.1:' + port);
         const stream = session.request();
@@ -181,7 +181,7 @@ compare(
         log(await text(session.request()), session.socket.remotePort === port, session.encrypted);
         session.close();
       });`,
-    'streams, sessions and servers of HTTP/2 notice idle time': `
+    'HTTP/2 streams, sessions and servers support idle timeouts': `
       await serving(http2.createServer(() => {}), async (port) => {
         const session = http2.connect('http://127.0.0.1:' + port);
         const stream = session.request();

@@ -30,7 +30,7 @@ const prelude = `
 
 compare(
   {
-    'onread fills the buffer of the program, and pauses when its function returns false': `
+    'onread fills the supplied buffer, and pauses when its callback returns false': `
       const callback = (length, bytes) => (log(bytes.toString('utf8', 0, length)), bytes[0] !== 101);
       const [client, accepted] = await pair({}, { onread: { buffer: Buffer.alloc(4), callback } });
       client.on('data', () => log('data')).on('end', () => log('end'));
@@ -45,23 +45,23 @@ compare(
       for (const name of ['connect', 'ready', 'data', 'end', 'finish', 'close']) client.on(name, (value) => log(name, String(value)));
       await closed(client);
       server.close();`,
-    'a client cannot take the port of a server': `
+    'a client cannot bind to the port of a listening server': `
       const [server, other] = [await listening(net.createServer()), await listening(net.createServer())];
       const own = { localAddress: '127.0.0.1', localPort: other.address().port };
       log((await failure(net.connect({ port: server.address().port, host: '127.0.0.1', ...own }))).code);
       server.close();
       other.close();`,
-    'a socket for datagrams has the buffers that it was created with': `
+    'a UDP socket has the buffer sizes that it was created with': `
       const socket = (await import('node:dgram')).createSocket({ type: 'udp4', recvBufferSize: 10000, sendBufferSize: 15000 });
       await once(socket.bind(0, '127.0.0.1'), 'listening');
       log(socket.getRecvBufferSize() >= 10000 && socket.getRecvBufferSize() <= 20000, socket.getSendBufferSize() <= 30000);
       socket.close();`,
-    'a megabyte comes back as it was sent': `
+    'a megabyte is echoed unchanged': `
       const [client, accepted] = await pair();
       accepted.pipe(accepted);
       const sent = Buffer.alloc(1_000_003, 'abcdefg');
       log((await buffer(client.end(sent))).equals(sent), client.bytesRead, client.bytesWritten);`,
-    'a peer that does not read holds the writer back, until it reads': `
+    'a peer that does not read applies backpressure until it resumes': `
       const [client, accepted] = await pair();
       let isDone = false;
       log(client.write(Buffer.alloc(24_000_000), () => (isDone = true)));
@@ -77,19 +77,19 @@ compare(
       accepted.on('data', (chunk) => (largest = Math.max(largest, chunk.length)));
       await closed(client.end(Buffer.alloc(300_000)));
       log(largest <= 65_536);`,
-    'traffic starts the idle time again': `
+    'traffic resets the idle timeout': `
       const [client, accepted] = await pair();
       accepted.resume();
       let silences = 0;
       client.setTimeout(10).on('timeout', () => (++silences < 3 ? client.write('ping') : client.destroy()));
       await closed(client);
       log(silences, client.timeout);`,
-    'the idle time comes once for each silence, and closes nothing': `
+    'the idle timeout fires once per idle period, and does not close the socket': `
       const [client] = await pair({}, { timeout: 5 });
       client.on('timeout', () => log('timeout', client.destroyed));
       await sleep(60);
       client.destroy();`,
-    'an idle time of 0 ends the wait': `
+    'a timeout of 0 disables the idle timeout': `
       const [client] = await pair();
       client.setTimeout(5, () => log('timeout')).setTimeout(0);
       await sleep(20);
@@ -99,7 +99,7 @@ compare(
       log(client.localPort === accepted.remotePort, client.remotePort === accepted.localPort, client.localPort === client.remotePort);
       log(client.localAddress, client.remoteAddress, accepted.remoteFamily, client.localFamily, Object.keys(client.address()));
       client.destroy();`,
-    'each connection has a port of its own': `
+    'each connection has a distinct local port': `
       const ports = new Set();
       const server = await listening(net.createServer((socket) => ports.add(socket.end().remotePort)));
       await Promise.all([1, 2, 3].map(() => closed(net.connect(server.address().port, '127.0.0.1'))));
@@ -108,7 +108,7 @@ compare(
     'a new socket has no addresses': `
       const socket = new net.Socket();
       log(socket.address(), socket.remoteAddress, socket.localPort, socket.pending, socket.connecting, socket.readyState, socket.timeout);`,
-    'a socket tells its state': `
+    'a socket reports its state': `
       const server = await listening(net.createServer({ allowHalfOpen: true }, (socket) => socket.resume().on('end', () => socket.end())));
       const client = net.connect(server.address().port, '127.0.0.1');
       const tell = () => log(client.readyState, client.pending, client.connecting, client.remoteAddress);
@@ -129,7 +129,7 @@ compare(
       accepted.end();
       await closed(client.on('error', () => {}));
       log(client.write('late', (error) => log(error.code, error.message)));`,
-    'a write after the own end fails': `
+    'a write after end() fails': `
       const [client] = await pair();
       client.end().write('late');
       log((await failure(client)).code);`,
@@ -140,7 +140,7 @@ compare(
       const socket = new net.Socket();
       socket.write('x');
       log((await failure(socket)).code);`,
-    'writes before the connection arrive, and are done after it': `
+    'writes made while connecting are delivered, and complete after connect': `
       const server = await listening(net.createServer(async (socket) => log(await text(socket))));
       const client = net.connect(server.address().port, '127.0.0.1', () => log('connect'));
       client.write('a', () => log('written'));
@@ -171,7 +171,7 @@ compare(
       const writing = setInterval(() => client.write('x'), 2);
       log((await failure(client)).message);
       clearInterval(writing);`,
-    'destroy passes on its error': `
+    'destroy emits its error': `
       const [client] = await pair();
       client.on('error', ({ message }) => log(message)).destroy(new Error('mine'));
       log(await closed(client));`,
@@ -190,7 +190,7 @@ compare(
       const client = new net.Socket().setEncoding('utf8').on('data', log);
       for (const _ of [1, 2]) await closed(client.connect(server.address().port, '127.0.0.1'));
       server.close();`,
-    'a character that is cut in two is decoded': `
+    'a character that is split across chunks is decoded': `
       const [client, accepted] = await pair();
       accepted.setEncoding('utf8').on('data', log);
       client.write(Buffer.from('€').subarray(0, 1));
@@ -206,30 +206,30 @@ compare(
       const bytes = Buffer.from('before');
       client.write(bytes, () => client.end(bytes.fill('x')));
       log(await text(accepted));`,
-    'wrong arguments throw': `
+    'invalid arguments throw': `
       thrown(() => net.connect(70_000));
       thrown(() => net.connect({}));
       thrown(() => net.createServer().listen(-1));
       thrown(() => new net.Socket().setTimeout(-1));
       thrown(() => new net.Socket().setTimeout('1'));
       thrown(() => net.createServer('x'));`,
-    'a port may be a text': `
+    'a port may be a string': `
       const server = await listening(net.createServer((socket) => socket.end('hello')));
       log(await text(net.connect(String(server.address().port), '127.0.0.1')));
       server.close();`,
-    'a connection asks its own lookup': `
+    'a connection uses a custom lookup function': `
       const lookup = (host, { all }, found) => (log(host, all), found(null, [{ address: '127.0.0.1', family: 4 }]));
       const [client] = await pair({}, { host: 'own.invalid', lookup });
       log(client.remoteAddress);
       client.destroy();`,
-    'a name with two addresses is tried at both': `
+    'both addresses of a host name are tried': `
       const lookup = (host, options, found) => found(null, ['127.0.0.2', '127.0.0.1'].map((address) => ({ address, family: 4 })));
       const [client] = await pair({}, { host: 'own.invalid', lookup });
       log(client.remoteAddress);
       client.destroy();
       const error = await failure(net.connect({ port: await freePort(), host: 'own.invalid', lookup }));
       log(error.name, error.code, error.errors.length);`,
-    'a server tells the address that it listens on': `
+    'a server reports the address that it listens on': `
       for (const host of ['127.0.0.1', '127.0.0.2']) {
         const server = await listening(net.createServer(), host);
         log({ ...server.address(), port: typeof server.address().port }, server.listening);
@@ -239,24 +239,24 @@ compare(
       const server = await listening(net.createServer());
       log((await failure(net.connect(server.address().port, '127.0.0.2'))).code);
       server.close();`,
-    'a server with a host has no address at once': `
+    'address() is null right after listen with a host': `
       const server = net.createServer().listen(0, '127.0.0.1', () => server.close());
       log(server.address());`,
-    'a port in use is refused': `
+    'listening on a port that is in use fails': `
       const first = await listening(net.createServer());
       const { port } = first.address();
       const error = await failure(net.createServer().listen(port, '127.0.0.1'));
       log(error.message.replace(port, 'PORT'), error.code, error.syscall, error.errno);
       first.close();`,
-    'a server cannot listen twice, but again after close': `
+    'a server cannot listen twice, but can listen again after close': `
       const server = await listening(net.createServer());
       thrown(() => server.listen(0));
       await once(server.close(), 'close');
       log((await listening(server)).listening);
       server.close();`,
-    'closing a server that does not run is an error': `
+    'closing a server that is not listening is an error': `
       net.createServer().close((error) => log(error.code));`,
-    'a server closes when its last connection has': `
+    'a server closes after its last connection has closed': `
       const server = await listening(net.createServer());
       const client = net.connect(server.address().port, '127.0.0.1');
       await once(server, 'connection');
@@ -284,13 +284,13 @@ compare(
       log(server.address(), await text(net.connect('own.sock')));
       log((await failure(net.connect('none.sock'))).message);
       server.close();`,
-    'sockets and servers have their classes': `
+    'sockets and servers are instances of the expected classes': `
       const [client, accepted] = await pair();
       class Mine extends net.Socket {}
       log(client instanceof net.Socket, accepted instanceof net.Socket, accepted instanceof Mine, new Mine() instanceof Mine);
       log(client.constructor.name, net.Socket() instanceof net.Socket, net.Server() instanceof net.Server, accepted.server.constructor.name);
       client.destroy();`,
-    'a server can be inherited from in both ways': `
+    'Server can be subclassed with util.inherits and with extends': `
       function Old() { net.Server.call(this, (socket) => socket.end('old')); }
       util.inherits(Old, net.Server);
       class New extends net.Server { listen(...args) { log('listen'); return super.listen(...args); } }
@@ -298,7 +298,7 @@ compare(
         log(await text(net.connect((await listening(server)).address().port, '127.0.0.1')));
         server.close();
       }`,
-    'the events of a socket keep the context of its connect': `
+    'socket events keep the async context of the connect call': `
       const storage = new AsyncLocalStorage();
       const server = await storage.run('server', () => listening(net.createServer((socket) => socket.end('x'))));
       const client = storage.run('client', () => net.connect(server.address().port, '127.0.0.1'));

@@ -9,7 +9,7 @@ const prelude = `
 
 compare(
   {
-    'performance keeps marks and measures, and tells observers later': `
+    'performance keeps marks and measures, and notifies observers asynchronously': `
       const brief = (entries) => entries.map(({ entryType, name, startTime, duration, detail }) => [entryType, name, startTime, duration, detail].join()).join(' ');
       performance.mark('b', { startTime: 9, detail: 'late' });
       const observer = new PerformanceObserver((list, self) => console.log(brief(list.getEntries()), self === observer));
@@ -43,7 +43,7 @@ compare(
       monitor.reset();
       await sleep(20);
       console.log(monitor.count, shapeOf(performance.eventLoopUtilization(performance.eventLoopUtilization())));`,
-    'channels trace calls, and bind stores': `
+    'diagnostics channels trace calls, and bind stores': `
       const { default: channels } = await import('node:diagnostics_channel');
       const { AsyncLocalStorage } = await import('node:async_hooks');
       const [tracing, store] = [channels.tracingChannel('work'), new AsyncLocalStorage()];
@@ -53,7 +53,7 @@ compare(
       tracing.start.bindStore(store, ({ id }) => id);
       console.log(await tracing.tracePromise(async (n) => n + store.getStore(), { id: 5 }, null, 1));
       console.log(tracing.unsubscribe(handlers), channels.hasSubscribers('tracing:work:start'), tracing.start.unbindStore(store), tracing.hasSubscribers);`,
-    'statistics have the fields of Node': `
+    'v8, os and process statistics have the same fields as in Node': `
       for (const value of [v8.getHeapStatistics(), v8.getHeapSpaceStatistics()[0], v8.getHeapCodeStatistics(), process.resourceUsage(), process.memoryUsage()]) console.log(shapeOf(value));
       console.log([os.uptime(), os.version(), os.machine(), os.getPriority(), process.availableMemory(), process.getActiveResourcesInfo()].map((value) => typeof value));
       const { header, sharedObjects } = process.report.getReport();

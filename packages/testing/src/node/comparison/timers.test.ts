@@ -14,7 +14,7 @@ const prelude = `
 `;
 
 /** APIs that schedule an asynchronous callback. Each calls `done` once. */
-const LATER = {
+const ASYNC_APIS = {
   setTimeout: 'setTimeout(done, 1)',
   setInterval: '{ const timer = setInterval(() => done(clearInterval(timer)), 1); }',
   setImmediate: 'setImmediate(done)',
@@ -32,13 +32,13 @@ const LATER = {
 compare(
   {
     ...Object.fromEntries(
-      Object.entries(LATER).map(([name, start]) => [
+      Object.entries(ASYNC_APIS).map(([name, start]) => [
         `AsyncLocalStorage keeps the store of each caller through ${name}`,
         `const ask = (id) => new Promise((resolve) => storage.run(id, (done) => ${start}, () => resolve(storage.getStore())));
          log(await Promise.all([ask(1), ask(2)]), storage.getStore());`,
       ]),
     ),
-    'a timer that is set outside of a store has none': `
+    'a timer that is set outside storage.run has no store': `
       setTimeout(() => log(storage.getStore()), 3);
       storage.run(1, () => setTimeout(() => storage.exit(() => setTimeout(() => log(storage.getStore()), 1)), 1));`,
     'a bound function and a snapshot keep their store': `
@@ -51,14 +51,14 @@ compare(
     'timers fire in the order of their times': `
       setTimeout(() => log('late'), 20);
       setTimeout((...words) => log(words), 1, 'early', 2);`,
-    'timers of the same time fire in the order in which they were set, with promises in between': `
+    'timers with equal delays fire in creation order, with microtasks in between': `
       for (const n of [1, 2, 3]) setTimeout(() => { log(n); Promise.resolve().then(() => log('then')); process.nextTick(log, 'tick'); }, 2);`,
     'immediates fire in order, and nested ones last': `
       setImmediate(() => { log(1); setImmediate(log, 3); process.nextTick(log, 'tick'); });
       setImmediate(log, 2);`,
-    'an immediate fires before a timer after a call of fs': `
+    'an immediate fires before a timer when both are set in an fs callback': `
       fs.stat('.', () => { setTimeout(log, 0, 'timer'); setImmediate(log, 'immediate'); });`,
-    'strange delays are one millisecond': `
+    'invalid delays count as one millisecond': `
       for (const ms of [0, -1, NaN, undefined, null, 'soon', '1']) setTimeout(log, ms, ms);
       setTimeout(log, 30, 'last');`,
     'a cleared timer does not fire': `
@@ -67,12 +67,12 @@ compare(
       clearImmediate(setImmediate(log, 'immediate'));
       for (const nothing of [undefined, null, {}, 0]) clearTimeout(nothing);
       setTimeout(log, 2, 'kept');`,
-    'a timer can be cleared by its number': `
+    'a timer can be cleared by its numeric ID': `
       const set = [1, 2, 3].map((n) => setTimeout(log, 1, n));
       log(typeof +set[0], +set[0] === +set[0], +set[0] === +set[1]);
       clearTimeout(+set[0]);
       clearTimeout(String(set[1]));`,
-    'a timer can clear the next one of the same time': `
+    'a timer can clear another timer that is due at the same time': `
       setTimeout(() => log(clearTimeout(second)), 1);
       const second = setTimeout(log, 1, 'second');`,
     'the callback gets its timer as this': `
@@ -84,7 +84,7 @@ compare(
       const cleared = setTimeout(log, 1, 'cleared');
       clearTimeout(cleared);
       cleared.refresh();`,
-    'timers know whether they hold the process': `
+    'timers support ref, unref and hasRef': `
       const timer = setTimeout(() => {}, 1);
       log(timer.hasRef(), timer.unref() === timer, timer.hasRef(), timer.ref().hasRef(), timer.constructor.name, setImmediate(() => {}).constructor.name);`,
     'timers can be disposed of': `
@@ -94,17 +94,17 @@ compare(
     'a timer needs a function': `for (const set of [setTimeout, setInterval, setImmediate]) await code(() => set('text', 1));`,
     'the module has the same timers as the globals': `
       log(timers.setTimeout === setTimeout, timers.promises.setTimeout === sleep, promisify(setTimeout) === sleep);`,
-    'promises of timers give their value': `log(await sleep(1, 'a'), await later.setImmediate('b'), await later.scheduler.wait(1));`,
-    'promises of timers check their arguments': `
+    'timers/promises resolves with the given value': `log(await sleep(1, 'a'), await later.setImmediate('b'), await later.scheduler.wait(1));`,
+    'timers/promises validates its arguments': `
       for (const options of [1, { signal: 1 }, { ref: 1 }, { signal: AbortSignal.abort() }]) await code(() => sleep(1, 0, options));`,
     'the setInterval async iterator stops when its signal aborts': `
       const controller = new AbortController();
       await code(async () => { for await (const value of later.setInterval(20, 'tick', controller)) { log(value); controller.abort(); } });`,
-    'signals combine with a time limit': `
+    'AbortSignal.any works with AbortSignal.timeout': `
       const signal = AbortSignal.any([new AbortController().signal, AbortSignal.timeout(1)]);
       await code(() => sleep(2_000, 0, { signal }));
       log(signal.reason.name, signal instanceof AbortSignal);`,
-    'waiting for an event ends with a signal': `
+    'events.once rejects when its signal aborts': `
       const held = setTimeout(() => {}, 2_000);
       await code(() => once(new EventEmitter(), 'never', { signal: AbortSignal.timeout(1) }));
       clearTimeout(held);`,
@@ -113,7 +113,7 @@ compare(
       await sleep(5);
       log(Date.now() > before[0], performance.now() > before[1], process.hrtime.bigint() > before[2], process.uptime() > before[3], process.hrtime(before[4]).length);
       log(Math.abs(performance.timeOrigin + performance.now() - Date.now()) < 1_000);`,
-    'dates are dates': `
+    'Date supports subclassing, static methods and cloning': `
       class Moment extends Date {}
       log(new Date(0), typeof Date(), new Moment() instanceof Moment, Date.UTC(2020, 1), Date.name, structuredClone(new Date(5)) instanceof Date);
       log(Math.abs(new Moment() - Date.now()) < 1_000);`,

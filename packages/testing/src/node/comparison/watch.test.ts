@@ -26,7 +26,7 @@ describe.runIf(process.platform === 'linux')('as on Linux,', () => {
         const controller = new AbortController();
         fs.watch('a', { encoding: 'buffer', signal: controller.signal }, console.log).on('close', () => console.log('closed'));
         await inTurn(() => fs.appendFileSync('a', '2'), () => fs.writeFileSync('b', '3'), () => fs.renameSync('b', 'a'), () => fs.appendFileSync('a', '4'), () => controller.abort());`,
-      'the promises of watch report nested files, and end with the signal': `
+      'fs.promises.watch reports nested files, and stops when its signal aborts': `
         fs.mkdirSync('d/e', { recursive: true });
         const controller = new AbortController();
         setTimeout(() => fs.writeFileSync('d/e/f', ''), 100);
@@ -42,7 +42,7 @@ describe.runIf(process.platform === 'linux')('as on Linux,', () => {
         }
         fs.unwatchFile('a');
         await inTurn(() => fs.writeFileSync('a', '1'));`,
-      'glob finds the same paths': `
+      'glob finds the same paths as in Node': `
         for (const file of ['a.js', 'b.ts', '.env', 'src/c.js', 'src/1.txt', 'src/deep/d.js', 'src/.hidden/e.js', 'lib/f.js']) {
           fs.mkdirSync(join(file, '..'), { recursive: true });
           fs.writeFileSync(file, '');

@@ -1,6 +1,6 @@
 /**
- * The public-key operations that need random values. OpenSSL would take them from the operating system, so the steps
- * that use them are done here, with values from the seed. The results are valid, and offer no security.
+ * The public-key operations that need randomness. OpenSSL would get it from the operating system, so the randomized
+ * steps are reimplemented here with seeded values. The results are valid, but not secure.
  */
 import crypto, { KeyObject } from 'node:crypto';
 import type { Host } from '../../runtime/host.ts';
@@ -9,9 +9,9 @@ import { NotSimulated } from '../not-simulated.ts';
 import { randomBuffer } from './random.ts';
 
 const { RSA_NO_PADDING, RSA_PKCS1_OAEP_PADDING, RSA_PKCS1_PADDING, RSA_PKCS1_PSS_PADDING } = crypto.constants;
-const WHY = 'it needs random values that the seed cannot supply';
+const UNSUPPORTED_REASON = 'it needs random values that the seed cannot supply';
 
-/** The name in JWK, the name in OpenSSL, and the order of the base point (SEC 2). */
+/** For each curve: its JWK name, its OpenSSL name, and the order of its base point (SEC 2). */
 const CURVES = [
   ['P-256', 'prime256v1', 0xffffffff00000000ffffffffffffffffbce6faada7179e84f3b9cac2fc632551n],
   ['P-384', 'secp384r1', 2n ** 384n - 0x389cb27e0bc8d220a7e5f24db74f58851313e695333ad68dn],
@@ -19,7 +19,7 @@ const CURVES = [
   ['secp256k1', 'secp256k1', 2n ** 256n - 0x14551231950b75fc4402da1732fc9bebfn],
 ] as const;
 
-/** The last byte of the object identifier (RFC 8410), and the size of a private key. */
+/** For each key type: the last byte of its object identifier (RFC 8410), and the size of its private key in bytes. */
 const OCTET_KEYS: Readonly<Record<string, readonly [number, number]>> = {
   x25519: [110, 32],
   x448: [111, 56],
@@ -41,12 +41,12 @@ export function generatePrivateKey(host: Host, type: string, options: KeyPairOpt
     return importJwk({ kty: 'EC', crv, d, x: point[0], y: point[1] });
   }
   const [id, size] = OCTET_KEYS[type] ?? [];
-  if (id === undefined || size === undefined) throw new NotSimulated(`Generating a key of type ${type}`, WHY);
-  const key = der(
+  if (id === undefined || size === undefined) throw new NotSimulated(`Generating a key of type ${type}`, UNSUPPORTED_REASON);
+  const key = encodeDer(
     0x30,
-    der(2, Buffer.of(0)),
-    der(0x30, der(6, Buffer.of(43, 101, id))),
-    der(4, der(4, randomBuffer(host, size))),
+    encodeDer(2, Buffer.of(0)),
+    encodeDer(0x30, encodeDer(6, Buffer.of(43, 101, id))),
+    encodeDer(4, encodeDer(4, randomBuffer(host, size))),
   );
   return crypto.createPrivateKey({ key, format: 'der', type: 'pkcs8' });
 }
@@ -58,7 +58,7 @@ function importJwk(key: object): KeyObject {
 /** Returns a random scalar and its multiple of the curve's base point. */
 export function generatePoint(host: Host, curve: string) {
   const found = CURVES.find(([jwk, openSsl]) => curve === jwk || curve === openSsl);
-  if (found === undefined) throw new NotSimulated(`A key or signature on the curve ${curve}`, WHY);
+  if (found === undefined) throw new NotSimulated(`A key or signature on the curve ${curve}`, UNSUPPORTED_REASON);
   const [crv, name, order] = found;
   const size = Math.ceil(bitLength(order) / 8);
   const scalar = 1n + (toBigInt(randomBuffer(host, size)) % (order - 1n));
@@ -112,17 +112,17 @@ function parseKey(given: unknown, create: (key: never) => KeyObject): [KeyObject
   ];
 }
 
-/** Does what `crypto.sign` does. */
+/** A deterministic implementation of `crypto.sign`. */
 export function sign(host: Host, algorithm: string | null | undefined, data: Uint8Array, given: unknown): Buffer {
   const [key, { padding, saltLength, dsaEncoding }] = parseKey(given, crypto.createPrivateKey);
-  // Node checks the arguments, and its result is right for the schemes without random values.
+  // The real call validates the arguments. Its result can be used as is for the deterministic schemes.
   const signature = crypto.sign(algorithm, data, given as never);
   const type = key.asymmetricKeyType;
   const hash = algorithm ?? 'sha256';
   if (type === 'ec') return signEcdsa(host, digest(hash, data), key, dsaEncoding);
   if (type === 'rsa' && padding === RSA_PKCS1_PSS_PADDING) return signPss(host, hash, data, key, saltLength);
   if (type === 'rsa' || type === 'ed25519' || type === 'ed448') return signature;
-  throw new NotSimulated(`Signing with a key of type ${type}`, WHY);
+  throw new NotSimulated(`Signing with a key of type ${type}`, UNSUPPORTED_REASON);
 }
 
 /** SEC 1, section 4.1.3. */
@@ -133,7 +133,7 @@ function signEcdsa(host: Host, hashed: Buffer, key: KeyObject, encoding = 'der')
   const r = x % order;
   const pair = [r, (invert(scalar, order) * (z + r * d)) % order];
   if (encoding !== 'der') return Buffer.concat(pair.map((value) => toBytes(value, size)));
-  return der(0x30, ...pair.map((value) => der(2, toBytes(value, Math.floor(bitLength(value) / 8) + 1))));
+  return encodeDer(0x30, ...pair.map((value) => encodeDer(2, toBytes(value, Math.floor(bitLength(value) / 8) + 1))));
 }
 
 /** RFC 8017, section 9.1.1. A negative `saltLength` is one of OpenSSL's constants: -1 for the digest's size. */
@@ -148,27 +148,27 @@ function signPss(host: Host, hash: string, data: Uint8Array, key: KeyObject, sal
   return crypto.privateEncrypt({ key, padding: RSA_NO_PADDING }, toBytes(encoded, Math.ceil((bits + 1) / 8)));
 }
 
-/** Does what `crypto.publicEncrypt` does: RFC 8017, sections 7.1.1 and 7.2.1. */
+/** A deterministic implementation of `crypto.publicEncrypt` (RFC 8017, sections 7.1.1 and 7.2.1). */
 export function publicEncrypt(host: Host, given: unknown, input: Uint8Array | string): Buffer {
-  const checked = crypto.publicEncrypt(given as never, input as Uint8Array);
+  const realCiphertext = crypto.publicEncrypt(given as never, input as Uint8Array);
   const [key, options] = parseKey(given, crypto.createPublicKey);
   const { padding = RSA_PKCS1_OAEP_PADDING, oaepHash = 'sha1', oaepLabel = Buffer.alloc(0) } = options;
   const data = Buffer.from(input);
   const encrypt = (...parts: Uint8Array[]): Buffer =>
     crypto.publicEncrypt({ key, padding: RSA_NO_PADDING }, Buffer.concat([Buffer.of(0), ...parts]));
-  if (padding === RSA_NO_PADDING) return checked;
+  if (padding === RSA_NO_PADDING) return realCiphertext;
   if (padding === RSA_PKCS1_PADDING) {
-    const filler = randomBuffer(host, checked.length - data.length - 3).map((byte) => byte || 1);
+    const filler = randomBuffer(host, realCiphertext.length - data.length - 3).map((byte) => byte || 1);
     return encrypt(Buffer.of(2), filler, Buffer.of(0), data);
   }
   const label = digest(oaepHash, oaepLabel);
-  const zeros = Buffer.alloc(checked.length - data.length - 2 * label.length - 2);
+  const zeros = Buffer.alloc(realCiphertext.length - data.length - 2 * label.length - 2);
   const seed = randomBuffer(host, label.length);
   const block = mask(oaepHash, Buffer.concat([label, zeros, Buffer.of(1), data]), seed);
   return encrypt(mask(oaepHash, seed, block), block);
 }
 
-/** Returns the bytes XOR MGF1 of the seed: RFC 8017, appendix B.2.1. */
+/** XORs `bytes` with the MGF1 mask generated from `seed` (RFC 8017, appendix B.2.1). */
 function mask(hash: string, bytes: Uint8Array, seed: Uint8Array): Uint8Array {
   const stream: number[] = [];
   for (let counter = 0n; stream.length < bytes.length; counter++) {
@@ -186,7 +186,7 @@ export function digest(hash: string, data: Uint8Array): Buffer {
 }
 
 /** Encodes an ASN.1 value of less than 256 bytes. */
-function der(tag: number, ...parts: Uint8Array[]): Buffer {
+function encodeDer(tag: number, ...parts: Uint8Array[]): Buffer {
   const content = Buffer.concat(parts);
   return Buffer.of(tag, ...(content.length < 128 ? [] : [0x81]), content.length, ...content);
 }

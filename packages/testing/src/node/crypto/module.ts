@@ -3,12 +3,12 @@ import real from 'node:crypto';
 import { Writable } from 'node:stream';
 import { promisify } from 'node:util';
 import type { Host } from '../../runtime/host.ts';
-import { integerOf } from '../files/arguments.ts';
+import { parseInteger } from '../files/arguments.ts';
 import { type Exports, withStubs } from '../not-simulated.ts';
 import type { ThreadPool, WorkKind } from '../thread-pool.ts';
 import { generatePoint, generatePrivateKey, type KeyPairOptions, publicEncrypt, sign } from './asymmetric.ts';
 import { fillRandom, formatUuid, randomBuffer } from './random.ts';
-import { subtleOf } from './subtle.ts';
+import { createSubtle } from './subtle.ts';
 
 type Compute = (...args: never[]) => unknown;
 
@@ -32,7 +32,7 @@ const POOLED = [
   ['verify', 'verify', 'brief'],
 ] as const;
 
-/** Lets the last argument be a callback that gets the result later. */
+/** Wraps `compute` so that it accepts an optional trailing callback, which receives the result asynchronously. */
 function withCallback(pool: ThreadPool, compute: Compute, kind?: WorkKind): (...args: readonly unknown[]) => unknown {
   return (...args) => {
     const done = args.at(-1);
@@ -44,15 +44,15 @@ function withCallback(pool: ThreadPool, compute: Compute, kind?: WorkKind): (...
 }
 
 /** Returns the global `crypto`. */
-export function webCryptoOf(host: Host, pool: ThreadPool) {
+export function createWebCrypto(host: Host, pool: ThreadPool) {
   return {
     getRandomValues: (view: ArrayBufferView) => fillRandom(host, view),
     randomUUID: () => formatUuid(randomBuffer(host, 16), 4),
-    subtle: subtleOf(host, pool),
+    subtle: createSubtle(host, pool),
   };
 }
 
-export function cryptoOf(host: Host, pool: ThreadPool, webcrypto = webCryptoOf(host, pool)): Exports {
+export function createCryptoModule(host: Host, pool: ThreadPool, webcrypto = createWebCrypto(host, pool)): Exports {
   const exports = real as unknown as Record<string, Compute>;
   const pure = PURE.filter((name) => name in real).map((name) => [name, exports[name]]);
   const pooled = POOLED.filter(([name]) => name in real).map(([name, sync, kind]) => [
@@ -61,22 +61,22 @@ export function cryptoOf(host: Host, pool: ThreadPool, webcrypto = webCryptoOf(h
   ]);
   return withStubs('node:crypto', {
     ...Object.fromEntries([...pure, ...pooled]),
-    ...randomFunctionsOf(host, pool),
-    ...keyFunctionsOf(host, pool),
+    ...createRandomFunctions(host, pool),
+    ...createKeyFunctions(host, pool),
     ...webcrypto,
     webcrypto: Object.assign(webcrypto, { CryptoKey }),
   });
 }
 
-function randomFunctionsOf(host: Host, pool: ThreadPool): Exports {
+function createRandomFunctions(host: Host, pool: ThreadPool): Exports {
   const fillPart = (target: Uint8Array | ArrayBuffer, offset = 0, size?: number): unknown => {
     const view = ArrayBuffer.isView(target) ? target : new Uint8Array(target);
     fillRandom(host, view.subarray(offset, size === undefined ? undefined : offset + size));
     return target;
   };
-  const between = (first: number, second?: number): number => {
-    const min = second === undefined ? 0 : integerOf(first, 'min', Number.MIN_SAFE_INTEGER);
-    return min + host.draw(integerOf(second ?? first, 'max', min + 1) - min);
+  const pickInteger = (first: number, second?: number): number => {
+    const min = second === undefined ? 0 : parseInteger(first, 'min', Number.MIN_SAFE_INTEGER);
+    return min + host.draw(parseInteger(second ?? first, 'max', min + 1) - min);
   };
   const randomUUIDv7 = (): string => {
     const bytes = randomBuffer(host, 16);
@@ -89,7 +89,7 @@ function randomFunctionsOf(host: Host, pool: ThreadPool): Exports {
     randomFillSync: fillPart,
     randomBytes,
     pseudoRandomBytes: randomBytes,
-    randomInt: withCallback(pool, between),
+    randomInt: withCallback(pool, pickInteger),
     ...('randomUUIDv7' in real && { randomUUIDv7 }),
   };
 }
@@ -99,7 +99,7 @@ interface Encodings {
   readonly privateKeyEncoding?: never;
 }
 
-function keyFunctionsOf(host: Host, pool: ThreadPool): Exports {
+function createKeyFunctions(host: Host, pool: ThreadPool): Exports {
   const generateKeySync = (type: string, options: { readonly length: number }): real.KeyObject =>
     real.createSecretKey(randomBuffer(host, real.generateKeySync(type as 'aes', options).symmetricKeySize ?? 0));
   const generateKeyPairSync = (type: string, options: KeyPairOptions & Encodings = {}) => {
@@ -115,7 +115,7 @@ function keyFunctionsOf(host: Host, pool: ThreadPool): Exports {
     const { publicKey, privateKey } = Reflect.apply(generateKeyPairSync, null, args);
     pool.submit(() => done(null, publicKey, privateKey));
   };
-  const promised = (...args: unknown[]) => pool.run(() => Reflect.apply(generateKeyPairSync, null, args));
+  const generateKeyPairAsync = (...args: unknown[]) => pool.run(() => Reflect.apply(generateKeyPairSync, null, args));
   const createECDH = (curve: string): real.ECDH => {
     const ecdh = real.createECDH(curve);
     const generateKeys = (...args: []): unknown => {
@@ -129,14 +129,14 @@ function keyFunctionsOf(host: Host, pool: ThreadPool): Exports {
     createSign: (algorithm: string) => new Sign(host, algorithm),
     generateKey: withCallback(pool, generateKeySync),
     generateKeySync,
-    generateKeyPair: Object.assign(generateKeyPair, { [promisify.custom]: promised }),
+    generateKeyPair: Object.assign(generateKeyPair, { [promisify.custom]: generateKeyPairAsync }),
     generateKeyPairSync,
     publicEncrypt: publicEncrypt.bind(null, host),
     sign: withCallback(pool, sign.bind(null, host)),
   };
 }
 
-/** Collects the data, because Node's class would not reveal the digest that it signs. */
+/** A `Sign` that buffers its input, because Node's class does not expose the digest that it signs. */
 class Sign extends Writable {
   readonly #host: Host;
   readonly #algorithm: string;

@@ -2,7 +2,7 @@
 import crypto, { KeyObject, type webcrypto } from 'node:crypto';
 import { types } from 'node:util';
 import type { Host } from '../../runtime/host.ts';
-import { wrongType } from '../errors.ts';
+import { invalidTypeError } from '../errors.ts';
 import { type Exports, NotSimulated, stubMethods } from '../not-simulated.ts';
 import type { ThreadPool } from '../thread-pool.ts';
 import { digest, generatePrivateKey, publicEncrypt, sign, toBigInt, toBytes } from './asymmetric.ts';
@@ -29,16 +29,19 @@ interface Parameters {
   readonly info?: unknown;
 }
 
-const NOTHING = Buffer.alloc(0);
+const EMPTY = Buffer.alloc(0);
 const PUBLIC_USAGES: readonly Usage[] = ['verify', 'encrypt', 'wrapKey'];
 const KEY_WRAP_IV = Buffer.alloc(8, 0xa6);
 const { RSA_PKCS1_PSS_PADDING } = crypto.constants;
 
-/** Node imports and exports keys without its thread pool. The instance's own methods are routed by globals.ts. */
+/**
+ * The real `importKey` and `exportKey`, which do not use the thread pool. They come from the prototype, because
+ * globals.ts redirects the instance's methods to the simulator.
+ */
 const REAL: Readonly<Record<'importKey' | 'exportKey', (...args: unknown[]) => Promise<Key>>> = Object.getPrototypeOf(
   crypto.subtle,
 );
-const REFUSALS = stubMethods('crypto.subtle', REAL);
+const UNSUPPORTED_METHODS = stubMethods('crypto.subtle', REAL);
 const exportKey = (...args: unknown[]): Promise<unknown> => Reflect.apply(REAL.exportKey, crypto.subtle, args);
 
 /** The material of imported keys. Node deprecates `KeyObject.from` for keys that are not extractable. */
@@ -50,7 +53,7 @@ async function importKey(...args: unknown[]): Promise<Key> {
   if (extractable) return importWith(args);
   const extract = async (): Promise<KeyObject> => {
     if (format === 'raw' && /^(?:PBKDF2|HKDF)$/.test(parse(algorithm).name))
-      return crypto.createSecretKey(bytesOf(data));
+      return crypto.createSecretKey(toBuffer(data));
     return KeyObject.from(
       await importWith([format, format === 'jwk' ? { ...Object(data), ext: true } : data, algorithm, true, usages]),
     );
@@ -60,16 +63,16 @@ async function importKey(...args: unknown[]): Promise<Key> {
   return key;
 }
 
-function keyObjectOf(key: Key): KeyObject {
+function toKeyObject(key: Key): KeyObject {
   return materials.get(key) ?? KeyObject.from(key);
 }
 
-export function subtleOf(host: Host, pool: ThreadPool): Exports {
+export function createSubtle(host: Host, pool: ThreadPool): Exports {
   const cipher = (usage: Usage, algorithm: unknown, key: Key, data: unknown): Promise<ArrayBuffer> =>
     pool.run(() => {
-      const [parameters, bytes] = [parseFor(usage, algorithm, key), bytesOf(data)];
+      const [parameters, bytes] = [parseAndCheckUsage(usage, algorithm, key), toBuffer(data)];
       const encrypts = usage === 'encrypt' || usage === 'wrapKey';
-      return operate(() =>
+      return runOperation(() =>
         parameters.name === 'RSA-OAEP'
           ? oaep(host, encrypts, parameters, key, bytes)
           : aes(encrypts, parameters, key, bytes),
@@ -78,41 +81,41 @@ export function subtleOf(host: Host, pool: ThreadPool): Exports {
   const derive = (usage: Usage, algorithm: unknown, key: Key, length: number | null): Promise<ArrayBuffer> =>
     pool.run(
       () => {
-        const parameters = parseFor(usage, algorithm, key);
-        return operate(() => deriveBits(parameters, key, length));
+        const parameters = parseAndCheckUsage(usage, algorithm, key);
+        return runOperation(() => deriveBits(parameters, key, length));
       },
       key?.algorithm?.name === 'PBKDF2' ? 'passwordHash' : 'brief',
     );
   return {
-    ...REFUSALS,
+    ...UNSUPPORTED_METHODS,
     importKey,
     exportKey,
-    digest: (algorithm: unknown, data: unknown) => pool.run(() => copyOf(digest(hashOf(algorithm), bytesOf(data)))),
+    digest: (algorithm: unknown, data: unknown) => pool.run(() => toArrayBuffer(digest(parseHash(algorithm), toBuffer(data)))),
     sign: (algorithm: unknown, key: Key, data: unknown) =>
       pool.run(() => {
-        const [parameters, bytes] = [parseFor('sign', algorithm, key), bytesOf(data)];
-        const [hash, options] = schemeOf(parameters, key);
-        return operate(() => (parameters.name === 'HMAC' ? hmac(key, bytes) : sign(host, hash, bytes, options)));
+        const [parameters, bytes] = [parseAndCheckUsage('sign', algorithm, key), toBuffer(data)];
+        const [hash, options] = getSignatureScheme(parameters, key);
+        return runOperation(() => (parameters.name === 'HMAC' ? hmac(key, bytes) : sign(host, hash, bytes, options)));
       }),
     verify: (algorithm: unknown, key: Key, signature: unknown, data: unknown) =>
       pool.run(() => {
-        const parameters = parseFor('verify', algorithm, key);
-        if (parameters.name === 'HMAC') return hmac(key, bytesOf(data)).equals(bytesOf(signature));
-        const [hash, options] = schemeOf(parameters, key);
+        const parameters = parseAndCheckUsage('verify', algorithm, key);
+        if (parameters.name === 'HMAC') return hmac(key, toBuffer(data)).equals(toBuffer(signature));
+        const [hash, options] = getSignatureScheme(parameters, key);
         const isEcdsa = parameters.name === 'ECDSA';
         // Node throws for an ECDSA signature of the wrong size, where the standard says false.
         if (
           isEcdsa &&
-          bytesOf(signature).length !== 2 * Math.ceil(Number(Object(key.algorithm).namedCurve.slice(2)) / 8)
+          toBuffer(signature).length !== 2 * Math.ceil(Number(Object(key.algorithm).namedCurve.slice(2)) / 8)
         )
           return false;
-        return crypto.verify(hash, bytesOf(data), options, bytesOf(signature));
+        return crypto.verify(hash, toBuffer(data), options, toBuffer(signature));
       }),
     encrypt: (algorithm: unknown, key: Key, data: unknown) => cipher('encrypt', algorithm, key, data),
     decrypt: (algorithm: unknown, key: Key, data: unknown) => cipher('decrypt', algorithm, key, data),
     deriveBits: (algorithm: unknown, key: Key, length = null) => derive('deriveBits', algorithm, key, length),
     deriveKey: async (algorithm: unknown, key: Key, derived: unknown, ...rest: unknown[]) =>
-      importKey('raw', await derive('deriveKey', algorithm, key, secretBitsOf(parse(derived))), derived, ...rest),
+      importKey('raw', await derive('deriveKey', algorithm, key, getSecretBits(parse(derived))), derived, ...rest),
     generateKey: async (algorithm: unknown, extractable: boolean, usages: Iterable<Usage>) =>
       importGenerated(await pool.run(() => generateKey(host, parse(algorithm))), algorithm, extractable, [...usages]),
     wrapKey: async (format: string, key: Key, wrappingKey: Key, algorithm: unknown) => {
@@ -129,14 +132,17 @@ export function subtleOf(host: Host, pool: ThreadPool): Exports {
   };
 }
 
-/** Returns a secret key, or a pair between whose keys the usages are divided. */
+/**
+ * Imports a generated key. Returns a secret key, or a key pair with the usages split between its public and private
+ * key.
+ */
 async function importGenerated(
   key: Buffer | KeyObject,
   algorithm: unknown,
   extractable: boolean,
-  all: readonly Usage[],
+  usages: readonly Usage[],
 ): Promise<object> {
-  if (!(key instanceof KeyObject)) return importKey('raw', key, algorithm, extractable, all);
+  if (!(key instanceof KeyObject)) return importKey('raw', key, algorithm, extractable, usages);
   const spki = crypto.createPublicKey(key).export({ format: 'der', type: 'spki' });
   const pkcs8 = key.export({ format: 'der', type: 'pkcs8' });
   return {
@@ -145,91 +151,91 @@ async function importGenerated(
       spki,
       algorithm,
       true,
-      all.filter((usage) => PUBLIC_USAGES.includes(usage)),
+      usages.filter((usage) => PUBLIC_USAGES.includes(usage)),
     ),
     privateKey: await importKey(
       'pkcs8',
       pkcs8,
       algorithm,
       extractable,
-      all.filter((usage) => !PUBLIC_USAGES.includes(usage)),
+      usages.filter((usage) => !PUBLIC_USAGES.includes(usage)),
     ),
   };
 }
 
 function parse(algorithm: unknown): Parameters {
   const given = typeof algorithm === 'string' ? { name: algorithm } : Object(algorithm);
-  return { ...given, name: String(given.name).toUpperCase(), hash: given.hash && hashOf(given.hash) };
+  return { ...given, name: String(given.name).toUpperCase(), hash: given.hash && parseHash(given.hash) };
 }
 
 /** Parses an algorithm, and checks that the key may be used with it. */
-function parseFor(usage: Usage, algorithm: unknown, key: Key): Parameters {
-  if (!types.isCryptoKey(key)) throw wrongType('key', 'an instance of CryptoKey', key);
+function parseAndCheckUsage(usage: Usage, algorithm: unknown, key: Key): Parameters {
+  if (!types.isCryptoKey(key)) throw invalidTypeError('key', 'an instance of CryptoKey', key);
   const parameters = parse(algorithm);
   if (parameters.name === key.algorithm.name.toUpperCase() && key.usages.includes(usage)) return parameters;
   throw new DOMException(`Unable to use this key to ${usage}`, 'InvalidAccessError');
 }
 
-function hashOf(algorithm: unknown): string {
+function parseHash(algorithm: unknown): string {
   const name = String(Object(algorithm).name ?? algorithm).toLowerCase();
   if (/^sha-(?:1|256|384|512)$/.test(name)) return name.replace('-', '');
   if (/^sha3-(?:256|384|512)$/.test(name)) return name;
   throw new DOMException('Unrecognized algorithm name', 'NotSupportedError');
 }
 
-function bytesOf(data: unknown): Buffer {
+function toBuffer(data: unknown): Buffer {
   if (ArrayBuffer.isView(data)) return Buffer.from(data.buffer, data.byteOffset, data.byteLength);
   if (types.isArrayBuffer(data)) return Buffer.from(data);
-  throw wrongType('data', 'an instance of ArrayBuffer, Buffer, TypedArray, or DataView', data);
+  throw invalidTypeError('data', 'an instance of ArrayBuffer, Buffer, TypedArray, or DataView', data);
 }
 
-function copyOf(bytes: Uint8Array): ArrayBuffer {
+function toArrayBuffer(bytes: Uint8Array): ArrayBuffer {
   return new Uint8Array(bytes).buffer;
 }
 
 /** Reports a failure of OpenSSL as the standard's `OperationError`. */
-function operate(compute: () => Uint8Array): ArrayBuffer {
+function runOperation(compute: () => Uint8Array): ArrayBuffer {
   try {
-    return copyOf(compute());
+    return toArrayBuffer(compute());
   } catch (cause) {
     if (cause instanceof NotSimulated || Object(cause).code === 'ERR_INVALID_ARG_TYPE') throw cause;
     throw new DOMException('The operation failed for an operation-specific reason', { name: 'OperationError', cause });
   }
 }
 
-function unsupported(name: string): Error {
+function unsupportedAlgorithmError(name: string): Error {
   return new NotSimulated(`This use of the algorithm ${name} in crypto.subtle`, 'Node runs it on real threads');
 }
 
 function hmac(key: Key, data: Uint8Array): Buffer {
-  return crypto.createHmac(parse(key.algorithm).hash, keyObjectOf(key)).update(data).digest();
+  return crypto.createHmac(parse(key.algorithm).hash, toKeyObject(key)).update(data).digest();
 }
 
 /** Returns the hash and the key options with which `node:crypto` signs and verifies. */
-function schemeOf(parameters: Parameters, cryptoKey: Key): [string | null, crypto.SignKeyObjectInput] {
+function getSignatureScheme(parameters: Parameters, cryptoKey: Key): [string | null, crypto.SignKeyObjectInput] {
   const { name, hash, saltLength } = parameters;
-  const key = keyObjectOf(cryptoKey);
+  const key = toKeyObject(cryptoKey);
   const keyHash = parse(cryptoKey.algorithm).hash;
   if (name === 'ECDSA') return [hash, { key, dsaEncoding: 'ieee-p1363' }];
   if (name === 'RSA-PSS') return [keyHash, { key, padding: RSA_PKCS1_PSS_PADDING, saltLength }];
   if (name === 'RSASSA-PKCS1-V1_5' || name === 'HMAC') return [keyHash, { key }];
   if (name === 'ED25519' || (name === 'ED448' && !('context' in parameters))) return [null, { key }];
-  throw unsupported(name);
+  throw unsupportedAlgorithmError(name);
 }
 
-function oaep(host: Host, encrypts: boolean, { label = NOTHING }: Parameters, key: Key, data: Buffer): Buffer {
-  const options = { key: keyObjectOf(key), oaepHash: parse(key.algorithm).hash, oaepLabel: bytesOf(label) };
+function oaep(host: Host, encrypts: boolean, { label = EMPTY }: Parameters, key: Key, data: Buffer): Buffer {
+  const options = { key: toKeyObject(key), oaepHash: parse(key.algorithm).hash, oaepLabel: toBuffer(label) };
   return encrypts ? publicEncrypt(host, options, data) : crypto.privateDecrypt(options, data);
 }
 
 function aes(encrypts: boolean, parameters: Parameters, key: Key, data: Buffer): Buffer {
-  const { name, iv, additionalData = NOTHING, tagLength = 128 } = parameters;
+  const { name, iv, additionalData = EMPTY, tagLength = 128 } = parameters;
   const bits = Object(key.algorithm).length;
   const create = (cipher: string, start: unknown, options?: object) =>
     Reflect.apply(encrypts ? crypto.createCipheriv : crypto.createDecipheriv, null, [
       cipher,
-      keyObjectOf(key),
-      bytesOf(start),
+      toKeyObject(key),
+      toBuffer(start),
       options,
     ]) as crypto.CipherGCM & crypto.DecipherGCM;
   const finish = (cipher: crypto.CipherGCM, input: Buffer): Buffer =>
@@ -237,49 +243,49 @@ function aes(encrypts: boolean, parameters: Parameters, key: Key, data: Buffer):
   if (name === 'AES-CBC') return finish(create(`aes-${bits}-cbc`, iv), data);
   if (name === 'AES-KW') return finish(create(`id-aes${bits}-wrap`, KEY_WRAP_IV), data);
   if (name === 'AES-CTR') {
-    // Only the last `length` bits count. OpenSSL would carry into the others.
-    const [counter, period] = [toBigInt(bytesOf(parameters.counter)), 2n ** BigInt(parameters.length ?? 0)];
+    // Only the last `length` bits of the counter increment. OpenSSL would carry into the higher bits.
+    const [counter, period] = [toBigInt(toBuffer(parameters.counter)), 2n ** BigInt(parameters.length ?? 0)];
     if (period === 1n || BigInt(data.length) > 16n * period) throw new RangeError('The counter would repeat.');
     const wrapsAt = Math.min(data.length, 16 * Number(period - (counter % period)));
     const head = finish(create(`aes-${bits}-ctr`, parameters.counter), data.subarray(0, wrapsAt));
     const wrapped = create(`aes-${bits}-ctr`, toBytes(counter - (counter % period), 16));
     return Buffer.concat([head, finish(wrapped, data.subarray(wrapsAt))]);
   }
-  if (name !== 'AES-GCM') throw unsupported(name);
+  if (name !== 'AES-GCM') throw unsupportedAlgorithmError(name);
   const authTagLength = tagLength / 8;
-  const gcm = create(`aes-${bits}-gcm`, iv, { authTagLength }).setAAD(bytesOf(additionalData));
+  const gcm = create(`aes-${bits}-gcm`, iv, { authTagLength }).setAAD(toBuffer(additionalData));
   if (encrypts) return Buffer.concat([finish(gcm, data), gcm.getAuthTag()]);
   return finish(gcm.setAuthTag(data.subarray(-authTagLength)), data.subarray(0, -authTagLength));
 }
 
 function deriveBits(parameters: Parameters, cryptoKey: Key, bits: number | null): Uint8Array {
   const { name, hash, salt, info, iterations = 0 } = parameters;
-  const key = keyObjectOf(cryptoKey);
+  const key = toKeyObject(cryptoKey);
   if (name === 'PBKDF2' || name === 'HKDF') {
     if (bits === null || bits % 8 !== 0) throw new RangeError('The length must be a multiple of 8.');
-    if (bits === 0) return NOTHING;
-    if (name === 'PBKDF2') return crypto.pbkdf2Sync(key.export(), bytesOf(salt), iterations, bits / 8, hash);
-    return Buffer.from(crypto.hkdfSync(hash, key, bytesOf(salt), bytesOf(info), bits / 8));
+    if (bits === 0) return EMPTY;
+    if (name === 'PBKDF2') return crypto.pbkdf2Sync(key.export(), toBuffer(salt), iterations, bits / 8, hash);
+    return Buffer.from(crypto.hkdfSync(hash, key, toBuffer(salt), toBuffer(info), bits / 8));
   }
-  if (!['ECDH', 'X25519', 'X448'].includes(name)) throw unsupported(name);
-  const secret = crypto.diffieHellman({ privateKey: key, publicKey: keyObjectOf(parameters.public as Key) });
+  if (!['ECDH', 'X25519', 'X448'].includes(name)) throw unsupportedAlgorithmError(name);
+  const secret = crypto.diffieHellman({ privateKey: key, publicKey: toKeyObject(parameters.public as Key) });
   if (bits === null) return secret;
   if (bits > 8 * secret.length) throw new RangeError('The shared secret is too short.');
   return secret.subarray(0, Math.ceil(bits / 8)).map((byte, at) => byte & (0xff00 >> Math.min(8, bits - 8 * at)));
 }
 
 /** Returns the size of a secret key, or null if the algorithm has none. HMAC defaults to the hash's block size. */
-function secretBitsOf({ name, hash, length }: Parameters): number | null {
+function getSecretBits({ name, hash, length }: Parameters): number | null {
   return length ?? (name === 'HMAC' ? (/^sha(?:384|512)$/.test(hash) ? 1_024 : 512) : null);
 }
 
 function generateKey(host: Host, parameters: Parameters): Buffer | KeyObject {
-  const { name, publicExponent = NOTHING } = parameters;
+  const { name, publicExponent = EMPTY } = parameters;
   if (name === 'HMAC' || name.startsWith('AES-')) {
-    const bits = secretBitsOf(parameters) ?? 0;
+    const bits = getSecretBits(parameters) ?? 0;
     if (name === 'HMAC' || [128, 192, 256].includes(bits)) return randomBuffer(host, Math.ceil(bits / 8));
     throw new DOMException('AES key length must be 128, 192, or 256 bits', 'OperationError');
   }
   const type = name.startsWith('RSA') ? 'rsa' : name.startsWith('ECD') ? 'ec' : name.toLowerCase();
-  return generatePrivateKey(host, type, { ...parameters, publicExponent: Number(toBigInt(bytesOf(publicExponent))) });
+  return generatePrivateKey(host, type, { ...parameters, publicExponent: Number(toBigInt(toBuffer(publicExponent))) });
 }

@@ -5,8 +5,8 @@ import { createInterface, type Interface } from 'node:readline';
 import { Readable } from 'node:stream';
 import type { Context } from '../network/context.ts';
 import { type Exports, withStubs } from '../not-simulated.ts';
-import { checkSignal, optionsOf } from './arguments.ts';
-import { BY_PATH } from './calls.ts';
+import { checkSignal, parseOptions } from './arguments.ts';
+import { PATH_CALLS } from './calls.ts';
 import type { Files } from './files.ts';
 import { watchEvents } from './watch.ts';
 
@@ -14,8 +14,8 @@ const BUFFER_BYTES = 16_384;
 
 type Callback = (error: unknown, ...results: unknown[]) => void;
 
-export function promisesOf(context: Context, files: Files): Exports {
-  const calls = Object.keys(BY_PATH).map((name) => [name, async (...args: unknown[]) => files.later(name, args)]);
+export function createFsPromises(context: Context, files: Files): Exports {
+  const calls = Object.keys(PATH_CALLS).map((name) => [name, async (...args: unknown[]) => files.later(name, args)]);
   return withStubs('node:fs/promises', {
     ...Object.fromEntries(calls),
     constants,
@@ -33,29 +33,29 @@ export function promisesOf(context: Context, files: Files): Exports {
 
 /** Writes a string or bytes, or each chunk of a stream or iterable. */
 async function writeAll(files: Files, name: string, file: unknown, data: unknown, given: unknown): Promise<void> {
-  const target = file instanceof FileHandle ? openDescriptorOf(file, name) : file;
+  const target = file instanceof FileHandle ? getOpenDescriptor(file, name) : file;
   const isStream =
     typeof data === 'object' &&
     !ArrayBuffer.isView(data) &&
     (Symbol.asyncIterator in Object(data) || Symbol.iterator in Object(data));
   if (!isStream) return void (await files.later(name, [target, data, given]));
-  const options = optionsOf(given);
+  const options = parseOptions(given);
   const { flag = name === 'writeFile' ? 'w' : 'a', mode, flush } = options;
-  const did = files.host.here();
+  const reportAction = files.host.here();
   checkSignal(options);
-  const fd = file instanceof FileHandle ? target : await files.later('open', [target, flag, mode], did);
+  const fd = file instanceof FileHandle ? target : await files.later('open', [target, flag, mode], reportAction);
   try {
     checkSignal(options);
     for await (const chunk of data as AsyncIterable<unknown>) {
-      await files.later('writeFile', [fd, chunk, { ...options, flush: false }], did);
+      await files.later('writeFile', [fd, chunk, { ...options, flush: false }], reportAction);
     }
-    if (flush) await files.later('fsync', [fd], did);
+    if (flush) await files.later('fsync', [fd], reportAction);
   } finally {
     if (fd !== target) files.now('close', fd);
   }
 }
 
-function openDescriptorOf({ fd }: FileHandle, syscall: string): number {
+function getOpenDescriptor({ fd }: FileHandle, syscall: string): number {
   if (fd < 0) throw Object.assign(new Error('file closed'), { code: 'EBADF', syscall });
   return fd;
 }
@@ -64,7 +64,7 @@ function openDescriptorOf({ fd }: FileHandle, syscall: string): number {
 export class FileHandle extends EventEmitter {
   fd: number;
   readonly #files: Files;
-  readonly #running = new Set<Promise<unknown>>();
+  readonly #inFlight = new Set<Promise<unknown>>();
   #closed: Promise<unknown> | null = null;
 
   constructor(files: Files, fd: number) {
@@ -73,7 +73,7 @@ export class FileHandle extends EventEmitter {
     this.fd = fd;
   }
 
-  // Programs may pass these functions on without their object.
+  // These are arrow functions, because programs may call them unbound.
   readFile = (options?: unknown) => this.#call('readFile', options);
   writeFile = (data: unknown, options?: unknown) =>
     this.#track(writeAll(this.#files, 'writeFile', this, data, options));
@@ -86,12 +86,12 @@ export class FileHandle extends EventEmitter {
   chown = (uid: unknown, gid: unknown) => this.#call('fchown', uid, gid);
   utimes = (atime: unknown, mtime: unknown) => this.#call('futimes', atime, mtime);
 
-  /** Closes the file when the calls that have begun are done. */
+  /** Closes the file after its in-flight calls have finished. */
   close = async (): Promise<void> => {
     if (this.#closed === null) {
       const { fd } = this;
       this.fd = -1;
-      this.#closed = Promise.allSettled(this.#running).then(() => this.#files.later('close', [fd]));
+      this.#closed = Promise.allSettled(this.#inFlight).then(() => this.#files.later('close', [fd]));
       this.emit('close');
     }
     await this.#closed;
@@ -99,19 +99,19 @@ export class FileHandle extends EventEmitter {
 
   async read(...args: unknown[]) {
     const [buffer, ...range] = withBuffer(args);
-    return bare({ bytesRead: await this.#call('read', buffer, ...range), buffer });
+    return withoutPrototype({ bytesRead: await this.#call('read', buffer, ...range), buffer });
   }
 
   async readv(buffers: unknown, position?: unknown) {
-    return bare({ bytesRead: await this.#call('readv', buffers, position), buffers });
+    return withoutPrototype({ bytesRead: await this.#call('readv', buffers, position), buffers });
   }
 
   async write(buffer: unknown, ...range: unknown[]) {
-    return bare({ bytesWritten: await this.#call('write', buffer, ...range), buffer });
+    return withoutPrototype({ bytesWritten: await this.#call('write', buffer, ...range), buffer });
   }
 
   async writev(buffers: unknown, position?: unknown) {
-    return bare({ bytesWritten: await this.#call('writev', buffers, position), buffers });
+    return withoutPrototype({ bytesWritten: await this.#call('writev', buffers, position), buffers });
   }
 
   createReadStream(options?: unknown): ReadStream {
@@ -135,7 +135,7 @@ export class FileHandle extends EventEmitter {
   }
 
   #stream<T extends ReadStream | WriteStream>(Kind: { readonly prototype: T }, options: unknown): T {
-    // Programs may replace the methods of a handle, so the stream calls those.
+    // Programs may patch a handle's methods, so the stream must go through them.
     const transfer =
       (name: 'read' | 'write' | 'writev' | 'sync') =>
       (_fd: number, ...args: unknown[]): void => {
@@ -151,26 +151,28 @@ export class FileHandle extends EventEmitter {
       write: transfer('write'),
       writev: transfer('writev'),
     };
-    const stream: T = Reflect.construct(Kind as never, [undefined, { ...optionsOf(options), fd: this.fd, fs }]);
+    const stream: T = Reflect.construct(Kind as never, [undefined, { ...parseOptions(options), fd: this.fd, fs }]);
     this.once('close', () => stream.close());
     return stream;
   }
 
   async #call(name: string, ...args: unknown[]): Promise<unknown> {
-    return this.#track(this.#files.later(name, [openDescriptorOf(this, name), ...args]));
+    return this.#track(this.#files.later(name, [getOpenDescriptor(this, name), ...args]));
   }
 
   async #track<T>(call: Promise<T>): Promise<T> {
-    this.#running.add(call);
+    this.#inFlight.add(call);
     try {
       return await call;
     } finally {
-      this.#running.delete(call);
+      this.#inFlight.delete(call);
     }
   }
 }
 
-/** Returns the arguments of `read` with a buffer first. Programs may name it in the options, or leave it out. */
+/**
+ * Normalizes the arguments of `read` so that the buffer comes first. Programs may pass it in the options, or omit it.
+ */
 export function withBuffer(args: readonly unknown[]): readonly unknown[] {
   const [first] = args;
   if (args.length > 1 || ArrayBuffer.isView(first) || (typeof first !== 'object' && first !== undefined)) return args;
@@ -179,6 +181,6 @@ export function withBuffer(args: readonly unknown[]): readonly unknown[] {
 }
 
 /** Node's results have no prototype. */
-function bare<T extends object>(result: T): T {
+function withoutPrototype<T extends object>(result: T): T {
   return Object.assign(Object.create(null), result);
 }

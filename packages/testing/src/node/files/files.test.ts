@@ -1,11 +1,13 @@
-/** What only the simulator can show of files: crashes, faults, and a real disk that stays as it is. */
+/**
+ * Tests of behaviour that cannot be compared with real Node: crashes, disk faults, and isolation from the real disk.
+ */
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type Fault, scenario } from '@polder/core/simulation';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { describe, expect, it } from 'vitest';
 import { play } from '../../runner/run.ts';
-import { linesOf } from '../lines.test-support.ts';
+import { runProgram } from '../lines.test-support.ts';
 import { program } from '../program.ts';
 
 const SEEDS = 60;
@@ -17,8 +19,11 @@ await writeFile(join(folder, 'config'), 'own');
 const POWER_CUT: Fault = { type: 'crash', member: 1, power: true };
 const KILL: Fault = { ...POWER_CUT, power: false };
 
-/** Returns all that is printed over many seeds: `before` runs until the fault, and `after` in the next incarnation. */
-async function outcomes(before: string, after: string, fault: Fault = POWER_CUT): Promise<string[]> {
+/**
+ * Returns the distinct outputs over many seeds. `before` runs before the fault, and `after` is printed after the
+ * restart.
+ */
+async function collectOutcomes(before: string, after: string, fault: Fault = POWER_CUT): Promise<string[]> {
   await writeFile(
     join(folder, 'program.mjs'),
     `import fs from 'node:fs';
@@ -28,22 +33,22 @@ async function outcomes(before: string, after: string, fault: Fault = POWER_CUT)
      if (process.env.LIFE === '1') { ${before} } else console.log(${after});`,
   );
   const seen = new Set<string>();
-  let life = 0;
+  let incarnation = 0;
   const replicas = await program(join(folder, 'program.mjs'), {
     members: 1,
     operation: () => null,
-    env: () => ({ LIFE: String(++life) }),
+    env: () => ({ LIFE: String(++incarnation) }),
     print: (line) => void seen.add(line.replace(/^.*? member 1: /, '')),
   });
-  const cut = scenario({ replicas });
+  const crashScenario = scenario({ replicas });
   const script = [
     { atUs: 100_000, do: 'fault', fault },
     { atUs: 110_000, do: 'fault', fault: { type: 'restart', member: 1 } },
   ] as const;
   const trace = { polder: 'trace', version: 2, scenario: '', members: 1, troubleUs: 200_000, script } as const;
   for (let seed = 1; seed <= SEEDS; seed++) {
-    life = 0;
-    const report = await play(cut, seed, { trace: { ...trace, seed, frames: [], violation: null, hashes: [] } });
+    incarnation = 0;
+    const report = await play(crashScenario, seed, { trace: { ...trace, seed, frames: [], violation: null, hashes: [] } });
     expect(report.violation, `seed ${seed}`).toBeNull();
   }
   return [...seen].sort();
@@ -60,11 +65,11 @@ describe('a power loss', () => {
     [`fs.writeSync(fs.openSync('a', fs.constants.O_WRONLY | fs.constants.O_DSYNC), '+', 3)`],
     [`fs.createWriteStream('a', { flags: 'a', flush: true }).end('+')`],
   ])('keeps what is written by %s', async (write) => {
-    expect(await outcomes(DURABLE + write, `text('a')`)).toEqual(['old+']);
+    expect(await collectOutcomes(DURABLE + write, `text('a')`)).toEqual(['old+']);
   });
 
-  it('may leave a file that was replaced in place old, empty or new', async () => {
-    const seen = await outcomes(`${DURABLE} fs.writeFileSync('a', 'new');`, `'<' + text('a') + '>'`);
+  it('may leave an overwritten file with its old content, no content or its new content', async () => {
+    const seen = await collectOutcomes(`${DURABLE} fs.writeFileSync('a', 'new');`, `'<' + text('a') + '>'`);
     expect(seen).toEqual(expect.arrayContaining(['<old>', '<>', '<new>']));
   });
 
@@ -75,62 +80,62 @@ describe('a power loss', () => {
       const fd = fs.openSync('a', 'r+');
       fs.writeSync(fd, 'n'.repeat(512), 0);
       fs.writeSync(fd, 'n'.repeat(512), 512);`;
-    const seen = await outcomes(before, `text('a').replace(/(.)\\1{511}/g, '$1')`);
+    const seen = await collectOutcomes(before, `text('a').replace(/(.)\\1{511}/g, '$1')`);
     expect(seen).toEqual(['nno', 'noo', 'ono', 'ooo']);
   });
 
-  it('leaves a renamed directory whole, under one of its names', async () => {
+  it('leaves a renamed directory intact, under its old or its new name', async () => {
     const before = `
       fs.mkdirSync('d');
       for (const name of ['d/a', 'd/b']) fs.writeFileSync(name, '');
       sync('d');
       fs.renameSync('d', 'e');`;
     const after = `fs.readdirSync('.', { recursive: true }).filter((name) => /^[de]/.test(name)).join()`;
-    expect(await outcomes(before, after)).toEqual(['d,d/a,d/b', 'e,e/a,e/b']);
+    expect(await collectOutcomes(before, after)).toEqual(['d,d/a,d/b', 'e,e/a,e/b']);
   });
 
-  it('leaves an own file that was replaced by a rename old or new', async () => {
+  it('leaves a program file that a rename replaced with either its old or its new content', async () => {
     const before = `fs.writeFileSync('next', 'new', { flush: true }); fs.renameSync('next', 'config');`;
-    expect(await outcomes(before, `text('config')`)).toEqual(['new', 'own']);
+    expect(await collectOutcomes(before, `text('config')`)).toEqual(['new', 'own']);
   });
 
   it('leaves no file without its directory', async () => {
     const before = `fs.mkdirSync('d'); fs.writeFileSync('d/a', '');`;
-    const seen = await outcomes(before, `fs.existsSync('d'), fs.existsSync('d/a')`);
+    const seen = await collectOutcomes(before, `fs.existsSync('d'), fs.existsSync('d/a')`);
     expect(seen).toEqual(['false false', 'true false', 'true true']);
   });
 });
 
 it('keeps all that was written if only the process dies', async () => {
-  expect(await outcomes(`fs.writeFileSync('a', 'new');`, `text('a')`, KILL)).toEqual(['new']);
+  expect(await collectOutcomes(`fs.writeFileSync('a', 'new');`, `text('a')`, KILL)).toEqual(['new']);
 });
 
-it('lets writes of a file that nobody orders mix, as in Node', async () => {
+it('lets concurrent writes to one file interleave, as in Node', async () => {
   const before = `await Promise.all([fsp.writeFile('a', 'long'), fsp.writeFile('a', 'S')]);`;
-  expect(await outcomes(before, `text('a')`, KILL)).toEqual(['S', 'Song', 'long']);
+  expect(await collectOutcomes(before, `text('a')`, KILL)).toEqual(['S', 'Song', 'long']);
 });
 
-describe('the own files of a program', () => {
-  it('can be read, and nothing else of the real disk', async () => {
+describe('the files that ship with a program', () => {
+  it('are readable, unlike the rest of the real disk', async () => {
     const after = `text('config'), text(import.meta.dirname + '/views/page'), fs.readdirSync('.').join(), text('/etc/passwd')`;
-    expect(await outcomes('', after)).toEqual(['own own page config,program.mjs,views missing']);
+    expect(await collectOutcomes('', after)).toEqual(['own own page config,program.mjs,views missing']);
   });
 
-  it('change only for the member', async () => {
+  it('are modified only on the simulated disk, not on the real one', async () => {
     const before = `
       fs.appendFileSync('config', '+');
       fs.renameSync('views', 'pages');
       fs.mkdirSync('views');
       fs.rmSync('program.mjs');`;
     const after = `text('config'), fs.readdirSync('.', { recursive: true }).join()`;
-    expect(await outcomes(before, after, KILL)).toEqual(['own+ config,pages,views,pages/page']);
+    expect(await collectOutcomes(before, after, KILL)).toEqual(['own+ config,pages,views,pages/page']);
     expect(await readdir(folder, { recursive: true })).toEqual(['config', 'program.mjs', 'views', 'views/page']);
     expect(await readFile(join(folder, 'config'), 'utf8')).toBe('own');
   });
 });
 
-it('provides directories where a machine could have a volume, but not in the working directory', async () => {
-  const { lines } = await linesOf(`
+it('creates missing directories where a volume could be mounted, but not in the working directory', async () => {
+  const { lines } = await runProgram(`
     import { readdir, writeFile } from 'node:fs/promises';
     await writeFile('/var/lib/service/state', '');
     console.log(await readdir('/var/lib'), await writeFile('data/state', '').catch((error) => error.code));
@@ -138,14 +143,14 @@ it('provides directories where a machine could have a volume, but not in the wor
   expect(lines).toEqual(["1: [ 'service' ] ENOENT"]);
 });
 
-it('reports a full disk, on which bytes can still be replaced', async () => {
+it('a full disk rejects appends, but allows overwrites', async () => {
   const before = `
     fs.writeFileSync('a', 'old');
     setTimeout(() => {
       fs.writeFileSync('a', 'n', { flag: 'r+' });
       fs.appendFile('a', '+', (error) => console.log(error.message, text('a')));
     }, 150);`;
-  const seen = await outcomes(before, '', { type: 'diskFull', member: 1, full: true });
+  const seen = await collectOutcomes(before, '', { type: 'diskFull', member: 1, full: true });
   expect(seen).toEqual(['ENOSPC: no space left on device, write nld']);
 });
 
@@ -153,7 +158,7 @@ it.each([
   [`fs.symlinkSync('a', 'b')`, 'node:fs.symlinkSync'],
   [`fs.copyFileSync('a', 'b', fs.constants.COPYFILE_FICLONE_FORCE)`, 'COPYFILE_FICLONE_FORCE'],
   [`fs.writeSync(fs.openSync('a', 'w'), 'x', 2 ** 40)`, 'A file of more than 1 GiB'],
-])('rejects %s by name', async (call, name) => {
-  const { report } = await linesOf(`import fs from 'node:fs'; ${call};`);
+])('rejects %s and names the unsupported feature', async (call, name) => {
+  const { report } = await runProgram(`import fs from 'node:fs'; ${call};`);
   expect(report.violation?.sentence).toContain(`${name} is not simulated`);
 });

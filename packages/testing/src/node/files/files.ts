@@ -4,19 +4,19 @@ import { CALLS, type Call, type Steps } from './calls.ts';
 import { Kernel } from './kernel.ts';
 import type { OwnFiles } from './own-files.ts';
 
-/** An operation that takes the disk's time and changes nothing. */
+/** A no-op disk operation, used only to wait for the disk's latency. */
 const PAUSE: DiskOperation = { type: 'size', file: '' };
 
 /** Performs the calls of `node:fs` for one process: synchronously, or step by step with the disk's latency. */
 export class Files {
   readonly kernel: Kernel;
   readonly host: Host;
-  /** The calls that wait for their next step. */
+  /** Callbacks that resume the calls that are waiting for the disk. */
   readonly #waiting: (() => void)[] = [];
 
-  constructor(host: Host, own: OwnFiles, print: (bytes: Uint8Array) => void) {
+  constructor(host: Host, programFiles: OwnFiles, print: (bytes: Uint8Array) => void) {
     this.host = host;
-    this.kernel = new Kernel(host, own, print);
+    this.kernel = new Kernel(host, programFiles, print);
   }
 
   /** Performs a call synchronously. */
@@ -34,7 +34,7 @@ export class Files {
     return this.kernel.isWritten(path) ? (this.now('readFile', path, 'utf8') as string) : null;
   }
 
-  /** Begins a call. It throws synchronously if an argument is wrong, as Node's functions with callbacks do. */
+  /** Starts an asynchronous call. Like Node's callback API, it throws synchronously for an invalid argument. */
   later(name: string, args: readonly unknown[], did = this.host.here()): Promise<unknown> {
     const steps = (CALLS[name] as Call)(this, ...args);
     try {
@@ -52,7 +52,7 @@ export class Files {
   ): Promise<unknown> {
     let step = first;
     while (!step.done) {
-      const result = await (step.value === undefined ? this.#turn() : this.host.submit(step.value));
+      const result = await (step.value === undefined ? this.#waitForDisk() : this.host.submit(step.value));
       step = this.#next(steps, did, result);
     }
     return step.value;
@@ -64,10 +64,10 @@ export class Files {
   }
 
   /** Waits for the disk. Calls that wait at the same time resume in any order, as in Node's thread pool. */
-  #turn(): Promise<undefined> {
+  #waitForDisk(): Promise<undefined> {
     void this.host.submit(PAUSE).then(() => {
       const at = this.#waiting.length === 1 ? 0 : this.host.draw(this.#waiting.length);
-      for (const goOn of this.#waiting.splice(at, 1)) goOn();
+      for (const resume of this.#waiting.splice(at, 1)) resume();
     });
     return new Promise((resolve) => this.#waiting.push(() => resolve(undefined)));
   }

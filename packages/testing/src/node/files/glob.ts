@@ -1,21 +1,21 @@
 import type { Dirent } from 'node:fs';
 import { posix } from 'node:path';
-import { wrongType } from '../errors.ts';
-import { optionsOf, pathOf } from './arguments.ts';
+import { invalidTypeError } from '../errors.ts';
+import { parseOptions, parsePath } from './arguments.ts';
 import type { Kernel } from './kernel.ts';
-import { direntOf } from './stats.ts';
+import { createDirent } from './stats.ts';
 
-/** Returns what `fs.globSync` does, in sorted order. Node's own matcher decides about each segment of a pattern. */
+/** Implements `fs.globSync`, with sorted results. Each pattern segment is matched by Node's own matcher. */
 export function expandGlob(kernel: Kernel, given: unknown, settings: unknown): (string | Dirent)[] {
-  const { cwd = '.', exclude, withFileTypes } = optionsOf(settings);
-  const root = kernel.resolve(pathOf(cwd, 'options.cwd'));
+  const { cwd = '.', exclude, withFileTypes } = parseOptions(settings);
+  const root = kernel.resolve(parsePath(cwd, 'options.cwd'));
   const resolve = (path: string): string => posix.resolve(root, path);
   const isDirectory = (path: string): boolean => kernel.find(resolve(path))?.isDirectory === true;
-  const resultOf = (path: string): string | Dirent =>
-    withFileTypes ? direntOf(posix.basename(resolve(path)), isDirectory(path), posix.dirname(resolve(path))) : path;
+  const toResult = (path: string): string | Dirent =>
+    withFileTypes ? createDirent(posix.basename(resolve(path)), isDirectory(path), posix.dirname(resolve(path))) : path;
   const isExcluded = (path: string): boolean =>
     typeof exclude === 'function'
-      ? exclude(resultOf(path))
+      ? exclude(toResult(path))
       : Array.isArray(exclude) && exclude.some((pattern) => posix.matchesGlob(resolve(path), resolve(pattern)));
   const found = new Set<string>();
   const visit = (path: string, segments: readonly string[]): void => {
@@ -31,10 +31,10 @@ export function expandGlob(kernel: Kernel, given: unknown, settings: unknown): (
     }
   };
   for (const pattern of [given].flat()) {
-    if (typeof pattern !== 'string') throw wrongType('patterns', 'of type string', pattern);
+    if (typeof pattern !== 'string') throw invalidTypeError('patterns', 'of type string', pattern);
     for (const each of expandBraces(pattern)) visit(each.startsWith('/') ? '/' : '.', each.split('/'));
   }
-  return [...found].sort().map(resultOf);
+  return [...found].sort().map(toResult);
 }
 
 /** Expands `{a,b}` and `{1..3}`, innermost first. */

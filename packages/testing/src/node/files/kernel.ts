@@ -30,33 +30,33 @@ export type ChangeListener = (change: 'create' | 'modify' | 'move' | 'remove', p
 /** The listeners of all processes that share a disk. */
 const listeners = new WeakMap<SimulatedDisk, Set<ChangeListener>>();
 
-interface Opened {
+interface OpenFile {
   entry: Entry;
   readonly flags: number;
   position: number;
 }
 
 /**
- * The file system calls of one process, as Linux performs them for root. Each takes effect immediately. Written bytes
- * survive a power loss after `sync` of their file, and changed names after `sync` of a directory.
+ * The file system calls of one process, as Linux performs them for root. Each call takes effect immediately. Written
+ * bytes survive a power loss once their file is synced, and directory changes once a directory is synced.
  */
 export class Kernel {
-  /** Reports the calls to the story. It must be set before each call on the program's behalf. */
+  /** Reports file operations to the tracer. It must be set before each call on the program's behalf. */
   did: ReportAction | null = null;
   umask = 0o022;
   readonly #host: Host;
   readonly #tree: Tree;
   readonly #print: (bytes: Uint8Array) => void;
-  readonly #opened = new Map<number, Opened>();
+  readonly #openFiles = new Map<number, OpenFile>();
   #cwd: string;
 
-  constructor(host: Host, own: OwnFiles, print: (bytes: Uint8Array) => void) {
+  constructor(host: Host, programFiles: OwnFiles, print: (bytes: Uint8Array) => void) {
     this.#host = host;
-    this.#tree = new Tree(host, own);
+    this.#tree = new Tree(host, programFiles);
     this.#print = print;
-    this.#cwd = own.start;
+    this.#cwd = programFiles.start;
     for (const [fd, path] of DEVICES.entries())
-      this.#opened.set(fd, { entry: device(path), flags: O_RDWR, position: 0 });
+      this.#openFiles.set(fd, { entry: createDeviceEntry(path), flags: O_RDWR, position: 0 });
   }
 
   cwd(): string {
@@ -73,10 +73,10 @@ export class Kernel {
     return posix.resolve('/', this.#cwd, path);
   }
 
-  /** Returns what the path names, or null. */
+  /** Returns the entry at this path, or null. */
   find(path: string): Entry | null {
     const absolute = this.resolve(path);
-    if (DEVICES.includes(absolute)) return device(absolute);
+    if (DEVICES.includes(absolute)) return createDeviceEntry(absolute);
     const entry = path === '' ? null : this.#tree.find(absolute);
     return entry?.isDirectory === false && path.endsWith('/') ? null : entry;
   }
@@ -86,43 +86,43 @@ export class Kernel {
     return this.#host.disk().find(this.#tree.nameOf(path)) !== undefined;
   }
 
-  /** Returns what the path names, or throws what this system call would. */
+  /** Returns the entry at this path, or throws the error of the given system call. */
   existing(path: string, syscall: string, dest?: string): Entry {
     const entry = this.find(path);
-    if (entry === null) throw fileError(this.#whyMissing(path), syscall, path, dest);
+    if (entry === null) throw fileError(this.#getLookupError(path), syscall, path, dest);
     return entry;
   }
 
   open(path: string, flags: number, mode = 0o666): number {
     const writes = (flags & (O_WRONLY | O_RDWR)) !== 0;
     let entry = this.find(path);
-    const problem = entry === null ? this.#whyNotCreated(path, flags) : whyNotOpened(entry, flags, writes);
+    const problem = entry === null ? this.#getCreateError(path, flags) : getOpenError(entry, flags, writes);
     if (problem !== null) {
-      this.#tell(writes ? 'write' : 'read', this.resolve(path), { error: problem });
+      this.#report(writes ? 'write' : 'read', this.resolve(path), { error: problem });
       throw fileError(problem, 'open', path);
     }
     entry ??= this.#create(path, false, mode);
     let fd = 0;
-    while (this.#opened.has(fd)) fd++;
+    while (this.#openFiles.has(fd)) fd++;
     if (!isDevice(entry) && (flags & O_TRUNC) !== 0 && this.#tree.sizeOf(entry) > 0) this.#truncate(entry, 0);
-    if (writes && !isDevice(entry)) entry = this.#stored(entry);
-    this.#opened.set(fd, { entry, flags, position: 0 });
+    if (writes && !isDevice(entry)) entry = this.#copyUp(entry);
+    this.#openFiles.set(fd, { entry, flags, position: 0 });
     return fd;
   }
 
   close(fd: number): void {
     this.#get(fd, 'close');
-    this.#opened.delete(fd);
+    this.#openFiles.delete(fd);
   }
 
   /** Without a position, reads at the descriptor's current offset. */
   read(fd: number, length: number, position: number | null): Uint8Array {
-    const opened = this.#get(fd, 'read');
-    const { entry, flags } = opened;
+    const openFile = this.#get(fd, 'read');
+    const { entry, flags } = openFile;
     if ((flags & O_WRONLY) !== 0) throw fileError('EBADF', 'read');
     if (entry.isDirectory) throw fileError('EISDIR', 'read');
     if (isDevice(entry)) return new Uint8Array();
-    const offset = position ?? opened.position;
+    const offset = position ?? openFile.position;
     let bytes: Uint8Array;
     if (entry.file === null) {
       bytes = new Uint8Array(this.#tree.ownBytes(entry).subarray(offset, offset + length));
@@ -130,35 +130,35 @@ export class Kernel {
       const file = this.#tree.nameOf(entry.path);
       const result = this.#host.disk().execute({ type: 'read', file, offset, length }, entry.file);
       bytes = result.type === 'bytes' ? result.bytes : new Uint8Array();
-      const isNews = result.type === 'error' || bytes.length > 0 || offset === 0;
-      if (isNews) this.#finish(result, 'read', entry, 'read', { data: bytes, ...(offset > 0 && { offset }) });
+      const isWorthReporting = result.type === 'error' || bytes.length > 0 || offset === 0;
+      if (isWorthReporting) this.#finish(result, 'read', entry, 'read', { data: bytes, ...(offset > 0 && { offset }) });
     }
-    if (position === null) opened.position += bytes.length;
+    if (position === null) openFile.position += bytes.length;
     return bytes;
   }
 
-  /** Without a position, writes at the descriptor's current offset. The caller may reuse its bytes. */
+  /** Without a position, writes at the descriptor's current offset. The bytes are copied. */
   write(fd: number, given: Uint8Array, position: number | null): void {
-    const opened = this.#get(fd, 'write');
-    const { entry, flags } = opened;
+    const openFile = this.#get(fd, 'write');
+    const { entry, flags } = openFile;
     if ((flags & (O_WRONLY | O_RDWR)) === 0) throw fileError('EBADF', 'write');
     if (entry.file === null) return entry.path === '/dev/null' ? undefined : this.#print(given);
     if (given.length === 0) return;
     const appends = (flags & O_APPEND) !== 0;
-    const offset = appends ? this.#tree.sizeOf(entry) : (position ?? opened.position);
+    const offset = appends ? this.#tree.sizeOf(entry) : (position ?? openFile.position);
     checkSize(offset + given.length);
     const bytes = new Uint8Array(given);
     const file = this.#tree.nameOf(entry.path);
     const result = this.#host.disk().execute({ type: 'write', file, offset, bytes }, entry.file);
     this.#touch(entry);
-    const place = !appends && offset > 0 && { offset };
-    this.#finish(result, 'write', entry, appends ? 'append' : 'write', { data: bytes, ...place });
-    if (position === null) opened.position = offset + bytes.length;
+    const offsetDetail = !appends && offset > 0 && { offset };
+    this.#finish(result, 'write', entry, appends ? 'append' : 'write', { data: bytes, ...offsetDetail });
+    if (position === null) openFile.position = offset + bytes.length;
   }
 
-  /** Whether the descriptor was opened so that `sync` must follow each write. */
+  /** Whether the descriptor was opened with O_SYNC or O_DSYNC. */
   syncsWrites(fd: number): boolean {
-    return ((this.#opened.get(fd)?.flags ?? 0) & (O_SYNC | O_DSYNC)) !== 0;
+    return ((this.#openFiles.get(fd)?.flags ?? 0) & (O_SYNC | O_DSYNC)) !== 0;
   }
 
   truncate(fd: number, length: number): void {
@@ -167,13 +167,16 @@ export class Kernel {
     this.#truncate(entry, length);
   }
 
-  /** Returns the operation of the disk that `sync` performs. */
+  /** Returns the disk operation that `sync` would perform for this descriptor. */
   syncOf(fd: number): DiskOperation {
     const { entry } = this.#get(fd, 'fsync');
     return entry.isDirectory ? { type: 'syncDirectory' } : { type: 'sync', file: this.#tree.nameOf(entry.path) };
   }
 
-  /** `submitted` is the result of `syncOf`, if the caller has waited for that. The name may have changed meanwhile. */
+  /**
+   * `submitted` is the result of the operation from `syncOf`, if the caller has already waited for it. The sync is
+   * executed again, because the file may have been renamed meanwhile.
+   */
   sync(fd: number, submitted?: DiskResult): void {
     const { entry } = this.#get(fd, 'fsync');
     if (isDevice(entry)) throw fileError('EINVAL', 'fsync');
@@ -185,7 +188,7 @@ export class Kernel {
   }
 
   status(target: Target, syscall: string): Status {
-    const entry = this.#entryOf(target, syscall);
+    const entry = this.#getEntry(target, syscall);
     const tree = this.#tree;
     const { isDirectory } = entry;
     return { ...tree.attributesOf(entry), isDirectory, size: tree.sizeOf(entry), nlink: tree.linksOf(entry) };
@@ -193,10 +196,10 @@ export class Kernel {
 
   /** Changes times, owner or permissions. They are stored, but not enforced. */
   change(target: Target, syscall: string, changes: Partial<Attributes>): void {
-    const entry = this.#entryOf(target, syscall);
+    const entry = this.#getEntry(target, syscall);
     if (isDevice(entry)) return;
     const ctimeMs = Math.floor(this.#host.wallMs());
-    Object.assign(this.#tree.attributesOf(this.#stored(entry)), { ctimeMs }, changes);
+    Object.assign(this.#tree.attributesOf(this.#copyUp(entry)), { ctimeMs }, changes);
     this.#notify('modify', entry.path);
   }
 
@@ -243,10 +246,10 @@ export class Kernel {
     if (problem !== null) throw fileError(problem, 'rename', path, dest);
     this.#unlink(entry, 'rename', path, dest);
     this.#notify(replaced === null ? 'create' : 'remove', to);
-    for (const opened of this.#opened.values()) {
-      const { path: old, file } = opened.entry;
+    for (const openFile of this.#openFiles.values()) {
+      const { path: old, file } = openFile.entry;
       if (file === null || !isInside(old, entry.path)) continue;
-      opened.entry = { ...opened.entry, path: to + old.slice(entry.path.length) };
+      openFile.entry = { ...openFile.entry, path: to + old.slice(entry.path.length) };
     }
   }
 
@@ -278,79 +281,79 @@ export class Kernel {
     const to = dest === undefined ? null : this.resolve(dest);
     const error = this.#tree.unlink(entry, to);
     const details = { ...(to !== null && { to: this.#tree.nameOf(to) }), ...(error !== null && { error }) };
-    this.#tell(to === null ? 'remove' : 'rename', entry.path, details);
+    this.#report(to === null ? 'remove' : 'rename', entry.path, details);
     if (error !== null) throw fileError(error, syscall, path, dest);
     this.#notify(to === null ? 'remove' : 'move', entry.path);
   }
 
   #truncate(found: Entry, length: number): void {
     checkSize(length);
-    const entry = this.#stored(found);
+    const entry = this.#copyUp(found);
     const file = this.#tree.nameOf(entry.path);
     const result = this.#host.disk().execute({ type: 'truncate', file, length }, entry.file ?? undefined);
     this.#touch(entry);
     this.#finish(result, 'ftruncate', entry, 'truncate', { offset: length });
   }
 
-  /** Returns the entry on the disk. Those who have the own file open see its changes from now on. */
-  #stored(entry: Entry): Entry {
+  /** Copies a program file up to the simulated disk if needed, and redirects its open descriptors to the copy. */
+  #copyUp(entry: Entry): Entry {
     if (entry.file !== null) return entry;
     const stored = { ...entry, file: this.#tree.stored(entry) };
-    for (const opened of this.#opened.values()) {
-      if (opened.entry.file === null && opened.entry.path === entry.path) opened.entry = stored;
+    for (const openFile of this.#openFiles.values()) {
+      if (openFile.entry.file === null && openFile.entry.path === entry.path) openFile.entry = stored;
     }
     return stored;
   }
 
-  /** Reports a disk operation to the story, and throws its error if it failed. */
+  /** Reports a disk operation to the tracer, and throws its error if it failed. */
   #finish(result: DiskResult, syscall: string, entry: Entry, action: FileAction['action'], details = {}): void {
-    this.#tell(action, entry.path, result.type === 'error' ? { ...details, error: result.code } : details);
+    this.#report(action, entry.path, result.type === 'error' ? { ...details, error: result.code } : details);
     if (result.type === 'error') throw fileError(result.code, syscall);
   }
 
-  #tell(action: FileAction['action'], path: string, details: Partial<FileAction>): void {
+  #report(action: FileAction['action'], path: string, details: Partial<FileAction>): void {
     this.did?.({ ...details, type: 'file', action, path: this.#tree.nameOf(path) || './' });
   }
 
-  #get(fd: number, syscall: string): Opened {
-    const opened = this.#opened.get(fd);
-    if (opened === undefined) throw fileError('EBADF', syscall);
-    return opened;
+  #get(fd: number, syscall: string): OpenFile {
+    const openFile = this.#openFiles.get(fd);
+    if (openFile === undefined) throw fileError('EBADF', syscall);
+    return openFile;
   }
 
-  #entryOf(target: Target, syscall: string): Entry {
+  #getEntry(target: Target, syscall: string): Entry {
     return typeof target === 'number' ? this.#get(target, syscall).entry : this.existing(target, syscall);
   }
 
-  #whyMissing(path: string): string {
+  #getLookupError(path: string): string {
     if (path.split('/').some((name) => Buffer.byteLength(name) > NAME_BYTES_MAX)) return 'ENAMETOOLONG';
-    for (let above = this.resolve(path); ; above = posix.dirname(above)) {
-      const entry = this.#tree.find(above);
+    for (let ancestor = this.resolve(path); ; ancestor = posix.dirname(ancestor)) {
+      const entry = this.#tree.find(ancestor);
       if (entry !== null) return entry.isDirectory ? 'ENOENT' : 'ENOTDIR';
     }
   }
 
-  /** Returns why nothing can be created under this path, which is missing; or null. */
+  /** Returns the error code that creating this missing path would fail with, or null. */
   #creationError(path: string): string | null {
-    const why = this.#whyMissing(path);
+    const why = this.#getLookupError(path);
     if (why !== 'ENOENT' || path === '') return why;
     const parent = posix.dirname(this.resolve(path));
     return this.#tree.find(parent) !== null || this.#tree.isProvided(parent) ? null : why;
   }
 
-  #whyNotCreated(path: string, flags: number): string | null {
-    if ((flags & O_CREAT) === 0) return this.#whyMissing(path);
+  #getCreateError(path: string, flags: number): string | null {
+    if ((flags & O_CREAT) === 0) return this.#getLookupError(path);
     return this.#creationError(path) ?? (path.endsWith('/') ? 'EISDIR' : null);
   }
 }
 
-function whyNotOpened({ isDirectory }: Entry, flags: number, writes: boolean): string | null {
+function getOpenError({ isDirectory }: Entry, flags: number, writes: boolean): string | null {
   if ((flags & O_CREAT) !== 0 && (flags & O_EXCL) !== 0) return 'EEXIST';
   if (isDirectory) return writes || (flags & (O_CREAT | O_TRUNC)) !== 0 ? 'EISDIR' : null;
   return (flags & O_DIRECTORY) === 0 ? null : 'ENOTDIR';
 }
 
-function device(path: string): Entry {
+function createDeviceEntry(path: string): Entry {
   return { path, isDirectory: false, file: null };
 }
 

@@ -1,19 +1,19 @@
 /** `node:fs`: the synchronous calls, those with callbacks, and streams. */
 import * as real from 'node:fs';
 import { promisify } from 'node:util';
-import { nodeError, wrongType } from '../errors.ts';
+import { nodeError, invalidTypeError } from '../errors.ts';
 import type { Context } from '../network/context.ts';
 import { type Exports, withStubs } from '../not-simulated.ts';
-import { optionsOf, pathOf } from './arguments.ts';
+import { parseOptions, parsePath } from './arguments.ts';
 import { CALLS } from './calls.ts';
 import { FileHandle, withBuffer } from './file-handle.ts';
 import type { Files } from './files.ts';
 import { Dir } from './stats.ts';
-import { watchFunctionsOf } from './watch.ts';
+import { createWatchFunctions } from './watch.ts';
 
-type Act = (...args: unknown[]) => unknown;
+type FsFunction = (...args: unknown[]) => unknown;
 
-/** The calls whose callback also gets the buffer, and how `promisify` names the two results. */
+/** The calls whose callback also gets the buffer, with the property names that `promisify` gives to the two results. */
 const TRANSFERS: Readonly<Record<string, readonly [string, string]>> = {
   read: ['bytesRead', 'buffer'],
   readv: ['bytesRead', 'buffers'],
@@ -21,45 +21,45 @@ const TRANSFERS: Readonly<Record<string, readonly [string, string]>> = {
   writev: ['bytesWritten', 'buffer'],
 };
 
-export function fsOf(context: Context, files: Files, promises: unknown): Exports {
-  const calls: Record<string, Act> = {};
+export function createFsModule(context: Context, files: Files, promises: unknown): Exports {
+  const calls: Record<string, FsFunction> = {};
   for (const name of Object.keys(CALLS)) {
     calls[name] = withCallback(files, name);
     calls[`${name}Sync`] = (...args) => files.now(name, ...args);
   }
-  for (const name of ['realpath', 'realpathSync']) Object.assign(calls[name] as Act, { native: calls[name] });
+  for (const name of ['realpath', 'realpathSync']) Object.assign(calls[name] as FsFunction, { native: calls[name] });
   const existsSync = (path: unknown): boolean => {
     try {
-      return files.kernel.find(pathOf(path)) !== null;
+      return files.kernel.find(parsePath(path)) !== null;
     } catch {
       return false;
     }
   };
   for (const name of ['stat', 'lstat']) {
     calls[`${name}Sync`] = (path, options) =>
-      Object(options).throwIfNoEntry === false && !existsSync(pathOf(path))
+      Object(options).throwIfNoEntry === false && !existsSync(parsePath(path))
         ? undefined
         : files.now(name, path, options);
   }
-  const existing = async (path: unknown): Promise<unknown> => files.later('access', [path]);
+  const checkAccess = async (path: unknown): Promise<unknown> => files.later('access', [path]);
   const exists = (path: unknown) =>
-    existing(path).then(
+    checkAccess(path).then(
       () => true,
       () => false,
     );
   const fs: Record<string, unknown> = withStubs('node:fs', {
     ...calls,
-    ...watchFunctionsOf(context, files.kernel),
+    ...createWatchFunctions(context, files.kernel),
     ...{ constants: real.constants, Dir, Dirent: real.Dirent, Stats: real.Stats, promises, existsSync },
     exists: Object.assign(
       (path: unknown, callback: unknown) => {
-        const done = callbackOf(callback);
+        const done = requireCallback(callback);
         void exists(path).then((found) => process.nextTick(done, found));
       },
       { [promisify.custom]: exists },
     ),
   });
-  const [ReadStream, WriteStream] = [streamOf('ReadStream', fs), streamOf('WriteStream', fs)];
+  const [ReadStream, WriteStream] = [createStreamClass('ReadStream', fs), createStreamClass('WriteStream', fs)];
   return Object.assign(fs, {
     ...{ ReadStream, WriteStream, FileReadStream: ReadStream, FileWriteStream: WriteStream },
     createReadStream: (path: unknown, options: unknown) => ReadStream(path, options),
@@ -67,46 +67,46 @@ export function fsOf(context: Context, files: Files, promises: unknown): Exports
   });
 }
 
-function callbackOf(value: unknown): Act {
-  if (typeof value !== 'function') throw wrongType('cb', 'of type function', value);
-  return value as Act;
+function requireCallback(value: unknown): FsFunction {
+  if (typeof value !== 'function') throw invalidTypeError('cb', 'of type function', value);
+  return value as FsFunction;
 }
 
-function withCallback(files: Files, name: string): Act {
+function withCallback(files: Files, name: string): FsFunction {
   const results = TRANSFERS[name];
   const call = (...given: unknown[]): void => {
     const at = given.findLastIndex((argument) => typeof argument === 'function');
     const [first, ...rest] = at < 0 ? given : given.slice(0, at);
     const args = [first, ...(name === 'read' ? withBuffer(rest) : rest)];
-    // Node looks at the other arguments first. `close` needs no callback.
+    // Node validates the other arguments before the callback. `close` needs no callback.
     if (at < 0) CALLS[name]?.(files, ...args);
-    const done = at < 0 && name === 'close' && given[1] === undefined ? rethrow : callbackOf(given[at]);
-    // An exception of the callback is uncaught, and no rejection.
+    const done = at < 0 && name === 'close' && given[1] === undefined ? rethrow : requireCallback(given[at]);
+    // Use `nextTick`, so that a throwing callback causes an uncaught exception and not an unhandled rejection.
     files.later(name, args).then(
       (value) => process.nextTick(done, null, ...(value === undefined ? [] : [value]), ...(results ? [args[1]] : [])),
       (error) => process.nextTick(done, error, ...(results ? [0, args[1]] : [])),
     );
   };
   if (results === undefined) return call;
-  const promised = (...args: unknown[]) =>
+  const callAsPromise = (...args: unknown[]) =>
     new Promise((resolve, reject) => {
       call(...args, (error: unknown, count: number, buffer: unknown) =>
         error ? reject(error) : resolve({ [results[0]]: count, [results[1]]: buffer }),
       );
     });
-  return Object.assign(call, { [promisify.custom]: promised });
+  return Object.assign(call, { [promisify.custom]: callAsPromise });
 }
 
 function rethrow(error: unknown): void {
   if (error instanceof Error) throw error;
 }
 
-/** Returns Node's own class, working with the simulated functions. Packages call it without `new`, too. */
-function streamOf(name: 'ReadStream' | 'WriteStream', fs: Exports): Act {
+/** Returns a subclass of Node's stream class that uses the simulated `fs`. Some packages call it without `new`. */
+function createStreamClass(name: 'ReadStream' | 'WriteStream', fs: Exports): FsFunction {
   const Real = real[name];
   function Stream(this: unknown, path: unknown, given: unknown): unknown {
     if (!(this instanceof Stream)) return Reflect.construct(Stream, [path, given]);
-    const options = optionsOf(given);
+    const options = parseOptions(given);
     const { fd } = options;
     if (fd instanceof FileHandle && options['fs']) {
       throw nodeError('ERR_METHOD_NOT_IMPLEMENTED', 'The FileHandle with fs method is not implemented');

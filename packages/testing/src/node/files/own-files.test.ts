@@ -4,7 +4,7 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, test } from 'vitest';
 import { OwnFiles } from './own-files.ts';
 
-test('a simulated program sees the real files of its package, and none beside it', () => {
+test('a simulated program sees the real files of its package, but not those of sibling directories', () => {
   const parent = temporaryDirectory();
   for (const name of ['app', 'app-secrets', 'other']) {
     mkdirSync(join(parent, name));

@@ -1,11 +1,11 @@
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 
-/** A file or directory of the real disk. */
+/** A file or directory that ships with the program, and is read from the real disk. */
 export interface OwnFile {
   readonly isDirectory: boolean;
   readonly size: number;
-  /** A number that no other own file of the program has. It depends only on the path below the root. */
+  /** A unique inode number. It depends only on the path relative to the start directory. */
   readonly inode: number;
 }
 
@@ -28,8 +28,8 @@ export class OwnFiles {
 
   find(path: string): OwnFile | null {
     return memoize(this.#found, path, () => {
-      const inode = inodeOf(path.startsWith(this.start) ? path.slice(this.start.length) : path);
-      if (path === '/' || this.#waysFrom(path).length > 0 || this.#standing().includes(path)) {
+      const inode = hashToInode(path.startsWith(this.start) ? path.slice(this.start.length) : path);
+      if (path === '/' || this.#childrenTowardsRoots(path).length > 0 || this.#alwaysPresentDirectories().includes(path)) {
         return { isDirectory: true, size: 0, inode };
       }
       if (!this.#isVisible(path) || !existsSync(path)) return null;
@@ -46,12 +46,12 @@ export class OwnFiles {
 
   list(path: string): readonly string[] {
     return memoize(this.#listed, path, () => [
-      ...this.#waysFrom(path),
+      ...this.#childrenTowardsRoots(path),
       ...(this.#isVisible(path) && existsSync(path) ? readdirSync(path) : []),
     ]);
   }
 
-  #standing(): readonly string[] {
+  #alwaysPresentDirectories(): readonly string[] {
     return [this.start, '/tmp'];
   }
 
@@ -59,10 +59,10 @@ export class OwnFiles {
     return this.#roots.some((root) => isInside(path, root));
   }
 
-  /** Returns the names in this directory that lead to the folders that exist. */
-  #waysFrom(path: string): string[] {
+  /** Returns the children of this directory that are ancestors of a visible root, or are such a root. */
+  #childrenTowardsRoots(path: string): string[] {
     const prefix = path === '/' ? path : `${path}/`;
-    const below = [...this.#standing(), ...this.#roots].filter((root) => root.startsWith(prefix) && root !== '/');
+    const below = [...this.#alwaysPresentDirectories(), ...this.#roots].filter((root) => root.startsWith(prefix) && root !== '/');
     return below.map((root) => root.slice(prefix.length).split('/')[0] ?? '');
   }
 }
@@ -72,21 +72,21 @@ export function isInside(path: string, directory: string): boolean {
   return directory === '/' || path === directory || path.startsWith(`${directory}/`);
 }
 
-/** Returns the nearest folder above a file that has a package.json, or else the file's own folder. */
-export function packageOf(file: string): string {
+/** Returns the nearest ancestor folder that has a package.json, or else the folder that contains the file. */
+export function findPackageRoot(file: string): string {
   for (let folder = dirname(file); folder !== dirname(folder); folder = dirname(folder)) {
     if (existsSync(join(folder, 'package.json'))) return folder;
   }
   return dirname(file);
 }
 
-function memoize<T>(answers: Map<string, T>, path: string, ask: () => T): T {
-  if (!answers.has(path)) answers.set(path, ask());
-  return answers.get(path) as T;
+function memoize<T>(cache: Map<string, T>, path: string, compute: () => T): T {
+  if (!cache.has(path)) cache.set(path, compute());
+  return cache.get(path) as T;
 }
 
-/** Returns a hash above the numbers of the simulated disk's files. */
-function inodeOf(path: string): number {
+/** Hashes a path to an inode number that is above the range used by the simulated disk. */
+function hashToInode(path: string): number {
   let hash = 0;
   for (let at = 0; at < path.length; at++) hash = (hash * 131 + path.charCodeAt(at)) % 2 ** 44;
   return 2 ** 44 + hash;

@@ -1,16 +1,16 @@
-/** The functions of `node:path` and `node:url` that ask for the working directory. */
+/** The functions of `node:path` and `node:url` that depend on the working directory. */
 import path from 'node:path';
 import url from 'node:url';
 import type { Exports } from '../not-simulated.ts';
 
-export function pathModuleOf(cwd: () => string): Exports {
+export function createPathModule(cwd: () => string): Exports {
   const resolve = (...parts: string[]): string => path.posix.resolve(cwd(), ...parts);
   const relative = (from: string, to: string): string => path.posix.relative(resolve(from), resolve(to));
   const posix = { ...path.posix, resolve, relative };
   return Object.assign(posix, { posix });
 }
 
-export function urlModuleOf(cwd: () => string): Exports {
+export function createUrlModule(cwd: () => string): Exports {
   const pathToFileURL = (file: string, options?: url.PathToFileUrlOptions): URL => {
     const isRelative = typeof file === 'string' && !file.startsWith('/') && options?.windows !== true;
     return url.pathToFileURL(isRelative ? path.posix.join(cwd(), file) : file, options);

@@ -23,7 +23,7 @@ const MISSING: Status = {
 };
 
 /** `watchFile` passes null for a file that does not exist. */
-export function statsOf(found: Status | null, bigint: boolean): Stats {
+export function createStats(found: Status | null, bigint: boolean): Stats {
   const status = found ?? MISSING;
   const { isDirectory, nlink, uid, gid, ino, size } = status;
   const mode = found === null ? 0 : status.mode | (isDirectory ? S_IFDIR : S_IFREG);
@@ -37,24 +37,24 @@ export function statsOf(found: Status | null, bigint: boolean): Stats {
     stats[`${time}Ns`] = BigInt(Math.round(status[`${time}Ms`] * 1_000)) * 1_000n;
     Object.defineProperty(stats, time, { value: new Date(status[`${time}Ms`]) });
   }
-  // Node's methods ask this one, which would mix the two kinds of numbers.
+  // Node's `isFile` and similar methods call this one, whose original would mix bigint and number.
   return Object.defineProperty(stats, '_checkModeProperty', { value: (kind: number) => (mode & 0o170000) === kind });
 }
 
-export function direntOf(name: string | Buffer, isDirectory: boolean, parentPath: string): Dirent {
+export function createDirent(name: string | Buffer, isDirectory: boolean, parentPath: string): Dirent {
   return Reflect.construct(Dirent, [name, isDirectory ? KINDS.directory : KINDS.file, parentPath]);
 }
 
 type Callback = (error: unknown, value?: unknown) => void;
 
-/** An open directory. It has the entries of the moment at which it was opened. */
+/** An open directory, with a snapshot of its entries from when it was opened. */
 export class Dir {
   readonly path: string;
-  #left: Dirent[] | null;
+  #remaining: Dirent[] | null;
 
   constructor(path: string, entries: Dirent[]) {
     this.path = path;
-    this.#left = entries;
+    this.#remaining = entries;
   }
 
   readSync(): Dirent | null {
@@ -63,40 +63,40 @@ export class Dir {
 
   closeSync(): void {
     this.#entries();
-    this.#left = null;
+    this.#remaining = null;
   }
 
   read(callback?: Callback): Promise<Dirent | null> | undefined {
-    return answer(async () => this.readSync(), callback);
+    return promiseOrCallback(async () => this.readSync(), callback);
   }
 
   close(callback?: Callback): Promise<void> | undefined {
-    return answer(async () => this.closeSync(), callback);
+    return promiseOrCallback(async () => this.closeSync(), callback);
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<Dirent> {
     try {
       for (let entry = this.readSync(); entry !== null; entry = this.readSync()) yield entry;
     } finally {
-      this.#left = null;
+      this.#remaining = null;
     }
   }
 
   [Symbol.dispose](): void {
-    this.#left = null;
+    this.#remaining = null;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#left = null;
+    this.#remaining = null;
   }
 
   #entries(): Dirent[] {
-    if (this.#left === null) throw nodeError('ERR_DIR_CLOSED', 'Directory handle was closed');
-    return this.#left;
+    if (this.#remaining === null) throw nodeError('ERR_DIR_CLOSED', 'Directory handle was closed');
+    return this.#remaining;
   }
 }
 
-function answer<T>(act: () => Promise<T>, callback: Callback | undefined): Promise<T> | undefined {
+function promiseOrCallback<T>(act: () => Promise<T>, callback: Callback | undefined): Promise<T> | undefined {
   if (callback === undefined) return act();
   act().then(
     (value) => process.nextTick(callback, null, value),

@@ -8,7 +8,7 @@ export interface Entry {
   /** The absolute path by which it was found. */
   readonly path: string;
   readonly isDirectory: boolean;
-  /** Its file on the member's disk; null for one of the program's own files that is unchanged. */
+  /** The backing file on the simulated disk, or null for an unmodified file that ships with the program. */
   readonly file: DiskFile | null;
 }
 
@@ -24,25 +24,26 @@ export interface Attributes {
   readonly birthtimeMs: number;
 }
 
-/** The suffix of a whiteout: a name on the disk that hides the program's own file of that name. */
-const HIDDEN = '\0hidden';
-/** The time of all own files. Their real times differ between machines. */
+/** The suffix of a whiteout: an entry on the simulated disk that hides the program file of the same name. */
+const WHITEOUT = '\0hidden';
+/** The timestamp of all program files. Their real timestamps differ between machines. */
 const INSTALLED_MS = Date.UTC(2023, 0, 1);
-const NOTHING = new Uint8Array();
+const EMPTY = new Uint8Array();
 
 const attributes = new WeakMap<DiskFile, Attributes>();
-/** The files that have had several names. */
+/** Files that have been hard-linked. */
 const linked = new WeakSet<DiskFile>();
 const lastInodes = new WeakMap<SimulatedDisk, number>();
 
 /**
- * A member's directory tree, as an overlay file system: its disk on top of the program's own files. An own file is
- * copied up to the disk before it changes. Paths are absolute, and the caller has checked that each change is allowed.
+ * A member's directory tree, as an overlay file system: the simulated disk on top of the files that ship with the
+ * program (its "own" files). Such a file is copied up to the disk before it is modified. Paths are absolute, and the
+ * caller has checked that each change is allowed.
  */
 export class Tree {
   readonly #host: Host;
   readonly #own: OwnFiles;
-  #isMended = false;
+  #isRepaired = false;
 
   constructor(host: Host, own: OwnFiles) {
     this.#host = host;
@@ -50,7 +51,7 @@ export class Tree {
   }
 
   /**
-   * Returns how the disk, faults and stories call a path: without the start directory, which differs between machines.
+   * Converts a path to its name on the simulated disk, by removing the start directory, which differs between machines.
    */
   nameOf(path: string): string {
     const { start } = this.#own;
@@ -72,30 +73,30 @@ export class Tree {
   list(path: string): string[] {
     const prefix = path === '/' ? path : `${path}/`;
     const stored = [...this.#disk().names()]
-      .map((name) => this.#pathOf(name))
+      .map((name) => this.#toPath(name))
       .filter((each) => each.startsWith(prefix));
     const names = stored.map((each) => each.slice(prefix.length).split('/')[0] ?? '');
     const own = this.#own.find(path)?.isDirectory ? this.#own.list(path) : [];
-    const all = [...new Set([...names, ...own])].filter((name) => name !== '' && !name.endsWith(HIDDEN));
+    const all = [...new Set([...names, ...own])].filter((name) => name !== '' && !name.endsWith(WHITEOUT));
     return all.filter((name) => this.find(prefix + name) !== null).sort();
   }
 
   /**
-   * Whether a directory is created when the first file needs it. That holds where a real machine could have a volume:
-   * outside the start directory and of /tmp.
+   * Whether a missing directory is created on demand. This applies wherever a real machine could mount a volume:
+   * outside the start directory and /tmp.
    */
   isProvided(path: string): boolean {
     return !isInside(path, this.#own.start) && !isInside(path, '/tmp');
   }
 
-  /** Whether this is the start directory or lies above it. Those stay where they are, like a mounted volume. */
+  /** Whether this is the start directory or an ancestor of it. Like mount points, these cannot be moved or removed. */
   isFixed(path: string): boolean {
     return isInside(this.#own.start, path);
   }
 
   /** Creates an entry and the directories above it that are missing. */
   create(path: string, isDirectory: boolean, mode: number): Entry {
-    this.#provide(posix.dirname(path));
+    this.#ensureDirectory(posix.dirname(path));
     const file = this.#disk().link(this.nameOf(path) + (isDirectory ? '/' : ''));
     attributes.set(file, newAttributes(this.#nextInode(), mode, Math.floor(this.#host.wallMs())));
     this.#touchParent(path);
@@ -103,20 +104,20 @@ export class Tree {
   }
 
   link(entry: Entry, path: string): void {
-    this.#provide(posix.dirname(path));
+    this.#ensureDirectory(posix.dirname(path));
     linked.add(this.#disk().link(this.nameOf(path), this.stored(entry)));
     this.#touchParent(path);
   }
 
-  /** Removes an entry, or renames it if there is a `to`. Returns the code of an error of the disk, or null. */
+  /** Removes an entry, or renames it if `to` is given. Returns the disk's error code, or null. */
   unlink(entry: Entry, to: string | null): string | null {
     const end = entry.isDirectory ? '/' : '';
     const file = this.nameOf(entry.path) + end;
-    this.#storeAll(entry);
+    this.#copyUpTree(entry);
     if (to !== null) {
       const replaced = this.find(to);
       if (replaced !== null) this.stored(replaced);
-      this.#provide(posix.dirname(to));
+      this.#ensureDirectory(posix.dirname(to));
       this.#touchParent(to);
     }
     this.#touchParent(entry.path);
@@ -135,10 +136,10 @@ export class Tree {
     const disk = this.#disk();
     const file = disk.install(
       this.nameOf(path) + (isDirectory ? '/' : ''),
-      isDirectory ? NOTHING : this.#own.read(path),
+      isDirectory ? EMPTY : this.#own.read(path),
     );
     attributes.set(file, this.attributesOf(entry));
-    if (!isDirectory) disk.install(this.nameOf(path) + HIDDEN, NOTHING);
+    if (!isDirectory) disk.install(this.nameOf(path) + WHITEOUT, EMPTY);
     return file;
   }
 
@@ -158,13 +159,13 @@ export class Tree {
     return [...disk.names()].filter((name) => disk.find(name) === file).length;
   }
 
-  /** Changes of the result count only if the entry is on the disk. */
+  /** Returns the entry's attributes. Mutating the result has an effect only if the entry is on the simulated disk. */
   attributesOf({ path, isDirectory, file }: Entry): Attributes {
     const known = file === null ? undefined : attributes.get(file);
     return known ?? newAttributes(this.#own.find(path)?.inode ?? 0, isDirectory ? 0o755 : 0o644, INSTALLED_MS);
   }
 
-  /** Notes that the content of an entry changes now. */
+  /** Sets the entry's modification time to now. */
   touch(entry: Entry): void {
     const changed = this.attributesOf(entry);
     changed.mtimeMs = Math.floor(this.#host.wallMs());
@@ -176,24 +177,24 @@ export class Tree {
     if (parent !== null) this.touch(parent);
   }
 
-  #storeAll(entry: Entry): void {
+  #copyUpTree(entry: Entry): void {
     const { path, isDirectory } = entry;
     this.stored(entry);
     if (!isDirectory || this.#own.find(path) === null || this.#isHidden(path)) return;
-    for (const name of this.list(path)) this.#storeAll(this.find(`${path}/${name}`) as Entry);
-    this.#disk().install(this.nameOf(path) + HIDDEN, NOTHING);
+    for (const name of this.list(path)) this.#copyUpTree(this.find(`${path}/${name}`) as Entry);
+    this.#disk().install(this.nameOf(path) + WHITEOUT, EMPTY);
   }
 
-  #provide(directory: string): void {
+  #ensureDirectory(directory: string): void {
     if (this.find(directory) === null) this.create(directory, true, 0o755);
   }
 
   #isHidden(path: string): boolean {
-    if (this.#disk().find(this.nameOf(path) + HIDDEN) !== undefined) return true;
+    if (this.#disk().find(this.nameOf(path) + WHITEOUT) !== undefined) return true;
     return path !== '/' && this.#isHidden(posix.dirname(path));
   }
 
-  #pathOf(name: string): string {
+  #toPath(name: string): string {
     return name.startsWith('/') ? name : `${this.#own.start}/${name}`;
   }
 
@@ -205,14 +206,15 @@ export class Tree {
   }
 
   /**
-   * A power loss may keep a name and lose its directory. The first call of an incarnation brings such directories back.
+   * Returns the disk. A power loss may keep a file but lose its directory, so the first call recreates such
+   * directories.
    */
   #disk(): SimulatedDisk {
     const disk = this.#host.disk();
-    if (this.#isMended) return disk;
-    this.#isMended = true;
-    for (const name of [...disk.names()].filter((each) => !each.endsWith(HIDDEN))) {
-      this.#provide(posix.dirname(this.#pathOf(name)));
+    if (this.#isRepaired) return disk;
+    this.#isRepaired = true;
+    for (const name of [...disk.names()].filter((each) => !each.endsWith(WHITEOUT))) {
+      this.#ensureDirectory(posix.dirname(this.#toPath(name)));
     }
     return disk;
   }

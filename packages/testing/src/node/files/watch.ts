@@ -5,20 +5,20 @@ import { AsyncResource } from 'node:async_hooks';
 import { EventEmitter, on } from 'node:events';
 import type { Stats } from 'node:fs';
 import { posix } from 'node:path';
-import { fileError, wrongType } from '../errors.ts';
+import { fileError, invalidTypeError } from '../errors.ts';
 import type { Context, Handle } from '../network/context.ts';
 import type { Exports } from '../not-simulated.ts';
-import { checkSignal, encoded, optionsOf, pathOf } from './arguments.ts';
+import { checkSignal, encodeName, parseOptions, parsePath } from './arguments.ts';
 import type { ChangeListener, Kernel } from './kernel.ts';
 import { isInside } from './own-files.ts';
-import { statsOf } from './stats.ts';
+import { createStats } from './stats.ts';
 
 const NOTIFY_US = 50;
 const DEFAULT_POLL_MS = 5_007;
 
 type Listener = (...args: unknown[]) => void;
 
-/** What both kinds of watchers share. An open one keeps its process alive unless it is unreferenced. */
+/** The base class of both watchers. An open watcher keeps its process alive unless it is unreferenced. */
 class Watcher extends EventEmitter {
   readonly #context: Context;
   readonly #handle: Handle;
@@ -65,7 +65,7 @@ class FSWatcher extends Watcher {
   readonly #encode: (name: string) => string | Buffer;
 
   constructor(context: Context, kernel: Kernel, file: unknown, given: unknown) {
-    const [name, options] = [pathOf(file, 'filename'), optionsOf(given)];
+    const [name, options] = [parsePath(file, 'filename'), parseOptions(given)];
     const entry = kernel.find(name);
     if (entry === null) throw Object.assign(fileError('ENOENT', 'watch', name), { filename: name });
     const { path, isDirectory } = entry;
@@ -82,7 +82,7 @@ class FSWatcher extends Watcher {
     };
     const unsubscribe = kernel.watch(onChange);
     super(context, options['persistent'], unsubscribe);
-    this.#encode = (each) => encoded(each, options);
+    this.#encode = (each) => encodeName(each, options);
     const signal = options['signal'] as AbortSignal | undefined;
     if (signal?.aborted) process.nextTick(() => this.close());
     else signal?.addEventListener('abort', () => this.close(), { once: true });
@@ -112,19 +112,19 @@ class StatWatcher extends Watcher {
   constructor(context: Context, kernel: Kernel, path: string, given: unknown) {
     const { bigint = false, interval = DEFAULT_POLL_MS, persistent } = Object(given);
     super(context, persistent);
-    const look = (): Stats | null => (kernel.find(path) === null ? null : statsOf(kernel.status(path, 'stat'), bigint));
-    const versionOf = (stats: Stats | null): string =>
+    const readStats = (): Stats | null => (kernel.find(path) === null ? null : createStats(kernel.status(path, 'stat'), bigint));
+    const fingerprint = (stats: Stats | null): string =>
       stats === null ? '' : [stats.ino, stats.size, stats.mode, stats.mtimeMs, stats.ctimeMs].join();
-    const missing = statsOf(null, bigint);
-    const first = look();
+    const missing = createStats(null, bigint);
+    const first = readStats();
     let previous = first ?? missing;
     // The first poll reports a file that does not exist.
-    let version = first === null ? null : versionOf(first);
+    let version = first === null ? null : fingerprint(first);
     const poll = (): void => {
       this.schedule(1_000 * Math.max(1, Math.trunc(interval)), poll);
-      const [current, before] = [look(), previous];
-      if (versionOf(current) === version) return;
-      version = versionOf(current);
+      const [current, before] = [readStats(), previous];
+      if (fingerprint(current) === version) return;
+      version = fingerprint(current);
       previous = current ?? previous;
       this.emit('change', current ?? missing, before);
     };
@@ -136,8 +136,8 @@ class StatWatcher extends Watcher {
   }
 }
 
-/** Returns the functions of `node:fs` that watch. */
-export function watchFunctionsOf(context: Context, kernel: Kernel): Exports {
+/** Creates `watch`, `watchFile` and `unwatchFile` for `node:fs`. */
+export function createWatchFunctions(context: Context, kernel: Kernel): Exports {
   const polled = new Map<string, StatWatcher>();
   return {
     watch: (file: unknown, options?: unknown, last?: Listener) => {
@@ -146,14 +146,14 @@ export function watchFunctionsOf(context: Context, kernel: Kernel): Exports {
       return listener === undefined ? watcher : watcher.on('change', listener);
     },
     watchFile: (file: unknown, options: unknown, last?: unknown) => {
-      const [path, listener] = [kernel.resolve(pathOf(file)), typeof options === 'object' ? last : options];
-      if (typeof listener !== 'function') throw wrongType('listener', 'of type function', listener);
+      const [path, listener] = [kernel.resolve(parsePath(file)), typeof options === 'object' ? last : options];
+      if (typeof listener !== 'function') throw invalidTypeError('listener', 'of type function', listener);
       const watcher = polled.get(path) ?? new StatWatcher(context, kernel, path, options);
       polled.set(path, watcher);
       return watcher.on('change', listener as Listener);
     },
     unwatchFile: (file: unknown, listener?: Listener) => {
-      const path = kernel.resolve(pathOf(file));
+      const path = kernel.resolve(parsePath(file));
       const watcher = polled.get(path);
       if (listener === undefined) watcher?.removeAllListeners('change');
       else watcher?.off('change', listener);
@@ -171,7 +171,7 @@ export async function* watchEvents(
   file: unknown,
   given: unknown,
 ): AsyncGenerator<object> {
-  const options = optionsOf(given);
+  const options = parseOptions(given);
   checkSignal(options);
   const watcher = new FSWatcher(context, kernel, file, given);
   try {

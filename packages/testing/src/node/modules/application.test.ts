@@ -9,8 +9,8 @@ import { describe, expect, it } from 'vitest';
 import { play } from '../../runner/run.ts';
 import { type ProgramOptions, program } from '../program.ts';
 
-/** Runs the first file twice, and returns its lines and the violation. `options` gets the project's folder. */
-async function outputOf(files: Record<string, string>, options = (_folder: string): Partial<ProgramOptions> => ({})) {
+/** Runs the first file twice, checks that the output is the same, and returns it with any violation. */
+async function runProject(files: Record<string, string>, options = (_folder: string): Partial<ProgramOptions> => ({})) {
   const folder = realpathSync(temporaryDirectory());
   for (const [name, text] of Object.entries({ 'package.json': '{}', ...files })) {
     mkdirSync(dirname(join(folder, name)), { recursive: true });
@@ -20,17 +20,17 @@ async function outputOf(files: Record<string, string>, options = (_folder: strin
   const print = (line: string) => void lines.push(line.replace(/^.*? ms, member 1: /, ''));
   const main = join(folder, Object.keys(files)[0] ?? '');
   const replicas = await program(main, { members: 1, operation: () => null, print, ...options(folder) });
-  const calm = scenario({ replicas, faultPhaseUs: seconds(1), mayStop: true });
-  await play(calm, 1);
+  const faultFreeScenario = scenario({ replicas, faultPhaseUs: seconds(1), mayStop: true });
+  await play(faultFreeScenario, 1);
   const first = lines.splice(0);
-  const { violation } = await play(calm, 1);
+  const { violation } = await play(faultFreeScenario, 1);
   expect(lines).toEqual(first);
   return [...lines, ...(violation === null ? [] : [violation.sentence])].join('\n');
 }
 
 describe('TypeScript', () => {
   it('is loaded at run time, with the paths and decorators of tsconfig.json', async () => {
-    const output = await outputOf({
+    const output = await runProject({
       'src/main.ts': `import { readdirSync } from 'fs'; import { entities } from '@/registry'; import legacy from './legacy.js';
         for (const name of readdirSync(__dirname + '/entities')) require('./entities/' + name.replace('.ts', ''));
         console.log(entities, legacy, require('./config'), require.main === module);`,
@@ -44,15 +44,15 @@ describe('TypeScript', () => {
   });
 
   it('is an ES module if it says `export {}`', async () => {
-    expect(await outputOf({ 'main.ts': 'console.log(await (1 as number));\nexport {};' })).toBe('1');
+    expect(await runProject({ 'main.ts': 'console.log(await (1 as number));\nexport {};' })).toBe('1');
   });
 
   it('is rejected before the search if it does not compile, with file and line', async () => {
-    await expect(outputOf({ 'main.ts': '\nlet a: = 1' })).rejects.toThrow(/Unexpected token \(.*main\.ts:2\)/);
+    await expect(runProject({ 'main.ts': '\nlet a: = 1' })).rejects.toThrow(/Unexpected token \(.*main\.ts:2\)/);
   });
 });
 
-describe('the line of a crash', () => {
+describe('the source location of a crash', () => {
   const source = '\n\n\n\nthrow new Error();';
   const map = (fields: object) => JSON.stringify({ version: 3, names: [], mappings: 'AAIA', ...fields });
   const inline = `data:application/json;base64,${btoa(map({ sources: ['../src/main.ts'] }))}`;
@@ -64,7 +64,7 @@ describe('the line of a crash', () => {
     ['a data URL', 'main.mjs', inline, ''],
   ])('follows a source map in %s', async (_, name, link, text) => {
     const code = `throw new Error();\n//# sourceMappingURL=${link}\n`;
-    const output = await outputOf({ [`dist/${name}`]: code, 'dist/main.map': text, 'src/main.ts': source });
+    const output = await runProject({ [`dist/${name}`]: code, 'dist/main.map': text, 'src/main.ts': source });
     expect(output).toMatch(/src\/main\.ts:5\)/);
   });
 
@@ -72,7 +72,7 @@ describe('the line of a crash', () => {
     'stays in the compiled file if the map is `%s`',
     async (text) => {
       const code = 'throw new Error();\n//# sourceMappingURL=main.map';
-      expect(await outputOf({ 'main.cjs': code, 'main.map': text })).toMatch(/main\.cjs:1\)/);
+      expect(await runProject({ 'main.cjs': code, 'main.map': text })).toMatch(/main\.cjs:1\)/);
     },
   );
 });
@@ -86,46 +86,46 @@ describe('the option replace', () => {
     'stand-in.ts': `export const hash = (text: string) => text.toUpperCase();`,
   };
 
-  it('is what the message for a native addon recommends', async () => {
-    expect(await outputOf(native)).toContain(`replace: { 'fast-hash': 'stand-in.js' }`);
+  it('is recommended by the error for a native addon', async () => {
+    expect(await runProject(native)).toContain(`replace: { 'fast-hash': 'stand-in.js' }`);
   });
 
-  it('gives import and require a file instead of a package', async () => {
-    const output = await outputOf(native, (folder) => ({ replace: { 'fast-hash': join(folder, 'stand-in.ts') } }));
+  it('substitutes a file for a package, for both import and require', async () => {
+    const output = await runProject(native, (folder) => ({ replace: { 'fast-hash': join(folder, 'stand-in.ts') } }));
     expect(output).toBe('A B');
   });
 
-  it('replaces own files and built-in modules, and gives a replacement the original', async () => {
+  it('replaces local files and built-in modules, and lets the replacement import the original', async () => {
     const files = {
       'main.mjs': `import { send } from './mail.mjs'; import { execSync } from 'node:child_process'; console.log(send(), execSync());`,
       'mail.mjs': `export const send = () => 'sent';`,
       'wrapped.mjs': `import * as real from './mail.mjs'; export const send = () => 'not ' + real.send();`,
       'exec.cjs': `exports.execSync = () => 'abc123';`,
     };
-    const output = await outputOf(files, (folder) => ({
+    const output = await runProject(files, (folder) => ({
       replace: { [join(folder, 'mail.mjs')]: join(folder, 'wrapped.mjs'), child_process: join(folder, 'exec.cjs') },
     }));
     expect(output).toBe('not sent abc123');
   });
 
   it.each([{ a: 'none.js' }, { './none.js': import.meta.filename }, { a: () => {} }])('rejects %o', async (replace) => {
-    const output = outputOf({ 'main.js': '' }, () => ({ replace: replace as never }));
+    const output = runProject({ 'main.js': '' }, () => ({ replace: replace as never }));
     await expect(output).rejects.toMatchObject({ code: 'InvalidArgument' });
   });
 });
 
-it('runs preloaded files and packages to their end before the program', async () => {
+it('runs preloaded files and packages to completion before the program', async () => {
   const files = {
     'main.cjs': `console.log('main', require.main === module);`,
     'migrate.mjs': `await new Promise((done) => setTimeout(done, 5)); console.log('migrated');`,
     'node_modules/settings/config.js': `console.log('settings');`,
   };
-  const output = await outputOf(files, (folder) => ({ preload: ['settings/config', join(folder, 'migrate.mjs')] }));
+  const output = await runProject(files, (folder) => ({ preload: ['settings/config', join(folder, 'migrate.mjs')] }));
   expect(output).toBe('settings\nmigrated\nmain true');
 });
 
 it('names all packages that a program imports and that are not installed', async () => {
-  const output = outputOf({
+  const output = runProject({
     'main.mjs': `import 'one'; import './a.mjs';`,
     'a.mjs': `import 'two'; import('optional');`,
   });
@@ -136,7 +136,7 @@ it('names all packages that a program imports and that are not installed', async
 });
 
 it('starts a process or thread whose file has a computed name', async () => {
-  const output = await outputOf({
+  const output = await runProject({
     'main.cjs': `require('child_process').fork(__dirname + '/' + 'child').on('exit', () => new (require('worker_threads').Worker)(__dirname + '/thread.' + 'ts'));`,
     'child.js': `console.log('child', require.main === module);`,
     'thread.ts': `console.log('thread' as string);`,
@@ -144,16 +144,16 @@ it('starts a process or thread whose file has a computed name', async () => {
   expect(output).toBe('child true\nthread');
 });
 
-it('rejects nock by name, whose interceptors would be passed silently', async () => {
-  const output = await outputOf({ 'main.cjs': `const nock = require('nock'); nock.cleanAll(); nock('http://api');` });
+it('rejects nock, because its interceptors would be silently bypassed', async () => {
+  const output = await runProject({ 'main.cjs': `const nock = require('nock'); nock.cleanAll(); nock('http://api');` });
   expect(output).toMatch(/nock is not simulated: .* `hosts`/);
 });
 
-describe('a transport of pino', () => {
+describe('a pino transport', () => {
   const pino = JSON.stringify(createRequire(import.meta.url).resolve('pino'));
 
-  it('gets every line, also those before it is ready and the last one before an exit', async () => {
-    const output = await outputOf({
+  it('receives lines logged before it is ready, and the last line before an exit', async () => {
+    const output = await runProject({
       'main.cjs': `const transport = { targets: [{ target: 'pino/file', options: { destination: 1 } }, { target: './own.mjs', level: 'error', options: { prefix: 'own' } }] };
         const log = require(${pino})({ transport, base: null, timestamp: false });
         log.info('first');
@@ -164,8 +164,8 @@ describe('a transport of pino', () => {
     expect(output.split('\n').sort()).toEqual(['own last', '{"level":30,"msg":"first"}']);
   });
 
-  it('that fails to start crashes the program, as in Node', async () => {
-    const output = await outputOf({
+  it('crashes the program if it fails to start, as in Node', async () => {
+    const output = await runProject({
       'main.cjs': `require(${pino})({ transport: { target: './own.cjs' } });`,
       'own.cjs': `module.exports = () => { throw new Error('no token'); };`,
     });
@@ -173,7 +173,7 @@ describe('a transport of pino', () => {
   });
 });
 
-it('leaves alone the modules that the real process has loaded', async () => {
+it('does not touch the modules that the real process has loaded', async () => {
   const main = `require.cache.trap = { exports: { get value() { throw new Error('read'); } } };
     const { program, play, scenario } = require(${JSON.stringify(createRequire(import.meta.url).resolve('@polder/testing'))});
     program('empty.cjs', { members: 1, operation: () => null }).then((replicas) => play(scenario({ replicas }), 1)).then(({ violation }) => console.log(violation));`;

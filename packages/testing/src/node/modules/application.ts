@@ -5,7 +5,7 @@ import { dirname, isAbsolute, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { argumentChecks, PolderError } from '@polder/core/base';
 import type { Host } from '../../runtime/host.ts';
-import { OwnFiles, packageOf } from '../files/own-files.ts';
+import { OwnFiles, findPackageRoot } from '../files/own-files.ts';
 import type { Code } from '../processes/machine.ts';
 import { STUBS } from '../stubs/stubs.ts';
 import { Loader, type LoaderOptions } from './loader.ts';
@@ -33,7 +33,7 @@ export interface LoadOptions {
   readonly starts?: readonly (string | URL)[];
 }
 
-/** Lets the simulator run code of its own in a program's first process. */
+/** Lets the simulator wrap the startup of a program's main process. */
 export interface Harness {
   readonly stubs: Readonly<Record<string, Stub>>;
   /** Called at each start. `load` runs the preloaded modules and the program. */
@@ -43,11 +43,11 @@ export interface Harness {
 export const NO_HARNESS: Harness = { stubs: {}, around: (load) => load() };
 
 export interface Application {
-  /** The program, with what is preloaded. */
+  /** The entry point, including its preloaded modules. */
   readonly main: Code;
   /** Returns the code of a file that the program starts as a process or thread. */
   readonly codeOf: (file: string) => Code;
-  /** Returns the file and line of the program from which an error came, or null. */
+  /** Returns the file and line in the program at which an error was thrown, or null. */
   readonly whereOf: (error: Error) => string | null;
 }
 
@@ -56,17 +56,17 @@ export async function loadApplication(
   { cwd, replace = {}, preload = [], starts = [] }: LoadOptions,
   { stubs: standIns, around }: Harness = NO_HARNESS,
 ): Promise<Application> {
-  const file = existingPath(program, 'The program');
+  const file = requireExistingPath(program, 'The program');
   const sources = new Sources(await loadToolchain());
   const replacements = new Map<string, Target>([
     ...Object.entries({ ...STUBS, ...standIns }),
-    ...Object.entries(replace).map(([key, path]) => [keyOf(key), existingPath(path, 'The replacement')] as const),
+    ...Object.entries(replace).map(([key, path]) => [toReplacementKey(key), requireExistingPath(path, 'The replacement')] as const),
   ]);
   const options = { sources, resolver: new Resolver(sources, replacements), mimeTable: new MimeTable() };
-  const preloaded = preload.map((each) => preloadedPath(each, file, sources));
-  const files = compileAhead([...preloaded, file, ...starts.map((each) => existingPath(each, 'The file'))], options);
-  const own = ownFilesOf(file, cwd === undefined ? packageOf(file) : pathOf(cwd), files);
-  const codeOf = (entry: string, before: readonly string[], wrap: Harness['around']): Code => ({
+  const preloaded = preload.map((each) => resolvePreload(each, file, sources));
+  const files = compileAhead([...preloaded, file, ...starts.map((each) => requireExistingPath(each, 'The file'))], options);
+  const own = createOwnFiles(file, cwd === undefined ? findPackageRoot(file) : toRealPath(cwd), files);
+  const createCode = (entry: string, before: readonly string[], wrap: Harness['around']): Code => ({
     file: entry,
     own,
     run: (system, host) => {
@@ -79,42 +79,42 @@ export async function loadApplication(
   });
   const locations = new SourceLocations(sources);
   return {
-    main: codeOf(file, preloaded, around),
-    codeOf: (entry) => codeOf(sources.resolve(entry, entry, 'require') ?? entry, [], NO_HARNESS.around),
+    main: createCode(file, preloaded, around),
+    codeOf: (entry) => createCode(sources.resolve(entry, entry, 'require') ?? entry, [], NO_HARNESS.around),
     whereOf: (error) => locations.whereOf(error),
   };
 }
 
 /**
- * Compiles the files that the entries name in literals, and returns them. This reports a missing package or a syntax
- * error before the search, and keeps the first run short. Other files are compiled when a run loads them.
+ * Compiles all files that are statically reachable from the entry points, and returns their paths. This reports a
+ * missing package or a syntax error before the search, and speeds up the first run. Other files are compiled on demand.
  */
 function compileAhead(entries: readonly string[], { sources, resolver, mimeTable }: LoaderOptions): Set<string> {
-  const [certain, possible, missing] = [new Set(entries), new Set<string>(), new Set<string>()];
+  const [required, optionalFiles, missing] = [new Set(entries), new Set<string>(), new Set<string>()];
   const importers = new Set<string>();
-  for (const files of [certain, possible]) {
-    // The loop also visits what it adds.
+  for (const files of [required, optionalFiles]) {
+    // The iteration includes files that are added during the loop.
     for (const file of files) {
-      const { record, optional } = (files === certain ? sources.compile(file) : tryCompile(sources, file)) ?? {};
+      const { record, optional } = (files === required ? sources.compile(file) : tryCompile(sources, file)) ?? {};
       const requests = (record?.requests ?? []).map((specifier) => [specifier, 'import', files] as const);
-      for (const [specifier, kind, into = possible] of [...requests, ...(optional ?? [])]) {
+      for (const [specifier, kind, into = optionalFiles] of [...requests, ...(optional ?? [])]) {
         const target = resolver.resolve(file, specifier, kind);
-        if (target === null && into === certain) {
+        if (target === null && into === required) {
           missing.add(specifier);
           importers.add(file);
         }
         if (typeof target !== 'string' || isBuiltin(target) || target.endsWith('.node')) continue;
         mimeTable.onImport(file, target);
-        if (!certain.has(target)) into.add(target);
+        if (!required.has(target)) into.add(target);
       }
     }
   }
-  if (missing.size === 0) return new Set([...certain, ...possible].filter((file) => isAbsolute(file)));
+  if (missing.size === 0) return new Set([...required, ...optionalFiles].filter((file) => isAbsolute(file)));
   const sentence = `${[...importers].join(', ')} needs packages or files that are not installed`;
   throw new PolderError('MissingPackage', `${sentence}: ${[...missing].join(', ')}.`);
 }
 
-/** A file that does not compile fails the run that loads it, if one does. */
+/** Returns null on a compile error, which is reported only if a run actually loads the file. */
 function tryCompile(sources: Sources, file: string): ReturnType<Sources['compile']> | null {
   try {
     return sources.compile(file);
@@ -123,39 +123,42 @@ function tryCompile(sources: Sources, file: string): ReturnType<Sources['compile
   }
 }
 
-/** Returns the path without symbolic links, as Node knows it. */
-function pathOf(given: string | URL): string {
+/** Returns the absolute path with symbolic links resolved, as Node does. */
+function toRealPath(given: string | URL): string {
   const path = resolve(given instanceof URL || given.startsWith('file:') ? fileURLToPath(given) : given);
   return existsSync(path) ? realpathSync(path) : path;
 }
 
-function existingPath(given: string | URL, what: string): string {
+function requireExistingPath(given: string | URL, what: string): string {
   const usage = "await program(new URL('server.js', import.meta.url), options)";
   if (typeof given !== 'string' && !(given instanceof URL)) {
     throw argumentChecks.invalidArgument(`${what} must be a path or a URL, but has the type ${typeof given}`, usage);
   }
-  const path = pathOf(given);
+  const path = toRealPath(given);
   if (existsSync(path)) return path;
   throw argumentChecks.invalidArgument(`${what} ${path} does not exist`, usage);
 }
 
-/** As with `node --import`, it may be a package, such as `dotenv/config`. */
-function preloadedPath(given: string | URL, program: string, sources: Sources): string {
-  const isPackage = typeof given === 'string' && !existsSync(pathOf(given));
-  return (isPackage ? sources.resolve(program, given, 'import') : null) ?? existingPath(given, 'The preloaded module');
+/** Resolves a preloaded module. As with `node --import`, it may be a package such as `dotenv/config`. */
+function resolvePreload(given: string | URL, program: string, sources: Sources): string {
+  const isPackage = typeof given === 'string' && !existsSync(toRealPath(given));
+  return (isPackage ? sources.resolve(program, given, 'import') : null) ?? requireExistingPath(given, 'The preloaded module');
 }
 
-function keyOf(specifier: string): string {
+function toReplacementKey(specifier: string): string {
   if (isBuiltin(specifier)) return withNodePrefix(specifier);
-  return /^(?:[./]|file:)/.test(specifier) ? existingPath(specifier, 'The replaced file') : specifier;
+  return /^(?:[./]|file:)/.test(specifier) ? requireExistingPath(specifier, 'The replaced file') : specifier;
 }
 
-/** A program sees its working directory, the packages of its modules, and all that it could import. */
-function ownFilesOf(file: string, cwd: string, used: ReadonlySet<string>): OwnFiles {
+/**
+ * Returns the real files that a program can see: its working directory, its modules' packages, and all `node_modules`
+ * above it.
+ */
+function createOwnFiles(file: string, cwd: string, used: ReadonlySet<string>): OwnFiles {
   const installed: string[] = [];
   for (let folder = file; folder !== dirname(folder); folder = dirname(folder)) {
     installed.push(join(dirname(folder), 'node_modules'));
   }
   const linked = [...used].filter((each) => !installed.some((folder) => each.startsWith(folder)));
-  return new OwnFiles(cwd, [cwd, ...installed.filter(existsSync), ...linked.map(packageOf)]);
+  return new OwnFiles(cwd, [cwd, ...installed.filter(existsSync), ...linked.map(findPackageRoot)]);
 }

@@ -1,4 +1,4 @@
-/** Links and evaluates the ES modules of one process, after ECMAScript's Cyclic Module Records. */
+/** Links and evaluates the ES modules of one process, following ECMAScript's Cyclic Module Records. */
 import type { ModuleHooks, ModuleRecord, Reference } from './es-transform.ts';
 
 type Listener = (value: unknown) => void;
@@ -12,7 +12,7 @@ export interface Importable {
   instantiate(created: EsModule[]): void;
   /** Runs the module and its dependencies, once. Returns a promise if one of them has a top-level `await`. */
   evaluate(): Promise<void> | undefined;
-  /** `visited` is given while `export *` is followed, and ends its cycles. */
+  /** Looks up an export. `visited` is passed while following `export *`, to break cycles. */
   resolveExport(name: string, visited?: Set<Importable>): Export | null;
   exportedNames(visited: Set<Importable>): string[];
 }
@@ -29,7 +29,10 @@ export interface EsModuleOptions {
   readonly meta: object;
   readonly start: (hooks: ModuleHooks) => Steps;
   readonly resolve: (specifier: string) => Importable;
-  /** TypeScript may import a type without saying so. No module exports that name at run time. */
+  /**
+   * Whether missing imports are tolerated. TypeScript can import a type without `import type`, and no such export
+   * exists at run time.
+   */
   readonly mayImportTypes: boolean;
 }
 
@@ -41,7 +44,7 @@ export class EsModule implements Importable {
   #steps!: Steps;
   #read!: (index: number) => unknown;
   #write!: (index: number, value: unknown) => void;
-  /** The indexes of imports that are not bound yet. CommonJS behind `export *` has no names before it has run. */
+  /** The indexes of unbound imports. The names of a CommonJS module behind `export *` are unknown until it has run. */
   #unbound: readonly number[];
   #namespace: object | undefined;
   #promise: Promise<void> | undefined;
@@ -60,7 +63,7 @@ export class EsModule implements Importable {
     return this.#namespace;
   }
 
-  /** Prepares the module and all that it imports. Returns whether a new one of them has a top-level `await`. */
+  /** Links the module and its dependencies. Returns whether any newly linked module has a top-level `await`. */
   link(): boolean {
     const created: EsModule[] = [];
     try {
@@ -113,7 +116,7 @@ export class EsModule implements Importable {
     if (name === 'default' || visited.has(this)) return null;
     visited.add(this);
     for (const specifier of starExports) {
-      const found = this.#dependencyOf(specifier).resolveExport(name, visited);
+      const found = this.#getDependency(specifier).resolveExport(name, visited);
       if (found !== null) return found;
     }
     return null;
@@ -123,7 +126,7 @@ export class EsModule implements Importable {
     if (visited.has(this)) return [];
     visited.add(this);
     const { exports, starExports } = this.#options.record;
-    const others = starExports.flatMap((specifier) => this.#dependencyOf(specifier).exportedNames(visited));
+    const others = starExports.flatMap((specifier) => this.#getDependency(specifier).exportedNames(visited));
     return [...exports.keys(), ...others.filter((name) => name !== 'default')];
   }
 
@@ -144,7 +147,7 @@ export class EsModule implements Importable {
 
   #finish(): void {
     this.#state = 'evaluated';
-    // A `var` in a block, or the variable of a loop, has not been reported.
+    // Publish all exports again, because a `var` in a block or loop does not report its assignment.
     for (const [index, listeners] of this.#listeners) for (const listener of listeners) this.#publish(index, listener);
     if (this.#namespace !== undefined) this.#fillNamespace();
   }
@@ -172,12 +175,12 @@ export class EsModule implements Importable {
   }
 
   #resolveReference({ specifier, name }: Reference): Export | null {
-    const dependency = this.#dependencyOf(specifier);
+    const dependency = this.#getDependency(specifier);
     if (name !== null) return dependency.resolveExport(name);
     return { read: () => dependency.namespace, bind: (listener) => listener(dependency.namespace) };
   }
 
-  #dependencyOf(specifier: string): Importable {
+  #getDependency(specifier: string): Importable {
     return this.#dependencies.get(specifier) as Importable;
   }
 
@@ -194,7 +197,7 @@ export class SyntheticModule implements Importable {
   #loaded: { readonly exports: unknown } | undefined;
   #namespace: object | undefined;
 
-  /** With `honoursEsModule`, the default export is that of TypeScript's `esModuleInterop`, not that of Node. */
+  /** If `honoursEsModule` is set, the default export follows TypeScript's `esModuleInterop` instead of Node's rule. */
   constructor(load: () => unknown, honoursEsModule: boolean) {
     this.#load = load;
     this.#honoursEsModule = honoursEsModule;
@@ -231,8 +234,8 @@ export class SyntheticModule implements Importable {
 
   #read(name: string): unknown {
     const exports = this.#loaded?.exports;
-    const isWhole = name === 'default' && !(this.#honoursEsModule && Object(exports).__esModule);
-    return isWhole ? exports : Object(exports)[name];
+    const isExportsObject = name === 'default' && !(this.#honoursEsModule && Object(exports).__esModule);
+    return isExportsObject ? exports : Object(exports)[name];
   }
 
   #whenLoaded(act: () => void): void {

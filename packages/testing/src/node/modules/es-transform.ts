@@ -1,9 +1,9 @@
 /**
- * Rewrites an ES module as a generator function, which can run any number of times. The first step hoists the
- * module's declarations, and the second runs its body.
+ * Rewrites an ES module as a generator function, which can run any number of times. The first step hoists the module's
+ * declarations, and the second runs its body.
  *
- * Imports become local variables. The module reports each assignment to an exported name, and the linker
- * (es-module.ts) copies the value to the importers. Reporting too much is harmless, so no scopes are analysed.
+ * Imports become local variables. The module reports each assignment to an exported name, and the linker (es-module.ts)
+ * copies the value to the importers. Extra reports are harmless, so no scope analysis is needed.
  */
 import {
   applyEdits,
@@ -18,7 +18,7 @@ import {
   walk,
 } from './syntax.ts';
 
-/** An export of another module. The name null stands for its namespace object. */
+/** A reference to another module's export. A null name means its namespace object. */
 export interface Reference {
   readonly specifier: string;
   readonly name: string | null;
@@ -38,7 +38,7 @@ export interface ModuleRecord {
   readonly hasTopLevelAwait: boolean;
 }
 
-/** What the generator calls. It has these under the name `__es`. */
+/** The hooks that the generated code calls, through the variable `__es`. */
 export interface ModuleHooks {
   readonly meta: object;
   link(read: (index: number) => unknown, write: (index: number, value: unknown) => void): void;
@@ -48,7 +48,7 @@ export interface ModuleHooks {
 
 export interface Transformed {
   readonly record: ModuleRecord;
-  /** The generator up to the module's own code, on one line. */
+  /** The generated prologue that precedes the module's code. It is a single line, to preserve line numbers. */
   readonly head: string;
   readonly body: string;
   readonly dynamicImports: readonly string[];
@@ -65,7 +65,7 @@ class ModuleTransform {
   readonly #code: string;
   readonly #edits: Edit[] = [];
   readonly #requests = new Set<string>();
-  /** By local name. */
+  /** The imports, by local name. */
   readonly #imports = new Map<string, Reference>();
   /** The local name or the re-export, by exported name. */
   readonly #exports = new Map<string, Reference | string>();
@@ -81,9 +81,9 @@ class ModuleTransform {
   run(tree: SyntaxNode): Transformed {
     const statements = children(tree, 'body');
     for (const statement of statements) this.#readStatement(statement);
-    const exports = new Map([...this.#exports].map(([name, target]) => [name, this.#bindingOf(target)]));
+    const exports = new Map([...this.#exports].map(([name, target]) => [name, this.#resolveBinding(target)]));
     const dynamic = new DynamicImports(this.#code);
-    // Edits that close an expression precede those that follow its statement.
+    // At the same offset, an edit that closes an expression must be applied before a statement-level edit.
     const statementEdits = this.#edits.splice(0);
     walk(tree, (node, isInFunction) => {
       dynamic.visit(node);
@@ -94,7 +94,7 @@ class ModuleTransform {
     for (const statement of statements) {
       const declaration = child(statement, 'declaration') ?? statement;
       const isDefault = statement.type === 'ExportDefaultDeclaration' && !isNamedDeclaration(declaration);
-      for (const index of this.#indexesOf(isDefault ? [DEFAULT_LOCAL] : declaredNames(declaration))) {
+      for (const index of this.#getExportIndexes(isDefault ? [DEFAULT_LOCAL] : declaredNames(declaration))) {
         if (declaration.type === 'FunctionDeclaration' && !isDefault) hoisted.add(index);
         else edits.push(insert(statement.end, `;__es.changed(${index});`));
       }
@@ -107,10 +107,10 @@ class ModuleTransform {
       hoisted,
       hasTopLevelAwait: this.#hasTopLevelAwait,
     };
-    return { record, head: this.#head(), body: applyEdits(this.#code, edits), dynamicImports: dynamic.specifiers };
+    return { record, head: this.#buildPrologue(), body: applyEdits(this.#code, edits), dynamicImports: dynamic.specifiers };
   }
 
-  #head(): string {
+  #buildPrologue(): string {
     const imported = [...this.#imports.keys()];
     const reads = [...this.#locals].map(([local, index]) => `case ${index}: return ${local};`);
     const writes = imported.map((local, index) => `case ${index}: ${local} = __v; break;`);
@@ -122,14 +122,14 @@ class ModuleTransform {
     ].join(' ');
   }
 
-  #bindingOf(target: Reference | string): Reference | number {
+  #resolveBinding(target: Reference | string): Reference | number {
     if (typeof target !== 'string') return target;
     const binding = this.#imports.get(target) ?? this.#locals.get(target) ?? this.#locals.size;
     if (typeof binding === 'number') this.#locals.set(target, binding);
     return binding;
   }
 
-  #indexesOf(names: readonly string[]): number[] {
+  #getExportIndexes(names: readonly string[]): number[] {
     return names.flatMap((name) => this.#locals.get(name) ?? []);
   }
 
@@ -173,8 +173,9 @@ class ModuleTransform {
     const awaits = type === 'AwaitExpression' || node['await'] === true || node['kind'] === 'await using';
     if (awaits && !isInFunction) this.#hasTopLevelAwait = true;
     if (type !== 'AssignmentExpression' && type !== 'UpdateExpression') return;
-    for (const index of this.#indexesOf(boundNames(child(node, 'left') ?? child(node, 'argument')))) {
-      // A line that starts with a bracket was no continuation of the expression, and must not become one of the call.
+    for (const index of this.#getExportIndexes(boundNames(child(node, 'left') ?? child(node, 'argument')))) {
+      // If the next line starts with a bracket, add a semicolon so that it is not parsed as a continuation of the
+      // inserted call.
       const endsStatement = /^\s*[([`]/.test(this.#code.slice(end, end + 200));
       this.#edits.push(insert(start, `__es.changed(${index}, `));
       this.#edits.unshift(insert(end, endsStatement ? ');' : ')'));

@@ -13,7 +13,7 @@ import type { Resolver, Stub, Target } from './resolver.ts';
 import { type Compiled, compileJson, isTranspiled, type ResolveKind, type Sources } from './sources.ts';
 import { IMPORT } from './syntax.ts';
 
-/** What all processes of a program share. */
+/** The state that all processes of a program share. */
 export interface LoaderOptions {
   readonly sources: Sources;
   readonly resolver: Resolver;
@@ -27,7 +27,7 @@ export class Loader {
   readonly #options: LoaderOptions;
   readonly #Module: ModuleClass;
   readonly #esModules = new Map<string, EsModule>();
-  readonly #standIns = new Map<Stub, unknown>();
+  readonly #stubExports = new Map<Stub, unknown>();
   #main: Module | undefined;
 
   constructor(options: LoaderOptions, system: System, entry: string) {
@@ -37,7 +37,7 @@ export class Loader {
     this.#Module = moduleClassOf({
       _load: (specifier, parent) => this.#load(specifier, parent),
       _resolveFilename: this.#resolveFilename,
-      createRequire: (from) => this.#requireOf(new this.#Module(baseOf(from) ?? entry, null)),
+      createRequire: (from) => this.#createRequire(new this.#Module(toBasePath(from) ?? entry, null)),
     });
     system.provide('module', this.#Module);
   }
@@ -47,7 +47,7 @@ export class Loader {
     return new Promise((done, fail) => {
       const file = String(this.#resolve(given, given, 'require'));
       if (this.#compile(file).record !== null) return done(this.import(file, file));
-      // Node does not start CommonJS from a promise, so there `nextTick` comes before promises.
+      // Node does not start CommonJS inside a microtask, so its `nextTick` callbacks run before its promise callbacks.
       process.nextTick(() => {
         try {
           done(void this.#require(file, null));
@@ -59,7 +59,7 @@ export class Loader {
   }
 
   /** Returns the `require` of a module. */
-  #requireOf(module: Module): unknown {
+  #createRequire(module: Module): unknown {
     const { _cache: cache, _extensions: extensions } = this.#Module;
     const find = (specifier: string, options?: ResolveOptions): string =>
       this.#Module._resolveFilename(specifier, module, false, options);
@@ -67,7 +67,7 @@ export class Loader {
     return Object.assign(require, { resolve: find, cache, main: this.#main, extensions });
   }
 
-  /** The default of `Module._resolveFilename`. */
+  /** The default implementation of `Module._resolveFilename`. */
   readonly #resolveFilename: ModuleClass['_resolveFilename'] = (specifier, parent, _isMain, options) => {
     if (isBuiltin(specifier)) return specifier;
     const from = parent?.filename ?? this.entry;
@@ -76,7 +76,9 @@ export class Loader {
     return found ?? this.#resolveWritten(from, specifier, 'require');
   };
 
-  /** The default of `Module._load`. Replacements come before the program's own aliases. */
+  /**
+   * The default implementation of `Module._load`. The `replace` option takes precedence over the program's own aliases.
+   */
   #load(specifier: string, parent: Module | null): unknown {
     const { resolver, mimeTable } = this.#options;
     const from = parent?.filename ?? this.entry;
@@ -85,11 +87,11 @@ export class Loader {
     return mimeTable.share(from, specifier, () => this.#require(this.#resolve(from, name, 'require'), parent));
   }
 
-  /** Does what `import(specifier)` does in a file. */
+  /** Implements `import(specifier)` for the file `from`. */
   async import(from: string, specifier: unknown): Promise<object> {
-    // The module runs after the caller has gone on.
+    // As in Node, the module is evaluated only after the caller has continued.
     await Promise.resolve();
-    const module = this.#importableOf(from, String(specifier));
+    const module = this.#getImportable(from, String(specifier));
     // An asynchronous generator reaches its first `yield` only after a microtask.
     if (module instanceof EsModule && module.link()) await Promise.resolve();
     await module.evaluate();
@@ -109,35 +111,35 @@ export class Loader {
       : nodeError('MODULE_NOT_FOUND', `Cannot find module '${specifier}'\nRequire stack:\n- ${from}`);
   }
 
-  #importableOf(from: string, specifier: string): Importable {
+  #getImportable(from: string, specifier: string): Importable {
     if (specifier.startsWith('data:'))
       throw new NotSimulated('Importing a `data:` URL', 'the simulator loads only files');
     const [, bare = specifier, suffix = ''] = /^((?:[./]|file:).*?)([?#].*)$/.exec(specifier) ?? [];
     const target = this.#resolve(from, bare, 'import');
     const compiled = typeof target === 'string' && !isBuiltin(target) ? this.#compile(target) : null;
-    if (compiled?.record) return this.#esModuleOf(String(target), compiled, suffix);
+    if (compiled?.record) return this.#getEsModule(String(target), compiled, suffix);
     return new SyntheticModule(() => this.#require(target, null), this.#options.sources.compilesToCommonJs(from));
   }
 
-  /** Each `suffix`, a query or fragment of the URL, has an instance of its own. */
-  #esModuleOf(file: string, compiled: Compiled, suffix = ''): EsModule {
+  /** Returns the cached module, or creates it. Each `suffix` (the URL's query or fragment) gets a separate instance. */
+  #getEsModule(file: string, compiled: Compiled, suffix = ''): EsModule {
     const known = this.#esModules.get(file + suffix);
     if (known !== undefined) return known;
     const module = new EsModule({
       record: compiled.record as EsModuleOptions['record'],
-      meta: this.#metaOf(file, suffix),
+      meta: this.#createImportMeta(file, suffix),
       start: (hooks) => {
         const generator = this.#call(compiled, file, hooks, isTranspiled(file) ? this.#newModule(file, null) : null);
         return (generator as () => ReturnType<EsModuleOptions['start']>)();
       },
-      resolve: (specifier) => this.#importableOf(file, specifier),
+      resolve: (specifier) => this.#getImportable(file, specifier),
       mayImportTypes: isTranspiled(file),
     });
     this.#esModules.set(file + suffix, module);
     return module;
   }
 
-  #metaOf(file: string, suffix: string): object {
+  #createImportMeta(file: string, suffix: string): object {
     const resolveUrl = (specifier: string): string => {
       if (isBuiltin(specifier)) return specifier.replace(/^(?:node:)?/, 'node:');
       if (/^(?:\.{0,2}\/|file:)/.test(specifier)) return new URL(specifier, pathToFileURL(file)).href;
@@ -149,7 +151,7 @@ export class Loader {
       filename: file,
       main: file === this.entry,
       resolve: resolveUrl,
-      // Most modules never ask, and the conversion is slow.
+      // Computed lazily, because the conversion is slow and most modules never read it.
       get url(): string {
         return pathToFileURL(file).href + suffix;
       },
@@ -158,8 +160,8 @@ export class Loader {
 
   #require(target: Target, parent: Module | null): unknown {
     if (typeof target === 'function') {
-      if (!this.#standIns.has(target)) this.#standIns.set(target, target(this));
-      return this.#standIns.get(target);
+      if (!this.#stubExports.has(target)) this.#stubExports.set(target, target(this));
+      return this.#stubExports.get(target);
     }
     if (isBuiltin(target)) return this.system.load(target);
     const cached = this.#Module._cache[target];
@@ -170,7 +172,7 @@ export class Loader {
     this.#Module._cache[target] = module;
     try {
       if (compiled.record === null) this.#call(compiled, target, null, module);
-      else module.exports = requireEsModule(this.#esModuleOf(target, compiled), target);
+      else module.exports = requireEsModule(this.#getEsModule(target, compiled), target);
       module.loaded = true;
     } finally {
       if (!module.loaded) delete this.#Module._cache[target];
@@ -188,7 +190,7 @@ export class Loader {
   #call({ bind }: Compiled, file: string, hooks: ModuleHooks | null, module: Module | null): unknown {
     const load = (specifier: unknown): Promise<object> => this.import(file, specifier);
     const { globals } = this.system;
-    // See `DynamicImports`. It is called with `new`, too.
+    // Replaces `Function` so that generated code can use `import()`; see `DynamicImports`. Callers may use `new`.
     load.Function = function (...args: string[]): unknown {
       const compile = globals[GLOBALS.indexOf('Function')] as FunctionConstructor;
       return Reflect.apply(compile, null, [
@@ -197,7 +199,7 @@ export class Loader {
       ])(load);
     };
     const { exports, path } = module ?? {};
-    const require = module && this.#requireOf(module);
+    const require = module && this.#createRequire(module);
     return bind(this.system.onGlobalsChange, ...globals).call(
       exports,
       load,
@@ -214,7 +216,7 @@ export class Loader {
     const written = this.system.written(file);
     if (written !== null && extname(file) === '.json') return compileJson(written);
     if (written !== null) throw new NotSimulated(`Loading ${file}`, 'the program has written this code itself');
-    if (extname(file) === '.node') throw new NotSimulated(`The native addon ${file}`, undefined, remedyFor(file));
+    if (extname(file) === '.node') throw new NotSimulated(`The native addon ${file}`, undefined, suggestReplacement(file));
     return this.#options.sources.compile(file);
   }
 }
@@ -232,13 +234,13 @@ function requireEsModule(module: EsModule, file: string): unknown {
   return Object.create(null, marked);
 }
 
-function remedyFor(addon: string): string {
+function suggestReplacement(addon: string): string {
   const [, name = 'package'] = /.*node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(addon) ?? [];
   return `Give \`program\` a JavaScript replacement for the package that loads it, as in replace: { '${name}': 'stand-in.js' }`;
 }
 
-/** Returns null if the argument is not a path. */
-function baseOf(given: string | URL): string | null {
+/** Converts the argument of `createRequire` to a file path. Returns null if it is not an absolute path or file URL. */
+function toBasePath(given: string | URL): string | null {
   const text = String(given);
   const path = text.startsWith('file:') ? fileURLToPath(text) : text;
   if (!isAbsolute(path)) return null;

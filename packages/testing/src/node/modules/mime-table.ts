@@ -4,19 +4,19 @@ const READERS =
   /[\\/]node_modules[\\/](?:accepts|compressible|express|form-data|mime-db|mime-types|send|type-is)[\\/](?!node_modules)/;
 
 /**
- * The table of MIME types takes longer to load than all the rest of Express, so all runs share it if none can change
- * it.
+ * Shares the MIME type table between runs, as long as no module could modify it. It takes longer to load than the rest
+ * of Express.
  */
 export class MimeTable {
-  /** The exports, by importer and specifier. null if the program could change them. */
+  /** The cached exports, by importer and specifier, or null if the program could modify them. */
   #shared: Map<string, unknown> | null = new Map();
 
-  /** Call it before the first run, for each module that a file names. */
+  /** Must be called for each static import before the first run. */
   onImport(from: string, file: string): void {
     if (TABLE.test(file) && !READERS.test(from)) this.#shared = null;
   }
 
-  /** Returns the result of `load`, which may be that of an earlier run. */
+  /** Calls `load`, or returns its cached result from an earlier run. */
   share(from: string, specifier: string, load: () => unknown): unknown {
     const isTable = specifier === 'mime-types' || specifier === 'mime-db';
     if (this.#shared === null || !isTable || !READERS.test(from)) return load();

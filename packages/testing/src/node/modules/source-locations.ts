@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { SourceMap, type SourceMapPayload } from 'node:module';
 import { relative } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { packageOf } from '../files/own-files.ts';
+import { findPackageRoot } from '../files/own-files.ts';
 import type { Sources } from './sources.ts';
 
 const FRAME = /^ +at (?:async )?(?:.*? \()?(.+):(\d+):(\d+)\)?$/gm;
@@ -74,5 +74,5 @@ function newMap(payload: object): SourceMap {
 }
 
 function projectOf(file: string): URL {
-  return pathToFileURL(`${packageOf(file)}/`);
+  return pathToFileURL(`${findPackageRoot(file)}/`);
 }

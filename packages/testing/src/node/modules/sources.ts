@@ -5,7 +5,7 @@ import { createRequire } from 'node:module';
 import { extname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { Script } from 'node:vm';
-import { packageOf } from '../files/own-files.ts';
+import { findPackageRoot } from '../files/own-files.ts';
 import { GLOBALS, type System } from '../system.ts';
 import { type ModuleRecord, transformModule } from './es-transform.ts';
 import { applyEdits, DynamicImports, IMPORT, walk } from './syntax.ts';
@@ -132,7 +132,7 @@ export class Sources {
 
   #isDeclaredModule(file: string): boolean {
     if (/\.[cm][jt]s$/.test(file)) return /\.m[jt]s$/.test(file);
-    const folder = packageOf(file);
+    const folder = findPackageRoot(file);
     if (!this.#isInModulePackage.has(folder)) this.#isInModulePackage.set(folder, typeOfPackage(folder) === 'module');
     return this.#isInModulePackage.get(folder) === true;
   }

@@ -2,7 +2,7 @@
 import { type FaultSource, network, partition, seconds } from '@polder/core/simulation';
 import { describe, expect, it } from 'vitest';
 import type { Host } from '../../runtime/host.ts';
-import { linesOf } from '../lines.test-support.ts';
+import { runProgram } from '../lines.test-support.ts';
 import type { Connection } from './connection.ts';
 import { HostNames } from './host-names.ts';
 import { Network } from './network.ts';
@@ -16,7 +16,7 @@ describe('a connection', () => {
   `;
 
   it.each([1, 2, 3, 4, 5])('delivers all bytes once and in order (seed %i)', async (seed) => {
-    const { lines, report } = await linesOf(
+    const { lines, report } = await runProgram(
       `${echo}
       if (process.env.MEMBER === '2') {
         const socket = connect(7, 'member-1');
@@ -38,7 +38,7 @@ describe('a connection', () => {
   });
 
   it('is refused where nobody listens, and to an unknown name', async () => {
-    const { lines } = await linesOf(
+    const { lines } = await runProgram(
       `${echo}
       for (const [host, port] of [['member-1', 8], ['localhost', 7], ['example.org', 7]]) {
         if (process.env.MEMBER === '2') connect(port, host).on('error', ({ code }) => console.log(host, code));
@@ -65,7 +65,7 @@ describe('a connection', () => {
               { afterUs: seconds(2), act: { type: 'restart', member: 1 } },
             ],
     };
-    const { lines } = await linesOf(
+    const { lines } = await runProgram(
       `${echo}
       if (process.env.MEMBER === '2') {
         const socket = connect(7, 'member-1');
@@ -78,7 +78,7 @@ describe('a connection', () => {
   });
 
   it('ends without an error when its peer closes it, and closes although nobody reads', async () => {
-    const { lines, report } = await linesOf(`
+    const { lines, report } = await runProgram(`
       import { connect, createServer } from 'node:net';
       createServer((socket) => socket.resume().on('close', () => console.log('closed by the client'))).listen(7);
       createServer((socket) => socket.end()).listen(8);
@@ -90,7 +90,7 @@ describe('a connection', () => {
   });
 
   it('emits timeout when it has been idle for a while', async () => {
-    const { lines } = await linesOf(`${echo}
+    const { lines } = await runProgram(`${echo}
       const socket = connect(7).setTimeout(100, () => console.log(Math.round(performance.now() / 10)));
       setTimeout(() => socket.write('x'), 50);
     `);
@@ -136,7 +136,7 @@ describe('HTTP', () => {
   `;
 
   it('works with fetch and with node:http, and dates responses by the virtual clock', async () => {
-    const { lines } = await linesOf(`${server}
+    const { lines } = await runProgram(`${server}
       const response = await fetch('http://localhost/path', { method: 'PUT', body: 'a'.repeat(3) });
       console.log(response.status, response.ok, response.headers.get('x-method'), await response.text(), response.url);
       get('http://localhost/', async (answer) => {
@@ -152,7 +152,7 @@ describe('HTTP', () => {
   });
 
   it('leaves open whether an operation happened if the target of its redirect refuses the connection', async () => {
-    const { report } = await linesOf(
+    const { report } = await runProgram(
       `require('http').createServer((_, response) => response.writeHead(303, { location: 'http://localhost:81' }).end()).listen(80);`,
       {
         operation: async (_, { fetch }) => (performance.now() < 50 ? (await fetch('http://localhost')).status : 0),
@@ -163,7 +163,7 @@ describe('HTTP', () => {
   });
 
   it('can be aborted, and fails as it does in Node', async () => {
-    const { lines } = await linesOf(`${server}
+    const { lines } = await runProgram(`${server}
       const failure = (error) => console.log(error.name, error.cause?.code);
       await fetch('http://localhost/', { method: 'POST', body: 'x', signal: AbortSignal.timeout(5) }).then((r) => r.text()).catch(failure);
       await fetch('http://localhost:81/').catch(failure);
@@ -173,7 +173,7 @@ describe('HTTP', () => {
   });
 
   it.each([1, 2, 3])('answers each request with its own answer (seed %i)', async (seed) => {
-    const { lines } = await linesOf(
+    const { lines } = await runProgram(
       `${server}
       if (process.env.MEMBER === '2') {
         const wanted = Array.from({ length: 40 }, (_, i) => String(i).repeat(1000));
@@ -191,7 +191,7 @@ describe('HTTP', () => {
 
 describe('other members', () => {
   it('do not reach a server that listens on loopback, and see their own address at one that listens everywhere', async () => {
-    const { lines } = await linesOf(
+    const { lines } = await runProgram(
       `import { connect, createServer } from 'node:net';
        const tell = (socket) => socket.end(socket.remoteAddress);
        for (const [port, host] of [[1, 'localhost'], [2, '0.0.0.0'], [3, undefined]]) {
@@ -204,7 +204,7 @@ describe('other members', () => {
   });
 
   it('are found by name, and nothing else is', async () => {
-    const { lines } = await linesOf(
+    const { lines } = await runProgram(
       `import dns from 'node:dns/promises';
        import os from 'node:os';
        if (process.env.MEMBER === '2') console.log(
@@ -219,14 +219,14 @@ describe('other members', () => {
   it('are reached by HTTPS and HTTP/2 without keys, under their names', async () => {
     const api = `import { createSecureServer } from 'node:http2';
       createSecureServer({ allowHTTP1: true }, (request, response) => response.end(request.socket.servername)).listen(443);`;
-    const { lines } = await linesOf(`console.log(await (await fetch('https://api.example.com/')).text());`, {
+    const { lines } = await runProgram(`console.log(await (await fetch('https://api.example.com/')).text());`, {
       sources: { 'api.example.com': api },
     });
     expect(lines).toEqual(['1: api.example.com']);
   });
 
   it('get datagrams to a group that they have joined, and broadcasts', async () => {
-    const { lines } = await linesOf(
+    const { lines } = await runProgram(
       `import { createSocket } from 'node:dgram';
        const socket = createSocket('udp4', (message, { address }) => console.log(String(message), address)).bind(5000, () => {
          if (process.env.MEMBER === '2') socket.addMembership('239.1.2.3');
@@ -241,7 +241,7 @@ describe('other members', () => {
   });
 
   it.each([1, 2, 3])('get all bytes through a window that fills, while frames get lost (seed %i)', async (seed) => {
-    const { lines } = await linesOf(
+    const { lines } = await runProgram(
       `import { connect, createServer } from 'node:net';
        const sent = Buffer.alloc(1_500_000, 'abcdefg');
        if (process.env.MEMBER === '2') connect(7, 'member-1').end(sent, () => console.log('waited', performance.now() > 1_000));
@@ -265,5 +265,5 @@ it.each([
   [`require('dgram').createSocket({ type: 'udp6', ipv6Only: true })`, '`ipv6Only` of `dgram.createSocket`'],
   [`fetch('http://localhost', { dispatcher: {} })`, '`dispatcher` of `fetch`'],
 ])('rejects %s by name', async (source, what) => {
-  expect((await linesOf(source)).report.violation?.sentence).toContain(`${what} is not simulated`);
+  expect((await runProgram(source)).report.violation?.sentence).toContain(`${what} is not simulated`);
 });

@@ -1,7 +1,7 @@
 /** How the processes of a member end, and what their peers see of it. */
 import { type Fault, type FaultSource, rollingRestart, seconds } from '@polder/core/simulation';
 import { describe, expect, it } from 'vitest';
-import { linesOf } from '../lines.test-support.ts';
+import { runProgram } from '../lines.test-support.ts';
 import type { ProgramOptions } from '../program.ts';
 
 /** Lets one fault happen, in the first half second. */
@@ -20,7 +20,7 @@ describe('the peer of a member', () => {
     });`;
   const afterCrash = async (power: boolean, options = ''): Promise<readonly string[]> => {
     const faults = [once({ type: 'crash', member: 1, power })];
-    return (await linesOf(peers(options), { members: 2, faults, faultPhaseUs: seconds(3) })).lines;
+    return (await runProgram(peers(options), { members: 2, faults, faultPhaseUs: seconds(3) })).lines;
   };
 
   it('sees a killed process close its connections and refuse new ones', async () => {
@@ -28,7 +28,7 @@ describe('the peer of a member', () => {
   });
 
   it('sees the same of a process that exits', async () => {
-    const { lines } = await linesOf(peers('', 'process.exit(1);'), { members: 2, mayStop: true, faultPhaseUs: 10_000 });
+    const { lines } = await runProgram(peers('', 'process.exit(1);'), { members: 2, mayStop: true, faultPhaseUs: 10_000 });
     expect(lines).toEqual(['2: closed', '2: ECONNREFUSED']);
   });
 
@@ -52,7 +52,7 @@ describe('in a rolling restart', () => {
     process.on('exit', (code) => console.log('exits with', code));
     ${onSignal}`;
   const restarted = async (onSignal: string) => {
-    const { lines, report } = await linesOf(service(onSignal), {
+    const { lines, report } = await runProgram(service(onSignal), {
       members: 2,
       faults: [rollingRestart({ graceMs: 200 })],
       operation: async (_, { fetch }) => (await fetch('http://localhost/')).text(),
@@ -88,7 +88,7 @@ it('replaces a worker that exits within a request, in the same way for the same 
     else createServer((_, response) => (Math.random() < 0.3 ? process.exit(1) : response.end(String(process.pid)))).listen(80);`;
   const run = async () => {
     const operation: ProgramOptions['operation'] = async (_, { fetch }) => (await fetch('http://localhost/')).text();
-    const { hash, violation, history } = (await linesOf(source, { operation, faultPhaseUs: seconds(0.2) })).report;
+    const { hash, violation, history } = (await runProgram(source, { operation, faultPhaseUs: seconds(0.2) })).report;
     return { hash, violation, pids: new Set(history.flatMap(({ type, value }) => (type === 'ok' ? [value] : []))) };
   };
   const first = await run();
@@ -97,7 +97,7 @@ it('replaces a worker that exits within a request, in the same way for the same 
 });
 
 it('starts a program again that has failed, and not one that has finished', async () => {
-  const { lines } = await linesOf(`console.log('starts'); process.exit(process.env.MEMBER - 1);`, {
+  const { lines } = await runProgram(`console.log('starts'); process.exit(process.env.MEMBER - 1);`, {
     members: 2,
     mayStop: true,
     faultPhaseUs: seconds(3),
@@ -107,12 +107,12 @@ it('starts a program again that has failed, and not one that has finished', asyn
 });
 
 it('stops a member whose program sends itself a signal that it does not handle', async () => {
-  const { report } = await linesOf('process.kill(process.pid);');
+  const { report } = await runProgram('process.kill(process.pid);');
   expect(report.violation).toMatchObject({ rule: 'No stop', sentence: expect.stringContaining('got SIGTERM') });
 });
 
 it('runs the own file again in the workers of a cluster, and reports a worker that crashes', async () => {
-  const { lines, report } = await linesOf(`
+  const { lines, report } = await runProgram(`
     import cluster from 'node:cluster';
     if (cluster.isPrimary) cluster.fork().on('exit', () => cluster.fork({ CRASHES: 1 }));
     else console.log(cluster.worker.id, process.pid);
@@ -128,5 +128,5 @@ it.each([
   [`new (require('worker_threads').Worker)('1', { eval: true })`, /`eval` of `Worker`/],
   [`process.kill(process.pid, 'SIGSTOP')`, /SIGSTOP is not simulated/],
 ])('rejects %s by name', async (source, sentence) => {
-  expect((await linesOf(source)).report.violation?.sentence).toMatch(sentence);
+  expect((await runProgram(source)).report.violation?.sentence).toMatch(sentence);
 });

@@ -1,7 +1,7 @@
 /** `node:diagnostics_channel` and `node:async_hooks`, whose subscribers see only their own process. */
 import asyncHooks from 'node:async_hooks';
 import channels from 'node:diagnostics_channel';
-import { wrongType } from '../errors.ts';
+import { invalidTypeError } from '../errors.ts';
 import type { Exports } from '../not-simulated.ts';
 import { currentRealm, type Realm } from './realm.ts';
 
@@ -15,7 +15,7 @@ export function diagnosticsChannelOf(realm: Realm): Exports {
   const known = new Map<Name, ReturnType<typeof createChannel>>();
   const channel = (name: Name) => {
     if (typeof name !== 'string' && typeof name !== 'symbol')
-      throw wrongType('channel', 'of type string or symbol', name);
+      throw invalidTypeError('channel', 'of type string or symbol', name);
     const found = known.get(name) ?? createChannel(realm, name);
     known.set(name, found);
     return found;
@@ -57,7 +57,7 @@ function createChannel(realm: Realm, name: Name) {
       return subscribers.length + stores.size > 0;
     },
     subscribe: (subscriber: Subscriber): void => {
-      if (typeof subscriber !== 'function') throw wrongType('subscription', 'of type function', subscriber);
+      if (typeof subscriber !== 'function') throw invalidTypeError('subscription', 'of type function', subscriber);
       subscribers = [...subscribers, subscriber];
       disconnect();
       channels.subscribe(name, forward);

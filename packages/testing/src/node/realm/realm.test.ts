@@ -6,7 +6,7 @@ import { pathToFileURL } from 'node:url';
 import { seconds } from '@polder/core/simulation';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { describe, expect, it } from 'vitest';
-import { linesOf } from '../lines.test-support.ts';
+import { runProgram } from '../lines.test-support.ts';
 
 /** Loading these prints a deprecation warning. */
 const MODULES = builtinModules.filter((name) => !/^_|^(?:sys|wasi)$/.test(name));
@@ -48,7 +48,7 @@ async function viewsOf(change: string, look: string, { prelude = '', isLate = fa
     setTimeout(() => console.log(JSON.stringify([name, ${look}])), 200);
     if (isFirst) setTimeout(() => process.exit(1), 400);`;
   const run = async (member: string, faultPhaseUs: number) => {
-    const { lines, report } = await linesOf(source, {
+    const { lines, report } = await runProgram(source, {
       members: 2,
       mayStop: true,
       faultPhaseUs,
@@ -131,7 +131,7 @@ it('keeps a late assignment to a prototype for its process, and removes it after
 it('reads the exposed state with the globals of its process', async () => {
   const seen = new Set<string>();
   const holds = (states: unknown): true => Boolean(seen.add(JSON.stringify(states))) as true;
-  await linesOf('globalThis.own = process.env.MEMBER; polder.expose(() => own);', {
+  await runProgram('globalThis.own = process.env.MEMBER; polder.expose(() => own);', {
     members: 2,
     always: [{ name: 'Seen', holds }],
   });
@@ -149,7 +149,7 @@ it("shows subscribers and hooks only their own process, including Node's HTTP", 
     createServer((_, response) => response.end()).listen(80);
     setTimeout(() => MEMBER === '1' && new AsyncResource('OF1') && fetch('http://member-2/a'), 100);`;
   for (const seed of [1, 2])
-    expect((await linesOf(source, { members: 2, seed })).lines).toEqual(['1: OF1', '2: request /a']);
+    expect((await runProgram(source, { members: 2, seed })).lines).toEqual(['1: OF1', '2: request /a']);
 });
 
 describe('the real time and real randomness', () => {
@@ -167,7 +167,7 @@ describe('the real time and real randomness', () => {
     "performance.timeOrigin + new Event('a').timeStamp",
     'process.report.getReport().header.dumpEventTime',
   ])('are not revealed by %s', async (time) => {
-    const { lines, report } = await linesOf(
+    const { lines, report } = await runProgram(
       `const time = ${time}; console.log(Math.abs(new Date(time) - Date.now()) < 2 * 86_400_000);`,
     );
     expect([report.violation, lines]).toEqual([null, ['1: true']]);
@@ -195,7 +195,7 @@ describe('the real time and real randomness', () => {
       console.log('done');`;
     // Each run has another folder, and zlib's buffers are uninitialized.
     const run = async () =>
-      (await linesOf(source)).lines.map((line) => line.replaceAll(/\/[^\s']+|_outBuffer: .*/g, ''));
+      (await runProgram(source)).lines.map((line) => line.replaceAll(/\/[^\s']+|_outBuffer: .*/g, ''));
     const first = await run();
     expect(first).toContain('1: done');
     expect(await run()).toEqual(first);
@@ -207,5 +207,5 @@ it("undoes changes to the simulator's timers and to the constants of node:os", a
     const shared = [Object.getPrototypeOf(setTimeout(() => {})), os.constants.errno];
     console.log(shared.map((each) => each.own).join());
     for (const each of shared) each.own = 1;`;
-  for (const seed of [1, 2]) expect((await linesOf(source, { seed })).lines).toEqual(['1: ,']);
+  for (const seed of [1, 2]) expect((await runProgram(source, { seed })).lines).toEqual(['1: ,']);
 });

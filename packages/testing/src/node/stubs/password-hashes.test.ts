@@ -1,7 +1,7 @@
 import { createRequire } from 'node:module';
 import { expect, it } from 'vitest';
 import { compare } from '../comparison/compare.test-support.ts';
-import { linesOf } from '../lines.test-support.ts';
+import { runProgram } from '../lines.test-support.ts';
 
 const { resolve } = createRequire(import.meta.url);
 const prelude = `import bcrypt from ${JSON.stringify(resolve('bcrypt'))}; import argon2 from ${JSON.stringify(resolve('argon2'))};
@@ -32,7 +32,7 @@ compare(
 );
 
 it('lets other events in during a hash, and computes none of the real cost', async () => {
-  const { lines } = await linesOf(`${prelude}
+  const { lines } = await runProgram(`${prelude}
     setTimeout(() => console.log('timer'), 0);
     const hashes = [bcrypt.hash('a', bcrypt.genSaltSync(31)), argon2.hash('a', { timeCost: 2 ** 31 })];
     await Promise.all(hashes.map((hash) => hash.then(() => console.log('hashed'))));`);
