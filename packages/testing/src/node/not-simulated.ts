@@ -18,14 +18,16 @@ export class NotSimulated extends Error {
 
 export type Exports = Readonly<Record<string, unknown>>;
 
-/** Exports of modules that are never loaded: `domain`, which `repl` also loads, would patch all real emitters. */
+/**
+ * The exports of modules that must never be loaded: `domain` would patch all real event emitters, and `repl` loads it.
+ */
 const NEVER_LOADED: Readonly<Record<string, readonly string[]>> = {
   'node:domain': ['Domain', 'create', 'createDomain'],
   'node:repl': ['REPLServer', 'Recoverable', 'start'],
 };
 
-/** Returns a real module of Node, or just its function names if loading it has side effects. */
-export function realModuleOf(name: string): object {
+/** Returns one of Node's real modules, or stubs of its functions if loading it has side effects. */
+export function getRealModule(name: string): object {
   const functions = NEVER_LOADED[name]?.map((each) => [each, notSimulated(`${name}.${each}`)]);
   return functions === undefined ? (process.getBuiltinModule(name) ?? {}) : Object.fromEntries(functions);
 }
@@ -33,14 +35,16 @@ export function realModuleOf(name: string): object {
 /** Modules whose functions all throw `NotSimulated`. Each process gets a shallow copy. */
 const stubModules = new Map<string, Exports>();
 
-/** Returns a Node module with the simulated exports. Its other functions throw `NotSimulated`; its constants stay. */
+/**
+ * Builds a Node module from its simulated exports. Constants are kept, and all other functions throw `NotSimulated`.
+ */
 export function withStubs(name: string, simulated: Exports): Record<string, unknown> {
-  let others = stubModules.get(name);
-  if (others === undefined) {
-    others = stubExports(name, realModuleOf(name), new Set());
-    stubModules.set(name, others);
+  let stubs = stubModules.get(name);
+  if (stubs === undefined) {
+    stubs = stubExports(name, getRealModule(name), new Set());
+    stubModules.set(name, stubs);
   }
-  return { ...others, ...simulated };
+  return { ...stubs, ...simulated };
 }
 
 function stubExports(name: string, real: object, seen: Set<unknown>): Exports {
@@ -49,11 +53,11 @@ function stubExports(name: string, real: object, seen: Set<unknown>): Exports {
   for (const [key, value] of Object.entries(real)) {
     const what = `${name}.${key}`;
     if (typeof value === 'function') exports[key] = notSimulated(what);
-    // `Module._cache` holds all that the real process has loaded, whose getters must not run.
+    // Skip caches such as `Module._cache`, which holds the real process's modules, whose getters must not run.
     else if (/^_\w*[cC]ache$/.test(key)) exports[key] = {};
     else if (typeof value !== 'object' || value === null || Array.isArray(value)) exports[key] = value;
     else if (!seen.has(value)) exports[key] = stubExports(what, value, seen);
-    // All processes share what lies below the module itself.
+    // Nested objects are shared by all processes, so changes to them must be tracked.
     if (typeof exports[key] === 'object') watch(exports[key]);
   }
   return exports;
@@ -72,7 +76,7 @@ export function stubMethods(what: string, real: object): Exports {
 
 /** Returns a stub that throws `NotSimulated` when it is called or constructed. */
 export function notSimulated(what: string): () => never {
-  return function refused(): never {
+  return function throwNotSimulated(): never {
     throw new NotSimulated(what);
   };
 }

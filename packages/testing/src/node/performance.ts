@@ -61,13 +61,13 @@ interface ObserveOptions {
   readonly buffered?: boolean;
 }
 
-/** The entries of one process, and the functions that pass new ones to its observers. */
+/** The performance entries of one process, and the callbacks that deliver new entries to its observers. */
 interface Timeline {
   entries: PerformanceEntry[];
   readonly observers: Set<(entry: PerformanceEntry) => void>;
 }
 
-export function perfHooksOf(clock: Clock): Exports {
+export function createPerfHooks(clock: Clock): Exports {
   const timeline: Timeline = { entries: [], observers: new Set() };
   class PerformanceMark extends PerformanceEntry {
     constructor(name: string, options?: { readonly startTime?: number; readonly detail?: unknown }) {
@@ -78,18 +78,18 @@ export function perfHooksOf(clock: Clock): Exports {
     const idle = second ? (first?.idle ?? 0) - second.idle : clock.now() - (first?.idle ?? 0);
     return { idle, active: 0, utilization: 0 };
   };
-  const timerify = timerifyOf(clock, timeline);
+  const timerify = createTimerify(clock, timeline);
   const timeOrigin = clock.timeOrigin;
   const startup = { nodeStart: 0, v8Start: 0, environment: 0, bootstrapComplete: 0, loopStart: 0, loopExit: -1 };
   const nodeTiming = Object.defineProperties(Object.assign(new PerformanceEntry('node', 'node', 0, 0, null), startup), {
     duration: { get: () => clock.now() },
     idleTime: { get: () => clock.now(), enumerable: true },
   });
-  const performance = Object.assign(new EventTarget(), userTimingOf(clock, timeline, PerformanceMark), {
+  const performance = Object.assign(new EventTarget(), createUserTiming(clock, timeline, PerformanceMark), {
     ...{ eventLoopUtilization, nodeTiming, timeOrigin, timerify },
     now: () => clock.now(),
     toJSON: () => ({ nodeTiming, timeOrigin, eventLoopUtilization: eventLoopUtilization() }),
-    // undici reports each request, and nothing keeps these entries.
+    // undici calls this for each request. Resource timings are discarded.
     markResourceTiming: () => {},
     clearResourceTimings: () => {},
     setResourceTimingBufferSize: () => {},
@@ -97,9 +97,9 @@ export function perfHooksOf(clock: Clock): Exports {
   return withStubs('node:perf_hooks', {
     ...{ PerformanceEntry, PerformanceMark, PerformanceMeasure, PerformanceObserverEntryList },
     ...{ eventLoopUtilization, performance, timerify },
-    PerformanceObserver: observerClassOf(clock, timeline),
+    PerformanceObserver: createObserverClass(clock, timeline),
     createHistogram: real.createHistogram,
-    monitorEventLoopDelay: (options?: { readonly resolution?: number }) => delayMonitorOf(clock, options?.resolution),
+    monitorEventLoopDelay: (options?: { readonly resolution?: number }) => createDelayMonitor(clock, options?.resolution),
   });
 }
 
@@ -109,7 +109,7 @@ function publish(timeline: Timeline, entry: PerformanceEntry): PerformanceEntry 
   return entry;
 }
 
-function userTimingOf(
+function createUserTiming(
   clock: Clock,
   timeline: Timeline,
   Mark: new (name: string, options?: object) => PerformanceEntry,
@@ -118,7 +118,7 @@ function userTimingOf(
   const clear = (type: string) => (name?: string) => {
     timeline.entries = timeline.entries.filter((each) => each.entryType !== type || (name ?? each.name) !== each.name);
   };
-  const timeOf = (mark: string | number | undefined): number | undefined => {
+  const resolveMark = (mark: string | number | undefined): number | undefined => {
     if (typeof mark !== 'string') return mark;
     const found = timeline.entries.findLast(({ entryType, name }) => entryType === 'mark' && name === mark);
     if (found === undefined) throw new DOMException(`The "${mark}" performance mark has not been set`, 'SyntaxError');
@@ -129,9 +129,9 @@ function userTimingOf(
     measure: (name: string, first?: string | MeasureOptions, last?: string) => {
       const options: MeasureOptions = typeof first === 'object' ? { ...first } : { start: first };
       const { duration, detail } = options;
-      const from = timeOf(options.start);
+      const from = resolveMark(options.start);
       const end =
-        timeOf(last ?? options.end) ?? (from === undefined || duration === undefined ? clock.now() : from + duration);
+        resolveMark(last ?? options.end) ?? (from === undefined || duration === undefined ? clock.now() : from + duration);
       const start = from ?? (duration === undefined ? 0 : end - duration);
       return publish(timeline, new PerformanceMeasure(name, 'measure', start, end - start, structuredClone(detail)));
     },
@@ -143,7 +143,7 @@ function userTimingOf(
   };
 }
 
-function timerifyOf(clock: Clock, timeline: Timeline) {
+function createTimerify(clock: Clock, timeline: Timeline) {
   return (timed: (...args: unknown[]) => unknown, options?: { readonly histogram?: real.RecordableHistogram }) => {
     if (typeof timed !== 'function') throw invalidTypeError('fn', 'of type function', timed);
     return function timerified(this: unknown, ...args: unknown[]): unknown {
@@ -160,7 +160,7 @@ function timerifyOf(clock: Clock, timeline: Timeline) {
   };
 }
 
-function observerClassOf(clock: Clock, timeline: Timeline) {
+function createObserverClass(clock: Clock, timeline: Timeline) {
   return class PerformanceObserver {
     static readonly supportedEntryTypes = Reflect.get(real.PerformanceObserver, 'supportedEntryTypes');
     readonly #callback: (list: PerformanceObserverEntryList, observer: unknown) => void;
@@ -205,7 +205,7 @@ function observerClassOf(clock: Clock, timeline: Timeline) {
 }
 
 /** Samples with a timer, as Node does, so a paused member reports its pause. */
-function delayMonitorOf(clock: Clock, resolutionMs = 10): object {
+function createDelayMonitor(clock: Clock, resolutionMs = 10): object {
   const histogram = real.createHistogram();
   let timer: unknown = null;
   const enable = (): boolean => {

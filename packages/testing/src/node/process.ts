@@ -11,9 +11,9 @@ import type { Simulator } from './simulator-global.ts';
 import { reportOf, usageOf } from './statistics.ts';
 
 /** How a member's process was started. */
-export interface Start {
+export interface StartOptions {
   readonly file: string;
-  /** What the process sees of the real disk. Default: nothing. */
+  /** The real files that the process can see. Default: nothing. */
   readonly own?: OwnFiles;
   readonly args: readonly string[];
   readonly env: Readonly<Record<string, string>>;
@@ -28,23 +28,23 @@ type Process = EventEmitter & { readonly stdout: Writable; readonly argv: readon
 const EXECUTABLE = '/usr/bin/node';
 
 /** Methods that only child processes have. */
-const OF_CHILDREN = ['send', 'disconnect', '_send', '_disconnect'];
+const CHILD_ONLY_METHODS = ['send', 'disconnect', '_send', '_disconnect'];
 
 /** The base of a simulated `process`. Each method throws `NotSimulated` unless `createProcess` overrides it. */
 class StubProcess extends EventEmitter {
   readonly [Symbol.toStringTag] = 'process';
 }
 for (const [name, { value }] of Object.entries(Object.getOwnPropertyDescriptors(process))) {
-  if (typeof value !== 'function' || name in EventEmitter.prototype || OF_CHILDREN.includes(name)) continue;
+  if (typeof value !== 'function' || name in EventEmitter.prototype || CHILD_ONLY_METHODS.includes(name)) continue;
   Reflect.set(StubProcess.prototype, name, notSimulated(`process.${name}`));
 }
 Object.assign(StubProcess.prototype, {
   finalization: stubMethods('process.finalization', process.finalization),
 });
 
-/** Returns the `process` of a member. Its machine adds `pid`, `exit` and `kill`. */
-export function createProcess(clock: Clock, files: Files, { file, args, env, print }: Start): Process {
-  const outputOf = (fd: number): Writable => {
+/** Creates the `process` object of a member. `Machine` adds `pid`, `exit` and `kill`. */
+export function createProcess(clock: Clock, files: Files, { file, args, env, print }: StartOptions): Process {
+  const createOutput = (fd: number): Writable => {
     const write = (chunk: Buffer, _encoding: unknown, done: () => void): void => {
       print(String(chunk).replace(/\n$/, ''));
       done();
@@ -52,13 +52,13 @@ export function createProcess(clock: Clock, files: Files, { file, args, env, pri
     return Object.assign(new Writable({ write }), { fd });
   };
   const { kernel } = files;
-  const own = Object.assign(new StubProcess(), factsOf(clock), {
+  const simulated = Object.assign(new StubProcess(), createCommonProperties(clock), {
     argv: [EXECUTABLE, file, ...args],
-    env: environmentOf(env),
+    env: createEnv(env),
     exitCode: undefined as number | string | undefined,
     stdin: Object.assign(new Readable({ read: () => {} }), { fd: 0 }),
-    stdout: outputOf(1),
-    stderr: outputOf(2),
+    stdout: createOutput(1),
+    stderr: createOutput(2),
     cwd: () => kernel.cwd(),
     chdir: (path: unknown) => kernel.chdir(parsePath(path, 'directory')),
     umask: (mask?: unknown) => {
@@ -68,28 +68,28 @@ export function createProcess(clock: Clock, files: Files, { file, args, env, pri
     },
     loadEnvFile: (path: unknown = '.env') => {
       const found = util.parseEnv(files.now('readFile', path, 'utf8') as string);
-      for (const [name, value] of Object.entries(found)) own.env[name] ??= String(value);
+      for (const [name, value] of Object.entries(found)) simulated.env[name] ??= String(value);
     },
     emitWarning: (...given: unknown[]) => {
-      const warning = warningOf(given);
+      const warning = createWarning(given);
       process.nextTick(() => {
-        own.stderr.write(String(warning));
-        own.emit('warning', warning);
+        simulated.stderr.write(String(warning));
+        simulated.emit('warning', warning);
       });
     },
   });
-  return Object.assign(own, { report: reportOf(clock, own) });
+  return Object.assign(simulated, { report: reportOf(clock, simulated) });
 }
 
-/** Returns the properties that all processes share, and their time functions. */
-function factsOf(clock: Clock) {
+/** Returns the constant properties of `process`, and its time functions. */
+function createCommonProperties(clock: Clock) {
   const { allowedNodeEnvironmentFlags, arch, config, features, platform, release, version, versions } = process;
-  const none = (): number => 0;
+  const returnZero = (): number => 0;
   return {
     ...{ allowedNodeEnvironmentFlags, arch, config, platform, version },
     ...{ features: { ...features }, release: { ...release }, versions: { ...versions } },
     ...{ argv0: 'node', execArgv: [], execPath: EXECUTABLE, title: 'node' },
-    ...{ getegid: none, geteuid: none, getgid: none, getuid: none, getgroups: () => [0] },
+    ...{ getegid: returnZero, geteuid: returnZero, getgid: returnZero, getuid: returnZero, getgroups: () => [0] },
     ...usageOf(),
     hasUncaughtExceptionCaptureCallback: () => false,
     hrtime: Object.assign(clock.hrtime.bind(clock), { bigint: () => clock.hrtimeBigint() }),
@@ -99,10 +99,10 @@ function factsOf(clock: Clock) {
   };
 }
 
-/** Node converts every environment value to a string. */
-function environmentOf(given: Start['env']): Record<string, string> {
+/** Creates `process.env`, which converts assigned values to strings as in Node. */
+function createEnv(given: StartOptions['env']): Record<string, string> {
   const set = (values: Record<string, string>, name: string, value: string): boolean => {
-    if (name === 'TZ' && zoneOf(value) !== zoneOf()) {
+    if (name === 'TZ' && canonicalTimeZone(value) !== canonicalTimeZone()) {
       throw new NotSimulated(
         `process.env.TZ = '${value}'`,
         'all members have the time zone in which the simulator was started',
@@ -114,7 +114,7 @@ function environmentOf(given: Start['env']): Record<string, string> {
 }
 
 /** Returns the canonical name of a time zone, by default the current one. */
-function zoneOf(timeZone?: string): string | undefined {
+function canonicalTimeZone(timeZone?: string): string | undefined {
   try {
     return new Intl.DateTimeFormat('en', { timeZone }).resolvedOptions().timeZone;
   } catch {
@@ -122,14 +122,14 @@ function zoneOf(timeZone?: string): string | undefined {
   }
 }
 
-function warningOf([warning, kind, code]: readonly unknown[]): Error {
+function createWarning([warning, kind, code]: readonly unknown[]): Error {
   if (warning instanceof Error) return warning;
   const { type, ...details } =
     typeof kind === 'object' ? Object(kind) : { type: kind, ...(typeof code === 'string' && { code }) };
   return Object.assign(new Error(String(warning)), { name: typeof type === 'string' ? type : 'Warning' }, details);
 }
 
-export function consoleOf(clock: Clock, { stdout }: Process): Console {
+export function createConsole(clock: Clock, { stdout }: Process): Console {
   const console = new Console({ stdout, colorMode: false });
   const started = new Map<string, number>();
   const timeLog = (label = 'default', ...data: unknown[]): void => {
@@ -144,7 +144,7 @@ export function consoleOf(clock: Clock, { stdout }: Process): Console {
   return Object.assign(console, { Console, time, timeEnd, timeLog });
 }
 
-/** Returns `node:util`, whose `parseArgs` would read the arguments of the real process. */
-export function utilOf({ argv }: Process): Exports {
+/** Returns `node:util` with a `parseArgs` that reads the simulated process's arguments instead of the real ones. */
+export function createUtilModule({ argv }: Process): Exports {
   return { ...util, parseArgs: (options?: object) => util.parseArgs({ args: argv.slice(2), ...options }) };
 }

@@ -1,5 +1,5 @@
 import { createRequire } from 'node:module';
-/** Members with host names and programs of their own. */
+/** Tests of additional hosts, host names and client statistics. */
 import type * as net from 'node:net';
 import { crash, doubts, restartAll, seconds } from '@polder/core/simulation';
 import { expect, it } from 'vitest';
@@ -7,7 +7,7 @@ import { runProgram } from './lines.test-support.ts';
 import type { HostService } from './program.ts';
 
 it('lets a program call an external API, and sends clients only to the members of the program', async () => {
-  const asked = new Set<number>();
+  const contactedMembers = new Set<number>();
   const { report } = await runProgram(
     `import { createServer } from 'node:http';
      createServer(async (_, response) => response.end(await (await fetch('http://API.example.com/')).text())).listen(80);`,
@@ -19,14 +19,14 @@ it('lets a program call an external API, and sends clients only to the members o
           createServer((_, response) => response.end(process.env.MEMBER + ' of ' + process.env.MEMBERS)).listen(80);`,
       },
       operation: async (_, { fetch, member }) => {
-        asked.add(member);
+        contactedMembers.add(member);
         return (await fetch('http://localhost/')).text();
       },
       faultPhaseUs: seconds(0.3),
     },
   );
-  const answers = report.history.flatMap(({ type, value }) => (type === 'ok' ? [value] : []));
-  expect([report.violation, report.members, new Set(answers), asked]).toEqual([
+  const responses = report.history.flatMap(({ type, value }) => (type === 'ok' ? [value] : []));
+  expect([report.violation, report.members, new Set(responses), contactedMembers]).toEqual([
     null,
     3,
     new Set(['3 of 2']),
@@ -34,7 +34,7 @@ it('lets a program call an external API, and sends clients only to the members o
   ]);
 });
 
-it('starts a service of a package as a host, and members under their own names', async () => {
+it('runs a HostService as a host, and makes members reachable by custom host names', async () => {
   const redis: HostService = {
     start: ({ load }) =>
       void (load('node:net') as typeof net).createServer((socket) => socket.end('+PONG')).listen(6379),
@@ -60,7 +60,7 @@ it('never crashes a reliable host', async () => {
   expect(starts.reliable).toBe(1);
 });
 
-it.each(['redis://redis', 'redis:6379', 'localhost', 'member-1', ''])('refuses the host name "%s"', async (name) => {
+it.each(['redis://redis', 'redis:6379', 'localhost', 'member-1', ''])('rejects the host name "%s"', async (name) => {
   await expect(runProgram('', { hosts: { [name]: { start: () => {} } } })).rejects.toMatchObject({
     code: 'InvalidHostName',
   });
@@ -77,7 +77,7 @@ it('gives each member its own table of MIME types if the program can change it',
   expect(lines).toEqual(['1: Content-Type image/own', '2: Content-Type application/octet-stream']);
 });
 
-it('counts the responses that clients get by route and status, with one name for all ids', async () => {
+it('counts the responses that clients get by route and status, with ids replaced by a placeholder', async () => {
   let id = 0;
   const { report } = await runProgram(
     `import { createServer } from 'node:http';
@@ -94,7 +94,7 @@ it('counts the responses that clients get by route and status, with one name for
   expect(report.responses).toEqual({ 'GET /v2/orders/:id': { 200: ok }, 'DELETE /carts': { 404: ok } });
 });
 
-it('names the listening ports if clients ask another one', async () => {
+it('names the listening ports if clients connect to a different port', async () => {
   const { report } = await runProgram(
     `import { createServer } from 'node:http';
      for (const port of [9173, 81, '/tmp/socket']) createServer().listen(port);`,
@@ -105,7 +105,7 @@ it('names the listening ports if clients ask another one', async () => {
   );
 });
 
-it('warns of a rejected call whose error the program has caught', async () => {
+it('warns if the program catches a NotSimulated error', async () => {
   const { report } = await runProgram(`try { require('fs').symlinkSync('a', 'b'); } catch {}`);
   expect(report.violation).toBeNull();
   expect(doubts({ counts: report.counts } as never)).toEqual([

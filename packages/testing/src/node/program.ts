@@ -11,10 +11,10 @@ import {
   NO_HARNESS,
 } from './modules/application.ts';
 import type { Handle } from './network/context.ts';
-import { fetchOf } from './network/fetch.ts';
+import { createFetch } from './network/fetch.ts';
 import { HostNames, isLoopback } from './network/host-names.ts';
 import { Network } from './network/network.ts';
-import { firstLineOf } from './network/segment.ts';
+import { getFirstLine } from './network/segment.ts';
 import { NotSimulated } from './not-simulated.ts';
 import { type Code, Machine } from './processes/machine.ts';
 import { simulatorOf } from './simulator-global.ts';
@@ -31,11 +31,11 @@ export interface Client {
 }
 
 interface HostOptions {
-  /** Whether faults leave the host's process, disk and clock alone. Its links still break. Default: false. */
+  /** Whether the host's process, disk and clock are exempt from faults. Its links can still fail. Default: false. */
   readonly reliable?: boolean;
 }
 
-/** A host that runs a Node program of its own. */
+/** A host that runs a separate Node program. */
 export interface HostFile extends HostOptions, LoadOptions {
   readonly file: string | URL;
   readonly args?: readonly string[];
@@ -47,9 +47,9 @@ export interface HostFile extends HostOptions, LoadOptions {
  * globals, so it must take time, random numbers, sockets and files from `host` and `load`.
  */
 export interface HostService extends HostOptions {
-  /** Sentences for the search summary about bugs that no search with this host can find. */
+  /** Notes for the search summary, which describe the bugs that no search with this host can find. */
   readonly blindSpots?: readonly string[];
-  /** Called once by `program`, before any run, with the host's number. It may wait for real things. */
+  /** Called once by `program` with the host's member number, before any run. It may perform real I/O. */
   readonly prepare?: (member: number) => Promise<void>;
   /** Called at each start of the host. */
   readonly start: (node: {
@@ -82,7 +82,10 @@ export interface ProgramOptions<State = unknown> extends LoadOptions {
   readonly hosts?: Readonly<Record<string, string | URL | HostFile | HostService>>;
   /** Invariants over the exposed states, checked after every event. Each returns true or describes the violation. */
   readonly always?: NonNullable<ProgramsOptions<Intent, State>['always']>;
-  /** For `eventually`: returns null if the exposed states are idle and agree, else what is missing. */
+  /**
+   * The convergence check for `eventually`. Returns null if the exposed states are idle and agree, or else a
+   * description of what is missing.
+   */
   readonly settled?: (states: States<State>) => string | null;
   /** Whether a member in this state is the leader. Required by faults that target leaders. */
   readonly leads?: (state: State) => boolean;
@@ -90,10 +93,13 @@ export interface ProgramOptions<State = unknown> extends LoadOptions {
   readonly print?: (line: string) => void;
 }
 
-/** The event of `process` with which a service gets the commands of the fault `control`. */
+/** The `process` event that delivers the commands of the `control` fault to a service. */
 const CONTROL = Symbol('control');
-/** Node's HTTP/2 may skip two iterations of the event loop before it goes on. */
-const HTTP2_TURNS = 4;
+/**
+ * The event-loop iterations to wait for after each event, because Node's HTTP/2 may be idle for two before it
+ * continues.
+ */
+const HTTP2_TICKS = 4;
 
 /** What one member runs. */
 interface Role extends HostOptions {
@@ -109,11 +115,11 @@ export async function program<State = unknown>(
 ): Promise<AsyncProtocol<ProgramTypes>> {
   const usage = "await program('server.js', { members: 1, operation: (operation, { fetch }) => … })";
   checkProtocolOptions(options, 'operation', usage);
-  return programWith(NO_HARNESS, file, options);
+  return programWithHarness(NO_HARNESS, file, options);
 }
 
-/** Does what `program` does, with a harness around the members' program. */
-export async function programWith<State>(
+/** Like `program`, but wraps the members' program in a harness. */
+export async function programWithHarness<State>(
   harness: Harness,
   file: string | URL,
   options: ProgramOptions<State>,
@@ -128,7 +134,7 @@ export async function programWith<State>(
       args: () => options.args?.(member),
       env: () => options.env?.(member),
     })),
-    ...(await Promise.all(Object.entries(hosts).map((host, at) => roleOf(host, members + 1 + at)))),
+    ...(await Promise.all(Object.entries(hosts).map((host, at) => loadRole(host, members + 1 + at)))),
   ];
   const applications = [...new Set(roles.map((role) => role.application))];
   return programs<Intent, State>({
@@ -141,12 +147,12 @@ export async function programWith<State>(
     blindSpots: [...new Set(Object.values(hosts).flatMap((host) => (host as HostService).blindSpots ?? []))],
     whereOf: (error) => applications.reduce<string | null>((found, { whereOf }) => found ?? whereOf(error), null),
     hostname: (member) => (member > members ? Object.keys(hosts)[member - members - 1] : options.hostname?.(member)),
-    readable: firstLineOf,
+    readable: getFirstLine,
     start: (host) => start(host, roles[host.member - 1] as Role, names, options),
   });
 }
 
-async function roleOf(
+async function loadRole(
   [name, given]: readonly [string, string | URL | HostFile | HostService],
   member: number,
 ): Promise<Role> {
@@ -169,7 +175,8 @@ async function roleOf(
 
 function start<State>(given: Host, role: Role, names: HostNames, options: ProgramOptions<State>): Program {
   const { member } = given;
-  // The simulator calls from a promise. Node does not, so there `nextTick` comes before the promises of a callback.
+  // The simulator fires timers inside a microtask. Defer them, so that as in Node a callback's `nextTick` runs before
+  // its promises.
   const host: Host = { ...given, setTimer: (afterUs, expired) => given.setTimer(afterUs, () => nextTick(expired)) };
   const network = new Network(host, names);
   const { polder, state } = simulatorOf(host);
@@ -185,16 +192,16 @@ function start<State>(given: Host, role: Role, names: HostNames, options: Progra
       options.print?.(`${(host.nowUs() / 1_000).toFixed(1)} ms, member ${member}: ${line}`);
     },
   });
-  // The client is code of the scenario, which has Node's own globals. It outlives a process that gets SIGTERM.
+  // The client is scenario code and uses Node's real globals. It outlives a process that gets SIGTERM.
   const handles = new Set<Handle>();
   const enter = (): void => void (machine.current = null);
-  const ownFetch = fetchOf({ host, network, handles, enter, isClient: true });
+  const simulatedFetch = createFetch({ host, network, handles, enter, isClient: true });
   const fetch: Client['fetch'] = async (...args) => {
-    const response = await withRealGlobals(() => ownFetch(...args));
-    host.countResponse(routeOf(...args), response.status);
+    const response = await withRealGlobals(() => simulatedFetch(...args));
+    host.countResponse(getRouteName(...args), response.status);
     return response;
   };
-  const within = globalsOf(host, fetch);
+  const withClientGlobals = globalsOf(host, fetch);
   let onFrame: Program['onFrame'] = (from, frame) => nextTick(() => network.onFrame(from, frame));
   return {
     state,
@@ -213,11 +220,11 @@ function start<State>(given: Host, role: Role, names: HostNames, options: Progra
       for (const { process } of machine.running) process.emit(CONTROL, command);
     },
     isReady: () => machine.isReady,
-    turns: () => (network.hasHttp2 ? HTTP2_TURNS : 1),
+    turns: () => (network.hasHttp2 ? HTTP2_TICKS : 1),
     onError: (error, event) => machine.onError(error, event),
     onOperation: (id, operation) => {
       enter();
-      within(() => {
+      withClientGlobals(() => {
         const client = { member, fetch, fail, ports: () => network.listeningPorts() };
         void perform(operation, client, options).then((answer) => host.answer(id, answer));
       });
@@ -226,7 +233,7 @@ function start<State>(given: Host, role: Role, names: HostNames, options: Progra
 }
 
 /** Returns a name such as `GET /orders/:id`. Segments with digits count as ids, except for versions such as `v2`. */
-function routeOf(...[input, init]: Parameters<typeof fetch>): string {
+function getRouteName(...[input, init]: Parameters<typeof fetch>): string {
   const { url, method = 'GET' } = input instanceof Request ? input : { url: input };
   const segments = new URL(url).pathname
     .split('/')
@@ -238,7 +245,7 @@ async function perform<State>(operation: Intent, client: Client, options: Progra
   try {
     return { completion: 'ok', value: await options.operation(operation, client) };
   } catch (error) {
-    if (error instanceof Failed) return { completion: 'fail', value: error.reason };
+    if (error instanceof DefiniteFailure) return { completion: 'fail', value: error.reason };
     if (error instanceof NotSimulated) throw error;
     const { message, cause } = error as { readonly message?: string; readonly cause?: ConnectError };
     if (cause?.code === 'ECONNREFUSED') return { completion: 'fail', value: describeRefusal(cause, client.ports()) };
@@ -252,13 +259,13 @@ interface ConnectError {
   readonly port?: number;
 }
 
-/** Names the member's ports if the client asked it on another one, which is usually a bug in the scenario. */
+/** Lists the member's ports if the client connected to a different one, which is usually a bug in the scenario. */
 function describeRefusal({ address = '', port = 0 }: ConnectError, ports: readonly number[]): string {
   if (!isLoopback(address) || ports.length === 0 || ports.includes(port)) return 'connection refused';
   return `connection refused: nothing listens on port ${port}, but the program listens on port ${ports.join(' and ')}`;
 }
 
-class Failed extends Error {
+class DefiniteFailure extends Error {
   readonly reason: Json;
 
   constructor(reason: Json) {
@@ -268,5 +275,5 @@ class Failed extends Error {
 }
 
 function fail(reason: Json): never {
-  throw new Failed(reason);
+  throw new DefiniteFailure(reason);
 }

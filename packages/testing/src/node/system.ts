@@ -13,16 +13,16 @@ import { createFsModule } from './files/module.ts';
 import { OwnFiles } from './files/own-files.ts';
 import { createPathModule, createUrlModule } from './files/paths.ts';
 import type { Context } from './network/context.ts';
-import { interfacesOf } from './network/dns.ts';
-import { fetchOf } from './network/fetch.ts';
-import { networkModulesOf } from './network/modules.ts';
-import { webSocketOf } from './network/websocket.ts';
-import { type Exports, notSimulated, realModuleOf, withStubs } from './not-simulated.ts';
-import { perfHooksOf } from './performance.ts';
-import { consoleOf, createProcess, type Start, utilOf } from './process.ts';
+import { createOsNetworkFunctions } from './network/dns.ts';
+import { createFetch } from './network/fetch.ts';
+import { createNetworkModuleFactories } from './network/modules.ts';
+import { createWebSocketClass } from './network/websocket.ts';
+import { type Exports, notSimulated, getRealModule, withStubs } from './not-simulated.ts';
+import { createPerfHooks } from './performance.ts';
+import { createConsole, createProcess, type StartOptions, createUtilModule } from './process.ts';
 import { GlobalScope } from './realm/global-object.ts';
-import { asyncHooksOf, diagnosticsChannelOf } from './realm/hooks.ts';
-import { INTRINSICS, interceptBuiltins, intrinsicsOf, overlayOf } from './realm/intrinsics.ts';
+import { createAsyncHooksModule, createDiagnosticsChannelModule } from './realm/hooks.ts';
+import { INTRINSICS, interceptBuiltins, createIntrinsics, createOverlay } from './realm/intrinsics.ts';
 import { Realm, watchBuiltins } from './realm/realm.ts';
 import { watch, watchMembers } from './realm/snapshots.ts';
 import type { Simulator } from './simulator-global.ts';
@@ -119,7 +119,7 @@ export const GLOBALS = [
   'globalThis',
 ];
 
-export function systemOf(context: Context, start: Start, ofMachine: OfMachine): System {
+export function systemOf(context: Context, start: StartOptions, ofMachine: OfMachine): System {
   const { host } = context;
   const clock = new Clock(host);
   const realm = createRealm(context, clock);
@@ -131,20 +131,20 @@ export function systemOf(context: Context, start: Start, ofMachine: OfMachine): 
   const timers = clock.globals();
   const sqlite = createOpener(context, files.kernel);
   const simulated: Record<string, () => unknown> = {
-    ...networkModulesOf(context, (name) => load(name)),
-    async_hooks: () => asyncHooksOf(realm),
-    console: () => consoleOf(clock, process),
+    ...createNetworkModuleFactories(context, (name) => load(name)),
+    async_hooks: () => createAsyncHooksModule(realm),
+    console: () => createConsole(clock, process),
     crypto: () => createCryptoModule(host, pool, crypto),
-    diagnostics_channel: () => diagnosticsChannelOf(realm),
+    diagnostics_channel: () => createDiagnosticsChannelModule(realm),
     fs: () => createFsModule(context, files, load('fs/promises')),
     'fs/promises': () => createFsPromises(context, files),
     // The module loader provides a whole one.
     module: () => withStubs('node:module', { builtinModules, isBuiltin }),
     inspector: () => withStubs('node:inspector', { url: () => undefined }),
-    os: () => withStubs('node:os', { ...osOf(clock), ...interfacesOf(context) }),
+    os: () => withStubs('node:os', { ...osOf(clock), ...createOsNetworkFunctions(context) }),
     path: () => createPathModule(() => files.kernel.cwd()),
     'path/posix': () => load('path'),
-    perf_hooks: () => perfHooksOf(clock),
+    perf_hooks: () => createPerfHooks(clock),
     process: () => process,
     sqlite: () => createNodeSqlite(sqlite),
     'stream/web': () => ({ ...globalThis.process.getBuiltinModule('node:stream/web'), ...compressionStreams }),
@@ -153,7 +153,7 @@ export function systemOf(context: Context, start: Start, ofMachine: OfMachine): 
     'timers/promises': () => clock.promises(),
     tty: () => withStubs('node:tty', { isatty: () => false }),
     url: () => createUrlModule(() => files.kernel.cwd()),
-    util: () => utilOf(process),
+    util: () => createUtilModule(process),
     v8: v8Of,
     zlib: () => zlibOf(pool),
     ...ofMachine.modules,
@@ -164,15 +164,15 @@ export function systemOf(context: Context, start: Start, ofMachine: OfMachine): 
     ...ofMachine.globals,
     ...timers,
     ...compressionStreams,
-    ...intrinsicsOf(host, realm, () => scope.bindings().byName),
+    ...createIntrinsics(host, realm, () => scope.bindings().byName),
     ...Object.fromEntries(OF_PERF_HOOKS.map((name) => [name, (load('perf_hooks') as Exports)[name]])),
     ...Object.fromEntries(UNSUPPORTED_GLOBALS.map((name) => [name, notSimulated(name)])),
-    Atomics: overlayOf(Atomics, BLOCKING),
+    Atomics: createOverlay(Atomics, BLOCKING),
     WebAssembly: webAssemblyOf(pool),
-    WebSocket: webSocketOf(context),
+    WebSocket: createWebSocketClass(context),
     console: load('console'),
     crypto,
-    fetch: fetchOf(context),
+    fetch: createFetch(context),
     navigator: navigatorOf(),
     polder: simulatorIn(realm, start.polder),
     process,
@@ -208,7 +208,7 @@ function loaderOf(simulated: Readonly<Record<string, () => unknown>>): System['l
   return (name) => {
     const short = name.replace(/^node:/, '');
     if (loaded.has(short)) return loaded.get(short);
-    const real = (): object => realModuleOf(`node:${short}`);
+    const real = (): object => getRealModule(`node:${short}`);
     const exports = PURE.has(short) ? real() : (simulated[short]?.() ?? withStubs(`node:${short}`, {}));
     loaded.set(short, exports);
     if (!watchedModules.has(short)) {

@@ -12,7 +12,7 @@ import {
   DynamicImports,
   type Edit,
   insert,
-  nameOf,
+  getName,
   overwrite,
   type SyntaxNode,
   walk,
@@ -138,16 +138,16 @@ class ModuleTransform {
     const declaration = child(statement, 'declaration');
     if (declaration !== null) return this.#readDeclaration(statement, declaration);
     this.#edits.push(overwrite(this.#code, statement.start, statement.end, ';'));
-    const specifier = statement['source'] ? nameOf(child(statement, 'source')) : null;
+    const specifier = statement['source'] ? getName(child(statement, 'source')) : null;
     if (specifier !== null) this.#requests.add(specifier);
     for (const each of children(statement, 'specifiers')) {
-      const local = nameOf(child(each, 'local'));
+      const local = getName(child(each, 'local'));
       if (each.type === 'ExportSpecifier') {
-        this.#exports.set(nameOf(child(each, 'exported')), specifier === null ? local : { specifier, name: local });
+        this.#exports.set(getName(child(each, 'exported')), specifier === null ? local : { specifier, name: local });
       } else this.#imports.set(local, { specifier: String(specifier), name: importedName(each) });
     }
     if (statement.type !== 'ExportAllDeclaration' || specifier === null) return;
-    if (statement['exported']) this.#exports.set(nameOf(child(statement, 'exported')), { specifier, name: null });
+    if (statement['exported']) this.#exports.set(getName(child(statement, 'exported')), { specifier, name: null });
     else this.#starExports.push(specifier);
   }
 
@@ -167,7 +167,7 @@ class ModuleTransform {
 
   #visit(node: SyntaxNode, isInFunction: boolean): void {
     const { type, start, end } = node;
-    if (type === 'MetaProperty' && nameOf(child(node, 'meta')) === 'import') {
+    if (type === 'MetaProperty' && getName(child(node, 'meta')) === 'import') {
       this.#edits.push(overwrite(this.#code, start, end, '__es.meta'));
     }
     const awaits = type === 'AwaitExpression' || node['await'] === true || node['kind'] === 'await using';
@@ -185,7 +185,7 @@ class ModuleTransform {
 
 function importedName(specifier: SyntaxNode): string | null {
   if (specifier.type === 'ImportNamespaceSpecifier') return null;
-  return specifier.type === 'ImportDefaultSpecifier' ? 'default' : nameOf(child(specifier, 'imported'));
+  return specifier.type === 'ImportDefaultSpecifier' ? 'default' : getName(child(specifier, 'imported'));
 }
 
 function isNamedDeclaration(node: SyntaxNode): boolean {
@@ -201,7 +201,7 @@ function declaredNames(statement: SyntaxNode): string[] {
 function boundNames(pattern: SyntaxNode | null): string[] {
   switch (pattern?.type) {
     case 'Identifier':
-      return [nameOf(pattern)];
+      return [getName(pattern)];
     case 'ArrayPattern':
       return children(pattern, 'elements').flatMap(boundNames);
     case 'ObjectPattern':

@@ -8,7 +8,7 @@ import { GLOBALS, type System } from '../system.ts';
 import { EsModule, type EsModuleOptions, type Importable, SyntheticModule } from './es-module.ts';
 import type { ModuleHooks } from './es-transform.ts';
 import type { MimeTable } from './mime-table.ts';
-import { type Module, type ModuleClass, moduleClassOf, type ResolveOptions } from './module-class.ts';
+import { type Module, type ModuleClass, createModuleClass, type ResolveOptions } from './module-class.ts';
 import type { Resolver, Stub, Target } from './resolver.ts';
 import { type Compiled, compileJson, isTranspiled, type ResolveKind, type Sources } from './sources.ts';
 import { IMPORT } from './syntax.ts';
@@ -34,7 +34,7 @@ export class Loader {
     this.system = system;
     this.#options = options;
     this.entry = entry;
-    this.#Module = moduleClassOf({
+    this.#Module = createModuleClass({
       _load: (specifier, parent) => this.#load(specifier, parent),
       _resolveFilename: this.#resolveFilename,
       createRequire: (from) => this.#createRequire(new this.#Module(toBasePath(from) ?? entry, null)),

@@ -1,12 +1,12 @@
 /**
- * The class `Module` of one process. `require` goes through its undocumented methods as in Node, because path aliases
- * and instrumentation replace them.
+ * The `Module` class of one process. As in Node, `require` goes through its undocumented methods, because path-alias
+ * and instrumentation packages patch them.
  */
 import { builtinModules, isBuiltin } from 'node:module';
 import { dirname, join } from 'node:path';
 import { notSimulated, withStubs } from '../not-simulated.ts';
 
-/** The `module` of CommonJS. */
+/** The CommonJS `module` object. */
 export interface Module {
   id: string;
   filename: string;
@@ -23,7 +23,7 @@ export interface ResolveOptions {
   readonly paths?: readonly string[];
 }
 
-/** What the loader does unless the program replaces it. */
+/** The loader's default implementations, which the program may override. */
 interface Defaults {
   _load(specifier: string, parent: Module | null): unknown;
   _resolveFilename(specifier: string, parent: Module | null, isMain?: boolean, options?: ResolveOptions): string;
@@ -36,7 +36,7 @@ export interface ModuleClass extends Defaults {
   readonly _extensions: object;
 }
 
-export function moduleClassOf(defaults: Defaults): ModuleClass {
+export function createModuleClass(defaults: Defaults): ModuleClass {
   function Module(this: Module, id = '', parent: Module | null = null): void {
     Object.assign(this, {
       id,

@@ -14,7 +14,7 @@ export class Resolver {
   readonly #sources: Sources;
   readonly #replacements: ReadonlyMap<string, Target>;
 
-  /** The keys of `replacements` are specifiers of packages, names with `node:`, and absolute paths. */
+  /** The keys of `replacements` are package specifiers, `node:` names and absolute paths. */
   constructor(sources: Sources, replacements: ReadonlyMap<string, Target>) {
     this.#sources = sources;
     this.#replacements = replacements;
@@ -24,20 +24,23 @@ export class Resolver {
   resolve(from: string, specifier: string, kind: ResolveKind): Target | null {
     const addon = addonStub(from, specifier);
     if (addon !== null) return addon;
-    if (isBuiltin(specifier)) return this.#replacementOf(withNodePrefix(specifier), from) ?? specifier;
-    const byName = this.#replacementOf(specifier, from);
+    if (isBuiltin(specifier)) return this.#findReplacement(withNodePrefix(specifier), from) ?? specifier;
+    const byName = this.#findReplacement(specifier, from);
     if (byName !== null) return byName;
     const file = this.#sources.resolve(from, specifier, kind);
-    return file === null ? null : (this.#replacementOf(file, from) ?? file);
+    return file === null ? null : (this.#findReplacement(file, from) ?? file);
   }
 
-  /** Whether the specifier resolves to something other than a file, whether or not that file exists. */
+  /** Whether the specifier is replaced by name or stubbed. The original file need not exist. */
   replaces(from: string, specifier: string): boolean {
-    return addonStub(from, specifier) !== null || this.#replacementOf(specifier, from) !== null;
+    return addonStub(from, specifier) !== null || this.#findReplacement(specifier, from) !== null;
   }
 
-  /** A replacement that imports what it replaces gets the original, so that it can wrap it. */
-  #replacementOf(key: string, from: string): Target | null {
+  /**
+   * Looks up a replacement. A replacement file that imports the module it replaces gets the original, so that it can
+   * wrap it.
+   */
+  #findReplacement(key: string, from: string): Target | null {
     const replacement = this.#replacements.get(key) ?? null;
     return replacement === from ? null : replacement;
   }

@@ -1,4 +1,4 @@
-/** Translates stack frames to the lines that people edit, as Node does with --enable-source-maps. */
+/** Maps stack frames to original source lines, as Node does with --enable-source-maps. */
 import { existsSync, readFileSync } from 'node:fs';
 import { SourceMap, type SourceMapPayload } from 'node:module';
 import { relative } from 'node:path';
@@ -12,7 +12,7 @@ const PACKAGE = /[\\/]node_modules[\\/]/;
 
 interface LoadedMap {
   readonly map: SourceMap;
-  /** What the map's sources are relative to. */
+  /** The base URL of the map's `sources`. */
   readonly base: URL;
 }
 
@@ -29,30 +29,30 @@ export class SourceLocations {
     for (const [, name = '', line, column] of stack.matchAll(FRAME)) {
       const file = name.startsWith('file:') ? fileURLToPath(name) : name;
       if (this.#sources.find(file) === undefined) continue;
-      const original = this.#originalOf(file, Number(line), Number(column)) ?? { file, line };
+      const original = this.#findOriginal(file, Number(line), Number(column)) ?? { file, line };
       return `${relative('', original.file)}:${original.line}`;
     }
     return null;
   }
 
-  #originalOf(file: string, line: number, column: number): { readonly file: string; readonly line: number } | null {
+  #findOriginal(file: string, line: number, column: number): { readonly file: string; readonly line: number } | null {
     if (!this.#maps.has(file)) this.#maps.set(file, this.#loadMap(file));
     const loaded = this.#maps.get(file);
     const entry = loaded?.map.findEntry(line - 1, column - 1);
     if (!loaded || !entry || !('originalSource' in entry)) return null;
     // Webpack names its sources webpack://PROJECT/./src/main.ts.
     const [, fromProject] = /^webpack:\/\/[^/]*\/(.*)/.exec(entry.originalSource) ?? [];
-    const url = URL.parse(fromProject ?? entry.originalSource, (fromProject ? projectOf(file) : loaded.base).href);
+    const url = URL.parse(fromProject ?? entry.originalSource, (fromProject ? getProjectUrl(file) : loaded.base).href);
     return url?.protocol === 'file:' && existsSync(url)
       ? { file: fileURLToPath(url), line: entry.originalLine + 1 }
       : null;
   }
 
-  /** Packages keep the lines of their installed files. A map that cannot be read is ignored, as in Node. */
+  /** Loads a file's source map. Installed packages are not mapped, and an unreadable map is ignored, as in Node. */
   #loadMap(file: string): LoadedMap | null {
-    const own = this.#sources.find(file)?.map;
+    const compiledMap = this.#sources.find(file)?.map;
     const fileUrl = pathToFileURL(file);
-    if (own !== undefined) return { map: newMap({ ...own, sources: [fileUrl.href] }), base: fileUrl };
+    if (compiledMap !== undefined) return { map: newMap({ ...compiledMap, sources: [fileUrl.href] }), base: fileUrl };
     if (PACKAGE.test(file)) return null;
     try {
       const [, link] = [...readFileSync(file, 'utf8').matchAll(MAP_COMMENT)].at(-1) ?? [];
@@ -73,6 +73,6 @@ function newMap(payload: object): SourceMap {
   return new SourceMap(payload as SourceMapPayload);
 }
 
-function projectOf(file: string): URL {
+function getProjectUrl(file: string): URL {
   return pathToFileURL(`${findPackageRoot(file)}/`);
 }

@@ -1,4 +1,7 @@
-/** Resolves and compiles the files of a program. Each is compiled once, and runs again in each process of each run. */
+/**
+ * Resolves and compiles a program's files. Each file is compiled once, and then executed anew by every process of every
+ * run.
+ */
 import { readFileSync } from 'node:fs';
 import { url as debuggerUrl } from 'node:inspector';
 import { createRequire } from 'node:module';
@@ -14,27 +17,28 @@ import type { Toolchain } from './toolchain.ts';
 const REQUIRE = /\brequire\s*\(\s*(['"`])([^'"`\n]+)\1\s*\)/g;
 const COMMENT_LINES = /^\s*(?:\*|\/\/).*$/gm;
 const TRANSPILED = /\.(?:[cm]?ts|[jt]sx)$/;
-/** TypeScript ends a file with this if all its imports were types. */
+/** The `export {}` that TypeScript appends to a file whose imports were all types. */
 const EMPTY_EXPORT = /^export \{\};\s*$(?![\s\S])/m;
-const WRITTEN_EXPORT = /^\s*export\s*\{\s*\}/m;
+const EXPLICIT_EMPTY_EXPORT = /^\s*export\s*\{\s*\}/m;
 const COMMONJS_NAMES = 'exports, require, module, __filename, __dirname';
 
 export type ResolveKind = 'import' | 'require';
 
 export interface Compiled {
   /**
-   * Returns the file's code for a process with these globals. It takes the function for `import()`, the hooks of an ES
-   * module, and the arguments of Node's module wrapper. That of an ES module returns its generator function.
+   * Binds the file's code to a process's globals. The returned function takes the `import()` implementation, the ES
+   * module hooks, and the arguments of Node's module wrapper. For an ES module, it returns the module's generator
+   * function.
    */
   readonly bind: (
     onChange: System['onGlobalsChange'],
     ...globals: readonly unknown[]
   ) => (...args: unknown[]) => unknown;
-  /** null for CommonJS and JSON. */
+  /** The ES module record, or null for CommonJS and JSON. */
   readonly record: ModuleRecord | null;
-  /** The literal specifiers of `require` and `import()`, which the file may never call. */
+  /** The literal specifiers of `require` and `import()` calls. They are optional, because the calls may never run. */
   readonly optional: readonly (readonly [specifier: string, kind: ResolveKind])[];
-  /** The source map of TypeScript or JSX. */
+  /** The source map, if the file was transpiled from TypeScript or JSX. */
   readonly map?: object | undefined;
 }
 
@@ -48,7 +52,7 @@ export class Sources {
     this.#toolchain = toolchain;
   }
 
-  /** Returns a file that has been compiled. */
+  /** Returns the file's compiled form, or undefined if it has not been compiled. */
   find(file: string): Compiled | undefined {
     return this.#compiled.get(file);
   }
@@ -59,7 +63,7 @@ export class Sources {
     return compiled;
   }
 
-  /** Returns the file that a specifier means in the file `from`, or null. */
+  /** Resolves a specifier relative to the file `from`. Returns null if there is no such file. */
   resolve(from: string, specifier: string, kind: ResolveKind): string | null {
     const known = this.#resolved.get(from) ?? new Map<string, string | null>();
     this.#resolved.set(from, known);
@@ -100,15 +104,15 @@ export class Sources {
       : { code: original, map: undefined };
     if (this.#isDeclaredModule(file)) return this.#compileModule(file, code, map);
     try {
-      const isMarked = map !== undefined && !WRITTEN_EXPORT.test(original);
-      return this.#compileCommonJs(file, isMarked ? code.replace(EMPTY_EXPORT, '') : code, map);
+      const hasGeneratedExport = map !== undefined && !EXPLICIT_EMPTY_EXPORT.test(original);
+      return this.#compileCommonJs(file, hasGeneratedExport ? code.replace(EMPTY_EXPORT, '') : code, map);
     } catch (error) {
-      // Node, too, takes such a file for an ES module.
+      // Like Node, retry as an ES module if the file does not parse as CommonJS.
       if (extname(file) === '.cjs') throw error;
-      // TypeScript compiles `export =` to an assignment, and leaves the imports.
-      const isAssigned = map !== undefined && /^module\.exports = /m.test(code);
+      // TypeScript compiles `export =` to `module.exports =`, but keeps the `import` statements.
+      const hasExportAssignment = map !== undefined && /^module\.exports = /m.test(code);
       const tail = `\nconst __all = module.exports; export { __all as default, __all as 'module.exports' };`;
-      return this.#compileModule(file, isAssigned ? code + tail : code, map);
+      return this.#compileModule(file, hasExportAssignment ? code + tail : code, map);
     }
   }
 
@@ -124,7 +128,7 @@ export class Sources {
 
   #compileModule(file: string, code: string, map?: object): Compiled {
     const { record, head, body, dynamicImports } = transformModule(code, this.#toolchain.parse(file, code, 'module'));
-    // TypeScript is often written for a compiler that emits CommonJS.
+    // TypeScript sources also get `require` and friends, because they are often written to be compiled to CommonJS.
     const names = `${IMPORT}, __es${map === undefined ? '' : `, ${COMMONJS_NAMES}`}`;
     const bind = compileFunction(pathToFileURL(file).href, `(${names}) => ${head}`, `${body}\n}`, map);
     return { bind, record, optional: optionalSpecifiers(code, dynamicImports), map };
@@ -133,7 +137,7 @@ export class Sources {
   #isDeclaredModule(file: string): boolean {
     if (/\.[cm][jt]s$/.test(file)) return /\.m[jt]s$/.test(file);
     const folder = findPackageRoot(file);
-    if (!this.#isInModulePackage.has(folder)) this.#isInModulePackage.set(folder, typeOfPackage(folder) === 'module');
+    if (!this.#isInModulePackage.has(folder)) this.#isInModulePackage.set(folder, readPackageType(folder) === 'module');
     return this.#isInModulePackage.get(folder) === true;
   }
 }
@@ -147,14 +151,14 @@ export function compileJson(source: string): Compiled {
   return { bind: () => run, record: null, optional: [] };
 }
 
-/** `head` must have no line break. */
+/** Compiles the wrapper function of a file. `head` must be a single line, to preserve line numbers. */
 function compileFunction(filename: string, head: string, body: string, map?: object): Compiled['bind'] {
   const names = GLOBALS.join(', ');
   const code = `(function (__on, ${names}) { __on((__all) => { [${names}] = __all; }); return ${head}\n${body} })`;
   if (map === undefined || debuggerUrl() === undefined) {
     return new Script(code, { filename, lineOffset: -1 }).runInThisContext();
   }
-  // With the map, breakpoints in TypeScript work. A debugger counts the line of the head.
+  // Inline the source map so that TypeScript breakpoints work. Shift it by one line, because a debugger counts `head`.
   const inline = Buffer.from(JSON.stringify({ ...map, mappings: `;${Object(map).mappings}` })).toString('base64');
   const mapped = `${code}\n//# sourceMappingURL=data:application/json;base64,${inline}`;
   return new Script(mapped, { filename, lineOffset: -1 }).runInThisContext();
@@ -168,7 +172,7 @@ function optionalSpecifiers(code: string, imported: readonly string[]): Compiled
   ];
 }
 
-function typeOfPackage(folder: string): unknown {
+function readPackageType(folder: string): unknown {
   try {
     return JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')).type;
   } catch {

@@ -1,6 +1,6 @@
-/** Reads syntax trees, and edits source code without moving a line. */
+/** Helpers that read syntax trees, and edit source code while preserving line numbers. */
 
-/** A node of an ESTree. Its other fields depend on its type. */
+/** An ESTree node. Its other fields depend on its type. */
 export interface SyntaxNode {
   readonly type: string;
   readonly start: number;
@@ -14,7 +14,7 @@ export interface Edit {
   readonly text: string;
 }
 
-/** The name that replaces `import` in `import()`. It is as long, so that no column moves. */
+/** The name that replaces `import` in `import()`. It has the same length, to preserve column numbers. */
 export const IMPORT = '__load';
 const DYNAMIC_IMPORT = /\bimport(?=\s*\()/g;
 
@@ -27,7 +27,7 @@ export function children(node: SyntaxNode, field: string): readonly SyntaxNode[]
 }
 
 /** Returns the name of an identifier, or the value of a string literal. */
-export function nameOf(node: SyntaxNode | null): string {
+export function getName(node: SyntaxNode | null): string {
   return String(node?.['name'] ?? node?.['value']);
 }
 
@@ -66,7 +66,7 @@ export function applyEdits(code: string, edits: readonly Edit[]): string {
   return result + code.slice(position);
 }
 
-/** Collects the edits that route `import()` to the simulator, and the specifiers that are literals. */
+/** Collects the edits that route `import()` to the simulator, and the literal specifiers of those calls. */
 export class DynamicImports {
   readonly edits: Edit[] = [];
   readonly specifiers: string[] = [];
@@ -86,14 +86,16 @@ export class DynamicImports {
     if (node.type === 'CallExpression' || node.type === 'NewExpression') this.#visitCall(node);
   }
 
-  /** TypeORM, pino and others hide `import()` from compilers in a string for `Function` or `eval`. */
+  /**
+   * Rewrites `import()` inside a string passed to `Function` or `eval`, where TypeORM and pino hide it from compilers.
+   */
   #visitCall(call: SyntaxNode): void {
     const callee = child(call, 'callee');
     const source = children(call, 'arguments').at(-1);
-    if (callee === null || !['Function', 'eval'].includes(nameOf(callee)) || !source?.type.endsWith('Literal')) return;
+    if (callee === null || !['Function', 'eval'].includes(getName(callee)) || !source?.type.endsWith('Literal')) return;
     const matches = [...this.#code.slice(source.start, source.end).matchAll(DYNAMIC_IMPORT)];
     for (const { index } of matches) this.#rename(source.start + index);
-    if (matches.length > 0 && nameOf(callee) === 'Function') this.edits.push(insert(callee.start, `${IMPORT}.`));
+    if (matches.length > 0 && getName(callee) === 'Function') this.edits.push(insert(callee.start, `${IMPORT}.`));
   }
 
   #rename(start: number): void {

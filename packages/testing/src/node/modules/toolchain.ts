@@ -1,15 +1,18 @@
-/** The parser, the TypeScript compiler and the resolver of the package rolldown. */
+/** The parser, TypeScript compiler and module resolver, all provided by rolldown. */
 import { stripVTControlCharacters } from 'node:util';
 import { PolderError } from '@polder/core/base';
 import type { SyntaxNode } from './syntax.ts';
 
 export interface Toolchain {
   parse(file: string, code: string, sourceType: 'module' | 'commonjs'): SyntaxNode;
-  /** Compiles TypeScript or JSX by the nearest tsconfig.json. */
+  /** Compiles TypeScript or JSX according to the nearest tsconfig.json. */
   transpile(file: string, code: string): { readonly code: string; readonly map: object | undefined };
-  /** Resolves as Node does, and also paths of tsconfig.json, omitted extensions, and `.js` for `.ts`. */
+  /**
+   * Resolves as Node does, and also supports tsconfig `paths`, omitted extensions, and `.js` specifiers for `.ts`
+   * files.
+   */
   resolve(from: string, specifier: string, kind: 'import' | 'require'): string | null;
-  /** The ES modules that compiled decorators import, by specifier. */
+  /** The source code of the runtime helpers that compiled decorators import, by specifier. */
   readonly helpers: ReadonlyMap<string, string>;
 }
 
@@ -23,7 +26,7 @@ export async function loadToolchain(): Promise<Toolchain> {
     const sentence = 'The simulator loads Node programs with the package rolldown';
     throw new PolderError('MissingPackage', `${sentence}. Install it: npm install --save-dev rolldown`, { cause });
   });
-  const resolverOf = (kind: string) =>
+  const createResolver = (kind: string) =>
     new ResolverFactory({
       conditionNames: ['node', 'module-sync', kind],
       mainFields: ['main', 'module'],
@@ -31,7 +34,7 @@ export async function loadToolchain(): Promise<Toolchain> {
       extensionAlias: { '.js': ['.js', '.ts', '.tsx'], '.mjs': ['.mjs', '.mts'], '.cjs': ['.cjs', '.cts'] },
       tsconfig: 'auto',
     });
-  const resolvers = { import: resolverOf('import'), require: resolverOf('require') };
+  const resolvers = { import: createResolver('import'), require: createResolver('require') };
   const tsconfigs = new TsconfigCache();
   helpers ??= extractHelpers();
   return {
@@ -54,7 +57,7 @@ export async function loadToolchain(): Promise<Toolchain> {
 
 let helpers: Promise<Map<string, string>> | undefined;
 
-/** The bundler has the helpers built in, and gives them out only in a bundle. */
+/** Extracts the decorator helpers by bundling them, because rolldown offers no other access to them. */
 async function extractHelpers(): Promise<Map<string, string>> {
   const { build } = await import('rolldown');
   const input = Object.fromEntries(HELPERS.map((name) => [name, `@oxc-project/runtime/helpers/${name}`]));

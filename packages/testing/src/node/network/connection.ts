@@ -7,22 +7,22 @@ const INITIAL_RTO_US = 200_000;
 const DELAYED_ACK_US = 40_000;
 /** Linux's `tcp_syn_retries` and `tcp_retries2`. The RTO doubles with each retransmission (RFC 6298 §5.5). */
 const RETRANSMISSIONS_MAX = { opening: 6, open: 15 };
-/** Node's keep-alive sends ten probes, one per second. Zero-window probes go on for much longer. */
+/** Node's keep-alive sends ten probes, one per second. Zero-window probing continues for much longer. */
 const PROBE_US = 1_000_000;
 const PROBES_MAX = { idle: 10, blocked: 900 };
-/** The receive window: the most bytes that may be sent but unread. It models the buffers of both kernels. */
+/** The receive window: the maximum number of bytes that are sent but unread. It models the buffers of both kernels. */
 const RECEIVE_WINDOW_BYTES = 256 * 1_024;
 /** The maximum size of one read in Node. */
 const CHUNK_BYTES = 64 * 1_024;
 
-const NOTHING = new Uint8Array();
+const EMPTY = new Uint8Array();
 
 /** The services that a connection needs from its member's network stack. */
 export interface Wire {
   send(peer: number, segment: Segment): void;
   nowUs(): number;
   setTimer(afterUs: number, expired: () => void): () => void;
-  /** Called when the connection is closed for good. */
+  /** Called when the connection is fully closed. */
   onClosed(connection: Connection): void;
 }
 
@@ -39,7 +39,7 @@ export interface ConnectionEvents {
 export interface ConnectionAddress {
   readonly id: number;
   readonly peer: number;
-  /** 0 on the side that does the active open. */
+  /** The peer's connection ID, or 0 on the side that does the active open. */
   readonly peerId: number;
   readonly local: Endpoint;
   readonly remote: Endpoint;
@@ -90,16 +90,16 @@ export class Connection {
   #isDelivering = false;
   #isClosed = false;
 
-  /** `opening` is the payload of the SYN. The side that does the passive open has none, and sends a SYN-ACK. */
-  constructor(wire: Wire, { id, peer, peerId, local, remote }: ConnectionAddress, opening?: Uint8Array) {
+  /** `synPayload` is given for an active open. Without it, this is a passive open, which sends a SYN-ACK. */
+  constructor(wire: Wire, { id, peer, peerId, local, remote }: ConnectionAddress, synPayload?: Uint8Array) {
     this.id = id;
     this.peer = peer;
     this.local = local;
     this.remote = remote;
     this.#wire = wire;
     this.#peerId = peerId;
-    if (opening === undefined) this.#expectedSequence = 1;
-    this.#send(opening === undefined ? 'accept' : 'open', opening);
+    if (synPayload === undefined) this.#expectedSequence = 1;
+    this.#send(synPayload === undefined ? 'accept' : 'open', synPayload);
   }
 
   /** The peer's ID of the connection; 0 until its SYN-ACK arrives. */
@@ -110,7 +110,7 @@ export class Connection {
   /** Calls `done` once all bytes fit into the peer's receive window, which may be immediately or never. */
   write(bytes: Uint8Array, done: () => void): void {
     if (this.#isClosed) return this.events?.onError(systemError('write', 'EPIPE'));
-    // A process that has exited may still run.
+    // Ignore writes after the FIN: the pending promises of an exited process may still run.
     if (this.#finSent) return;
     this.#unsent.push({ bytes, done });
     this.#sendWithinWindow();
@@ -157,10 +157,10 @@ export class Connection {
     this.#probes = 0;
     this.#peerWindowEdge = Math.max(this.#peerWindowEdge, segment.windowEdge);
     this.#onAck(segment.acknowledged);
-    const isNumbered = segment.kind === 'accept' || segment.kind === 'data' || segment.kind === 'end';
-    if (isNumbered) this.#reassemble(segment);
+    const hasSequenceNumber = segment.kind === 'accept' || segment.kind === 'data' || segment.kind === 'end';
+    if (hasSequenceNumber) this.#reassemble(segment);
     if (segment.kind === 'probe') this.#sendControl('window');
-    // The program runs from here on, and may throw.
+    // The callbacks below run application code, which may throw.
     try {
       if (!this.isOpen) {
         this.isOpen = true;
@@ -170,7 +170,7 @@ export class Connection {
       this.#sendWithinWindow();
     } finally {
       if (segment.kind === 'accept') this.#sendControl('ack');
-      else if (isNumbered) this.#scheduleAck();
+      else if (hasSequenceNumber) this.#scheduleAck();
       this.#closeIfDone();
     }
   }
@@ -194,7 +194,7 @@ export class Connection {
     this.#isDelivering = true;
     try {
       while (this.isReading && this.events !== null && this.#unread.length > 0) {
-        // The socket may call `resume` from within, and that must not be overwritten.
+        // Clear the flag first, so that a `resume` call from inside `onData` is not overwritten.
         this.isReading = false;
         if (this.events.onData(this.#takeChunk())) this.isReading = true;
       }
@@ -248,7 +248,7 @@ export class Connection {
     this.#enterClosed();
   }
 
-  #send(kind: Segment['kind'], payload: Uint8Array = NOTHING): void {
+  #send(kind: Segment['kind'], payload: Uint8Array = EMPTY): void {
     const segment = { kind, sequence: this.#nextSequence++, payload };
     this.#unacknowledged.push(segment);
     this.#transmit(segment);
@@ -257,7 +257,7 @@ export class Connection {
 
   /** Sends a segment that is never retransmitted: an ACK, RST, probe or window update. */
   #sendControl(kind: Segment['kind']): void {
-    if (!this.#isClosed) this.#transmit({ kind, sequence: 0, payload: NOTHING });
+    if (!this.#isClosed) this.#transmit({ kind, sequence: 0, payload: EMPTY });
   }
 
   #transmit(segment: Unacknowledged): void {
@@ -293,10 +293,10 @@ export class Connection {
 
   #probe(): void {
     const isBlocked = this.#unsent.length > 0;
-    const silenceUs = isBlocked ? PROBE_US : this.#keepAliveUs;
+    const idleUs = isBlocked ? PROBE_US : this.#keepAliveUs;
     // Pending retransmissions already detect a dead peer.
-    if (silenceUs === 0 || this.#unacknowledged.length > 0) return this.#scheduleProbe(silenceUs);
-    const leftUs = this.#lastReceivedUs + silenceUs - this.#wire.nowUs();
+    if (idleUs === 0 || this.#unacknowledged.length > 0) return this.#scheduleProbe(idleUs);
+    const leftUs = this.#lastReceivedUs + idleUs - this.#wire.nowUs();
     if (leftUs > 0) return this.#scheduleProbe(leftUs);
     if (this.#probes++ >= PROBES_MAX[isBlocked ? 'blocked' : 'idle']) return this.#timeOut();
     this.#sendControl('probe');

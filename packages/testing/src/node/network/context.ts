@@ -10,29 +10,32 @@ import type { Network } from './network.ts';
 export interface Handle {
   /** Whether the handle keeps the process alive. */
   keepsAlive(): boolean;
-  /** Called when the process has ended. It closes as the kernel would, and runs no code of the program. */
+  /**
+   * Called when the process has ended. It must close the resource as the kernel would, without running application
+   * code.
+   */
   release(): void;
   /** Frees native resources. Called after the member's last event, whereas `release` may be called during one. */
   free?(): void;
 }
 
 export interface Context {
-  /** The member, as this process sees it: its timers end with the process. */
+  /** This process's view of the member. Its timers are cancelled when the process ends. */
   readonly host: Host;
   readonly network: Network;
   readonly handles: Set<Handle>;
-  /** Called before an event of the network reaches the program, so that errors are blamed on the right process. */
+  /** Called before a network event reaches the program, so that errors are attributed to the right process. */
   readonly enter: () => void;
-  /** Whether this is a client of the scenario. Its `localhost` is its member, under any of the member's addresses. */
+  /** Whether this is a scenario's client. For a client, `localhost` resolves to any address of its member. */
   readonly isClient?: boolean;
-  /** Set in a worker of a cluster, whose servers share their ports with those of the other workers. */
+  /** Set in a `node:cluster` worker, whose servers share their ports with the other workers. */
   readonly onListening?: ((server: Server, at: Endpoint) => void) | undefined;
 }
 
-export type Wake = <T>(event: () => T) => T;
+export type Dispatch = <T>(event: () => T) => T;
 
 /** Returns a function that delivers an event to the program in the async context of the current call. */
-export function wakeOf(context: Context): Wake {
+export function createDispatcher(context: Context): Dispatch {
   const resource = new AsyncResource('SIMULATED', { requireManualDestroy: true });
   return (event) => {
     context.enter();
@@ -41,17 +44,17 @@ export function wakeOf(context: Context): Wake {
 }
 
 /** Returns the callback among the arguments of a call. */
-export function callbackIn<Callback = () => void>(args: readonly unknown[]): Callback | undefined {
+export function findCallback<Callback = () => void>(args: readonly unknown[]): Callback | undefined {
   return args.findLast((argument) => typeof argument === 'function') as Callback | undefined;
 }
 
 /** Returns the first object among the arguments of a call, or an empty one. */
-export function optionsIn<Options = object>(args: readonly unknown[]): Options {
+export function findOptions<Options = object>(args: readonly unknown[]): Options {
   return (args.find((argument) => typeof argument === 'object' && argument !== null) ?? {}) as Options;
 }
 
-/** Lets a class be called without `new`, as Node's older classes can be. */
-export function callable<Class extends new (...args: never[]) => object>(Real: Class): Class {
+/** Makes a class callable without `new`, like Node's older classes. */
+export function makeCallable<Class extends new (...args: never[]) => object>(Real: Class): Class {
   const apply = (_: Class, self: object, args: unknown[]): object => {
     if (!Object.prototype.isPrototypeOf.call(Real.prototype, self)) return Reflect.construct(Real, args);
     throw new NotSimulated(

@@ -2,12 +2,12 @@
 import { EventEmitter } from 'node:events';
 import { nodeError } from '../errors.ts';
 import { NotSimulated } from '../not-simulated.ts';
-import { type Context, callbackIn, type Handle, wakeOf } from './context.ts';
-import { soon } from './dns.ts';
-import { checkedPort, lookupError, rejectOptions, systemError } from './error.ts';
-import { described, type Endpoint } from './host-names.ts';
+import { type Context, findCallback, type Handle, createDispatcher } from './context.ts';
+import { afterLookupDelay } from './dns.ts';
+import { validatePort, lookupError, rejectOptions, systemError } from './error.ts';
+import { toAddressInfo, type Endpoint } from './host-names.ts';
 import { isBroadcast, isMulticast, type Receiver } from './network.ts';
-import { standsFor } from './server.ts';
+import { matchInstancesOf } from './server.ts';
 
 const DATAGRAM_BYTES_MAX = 65_507;
 
@@ -28,7 +28,7 @@ interface Options {
   readonly signal?: AbortSignal;
 }
 
-type Sent = (error: Error | null, bytes?: number) => void;
+type SendCallback = (error: Error | null, bytes?: number) => void;
 
 class Socket extends EventEmitter {
   readonly type: string;
@@ -39,7 +39,7 @@ class Socket extends EventEmitter {
   #receiver: Receiver | null = null;
   #remote: Endpoint | null = null;
   #mayBroadcast = false;
-  #hearsItself = true;
+  #hasMulticastLoopback = true;
   #isReferenced = true;
   readonly #bufferBytes = { receive: 212_992, send: 212_992 };
   readonly #handle: Handle = {
@@ -75,7 +75,7 @@ class Socket extends EventEmitter {
     const options = typeof first === 'object' && first !== null ? first : { port: first, address: second };
     rejectOptions('`bind`', options, UNSUPPORTED);
     const { port, address, exclusive } = options as { port?: unknown; address?: string; exclusive?: boolean };
-    const onListening = callbackIn(args);
+    const onListening = findCallback(args);
     if (onListening !== undefined) this.once('listening', onListening);
     this.#state = 'binding';
     process.nextTick(() => {
@@ -94,15 +94,15 @@ class Socket extends EventEmitter {
 
   #open(at: Endpoint, isShared: boolean): void {
     const { network, handles } = this.#context;
-    const wake = wakeOf(this.#context);
+    const dispatch = createDispatcher(this.#context);
     const receive: Receiver['receive'] = (bytes, from) => {
       const remote = this.#remote;
       if (remote !== null && (remote.port !== from.port || remote.address !== from.address)) return;
       const isOwn = from.address === network.address && from.port === this.#receiver?.port;
-      if (isOwn && !this.#hearsItself) return;
-      wake(() => {
+      if (isOwn && !this.#hasMulticastLoopback) return;
+      dispatch(() => {
         this.#context.host.here()?.({ type: 'socket', action: 'receive', peer: from.address, data: bytes });
-        this.emit('message', Buffer.from(bytes), { ...described(from), size: bytes.length });
+        this.emit('message', Buffer.from(bytes), { ...toAddressInfo(from), size: bytes.length });
       });
     };
     this.#receiver = network.bind({ ...at, isShared, joined: this.#joined, receive });
@@ -117,11 +117,11 @@ class Socket extends EventEmitter {
     return address;
   }
 
-  /** Binds to a free port if the program has not bound the socket, and acts when it is bound. */
+  /** Runs `act` once the socket is bound. Binds it to a free port if the program has not bound it. */
   #whenBound(act: () => void): void {
     this.#requireRunning();
     if (this.#state === 'unbound') this.bind({ port: 0, exclusive: true });
-    // `bind` takes one tick, too. A `close` after this call waits in the same way.
+    // `bind` takes one tick as well, so it completes first. Skip `act` if the socket has been closed by then.
     process.nextTick(() => this.#receiver !== null && act());
   }
 
@@ -129,21 +129,21 @@ class Socket extends EventEmitter {
     const given = args.filter((argument) => typeof argument !== 'function');
     const hasRange = this.#remote === null ? given.length > 2 && given[2] !== undefined : typeof given[1] === 'number';
     const [port, host] = hasRange ? given.slice(2) : given;
-    let bytes = Buffer.concat((Array.isArray(message) ? message : [message]).map(bytesOf));
+    let bytes = Buffer.concat((Array.isArray(message) ? message : [message]).map(toBytes));
     if (hasRange) bytes = bytes.subarray(Number(given[0]), Number(given[0]) + Number(given[1]));
     if (this.#remote !== null && hasRange && (port || host))
       throw nodeError('ERR_SOCKET_DGRAM_IS_CONNECTED', 'Already connected');
-    const to = this.#remote ?? { port: checkedPort(port, 'Port', 1), address: (host as string) || 'localhost' };
+    const to = this.#remote ?? { port: validatePort(port, 'Port', 1), address: (host as string) || 'localhost' };
     this.#context.host.here()?.({ type: 'socket', action: 'send', peer: `${to.address}:${to.port}`, data: bytes });
-    const onSent = callbackIn<Sent>(args);
+    const onSent = findCallback<SendCallback>(args);
     this.#whenBound(() => {
       try {
         this.#transmit(bytes, { ...to, address: this.#resolve(to.address) });
         if (onSent !== undefined) process.nextTick(onSent, null, bytes.length);
       } catch (error) {
-        // Without a callback, Node reports only a name that is unknown.
-        if (onSent !== undefined) soon(this.#context, () => onSent(error as Error));
-        else if ('hostname' in (error as Error)) soon(this.#context, () => this.emit('error', error));
+        // Without a callback, Node reports only DNS failures.
+        if (onSent !== undefined) afterLookupDelay(this.#context, () => onSent(error as Error));
+        else if ('hostname' in (error as Error)) afterLookupDelay(this.#context, () => this.emit('error', error));
       }
     });
   }
@@ -156,9 +156,9 @@ class Socket extends EventEmitter {
   }
 
   connect(port: unknown, ...args: readonly unknown[]): void {
-    const to = { port: checkedPort(port, 'Port', 1), address: (typeof args[0] === 'string' && args[0]) || 'localhost' };
+    const to = { port: validatePort(port, 'Port', 1), address: (typeof args[0] === 'string' && args[0]) || 'localhost' };
     if (this.#remote !== null) throw nodeError('ERR_SOCKET_DGRAM_IS_CONNECTED', 'Already connected');
-    const onConnect = callbackIn<(error?: unknown) => void>(args);
+    const onConnect = findCallback<(error?: unknown) => void>(args);
     this.#whenBound(() => {
       try {
         this.#remote = { ...to, address: this.#resolve(to.address) };
@@ -190,16 +190,16 @@ class Socket extends EventEmitter {
   }
 
   address(): object {
-    return described(this.#bound('getsockname'));
+    return toAddressInfo(this.#requireBound('getsockname'));
   }
 
   remoteAddress(): object {
     if (this.#remote === null) throw nodeError('ERR_SOCKET_DGRAM_NOT_CONNECTED', 'Not connected');
-    return described(this.#remote);
+    return toAddressInfo(this.#remote);
   }
 
   setBroadcast(isAllowed: boolean): void {
-    this.#bound('setBroadcast');
+    this.#requireBound('setBroadcast');
     this.#mayBroadcast = Boolean(isAllowed);
   }
 
@@ -218,12 +218,12 @@ class Socket extends EventEmitter {
     throw new NotSimulated('addSourceSpecificMembership', 'a group hears all of its senders');
   }
 
-  setMulticastLoopback(hearsItself: boolean): boolean {
-    this.#hearsItself = Boolean(hearsItself);
-    return hearsItself;
+  setMulticastLoopback(isEnabled: boolean): boolean {
+    this.#hasMulticastLoopback = Boolean(isEnabled);
+    return isEnabled;
   }
 
-  // All members are on one link, and no buffer ever fills up. So these change nothing.
+  // All members share one link and buffers never fill, so the following settings have no effect.
   setTTL(hops: number): number {
     return hops;
   }
@@ -260,7 +260,7 @@ class Socket extends EventEmitter {
     return this;
   }
 
-  #bound(syscall: string): Receiver {
+  #requireBound(syscall: string): Receiver {
     this.#requireRunning();
     if (this.#receiver === null) throw systemError(syscall, 'EBADF');
     return this.#receiver;
@@ -271,7 +271,7 @@ class Socket extends EventEmitter {
   }
 }
 
-function bytesOf(part: unknown): Uint8Array {
+function toBytes(part: unknown): Uint8Array {
   if (typeof part === 'string') return Buffer.from(part);
   if (ArrayBuffer.isView(part)) return new Uint8Array(part.buffer, part.byteOffset, part.byteLength);
   const wanted = 'of type string or an instance of Buffer, TypedArray, or DataView';
@@ -279,14 +279,14 @@ function bytesOf(part: unknown): Uint8Array {
 }
 
 /** Returns the simulated `node:dgram`. */
-export function dgramOf(context: Context): Record<string, unknown> {
-  const Own = class extends Socket {
+export function createDgramModule(context: Context): Record<string, unknown> {
+  const BoundSocket = class extends Socket {
     constructor(options: string | Options, onMessage?: () => void) {
       super(context, options, onMessage);
     }
   };
   return {
-    Socket: standsFor(Object.defineProperty(Own, 'name', { value: 'Socket' }), Socket),
-    createSocket: (options: string | Options, onMessage?: () => void) => new Own(options, onMessage),
+    Socket: matchInstancesOf(Object.defineProperty(BoundSocket, 'name', { value: 'Socket' }), Socket),
+    createSocket: (options: string | Options, onMessage?: () => void) => new BoundSocket(options, onMessage),
   };
 }

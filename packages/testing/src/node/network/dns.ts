@@ -3,7 +3,7 @@ import { isIP } from 'node:net';
 import { promisify } from 'node:util';
 import { nodeError } from '../errors.ts';
 import { type Exports, withStubs } from '../not-simulated.ts';
-import { type Context, callbackIn, wakeOf } from './context.ts';
+import { type Context, findCallback, createDispatcher } from './context.ts';
 import { lookupError } from './error.ts';
 
 const LOOKUP_US = 100;
@@ -12,13 +12,13 @@ const RECORDS = { 4: 'A', 6: 'Aaaa', Cname: 'Cname', Mx: 'Mx', Ns: 'Ns', Srv: 'S
 
 type Callback = (error: unknown, ...results: unknown[]) => void;
 type Query = (...args: never[]) => unknown;
-interface Found {
+interface LookupResult {
   readonly address: string | null;
   readonly family: number;
 }
 
 function createQueries({ network }: Context): { lookup: Query; records: Record<string, Query> } {
-  const lookup = (hostname: string, given?: number | { family?: number | string; all?: boolean }): Found | Found[] => {
+  const lookup = (hostname: string, given?: number | { family?: number | string; all?: boolean }): LookupResult | LookupResult[] => {
     const { family = 0, all = false } = typeof given === 'number' ? { family: given } : (given ?? {});
     const addresses = network.lookup(hostname, Number(String(family).replace('IPv', '')));
     const found = addresses.map((address) => ({ address, family: isIP(address) }));
@@ -44,12 +44,12 @@ function createQueries({ network }: Context): { lookup: Query; records: Record<s
   return { lookup, records: { ...Object.fromEntries(byRecord), resolve, reverse } };
 }
 
-/** Returns the simulated `node:dns`. Its `promises` are `node:dns/promises`. */
-export function dnsOf(context: Context): Exports {
+/** Creates the simulated `node:dns`. Its `promises` property also serves as `node:dns/promises`. */
+export function createDnsModule(context: Context): Exports {
   const withCallback =
-    (question: Query, spread = (answer: unknown): unknown[] => [answer]) =>
+    (query: Query, spread = (result: unknown): unknown[] => [result]) =>
     (...args: unknown[]): void => {
-      const callback = callbackIn<Callback>(args);
+      const callback = findCallback<Callback>(args);
       if (callback === undefined || typeof args[0] !== 'string') {
         const what =
           callback === undefined
@@ -59,49 +59,49 @@ export function dnsOf(context: Context): Exports {
       }
       let outcome: Parameters<Callback>;
       try {
-        outcome = [null, ...spread(question(...(args.filter((argument) => argument !== callback) as never[])))];
+        outcome = [null, ...spread(query(...(args.filter((argument) => argument !== callback) as never[])))];
       } catch (error) {
         outcome = [error];
       }
-      soon(context, () => callback(...outcome));
+      afterLookupDelay(context, () => callback(...outcome));
     };
   const { lookup, records } = createQueries(context);
-  const spread = (answer: unknown): unknown[] => (Array.isArray(answer) ? [answer] : Object.values(answer as Found));
-  const moduleOf = (name: string, adapt: (question: Query) => unknown, own: Exports): Exports => {
-    const methods = Object.fromEntries(Object.entries(records).map(([key, question]) => [key, adapt(question)]));
-    // Every name server knows the same names, and each name has one family.
+  const spread = (result: unknown): unknown[] => (Array.isArray(result) ? [result] : Object.values(result as LookupResult));
+  const createModule = (name: string, adapt: (query: Query) => unknown, extraExports: Exports): Exports => {
+    const methods = Object.fromEntries(Object.entries(records).map(([key, query]) => [key, adapt(query)]));
+    // All name servers return the same records and each name has one address family, so these settings are no-ops.
     const settings = { getServers: () => ['127.0.0.53'], setServers: () => {} };
     const order = { getDefaultResultOrder: () => 'verbatim', setDefaultResultOrder: () => {} };
     class Resolver {}
     Object.assign(Resolver.prototype, methods, settings, { cancel: () => {}, setLocalAddress: () => {} });
-    return withStubs(name, { ...methods, ...settings, ...order, Resolver, ...own });
+    return withStubs(name, { ...methods, ...settings, ...order, Resolver, ...extraExports });
   };
-  const promised = (question: Query): unknown => promisify(withCallback(question));
-  return moduleOf('node:dns', (question) => withCallback(question), {
-    lookup: Object.assign(withCallback(lookup, spread), { [promisify.custom]: promised(lookup) }),
-    promises: moduleOf('node:dns/promises', promised, { lookup: promised(lookup) }),
+  const toPromiseApi = (query: Query): unknown => promisify(withCallback(query));
+  return createModule('node:dns', (query) => withCallback(query), {
+    lookup: Object.assign(withCallback(lookup, spread), { [promisify.custom]: toPromiseApi(lookup) }),
+    promises: createModule('node:dns/promises', toPromiseApi, { lookup: toPromiseApi(lookup) }),
   });
 }
 
 /** Calls back after the latency of a lookup. */
-export function soon(context: Context, callback: () => void): void {
-  const wake = wakeOf(context);
-  context.host.setTimer(LOOKUP_US, () => wake(callback));
+export function afterLookupDelay(context: Context, callback: () => void): void {
+  const dispatch = createDispatcher(context);
+  context.host.setTimer(LOOKUP_US, () => dispatch(callback));
 }
 
-/** Returns the functions of `node:os` that know the network. */
-export function interfacesOf({ host, network }: Context): Exports {
+/** Returns the network-related functions of `node:os`. */
+export function createOsNetworkFunctions({ host, network }: Context): Exports {
   const entry = (address: string, netmask: string, bits: number, mac: string): object => {
     const internal = address !== network.address;
     return { address, netmask, family: `IPv${isIP(address)}`, mac, internal, cidr: `${address}/${bits}` };
   };
-  const none = '00:00:00:00:00:00';
+  const zeroMac = '00:00:00:00:00:00';
   return {
     hostname: () => network.names.hostnameOf(host.member),
     networkInterfaces: () => ({
       lo: [
-        entry('127.0.0.1', '255.0.0.0', 8, none),
-        { ...entry('::1', `${'ffff:'.repeat(7)}ffff`, 128, none), scopeid: 0 },
+        entry('127.0.0.1', '255.0.0.0', 8, zeroMac),
+        { ...entry('::1', `${'ffff:'.repeat(7)}ffff`, 128, zeroMac), scopeid: 0 },
       ],
       eth0: [
         entry(network.address, '255.255.255.0', 24, `02:42:0a:00:00:${host.member.toString(16).padStart(2, '0')}`),

@@ -1,9 +1,9 @@
-/** Errors with the messages and fields that Node gives them on Linux. Programs decide by these what to do next. */
+/** Network errors with the same messages and fields as in Node on Linux, because programs branch on them. */
 import { nodeError } from '../errors.ts';
 import { NotSimulated } from '../not-simulated.ts';
 import type { Endpoint } from './host-names.ts';
 
-const NUMBERS = {
+const ERRNO = {
   EACCES: -13,
   EADDRINUSE: -98,
   EADDRNOTAVAIL: -99,
@@ -19,19 +19,19 @@ const NUMBERS = {
   ETIMEDOUT: -110,
 };
 
-const LISTEN_MEANINGS: Readonly<Record<string, string>> = {
+const LISTEN_MESSAGES: Readonly<Record<string, string>> = {
   EADDRINUSE: 'address already in use',
   EADDRNOTAVAIL: 'address not available',
 };
 
-export type SystemCode = keyof typeof NUMBERS;
+export type SystemCode = keyof typeof ERRNO;
 
 /** Creates the error of a system call, such as `connect ECONNREFUSED 10.0.0.2:80`. */
 export function systemError(syscall: string, code: SystemCode, at?: Endpoint): Error {
-  const meaning = syscall === 'listen' ? `: ${LISTEN_MEANINGS[code]}` : '';
-  const place = at === undefined ? '' : ` ${at.address}${at.port > 0 ? `:${at.port}` : ''}`;
-  const error = Object.assign(new Error(`${syscall} ${code}${meaning}${place}`), {
-    errno: NUMBERS[code],
+  const meaning = syscall === 'listen' ? `: ${LISTEN_MESSAGES[code]}` : '';
+  const location = at === undefined ? '' : ` ${at.address}${at.port > 0 ? `:${at.port}` : ''}`;
+  const error = Object.assign(new Error(`${syscall} ${code}${meaning}${location}`), {
+    errno: ERRNO[code],
     code,
     syscall,
   });
@@ -44,7 +44,7 @@ export function lookupError(hostname: string): Error {
 }
 
 /** Returns the port as a number. Throws `ERR_SOCKET_BAD_PORT`. */
-export function checkedPort(port: unknown, name = 'Port', min = 0): number {
+export function validatePort(port: unknown, name = 'Port', min = 0): number {
   const number = typeof port === 'string' && port.trim() !== '' ? Number(port) : port;
   if (Number.isInteger(number) && Number(number) >= min && Number(number) < 65_536) return Number(number);
   const shown = typeof port === 'string' ? `'${port}'` : String(port);
@@ -53,7 +53,7 @@ export function checkedPort(port: unknown, name = 'Port', min = 0): number {
   throw nodeError('ERR_SOCKET_BAD_PORT', message, RangeError);
 }
 
-/** Throws `NotSimulated` if one of the options is set. `reasons` says for each name why it cannot be. */
+/** Throws `NotSimulated` if an unsupported option is set. `reasons` maps each such option to an explanation. */
 export function rejectOptions(what: string, options: object, reasons: Readonly<Record<string, string>>): void {
   for (const [name, why] of Object.entries(reasons)) {
     const value: unknown = Reflect.get(options, name);

@@ -6,13 +6,13 @@ import { nodeError } from '../errors.ts';
 import { NotSimulated } from '../not-simulated.ts';
 import type { Context } from './context.ts';
 import { rejectOptions } from './error.ts';
-import { agentClassOf, type Scheme } from './http.ts';
+import { createAgentClass, type Scheme } from './http.ts';
 import { SimulatedResponse } from './response.ts';
 
 const REDIRECTS = [301, 302, 303, 307, 308];
 const REDIRECTS_MAX = 20;
-const WITH_BODY = ['POST', 'PUT', 'PATCH'];
-const WITHOUT_BODY = [101, 204, 205, 304];
+const METHODS_WITH_BODY = ['POST', 'PUT', 'PATCH'];
+const STATUSES_WITHOUT_BODY = [101, 204, 205, 304];
 const CONNECT_US = 10_000_000;
 /** undici's `headersTimeout` and `bodyTimeout`. */
 const IDLE_TIMEOUT_MS = 300_000;
@@ -23,18 +23,18 @@ const UNSUPPORTED = {
   integrity: 'the simulated `fetch` checks no hashes',
 };
 
-/** One request of a `fetch`. A redirect leads to another. */
+/** One HTTP request of a `fetch` call. Each redirect creates a new one. */
 interface Call {
   readonly url: URL;
   readonly method: string;
-  /** The names are spelled as the program gave them. */
+  /** The request headers, with the program's original capitalization. */
   readonly headers: Readonly<Record<string, string>>;
   readonly body: Buffer | ReadableStream<Uint8Array> | null;
   readonly signal: AbortSignal | null;
 }
 
 /** Returns the simulated `fetch`. */
-export function fetchOf(context: Context): typeof fetch {
+export function createFetch(context: Context): typeof fetch {
   const agents: Partial<Record<Scheme, http.Agent>> = {};
   const send = (call: Call): Promise<http.IncomingMessage> => {
     const scheme = call.url.protocol.slice(0, -1);
@@ -42,72 +42,73 @@ export function fetchOf(context: Context): typeof fetch {
       throw new NotSimulated(`\`fetch\` of a ${scheme}: URL`, 'it only speaks HTTP');
     if (scheme !== 'http' && scheme !== 'https') throw new Error('unknown scheme');
     checkHeaders(call);
-    agents[scheme] ??= new (agentClassOf(context, scheme))(AGENT);
+    agents[scheme] ??= new (createAgentClass(context, scheme))(AGENT);
     return exchange(call, agents[scheme], context);
   };
   return async function fetch(input, init) {
     rejectOptions('`fetch`', init ?? {}, UNSUPPORTED);
-    // `Request` checks the arguments. The signal is left out, as only the connection needs it.
+    // `Request` validates the arguments. It does not get the signal, which only the connection needs.
     const { signal = input instanceof Request ? input.signal : null, ...rest } = init ?? {};
-    // `Request` would turn a string into a stream.
-    const text = typeof rest.body === 'string' && WITH_BODY.includes(rest.method ?? '') ? rest.body : null;
-    const asked = new Request(input, text === null || input instanceof Request ? rest : { ...rest, body: null });
-    if (text !== null && !asked.headers.has('content-type'))
-      asked.headers.set('content-type', 'text/plain;charset=UTF-8');
+    // Keep a string body away from `Request`, which would turn it into a stream.
+    const text = typeof rest.body === 'string' && METHODS_WITH_BODY.includes(rest.method ?? '') ? rest.body : null;
+    const request = new Request(input, text === null || input instanceof Request ? rest : { ...rest, body: null });
+    if (text !== null && !request.headers.has('content-type'))
+      request.headers.set('content-type', 'text/plain;charset=UTF-8');
     signal?.throwIfAborted();
     let redirects = 0;
     try {
       let call: Call = {
-        ...(await contentOf(asked, rest, context)),
-        url: new URL(asked.url),
-        method: asked.method,
+        ...(await getHeadersAndBody(request, rest, context)),
+        url: new URL(request.url),
+        method: request.method,
         signal,
       };
       for (; ; redirects++) {
         const incoming = await send(call);
-        const isRedirect = REDIRECTS.includes(incoming.statusCode ?? 0) && asked.redirect !== 'manual';
-        const isFollowed = isRedirect && (incoming.headers.location !== undefined || asked.redirect === 'error');
-        if (!isFollowed) return responseOf(incoming, call, redirects > 0);
+        const isRedirect = REDIRECTS.includes(incoming.statusCode ?? 0) && request.redirect !== 'manual';
+        const isFollowed = isRedirect && (incoming.headers.location !== undefined || request.redirect === 'error');
+        if (!isFollowed) return createResponse(incoming, call, redirects > 0);
         incoming.on('error', () => {}).resume();
-        if (asked.redirect === 'error') throw new Error('unexpected redirect');
+        if (request.redirect === 'error') throw new Error('unexpected redirect');
         if (redirects === REDIRECTS_MAX) throw new Error('redirect count exceeded');
-        call = redirected(call, incoming);
+        call = followRedirect(call, incoming);
       }
     } catch (error) {
       if (signal?.aborted) throw signal.reason;
       if (error instanceof NotSimulated) throw error;
-      // A refused connection tells a scenario that the operation did not happen. After a redirect it may have.
+      // Clients treat ECONNREFUSED as a definite failure. Hide it after a redirect, when the operation may have taken
+      // effect.
       const cause =
-        context.isClient && redirects > 0 ? new Error('after a redirect', { cause: error }) : causeOf(error);
+        context.isClient && redirects > 0 ? new Error('after a redirect', { cause: error }) : toUndiciCause(error);
       throw new TypeError('fetch failed', { cause });
     }
   };
 }
 
-async function contentOf(
-  asked: Request,
+async function getHeadersAndBody(
+  request: Request,
   init: RequestInit,
   { host }: Context,
 ): Promise<Pick<Call, 'headers' | 'body'>> {
   const given = Array.isArray(init.headers) ? init.headers.map(([name]) => name) : Object.keys(init.headers ?? {});
-  const names = [...new Set([...given.map((name) => String(name).toLowerCase()), ...asked.headers.keys()])];
-  const spelled = (name: string): string => given.find((each) => each?.toLowerCase() === name) ?? name;
-  const headers = Object.fromEntries(names.map((name) => [spelled(name), asked.headers.get(name) ?? '']));
+  const names = [...new Set([...given.map((name) => String(name).toLowerCase()), ...request.headers.keys()])];
+  const getOriginalCase = (name: string): string => given.find((each) => each?.toLowerCase() === name) ?? name;
+  const headers = Object.fromEntries(names.map((name) => [getOriginalCase(name), request.headers.get(name) ?? '']));
   if (typeof init.body === 'string') return { headers, body: Buffer.from(init.body) };
   const isStream = typeof init.body === 'object' && init.body !== null && Symbol.asyncIterator in init.body;
-  if (asked.body === null || isStream) return { headers, body: asked.body };
-  const body = Buffer.from(await asked.arrayBuffer());
+  if (request.body === null || isStream) return { headers, body: request.body };
+  const body = Buffer.from(await request.arrayBuffer());
   const [, real] = /boundary=(----formdata-undici-\d+)/.exec(headers['content-type'] ?? '') ?? [];
   if (real === undefined) return { headers, body };
-  // Node draws the boundary of a form from real random numbers.
-  const drawn = real.replace(/\d/g, () => String(host.draw(10)));
+  // Node generates the multipart boundary from real randomness, so replace it with a seeded one.
+  const seeded = real.replace(/\d/g, () => String(host.draw(10)));
   return {
-    headers: { ...headers, 'content-type': `multipart/form-data; boundary=${drawn}` },
-    body: Buffer.from(body.toString('latin1').replaceAll(real, drawn), 'latin1'),
+    headers: { ...headers, 'content-type': `multipart/form-data; boundary=${seeded}` },
+    body: Buffer.from(body.toString('latin1').replaceAll(real, seeded), 'latin1'),
   };
 }
 
-function redirected(call: Call, { statusCode, headers: { location = '' } }: http.IncomingMessage): Call {
+function followRedirect(call: Call, { statusCode, headers: { location = '' } }: http.IncomingMessage): Call {
   const url = new URL(location, call.url);
   if (!/^https?:$/.test(url.protocol)) throw new Error('URL scheme must be a HTTP(S) scheme');
   if (statusCode !== 303 && call.body instanceof ReadableStream) throw new Error('');
@@ -119,9 +120,9 @@ function redirected(call: Call, { statusCode, headers: { location = '' } }: http
   return { ...call, url, headers, ...(becomesGet && { method: 'GET', body: null }) };
 }
 
-function headersOf({ url, method, headers, body }: Call): Record<string, string> {
+function buildHeaders({ url, method, headers, body }: Call): Record<string, string> {
   const length = Buffer.isBuffer(body) ? body.length : 0;
-  const isFramed = length > 0 || WITH_BODY.includes(method);
+  const needsContentLength = length > 0 || METHODS_WITH_BODY.includes(method);
   const defaults = {
     accept: '*/*',
     'accept-language': '*',
@@ -130,7 +131,7 @@ function headersOf({ url, method, headers, body }: Call): Record<string, string>
     'accept-encoding': url.protocol === 'https:' ? 'br, gzip, deflate' : 'gzip, deflate',
     ...(body instanceof ReadableStream
       ? { 'transfer-encoding': 'chunked' }
-      : isFramed && { 'content-length': `${length}` }),
+      : needsContentLength && { 'content-length': `${length}` }),
   };
   const given = Object.entries(headers).filter(([name]) => !/^host$/i.test(name));
   const names = given.map(([name]) => name.toLowerCase().replace('content-length', 'transfer-encoding'));
@@ -143,29 +144,29 @@ function exchange(call: Call, agent: http.Agent, { host }: Context): Promise<htt
   const { url, method, body, signal } = call;
   signal?.throwIfAborted();
   return new Promise((resolve, reject) => {
-    const sent = http.request(url, { method, headers: headersOf(call), agent, timeout: IDLE_TIMEOUT_MS });
+    const outgoing = http.request(url, { method, headers: buildHeaders(call), agent, timeout: IDLE_TIMEOUT_MS });
     let response: http.IncomingMessage | null = null;
     const fail = (error: unknown): void => {
       reject(error);
-      (response ?? sent).destroy(error as Error);
+      (response ?? outgoing).destroy(error as Error);
     };
     const abort = (): void => fail(signal?.reason);
     signal?.addEventListener('abort', abort, { once: true });
-    sent.once('close', () => signal?.removeEventListener('abort', abort)).on('error', reject);
-    sent.once('response', (incoming) => resolve((response = incoming)));
-    sent.once('timeout', () => fail(undiciError(response === null ? 'Headers' : 'Body')));
-    sent.once('socket', (socket) => {
+    outgoing.once('close', () => signal?.removeEventListener('abort', abort)).on('error', reject);
+    outgoing.once('response', (incoming) => resolve((response = incoming)));
+    outgoing.once('timeout', () => fail(undiciError(response === null ? 'Headers' : 'Body')));
+    outgoing.once('socket', (socket) => {
       if (!socket.connecting) return;
       const cancel = host.setTimer(CONNECT_US, () => fail(undiciError('Connect')));
       socket.once('connect', cancel).once('close', cancel);
     });
-    if (!(body instanceof ReadableStream)) return void sent.end(body);
+    if (!(body instanceof ReadableStream)) return void outgoing.end(body);
     const source = Readable.fromWeb(body).on('error', fail);
-    source.pipe(sent.once('close', () => source.destroy()));
+    source.pipe(outgoing.once('close', () => source.destroy()));
   });
 }
 
-/** Throws as undici does for the headers that only it may set. Proxies meet this when they forward a request's own. */
+/** Rejects the headers that undici forbids. Proxies hit this error when they forward incoming headers unchanged. */
 function checkHeaders({ headers }: Call): void {
   for (const name of Object.keys(headers).map((each) => each.toLowerCase())) {
     if (name === 'expect') {
@@ -189,32 +190,32 @@ function undiciError(stage: 'Connect' | 'Headers' | 'Body'): Error {
 }
 
 /** Maps an orderly close by the peer to undici's code. `node:http` distinguishes it from an RST only by its message. */
-function causeOf(error: unknown): unknown {
+function toUndiciCause(error: unknown): unknown {
   const { code, message } = (error ?? {}) as NodeJS.ErrnoException;
   if (code !== 'ECONNRESET' || !/^(?:socket hang up|aborted)$/.test(message)) return error;
   return Object.assign(nodeError('UND_ERR_SOCKET', 'other side closed'), { name: 'SocketError' });
 }
 
-function responseOf(incoming: http.IncomingMessage, call: Call, isRedirected: boolean): Response {
+function createResponse(incoming: http.IncomingMessage, call: Call, isRedirected: boolean): Response {
   const { statusCode: status = 500, statusMessage: statusText = '', rawHeaders } = incoming;
-  const hasBody = !WITHOUT_BODY.includes(status) && call.method !== 'HEAD';
-  const isWhole = incoming.complete && !incoming.destroyed && incoming.headers['content-encoding'] === undefined;
+  const hasBody = !STATUSES_WITHOUT_BODY.includes(status) && call.method !== 'HEAD';
+  const isFullyReceived = incoming.complete && !incoming.destroyed && incoming.headers['content-encoding'] === undefined;
   let body: Uint8Array | ReadableStream<Uint8Array> | null = null;
-  if (hasBody) body = isWhole ? new Uint8Array(incoming.read() ?? 0) : bodyOf(incoming, call.signal);
-  if (!hasBody || isWhole) incoming.on('error', () => {}).resume();
-  const answer = new SimulatedResponse(body, {
+  if (hasBody) body = isFullyReceived ? new Uint8Array(incoming.read() ?? 0) : createBodyStream(incoming, call.signal);
+  if (!hasBody || isFullyReceived) incoming.on('error', () => {}).resume();
+  const response = new SimulatedResponse(body, {
     status,
     statusText,
     url: call.url.href.replace(/#.*/, ''),
     isRedirected,
   });
   for (let at = 0; at < rawHeaders.length; at += 2)
-    answer.headers.append(rawHeaders[at] ?? '', rawHeaders[at + 1] ?? '');
-  return answer as unknown as Response;
+    response.headers.append(rawHeaders[at] ?? '', rawHeaders[at + 1] ?? '');
+  return response as unknown as Response;
 }
 
-function bodyOf(incoming: http.IncomingMessage, signal: AbortSignal | null): ReadableStream<Uint8Array> {
-  const decode = decoderOf(incoming.headers['content-encoding']);
+function createBodyStream(incoming: http.IncomingMessage, signal: AbortSignal | null): ReadableStream<Uint8Array> {
+  const decode = createDecoder(incoming.headers['content-encoding']);
   let isCancelled = false;
   const start = (controller: ReadableStreamDefaultController<Uint8Array>): void => {
     incoming.on('data', (chunk: Buffer) => {
@@ -228,39 +229,39 @@ function bodyOf(incoming: http.IncomingMessage, signal: AbortSignal | null): Rea
     });
     incoming.on('end', () => isCancelled || controller.close());
     incoming.on('error', (error) =>
-      controller.error(signal?.aborted ? signal.reason : new TypeError('terminated', { cause: causeOf(error) })),
+      controller.error(signal?.aborted ? signal.reason : new TypeError('terminated', { cause: toUndiciCause(error) })),
     );
   };
   const cancel = (): void => {
     isCancelled = true;
     incoming.destroy();
   };
-  const room = new ByteLengthQueuingStrategy({ highWaterMark: incoming.readableHighWaterMark });
-  return new ReadableStream({ start, pull: () => void incoming.resume(), cancel }, room);
+  const strategy = new ByteLengthQueuingStrategy({ highWaterMark: incoming.readableHighWaterMark });
+  return new ReadableStream({ start, pull: () => void incoming.resume(), cancel }, strategy);
 }
 
-const UNFINISHED = { finishFlush: zlib.constants.Z_SYNC_FLUSH };
+const ALLOW_PARTIAL_INPUT = { finishFlush: zlib.constants.Z_SYNC_FLUSH };
 const DECODERS: Readonly<Record<string, (bytes: Buffer) => Buffer>> = {
-  gzip: (bytes) => zlib.gunzipSync(bytes, UNFINISHED),
-  deflate: (bytes) => (((bytes[0] ?? 0) & 15) === 8 ? zlib.inflateSync : zlib.inflateRawSync)(bytes, UNFINISHED),
+  gzip: (bytes) => zlib.gunzipSync(bytes, ALLOW_PARTIAL_INPUT),
+  deflate: (bytes) => (((bytes[0] ?? 0) & 15) === 8 ? zlib.inflateSync : zlib.inflateRawSync)(bytes, ALLOW_PARTIAL_INPUT),
   br: (bytes) => zlib.brotliDecompressSync(bytes, { finishFlush: zlib.constants.BROTLI_OPERATION_FLUSH }),
 };
 
 /**
- * Returns a function that decompresses the next chunk of a body. zlib's streams use real threads, so it decompresses
- * everything so far again.
+ * Returns a function that decompresses the next chunk of a body. zlib's streams use real threads, so each call instead
+ * decompresses all bytes received so far and returns the new part.
  */
-function decoderOf(encoding = ''): (chunk: Buffer) => Buffer {
+function createDecoder(encoding = ''): (chunk: Buffer) => Buffer {
   const names = encoding
     .toLowerCase()
     .replace('x-gzip', 'gzip')
     .split(/\s*,\s*/);
   if (!names.every((name) => Object.hasOwn(DECODERS, name))) return (chunk) => chunk;
-  let packed = Buffer.alloc(0);
+  let compressed = Buffer.alloc(0);
   let given = 0;
   return (chunk) => {
-    packed = Buffer.concat([packed, chunk]);
-    const added = names.reduceRight<Buffer>((bytes, name) => DECODERS[name]?.(bytes) ?? bytes, packed).subarray(given);
+    compressed = Buffer.concat([compressed, chunk]);
+    const added = names.reduceRight<Buffer>((bytes, name) => DECODERS[name]?.(bytes) ?? bytes, compressed).subarray(given);
     given += added.length;
     return added;
   };

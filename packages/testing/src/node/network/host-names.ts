@@ -4,12 +4,12 @@ const HOST_NAME = /^(?=.{1,253}$)[a-z_\d-]+(?:\.[a-z_\d-]+)*$/;
 const RESERVED = /^(?:localhost|member-\d+|[\d.]+)$/;
 
 /**
- * The host names and addresses of all members. Member 2 is `member-2` and `10.0.0.2`, and may have a name of its own.
+ * The host names and addresses of all members. Member 2 is `member-2` and `10.0.0.2`, and may also have a custom name.
  */
 export class HostNames {
   readonly #hostnames: readonly string[];
 
-  /** `own` has an entry for each member, in the order of their numbers. Throws `InvalidHostName`. */
+  /** `customNames` has one entry per member, ordered by member number. Throws `InvalidHostName`. */
   constructor(own: readonly (string | undefined)[]) {
     this.#hostnames = own.map((given, at) => {
       const name = given?.toLowerCase() ?? `member-${at + 1}`;
@@ -27,12 +27,12 @@ export class HostNames {
   membersOf(host: string): number[] {
     const name = host.toLowerCase().replace(/\.$/, '');
     return this.#hostnames.flatMap((own, at) =>
-      [own, `member-${at + 1}`, addressOf(at + 1)].includes(name) ? [at + 1] : [],
+      [own, `member-${at + 1}`, getMemberAddress(at + 1)].includes(name) ? [at + 1] : [],
     );
   }
 }
 
-export function addressOf(member: number): string {
+export function getMemberAddress(member: number): string {
   return `10.0.0.${member}`;
 }
 
@@ -48,7 +48,7 @@ export function isLoopback(address: string): boolean {
   return address === '::1' || /^127\.\d+\.\d+\.\d+$/.test(address);
 }
 
-/** Returns what `address()` of sockets and servers does. */
-export function described({ address, port }: Endpoint): { address: string; family: string; port: number } {
+/** Converts an endpoint to the format that `socket.address()` returns. */
+export function toAddressInfo({ address, port }: Endpoint): { address: string; family: string; port: number } {
   return { address, family: address.includes(':') ? 'IPv6' : 'IPv4', port };
 }

@@ -4,18 +4,21 @@ import type { Server as NetServer } from 'node:net';
 import { urlToHttpOptions } from 'node:url';
 import { nodeError } from '../errors.ts';
 import { type Exports, withStubs } from '../not-simulated.ts';
-import { type Context, callbackIn, optionsIn } from './context.ts';
+import { type Context, findCallback, findOptions } from './context.ts';
 import { rejectOptions } from './error.ts';
-import { serverClassOf, standsFor } from './server.ts';
-import { connected, Socket } from './socket.ts';
-import { connectSecurely, secure, type TlsOptions } from './tls.ts';
+import { createServerClass, matchInstancesOf } from './server.ts';
+import { connectSocket, Socket } from './socket.ts';
+import { connectSecurely, enableTls, type TlsOptions } from './tls.ts';
 
 export type Scheme = 'http' | 'https';
 type AgentClass = new (options?: http.AgentOptions) => http.Agent;
 type OnResponse = (response: http.IncomingMessage) => void;
 
-/** Returns the class of agents that open simulated connections. Older packages inherit from it without `class`. */
-export function agentClassOf(context: Context, scheme: Scheme): AgentClass {
+/**
+ * Creates an `Agent` class that opens simulated connections. It is a plain function, because older packages inherit
+ * from it without `class`.
+ */
+export function createAgentClass(context: Context, scheme: Scheme): AgentClass {
   function Agent(this: object | undefined, options: http.AgentOptions = {}): object {
     rejectOptions('an agent', options, { proxyEnv: 'the simulated network has no proxies' });
     const agent = this instanceof http.Agent ? this : Object.create(Agent.prototype);
@@ -24,34 +27,34 @@ export function agentClassOf(context: Context, scheme: Scheme): AgentClass {
   }
   Object.setPrototypeOf(Agent.prototype, http.Agent.prototype);
   Agent.prototype.createConnection = (options: TlsOptions): Socket =>
-    scheme === 'https' ? connectSecurely(context, options) : connected(new Socket(context, options), [options]);
-  return (scheme === 'http' ? standsFor(Agent, http.Agent) : Agent) as unknown as AgentClass;
+    scheme === 'https' ? connectSecurely(context, options) : connectSocket(new Socket(context, options), [options]);
+  return (scheme === 'http' ? matchInstancesOf(Agent, http.Agent) : Agent) as unknown as AgentClass;
 }
 
 /** Returns the simulated `node:http` or `node:https`. */
-export function httpOf(context: Context, scheme: Scheme): Exports {
-  const Agent = agentClassOf(context, scheme);
-  const argumentsOf = (args: readonly unknown[]): [http.RequestOptions, OnResponse | undefined] => {
+export function createHttpModule(context: Context, scheme: Scheme): Exports {
+  const Agent = createAgentClass(context, scheme);
+  const parseRequestArguments = (args: readonly unknown[]): [http.RequestOptions, OnResponse | undefined] => {
     const [first, ...rest] = args;
     const isUrl = typeof first === 'string' || first instanceof URL;
     const options = isUrl
-      ? { ...urlToHttpOptions(first instanceof URL ? first : new URL(first)), ...optionsIn(rest) }
-      : optionsIn(args);
+      ? { ...urlToHttpOptions(first instanceof URL ? first : new URL(first)), ...findOptions(rest) }
+      : findOptions(args);
     // A program may have replaced the global agent.
-    return [{ ...options, _defaultAgent: exports['globalAgent'] as http.Agent }, callbackIn<OnResponse>(args)];
+    return [{ ...options, _defaultAgent: exports['globalAgent'] as http.Agent }, findCallback<OnResponse>(args)];
   };
   class ClientRequest extends http.ClientRequest {
     constructor(...args: readonly unknown[]) {
-      super(...argumentsOf(args));
+      super(...parseRequestArguments(args));
     }
   }
-  const Server = serverClassOf(http.Server, context, (server, args) => {
-    const options = optionsIn<http.ServerOptions & TlsOptions>(args);
-    const ServerResponse = datedResponses(options.ServerResponse ?? http.ServerResponse, context);
-    Reflect.apply(http.Server, server, [{ ...options, ServerResponse }, callbackIn(args)]);
-    checkTimeLimits(server, context);
+  const Server = createServerClass(http.Server, context, (server, args) => {
+    const options = findOptions<http.ServerOptions & TlsOptions>(args);
+    const ServerResponse = createDatedResponseClass(options.ServerResponse ?? http.ServerResponse, context);
+    Reflect.apply(http.Server, server, [{ ...options, ServerResponse }, findCallback(args)]);
+    enforceTimeouts(server, context);
     if (scheme === 'http') return;
-    const listeners = secure(server, context, { ALPNProtocols: ['http/1.1'], ...options });
+    const listeners = enableTls(server, context, { ALPNProtocols: ['http/1.1'], ...options });
     for (const listener of listeners) server.on('secureConnection', listener);
     server.on('tlsClientError', (error, socket) => server.emit('clientError', error, socket) || socket.destroy());
   });
@@ -64,20 +67,20 @@ export function httpOf(context: Context, scheme: Scheme): Exports {
       validateHeaderName,
       validateHeaderValue,
     }),
-    ...(scheme === 'http' && { ClientRequest: standsFor(ClientRequest, http.ClientRequest) }),
+    ...(scheme === 'http' && { ClientRequest: matchInstancesOf(ClientRequest, http.ClientRequest) }),
     Agent,
     Server,
     globalAgent: new Agent({ keepAlive: true, scheduling: 'lifo', timeout: 5_000 }),
     createServer: (...args: readonly unknown[]) => new Server(...args),
-    request: (...args: readonly unknown[]) => http.request(...argumentsOf(args)),
-    get: (...args: readonly unknown[]) => http.request(...argumentsOf(args)).end(),
+    request: (...args: readonly unknown[]) => http.request(...parseRequestArguments(args)),
+    get: (...args: readonly unknown[]) => http.request(...parseRequestArguments(args)).end(),
   });
   return exports;
 }
 
 let latestDate = { second: Number.NaN, text: '' };
 
-export function dateOf({ host }: Context): string {
+export function formatHttpDate({ host }: Context): string {
   const second = Math.floor(host.wallMs() / 1_000);
   if (second !== latestDate.second) latestDate = { second, text: new Date(1_000 * second).toUTCString() };
   return latestDate.text;
@@ -90,39 +93,39 @@ interface Head {
 }
 
 /**
- * Returns a class of responses whose `Date` is the member's; Node would write the real time. The method belongs to each
- * response, because Express replaces their prototypes.
+ * Creates a response class whose `Date` header uses the member's clock instead of the real time. The override is set on
+ * each instance, because Express replaces the prototype of responses.
  */
-export function datedResponses(Base: new (...args: never[]) => object, context: Context): unknown {
+export function createDatedResponseClass(Base: new (...args: never[]) => object, context: Context): unknown {
   function storeHeader(this: Head, firstLine: string, headers: object | null): void {
     const { sendDate } = this;
     const names = Array.isArray(headers) ? headers.flat().filter((_, at) => at % 2 === 0) : Object.keys(headers ?? {});
     (Base.prototype as Head)._storeHeader.call(this, firstLine, headers);
     if (!sendDate || names.some((name) => /^date$/i.test(name))) return;
-    this._header = this._header.replace(/\r\nDate: [^\r]*/, `\r\nDate: ${dateOf(context)}`);
+    this._header = this._header.replace(/\r\nDate: [^\r]*/, `\r\nDate: ${formatHttpDate(context)}`);
   }
   return function ServerResponse(...args: never[]): object {
     return Object.defineProperty(new Base(...args), '_storeHeader', { value: storeHeader });
   };
 }
 
-/** Node's parser of one connection. `incoming` is the latest request whose head is complete. */
+/** Node's HTTP parser for one connection. `incoming` is the latest request whose headers are complete. */
 interface Parser {
   readonly socket: Socket;
   readonly incoming: http.IncomingMessage | null;
 }
 
-/** Returns a field that Node keeps under a symbol whose description ends like this. */
-export function hiddenIn<Value>(owner: object, suffix: string): Value | undefined {
+/** Reads one of Node's internal symbol-keyed fields, by the suffix of the symbol's description. */
+export function getInternalField<Value>(owner: object, suffix: string): Value | undefined {
   const symbol = Object.getOwnPropertySymbols(owner).find(({ description }) => description?.endsWith(suffix));
   return symbol && Reflect.get(owner, symbol);
 }
 
 /**
- * Enforces `headersTimeout` and `requestTimeout` by the member's clock. Node does it by a real interval, which would
- * also keep the server in memory. A request counts from the first check that sees it, so it ends up to one check later.
+ * Enforces `headersTimeout` and `requestTimeout` in virtual time. Node uses a real interval, which would also keep the
+ * server in memory. A request is timed from the first check that sees it, so it may time out one interval late.
  */
-export function checkTimeLimits(netServer: NetServer, { host }: Context): void {
+export function enforceTimeouts(netServer: NetServer, { host }: Context): void {
   const server = netServer as http.Server & { readonly connectionsCheckingInterval?: number };
   let seen = new Map<Socket, { readonly sinceUs: number; readonly written: number }>();
   let cancel = (): void => {};
@@ -130,21 +133,21 @@ export function checkTimeLimits(netServer: NetServer, { host }: Context): void {
     cancel = host.setTimer(1_000 * (server.connectionsCheckingInterval ?? 30_000), check, () => false);
     const before = seen;
     seen = new Map();
-    for (const { socket, incoming } of hiddenIn<{ active(): Parser[] }>(server, '.connections')?.active() ?? []) {
+    for (const { socket, incoming } of getInternalField<{ active(): Parser[] }>(server, '.connections')?.active() ?? []) {
       const earlier = before.get(socket);
-      const hasHead = incoming?.complete === false;
-      // A socket that has responded in the meantime may have begun another request.
-      const isSame = earlier !== undefined && earlier.written === socket.bytesWritten;
-      const sinceUs = isSame ? earlier.sinceUs : host.nowUs();
+      const hasHeaders = incoming?.complete === false;
+      // If the socket has written a response since the last check, this may be a new request.
+      const isSameRequest = earlier !== undefined && earlier.written === socket.bytesWritten;
+      const sinceUs = isSameRequest ? earlier.sinceUs : host.nowUs();
       seen.set(socket, { sinceUs, written: socket.bytesWritten });
-      const limitMs = (!hasHead && server.headersTimeout) || server.requestTimeout;
+      const limitMs = (!hasHeaders && server.headersTimeout) || server.requestTimeout;
       if (limitMs > 0 && host.nowUs() - sinceUs >= 1_000 * limitMs) {
         socket.emit('error', nodeError('ERR_HTTP_REQUEST_TIMEOUT', 'Request timeout'));
       }
     }
   };
   server.on('listening', () => {
-    clearInterval(hiddenIn<NodeJS.Timeout>(server, 'CheckingInterval'));
+    clearInterval(getInternalField<NodeJS.Timeout>(server, 'CheckingInterval'));
     cancel();
     check();
   });

@@ -1,16 +1,16 @@
 import * as http from 'node:http';
 import * as http2 from 'node:http2';
-import { type Context, callbackIn, optionsIn, wakeOf } from './context.ts';
-import { checkTimeLimits, datedResponses, dateOf, hiddenIn } from './http.ts';
-import { listenOf } from './server.ts';
-import { connected, Socket } from './socket.ts';
-import { connectSecurely, secure, TLSSocket, type TlsOptions } from './tls.ts';
+import { type Context, findCallback, findOptions, createDispatcher } from './context.ts';
+import { enforceTimeouts, createDatedResponseClass, formatHttpDate, getInternalField } from './http.ts';
+import { createListen } from './server.ts';
+import { connectSocket, Socket } from './socket.ts';
+import { connectSecurely, enableTls, TLSSocket, type TlsOptions } from './tls.ts';
 
 /** Returns the simulated `node:http2`: Node's own client and server on simulated connections. */
-export function http2Of(context: Context): Record<string, unknown> {
+export function createHttp2Module(context: Context): Record<string, unknown> {
   const connect = (authority: string | URL, ...args: readonly unknown[]): http2.ClientHttp2Session => {
     const { protocol, hostname, port } = typeof authority === 'string' ? new URL(authority) : authority;
-    const given = optionsIn<TlsOptions>(args);
+    const given = findOptions<TlsOptions>(args);
     const target = {
       host: hostname.replace(/^\[|\]$/g, ''),
       port: port || (protocol === 'http:' ? 80 : 443),
@@ -18,37 +18,37 @@ export function http2Of(context: Context): Record<string, unknown> {
     };
     const createConnection = (): Socket =>
       protocol === 'http:'
-        ? connected(new Socket(context, target), [target])
+        ? connectSocket(new Socket(context, target), [target])
         : connectSecurely(context, { servername: hostname, ...target, ALPNProtocols: ['h2'] });
     const options = { createConnection, ...given } as http2.ClientSessionOptions;
-    const session = http2.connect(authority, options, callbackIn(args));
+    const session = http2.connect(authority, options, findCallback(args));
     const request = session.request.bind(session);
-    session.request = (...asked) => withIdleTime(request(...asked), context);
-    return adapted(session);
+    session.request = (...requestArgs) => withVirtualTimeout(request(...requestArgs), context);
+    return adaptSession(session);
   };
-  const simulated = <Server extends http2.Http2Server | http2.Http2SecureServer>(server: Server): Server => {
-    (server as http2.Http2Server).prependListener('stream', (stream) => date(withIdleTime(stream, context), context));
-    (server as http2.Http2Server).prependListener('session', adapted);
-    return Object.assign(server, { listen: listenOf(context) });
+  const adaptServer = <Server extends http2.Http2Server | http2.Http2SecureServer>(server: Server): Server => {
+    (server as http2.Http2Server).prependListener('stream', (stream) => addDateHeader(withVirtualTimeout(stream, context), context));
+    (server as http2.Http2Server).prependListener('session', adaptSession);
+    return Object.assign(server, { listen: createListen(context) });
   };
   const createSecureServer = (...args: readonly unknown[]): http2.Http2SecureServer => {
-    const options = optionsIn<http2.SecureServerOptions>(args);
-    // Node must not read the keys and certificates: the program may have none in the simulator.
-    const plain = Object.entries(options).filter(
+    const options = findOptions<http2.SecureServerOptions>(args);
+    // Withhold the keys and certificates from Node, because in the simulator they may not be valid.
+    const optionsWithoutKeys = Object.entries(options).filter(
       ([name]) => !/^(?:ca|cert|crl|dhparam|key|passphrase|pfx)$/.test(name),
     );
-    const ServerResponse = datedResponses(http.ServerResponse, context);
+    const ServerResponse = createDatedResponseClass(http.ServerResponse, context);
     const responses = { Http1ServerResponse: ServerResponse, http1Options: { ServerResponse } };
     const server = http2.createSecureServer(
-      { ...responses, ...Object.fromEntries(plain) } as object,
-      callbackIn<() => void>(args),
+      { ...responses, ...Object.fromEntries(optionsWithoutKeys) } as object,
+      findCallback<() => void>(args),
     );
-    secure(server, context, {
+    enableTls(server, context, {
       ...options,
       ALPNProtocols: options.allowHTTP1 ? ['h2', 'http/1.1'] : ['h2'],
     } as TlsOptions);
-    if (options.allowHTTP1) checkTimeLimits(server, context);
-    return simulated(server);
+    if (options.allowHTTP1) enforceTimeouts(server, context);
+    return adaptServer(server);
   };
   const { Http2ServerRequest, Http2ServerResponse, getDefaultSettings, getPackedSettings, getUnpackedSettings } = http2;
   return {
@@ -56,27 +56,27 @@ export function http2Of(context: Context): Record<string, unknown> {
     connect,
     createSecureServer,
     createServer: (...args: readonly unknown[]) =>
-      simulated(Reflect.apply(http2.createServer, null, args) as http2.Http2Server),
+      adaptServer(Reflect.apply(http2.createServer, null, args) as http2.Http2Server),
   };
 }
 
-const OF_SOCKET = ['localAddress', 'localPort', 'remoteAddress', 'remoteFamily', 'remotePort', 'servername'];
-const OF_SESSION = ['alpnProtocol', 'encrypted'];
+const SOCKET_PROPERTIES = ['localAddress', 'localPort', 'remoteAddress', 'remoteFamily', 'remotePort', 'servername'];
+const SESSION_PROPERTIES = ['alpnProtocol', 'encrypted'];
 
 /**
- * Node wraps a socket that is not its own, and the wrapper knows no addresses. It also measures idle time by the real
- * clock. This leads both to the simulated socket.
+ * Node wraps a custom socket in an object that has no addresses, and measures idle time by the real clock. This
+ * forwards both the addresses and the idle timeout to the simulated socket.
  */
-function adapted<Session extends http2.Http2Session>(session: Session): Session {
-  const wrapper = hiddenIn<{ readonly stream?: unknown }>(session, 'socket');
+function adaptSession<Session extends http2.Http2Session>(session: Session): Session {
+  const wrapper = getInternalField<{ readonly stream?: unknown }>(session, 'socket');
   const socket = wrapper?.stream;
   if (!(socket instanceof Socket)) return session;
   const forward = (target: object | undefined, name: string): unknown =>
     Object.defineProperty(target, name, { get: () => Reflect.get(socket, name), set: () => {}, configurable: true });
-  for (const name of [...OF_SOCKET, ...OF_SESSION]) forward(wrapper, name);
-  if (socket instanceof TLSSocket) for (const name of OF_SESSION) forward(session, name);
+  for (const name of [...SOCKET_PROPERTIES, ...SESSION_PROPERTIES]) forward(wrapper, name);
+  if (socket instanceof TLSSocket) for (const name of SESSION_PROPERTIES) forward(session, name);
   Object.assign(wrapper as object, { ref: () => socket.ref(), unref: () => socket.unref() });
-  // A server has already set its own timeout.
+  // On the server side, the session may already have a real timeout.
   const { timeout = 0 } = session as { readonly timeout?: number };
   if (timeout > 0) session.setTimeout(0);
   socket.setTimeout(timeout).on('timeout', () => session.emit('timeout'));
@@ -89,16 +89,16 @@ function adapted<Session extends http2.Http2Session>(session: Session): Session 
 }
 
 /** Makes a stream's `setTimeout` use the member's clock. Reads and writes restart the timer. */
-function withIdleTime<Stream extends http2.Http2Stream>(stream: Stream, context: Context): Stream {
+function withVirtualTimeout<Stream extends http2.Http2Stream>(stream: Stream, context: Context): Stream {
   let idleMs: number | null = null;
   let cancel = (): void => {};
   const restart = (): void => {
     cancel();
     if (!idleMs || stream.destroyed) return;
-    const wake = wakeOf(context);
+    const dispatch = createDispatcher(context);
     cancel = context.host.setTimer(
       1_000 * Math.ceil(idleMs),
-      () => wake(() => stream.emit('timeout')),
+      () => dispatch(() => stream.emit('timeout')),
       () => false,
     );
   };
@@ -120,13 +120,13 @@ function withIdleTime<Stream extends http2.Http2Stream>(stream: Stream, context:
 }
 
 /** Sets a response's `Date` header from the member's clock; Node would use the real time. */
-function date(stream: http2.ServerHttp2Stream, context: Context): void {
+function addDateHeader(stream: http2.ServerHttp2Stream, context: Context): void {
   const respond = stream.respond.bind(stream);
   stream.respond = (headers = {}, options: http2.ServerStreamResponseOptions & { sendDate?: boolean } = {}) => {
     const isList = Array.isArray(headers);
     const names = isList ? headers.filter((_, at) => at % 2 === 0) : Object.keys(headers);
     if (options.sendDate === false || names.some((name) => /^date$/i.test(name))) return respond(headers, options);
-    const dated = isList ? [...headers, 'date', dateOf(context)] : { ...(headers as object), date: dateOf(context) };
+    const dated = isList ? [...headers, 'date', formatHttpDate(context)] : { ...(headers as object), date: formatHttpDate(context) };
     respond(dated as http2.OutgoingHttpHeaders, options);
   };
 }

@@ -1,25 +1,25 @@
 import { type Exports, withStubs } from '../not-simulated.ts';
 import type { Context } from './context.ts';
-import { dgramOf } from './dgram.ts';
-import { dnsOf } from './dns.ts';
-import { httpOf } from './http.ts';
-import { http2Of } from './http2.ts';
-import { netOf } from './server.ts';
-import { tlsOf } from './tls.ts';
+import { createDgramModule } from './dgram.ts';
+import { createDnsModule } from './dns.ts';
+import { createHttpModule } from './http.ts';
+import { createHttp2Module } from './http2.ts';
+import { createNetModule } from './server.ts';
+import { createTlsModule } from './tls.ts';
 
-/** Returns what creates each of Node's modules for the network. A process creates only those that it loads. */
-export function networkModulesOf(context: Context, load: (name: string) => unknown): Record<string, () => unknown> {
+/** Returns a factory for each of Node's network modules, so that a process creates only those that it loads. */
+export function createNetworkModuleFactories(context: Context, load: (name: string) => unknown): Record<string, () => unknown> {
   return {
-    dgram: () => withStubs('node:dgram', dgramOf(context)),
-    dns: () => dnsOf(context),
+    dgram: () => withStubs('node:dgram', createDgramModule(context)),
+    dns: () => createDnsModule(context),
     'dns/promises': () => (load('dns') as Exports)['promises'],
-    http: () => httpOf(context, 'http'),
+    http: () => createHttpModule(context, 'http'),
     http2: () => {
       context.network.hasHttp2 = true;
-      return withStubs('node:http2', http2Of(context));
+      return withStubs('node:http2', createHttp2Module(context));
     },
-    https: () => httpOf(context, 'https'),
-    net: () => withStubs('node:net', netOf(context)),
-    tls: () => withStubs('node:tls', tlsOf(context)),
+    https: () => createHttpModule(context, 'https'),
+    net: () => withStubs('node:net', createNetModule(context)),
+    tls: () => withStubs('node:tls', createTlsModule(context)),
   };
 }

@@ -1,4 +1,4 @@
-/** What programs see of the network: byte streams and HTTP, while frames get lost, late, repeated and out of order. */
+/** Tests TCP and HTTP as programs see them, while frames are lost, delayed, duplicated and reordered. */
 import { type FaultSource, network, partition, seconds } from '@polder/core/simulation';
 import { describe, expect, it } from 'vitest';
 import type { Host } from '../../runtime/host.ts';
@@ -7,7 +7,7 @@ import type { Connection } from './connection.ts';
 import { HostNames } from './host-names.ts';
 import { Network } from './network.ts';
 
-const stormy = { members: 2, faultPhaseUs: seconds(12), faults: [network.any(), partition()] };
+const faultyNetwork = { members: 2, faultPhaseUs: seconds(12), faults: [network.any(), partition()] };
 
 describe('a connection', () => {
   const echo = `
@@ -31,13 +31,13 @@ describe('a connection', () => {
         }
         socket.end();
       }`,
-      { ...stormy, seed },
+      { ...faultyNetwork, seed },
     );
     expect(lines, JSON.stringify(report.violation)).toEqual(['2: the same']);
     expect(report.frames.lost + report.frames.duplicated).toBeGreaterThan(0);
   });
 
-  it('is refused where nobody listens, and to an unknown name', async () => {
+  it('fails if nothing listens on the port, or if the host name is unknown', async () => {
     const { lines } = await runProgram(
       `${echo}
       for (const [host, port] of [['member-1', 8], ['localhost', 7], ['example.org', 7]]) {
@@ -77,7 +77,7 @@ describe('a connection', () => {
     expect(lines).toEqual(['2: ECONNRESET']);
   });
 
-  it('ends without an error when its peer closes it, and closes although nobody reads', async () => {
+  it('ends without an error when its peer closes it, and closes even if nothing reads from it', async () => {
     const { lines, report } = await runProgram(`
       import { connect, createServer } from 'node:net';
       createServer((socket) => socket.resume().on('close', () => console.log('closed by the client'))).listen(7);
@@ -98,15 +98,15 @@ describe('a connection', () => {
   });
 });
 
-it('accepts a connection once, although the frame that opens it comes again', () => {
+it('accepts a connection once, even if its SYN is duplicated', () => {
   const frames: { readonly from: number; readonly frame: Uint8Array }[] = [];
-  const networkOf = (member: number): Network => {
+  const createNetwork = (member: number): Network => {
     let draws = 0;
     const send = (_to: number, frame: Uint8Array): void => void frames.push({ from: member, frame });
     const host = { member, members: [1, 2], draw: () => draws++, nowUs: () => 0, setTimer: () => () => {}, send };
     return new Network(host as unknown as Host, new HostNames([undefined, undefined]));
   };
-  const [client, server] = [networkOf(1), networkOf(2)];
+  const [client, server] = [createNetwork(1), createNetwork(2)];
   const deliver = (): void => {
     for (const { from, frame } of frames.splice(0)) (from === 1 ? server : client).onFrame(from, frame);
     if (frames.length > 0) deliver();
@@ -151,7 +151,7 @@ describe('HTTP', () => {
     ]);
   });
 
-  it('leaves open whether an operation happened if the target of its redirect refuses the connection', async () => {
+  it('reports an unknown outcome if the redirect target refuses the connection', async () => {
     const { report } = await runProgram(
       `require('http').createServer((_, response) => response.writeHead(303, { location: 'http://localhost:81' }).end()).listen(80);`,
       {
@@ -172,7 +172,7 @@ describe('HTTP', () => {
     expect(lines).toEqual(['1: TimeoutError undefined', '1: TypeError ECONNREFUSED', '1: AbortError undefined']);
   });
 
-  it.each([1, 2, 3])('answers each request with its own answer (seed %i)', async (seed) => {
+  it.each([1, 2, 3])('matches each response to its request (seed %i)', async (seed) => {
     const { lines } = await runProgram(
       `${server}
       if (process.env.MEMBER === '2') {
@@ -183,14 +183,14 @@ describe('HTTP', () => {
         }));
         console.log(answers.every((answer, i) => answer === 'got ' + wanted[i]));
       }`,
-      { ...stormy, seed },
+      { ...faultyNetwork, seed },
     );
     expect(lines).toEqual(['2: true']);
   });
 });
 
 describe('other members', () => {
-  it('do not reach a server that listens on loopback, and see their own address at one that listens everywhere', async () => {
+  it('cannot reach a loopback server, and appear with their own address at a wildcard server', async () => {
     const { lines } = await runProgram(
       `import { connect, createServer } from 'node:net';
        const tell = (socket) => socket.end(socket.remoteAddress);
@@ -203,7 +203,7 @@ describe('other members', () => {
     expect([...lines].sort()).toEqual(['2: 1 ECONNREFUSED', '2: 2 10.0.0.2', '2: 3 ::ffff:10.0.0.2']);
   });
 
-  it('are found by name, and nothing else is', async () => {
+  it('resolve by host name, while external names do not', async () => {
     const { lines } = await runProgram(
       `import dns from 'node:dns/promises';
        import os from 'node:os';
@@ -216,7 +216,7 @@ describe('other members', () => {
     expect(lines).toEqual(['2: web 10.0.0.2 10.0.0.1 10.0.0.1 10.0.0.2 web ENOTFOUND']);
   });
 
-  it('are reached by HTTPS and HTTP/2 without keys, under their names', async () => {
+  it('are reachable by name over HTTPS and HTTP/2, without certificates', async () => {
     const api = `import { createSecureServer } from 'node:http2';
       createSecureServer({ allowHTTP1: true }, (request, response) => response.end(request.socket.servername)).listen(443);`;
     const { lines } = await runProgram(`console.log(await (await fetch('https://api.example.com/')).text());`, {
@@ -225,7 +225,7 @@ describe('other members', () => {
     expect(lines).toEqual(['1: api.example.com']);
   });
 
-  it('get datagrams to a group that they have joined, and broadcasts', async () => {
+  it('receive broadcasts, and multicasts to groups that they have joined', async () => {
     const { lines } = await runProgram(
       `import { createSocket } from 'node:dgram';
        const socket = createSocket('udp4', (message, { address }) => console.log(String(message), address)).bind(5000, () => {
@@ -240,7 +240,7 @@ describe('other members', () => {
     expect([...lines].sort()).toEqual(['1: all 10.0.0.1', '2: all 10.0.0.1', '2: group 10.0.0.1', '3: all 10.0.0.1']);
   });
 
-  it.each([1, 2, 3])('get all bytes through a window that fills, while frames get lost (seed %i)', async (seed) => {
+  it.each([1, 2, 3])('receive all bytes despite a full receive window and frame loss (seed %i)', async (seed) => {
     const { lines } = await runProgram(
       `import { connect, createServer } from 'node:net';
        const sent = Buffer.alloc(1_500_000, 'abcdefg');
@@ -250,7 +250,7 @@ describe('other members', () => {
          for await (const part of socket) await new Promise((done) => setTimeout(done, 150, parts.push(part)));
          console.log('the same', sent.equals(Buffer.concat(parts)));
        }).listen(7);`,
-      { ...stormy, faultPhaseUs: seconds(60), faults: [network.lossy()], seed },
+      { ...faultyNetwork, faultPhaseUs: seconds(60), faults: [network.lossy()], seed },
     );
     expect(lines).toEqual(['2: waited true', '1: the same true']);
   });
@@ -264,6 +264,6 @@ it.each([
   [`require('tls').connect(1).getPeerCertificate()`, 'TLSSocket.getPeerCertificate'],
   [`require('dgram').createSocket({ type: 'udp6', ipv6Only: true })`, '`ipv6Only` of `dgram.createSocket`'],
   [`fetch('http://localhost', { dispatcher: {} })`, '`dispatcher` of `fetch`'],
-])('rejects %s by name', async (source, what) => {
+])('rejects %s and names the unsupported feature', async (source, what) => {
   expect((await runProgram(source)).report.violation?.sentence).toContain(`${what} is not simulated`);
 });

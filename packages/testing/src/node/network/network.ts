@@ -2,7 +2,7 @@ import { isIP } from 'node:net';
 import type { Host } from '../../runtime/host.ts';
 import { Connection, type ConnectionAddress, type Wire } from './connection.ts';
 import { systemError } from './error.ts';
-import { addressOf, type Endpoint, type HostNames, isLoopback, NO_PORT } from './host-names.ts';
+import { getMemberAddress, type Endpoint, type HostNames, isLoopback, NO_PORT } from './host-names.ts';
 import { decodeSegment, encodeSegment, type Segment } from './segment.ts';
 
 export const LOOPBACK_US = 10;
@@ -12,11 +12,11 @@ const FIRST_EPHEMERAL_PORT = 32_768;
 
 const EMPTY = { sequence: 0, acknowledged: 0, windowEdge: 0, payload: new Uint8Array() };
 
-/** What a program has bound to a port. */
+/** A socket's binding to an address and port. */
 export interface Binding extends Endpoint {
   /** Whether other shared bindings may use the same port, as with `SO_REUSEPORT`. */
   readonly isShared?: boolean;
-  /** Bindings that ask for any port with the same group get the same one, as the workers of a cluster do. */
+  /** Bindings to port 0 that have the same group get the same port, like `node:cluster` workers. */
   readonly group?: string | undefined;
 }
 
@@ -25,7 +25,7 @@ export interface Listener extends Binding {
 }
 
 export interface Receiver extends Binding {
-  /** The multicast addresses that it has joined. */
+  /** The multicast groups that the socket has joined. */
   readonly joined: ReadonlySet<string>;
   readonly receive: (bytes: Uint8Array, from: Endpoint) => void;
 }
@@ -47,14 +47,14 @@ export class Network {
 
   constructor(host: Host, names: HostNames) {
     this.names = names;
-    this.address = addressOf(host.member);
+    this.address = getMemberAddress(host.member);
     this.#host = host;
     this.#wire = {
       send: (peer, segment) => this.#send(peer, segment),
       nowUs: () => this.#host.nowUs(),
       setTimer: (afterUs, expired) => this.#host.setTimer(afterUs, expired),
       onClosed: (connection) => {
-        const key = keyOf(connection.peer, connection.peerId);
+        const key = toConnectionKey(connection.peer, connection.peerId);
         this.#connections.delete(connection.id);
         if (this.#incoming.get(key)?.connection === connection) this.#incoming.delete(key);
       },
@@ -65,7 +65,7 @@ export class Network {
   lookup(host: string, family = 0): string[] {
     if (isIP(host) !== 0) return [host];
     if (/^localhost\.?$/i.test(host)) return [family === 6 ? '::1' : '127.0.0.1'];
-    return family === 6 ? [] : this.names.membersOf(host).map(addressOf);
+    return family === 6 ? [] : this.names.membersOf(host).map(getMemberAddress);
   }
 
   /** Whether a server of this member accepts connections to this address. */
@@ -79,7 +79,10 @@ export class Network {
     return [...ports].filter((port) => port !== NO_PORT).sort((a, b) => a - b);
   }
 
-  /** Returns the listener with its port, which is a free one if it asks for 0. Throws the error of `listen`. */
+  /**
+   * Registers a listener and returns it with its actual port, which is a free one if it requested 0. Throws as `listen`
+   * does.
+   */
   listen(wanted: Listener): Listener {
     return this.#bind('listen', this.#listeners, wanted);
   }
@@ -96,7 +99,7 @@ export class Network {
 
   /** Throws the error of `connect` if no member has the address. */
   connect(wanted: Endpoint, localPort = 0): Connection {
-    const remote = { address: plain(wanted.address), port: wanted.port };
+    const remote = { address: normalizeDestination(wanted.address), port: wanted.port };
     const isPath = remote.port === NO_PORT;
     if (isPath && !this.isListening(remote)) throw systemError('connect', 'ENOENT', remote);
     const peer = isPath ? this.#host.member : this.#memberAt(remote.address);
@@ -106,19 +109,19 @@ export class Network {
     }
     const id = this.#newId();
     const port = isPath ? NO_PORT : localPort || this.#ephemeralPort(id);
-    const local = { address: sourceOf(this.#host.member, remote.address), port };
-    const opening = Buffer.from(`....${remote.address}`);
-    opening.writeUInt16BE(Math.max(0, remote.port));
-    opening.writeUInt16BE(Math.max(0, port), 2);
-    return this.#add({ id, peer, peerId: 0, local, remote }, opening);
+    const local = { address: getSourceAddress(this.#host.member, remote.address), port };
+    const synPayload = Buffer.from(`....${remote.address}`);
+    synPayload.writeUInt16BE(Math.max(0, remote.port));
+    synPayload.writeUInt16BE(Math.max(0, port), 2);
+    return this.#add({ id, peer, peerId: 0, local, remote }, synPayload);
   }
 
   /**
-   * Sends a datagram to one member, or to all if the address is for a broadcast or a group. The frame has the ports in
-   * `from` and `to`, and the IPv4 address in `sequence`; 0 stands for `::1`. Returns false if there is no route.
+   * Sends a datagram to one member, or to all for a broadcast or multicast address. The segment carries the ports in
+   * `from` and `to`, and the IPv4 address in `sequence`, where 0 stands for `::1`. Returns false if there is no route.
    */
   sendDatagram(fromPort: number, to: Endpoint, payload: Uint8Array): boolean {
-    const address = plain(to.address);
+    const address = normalizeDestination(to.address);
     const member = this.#memberAt(address);
     const peers = isBroadcast(address) || isMulticast(address) ? this.#host.members : member ? [member] : [];
     const sequence = address === '::1' ? 0 : address.split('.').reduce((sum, part) => sum * 256 + Number(part), 0);
@@ -148,7 +151,7 @@ export class Network {
     const connection = this.#connections.get(segment.to);
     const isKnown = connection?.peerId === 0 || connection?.peerId === segment.from;
     if (connection === undefined || !isKnown) return this.#sendReset(from, segment);
-    const incoming = connection.isOpen ? undefined : this.#incoming.get(keyOf(from, segment.from));
+    const incoming = connection.isOpen ? undefined : this.#incoming.get(toConnectionKey(from, segment.from));
     if (incoming?.connection === connection && segment.kind !== 'reset') {
       const listener = [...this.#listeners].find((each) => reaches(incoming.target, each));
       if (listener === undefined) return connection.reset();
@@ -162,36 +165,36 @@ export class Network {
   }
 
   #onSyn(from: number, segment: Segment): void {
-    const opening = Buffer.from(segment.payload);
-    const [port, peerPort] = [opening.readUInt16BE(0), opening.readUInt16BE(2) || NO_PORT];
-    const target = { address: opening.toString('utf8', 4), port: peerPort === NO_PORT ? NO_PORT : port };
+    const synPayload = Buffer.from(segment.payload);
+    const [port, peerPort] = [synPayload.readUInt16BE(0), synPayload.readUInt16BE(2) || NO_PORT];
+    const target = { address: synPayload.toString('utf8', 4), port: peerPort === NO_PORT ? NO_PORT : port };
     const listener = [...this.#listeners].find((each) => reaches(target, each));
     if (listener === undefined) return this.#sendReset(from, segment);
-    const key = keyOf(from, segment.from);
+    const key = toConnectionKey(from, segment.from);
     // An old duplicate SYN may open a connection that its sender has closed. The sender answers the SYN-ACK with an
     // RST.
     if (this.#incoming.has(key)) return;
-    const local = { address: seenBy(listener, target.address), port: target.port };
-    const remote = { address: seenBy(listener, sourceOf(from, target.address)), port: peerPort };
+    const local = { address: mapAddressFor(listener, target.address), port: target.port };
+    const remote = { address: mapAddressFor(listener, getSourceAddress(from, target.address)), port: peerPort };
     const connection = this.#add({ id: this.#newId(), peer: from, peerId: segment.from, local, remote });
     this.#incoming.set(key, { connection, target });
   }
 
   #onDatagram(from: number, { from: fromPort, to: port, sequence, payload }: Segment): void {
     const address = sequence === 0 ? '::1' : [24, 16, 8, 0].map((shift) => (sequence >>> shift) & 255).join('.');
-    const isForAll = isBroadcast(address) || isMulticast(address);
+    const isBroadcastOrMulticast = isBroadcast(address) || isMulticast(address);
     const receivers = [...this.#receivers].filter(
       (each) => reaches({ address, port }, each) && (!isMulticast(address) || each.joined.has(address)),
     );
-    for (const receiver of isForAll ? receivers : receivers.slice(-1)) {
-      receiver.receive(payload, { address: seenBy(receiver, sourceOf(from, address)), port: fromPort });
+    for (const receiver of isBroadcastOrMulticast ? receivers : receivers.slice(-1)) {
+      receiver.receive(payload, { address: mapAddressFor(receiver, getSourceAddress(from, address)), port: fromPort });
     }
   }
 
   #bind<Bound extends Binding>(syscall: string, all: Set<Bound>, wanted: Bound): Bound {
     const { address, group } = wanted;
-    const isOwn = isWildcard(address) || isLoopback(address) || address === this.address || isMulticast(address);
-    if (!isOwn && wanted.port !== NO_PORT) throw systemError(syscall, 'EADDRNOTAVAIL', wanted);
+    const isLocalAddress = isWildcard(address) || isLoopback(address) || address === this.address || isMulticast(address);
+    if (!isLocalAddress && wanted.port !== NO_PORT) throw systemError(syscall, 'EADDRNOTAVAIL', wanted);
     let port = wanted.port || FIRST_FREE_PORT;
     const isTaken = (other: Bound): boolean => other.port === port;
     while (wanted.port === 0 && [...all].some(isTaken)) port++;
@@ -223,8 +226,8 @@ export class Network {
     throw systemError('connect', 'EADDRNOTAVAIL');
   }
 
-  #add(ends: ConnectionAddress, opening?: Uint8Array): Connection {
-    const connection = new Connection(this.#wire, ends, opening);
+  #add(ends: ConnectionAddress, synPayload?: Uint8Array): Connection {
+    const connection = new Connection(this.#wire, ends, synPayload);
     this.#connections.set(ends.id, connection);
     return connection;
   }
@@ -237,7 +240,7 @@ export class Network {
   }
 
   #memberAt(address: string): number | undefined {
-    return isLoopback(address) ? this.#host.member : this.#host.members.find((each) => addressOf(each) === address);
+    return isLoopback(address) ? this.#host.member : this.#host.members.find((each) => getMemberAddress(each) === address);
   }
 }
 
@@ -254,28 +257,28 @@ function isWildcard(address: string): boolean {
 }
 
 /** Normalizes a destination address: wildcards become loopback, and IPv4-mapped addresses become IPv4. */
-function plain(address: string): string {
+function normalizeDestination(address: string): string {
   if (isWildcard(address)) return address === '::' ? '::1' : '127.0.0.1';
   return address.replace(/^::ffff:(?=\d+\.)/, '');
 }
 
-/** Whether what is sent to `target` arrives at this binding. */
+/** Whether this binding receives packets that are addressed to `target`. */
 function reaches(target: Endpoint, { address, port }: Endpoint): boolean {
   if (port !== target.port) return false;
   return address === target.address || address === '::' || (address === '0.0.0.0' && !target.address.includes(':'));
 }
 
 /** Returns the address from which a member sends to this destination. */
-function sourceOf(member: number, destination: string): string {
-  if (!isLoopback(destination)) return addressOf(member);
+function getSourceAddress(member: number, destination: string): string {
+  if (!isLoopback(destination)) return getMemberAddress(member);
   return destination === '::1' ? '::1' : '127.0.0.1';
 }
 
 /** An IPv6 socket sees IPv4 addresses as IPv4-mapped ones. */
-function seenBy(binding: Endpoint, address: string): string {
+function mapAddressFor(binding: Endpoint, address: string): string {
   return binding.address === '::' && !address.includes(':') ? `::ffff:${address}` : address;
 }
 
-function keyOf(peer: number, peerId: number): string {
+function toConnectionKey(peer: number, peerId: number): string {
   return `${peer} ${peerId}`;
 }

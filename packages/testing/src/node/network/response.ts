@@ -1,5 +1,5 @@
 /**
- * The `Response` of the simulated `fetch`. Streams are slow, so a body that has arrived whole gets one only on demand.
+ * The `Response` of the simulated `fetch`. Streams are slow, so a fully received body becomes a stream only on demand.
  */
 
 interface Head {
@@ -12,12 +12,12 @@ interface Head {
 type Body = Uint8Array | ReadableStream<Uint8Array> | null;
 
 const UTF8 = new TextDecoder();
-/** Node's types call the methods of `Response` fields, which a class could not override. */
+/** Node's types declare the methods of `Response` as properties, which a subclass could not override. */
 const Base: new (body: null, init: ResponseInit) => Pick<Response, 'headers'> = Response;
 
 export class SimulatedResponse extends Base {
   readonly #head: Head;
-  /** The whole body, or a real response that has it. */
+  /** The complete body, or a real `Response` that holds the body. */
   #content: Uint8Array | Response;
   #isRead = false;
 
@@ -40,7 +40,7 @@ export class SimulatedResponse extends Base {
   }
 
   get body(): Response['body'] {
-    return this.#real().body;
+    return this.#getRealResponse().body;
   }
 
   get bodyUsed(): boolean {
@@ -48,7 +48,7 @@ export class SimulatedResponse extends Base {
   }
 
   async text(): Promise<string> {
-    if (this.#content instanceof Response || this.#isRead) return this.#real().text();
+    if (this.#content instanceof Response || this.#isRead) return this.#getRealResponse().text();
     this.#isRead = true;
     return UTF8.decode(this.#content);
   }
@@ -58,28 +58,28 @@ export class SimulatedResponse extends Base {
   }
 
   arrayBuffer(): Promise<ArrayBuffer> {
-    return this.#real().arrayBuffer();
+    return this.#getRealResponse().arrayBuffer();
   }
 
   bytes(): Promise<Uint8Array> {
-    return this.#real().bytes();
+    return this.#getRealResponse().bytes();
   }
 
   blob(): Promise<Blob> {
-    return this.#real().blob();
+    return this.#getRealResponse().blob();
   }
 
   formData(): Promise<FormData> {
-    return this.#real().formData();
+    return this.#getRealResponse().formData();
   }
 
   clone(): SimulatedResponse {
-    const copy = new SimulatedResponse(this.#real().clone(), this.#head);
+    const copy = new SimulatedResponse(this.#getRealResponse().clone(), this.#head);
     for (const [name, value] of this.headers) copy.headers.append(name, value);
     return copy;
   }
 
-  #real(): Response {
+  #getRealResponse(): Response {
     if (!(this.#content instanceof Response)) {
       this.#content = new Response(this.#content);
       if (this.#isRead) void this.#content.arrayBuffer();

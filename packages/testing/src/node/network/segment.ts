@@ -1,4 +1,4 @@
-/** The frames between two members: the segments of connections, and datagrams. */
+/** The wire format between two members: TCP segments and UDP datagrams. */
 
 /**
  * The kinds of segments. Traces store these names. In TCP's terms, `open` is a SYN, `accept` a SYN-ACK, `end` a FIN,
@@ -22,10 +22,10 @@ export interface Segment {
   readonly payload: Uint8Array;
 }
 
-const HEADER = 25;
-const NOTHING = new Uint8Array();
+const HEADER_BYTES = 25;
+const EMPTY = new Uint8Array();
 /** A scratch buffer for headers. A `DataView` of a small frame would move the frame off V8's heap, which is slow. */
-const header = new Uint8Array(HEADER);
+const header = new Uint8Array(HEADER_BYTES);
 const view = new DataView(header.buffer);
 
 export function encodeSegment({
@@ -34,20 +34,20 @@ export function encodeSegment({
   to,
   sequence,
   acknowledged,
-  windowEdge: limit,
+  windowEdge,
   payload,
 }: Segment): Uint8Array {
-  const frame = new Uint8Array(HEADER + payload.length);
+  const frame = new Uint8Array(HEADER_BYTES + payload.length);
   view.setUint8(0, KINDS.indexOf(kind));
   for (const [at, number] of [from, to, sequence, acknowledged].entries()) view.setUint32(1 + 4 * at, number);
-  view.setFloat64(17, limit);
+  view.setFloat64(17, windowEdge);
   frame.set(header);
-  frame.set(payload, HEADER);
+  frame.set(payload, HEADER_BYTES);
   return frame;
 }
 
 export function decodeSegment(frame: Uint8Array): Segment {
-  for (let at = 0; at < HEADER; at++) header[at] = frame[at] ?? 0;
+  for (let at = 0; at < HEADER_BYTES; at++) header[at] = frame[at] ?? 0;
   return {
     kind: KINDS[view.getUint8(0)] ?? 'reset',
     from: view.getUint32(1),
@@ -55,12 +55,12 @@ export function decodeSegment(frame: Uint8Array): Segment {
     sequence: view.getUint32(9),
     acknowledged: view.getUint32(13),
     windowEdge: view.getFloat64(17),
-    payload: frame.length > HEADER ? frame.subarray(HEADER) : NOTHING,
+    payload: frame.length > HEADER_BYTES ? frame.subarray(HEADER_BYTES) : EMPTY,
   };
 }
 
 /** Returns the first line of a segment if it is text, such as that of an HTTP request. */
-export function firstLineOf(frame: Uint8Array): string | null {
+export function getFirstLine(frame: Uint8Array): string | null {
   const { kind, payload } = decodeSegment(frame);
   if (kind === 'open') return null;
   const [line = ''] = Buffer.from(payload).toString('latin1').split('\r\n', 1);

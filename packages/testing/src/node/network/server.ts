@@ -5,10 +5,10 @@
 import * as net from 'node:net';
 import { nodeError } from '../errors.ts';
 import type { Connection } from './connection.ts';
-import { type Context, callable, callbackIn, type Handle, wakeOf } from './context.ts';
-import { checkedPort, lookupError, rejectOptions } from './error.ts';
-import { described, type Endpoint, NO_PORT } from './host-names.ts';
-import { type ConnectOptions, connected, Socket, type SocketOptions, targetIn } from './socket.ts';
+import { type Context, makeCallable, findCallback, type Handle, createDispatcher } from './context.ts';
+import { validatePort, lookupError, rejectOptions } from './error.ts';
+import { toAddressInfo, type Endpoint, NO_PORT } from './host-names.ts';
+import { type ConnectOptions, connectSocket, Socket, type SocketOptions, parseConnectArguments } from './socket.ts';
 
 const UNSUPPORTED = {
   fd: 'simulated sockets have no file descriptors',
@@ -39,17 +39,17 @@ type Server = net.Server &
 type ServerClass<Kind> = new (...args: readonly unknown[]) => Kind;
 
 /** Returns the `listen` of simulated servers. */
-export function listenOf(context: Context): (this: net.Server, ...args: readonly unknown[]) => net.Server {
+export function createListen(context: Context): (this: net.Server, ...args: readonly unknown[]) => net.Server {
   return function listen(...args) {
     const server = this as Server;
-    const options = targetIn<ListenOptions>(args);
+    const options = parseConnectArguments<ListenOptions>(args);
     rejectOptions('`listen`', options, UNSUPPORTED);
     rejectOptions('a server', server, { blockList: 'the simulated network blocks no addresses' });
     if (server._handle) {
       throw nodeError('ERR_SERVER_ALREADY_LISTEN', 'Listen method has been called more than once without closing.');
     }
-    const port = options.path ? NO_PORT : checkedPort(options.port ?? 0, 'options.port');
-    const onListening = callbackIn(args);
+    const port = options.path ? NO_PORT : validatePort(options.port ?? 0, 'options.port');
+    const onListening = findCallback(args);
     if (onListening !== undefined) server.once('listening', onListening);
     if (options.signal?.aborted) process.nextTick(() => server.close());
     options.signal?.addEventListener('abort', () => server.close(), { once: true });
@@ -65,7 +65,7 @@ export function listenOf(context: Context): (this: net.Server, ...args: readonly
         process.nextTick(() => server.emit('error', error));
       }
     };
-    // Node looks up a host first, also if it is an address.
+    // Node binds asynchronously whenever a host is given, even if it is an IP address.
     if (options.host) process.nextTick(bind);
     else bind();
     return server;
@@ -74,19 +74,19 @@ export function listenOf(context: Context): (this: net.Server, ...args: readonly
 
 function open(server: Server, context: Context, wanted: Endpoint, options: ListenOptions): void {
   const { network, handles, onListening } = context;
-  const wake = wakeOf(context);
-  const isOfCluster = onListening !== undefined && options.exclusive !== true;
+  const dispatch = createDispatcher(context);
+  const isClusterShared = onListening !== undefined && options.exclusive !== true;
   const listener = network.listen({
     ...wanted,
-    isShared: isOfCluster || options.reusePort === true,
-    group: isOfCluster ? `${wanted.address} ${wanted.port}` : undefined,
-    accept: (connection) => wake(() => accept(server, context, connection)),
+    isShared: isClusterShared || options.reusePort === true,
+    group: isClusterShared ? `${wanted.address} ${wanted.port}` : undefined,
+    accept: (connection) => dispatch(() => accept(server, context, connection)),
   });
   const handle: Handle = { keepsAlive: () => !server._unref, release: () => network.unbind(listener) };
   handles.add(handle);
   if (wanted.port === NO_PORT) server._pipeName = wanted.address;
   const getsockname = (out: object): number => {
-    Object.assign(out, described(listener));
+    Object.assign(out, toAddressInfo(listener));
     return 0;
   };
   server._handle = {
@@ -104,7 +104,7 @@ function open(server: Server, context: Context, wanted: Endpoint, options: Liste
 function accept(server: Server, context: Context, connection: Connection): void {
   const { allowHalfOpen, highWaterMark, keepAlive, keepAliveInitialDelay: seconds = 0 } = server;
   if (server._connections >= server.maxConnections) {
-    const [local, remote] = [described(connection.local), described(connection.remote)];
+    const [local, remote] = [toAddressInfo(connection.local), toAddressInfo(connection.remote)];
     connection.close();
     return void server.emit('drop', {
       ...{ localAddress: local.address, localPort: local.port, localFamily: local.family },
@@ -119,7 +119,7 @@ function accept(server: Server, context: Context, connection: Connection): void 
     connection.isReading = false;
   }
   server._connections++;
-  // Node's sockets leave their server when they are destroyed, which is before `close`.
+  // Node removes a socket from its server in `_destroy`, before the `close` event.
   const destroy = socket._destroy.bind(socket);
   socket._destroy = (error, done) => {
     socket._destroy = destroy;
@@ -131,10 +131,10 @@ function accept(server: Server, context: Context, connection: Connection): void 
 }
 
 /**
- * Returns a class of servers that inherits from one of Node's. Like Node's, it can be called without `new`, and on the
- * object of an older subclass. `prepare` gets each new server and the arguments.
+ * Creates a subclass of one of Node's server classes. Like the original, it supports calls without `new` and
+ * `Server.call(this)`. `prepare` initializes each new server from the constructor's arguments.
  */
-export function serverClassOf<Kind extends net.Server>(
+export function createServerClass<Kind extends net.Server>(
   Real: new () => Kind,
   context: Context,
   prepare = (server: Kind, args: readonly unknown[]): void => void Reflect.apply(Real, server, args),
@@ -147,12 +147,12 @@ export function serverClassOf<Kind extends net.Server>(
     return server;
   }
   Object.setPrototypeOf(Server.prototype, Real.prototype);
-  Server.prototype.listen = listenOf(context);
+  Server.prototype.listen = createListen(context);
   return Server as unknown as ServerClass<Kind>;
 }
 
-/** Lets `instanceof Class` hold for all objects of `Base`. Subclasses of `Class` are not affected. */
-export function standsFor<Class extends object>(Class: Class, Base: abstract new (...args: never[]) => object): Class {
+/** Makes `instanceof Class` true for all instances of `Base`. Subclasses of `Class` are not affected. */
+export function matchInstancesOf<Class extends object>(Class: Class, Base: abstract new (...args: never[]) => object): Class {
   const { prototype } = Class as { prototype?: object };
   function hasInstance(this: { prototype: object }, value: object): boolean {
     return this.prototype === prototype
@@ -163,20 +163,20 @@ export function standsFor<Class extends object>(Class: Class, Base: abstract new
 }
 
 /** Returns the simulated `node:net`. */
-export function netOf(context: Context): Record<string, unknown> {
-  const Own = class extends Socket {
+export function createNetModule(context: Context): Record<string, unknown> {
+  const BoundSocket = class extends Socket {
     constructor(options?: SocketOptions) {
       super(context, options);
     }
   };
-  const OwnSocket = callable(standsFor(Object.defineProperty(Own, 'name', { value: 'Socket' }), Socket));
-  const Server = standsFor(serverClassOf(net.Server, context), net.Server);
-  const connect = (...args: readonly unknown[]): Socket => connected(new Own(targetIn(args)), args);
+  const CallableSocket = makeCallable(matchInstancesOf(Object.defineProperty(BoundSocket, 'name', { value: 'Socket' }), Socket));
+  const Server = matchInstancesOf(createServerClass(net.Server, context), net.Server);
+  const connect = (...args: readonly unknown[]): Socket => connectSocket(new BoundSocket(parseConnectArguments(args)), args);
   const { isIP, isIPv4, isIPv6, BlockList, SocketAddress } = net;
   return {
     ...{ isIP, isIPv4, isIPv6, BlockList, SocketAddress, Server, connect },
-    Socket: OwnSocket,
-    Stream: OwnSocket,
+    Socket: CallableSocket,
+    Stream: CallableSocket,
     createConnection: connect,
     createServer: (...args: readonly unknown[]) => new Server(...args),
     getDefaultAutoSelectFamily: () => true,

@@ -3,14 +3,14 @@ import { addAbortSignal, Duplex } from 'node:stream';
 import { nodeError } from '../errors.ts';
 import { NotSimulated } from '../not-simulated.ts';
 import type { Connection } from './connection.ts';
-import { type Context, callbackIn, type Handle, type Wake, wakeOf } from './context.ts';
-import { checkedPort, lookupError, rejectOptions, systemError } from './error.ts';
-import { described, type Endpoint, NO_PORT } from './host-names.ts';
+import { type Context, findCallback, type Handle, type Dispatch, createDispatcher } from './context.ts';
+import { validatePort, lookupError, rejectOptions, systemError } from './error.ts';
+import { toAddressInfo, type Endpoint, NO_PORT } from './host-names.ts';
 import { LOOPBACK_US } from './network.ts';
 
 /** Linux's default idle time before the first keep-alive probe. */
 const KEEP_ALIVE_US = 7_200_000_000;
-/** How long Node tries one address of a name before it tries the next. */
+/** How long Node tries each address of a host before it moves on to the next. */
 const ATTEMPT_MS = 250;
 
 const UNSUPPORTED = {
@@ -38,7 +38,7 @@ export interface ConnectOptions extends SocketOptions {
   readonly timeout?: number | undefined;
 }
 
-/** The option `onread`: received bytes go into the program's buffer and to its function, instead of to `data`. */
+/** The `onread` option: received bytes go into the program's buffer and callback, instead of `data` events. */
 interface OnRead {
   readonly buffer: Uint8Array | (() => Uint8Array);
   readonly callback: (length: number, buffer: Uint8Array) => unknown;
@@ -47,7 +47,7 @@ interface OnRead {
 type Done = (error?: Error | null) => void;
 
 /** Reads the arguments of `connect` and `listen`: options, a port and a host, or a path. */
-export function targetIn<Options extends ConnectOptions>(args: readonly unknown[]): Options {
+export function parseConnectArguments<Options extends ConnectOptions>(args: readonly unknown[]): Options {
   const [first, second] = args;
   if (typeof first === 'object' && first !== null) return first as Options;
   if (typeof first === 'string' && !(Number(first) >= 0)) return { path: first } as Options;
@@ -58,29 +58,29 @@ export function targetIn<Options extends ConnectOptions>(args: readonly unknown[
 /** A simulated connection with the interface of `net.Socket`. Node's own `http` works on it. */
 export class Socket extends Duplex {
   connecting = false;
-  /** Milliseconds without traffic until the event `timeout`; 0: none. */
+  /** The idle time in milliseconds after which `timeout` is emitted. 0 disables it. */
   declare timeout: number | undefined;
   bytesRead = 0;
   readonly #context: Context;
-  #wake: Wake = (event) => event();
+  #dispatch: Dispatch = (event) => event();
   #connection: Connection | null = null;
   /** A write that is deferred until the socket is ready. */
-  #held: (() => void) | null = null;
+  #deferredWrite: (() => void) | null = null;
   /** The callback of the write in progress. */
-  #writing: Done | null = null;
+  #writeCallback: Done | null = null;
   #sentBytes = 0;
   #keepAliveUs = 0;
   #isReferenced = true;
   #hasReceivedEnd = false;
-  /** Whether this socket has appeared in a story. */
+  /** Whether any traffic on this socket has been reported to the tracer. */
   #isReported = false;
-  #activeUs = 0;
+  #lastActivityUs = 0;
   #cancelIdle: (() => void) | null = null;
   #cancelAttempt: (() => void) | null = null;
   readonly #handle: Handle = {
     keepsAlive: () => {
       const isReading = this.#connection?.isReading === true && !this.#hasReceivedEnd;
-      return this.#isReferenced && (this.connecting || isReading || this.#writing !== null);
+      return this.#isReferenced && (this.connecting || isReading || this.#writeCallback !== null);
     },
     release: () => this.#connection?.close(),
     // Node's HTTP adds a parser to its sockets.
@@ -91,14 +91,15 @@ export class Socket extends Duplex {
     rejectOptions('a socket', options, UNSUPPORTED);
     const { allowHalfOpen = false, keepAlive, keepAliveInitialDelay } = options;
     const names = ['highWaterMark', 'readableHighWaterMark', 'writableHighWaterMark'];
-    const ofStream = Object.fromEntries(names.map((name) => [name, Reflect.get(options, name)]));
-    // As in `net.Socket`: a stream that has ended is destroyed, and `close` comes with an argument.
-    super({ ...ofStream, allowHalfOpen, autoDestroy: true, emitClose: false, decodeStrings: true });
+    const streamOptions = Object.fromEntries(names.map((name) => [name, Reflect.get(options, name)]));
+    // As in `net.Socket`: destroy the stream when it ends, and emit `close` manually, because it has an argument.
+    super({ ...streamOptions, allowHalfOpen, autoDestroy: true, emitClose: false, decodeStrings: true });
     this.#context = context;
     if (keepAlive === true) this.setKeepAlive(true, keepAliveInitialDelay);
     const onread: Partial<OnRead> | undefined = Reflect.get(options, 'onread');
     if (onread?.buffer !== undefined && typeof onread.callback === 'function') this.#readInto(onread as OnRead);
-    // A signal that has aborted destroys the socket synchronously, which needs its fields.
+    // This must follow `super`, because an already aborted signal destroys the socket synchronously, which uses its
+    // fields.
     const signal: AbortSignal | undefined = Reflect.get(options, 'signal');
     if (signal) addAbortSignal(signal, this);
   }
@@ -106,11 +107,11 @@ export class Socket extends Duplex {
   // ── Opening ─────────────────────────────────────────────────────────────────────────────────────────────────────
 
   connect(...args: readonly unknown[]): this {
-    const options = targetIn(args);
+    const options = parseConnectArguments(args);
     if (options.port === undefined && !options.path) {
       throw nodeError('ERR_MISSING_ARGS', 'The "options" or "port" or "path" argument must be specified', TypeError);
     }
-    const port = options.path ? NO_PORT : checkedPort(options.port);
+    const port = options.path ? NO_PORT : validatePort(options.port);
     const { localAddress } = options;
     if (localAddress && !['0.0.0.0', '::', '127.0.0.1', '::1', this.#context.network.address].includes(localAddress)) {
       throw new NotSimulated(`The option \`localAddress\` with ${localAddress}`, 'a member has only one address');
@@ -122,7 +123,7 @@ export class Socket extends Duplex {
       this.bytesRead = 0;
       this.#sentBytes = 0;
     }
-    const onConnect = callbackIn(args);
+    const onConnect = findCallback(args);
     if (onConnect !== undefined) this.once('connect', onConnect);
     this.connecting = true;
     this.#open();
@@ -137,7 +138,7 @@ export class Socket extends Duplex {
     const proceed = (error: Error | null, addresses: readonly string[]): void => {
       const [first] = addresses;
       if (isIP(host) === 0) process.nextTick(() => this.emit('lookup', error, first, first && isIP(first), host));
-      if (error !== null) return this.#later(LOOPBACK_US, () => this.destroy(error));
+      if (error !== null) return this.#schedule(LOOPBACK_US, () => this.destroy(error));
       const targets = addresses
         .slice(0, options.autoSelectFamily === false ? 1 : undefined)
         .map((address) => ({ address, port }));
@@ -149,10 +150,10 @@ export class Socket extends Duplex {
       );
     }
     // Node tries both addresses of `localhost`.
-    const own = ['127.0.0.1', '::1', ...(isClient ? [network.address] : [])];
-    const served =
-      host === 'localhost' && !options.family && own.find((address) => network.isListening({ address, port }));
-    const addresses = served ? [served] : network.lookup(host, options.family);
+    const localAddresses = ['127.0.0.1', '::1', ...(isClient ? [network.address] : [])];
+    const listeningAddress =
+      host === 'localhost' && !options.family && localAddresses.find((address) => network.isListening({ address, port }));
+    const addresses = listeningAddress ? [listeningAddress] : network.lookup(host, options.family);
     proceed(addresses.length === 0 ? lookupError(host) : null, addresses);
   }
 
@@ -172,16 +173,16 @@ export class Socket extends Duplex {
     try {
       this.#listenTo(this.#context.network.connect(target, options.localPort), next);
       if (others.length > 0)
-        this.#later(1_000 * (options.autoSelectFamilyAttemptTimeout ?? ATTEMPT_MS), () =>
+        this.#schedule(1_000 * (options.autoSelectFamilyAttemptTimeout ?? ATTEMPT_MS), () =>
           next(systemError('connect', 'ETIMEDOUT', target)),
         );
     } catch (error) {
-      this.#later(LOOPBACK_US, () => next(error as Error));
+      this.#schedule(LOOPBACK_US, () => next(error as Error));
     }
   }
 
-  #later(afterUs: number, act: () => void): void {
-    this.#cancelAttempt = this.#context.host.setTimer(afterUs, () => this.#wake(act));
+  #schedule(afterUs: number, act: () => void): void {
+    this.#cancelAttempt = this.#context.host.setTimer(afterUs, () => this.#dispatch(act));
   }
 
   /** Uses a connection that is open, such as one that a server has accepted. */
@@ -199,7 +200,7 @@ export class Socket extends Duplex {
   }
 
   #open(): void {
-    this.#wake = wakeOf(this.#context);
+    this.#dispatch = createDispatcher(this.#context);
     this.#context.handles.add(this.#handle);
     this.#touch();
   }
@@ -209,7 +210,7 @@ export class Socket extends Duplex {
     this.#applyKeepAlive();
     connection.events = {
       onOpen: () =>
-        this.#wake(() => {
+        this.#dispatch(() => {
           this.#cancelAttempt?.();
           this.connecting = false;
           this.#touch();
@@ -218,19 +219,19 @@ export class Socket extends Duplex {
           this.emit('ready');
         }),
       onData: (bytes) =>
-        this.#wake(() => {
+        this.#dispatch(() => {
           this.#touch();
           return this.receive(bytes);
         }),
       onEnd: () => {
         this.#hasReceivedEnd = true;
-        this.#wake(() => this.receiveEnd());
+        this.#dispatch(() => this.receiveEnd());
       },
-      onError: (error) => this.#wake(() => (this.connecting ? onRefused(error) : void this.destroy(error))),
+      onError: (error) => this.#dispatch(() => (this.connecting ? onRefused(error) : void this.destroy(error))),
     };
   }
 
-  // ── What TLS changes ────────────────────────────────────────────────────────────────────────────────────────────
+  // ── Hooks for the TLS subclass ──────────────────────────────────────────────────────────────────────────────────
 
   protected receive(bytes: Buffer): boolean {
     this.#report('receive', { data: bytes, offset: this.bytesRead });
@@ -240,7 +241,7 @@ export class Socket extends Duplex {
 
   protected receiveEnd(): void {
     this.push(null);
-    // As in `net.Socket`: a socket that nobody reads closes, too.
+    // As in `net.Socket`, trigger a read so that the socket closes even if nothing consumes it.
     this.read(0);
   }
 
@@ -250,9 +251,9 @@ export class Socket extends Duplex {
   }
 
   protected release(): void {
-    const held = this.#held;
-    this.#held = null;
-    held?.();
+    const deferredWrite = this.#deferredWrite;
+    this.#deferredWrite = null;
+    deferredWrite?.();
   }
 
   /** Sends protocol bytes, such as a handshake, that are not the program's data. */
@@ -292,34 +293,34 @@ export class Socket extends Duplex {
       return super.write(chunk, ...(rest as []));
     }
     const error = nodeError('EPIPE', 'This socket has been ended by the other party');
-    process.nextTick(() => callbackIn<Done>(rest)?.(error));
+    process.nextTick(() => findCallback<Done>(rest)?.(error));
     this.destroy(error);
     return false;
   }
 
   override _write(chunk: Buffer, encoding: BufferEncoding, done: Done): void {
     if (!this.#context.handles.has(this.#handle)) return done(nodeError('ERR_SOCKET_CLOSED', 'Socket is closed'));
-    if (this.#writing === null) this.#report('send', { data: chunk, offset: this.#sentBytes });
-    this.#writing = done;
+    if (this.#writeCallback === null) this.#report('send', { data: chunk, offset: this.#sentBytes });
+    this.#writeCallback = done;
     if (!this.isReady()) {
-      this.#held = () => this._write(chunk, encoding, done);
+      this.#deferredWrite = () => this._write(chunk, encoding, done);
       return;
     }
     this.#touch();
-    let isLate = false;
+    let isAsync = false;
     const finish = (): void => {
-      this.#writing = null;
+      this.#writeCallback = null;
       this.#sentBytes += chunk.length;
       this.#touch();
       done();
     };
-    this.#connection?.write(chunk, () => (isLate ? this.#wake(finish) : finish()));
-    isLate = true;
+    this.#connection?.write(chunk, () => (isAsync ? this.#dispatch(finish) : finish()));
+    isAsync = true;
   }
 
   override _final(done: Done): void {
     if (!this.isReady() && this.#context.handles.has(this.#handle)) {
-      this.#held = () => this._final(done);
+      this.#deferredWrite = () => this._final(done);
       return;
     }
     this.#connection?.end();
@@ -328,43 +329,46 @@ export class Socket extends Duplex {
 
   override _destroy(error: Error | null, done: Done): void {
     const { host, handles } = this.#context;
-    const early = [
+    const closedBeforeConnect = [
       'ERR_SOCKET_CLOSED_BEFORE_CONNECTION',
       'Socket closed before the connection was established',
     ] as const;
     if (this.#isReported || error) this.#report('close', error ? { error: Object(error).code ?? error.name } : {});
-    const [writing, wasConnecting] = [this.#writing, this.connecting];
+    const [writing, wasConnecting] = [this.#writeCallback, this.connecting];
     this.connecting = false;
-    this.#writing = null;
-    this.#held = null;
+    this.#writeCallback = null;
+    this.#deferredWrite = null;
     this.#cancelIdle?.();
     this.#cancelIdle = null;
     this.#cancelAttempt?.();
     this.#connection?.close();
     done(error);
-    writing?.(wasConnecting ? nodeError(...early) : (error ?? systemError('write', 'ECANCELED')));
+    writing?.(wasConnecting ? nodeError(...closedBeforeConnect) : (error ?? systemError('write', 'ECANCELED')));
     // Node closes the handle in a later phase of its loop, so promises settle between `error` and `close`.
     host.setTimer(0, () =>
-      this.#wake(() => {
+      this.#dispatch(() => {
         if (this.destroyed) handles.delete(this.#handle);
         this.emit('close', error !== null && error !== undefined);
       }),
     );
   }
 
-  /** Reports socket actions to the tracer, unless Node's HTTP uses the socket: those messages are reported whole. */
+  /**
+   * Reports socket actions to the tracer. Sockets used by Node's HTTP are skipped, because HTTP messages are reported
+   * separately.
+   */
   #report(
     action: 'send' | 'receive' | 'close',
     details: { readonly data?: Buffer; readonly offset?: number; readonly error?: string },
   ): void {
     if (this.#connection === null || Reflect.get(this, 'parser') || Reflect.get(this, '_httpMessage')) return;
-    const did = this.#context.host.here();
-    if (did === null) return;
+    const reportAction = this.#context.host.here();
+    if (reportAction === null) return;
     this.#isReported = true;
     const { peer, local, remote } = this.#connection;
     const ends = [`${this.#context.host.member}:${local.port}`, `${peer}:${remote.port}`];
     const route = (action === 'receive' ? ends.reverse() : ends).join(' ');
-    did({ type: 'socket', action, peer: `member ${peer}`, route, ...details });
+    reportAction({ type: 'socket', action, peer: `member ${peer}`, route, ...details });
   }
 
   destroySoon(): void {
@@ -399,19 +403,19 @@ export class Socket extends Duplex {
 
   /** Restarts the idle timer. */
   #touch(): void {
-    this.#activeUs = this.#context.host.nowUs();
-    if (this.#cancelIdle === null && this.timeout && !this.destroyed) this.#waitForSilence();
+    this.#lastActivityUs = this.#context.host.nowUs();
+    if (this.#cancelIdle === null && this.timeout && !this.destroyed) this.#startIdleTimer();
   }
 
-  #waitForSilence(): void {
+  #startIdleTimer(): void {
     const { host } = this.#context;
-    const leftUs = (): number => this.#activeUs + 1_000 * Math.ceil(this.timeout ?? 0) - host.nowUs();
+    const leftUs = (): number => this.#lastActivityUs + 1_000 * Math.ceil(this.timeout ?? 0) - host.nowUs();
     this.#cancelIdle = host.setTimer(
       leftUs(),
       () => {
         this.#cancelIdle = null;
-        if (leftUs() > 0) this.#waitForSilence();
-        else this.#wake(() => this.emit('timeout'));
+        if (leftUs() > 0) this.#startIdleTimer();
+        else this.#dispatch(() => this.emit('timeout'));
       },
       () => false,
     );
@@ -444,40 +448,40 @@ export class Socket extends Duplex {
     return this;
   }
 
-  // ── What the program can read ───────────────────────────────────────────────────────────────────────────────────
+  // ── Properties ──────────────────────────────────────────────────────────────────────────────────────────────────
 
-  #end(side: 'local' | 'remote'): Partial<ReturnType<typeof described>> {
+  #getAddress(side: 'local' | 'remote'): Partial<ReturnType<typeof toAddressInfo>> {
     const end = this.#connection?.[side];
     const isKnown = side === 'local' ? !this.destroyed : this.#connection?.isOpen === true;
-    return end === undefined || end.port === NO_PORT || !isKnown ? {} : described(end);
+    return end === undefined || end.port === NO_PORT || !isKnown ? {} : toAddressInfo(end);
   }
 
   address(): object {
-    return this.#end('local');
+    return this.#getAddress('local');
   }
 
   get localAddress(): string | undefined {
-    return this.#end('local').address;
+    return this.#getAddress('local').address;
   }
 
   get localPort(): number | undefined {
-    return this.#end('local').port;
+    return this.#getAddress('local').port;
   }
 
   get localFamily(): string | undefined {
-    return this.#end('local').family;
+    return this.#getAddress('local').family;
   }
 
   get remoteAddress(): string | undefined {
-    return this.#end('remote').address;
+    return this.#getAddress('remote').address;
   }
 
   get remotePort(): number | undefined {
-    return this.#end('remote').port;
+    return this.#getAddress('remote').port;
   }
 
   get remoteFamily(): string | undefined {
-    return this.#end('remote').family;
+    return this.#getAddress('remote').family;
   }
 
   get bytesWritten(): number {
@@ -499,10 +503,10 @@ export class Socket extends Duplex {
   }
 }
 
-/** Does what `net.connect` does with a new socket. */
-export function connected<Kind extends Socket>(socket: Kind, args: readonly unknown[]): Kind {
+/** Applies the timeout option to a new socket and connects it, as `net.connect` does. */
+export function connectSocket<Kind extends Socket>(socket: Kind, args: readonly unknown[]): Kind {
   if (socket.destroyed) return socket;
-  const { timeout } = targetIn(args);
+  const { timeout } = parseConnectArguments(args);
   if (timeout) socket.setTimeout(timeout);
   return socket.connect(...args);
 }

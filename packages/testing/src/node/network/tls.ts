@@ -7,12 +7,12 @@ import type { EventEmitter } from 'node:events';
 import * as net from 'node:net';
 import { nodeError } from '../errors.ts';
 import { NotSimulated } from '../not-simulated.ts';
-import { type Context, callbackIn, optionsIn } from './context.ts';
+import { type Context, findCallback, findOptions } from './context.ts';
 import { rejectOptions } from './error.ts';
-import { serverClassOf, standsFor } from './server.ts';
-import { type ConnectOptions, connected, Socket, targetIn } from './socket.ts';
+import { createServerClass, matchInstancesOf } from './server.ts';
+import { type ConnectOptions, connectSocket, Socket, parseConnectArguments } from './socket.ts';
 
-/** Real handshakes begin with the same byte, so servers that look at it choose correctly. */
+/** The prefix of a handshake line. Real handshakes begin with the same byte, so protocol sniffing works. */
 const HELLO = '\x16TLS ';
 
 const HANDSHAKE_MS = 120_000;
@@ -48,7 +48,7 @@ interface Hello {
   readonly alert?: string;
 }
 
-/** The default of the option of this name. Programs that pass it on ask for nothing of their own. */
+/** The default `checkServerIdentity`. Passing it explicitly is allowed, because it adds no custom check. */
 const checkServerIdentity = (): undefined => undefined;
 
 export class TLSSocket extends Socket {
@@ -59,9 +59,9 @@ export class TLSSocket extends Socket {
   servername: string | false | null = null;
   secureConnecting = true;
   readonly #options: TlsOptions;
-  #greeting = Buffer.alloc(0);
+  #handshakeBytes = Buffer.alloc(0);
 
-  /** `inner` is a socket whose connection this one takes over, or nothing. */
+  /** `inner` is an optional socket whose connection this one takes over. */
   constructor(context: Context, inner: unknown, options: TlsOptions = {}) {
     checkOptions(options);
     if (inner && !(inner instanceof Socket))
@@ -69,7 +69,7 @@ export class TLSSocket extends Socket {
     super(context, inner instanceof Socket ? { ...options, allowHalfOpen: inner.allowHalfOpen } : options);
     this.#options = options;
     if (!(inner instanceof Socket)) {
-      this.once('connect', () => this.#greet());
+      this.once('connect', () => this.#sendClientHello());
       return;
     }
     this.once('close', () => inner.destroy());
@@ -82,22 +82,22 @@ export class TLSSocket extends Socket {
     const { connection, unread } = inner.detach();
     if (connection === null || this.destroyed) return connection?.close();
     this.use(connection);
-    this.#greet();
-    // The program adds its listeners first.
+    this.#sendClientHello();
+    // Let the program add its listeners first.
     process.nextTick(() => {
       if (unread !== null) this.receive(unread);
       connection.resume();
     });
   }
 
-  #greet(): void {
+  #sendClientHello(): void {
     const { isServer, servername, cert, pfx, secureContext } = this.#options;
     if (isServer === true) return;
     const hasCertificate = Boolean(cert ?? pfx ?? secureContext?.cert ?? secureContext?.pfx);
-    this.#say({ servername, protocols: protocolsOf(this.#options), hasCertificate });
+    this.#sendHello({ servername, protocols: getAlpnProtocols(this.#options), hasCertificate });
   }
 
-  #say(hello: Hello): void {
+  #sendHello(hello: Hello): void {
     this.sendOwn(Buffer.from(`${HELLO}${JSON.stringify(hello)}\n`));
   }
 
@@ -107,37 +107,37 @@ export class TLSSocket extends Socket {
 
   protected override receive(bytes: Buffer): boolean {
     if (!this.secureConnecting) return super.receive(bytes);
-    this.#greeting = Buffer.concat([this.#greeting, bytes]);
-    const start = this.#greeting.toString('latin1', 0, HELLO.length);
+    this.#handshakeBytes = Buffer.concat([this.#handshakeBytes, bytes]);
+    const start = this.#handshakeBytes.toString('latin1', 0, HELLO.length);
     if (!HELLO.startsWith(start)) {
       const isHttp = /^(?:GET|POST|HEAD|PUT) /.test(start);
       return this.#fail(isHttp ? 'HTTP_REQUEST' : 'WRONG_VERSION_NUMBER', 'the peer does not speak TLS');
     }
-    const end = this.#greeting.indexOf('\n');
+    const end = this.#handshakeBytes.indexOf('\n');
     if (end < 0) return true;
-    const hello: Hello = JSON.parse(this.#greeting.toString('utf8', HELLO.length, end));
-    if (!(this.#options.isServer === true ? this.#answer(hello) : this.#onAnswer(hello))) return false;
+    const hello: Hello = JSON.parse(this.#handshakeBytes.toString('utf8', HELLO.length, end));
+    if (!(this.#options.isServer === true ? this.#onClientHello(hello) : this.#onServerHello(hello))) return false;
     this.secureConnecting = false;
     this.emit('secure');
     if (this.#options.isServer !== true) this.emit('secureConnect');
     this.release();
-    const rest = this.#greeting.subarray(end + 1);
+    const rest = this.#handshakeBytes.subarray(end + 1);
     return rest.length === 0 || super.receive(rest);
   }
 
-  #answer({ servername, protocols, hasCertificate = false }: Hello): boolean {
+  #onClientHello({ servername, protocols, hasCertificate = false }: Hello): boolean {
     const { requestCert = false, rejectUnauthorized = true } = this.#options;
-    const own = protocolsOf(this.#options);
-    const chosen = own.find((protocol) => protocols.includes(protocol));
-    const refuse = (alert: string, code: string, why: string): boolean => {
-      this.#say({ protocols: [], alert });
+    const supported = getAlpnProtocols(this.#options);
+    const chosen = supported.find((protocol) => protocols.includes(protocol));
+    const reject = (alert: string, code: string, why: string): boolean => {
+      this.#sendHello({ protocols: [], alert });
       return this.#fail(code, why);
     };
-    if (chosen === undefined && own.length > 0 && protocols.length > 0) {
-      return refuse('TLSV1_ALERT_NO_APPLICATION_PROTOCOL', 'NO_APPLICATION_PROTOCOL', 'no common ALPN protocol');
+    if (chosen === undefined && supported.length > 0 && protocols.length > 0) {
+      return reject('TLSV1_ALERT_NO_APPLICATION_PROTOCOL', 'NO_APPLICATION_PROTOCOL', 'no common ALPN protocol');
     }
     if (requestCert && rejectUnauthorized && !hasCertificate) {
-      return refuse(
+      return reject(
         'TLSV13_ALERT_CERTIFICATE_REQUIRED',
         'PEER_DID_NOT_RETURN_A_CERTIFICATE',
         'the client has no certificate',
@@ -146,11 +146,11 @@ export class TLSSocket extends Socket {
     this.authorized = requestCert && hasCertificate;
     this.alpnProtocol = chosen ?? false;
     this.servername = servername || false;
-    this.#say({ protocols: chosen === undefined ? [] : [chosen] });
+    this.#sendHello({ protocols: chosen === undefined ? [] : [chosen] });
     return true;
   }
 
-  #onAnswer({ protocols, alert }: Hello): boolean {
+  #onServerHello({ protocols, alert }: Hello): boolean {
     if (alert !== undefined) return this.#fail(alert, 'the server rejected it');
     this.authorized = true;
     this.alpnProtocol = protocols[0] ?? false;
@@ -186,9 +186,9 @@ export class TLSSocket extends Socket {
   disableRenegotiation(): void {}
 }
 
-const OF_CERTIFICATES = ['getCertificate', 'getPeerCertificate', 'getPeerX509Certificate', 'getX509Certificate'];
-const OF_KEYS = ['exportKeyingMaterial', 'getFinished', 'getPeerFinished', 'getEphemeralKeyInfo', 'renegotiate'];
-for (const name of [...OF_CERTIFICATES, ...OF_KEYS]) {
+const CERTIFICATE_METHODS = ['getCertificate', 'getPeerCertificate', 'getPeerX509Certificate', 'getX509Certificate'];
+const KEY_METHODS = ['exportKeyingMaterial', 'getFinished', 'getPeerFinished', 'getEphemeralKeyInfo', 'renegotiate'];
+for (const name of [...CERTIFICATE_METHODS, ...KEY_METHODS]) {
   const value = (): never => {
     throw new NotSimulated(`TLSSocket.${name}`, NO_CERTIFICATES);
   };
@@ -200,25 +200,25 @@ function checkOptions(options: TlsOptions): void {
   rejectOptions('TLS', isDefault ? { ...options, checkServerIdentity: null } : options, UNSUPPORTED);
 }
 
-function protocolsOf({ ALPNProtocols = [] }: TlsOptions): string[] {
+function getAlpnProtocols({ ALPNProtocols = [] }: TlsOptions): string[] {
   if (Array.isArray(ALPNProtocols)) return ALPNProtocols.map(String);
   throw new NotSimulated('The option `ALPNProtocols` as bytes', 'simulated TLS takes a list of names');
 }
 
-/** Does what `tls.connect` does. */
+/** Implements `tls.connect`. */
 export function connectSecurely(context: Context, ...args: readonly unknown[]): TLSSocket {
-  const options = { ...targetIn<TlsOptions>(args), ...optionsIn<TlsOptions>(args), isServer: false };
+  const options = { ...parseConnectArguments<TlsOptions>(args), ...findOptions<TlsOptions>(args), isServer: false };
   const socket = new TLSSocket(context, options.socket, options);
-  const onSecure = callbackIn(args);
+  const onSecure = findCallback(args);
   if (onSecure !== undefined) socket.once('secureConnect', onSecure);
-  return options.socket ? socket : connected(socket, [options]);
+  return options.socket ? socket : connectSocket(socket, [options]);
 }
 
 /**
  * Makes a server perform the handshake on each connection and then emit `secureConnection`. Removes and returns the
  * existing `connection` listeners, which must not see raw sockets.
  */
-export function secure(server: EventEmitter, context: Context, options: TlsOptions): ((socket: Socket) => void)[] {
+export function enableTls(server: EventEmitter, context: Context, options: TlsOptions): ((socket: Socket) => void)[] {
   checkOptions(options);
   const before = server.listeners('connection') as ((socket: Socket) => void)[];
   server.removeAllListeners('connection').on('connection', (raw: Socket) => {
@@ -233,22 +233,22 @@ export function secure(server: EventEmitter, context: Context, options: TlsOptio
 }
 
 /** Returns the simulated `node:tls`. */
-export function tlsOf(context: Context): Record<string, unknown> {
-  const Own = class extends TLSSocket {
+export function createTlsModule(context: Context): Record<string, unknown> {
+  const BoundTlsSocket = class extends TLSSocket {
     constructor(inner?: unknown, options?: TlsOptions) {
       super(context, inner, options);
     }
   };
-  const Server = serverClassOf(net.Server, context, (server, args) => {
-    const options = optionsIn<TlsOptions>(args);
+  const Server = createServerClass(net.Server, context, (server, args) => {
+    const options = findOptions<TlsOptions>(args);
     Reflect.apply(net.Server, server, [options]);
-    secure(server, context, options);
-    const onSecure = callbackIn(args);
+    enableTls(server, context, options);
+    const onSecure = findCallback(args);
     if (onSecure !== undefined) server.on('secureConnection', onSecure);
   });
   return {
     Server,
-    TLSSocket: standsFor(Object.defineProperty(Own, 'name', { value: 'TLSSocket' }), TLSSocket),
+    TLSSocket: matchInstancesOf(Object.defineProperty(BoundTlsSocket, 'name', { value: 'TLSSocket' }), TLSSocket),
     checkServerIdentity,
     connect: (...args: readonly unknown[]) => connectSecurely(context, ...args),
     createSecureContext: ({ cert, pfx }: TlsOptions = {}) => ({ cert, pfx, context: {} }),

@@ -4,7 +4,7 @@ import * as http from 'node:http';
 import type { Duplex } from 'node:stream';
 import type { Context } from './context.ts';
 import { rejectOptions } from './error.ts';
-import { agentClassOf } from './http.ts';
+import { createAgentClass } from './http.ts';
 
 const STATES = { CONNECTING: 0, OPEN: 1, CLOSING: 2, CLOSED: 3 };
 const OPCODES = { more: 0, text: 1, binary: 2, close: 8, ping: 9, pong: 10 };
@@ -24,12 +24,12 @@ class Client extends EventTarget {
   readonly #request: http.ClientRequest;
   #socket: Duplex | null = null;
   #unread: Buffer = Buffer.alloc(0);
-  /** The frames of the message that is arriving. */
-  #parts: Buffer[] = [];
+  /** The fragments of the message that is being received. */
+  #fragments: Buffer[] = [];
   #isText = false;
-  /** What the server's closing frame said. */
+  /** The contents of the server's close frame. */
   #closing: { readonly code: number; readonly reason: string } | null = null;
-  /** A `Blob` is read later, and what is sent after it has to wait. */
+  /** Serializes sends, because a `Blob` is read asynchronously and later messages must not overtake it. */
   #sending: Promise<void> = Promise.resolve();
 
   constructor(context: Context, address: string | URL, init: Init = []) {
@@ -42,22 +42,22 @@ class Client extends EventTarget {
       throw new DOMException('expected a ws: or wss: url', 'SyntaxError');
     this.url = url.href;
     this.#context = context;
-    const key = this.#drawn(16).toString('base64');
+    const key = this.#randomBytes(16).toString('base64');
     const protocols = [options.protocols ?? []].flat().join(', ');
     const headers = {
       ...('headers' in options && options.headers),
       ...{ connection: 'upgrade', upgrade: 'websocket', 'sec-websocket-key': key, 'sec-websocket-version': '13' },
       ...(protocols !== '' && { 'sec-websocket-protocol': protocols }),
     };
-    const agent = new (agentClassOf(context, url.protocol === 'wss:' ? 'https' : 'http'))();
+    const agent = new (createAgentClass(context, url.protocol === 'wss:' ? 'https' : 'http'))();
     this.#request = http.get(url.href.replace('ws', 'http'), { headers, agent });
     this.#request.on('error', () => this.#onClosed()).on('response', () => this.#request.destroy(new Error('refused')));
-    this.#request.on('upgrade', ({ headers: answered }, socket, head) => {
+    this.#request.on('upgrade', ({ headers: responseHeaders }, socket, head) => {
       socket.on('error', () => {}).on('close', () => this.#onClosed());
       const accept = createHash('sha1').update(`${key}${ACCEPT_SUFFIX}`).digest('base64');
-      if (answered['sec-websocket-accept'] !== accept) return void socket.destroy();
+      if (responseHeaders['sec-websocket-accept'] !== accept) return void socket.destroy();
       this.#socket = socket;
-      this.protocol = answered['sec-websocket-protocol'] ?? '';
+      this.protocol = responseHeaders['sec-websocket-protocol'] ?? '';
       this.readyState = STATES.OPEN;
       socket.unshift(head);
       socket.on('data', (bytes: Buffer) => this.#onData(bytes));
@@ -93,12 +93,12 @@ class Client extends EventTarget {
     this.#sending = this.#sending.then(async () => {
       const payload = await content;
       const { length } = payload;
-      const [mark, bytes] = length < 126 ? [length, 0] : length < 65_536 ? [126, 2] : [127, 8];
+      const [lengthCode, bytes] = length < 126 ? [length, 0] : length < 65_536 ? [126, 2] : [127, 8];
       const size = Buffer.alloc(8);
       size.writeUIntBE(length, 2, 6);
-      // A mask of zeros leaves the payload readable in reports. Masks only protect proxies.
+      // An all-zero mask keeps the payload readable in reports. Masking only exists to protect proxies.
       this.#socket?.write(
-        Buffer.concat([Buffer.from([128 | opcode, 128 | mark]), size.subarray(8 - bytes), Buffer.alloc(4), payload]),
+        Buffer.concat([Buffer.from([128 | opcode, 128 | lengthCode]), size.subarray(8 - bytes), Buffer.alloc(4), payload]),
       );
     });
   }
@@ -107,10 +107,10 @@ class Client extends EventTarget {
     this.#unread = Buffer.concat([this.#unread, bytes]);
     while (this.#unread.length >= 2 && this.#closing === null) {
       const unread = this.#unread;
-      const [first = 0, mark = 0] = unread;
-      const start = mark < 126 ? 2 : mark === 126 ? 4 : 10;
+      const [first = 0, lengthCode = 0] = unread;
+      const start = lengthCode < 126 ? 2 : lengthCode === 126 ? 4 : 10;
       if (unread.length < start) return;
-      const end = start + (mark < 126 ? mark : mark === 126 ? unread.readUInt16BE(2) : unread.readUIntBE(4, 6));
+      const end = start + (lengthCode < 126 ? lengthCode : lengthCode === 126 ? unread.readUInt16BE(2) : unread.readUIntBE(4, 6));
       if (unread.length < end) return;
       this.#unread = unread.subarray(end);
       this.#onFrame(first & 15, first >= 128, unread.subarray(start, end));
@@ -130,11 +130,11 @@ class Client extends EventTarget {
       return;
     }
     if (opcode !== OPCODES.more) this.#isText = opcode === OPCODES.text;
-    this.#parts.push(payload);
+    this.#fragments.push(payload);
     if (!isLast) return;
-    const whole = new Uint8Array(Buffer.concat(this.#parts.splice(0)));
-    const binary = (): unknown => (this.binaryType === 'blob' ? new Blob([whole]) : whole.buffer);
-    const data = this.#isText ? Buffer.from(whole).toString() : binary();
+    const message = new Uint8Array(Buffer.concat(this.#fragments.splice(0)));
+    const binary = (): unknown => (this.binaryType === 'blob' ? new Blob([message]) : message.buffer);
+    const data = this.#isText ? Buffer.from(message).toString() : binary();
     if (this.readyState === STATES.OPEN)
       this.#fire(new MessageEvent('message', { data, origin: new URL(this.url).origin }));
   }
@@ -153,14 +153,14 @@ class Client extends EventTarget {
     this.dispatchEvent(event);
   }
 
-  #drawn(length: number): Buffer {
+  #randomBytes(length: number): Buffer {
     return Buffer.from(Array.from({ length }, () => this.#context.host.draw(256)));
   }
 }
 
 Object.assign(Client.prototype, STATES, { onopen: null, onmessage: null, onerror: null, onclose: null });
 
-export function webSocketOf(context: Context): unknown {
+export function createWebSocketClass(context: Context): unknown {
   class WebSocket extends Client {
     constructor(url: string | URL, init?: Init) {
       super(context, url, init);

@@ -2,7 +2,7 @@
 import { EventEmitter } from 'node:events';
 import type { Server } from 'node:net';
 import { NO_PORT } from '../network/host-names.ts';
-import { ChildProcess, envOf, type ForkOptions } from './fork.ts';
+import { ChildProcess, createChildEnv, type ForkOptions } from './fork.ts';
 import type { RunningProcess } from './machine.ts';
 
 const POLICIES = { SCHED_NONE: 1, SCHED_RR: 2, schedulingPolicy: 2 };
@@ -12,7 +12,7 @@ interface Settings extends ForkOptions {
   readonly args: readonly string[];
 }
 
-/** `process` in a worker, and the child's object in the primary. */
+/** The IPC endpoint: `process` in a worker, and the `ChildProcess` in the primary. */
 type Channel = EventEmitter & Pick<ChildProcess, 'connected' | 'send' | 'disconnect'>;
 
 /** A worker, as the primary or the worker itself sees it. */
@@ -21,15 +21,15 @@ class Worker extends EventEmitter {
   readonly process: Channel;
   state = 'none';
   exitedAfterDisconnect: boolean | undefined;
-  readonly #leave: () => void;
+  readonly #requestDisconnect: () => void;
   readonly kill: (signal?: string) => void;
   readonly destroy: (signal?: string) => void;
 
-  constructor(id: number, channel: Channel, leave: () => void, kill: (signal?: string) => void) {
+  constructor(id: number, channel: Channel, requestDisconnect: () => void, kill: (signal?: string) => void) {
     super();
     this.id = id;
     this.process = channel;
-    this.#leave = leave;
+    this.#requestDisconnect = requestDisconnect;
     this.kill = kill;
     this.destroy = kill;
     for (const event of ['message', 'error']) channel.on(event, (...args) => this.emit(event, ...args));
@@ -39,10 +39,10 @@ class Worker extends EventEmitter {
     return this.process.send(...args);
   }
 
-  /** Lets the worker close its servers, wait for their connections, and then close its channel. */
+  /** Asks the worker to close its servers, wait for their connections to end, and then close its IPC channel. */
   disconnect(): this {
     this.exitedAfterDisconnect = true;
-    this.#leave();
+    this.#requestDisconnect();
     return this;
   }
 
@@ -83,26 +83,26 @@ class Primary extends EventEmitter {
     const running = this.#running;
     const { exec, args, ...options } = this.settings as Settings;
     const id = ++this.#lastId;
-    const tell = (event: string, ...rest: readonly unknown[]): void => {
+    const emitOnBoth = (event: string, ...rest: readonly unknown[]): void => {
       worker.emit(event, ...rest);
       this.emit(event, worker, ...rest);
     };
-    let leave = (): void => {};
-    const child = new ChildProcess(running, exec, args, { ...options, env: { ...envOf(running), ...env } }, (inner) => {
-      const own = becomeWorker(inner, id, (report) => running.later(() => report(worker, tell)));
-      leave = () => inner.later(() => own.disconnect());
+    let requestDisconnect = (): void => {};
+    const child = new ChildProcess(running, exec, args, { ...options, env: { ...createChildEnv(running), ...env } }, (inner) => {
+      const self = becomeWorker(inner, id, (report) => running.later(() => report(worker, emitOnBoth)));
+      requestDisconnect = () => inner.later(() => self.disconnect());
     });
-    const worker: Worker = new Worker(id, child, leave, (signal) => child.kill(signal));
+    const worker: Worker = new Worker(id, child, requestDisconnect, (signal) => child.kill(signal));
     worker.on('message', (...message) => this.emit('message', worker, ...message));
     child.once('disconnect', () => {
       worker.exitedAfterDisconnect ??= false;
       worker.state = 'disconnected';
-      tell('disconnect');
+      emitOnBoth('disconnect');
     });
     child.once('exit', (code, signal) => {
       worker.state = 'dead';
       delete this.workers[id];
-      tell('exit', code, signal);
+      emitOnBoth('exit', code, signal);
     });
     this.workers[id] = worker;
     process.nextTick(() => this.emit('fork', worker));
@@ -111,54 +111,54 @@ class Primary extends EventEmitter {
 
   readonly disconnect = (onDone?: () => void): void => {
     const workers = Object.values(this.workers);
-    const gone = workers.map((worker) => new Promise((done) => worker.process.once('exit', done)));
+    const exits = workers.map((worker) => new Promise((done) => worker.process.once('exit', done)));
     for (const worker of workers) if (worker.isConnected()) worker.disconnect();
-    void Promise.all(gone).then(() => onDone?.());
+    void Promise.all(exits).then(() => onDone?.());
   };
 }
 
 /** A callback that a worker sends to its primary, which runs it with the primary's `Worker` object. */
-type Report = (worker: Worker, tell: (event: string, ...rest: readonly unknown[]) => void) => void;
+type Report = (worker: Worker, emitOnBoth: (event: string, ...rest: readonly unknown[]) => void) => void;
 
-/** Makes a new process a worker. Returns what it finds in `cluster.worker`. */
+/** Turns a new process into a worker, and returns its `cluster.worker`. */
 function becomeWorker(running: RunningProcess, id: number, report: (act: Report) => void): Worker {
   const channel = running.process as unknown as Channel;
   const servers = new Set<Server>();
-  const leave = (): void => {
+  const requestDisconnect = (): void => {
     report((worker) => (worker.exitedAfterDisconnect = true));
     const open = [...servers].filter(({ listening }) => listening);
     const closed = open.map((server) => new Promise((done) => server.close(done)));
     void Promise.all(closed).then(() => channel.connected && channel.disconnect());
   };
-  const own: Worker = new Worker(id, channel, leave, () => {
-    own.exitedAfterDisconnect = true;
+  const self: Worker = new Worker(id, channel, requestDisconnect, () => {
+    self.exitedAfterDisconnect = true;
     report((worker) => (worker.exitedAfterDisconnect = true));
     running.later(() => running.exit(0));
   });
-  own.state = 'online';
+  self.state = 'online';
   channel.once('disconnect', () => {
-    own.emit('disconnect');
-    // As in Node, a worker does not outlive a channel that it did not mean to close.
-    if (own.exitedAfterDisconnect !== true) running.exit(0);
+    self.emit('disconnect');
+    // As in Node, a worker exits if its channel closes unexpectedly.
+    if (self.exitedAfterDisconnect !== true) running.exit(0);
   });
-  running.roles.cluster = { worker: own };
+  running.roles.cluster = { worker: self };
   running.context.onListening = (server, { address, port }) => {
     servers.add(server);
     const addressType = port === NO_PORT ? -1 : 4;
-    report((worker, tell) => {
+    report((worker, emitOnBoth) => {
       worker.state = 'listening';
-      tell('listening', { addressType, address: address === '::' ? null : address, port, fd: undefined });
+      emitOnBoth('listening', { addressType, address: address === '::' ? null : address, port, fd: undefined });
     });
   };
-  report((worker, tell) => {
+  report((worker, emitOnBoth) => {
     worker.state = 'online';
-    tell('online');
+    emitOnBoth('online');
   });
-  return own;
+  return self;
 }
 
 /** Returns the simulated `node:cluster`. */
-export function clusterOf(running: RunningProcess): object {
+export function createClusterModule(running: RunningProcess): object {
   const { cluster: role } = running.roles;
   if (role === undefined) return Object.assign(new Primary(running), POLICIES, { Worker });
   return Object.assign(new EventEmitter(), role, { isPrimary: false, isMaster: false, isWorker: true, Worker });

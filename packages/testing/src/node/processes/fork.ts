@@ -4,12 +4,12 @@ import { constants } from 'node:os';
 import { posix } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { nodeError } from '../errors.ts';
-import { callbackIn, type Handle, optionsIn, wakeOf } from '../network/context.ts';
+import { findCallback, type Handle, findOptions, createDispatcher } from '../network/context.ts';
 import { rejectOptions } from '../network/error.ts';
 import { type Exports, NotSimulated, withStubs } from '../not-simulated.ts';
 import type { Code, Exit, RunningProcess } from './machine.ts';
 
-const STOPPING = ['SIGSTOP', 'SIGTSTP', 'SIGTTIN', 'SIGTTOU'];
+const STOP_SIGNALS = ['SIGSTOP', 'SIGTSTP', 'SIGTTIN', 'SIGTTOU'];
 const NO_PIPES = 'simulated processes have no pipes; they print where their parent does';
 
 const UNSUPPORTED = {
@@ -31,16 +31,16 @@ export interface ForkOptions {
   readonly timeout?: number;
 }
 
-type Sent = (error: Error | null) => void;
+type SendCallback = (error: Error | null) => void;
 
 /** Returns the code of the file that a program starts. */
-export function codeAt(running: RunningProcess, file: string | URL): Code {
+export function resolveCode(running: RunningProcess, file: string | URL): Code {
   const path = file instanceof URL ? fileURLToPath(file) : posix.resolve(running.process.cwd(), file);
   return running.machine.options.codeOf(path);
 }
 
 /** Returns the environment that a new process or thread gets. */
-export function envOf(parent: RunningProcess, given?: object): Record<string, string> {
+export function createChildEnv(parent: RunningProcess, given?: object): Record<string, string> {
   const entries = Object.entries<string | number | undefined>(given ?? Reflect.get(parent.process, 'env'));
   return Object.fromEntries(entries.flatMap(([name, value]) => (value === undefined ? [] : [[name, String(value)]])));
 }
@@ -49,43 +49,46 @@ export function rejectFlags(what: string, { execArgv = [] }: Pick<ForkOptions, '
   rejectOptions(what, { execArgv: execArgv[0] }, { execArgv: 'all simulated processes share one real Node' });
 }
 
-/** Gives one side of a channel its `send`, `disconnect` and `connected`. `face` is `process` or the child's object. */
-class Side {
-  other: Side = this;
+/**
+ * One end of an IPC channel. It adds `send`, `disconnect` and `connected` to `emitter`, which is `process` or a
+ * `ChildProcess`.
+ */
+class ChannelEnd {
+  other: ChannelEnd = this;
   readonly #running: RunningProcess;
-  readonly #face: EventEmitter & { connected: boolean };
-  readonly #wake: (event: () => void) => void;
-  /** As in Node, messages wait for the first listener. */
+  readonly #emitter: EventEmitter & { connected: boolean };
+  readonly #dispatch: (event: () => void) => void;
+  /** As in Node, messages are buffered until the first listener is added. */
   readonly #waiting: unknown[] = [];
   #isClosed = false;
 
-  constructor(running: RunningProcess, face: EventEmitter, isAdvanced: boolean) {
+  constructor(running: RunningProcess, emitter: EventEmitter, isAdvanced: boolean) {
     this.#running = running;
-    this.#wake = wakeOf(running.context);
+    this.#dispatch = createDispatcher(running.context);
     const send = (message: unknown, ...rest: readonly unknown[]): boolean => this.#send(message, rest, isAdvanced);
     const disconnect = (): void => {
-      if (this.#face.connected) this.close();
-      else face.emit('error', nodeError('ERR_IPC_DISCONNECTED', 'IPC channel is already disconnected'));
+      if (this.#emitter.connected) this.close();
+      else emitter.emit('error', nodeError('ERR_IPC_DISCONNECTED', 'IPC channel is already disconnected'));
     };
-    this.#face = Object.assign(face, { connected: true, send, disconnect });
-    face.on('newListener', (event) => event === 'message' && process.nextTick(() => this.#deliver()));
+    this.#emitter = Object.assign(emitter, { connected: true, send, disconnect });
+    emitter.on('newListener', (event) => event === 'message' && process.nextTick(() => this.#deliver()));
   }
 
   get isAwaited(): boolean {
-    return this.#face.connected && this.#face.listenerCount('message') + this.#face.listenerCount('disconnect') > 0;
+    return this.#emitter.connected && this.#emitter.listenerCount('message') + this.#emitter.listenerCount('disconnect') > 0;
   }
 
-  /** Closes both sides, after the messages that are on their way. */
+  /** Closes both ends, after the in-flight messages are delivered. */
   close(): void {
-    this.#face.connected = false;
+    this.#emitter.connected = false;
     for (const side of [this, this.other]) side.#running.later(() => side.#onClosed());
   }
 
   #onClosed(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    this.#face.connected = false;
-    this.#wake(() => this.#face.emit('disconnect'));
+    this.#emitter.connected = false;
+    this.#dispatch(() => this.#emitter.emit('disconnect'));
   }
 
   #send(message: unknown, rest: readonly unknown[], isAdvanced: boolean): boolean {
@@ -94,10 +97,10 @@ class Side {
     if (typeof rest[0] === 'object' && rest[0] !== null) {
       throw new NotSimulated('Sending a socket or server to another process', 'simulated sockets have no handles');
     }
-    const onSent = callbackIn<Sent>(rest);
-    if (!this.#face.connected) {
+    const onSent = findCallback<SendCallback>(rest);
+    if (!this.#emitter.connected) {
       const error = nodeError('ERR_IPC_CHANNEL_CLOSED', 'Channel closed');
-      process.nextTick(() => (onSent === undefined ? this.#face.emit('error', error) : onSent(error)));
+      process.nextTick(() => (onSent === undefined ? this.#emitter.emit('error', error) : onSent(error)));
       return false;
     }
     const copy: unknown = isAdvanced ? structuredClone(message) : JSON.parse(JSON.stringify(message));
@@ -112,8 +115,8 @@ class Side {
   }
 
   #deliver(): void {
-    while (this.#waiting.length > 0 && this.#face.listenerCount('message') > 0) {
-      this.#wake(() => this.#face.emit('message', this.#waiting.shift(), undefined));
+    while (this.#waiting.length > 0 && this.#emitter.listenerCount('message') > 0) {
+      this.#dispatch(() => this.#emitter.emit('message', this.#waiting.shift(), undefined));
     }
   }
 }
@@ -132,7 +135,7 @@ export class ChildProcess extends EventEmitter {
   readonly #child: RunningProcess;
   #isReferenced = true;
 
-  /** `prepare` gets the new process before its program runs. */
+  /** `prepare` is called with the new process before its program runs. */
   constructor(
     parent: RunningProcess,
     file: string | URL,
@@ -149,35 +152,35 @@ export class ChildProcess extends EventEmitter {
       { stdio: NO_PIPES },
     );
     rejectFlags('`fork`', options);
-    const wake = wakeOf(parent.context);
-    // A channel that is listened to keeps both of its processes alive.
-    const handle: Handle = { keepsAlive: () => this.#isReferenced || own.isAwaited, release: () => own.close() };
+    const dispatch = createDispatcher(parent.context);
+    // A channel with listeners keeps both processes alive.
+    const handle: Handle = { keepsAlive: () => this.#isReferenced || parentEnd.isAwaited, release: () => parentEnd.close() };
     const onExit = (exit: Exit): void => {
       parent.later(() => {
         parent.context.handles.delete(handle);
         [this.exitCode, this.signalCode] = exit;
-        wake(() => this.emit('exit', ...exit));
+        dispatch(() => this.emit('exit', ...exit));
       });
-      parent.later(() => wake(() => this.emit('close', ...exit)));
+      parent.later(() => dispatch(() => this.emit('close', ...exit)));
     };
     const isSilent = (streams[1] ?? streams[0]) === 'ignore';
-    const launch = { code: codeAt(parent, file), args: args.map(String), env: envOf(parent, options.env) };
+    const launch = { code: resolveCode(parent, file), args: args.map(String), env: createChildEnv(parent, options.env) };
     const child = parent.machine.launch({ ...launch, parent, isSilent, onExit });
     this.#child = child;
     this.pid = child.pid;
-    const own = new Side(parent, this, options.serialization === 'advanced');
-    own.other = new Side(child, child.process, options.serialization === 'advanced');
-    own.other.other = own;
+    const parentEnd = new ChannelEnd(parent, this, options.serialization === 'advanced');
+    parentEnd.other = new ChannelEnd(child, child.process, options.serialization === 'advanced');
+    parentEnd.other.other = parentEnd;
     parent.context.handles.add(handle);
-    child.context.handles.add({ keepsAlive: () => own.other.isAwaited, release: () => own.other.close() });
+    child.context.handles.add({ keepsAlive: () => parentEnd.other.isAwaited, release: () => parentEnd.other.close() });
     child.process.chdir(posix.resolve(parent.process.cwd(), options.cwd ?? ''));
     prepare?.(child);
     child.later(() => child.run());
     process.nextTick(() => this.emit('spawn'));
-    this.#limit(parent, options);
+    this.#applyTimeoutAndSignal(parent, options);
   }
 
-  #limit({ context }: RunningProcess, { signal, timeout = 0, killSignal }: ForkOptions): void {
+  #applyTimeoutAndSignal({ context }: RunningProcess, { signal, timeout = 0, killSignal }: ForkOptions): void {
     if (timeout > 0)
       this.once(
         'exit',
@@ -192,7 +195,7 @@ export class ChildProcess extends EventEmitter {
   }
 
   kill(signal: string | number = 'SIGTERM'): boolean {
-    const name = signalOf(signal);
+    const name = parseSignal(signal);
     if (this.#child.isOver) return false;
     if (name !== null) this.#child.signal(name);
     this.killed = true;
@@ -212,20 +215,20 @@ export class ChildProcess extends EventEmitter {
   }
 }
 
-/** Returns the simulated `node:child_process`. Only `fork` works, as nothing but Node programs can be simulated. */
-export function childProcessOf(parent: RunningProcess): Exports {
+/** Creates the simulated `node:child_process`. Only `fork` works, because only Node programs can be simulated. */
+export function createChildProcessModule(parent: RunningProcess): Exports {
   const fork = (file: string | URL, ...rest: readonly unknown[]): ChildProcess => {
     const args = Array.isArray(rest[0]) ? rest[0] : [];
-    return new ChildProcess(parent, file, args, optionsIn(rest.filter((each) => each !== args)));
+    return new ChildProcess(parent, file, args, findOptions(rest.filter((each) => each !== args)));
   };
   return withStubs('node:child_process', { fork });
 }
 
-/** Returns the name of a signal, or null for 0, which only asks whether a process exists. */
-export function signalOf(signal: string | number): string | null {
+/** Returns the name of a signal, or null for signal 0, which only tests whether a process exists. */
+export function parseSignal(signal: string | number): string | null {
   if (signal === 0) return null;
   const [name] = Object.entries(constants.signals).find((entry) => entry.includes(signal)) ?? [];
   if (name === undefined) throw nodeError('ERR_UNKNOWN_SIGNAL', `Unknown signal: ${signal}`, TypeError);
-  if (STOPPING.includes(name)) throw new NotSimulated(`The signal ${name}`, 'only the fault `pause` stops a member');
+  if (STOP_SIGNALS.includes(name)) throw new NotSimulated(`The signal ${name}`, 'only the fault `pause` stops a member');
   return name;
 }

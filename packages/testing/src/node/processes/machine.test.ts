@@ -4,39 +4,39 @@ import { describe, expect, it } from 'vitest';
 import { runProgram } from '../lines.test-support.ts';
 import type { ProgramOptions } from '../program.ts';
 
-/** Lets one fault happen, in the first half second. */
-function once(act: Fault): FaultSource {
+/** Injects a single fault within the first half second. */
+function singleFault(act: Fault): FaultSource {
   let rounds = 0;
   return { name: 'one fault', weight: 1, plan: () => (rounds++ > 0 ? [] : [{ afterUs: 1, act }]) };
 }
 
 describe('the peer of a member', () => {
-  const peers = (options: string, ofServer = ''): string => `
+  const createPeersProgram = (options: string, serverCode = ''): string => `
     import { connect, createServer } from 'node:net';
-    if (process.env.MEMBER === '1') { createServer((socket) => { socket.resume(); ${ofServer} }).listen(7); }
+    if (process.env.MEMBER === '1') { createServer((socket) => { socket.resume(); ${serverCode} }).listen(7); }
     else connect({ port: 7, host: 'member-1', ${options} }).resume().on('error', ({ code }) => console.log(code)).on('close', () => {
       console.log('closed');
       connect(7, 'member-1').on('error', ({ code }) => console.log(code));
     });`;
   const afterCrash = async (power: boolean, options = ''): Promise<readonly string[]> => {
-    const faults = [once({ type: 'crash', member: 1, power })];
-    return (await runProgram(peers(options), { members: 2, faults, faultPhaseUs: seconds(3) })).lines;
+    const faults = [singleFault({ type: 'crash', member: 1, power })];
+    return (await runProgram(createPeersProgram(options), { members: 2, faults, faultPhaseUs: seconds(3) })).lines;
   };
 
   it('sees a killed process close its connections and refuse new ones', async () => {
     expect(await afterCrash(false)).toEqual(['2: closed', '2: ECONNREFUSED']);
   });
 
-  it('sees the same of a process that exits', async () => {
-    const { lines } = await runProgram(peers('', 'process.exit(1);'), { members: 2, mayStop: true, faultPhaseUs: 10_000 });
+  it('sees an exiting process close its connections and refuse new ones', async () => {
+    const { lines } = await runProgram(createPeersProgram('', 'process.exit(1);'), { members: 2, mayStop: true, faultPhaseUs: 10_000 });
     expect(lines).toEqual(['2: closed', '2: ECONNREFUSED']);
   });
 
-  it('sees nothing of a lost machine', async () => {
+  it('sees nothing when the machine loses power', async () => {
     expect(await afterCrash(true)).toEqual([]);
   });
 
-  it('finds out about a lost machine by keep-alive', async () => {
+  it('detects a power loss through keep-alive', async () => {
     expect(await afterCrash(true, 'keepAlive: true, keepAliveInitialDelay: 1000')).toEqual([
       '2: ECONNRESET',
       '2: closed',
@@ -51,7 +51,7 @@ describe('in a rolling restart', () => {
     console.log('starts');
     process.on('exit', (code) => console.log('exits with', code));
     ${onSignal}`;
-  const restarted = async (onSignal: string) => {
+  const runRollingRestart = async (onSignal: string) => {
     const { lines, report } = await runProgram(service(onSignal), {
       members: 2,
       faults: [rollingRestart({ graceMs: 200 })],
@@ -63,24 +63,24 @@ describe('in a rolling restart', () => {
   };
 
   it('a program that closes its server loses no request, and ends by itself', async () => {
-    expect(await restarted(`process.on('SIGTERM', () => server.close());`)).toEqual({ exits: true, loses: false });
+    expect(await runRollingRestart(`process.on('SIGTERM', () => server.close());`)).toEqual({ exits: true, loses: false });
   });
 
   it('a program that exits immediately loses requests', async () => {
-    expect(await restarted(`process.on('SIGTERM', () => process.exit());`)).toEqual({ exits: true, loses: true });
+    expect(await runRollingRestart(`process.on('SIGTERM', () => process.exit());`)).toEqual({ exits: true, loses: true });
   });
 
   it('a program without a handler is ended by the signal', async () => {
-    expect(await restarted('')).toEqual({ exits: false, loses: true });
+    expect(await runRollingRestart('')).toEqual({ exits: false, loses: true });
   });
 
-  it('a program that a timer keeps alive is killed after its time', async () => {
+  it('a program that a timer keeps alive is killed after the grace period', async () => {
     const lingers = `setInterval(() => {}, 1000); process.on('SIGTERM', () => server.close());`;
-    expect(await restarted(lingers)).toEqual({ exits: false, loses: false });
+    expect(await runRollingRestart(lingers)).toEqual({ exits: false, loses: false });
   });
 });
 
-it('replaces a worker that exits within a request, in the same way for the same seed', async () => {
+it('replaces a worker that exits during a request, deterministically for a seed', async () => {
   const source = `
     import cluster from 'node:cluster';
     import { createServer } from 'node:http';
@@ -96,7 +96,7 @@ it('replaces a worker that exits within a request, in the same way for the same 
   expect(await run()).toEqual(first);
 });
 
-it('starts a program again that has failed, and not one that has finished', async () => {
+it('restarts a program that failed, but not one that exited with code 0', async () => {
   const { lines } = await runProgram(`console.log('starts'); process.exit(process.env.MEMBER - 1);`, {
     members: 2,
     mayStop: true,
@@ -111,7 +111,7 @@ it('stops a member whose program sends itself a signal that it does not handle',
   expect(report.violation).toMatchObject({ rule: 'No stop', sentence: expect.stringContaining('got SIGTERM') });
 });
 
-it('runs the own file again in the workers of a cluster, and reports a worker that crashes', async () => {
+it('runs the entry file in each cluster worker, and reports a worker that crashes', async () => {
   const { lines, report } = await runProgram(`
     import cluster from 'node:cluster';
     if (cluster.isPrimary) cluster.fork().on('exit', () => cluster.fork({ CRASHES: 1 }));
@@ -127,6 +127,6 @@ it.each([
   [`require('child_process').fork(__filename, { stdio: 'pipe' })`, /`stdio` of `fork`/],
   [`new (require('worker_threads').Worker)('1', { eval: true })`, /`eval` of `Worker`/],
   [`process.kill(process.pid, 'SIGSTOP')`, /SIGSTOP is not simulated/],
-])('rejects %s by name', async (source, sentence) => {
+])('rejects %s and names the unsupported feature', async (source, sentence) => {
   expect((await runProgram(source)).report.violation?.sentence).toMatch(sentence);
 });

@@ -1,6 +1,6 @@
 /**
- * The processes and threads of one member. They share its disk, clock and ports; each has its own modules, globals and
- * timers. They reach each other only through timers, so each event belongs to one of them.
+ * The processes and threads of one member. They share its disk, clock and ports, but each has its own modules, globals
+ * and timers. They communicate only through timers, so every event belongs to exactly one of them.
  */
 import type { EventEmitter } from 'node:events';
 import { constants } from 'node:os';
@@ -9,26 +9,26 @@ import { nodeError } from '../errors.ts';
 import type { Context, Handle } from '../network/context.ts';
 import type { Network } from '../network/network.ts';
 import { type Exports, NotSimulated } from '../not-simulated.ts';
-import type { Start } from '../process.ts';
+import type { StartOptions } from '../process.ts';
 import { Realm } from '../realm/realm.ts';
 import { type System, systemOf } from '../system.ts';
-import { clusterOf } from './cluster.ts';
-import { childProcessOf, signalOf } from './fork.ts';
-import { channelsOf, workerThreadsOf } from './threads.ts';
+import { createClusterModule } from './cluster.ts';
+import { createChildProcessModule, parseSignal } from './fork.ts';
+import { createChannelGlobals, createWorkerThreadsModule } from './threads.ts';
 
 /** The latency of a message or signal between two processes. */
 const IPC_LATENCY_US = 50;
 /** The downtime between a member's old process and its new one. */
-const GAP_US = 50_000;
+const RESTART_DELAY_US = 50_000;
 /** PIDs differ between members, because programs use them to tell each other apart. */
-const PIDS_APART = 100;
+const PID_STRIDE = 100;
 const RUNNING_MAX = 256;
 
-/** Signals that do nothing to a process that does not listen. Node keeps `SIGUSR1` for its debugger. */
-const HARMLESS = ['SIGCHLD', 'SIGCONT', 'SIGPIPE', 'SIGURG', 'SIGUSR1', 'SIGWINCH'];
+/** Signals that are ignored unless the process has a listener. Node reserves `SIGUSR1` for its debugger. */
+const IGNORED_SIGNALS = ['SIGCHLD', 'SIGCONT', 'SIGPIPE', 'SIGURG', 'SIGUSR1', 'SIGWINCH'];
 
 /** A file that a process can run. */
-export interface Code extends Pick<Start, 'file' | 'own'> {
+export interface Code extends Pick<StartOptions, 'file' | 'own'> {
   readonly run: (system: System, host: Host) => void | Promise<void>;
 }
 
@@ -38,18 +38,18 @@ export type Exit = readonly [code: number | null, signal: string | null];
 export interface Launch {
   readonly code: Code;
   readonly args: readonly string[];
-  readonly env: Start['env'];
+  readonly env: StartOptions['env'];
   /** Set for a thread: the process or thread that started it. */
   readonly owner?: RunningProcess;
   /** Set for a child process. */
   readonly parent?: RunningProcess;
   readonly isSilent?: boolean;
-  /** Called with uncaught errors. Without it they violate `No crash`. */
+  /** Called with uncaught errors. If it is not set, they violate the `No crash` invariant. */
   readonly onError?: (error: unknown) => void;
   readonly onExit: (exit: Exit) => void;
 }
 
-export interface MachineOptions extends Pick<Start, 'polder' | 'print'> {
+export interface MachineOptions extends Pick<StartOptions, 'polder' | 'print'> {
   readonly host: Host;
   readonly network: Network;
   readonly main: Pick<Launch, 'code' | 'args' | 'env'>;
@@ -64,9 +64,9 @@ export class Machine {
   readonly released: Handle[] = [];
   #current: RunningProcess | null = null;
   #main: RunningProcess;
-  #started = 0;
-  /** Set from SIGTERM until the new process starts. It cancels the SIGKILL. */
-  #leaving: (() => void) | null = null;
+  #launchCount = 0;
+  /** Cancels the pending SIGKILL. It is non-null from SIGTERM until the new process starts. */
+  #cancelKill: (() => void) | null = null;
 
   constructor(options: MachineOptions) {
     this.options = options;
@@ -85,7 +85,7 @@ export class Machine {
 
   /** Whether the member's program runs, and has not been asked to stop. */
   get isReady(): boolean {
-    return this.#leaving === null;
+    return this.#cancelKill === null;
   }
 
   /** Creates a process or thread. Its program runs when the caller calls `run`. */
@@ -96,11 +96,11 @@ export class Machine {
         'they share one real process',
       );
     }
-    const number = this.#started++;
+    const number = this.#launchCount++;
     const running = new RunningProcess(
       this,
       launch,
-      launch.owner?.pid ?? this.options.host.member + PIDS_APART * number,
+      launch.owner?.pid ?? this.options.host.member + PID_STRIDE * number,
       number,
     );
     this.running.add(running);
@@ -109,25 +109,25 @@ export class Machine {
 
   /** Sends SIGTERM, and SIGKILL after `graceMs`. When the process has ended, a new one starts. */
   terminate(graceMs: number): void {
-    if (this.#leaving !== null) return;
+    if (this.#cancelKill !== null) return;
     const main = this.#main;
-    this.#leaving = this.options.host.setTimer(1_000 * graceMs, () => main.signal('SIGKILL'));
+    this.#cancelKill = this.options.host.setTimer(1_000 * graceMs, () => main.signal('SIGKILL'));
     main.endsWhenIdle = true;
     main.signal('SIGTERM');
   }
 
-  /** Returns whether a program has handled an error that nobody caught. */
+  /** Dispatches an uncaught error to the current process. Returns whether it was handled. */
   onError(error: unknown, event: UncaughtEvent): boolean {
     return !(error instanceof NotSimulated) && (this.current?.onError(error, event) ?? false);
   }
 
-  /** Ends everything without telling the programs. Call it after the member's last event. */
+  /** Frees all resources without running any exit handlers. Call it after the member's last event. */
   end(): void {
     this.releaseAll();
     for (const handle of this.released.splice(0)) handle.free?.();
   }
 
-  /** Ends all processes, also in the middle of an event. */
+  /** Ends all processes. It may be called in the middle of an event. */
   releaseAll(): void {
     for (const running of [...this.running]) running.release();
   }
@@ -140,17 +140,17 @@ export class Machine {
     return main;
   }
 
-  /** As in a container, the other processes end with the first one. */
+  /** As in a container, all other processes end with the main one. */
   #onMainExit([code, signal]: Exit): void {
     const { host } = this.options;
     this.releaseAll();
-    if (this.#leaving === null) {
+    if (this.#cancelKill === null) {
       const reason = new Error(`The program ${signal === null ? `called process.exit(${code})` : `got ${signal}`}.`);
       return host.stop(Object.assign(reason, code === 0 && { name: 'Finished' }));
     }
-    this.#leaving();
-    host.setTimer(GAP_US, () => {
-      this.#leaving = null;
+    this.#cancelKill();
+    host.setTimer(RESTART_DELAY_US, () => {
+      this.#cancelKill = null;
       this.#startMain();
     });
   }
@@ -163,13 +163,13 @@ export class RunningProcess {
   readonly machine: Machine;
   readonly launch: Launch;
   readonly pid: number;
-  /** Counts the processes and threads of the member, from 0. */
+  /** The zero-based index among the member's processes and threads, in launch order. */
   readonly number: number;
   readonly context: { -readonly [Name in keyof Context]: Context[Name] };
   readonly system: System;
-  /** What `node:cluster` and `node:worker_threads` say in a worker. Its creator sets them before `run`. */
+  /** The worker-specific exports of `node:cluster` and `node:worker_threads`. The creator sets them before `run`. */
   readonly roles: { cluster?: Exports; thread?: Exports } = {};
-  /** Whether it exits when nothing is left to wait for. A member's first process does so only after SIGTERM. */
+  /** Whether the process exits when its event loop is empty. A member's main process does so only after SIGTERM. */
   endsWhenIdle = true;
   isOver = false;
   readonly #timers = new Map<() => void, () => boolean>();
@@ -185,18 +185,18 @@ export class RunningProcess {
     this.pid = pid;
     this.number = number;
     const handles = new Set<Handle>();
-    this.context = { host: this.#host(), network, handles, enter: () => this.#enter() };
-    const say = (line: string): void => void (this.isOver || isSilent || print(line));
-    const channels = channelsOf(this);
+    this.context = { host: this.#createHost(), network, handles, enter: () => this.#enter() };
+    const printLine = (line: string): void => void (this.isOver || isSilent || print(line));
+    const channels = createChannelGlobals(this);
     this.system = systemOf(
       this.context,
-      { file: code.file, ...(code.own && { own: code.own }), args, env, polder, print: say },
+      { file: code.file, ...(code.own && { own: code.own }), args, env, polder, print: printLine },
       {
         globals: channels,
         modules: {
-          child_process: () => childProcessOf(this),
-          cluster: () => clusterOf(this),
-          worker_threads: () => workerThreadsOf(this, channels),
+          child_process: () => createChildProcessModule(this),
+          cluster: () => createClusterModule(this),
+          worker_threads: () => createWorkerThreadsModule(this, channels),
         },
       },
     );
@@ -205,7 +205,7 @@ export class RunningProcess {
       ppid: launch.owner?.launch.parent?.pid ?? parent?.pid ?? 0,
       exit: (exitCode?: number | string): never => {
         this.exit(exitCode);
-        // The caller must not go on. If it catches this, nothing that it does has an effect.
+        // Abort the caller. If it catches this error, its further actions have no effect.
         throw new Error('The process has exited.');
       },
       kill: (target: number, signal?: string | number) => this.#kill(target, signal),
@@ -226,7 +226,7 @@ export class RunningProcess {
     this.context.host.setTimer(IPC_LATENCY_US, act);
   }
 
-  /** Does what `process.exit` does, except that it returns. */
+  /** Like `process.exit`, except that it returns. */
   exit(given?: number | string): void {
     if (this.isOver) return;
     const { process } = this;
@@ -241,7 +241,7 @@ export class RunningProcess {
   signal(name: string): void {
     this.later(() => {
       const isHandled = name !== 'SIGKILL' && this.process.emit(name, name, Reflect.get(constants.signals, name));
-      if (!isHandled && !HARMLESS.includes(name)) this.end([null, name]);
+      if (!isHandled && !IGNORED_SIGNALS.includes(name)) this.end([null, name]);
     });
   }
 
@@ -251,7 +251,7 @@ export class RunningProcess {
     try {
       if (process.emit(process.listenerCount(event) > 0 ? event : 'uncaughtException', error, event)) return true;
     } catch {
-      // A listener that exits throws, too. Each other exception leaves the first error unhandled.
+      // A listener that calls `process.exit` also throws. Any other exception leaves the original error unhandled.
       if (this.isOver) return true;
     }
     if (launch.onError === undefined) return false;
@@ -269,7 +269,7 @@ export class RunningProcess {
     this.launch.onExit(exit);
   }
 
-  /** Frees what the process has open, as the kernel does. */
+  /** Releases the process's timers and handles, as the kernel would. */
   release(): void {
     this.isOver = true;
     this.machine.running.delete(this);
@@ -281,7 +281,7 @@ export class RunningProcess {
     for (const handle of handles) handle.release();
     this.machine.released.push(...handles);
     handles.clear();
-    // Promises of the process may still settle, and open more.
+    // The process's pending promises may still settle and open new handles.
     handles.add = (handle) => {
       this.machine.released.push(handle);
       globalThis.process.nextTick(() => handle.release());
@@ -290,7 +290,7 @@ export class RunningProcess {
   }
 
   #kill(pid: number, signal: string | number = 'SIGTERM'): true {
-    const name = signalOf(signal);
+    const name = parseSignal(signal);
     if (pid <= 0) throw new NotSimulated('`process.kill` of a group', 'simulated processes have no groups');
     const target = [...this.machine.running].find((each) => each.pid === Number(pid));
     if (target === undefined) throw Object.assign(nodeError('ESRCH', 'kill ESRCH'), { errno: -3, syscall: 'kill' });
@@ -301,22 +301,22 @@ export class RunningProcess {
   #enter(): void {
     this.machine.current = this;
     if (!this.endsWhenIdle || this.isOver) return;
-    // The timer expires when the promises of the current event have settled.
+    // The timer fires after the current event's microtasks have run.
     this.#cancelIdleCheck ??= this.machine.options.host.setTimer(0, () => this.#endIfIdle(false));
   }
 
-  #endIfIdle(wasWarned: boolean): void {
+  #endIfIdle(hasEmittedBeforeExit: boolean): void {
     this.#cancelIdleCheck = null;
-    const waits = [...this.#timers.values()].some((keepsAlive) => keepsAlive());
-    if (waits || this.#diskOperations > 0 || [...this.context.handles].some((each) => each.keepsAlive())) return;
+    const hasActiveTimer = [...this.#timers.values()].some((keepsAlive) => keepsAlive());
+    if (hasActiveTimer || this.#diskOperations > 0 || [...this.context.handles].some((each) => each.keepsAlive())) return;
     this.machine.current = this;
-    if (wasWarned || this.process.listenerCount('beforeExit') === 0) return this.exit();
+    if (hasEmittedBeforeExit || this.process.listenerCount('beforeExit') === 0) return this.exit();
     this.#cancelIdleCheck = this.machine.options.host.setTimer(0, () => this.#endIfIdle(true));
     this.process.emit('beforeExit', Number(this.process.exitCode ?? 0));
   }
 
-  /** Returns the member's host, such that nothing of this process happens after its end. */
-  #host(): Host {
+  /** Wraps the member's host so that no timer or disk operation of this process takes effect after it has ended. */
+  #createHost(): Host {
     const { host } = this.machine.options;
     return {
       ...host,

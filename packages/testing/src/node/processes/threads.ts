@@ -1,12 +1,12 @@
 /**
- * `node:worker_threads` and `MessageChannel`. A thread runs between the events of the others, never at the same time,
- * so races within shared memory cannot happen.
+ * `node:worker_threads` and `MessageChannel`. Threads take turns event by event and never run in parallel, so data
+ * races in shared memory cannot occur.
  */
 import { EventEmitter } from 'node:events';
-import { type Handle, wakeOf } from '../network/context.ts';
+import { type Handle, createDispatcher } from '../network/context.ts';
 import { rejectOptions } from '../network/error.ts';
 import { type Exports, withStubs } from '../not-simulated.ts';
-import { codeAt, envOf, rejectFlags } from './fork.ts';
+import { resolveCode, createChildEnv, rejectFlags } from './fork.ts';
 import type { RunningProcess } from './machine.ts';
 
 const SHARE_ENV = Symbol.for('nodejs.worker_threads.SHARE_ENV');
@@ -31,15 +31,17 @@ interface WorkerOptions {
 /** A message in flight. Unpacking it in a thread transfers its ports to that thread. */
 type PackedMessage = (receiver: RunningProcess) => { readonly data: unknown; readonly ports: readonly MessagePort[] };
 
-/** One end of a channel. It can move from one thread to another. null in the queue says that the channel is closed. */
-interface End {
+/**
+ * One end of a channel, which can be transferred between threads. A null in the queue means that the channel is closed.
+ */
+interface ChannelEnd {
   readonly queue: (PackedMessage | null)[];
-  other: End;
+  other: ChannelEnd;
   notify: () => void;
 }
 
-function newEnds(): [End, End] {
-  const first = { queue: [], notify: () => {} } as unknown as End;
+function createEnds(): [ChannelEnd, ChannelEnd] {
+  const first = { queue: [], notify: () => {} } as unknown as ChannelEnd;
   first.other = { queue: [], notify: () => {}, other: first };
   return [first, first.other];
 }
@@ -47,34 +49,35 @@ function newEnds(): [End, End] {
 function packMessage(value: unknown, transferred: readonly unknown[] = []): PackedMessage {
   const ports = transferred.filter((each) => each instanceof MessagePort);
   const transfer = transferred.filter((each) => !(each instanceof MessagePort)) as ArrayBuffer[];
-  // Each port travels as an empty object, which the copy of the list finds again.
-  const marks = ports.map(() => ({}));
-  const [copy, copiedMarks] = structuredClone([replaced(value, ports, marks), marks] as const, { transfer });
+  // Replace each port with a placeholder object. Cloning the placeholder list along with the value identifies their
+  // copies.
+  const placeholders = ports.map(() => ({}));
+  const [copy, copiedPlaceholders] = structuredClone([replaceDeep(value, ports, placeholders), placeholders] as const, { transfer });
   const ends = ports.map((port) => MessagePort.detach(port));
   return (receiver) => {
     const arrived = ends.map((end) => new MessagePort(receiver, end));
-    return { data: replaced(copy, copiedMarks, arrived), ports: arrived };
+    return { data: replaceDeep(copy, copiedPlaceholders, arrived), ports: arrived };
   };
 }
 
-/** Returns a value in whose arrays and plain objects each of `from` is replaced by its counterpart in `to`. */
-function replaced(value: unknown, from: readonly unknown[], to: readonly unknown[], seen = new Map()): unknown {
+/** Copies a value, replacing each item of `from` with its counterpart in `to` inside arrays and plain objects. */
+function replaceDeep(value: unknown, from: readonly unknown[], to: readonly unknown[], seen = new Map()): unknown {
   if (from.length === 0 || typeof value !== 'object' || value === null) return value;
   if (from.includes(value)) return to[from.indexOf(value)];
   if (!Array.isArray(value) && Object.getPrototypeOf(value) !== Object.prototype) return value;
   if (seen.has(value)) return seen.get(value);
   const copy = Array.isArray(value) ? [] : {};
   seen.set(value, copy);
-  for (const [name, part] of Object.entries(value)) Reflect.set(copy, name, replaced(part, from, to, seen));
+  for (const [name, part] of Object.entries(value)) Reflect.set(copy, name, replaceDeep(part, from, to, seen));
   return copy;
 }
 
 type Listener = (event: Event) => void;
 
-/** Has both of Node's interfaces: `on` gives the message, and `addEventListener` an event. */
+/** Supports both of Node's APIs: `on` listeners get the message, and `addEventListener` listeners get an event. */
 class MessagePort extends EventEmitter {
   readonly #running: RunningProcess;
-  #end: End | null;
+  #end: ChannelEnd | null;
   #isReferenced = true;
   #onmessage: Listener | null = null;
   /** The ports of the message that is being delivered. */
@@ -85,65 +88,65 @@ class MessagePort extends EventEmitter {
     release: () => this.#end !== null && post(this.#end, null),
   };
 
-  constructor(running: RunningProcess, end: End) {
+  constructor(running: RunningProcess, end: ChannelEnd) {
     super();
-    const wake = wakeOf(running.context);
+    const dispatch = createDispatcher(running.context);
     this.#running = running;
     this.#end = end;
-    end.notify = () => running.later(() => wake(() => this.#deliver()));
+    end.notify = () => running.later(() => dispatch(() => this.#deliver()));
     running.context.handles.add(this.#handle);
     this.on('newListener', (event) => event === 'message' && end.queue.length > 0 && end.notify());
   }
 
-  static detach(port: MessagePort): End {
+  static detach(port: MessagePort): ChannelEnd {
     const end = port.#end;
     if (end === null) throw new DOMException('MessagePort in transfer list is already detached', 'DataCloneError');
     end.notify = () => {};
-    port.#leave();
+    port.#closeLocally();
     return end;
   }
 
-  /** Does what `receiveMessageOnPort` does. */
+  /** Implements `receiveMessageOnPort`. */
   static take(port: MessagePort): { message: unknown } | undefined {
-    const parcel = port.#end?.queue[0] && port.#end.queue.shift();
-    return parcel ? { message: parcel(port.#running).data } : undefined;
+    const packed = port.#end?.queue[0] && port.#end.queue.shift();
+    return packed ? { message: packed(port.#running).data } : undefined;
   }
 
-  /** Delivers one message, so that promises settle between two. */
+  /** Delivers a single message, so that microtasks run between messages. */
   #deliver(): void {
     const end = this.#end;
     if (end === null) return;
-    const isHeard = this.listenerCount('message') > 0;
-    if (end.queue[0] === null || (!isHeard && end.queue.includes(null))) return this.#leave();
-    const parcel = isHeard ? end.queue.shift() : undefined;
-    if (!parcel) return;
+    const hasListener = this.listenerCount('message') > 0;
+    if (end.queue[0] === null || (!hasListener && end.queue.includes(null))) return this.#closeLocally();
+    const packed = hasListener ? end.queue.shift() : undefined;
+    if (!packed) return;
     if (end.queue.length > 0) end.notify();
-    const { data, ports } = parcel(this.#running);
+    const { data, ports } = packed(this.#running);
     this.#ports = ports;
     this.emit('message', data);
   }
 
-  #leave(): void {
+  #closeLocally(): void {
     this.#end = null;
     this.#running.context.handles.delete(this.#handle);
     process.nextTick(() => this.emit('close'));
   }
 
   postMessage(value: unknown, list?: readonly unknown[] | { readonly transfer?: readonly unknown[] }): void {
-    const parcel = packMessage(
+    const packed = packMessage(
       value,
       Array.isArray(list) ? list : (list as { transfer?: unknown[] } | undefined)?.transfer,
     );
-    if (this.#end !== null && !this.#running.isOver) post(this.#end, parcel);
+    if (this.#end !== null && !this.#running.isOver) post(this.#end, packed);
   }
 
   close(): void {
     if (this.#end === null) return;
     post(this.#end, null);
-    this.#leave();
+    this.#closeLocally();
   }
 
-  /** A port starts with its first listener. */
+  /** Does nothing, because a port starts when its first listener is added. */
   start(): void {}
 
   addEventListener(type: string, listener: Listener, options?: { readonly once?: boolean }): void {
@@ -183,8 +186,8 @@ class MessagePort extends EventEmitter {
   }
 }
 
-function post({ other }: End, parcel: PackedMessage | null): void {
-  other.queue.push(parcel);
+function post({ other }: ChannelEnd, packed: PackedMessage | null): void {
+  other.queue.push(packed);
   other.notify();
 }
 
@@ -199,21 +202,21 @@ class Worker extends EventEmitter {
     super();
     rejectOptions('`Worker`', options, UNSUPPORTED);
     rejectFlags('`Worker`', options);
-    const wake = wakeOf(owner.context);
+    const dispatch = createDispatcher(owner.context);
     const handle: Handle = { keepsAlive: () => this.#isReferenced, release: () => {} };
     const workerData = packMessage(options.workerData, options.transferList);
-    const [outer, inner] = newEnds();
-    /** Emits after the messages that the thread has sent. */
-    const tell = (act: () => void): void => owner.later(() => (outer.queue.some(Boolean) ? tell(act) : wake(act)));
+    const [outer, inner] = createEnds();
+    /** Runs `act` in the owner, after all messages that the thread has sent are delivered. */
+    const notifyOwner = (act: () => void): void => owner.later(() => (outer.queue.some(Boolean) ? notifyOwner(act) : dispatch(act)));
     const exited = Promise.withResolvers<number>();
     const thread = owner.machine.launch({
-      code: codeAt(owner, file),
+      code: resolveCode(owner, file),
       args: (options.argv ?? []).map(String),
-      env: envOf(owner, typeof options.env === 'object' ? options.env : undefined),
+      env: createChildEnv(owner, typeof options.env === 'object' ? options.env : undefined),
       owner,
-      onError: (error) => tell(() => this.emit('error', error)),
+      onError: (error) => notifyOwner(() => this.emit('error', error)),
       onExit: ([code]) =>
-        tell(() => {
+        notifyOwner(() => {
           owner.context.handles.delete(handle);
           this.threadId = -1;
           exited.resolve(code ?? 1);
@@ -228,10 +231,10 @@ class Worker extends EventEmitter {
     owner.context.handles.add(handle);
     if (options.env === SHARE_ENV) Reflect.set(thread.process, 'env', Reflect.get(owner.process, 'env'));
     thread.process.chdir(owner.process.cwd());
-    const own = { parentPort: new MessagePort(thread, inner), workerData: workerData(thread).data };
-    thread.roles.thread = { ...own, isMainThread: false, threadId: thread.number };
+    const threadExports = { parentPort: new MessagePort(thread, inner), workerData: workerData(thread).data };
+    thread.roles.thread = { ...threadExports, isMainThread: false, threadId: thread.number };
     thread.later(() => thread.run());
-    owner.later(() => wake(() => this.emit('online')));
+    owner.later(() => dispatch(() => this.emit('online')));
   }
 
   postMessage(value: unknown, transferred?: readonly unknown[]): void {
@@ -258,14 +261,14 @@ class Worker extends EventEmitter {
   }
 }
 
-/** Returns the global names that concern threads. */
-export function channelsOf(running: RunningProcess): Exports {
+/** Returns the globals `MessageChannel` and `MessagePort`. */
+export function createChannelGlobals(running: RunningProcess): Exports {
   class MessageChannel {
     readonly port1: MessagePort;
     readonly port2: MessagePort;
 
     constructor() {
-      const [first, second] = newEnds();
+      const [first, second] = createEnds();
       this.port1 = new MessagePort(running, first);
       this.port2 = new MessagePort(running, second);
     }
@@ -274,14 +277,14 @@ export function channelsOf(running: RunningProcess): Exports {
 }
 
 /** Returns the simulated `node:worker_threads`. */
-export function workerThreadsOf(running: RunningProcess, { MessageChannel }: Exports): Exports {
-  const Own = class extends Worker {
+export function createWorkerThreadsModule(running: RunningProcess, { MessageChannel }: Exports): Exports {
+  const BoundWorker = class extends Worker {
     constructor(file: string | URL, options?: WorkerOptions) {
       super(running, file, options);
     }
   };
   return withStubs('node:worker_threads', {
-    ...{ MessageChannel, MessagePort, SHARE_ENV, Worker: Object.defineProperty(Own, 'name', { value: 'Worker' }) },
+    ...{ MessageChannel, MessagePort, SHARE_ENV, Worker: Object.defineProperty(BoundWorker, 'name', { value: 'Worker' }) },
     ...{ isMainThread: true, parentPort: null, threadId: 0, workerData: null, resourceLimits: {} },
     markAsUncloneable: () => {},
     markAsUntransferable: () => {},

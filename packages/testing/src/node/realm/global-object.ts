@@ -1,7 +1,7 @@
 import type { Exports } from '../not-simulated.ts';
 import type { Realm } from './realm.ts';
 
-/** The enumerable globals of Node itself. All others were assigned by code of the real process. */
+/** Node's own enumerable globals. Any others were assigned by code in the real process. */
 const NODE_GLOBALS = new Set([
   ...[
     'atob',
@@ -26,7 +26,7 @@ interface Bindings {
   readonly values: readonly unknown[];
 }
 
-/** The globals of a process. Modules get those in `names` as parameters, which hide the real ones. */
+/** The globals of a process. Those in `names` are passed to modules as parameters, which shadow the real ones. */
 export class GlobalScope {
   readonly #global: Exports;
   readonly #names: readonly string[];
@@ -34,7 +34,7 @@ export class GlobalScope {
   #bindings: Bindings | null = null;
 
   constructor(realm: Realm, names: readonly string[], globals: Exports) {
-    this.#global = globalObjectOf(realm, globals, (key) => this.#onAssignment(key));
+    this.#global = createGlobalObject(realm, globals, (key) => this.#onAssignment(key));
     this.#names = names;
   }
 
@@ -59,10 +59,10 @@ export class GlobalScope {
 }
 
 /**
- * Returns the `globalThis` of a process. It inherits from the real one, and no write passes through. What code
- * of the real process has put there is hidden, because singletons such as pools have real connections.
+ * Creates the `globalThis` of a process. It inherits from the real one, but writes never reach it. Globals that the
+ * real process added are hidden, because singletons such as pools hold real connections.
  */
-function globalObjectOf(realm: Realm, globals: Exports, onChange: (key: PropertyKey) => void): Record<string, unknown> {
+function createGlobalObject(realm: Realm, globals: Exports, onChange: (key: PropertyKey) => void): Record<string, unknown> {
   const foreign = new Set(realm.inspect(() => Object.keys(globalThis)).filter((name) => !NODE_GLOBALS.has(name)));
   const isHidden = (key: string | symbol): boolean =>
     typeof key === 'symbol' ? key !== Symbol.toStringTag : foreign.has(key);
@@ -71,14 +71,14 @@ function globalObjectOf(realm: Realm, globals: Exports, onChange: (key: Property
     has: (_, key) => !isHidden(key) && key in globalThis,
   });
   const own = Object.create(inherited, Object.getOwnPropertyDescriptors(globals));
-  const announce = (key: PropertyKey, isDone: boolean): boolean => {
+  const notifyChange = (key: PropertyKey, hasSucceeded: boolean): boolean => {
     if (typeof key === 'string') realm.declareGlobal(own, key, foreign.has(key));
     onChange(key);
-    return isDone;
+    return hasSucceeded;
   };
   const global: Record<string, unknown> = new Proxy(own, {
-    defineProperty: (_, key, descriptor) => announce(key, Reflect.defineProperty(own, key, descriptor)),
-    deleteProperty: (_, key) => announce(key, Reflect.deleteProperty(own, key)),
+    defineProperty: (_, key, descriptor) => notifyChange(key, Reflect.defineProperty(own, key, descriptor)),
+    deleteProperty: (_, key) => notifyChange(key, Reflect.deleteProperty(own, key)),
     // An inherited setter, such as that of `Buffer`, would change the real global.
     set: (_, key, value, self) => Reflect.set(Object.hasOwn(own, key) ? own : {}, key, value, self),
   });

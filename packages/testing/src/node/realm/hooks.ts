@@ -11,25 +11,25 @@ type Store = asyncHooks.AsyncLocalStorage<unknown>;
 
 const TRACE_EVENTS = ['start', 'end', 'asyncStart', 'asyncEnd', 'error'];
 
-export function diagnosticsChannelOf(realm: Realm): Exports {
-  const known = new Map<Name, ReturnType<typeof createChannel>>();
+export function createDiagnosticsChannelModule(realm: Realm): Exports {
+  const channelsByName = new Map<Name, ReturnType<typeof createChannel>>();
   const channel = (name: Name) => {
     if (typeof name !== 'string' && typeof name !== 'symbol')
       throw invalidTypeError('channel', 'of type string or symbol', name);
-    const found = known.get(name) ?? createChannel(realm, name);
-    known.set(name, found);
+    const found = channelsByName.get(name) ?? createChannel(realm, name);
+    channelsByName.set(name, found);
     return found;
   };
-  const channelsOf = (name: string) =>
+  const getTracingChannels = (name: string) =>
     Object.fromEntries(TRACE_EVENTS.map((event) => [event, channel(`tracing:${name}:${event}`)]));
   return {
     Channel: channels.Channel,
     channel,
-    hasSubscribers: (name: Name) => known.get(name)?.hasSubscribers ?? false,
+    hasSubscribers: (name: Name) => channelsByName.get(name)?.hasSubscribers ?? false,
     subscribe: (name: Name, subscriber: Subscriber) => channel(name).subscribe(subscriber),
     unsubscribe: (name: Name, subscriber: Subscriber) => channel(name).unsubscribe(subscriber),
     tracingChannel: (given: unknown) =>
-      channels.tracingChannel((typeof given === 'string' ? channelsOf(given) : given) as never),
+      channels.tracingChannel((typeof given === 'string' ? getTracingChannels(given) : given) as never),
   };
 }
 
@@ -50,7 +50,7 @@ function createChannel(realm: Realm, name: Name) {
   // Node's own HTTP publishes on the real channel.
   const forward = (message: unknown): void => void (currentRealm() === realm && publish(message));
   const disconnect = (): void => void channels.unsubscribe(name, forward);
-  const own = {
+  const simulated = {
     name,
     publish,
     get hasSubscribers() {
@@ -83,10 +83,10 @@ function createChannel(realm: Realm, name: Name) {
       )();
     },
   };
-  return Object.setPrototypeOf(own, channels.Channel.prototype) as typeof own;
+  return Object.setPrototypeOf(simulated, channels.Channel.prototype) as typeof simulated;
 }
 
-export function asyncHooksOf(realm: Realm): Exports {
+export function createAsyncHooksModule(realm: Realm): Exports {
   const createHook = (callbacks: Readonly<Record<string, unknown>>): asyncHooks.AsyncHook => {
     const filtered = ['init', 'before', 'after', 'destroy', 'promiseResolve'].map((name) => {
       const callback = callbacks[name];
@@ -97,7 +97,7 @@ export function asyncHooksOf(realm: Realm): Exports {
     realm.onEnd(() => hook.disable());
     return hook;
   };
-  // Node 22 keeps each storage in a list until it is disabled.
+  // Node 22 retains each storage in a global list until it is disabled.
   class AsyncLocalStorage extends asyncHooks.AsyncLocalStorage<unknown> {
     constructor(...args: []) {
       super(...args);

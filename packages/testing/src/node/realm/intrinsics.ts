@@ -1,8 +1,8 @@
-/** The parts of the language and of the web platform through which a program could reach real time or randomness. */
+/** Per-process versions of the JavaScript and web built-ins that could otherwise expose real time or randomness. */
 import type { Host } from '../../runtime/host.ts';
 import type { Clock } from '../clock.ts';
 import { type Exports, NotSimulated } from '../not-simulated.ts';
-import { COMPILERS, currentRealm, interceptDefinition, type Realm } from './realm.ts';
+import { FUNCTION_CONSTRUCTORS, currentRealm, interceptDefinition, type Realm } from './realm.ts';
 import { isWatched } from './snapshots.ts';
 
 const REFLECT_FUNCTIONS = [
@@ -13,7 +13,7 @@ const REFLECT_FUNCTIONS = [
 const MATH = Object.getOwnPropertyDescriptors(Math);
 const TEMPORAL = Reflect.get(globalThis, 'Temporal');
 
-/** The global names that `intrinsicsOf` provides. */
+/** The global names that `createIntrinsics` provides. */
 export const INTRINSICS = [
   'AbortSignal',
   'Date',
@@ -24,35 +24,37 @@ export const INTRINSICS = [
   ...(TEMPORAL ? ['Temporal'] : []),
 ];
 
-/** `scope` returns the process's globals by their names, for code that is compiled from strings. */
-export function intrinsicsOf(host: Host, realm: Realm, scope: () => Exports): Exports {
+/**
+ * Creates the built-ins of one process. `scope` returns its globals by name, for code that is compiled from strings.
+ */
+export function createIntrinsics(host: Host, realm: Realm, scope: () => Exports): Exports {
   const { clock } = realm;
-  const compilers = COMPILERS.map((real) => compilerOf(real, scope));
-  const date = dateOf(clock);
+  const compilers = FUNCTION_CONSTRUCTORS.map((real) => createFunctionConstructor(real, scope));
+  const date = createDate(clock);
   for (const own of [date, ...compilers]) realm.setConstructor(own);
   return {
     AbortSignal: withStatic(AbortSignal, 'timeout', (ms: number) => clock.abortAfter(ms)),
     Date: date,
     Function: compilers[0],
-    Intl: overlayOf(Intl, { DateTimeFormat: dateTimeFormatOf(clock) }),
-    Math: mathOf(host),
-    Reflect: reflectOf(),
-    ...(TEMPORAL && { Temporal: overlayOf(TEMPORAL, { Now: temporalNowOf(clock) }) }),
+    Intl: createOverlay(Intl, { DateTimeFormat: createDateTimeFormat(clock) }),
+    Math: createMath(host),
+    Reflect: createReflect(),
+    ...(TEMPORAL && { Temporal: createOverlay(TEMPORAL, { Now: createTemporalNow(clock) }) }),
   };
 }
 
 /** Returns a namespace such as `Intl` with some members replaced. Assignments to it do not reach the real one. */
-export function overlayOf(namespace: object, replaced: Exports): object {
+export function createOverlay(namespace: object, replaced: Exports): object {
   return Object.assign(Object.create(namespace), replaced);
 }
 
-/** Expression evaluators list the members of `Math`, so they are own properties. */
-function mathOf(host: Host): object {
+/** Copies `Math` instead of inheriting from it, because expression evaluators enumerate its own properties. */
+function createMath(host: Host): object {
   return Object.assign(Object.create(Object.prototype, MATH), { random: () => host.draw(2 ** 32) / 2 ** 32 });
 }
 
-/** Leaves out what packages have added in the real process, such as the registry of reflect-metadata. */
-function reflectOf(): object {
+/** Copies `Reflect` without what packages have added in the real process, such as the registry of reflect-metadata. */
+function createReflect(): object {
   const own = Object.defineProperty({}, Symbol.toStringTag, { value: 'Reflect', configurable: true });
   for (const name of REFLECT_FUNCTIONS) {
     Object.defineProperty(own, name, { value: Reflect.get(Reflect, name), writable: true, configurable: true });
@@ -60,36 +62,36 @@ function reflectOf(): object {
   return own;
 }
 
-/** Returns a class with one static function of its own, which the program may replace. */
+/** Returns a proxy for a class with one per-process static function, which the program may replace. */
 function withStatic<T extends object>(real: T, name: string, initial: unknown, traps: ProxyHandler<T> = {}): T {
   const own = { [name]: initial };
-  const ownerOf = (key: PropertyKey): object => (key === name ? own : real);
+  const getOwner = (key: PropertyKey): object => (key === name ? own : real);
   return new Proxy(real, {
     ...traps,
-    get: (_, key, self) => Reflect.get(ownerOf(key), key, self),
-    getOwnPropertyDescriptor: (_, key) => Reflect.getOwnPropertyDescriptor(ownerOf(key), key),
-    defineProperty: (_, key, descriptor) => Reflect.defineProperty(ownerOf(key), key, descriptor),
+    get: (_, key, self) => Reflect.get(getOwner(key), key, self),
+    getOwnPropertyDescriptor: (_, key) => Reflect.getOwnPropertyDescriptor(getOwner(key), key),
+    defineProperty: (_, key, descriptor) => Reflect.defineProperty(getOwner(key), key, descriptor),
   });
 }
 
-function dateOf(clock: Clock): DateConstructor {
+function createDate(clock: Clock): DateConstructor {
   return withStatic(Date, 'now', () => clock.wallMs(), {
     apply: () => new Date(clock.wallMs()).toString(),
     construct: (real, args, target) => Reflect.construct(real, args.length === 0 ? [clock.wallMs()] : args, target),
   });
 }
 
-function dateTimeFormatOf(clock: Clock): unknown {
+function createDateTimeFormat(clock: Clock): unknown {
   const withClock = (formatter: Intl.DateTimeFormat): object => {
     const [format, formatToParts] = [formatter.format.bind(formatter), formatter.formatToParts.bind(formatter)];
-    const byDefaultNow = (act: (date: number) => unknown): PropertyDescriptor => ({
+    const defaultToNow = (act: (date: number) => unknown): PropertyDescriptor => ({
       value: (date = clock.wallMs()) => act(date),
       configurable: true,
       writable: true,
     });
     return Object.defineProperties(formatter, {
-      format: byDefaultNow(format),
-      formatToParts: byDefaultNow(formatToParts),
+      format: defaultToNow(format),
+      formatToParts: defaultToNow(formatToParts),
     });
   };
   return new Proxy(Intl.DateTimeFormat, {
@@ -98,10 +100,10 @@ function dateTimeFormatOf(clock: Clock): unknown {
   });
 }
 
-function temporalNowOf(clock: Clock): object {
+function createTemporalNow(clock: Clock): object {
   const instant = () => TEMPORAL.Instant.fromEpochMilliseconds(clock.wallMs());
   const zoned = (zone = new Intl.DateTimeFormat().resolvedOptions().timeZone) => instant().toZonedDateTimeISO(zone);
-  return overlayOf(TEMPORAL.Now, {
+  return createOverlay(TEMPORAL.Now, {
     instant,
     zonedDateTimeISO: zoned,
     plainDateISO: (zone?: string) => zoned(zone).toPlainDate(),
@@ -111,14 +113,14 @@ function temporalNowOf(clock: Clock): object {
 }
 
 /** Returns a constructor such as `Function` whose functions see the process's globals. */
-function compilerOf(real: FunctionConstructor, scope: () => Exports): FunctionConstructor {
+function createFunctionConstructor(real: FunctionConstructor, scope: () => Exports): FunctionConstructor {
   const compile = (args: unknown[], target: Function = real): Function => {
     const plain: Function = Reflect.construct(real, args, target);
     const source = Function.prototype.toString.call(plain);
     const globals = scope();
     const names = Object.keys(globals).filter((name) => source.includes(name));
     const bind = (): Function =>
-      Reflect.construct(COMPILERS[0] as FunctionConstructor, [...names, `return ${source}`])(
+      Reflect.construct(FUNCTION_CONSTRUCTORS[0] as FunctionConstructor, [...names, `return ${source}`])(
         ...names.map((name) => globals[name]),
       );
     const bound = names.length === 0 ? plain : Object.setPrototypeOf(bind(), Object.getPrototypeOf(plain));
@@ -167,7 +169,8 @@ export function interceptBuiltins(): void {
     if (currentRealm() === null) return Reflect.apply(real, self, args);
     throw new NotSimulated('URL.createObjectURL', 'all members would share the registry of blobs');
   });
-  // Node stamps these objects with the real time in many places, so each gets the member's time when it is first asked.
+  // Node sets these timestamps from the real clock in many places. Each object instead gets the member's time on first
+  // access.
   const stamps = new WeakMap<object, number>();
   const stamp = (self: unknown, time: number): number => {
     if (!stamps.has(self as object)) stamps.set(self as object, time);

@@ -11,7 +11,10 @@ import { runProgram } from '../lines.test-support.ts';
 /** Loading these prints a deprecation warning. */
 const MODULES = builtinModules.filter((name) => !/^_|^(?:sys|wasi)$/.test(name));
 
-/** Lists all globals and modules, the classes and objects in them, and their prototypes, as `[path, object]`. */
+/**
+ * Source code of a function that lists all globals and modules, their members and their prototypes, as `[path,
+ * object]`.
+ */
 const EVERYTHING = `
   function everything(globals, modules) {
     const found = new Map();
@@ -34,10 +37,10 @@ const GLOBAL_NAMES = Object.getOwnPropertyNames(globalThis).filter((name) => !/^
 const ALL = `everything(${JSON.stringify(GLOBAL_NAMES)}, ${JSON.stringify(MODULES)})`;
 
 /**
- * Runs `change` in the first incarnation of member 1. Returns what `look` gives there, in member 2, in the next
- * incarnation, and in the next run.
+ * Runs `change` in the first incarnation of member 1. Returns the value of the expression `probe` there, in member 2,
+ * in the next incarnation, and in the next run.
  */
-async function viewsOf(change: string, look: string, { prelude = '', isLate = false } = {}) {
+async function observeChange(change: string, probe: string, { prelude = '', isLate = false } = {}) {
   const source = `${prelude}
     const fs = require('node:fs');
     const isFirst = process.env.CHANGES === process.env.MEMBER && !fs.existsSync('started');
@@ -45,7 +48,7 @@ async function viewsOf(change: string, look: string, { prelude = '', isLate = fa
     fs.writeFileSync('started', '');
     const change = () => { ${change} };
     if (isFirst) ${isLate ? 'setTimeout(change, 100)' : 'change()'};
-    setTimeout(() => console.log(JSON.stringify([name, ${look}])), 200);
+    setTimeout(() => console.log(JSON.stringify([name, ${probe}])), 200);
     if (isFirst) setTimeout(() => process.exit(1), 400);`;
   const run = async (member: string, faultPhaseUs: number) => {
     const { lines, report } = await runProgram(source, {
@@ -64,11 +67,11 @@ async function viewsOf(change: string, look: string, { prelude = '', isLate = fa
 
 it.each([
   ['assigns', 'object[key] = true'],
-  ['defines for good', 'Object.defineProperty(object, key, { value: true })'],
-])('what a program %s on any global or module at its start stays in its process', async (_title, write) => {
+  ['defines as non-configurable', 'Object.defineProperty(object, key, { value: true })'],
+])('a property that a program %s on any global or module at startup stays in its process', async (_title, write) => {
   const prelude = `${EVERYTHING} const key = Symbol.for('tainted'); const tainted = () => ${ALL}.filter(([, object]) => Object.hasOwn(object, key)).map(([path]) => path);`;
   const change = `for (const [path, object] of ${ALL}) if (Object.isExtensible(object) && path !== 'process.env') ${write};`;
-  const { own, ...others } = await viewsOf(change, 'tainted()', { prelude });
+  const { own, ...others } = await observeChange(change, 'tainted()', { prelude });
   expect(own).toEqual(
     expect.arrayContaining([
       'Reflect',
@@ -105,8 +108,8 @@ it.each([
     "require('diagnostics_channel').subscribe('a', () => {})",
     "require('diagnostics_channel').channel('a').hasSubscribers",
   ],
-])('%s stays in its process, also long after the start', async (change, look) => {
-  expect(await viewsOf(change, look, { isLate: true })).toEqual({
+])('%s stays in its process, even if it runs long after startup', async (change, probe) => {
+  expect(await observeChange(change, probe, { isLate: true })).toEqual({
     own: true,
     other: false,
     next: false,
@@ -118,12 +121,12 @@ it.each([
   ['Array.prototype.at = () => 77', '[].at(0) === 77'],
   ['delete String.prototype.big', "!('big' in String.prototype)"],
   ["Function('undeclared = 77')()", "typeof undeclared === 'number'"],
-])('%s at the start stays in its process', async (change, look) => {
-  expect(await viewsOf(change, look)).toEqual({ own: true, other: false, next: false, nextRun: false });
+])('%s at startup stays in its process', async (change, probe) => {
+  expect(await observeChange(change, probe)).toEqual({ own: true, other: false, next: false, nextRun: false });
 });
 
 it('keeps a late assignment to a prototype for its process, and removes it after the run', async () => {
-  const views = await viewsOf('BigInt.prototype.toJSON = () => 77', "'toJSON' in BigInt.prototype", { isLate: true });
+  const views = await observeChange('BigInt.prototype.toJSON = () => 77', "'toJSON' in BigInt.prototype", { isLate: true });
   expect(views).toMatchObject({ own: true, next: false, nextRun: false });
   expect(BigInt.prototype).not.toHaveProperty('toJSON');
 });
@@ -193,7 +196,7 @@ describe('the real time and real randomness', () => {
         }
       }
       console.log('done');`;
-    // Each run has another folder, and zlib's buffers are uninitialized.
+    // Strip what always differs: each run has its own folder, and zlib's buffers are uninitialized.
     const run = async () =>
       (await runProgram(source)).lines.map((line) => line.replaceAll(/\/[^\s']+|_outBuffer: .*/g, ''));
     const first = await run();

@@ -1,12 +1,12 @@
 /**
- * Gives each simulated process its own state of the built-in objects, which physically it shares with all others. Like
- * a context switch, a change of the running process saves the values of one realm and restores those of the next.
- * Contexts of `node:vm` would do that by themselves, but Node's own errors, buffers and promises fail `instanceof`
- * there.
+ * Gives each simulated process its own view of the built-in objects, which all processes physically share. As in a
+ * context switch, changing the running process saves one realm's values and restores the next one's. `node:vm` contexts
+ * would isolate processes too, but Node's errors, buffers and promises fail `instanceof` inside them.
  *
- * Settings and properties defined with `defineProperty` are always exact. A plain assignment to a built-in object can
- * only be found by comparing all of them, which is too slow for each switch. That scan runs around the events in which
- * a process loads modules, and at its end. What it finds belongs to all processes that have run since the last scan.
+ * Settings and properties defined with `defineProperty` are always tracked exactly. A plain assignment to a built-in
+ * object can be found only by scanning all such objects, which is too slow for every switch. So the scan runs around
+ * events in which a process loads modules, and when it ends. Any change found is attributed to all processes that have
+ * run since the previous scan.
  */
 import buffer from 'node:buffer';
 import { EventEmitter } from 'node:events';
@@ -22,19 +22,22 @@ interface Slot {
   readonly write: (value: unknown) => void;
 }
 
-// Programs may replace these.
+// Captured at load time, because programs may replace them.
 const { defineProperty, deleteProperty, getOwnPropertyDescriptor } = Reflect;
 
 /** The slots of properties, by their object and key. */
 const properties = new Map<object, Map<PropertyKey, Slot>>();
-/** The slots that programs have caused. They are dropped when the last realm ends, so no run influences the next. */
+/**
+ * The slots that were created for programs' changes. They are dropped when the last realm ends, so no run influences
+ * the next.
+ */
 const discovered = new Map<Slot, readonly [object, PropertyKey]>();
 const slots = new Set<Slot>();
-/** The values of the real process, which also the clients of a scenario and simulated databases have. */
-const outside = new Map<Slot, unknown>();
+/** The real process's values, which scenario clients and simulated databases also see. */
+const realValues = new Map<Slot, unknown>();
 const ranSinceScan = new Set<Realm>();
 let current: Realm | null = null;
-let living = 0;
+let livingRealmCount = 0;
 /** Whether the current realm has loaded a module since it became current. */
 let hasLoaded = false;
 
@@ -44,7 +47,7 @@ export function currentRealm(): Realm | null {
 
 export class Realm implements Handle {
   readonly clock: Clock;
-  /** Called with the name of each call that the simulator rejects, because the program may catch the error. */
+  /** Called with the name of each unsupported call, so that it is recorded even if the program catches the error. */
   readonly onRejected: (what: string) => void;
   readonly #values = new Map<Slot, unknown>();
   readonly #cleanups = new Set<() => void>();
@@ -56,8 +59,8 @@ export class Realm implements Handle {
   }
 
   /**
-   * Makes a realm current before an event of its process. Null, and a process that loads no modules, get the real
-   * state.
+   * Makes a realm current before an event of its process. For null, or a process that loads no modules, restores the
+   * real state.
    */
   static enter(realm: Realm | null): void {
     const next = realm !== null && realm.#state === 'living' ? realm : null;
@@ -68,14 +71,14 @@ export class Realm implements Handle {
   /** Call it before the top level of a module runs. */
   onLoad(): void {
     if (this.#state === 'ended') return;
-    if (living === 0 || [...ranSinceScan].some((realm) => realm !== this)) Realm.#scan();
-    if (this.#state === 'unused') living++;
+    if (livingRealmCount === 0 || [...ranSinceScan].some((realm) => realm !== this)) Realm.#scan();
+    if (this.#state === 'unused') livingRealmCount++;
     this.#state = 'living';
     Realm.enter(this);
     hasLoaded = true;
   }
 
-  /** Calls a function of the program that changes nothing, between its events. */
+  /** Runs a read-only function of the program inside this realm, between the process's events. */
   inspect<T>(read: () => T): T {
     const previous = current;
     Realm.#switchTo(this.#state === 'living' ? this : null);
@@ -86,14 +89,14 @@ export class Realm implements Handle {
     }
   }
 
-  /** Lets the instances of a built-in class name this process's version of it as their `constructor`. */
+  /** Makes this process's version of a built-in class the `constructor` of that class's instances. */
   setConstructor(own: { readonly prototype: object }): void {
     this.#values.set(properties.get(own.prototype)?.get('constructor') as Slot, own);
   }
 
   /**
-   * Makes a new property of the process's `globalThis` visible as a bare name. `isForeign`: real code has assigned it,
-   * too.
+   * Makes a new property of the process's `globalThis` visible as a bare name. `isForeign` means that the real process
+   * has a global of the same name.
    */
   declareGlobal(own: Record<string, unknown>, name: string, isForeign: boolean): void {
     const isBuiltIn = !isForeign && name in globalThis && !properties.get(globalThis)?.has(name);
@@ -107,7 +110,7 @@ export class Realm implements Handle {
     slot.write(Object.hasOwn(own, name) ? accessor : undefined);
   }
 
-  /** Registers what removes a reference from the real process to this one. */
+  /** Registers a cleanup that removes a reference from the real process to this realm. */
   onEnd(cleanup: () => void): void {
     this.#cleanups.add(cleanup);
   }
@@ -125,12 +128,12 @@ export class Realm implements Handle {
     if (current === this) Realm.#switchTo(null);
     if (ranSinceScan.has(this)) Realm.#scan();
     this.#state = 'ended';
-    if (--living > 0) return;
+    if (--livingRealmCount > 0) return;
     // A snapshot must not keep a function of an ended process alive.
     for (const object of properties.keys()) if (isWatched(object)) takeSnapshot(object);
     for (const [slot, [object, key]] of discovered) {
       slots.delete(slot);
-      outside.delete(slot);
+      realValues.delete(slot);
       properties.get(object)?.delete(key);
       if (properties.get(object)?.size === 0) properties.delete(object);
     }
@@ -141,11 +144,11 @@ export class Realm implements Handle {
     if (next === current) return;
     if (hasLoaded) Realm.#scan();
     hasLoaded = false;
-    const [saved, restored] = [current === null ? outside : current.#values, next === null ? outside : next.#values];
-    // All are saved first, because a class and a proxy for it can have two slots for one property.
+    const [saved, restored] = [current === null ? realValues : current.#values, next === null ? realValues : next.#values];
+    // Save all slots before writing any, because a class and its proxy can have two slots for one property.
     for (const slot of slots) saved.set(slot, slot.read());
     for (const slot of slots) {
-      const wanted = (restored.has(slot) ? restored : outside).get(slot);
+      const wanted = (restored.has(slot) ? restored : realValues).get(slot);
       if (wanted !== saved.get(slot)) slot.write(wanted);
     }
     current = next;
@@ -153,7 +156,7 @@ export class Realm implements Handle {
 
   static #scan(): void {
     findDifferences((object, key, before) => {
-      // Programs have their own `globalThis`, and reach the real one by assigning to undeclared variables.
+      // Programs have their own `globalThis`. They can modify the real one only by assigning to undeclared variables.
       const isForeign = object === globalThis && (before !== undefined || typeof key === 'symbol');
       if (ranSinceScan.size === 0 || isForeign || properties.get(object)?.has(key)) return;
       const slot = discover(object, key, before);
@@ -172,7 +175,7 @@ function register(object: object, key: PropertyKey, slot: Slot): Slot {
   return slot;
 }
 
-/** Returns the slot of a property that a program changes. `before` is the real process's descriptor. */
+/** Returns or creates the slot for a property that a program changes. `before` is the real process's descriptor. */
 function discover(object: object, key: PropertyKey, before: PropertyDescriptor | undefined): Slot {
   const known = properties.get(object)?.get(key);
   if (known !== undefined) return known;
@@ -184,11 +187,13 @@ function discover(object: object, key: PropertyKey, before: PropertyDescriptor |
         : defineProperty(object, key, descriptor as PropertyDescriptor),
   });
   discovered.set(slot, [object, key]);
-  outside.set(slot, before);
+  realValues.set(slot, before);
   return slot;
 }
 
-/** Notes a definition on a built-in object, and returns a descriptor that can be undone. */
+/**
+ * Records a property definition on a built-in object, and returns a configurable descriptor so that it can be undone.
+ */
 export function interceptDefinition(
   object: unknown,
   key: PropertyKey,
@@ -200,8 +205,8 @@ export function interceptDefinition(
   return before?.configurable === false ? descriptor : { ...descriptor, configurable: true };
 }
 
-/** The constructors that compile strings. Only the first has a global name. */
-export const COMPILERS = [function () {}, async function () {}, function* () {}, async function* () {}].map(
+/** The constructors that compile strings into functions. Only the first, `Function`, is a global. */
+export const FUNCTION_CONSTRUCTORS = [function () {}, async function () {}, function* () {}, async function* () {}].map(
   (sample) => sample.constructor as FunctionConstructor,
 );
 
@@ -225,15 +230,15 @@ export function watchBuiltins(): void {
       write: (value) => setDefaultHighWaterMark(objectMode, value as number),
     });
   }
-  for (const { prototype } of [Date, ...COMPILERS]) {
+  for (const { prototype } of [Date, ...FUNCTION_CONSTRUCTORS]) {
     register(prototype, 'constructor', {
       read: () => prototype.constructor,
       write: (value) => defineProperty(prototype, 'constructor', { value }),
     });
   }
-  // Reading Web Storage prints a warning. Its names are in lower case, as are those of which each process has its own.
+  // Only capitalized globals: the others are mostly per-process already, and reading `localStorage` prints a warning.
   const names = Object.getOwnPropertyNames(globalThis).filter((name) => /^[A-Z]/.test(name));
   const values = names.map((name) => Reflect.get(globalThis, name));
-  for (const value of [...values, ...COMPILERS, globalThis]) watch(value);
+  for (const value of [...values, ...FUNCTION_CONSTRUCTORS, globalThis]) watch(value);
   for (const value of values) if (typeof value === 'object' && value !== null) watchMembers(value);
 }

@@ -6,15 +6,18 @@ interface Snapshot {
   /** The keys that an assignment can change, and their values. */
   readonly writable: readonly PropertyKey[];
   readonly values: readonly unknown[];
-  /** These are never called. Only `defineProperty` replaces them, which the realm intercepts. */
+  /**
+   * The keys of accessors, which are never invoked. Only `defineProperty` can replace them, and the realm intercepts
+   * that.
+   */
   readonly accessors: readonly PropertyKey[];
   readonly count: number;
 }
 
-/** Gets a property that differs from the snapshot, and its descriptor at that time. */
+/** Called for each property that differs from the snapshot, with its descriptor in the snapshot. */
 type OnDifference = (object: object, key: PropertyKey, before: PropertyDescriptor | undefined) => void;
 
-// Programs may replace these.
+// Captured at load time, because programs may replace them.
 const { getOwnPropertyDescriptor, getPrototypeOf, ownKeys } = Reflect;
 const { getOwnPropertySymbols, hasOwn, is, isFrozen, keys: enumerableKeys } = Object;
 
@@ -22,7 +25,7 @@ const { getOwnPropertySymbols, hasOwn, is, isFrozen, keys: enumerableKeys } = Ob
 const watched = new Set<WeakRef<object>>();
 const snapshots = new WeakMap<object, Snapshot>();
 
-/** Also true for the proxies through which a process sees a shared class. */
+/** Whether the object is watched, or is a per-process proxy for a watched class. */
 export function isWatched(object: unknown): boolean {
   if (snapshots.has(object as object)) return true;
   return typeof object === 'function' && types.isProxy(object) && snapshots.has(object.prototype);
@@ -58,7 +61,7 @@ export function findDifferences(onDifference: OnDifference): void {
   }
 }
 
-/** The fast path, which takes most of the time of a process's start. */
+/** A quick check for changes. It is a hot path that dominates a process's startup time. */
 function mayDiffer(object: Record<PropertyKey, unknown>, { writable, values, accessors, count }: Snapshot): boolean {
   if (countKeys(object) !== count) return true;
   for (let at = 0; at < writable.length; at++) if (!is(object[writable[at] as PropertyKey], values[at])) return true;
@@ -66,7 +69,7 @@ function mayDiffer(object: Record<PropertyKey, unknown>, { writable, values, acc
   return false;
 }
 
-/** Counts the kinds of keys that an assignment can add, in half the time of `ownKeys`. */
+/** Counts only the keys that an assignment can add, which takes half the time of `ownKeys`. */
 function countKeys(object: object): number {
   return enumerableKeys(object).length + getOwnPropertySymbols(object).length;
 }

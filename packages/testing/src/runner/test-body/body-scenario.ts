@@ -9,7 +9,7 @@ import type { Harness, LoadOptions } from '../../node/modules/application.ts';
 import type { Loader } from '../../node/modules/loader.ts';
 import { loadToolchain } from '../../node/modules/toolchain.ts';
 import type { Exports } from '../../node/not-simulated.ts';
-import { type ProgramOptions, programWith } from '../../node/program.ts';
+import { type ProgramOptions, programWithHarness } from '../../node/program.ts';
 import { play } from '../run.ts';
 import { type TestBody, TestCollector } from './runner-stubs.ts';
 
@@ -47,7 +47,7 @@ export async function bodyScenario(test: TestLocation, options: BodyOptions): Pr
     delayUs,
     timeoutUs,
   );
-  const replicas = await programWith(harness, test.path, {
+  const replicas = await programWithHarness(harness, test.path, {
     ...others,
     members: 1,
     env: () => env,
