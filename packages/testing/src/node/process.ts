@@ -8,7 +8,7 @@ import type { Files } from './files/files.ts';
 import type { OwnFiles } from './files/own-files.ts';
 import { type Exports, NotSimulated, notSimulated, stubMethods } from './not-simulated.ts';
 import type { Simulator } from './simulator-global.ts';
-import { reportOf, usageOf } from './statistics.ts';
+import { createProcessReport, createUsageFunctions } from './statistics.ts';
 
 /** How a member's process was started. */
 export interface StartOptions {
@@ -78,7 +78,7 @@ export function createProcess(clock: Clock, files: Files, { file, args, env, pri
       });
     },
   });
-  return Object.assign(simulated, { report: reportOf(clock, simulated) });
+  return Object.assign(simulated, { report: createProcessReport(clock, simulated) });
 }
 
 /** Returns the constant properties of `process`, and its time functions. */
@@ -90,7 +90,7 @@ function createCommonProperties(clock: Clock) {
     ...{ features: { ...features }, release: { ...release }, versions: { ...versions } },
     ...{ argv0: 'node', execArgv: [], execPath: EXECUTABLE, title: 'node' },
     ...{ getegid: returnZero, geteuid: returnZero, getgid: returnZero, getuid: returnZero, getgroups: () => [0] },
-    ...usageOf(),
+    ...createUsageFunctions(),
     hasUncaughtExceptionCaptureCallback: () => false,
     hrtime: Object.assign(clock.hrtime.bind(clock), { bigint: () => clock.hrtimeBigint() }),
     nextTick: process.nextTick.bind(process),

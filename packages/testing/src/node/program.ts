@@ -1,6 +1,6 @@
 import { nextTick } from 'node:process';
 import type { Answer, Control, Intent, Json } from '@polder/core/simulator';
-import { globalsOf, withRealGlobals } from '../runtime/globals.ts';
+import { createGlobalsRunner, withRealGlobals } from '../runtime/globals.ts';
 import type { Host, Program, ProgramsOptions, States } from '../runtime/host.ts';
 import { type AsyncProtocol, checkProtocolOptions, type ProgramTypes, programs } from '../runtime/protocol.ts';
 import {
@@ -17,7 +17,7 @@ import { Network } from './network/network.ts';
 import { getFirstLine } from './network/segment.ts';
 import { NotSimulated } from './not-simulated.ts';
 import { type Code, Machine } from './processes/machine.ts';
-import { simulatorOf } from './simulator-global.ts';
+import { createSimulatorGlobal } from './simulator-global.ts';
 
 /** The API of a simulated client. */
 export interface Client {
@@ -179,7 +179,7 @@ function start<State>(given: Host, role: Role, names: HostNames, options: Progra
   // its promises.
   const host: Host = { ...given, setTimer: (afterUs, expired) => given.setTimer(afterUs, () => nextTick(expired)) };
   const network = new Network(host, names);
-  const { polder, state } = simulatorOf(host);
+  const { polder, state } = createSimulatorGlobal(host);
   const env = { MEMBER: String(member), MEMBERS: String(options.members), ...role.env() };
   const machine = new Machine({
     host,
@@ -201,7 +201,7 @@ function start<State>(given: Host, role: Role, names: HostNames, options: Progra
     host.countResponse(getRouteName(...args), response.status);
     return response;
   };
-  const withClientGlobals = globalsOf(host, fetch);
+  const withClientGlobals = createGlobalsRunner(host, fetch);
   let onFrame: Program['onFrame'] = (from, frame) => nextTick(() => network.onFrame(from, frame));
   return {
     state,

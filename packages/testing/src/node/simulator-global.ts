@@ -1,4 +1,4 @@
-/** The one thing that a program has in the simulator and not in real Node: `globalThis.polder`. */
+/** `globalThis.polder`, the only API that exists in the simulator but not in real Node. */
 import type { Json } from '@polder/core/simulator';
 import type { Host } from '../runtime/host.ts';
 
@@ -9,7 +9,10 @@ export interface Simulator {
    * after every event. It must return plain JSON and have no side effects.
    */
   expose(state: () => unknown): void;
-  /** Marks a situation as reached. With `sometimes(name, counted(name))`, a search fails if no seed reaches it. */
+  /**
+   * Records that the code reached a named coverage point. With `sometimes(name, counted(name))`, a search fails if no
+   * seed reaches it.
+   */
   reached(name: string): void;
 }
 
@@ -17,12 +20,12 @@ declare global {
   var polder: Simulator | undefined;
 }
 
-/** Returns the global of one incarnation, and a function that returns what the program exposes. */
-export function simulatorOf(host: Host): { readonly polder: Simulator; readonly state: () => Json } {
-  let exposed: () => unknown = () => null;
+/** Creates the `polder` global of one incarnation, and a function that reads the state that the program exposes. */
+export function createSimulatorGlobal(host: Host): { readonly polder: Simulator; readonly state: () => Json } {
+  let getExposedState: () => unknown = () => null;
   const polder: Simulator = {
     expose: (state) => {
-      if (typeof state === 'function') exposed = state;
+      if (typeof state === 'function') getExposedState = state;
       else throw new TypeError('polder.expose needs a function that returns the state, such as `() => ({ count })`.');
     },
     reached: (name) => {
@@ -30,5 +33,5 @@ export function simulatorOf(host: Host): { readonly polder: Simulator; readonly 
       else throw new TypeError('polder.reached needs the name of a situation, such as "a retry".');
     },
   };
-  return { polder, state: () => exposed() as Json };
+  return { polder, state: () => getExposedState() as Json };
 }

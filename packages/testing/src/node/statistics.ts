@@ -1,4 +1,4 @@
-/** What a process can learn about its machine and its heap. The figures are constants, so that runs repeat. */
+/** Machine and heap statistics for simulated processes. They are constants, so that runs are deterministic. */
 import v8 from 'node:v8';
 import type { Clock } from './clock.ts';
 import { type Exports, stubMethods, withStubs } from './not-simulated.ts';
@@ -12,12 +12,12 @@ const MACHINE = process.arch === 'arm64' ? 'aarch64' : 'x86_64';
 
 const cpus = () => [{ model: 'simulated', speed: 0, times: { user: 0, nice: 0, sys: 0, idle: 0, irq: 0 } }];
 
-/** Returns an object with the same fields, whose numbers are 0. */
-function zeroed(real: object): object {
+/** Returns a copy of the object with all numeric fields set to 0. */
+function zeroNumbers(real: object): object {
   return Object.fromEntries(Object.entries(real).map(([name, value]) => [name, typeof value === 'number' ? 0 : value]));
 }
 
-export function osOf(clock: Clock): Exports {
+export function createOsFunctions(clock: Clock): Exports {
   return {
     arch: () => process.arch,
     availableParallelism: () => 1,
@@ -39,13 +39,13 @@ export function osOf(clock: Clock): Exports {
   };
 }
 
-export function navigatorOf(): object {
+export function createNavigator(): object {
   const { platform, userAgent } = Reflect.get(globalThis, 'navigator') ?? {};
   return { hardwareConcurrency: 1, language: 'en-US', languages: ['en-US'], platform, userAgent };
 }
 
-/** Returns the functions of `process` that report its use of resources. */
-export function usageOf() {
+/** Returns the resource-usage functions of `process`. */
+export function createUsageFunctions() {
   const cpuUsage = () => ({ user: 0, system: 0 });
   return {
     availableMemory: () => FREE_MEMORY,
@@ -53,35 +53,35 @@ export function usageOf() {
     cpuUsage,
     threadCpuUsage: cpuUsage,
     memoryUsage: Object.assign(() => ({ ...MEMORY }), { rss: () => MEMORY.rss }),
-    resourceUsage: () => ({ ...zeroed(process.resourceUsage()), maxRSS: MEMORY.rss / 1_024 }),
+    resourceUsage: () => ({ ...zeroNumbers(process.resourceUsage()), maxRSS: MEMORY.rss / 1_024 }),
     getActiveResourcesInfo: () => [],
     _getActiveHandles: () => [],
     _getActiveRequests: () => [],
   };
 }
 
-/** Returns `process.report`. Packages with native addons read the C library from it. */
-export function reportOf(clock: Clock, own: Pick<NodeJS.Process, 'argv' | 'cwd' | 'env'>): Exports {
+/** Creates `process.report`. Packages with native addons use it to detect the C library. */
+export function createProcessReport(clock: Clock, simulatedProcess: Pick<NodeJS.Process, 'argv' | 'cwd' | 'env'>): Exports {
   const { arch, platform, release, version, versions } = process;
   const getReport = () => ({
     header: {
       ...{ reportVersion: 5, event: 'JavaScript API', trigger: 'GetReport', filename: null },
       dumpEventTime: new Date(clock.wallMs()).toISOString(),
       dumpEventTimeStamp: String(clock.wallMs()),
-      ...{ processId: Reflect.get(own, 'pid'), cwd: own.cwd(), commandLine: [...own.argv] },
+      ...{ processId: Reflect.get(simulatedProcess, 'pid'), cwd: simulatedProcess.cwd(), commandLine: [...simulatedProcess.argv] },
       ...{ nodejsVersion: version, glibcVersionRuntime: '2.36', glibcVersionCompiler: '2.28', wordSize: 64 },
       ...{ arch, platform, componentVersions: { ...versions }, release: { ...release }, cpus: cpus() },
       ...{ osName: KERNEL.name, osRelease: KERNEL.release, osVersion: KERNEL.version, osMachine: MACHINE },
     },
     javascriptHeap: { totalMemory: MEMORY.heapTotal, usedMemory: MEMORY.heapUsed, memoryLimit: TOTAL_MEMORY },
     resourceUsage: { rss: MEMORY.rss, free_memory: FREE_MEMORY, total_memory: TOTAL_MEMORY },
-    environmentVariables: { ...own.env },
+    environmentVariables: { ...simulatedProcess.env },
     ...{ libuv: [], nativeStack: [], sharedObjects: [], workers: [] },
   });
   return { ...stubMethods('process.report', process.report), excludeNetwork: false, getReport };
 }
 
-export function v8Of(): Exports {
+export function createV8Module(): Exports {
   const { DefaultDeserializer, DefaultSerializer, Deserializer, Serializer, deserialize, serialize } = v8;
   const space = (name: string, size: number, used: number) => ({
     space_name: name,
@@ -93,10 +93,10 @@ export function v8Of(): Exports {
   return withStubs('node:v8', {
     ...{ DefaultDeserializer, DefaultSerializer, Deserializer, Serializer, deserialize, serialize },
     cachedDataVersionTag: () => 0,
-    getHeapCodeStatistics: () => zeroed(v8.getHeapCodeStatistics()),
+    getHeapCodeStatistics: () => zeroNumbers(v8.getHeapCodeStatistics()),
     getHeapSpaceStatistics: () => [space('new_space', 0, 0), space('old_space', MEMORY.heapTotal, MEMORY.heapUsed)],
     getHeapStatistics: () => ({
-      ...zeroed(v8.getHeapStatistics()),
+      ...zeroNumbers(v8.getHeapStatistics()),
       total_heap_size: MEMORY.heapTotal,
       total_physical_size: MEMORY.heapTotal,
       total_available_size: TOTAL_MEMORY - MEMORY.heapUsed,

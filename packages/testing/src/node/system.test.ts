@@ -1,4 +1,4 @@
-/** What a program sees of Node in the simulator. */
+/** Tests of the Node APIs as a simulated program sees them. */
 import { readFile } from 'node:fs/promises';
 import { seconds } from '@polder/core/simulation';
 import { describe, expect, it } from 'vitest';
@@ -7,7 +7,7 @@ import { runProgram } from './lines.test-support.ts';
 const sorted = (lines: readonly string[]): string[] => [...lines].sort();
 
 describe('time', () => {
-  it('passes by the clock of the member, in all of its forms', async () => {
+  it('follows the virtual clock of the member in every timer and clock API', async () => {
     const { lines } = await runProgram(`
       import { performance } from 'node:perf_hooks';
       import { setInterval, setTimeout as sleep } from 'node:timers/promises';
@@ -35,7 +35,7 @@ describe('time', () => {
     ]);
   });
 
-  it('has timers that can be cancelled and set again', async () => {
+  it('supports cancelling and refreshing timers', async () => {
     const { lines } = await runProgram(`
       clearTimeout(setTimeout(() => console.log('cancelled'), 10));
       const late = setTimeout(() => console.log('late'), 20);
@@ -50,7 +50,7 @@ describe('time', () => {
     expect(lines).toEqual(['1: at once', '1: again', '1: between', '1: late']);
   });
 
-  it('passes while a program only yields', async () => {
+  it('advances even if a program does nothing but yield', async () => {
     const { lines } = await runProgram(
       `
         import { scheduler } from 'node:timers/promises';
@@ -79,7 +79,7 @@ describe('time', () => {
   });
 });
 
-it('draws random numbers by the seed, others for each member', async () => {
+it('derives random numbers from the seed, with different values for each member', async () => {
   const source = `
     import { randomBytes, randomInt } from 'node:crypto';
     console.log(Math.random(), crypto.randomUUID(), randomBytes(3).toString('hex'), randomInt(5, 1_000_000));
@@ -105,7 +105,7 @@ it('gives each member its own globals, modules, arguments and environment', asyn
   expect(globalThis).not.toHaveProperty('shared');
 });
 
-describe('what would act on the real system', () => {
+describe('an API that would act on the real system', () => {
   it.each([
     [`import { execFile } from 'node:child_process';\nexecFile('ls');`, 'node:child_process.execFile', 2],
     [
@@ -118,7 +118,7 @@ describe('what would act on the real system', () => {
     [`process.env.TZ = 'Antarctica/Troll';`, "process.env.TZ = 'Antarctica/Troll'", 1],
     [`Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1);`, 'Atomics.wait', 1],
     [`\nnew EventSource('http://localhost');`, 'EventSource', 2],
-  ])('is rejected by name, with the line that calls it: %s', async (source, name, line) => {
+  ])('is rejected with its name and the calling line: %s', async (source, name, line) => {
     const { report } = await runProgram(source);
     expect(report.violation).toMatchObject({
       rule: 'No crash',
@@ -149,7 +149,7 @@ describe('a program runs as in Node:', () => {
       ['TypeError', 'ReferenceError'],
     ],
     [
-      'it knows that it is the program, and imports modules by computed names',
+      'import.meta.main is true, and import() accepts computed names',
       `
         const { basename } = await import('node:' + 'path');
         await import('a-' + 'package').catch(({ code }) => console.log(code));
@@ -157,9 +157,9 @@ describe('a program runs as in Node:', () => {
       `,
       ['ERR_MODULE_NOT_FOUND', 'true program.ts undefined'],
     ],
-    ['CommonJS does, too', `console.log(require.main === module);`, ['true']],
+    ['require.main is the entry module', `console.log(require.main === module);`, ['true']],
     [
-      'it may declare where it is, and its texts stay as they are',
+      'an ES module may declare __filename and __dirname, and its strings are not rewritten',
       `
         import { basename, dirname } from 'node:path';
         import { fileURLToPath } from 'node:url';
@@ -179,7 +179,7 @@ describe('a program runs as in Node:', () => {
       ['program.ts true string'],
     ],
     [
-      'it can handle errors that nobody caught, but not what the simulator refuses',
+      'it can handle uncaught exceptions and unhandled rejections',
       `
         process.on('unhandledRejection', (error) => console.log('rejected', error.message));
         process.on('uncaughtException', (error) => console.log('thrown', error.message));
@@ -189,7 +189,7 @@ describe('a program runs as in Node:', () => {
       ['rejected one', 'thrown two'],
     ],
     [
-      'it measures by its own clock, and looks for the terminal and the processors',
+      'it measures virtual time, and sees no terminal and one CPU',
       `
         import { availableParallelism, cpus } from 'node:os';
         import { isatty } from 'node:tty';
@@ -216,9 +216,9 @@ describe('a program runs as in Node:', () => {
     expect(lines).toEqual(expected.map((line) => `1: ${line}`));
   });
 
-  it('does not find the connections that packages share in the real process', async () => {
+  it('it does not see the global undici dispatcher of the real process', async () => {
     const dispatcher = Symbol.for('undici.globalDispatcher.1');
-    // Node creates its own with the first request.
+    // Node creates the real dispatcher with the first `Request`.
     expect(new Request('http://localhost').url).toBe('http://localhost/');
     expect(Reflect.get(globalThis, dispatcher)).toBeDefined();
     const { lines } = await runProgram(`console.log(globalThis[Symbol.for('undici.globalDispatcher.1')]);`);
@@ -226,14 +226,14 @@ describe('a program runs as in Node:', () => {
   });
 });
 
-it('gives its network to the clients of a scenario, also as the global `fetch`', async () => {
+it('routes the global `fetch` of scenario clients through the simulated network', async () => {
   const source = `require('node:http').createServer((_, response) => response.end('5')).listen(80);`;
   const { report } = await runProgram(source, { operation: async () => (await fetch('http://localhost/')).text() });
   expect(report.violation).toBeNull();
   expect(report.history).toContainEqual(expect.objectContaining({ type: 'ok', value: '5' }));
 });
 
-it('rejects the same to the clients of a scenario', async () => {
+it('rejects real I/O in scenario clients', async () => {
   const { report } = await runProgram('', { operation: () => readFile('/etc/hosts', 'utf8') });
   expect(report.violation?.sentence).toContain('NotSimulated: fs/promises.readFile is not simulated');
 });

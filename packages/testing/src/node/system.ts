@@ -1,4 +1,4 @@
-/** Node as one incarnation of a member sees it: the global names, and the modules that a program imports. */
+/** The Node environment of one simulated process: its globals and its built-in modules. */
 import type { EventEmitter } from 'node:events';
 import { builtinModules, isBuiltin } from 'node:module';
 import { type Opener, createOpener } from '../databases/sqlite/connection.ts';
@@ -26,12 +26,12 @@ import { INTRINSICS, interceptBuiltins, createIntrinsics, createOverlay } from '
 import { Realm, watchBuiltins } from './realm/realm.ts';
 import { watch, watchMembers } from './realm/snapshots.ts';
 import type { Simulator } from './simulator-global.ts';
-import { navigatorOf, osOf, v8Of } from './statistics.ts';
+import { createNavigator, createOsFunctions, createV8Module } from './statistics.ts';
 import { ThreadPool } from './thread-pool.ts';
-import { compressionStreamsOf, webAssemblyOf, zlibOf } from './zlib-and-wasm.ts';
+import { createCompressionStreams, createWebAssembly, createZlibModule } from './zlib-and-wasm.ts';
 
 /** Modules without I/O. All processes get the real ones, and realms isolate each process's changes to them. */
-const PURE = new Set([
+const PURE_MODULES = new Set([
   'assert',
   'assert/strict',
   'buffer',
@@ -48,7 +48,7 @@ const PURE = new Set([
   'util/types',
 ]);
 
-const OF_PERF_HOOKS = [
+const PERF_HOOKS_GLOBALS = [
   'performance',
   'PerformanceEntry',
   'PerformanceMark',
@@ -66,13 +66,13 @@ const watchedModules = new Set<string>();
 let isPrepared = false;
 
 export interface System {
-  /** The values of the names in `GLOBALS`, in this order. Read it just before the top level of a module runs. */
+  /** The values of the names in `GLOBALS`, in the same order. Read it just before the top level of a module runs. */
   readonly globals: readonly unknown[];
-  /** Returns what a program gets when it imports this module of Node. */
+  /** Returns the simulated version of a built-in module. */
   readonly load: (name: string) => unknown;
-  /** Sets a module of Node, before anything has loaded it. */
+  /** Overrides a built-in module. It must be called before that module is loaded. */
   readonly provide: (name: string, exports: unknown) => void;
-  /** Calls a function with the new `globals` whenever the program replaces one on its `globalThis`. */
+  /** Registers a listener that gets the new `globals` whenever the program replaces one of them on its `globalThis`. */
   readonly onGlobalsChange: (listener: (globals: readonly unknown[]) => void) => void;
   /** Returns the text of a file that the member has written or changed, or null. */
   readonly written: (path: string) => string | null;
@@ -85,8 +85,8 @@ export interface System {
   readonly realm: Realm;
 }
 
-/** The parts of Node that deal with other processes and threads. */
-interface OfMachine {
+/** The globals and modules that deal with other processes and threads, which `Machine` provides. */
+interface MachineApis {
   readonly globals: Exports;
   readonly modules: Readonly<Record<string, () => unknown>>;
 }
@@ -110,7 +110,7 @@ export const GLOBALS = [
   'MessageChannel',
   'MessagePort',
   'navigator',
-  ...OF_PERF_HOOKS,
+  ...PERF_HOOKS_GLOBALS,
   'polder',
   'process',
   'WebSocket',
@@ -119,7 +119,7 @@ export const GLOBALS = [
   'globalThis',
 ];
 
-export function systemOf(context: Context, start: StartOptions, ofMachine: OfMachine): System {
+export function createSystem(context: Context, start: StartOptions, machineApis: MachineApis): System {
   const { host } = context;
   const clock = new Clock(host);
   const realm = createRealm(context, clock);
@@ -127,7 +127,7 @@ export function systemOf(context: Context, start: StartOptions, ofMachine: OfMac
   const process = createProcess(clock, files, start);
   const pool = new ThreadPool(host);
   const crypto = createWebCrypto(host, pool);
-  const compressionStreams = compressionStreamsOf(pool);
+  const compressionStreams = createCompressionStreams(pool);
   const timers = clock.globals();
   const sqlite = createOpener(context, files.kernel);
   const simulated: Record<string, () => unknown> = {
@@ -138,10 +138,10 @@ export function systemOf(context: Context, start: StartOptions, ofMachine: OfMac
     diagnostics_channel: () => createDiagnosticsChannelModule(realm),
     fs: () => createFsModule(context, files, load('fs/promises')),
     'fs/promises': () => createFsPromises(context, files),
-    // The module loader provides a whole one.
+    // The module loader replaces this with a complete implementation.
     module: () => withStubs('node:module', { builtinModules, isBuiltin }),
     inspector: () => withStubs('node:inspector', { url: () => undefined }),
-    os: () => withStubs('node:os', { ...osOf(clock), ...createOsNetworkFunctions(context) }),
+    os: () => withStubs('node:os', { ...createOsFunctions(clock), ...createOsNetworkFunctions(context) }),
     path: () => createPathModule(() => files.kernel.cwd()),
     'path/posix': () => load('path'),
     perf_hooks: () => createPerfHooks(clock),
@@ -154,27 +154,27 @@ export function systemOf(context: Context, start: StartOptions, ofMachine: OfMac
     tty: () => withStubs('node:tty', { isatty: () => false }),
     url: () => createUrlModule(() => files.kernel.cwd()),
     util: () => createUtilModule(process),
-    v8: v8Of,
-    zlib: () => zlibOf(pool),
-    ...ofMachine.modules,
+    v8: createV8Module,
+    zlib: () => createZlibModule(pool),
+    ...machineApis.modules,
   };
-  const load = loaderOf(simulated);
+  const load = createBuiltinLoader(simulated);
   Object.assign(process, { getBuiltinModule: (name: string) => (isBuiltin(name) ? load(name) : undefined) });
   const scope: GlobalScope = new GlobalScope(realm, GLOBALS, {
-    ...ofMachine.globals,
+    ...machineApis.globals,
     ...timers,
     ...compressionStreams,
     ...createIntrinsics(host, realm, () => scope.bindings().byName),
-    ...Object.fromEntries(OF_PERF_HOOKS.map((name) => [name, (load('perf_hooks') as Exports)[name]])),
+    ...Object.fromEntries(PERF_HOOKS_GLOBALS.map((name) => [name, (load('perf_hooks') as Exports)[name]])),
     ...Object.fromEntries(UNSUPPORTED_GLOBALS.map((name) => [name, notSimulated(name)])),
     Atomics: createOverlay(Atomics, BLOCKING),
-    WebAssembly: webAssemblyOf(pool),
+    WebAssembly: createWebAssembly(pool),
     WebSocket: createWebSocketClass(context),
     console: load('console'),
     crypto,
     fetch: createFetch(context),
-    navigator: navigatorOf(),
-    polder: simulatorIn(realm, start.polder),
+    navigator: createNavigator(),
+    polder: bindToRealm(realm, start.polder),
     process,
   });
   return {
@@ -203,25 +203,28 @@ function createRealm({ handles, host }: Context, clock: Clock): Realm {
   return realm;
 }
 
-function loaderOf(simulated: Readonly<Record<string, () => unknown>>): System['load'] {
+function createBuiltinLoader(simulated: Readonly<Record<string, () => unknown>>): System['load'] {
   const loaded = new Map<string, unknown>();
   return (name) => {
-    const short = name.replace(/^node:/, '');
-    if (loaded.has(short)) return loaded.get(short);
-    const real = (): object => getRealModule(`node:${short}`);
-    const exports = PURE.has(short) ? real() : (simulated[short]?.() ?? withStubs(`node:${short}`, {}));
-    loaded.set(short, exports);
-    if (!watchedModules.has(short)) {
-      watchedModules.add(short);
-      if (PURE.has(short)) watch(exports);
+    const bareName = name.replace(/^node:/, '');
+    if (loaded.has(bareName)) return loaded.get(bareName);
+    const real = (): object => getRealModule(`node:${bareName}`);
+    const exports = PURE_MODULES.has(bareName) ? real() : (simulated[bareName]?.() ?? withStubs(`node:${bareName}`, {}));
+    loaded.set(bareName, exports);
+    if (!watchedModules.has(bareName)) {
+      watchedModules.add(bareName);
+      if (PURE_MODULES.has(bareName)) watch(exports);
       watchMembers(exports as object, real());
     }
     return exports;
   };
 }
 
-/** The simulator asks for the exposed state between events, when another realm may be current. */
-function simulatorIn(realm: Realm, polder: Simulator): Simulator {
+/**
+ * Makes the exposed-state function run in its own realm, because it is called between events, when another may be
+ * current.
+ */
+function bindToRealm(realm: Realm, polder: Simulator): Simulator {
   return {
     ...polder,
     expose: (state) => polder.expose(typeof state === 'function' ? () => realm.inspect(state) : state),

@@ -1,11 +1,8 @@
-/**
- * Stands in for libuv's thread pool. Work is computed in the simulator's thread, and completes after a random virtual
- * time.
- */
+/** Replaces libuv's thread pool. Work runs in the simulator's thread, and completes after a random virtual delay. */
 import { AsyncResource } from 'node:async_hooks';
 import type { Host } from '../runtime/host.ts';
 
-/** Ranges in microseconds. Password hashes are slow by design, and leave time for whole requests. */
+/** The duration ranges in microseconds. Password hashes are slow enough for whole requests to interleave with them. */
 const DURATIONS_US = { brief: [20, 500], passwordHash: [1_000, 50_000] } as const;
 
 export type WorkKind = keyof typeof DURATIONS_US;
@@ -17,13 +14,13 @@ export class ThreadPool {
     this.#host = host;
   }
 
-  /** Calls `complete` in an event of its own, in the caller's asynchronous context. */
+  /** Calls `complete` in a separate event, in the caller's async context. */
   submit(complete: () => void, kind: WorkKind = 'brief'): void {
     const [minUs, maxUs] = DURATIONS_US[kind];
     this.#host.setTimer(minUs + this.#host.draw(maxUs - minUs), AsyncResource.bind(complete));
   }
 
-  /** Computes now, because the caller may change its buffers afterwards, and settles later. */
+  /** Computes immediately, because the caller may modify its buffers afterwards, but settles after a delay. */
   async run<T>(compute: () => T, kind?: WorkKind): Promise<T> {
     try {
       return compute();

@@ -1,6 +1,5 @@
 /**
- * Compression and the compiler of WebAssembly. Node runs both in other threads, and here they use the simulated thread
- * pool.
+ * Compression and WebAssembly compilation. Node runs both on other threads; here they use the simulated thread pool.
  */
 import { Duplex, type Transform } from 'node:stream';
 import zlib from 'node:zlib';
@@ -10,40 +9,40 @@ import type { ThreadPool } from './thread-pool.ts';
 
 const CHUNK_BYTES = 16_384;
 
-type Act = (...args: unknown[]) => unknown;
+type AnyFunction = (...args: unknown[]) => unknown;
 
 /** The internals of Node's zlib streams. Packages such as minizlib rely on them, too. */
 interface Engine extends Transform {
   bytesWritten: number;
-  /** The output space and the input that remained after the last write. */
+  /** The free output space and the unconsumed input after the last write, in bytes. */
   readonly _writeState: Uint32Array;
-  readonly _handle: { cb: () => void; write: Act; writeSync: Act } | null;
+  readonly _handle: { cb: () => void; write: AnyFunction; writeSync: AnyFunction } | null;
 }
 
-/** Lets the stream's own handle work in this thread. */
-function inThisThread(pool: ThreadPool, engine: Engine): Engine {
+/** Patches a zlib stream so that it works synchronously in this thread, on the simulated thread pool. */
+function useSimulatedPool(pool: ThreadPool, engine: Engine): Engine {
   const handle = engine._handle;
   if (handle === null) return engine;
   const work = (flush: unknown, chunk: Uint8Array): void => {
-    let [room, left] = [0, chunk.length];
-    while (room === 0 && !engine.destroyed) {
+    let [availableOut, availableIn] = [0, chunk.length];
+    while (availableOut === 0 && !engine.destroyed) {
       const output = Buffer.allocUnsafe(CHUNK_BYTES);
-      const before = left;
-      handle.writeSync(flush, chunk, chunk.length - left, left, output, 0, CHUNK_BYTES);
+      const before = availableIn;
+      handle.writeSync(flush, chunk, chunk.length - availableIn, availableIn, output, 0, CHUNK_BYTES);
       if (engine.destroyed) break;
-      [room = 0, left = 0] = engine._writeState;
-      engine.bytesWritten += before - left;
-      if (room < CHUNK_BYTES) engine.push(output.subarray(0, CHUNK_BYTES - room));
+      [availableOut = 0, availableIn = 0] = engine._writeState;
+      engine.bytesWritten += before - availableIn;
+      if (availableOut < CHUNK_BYTES) engine.push(output.subarray(0, CHUNK_BYTES - availableOut));
     }
-    // What follows the end of the compressed data is left unread.
-    if (left > 0 && !engine.destroyed) engine.push(null);
+    // Bytes after the end of the compressed data are ignored.
+    if (availableIn > 0 && !engine.destroyed) engine.push(null);
     handle.cb();
   };
   handle.write = (flush, chunk) => pool.submit(() => work(flush, chunk as Uint8Array));
   return engine;
 }
 
-function withCallback(pool: ThreadPool, compute: Act): Act {
+function withCallback(pool: ThreadPool, compute: AnyFunction): AnyFunction {
   return (data, ...rest) => {
     const done = rest.pop();
     if (typeof done !== 'function') throw invalidTypeError('callback', 'of type function', done);
@@ -58,25 +57,25 @@ function withCallback(pool: ThreadPool, compute: Act): Act {
 }
 
 /** Returns `node:zlib`. */
-export function zlibOf(pool: ThreadPool): Exports {
+export function createZlibModule(pool: ThreadPool): Exports {
   const real: Exports = { ...zlib };
-  const own: Record<string, unknown> = {};
+  const overrides: Record<string, unknown> = {};
   for (const [name, value] of Object.entries(real)) {
-    if (`${name}Sync` in real) own[name] = withCallback(pool, real[`${name}Sync`] as Act);
+    if (`${name}Sync` in real) overrides[name] = withCallback(pool, real[`${name}Sync`] as AnyFunction);
     if (!(`create${name}` in real)) continue;
-    own[`create${name}`] = (options: unknown) => inThisThread(pool, Reflect.construct(value as Act, [options]));
-    own[name] = new Proxy(value as Act, {
-      construct: (kind, args, target) => inThisThread(pool, Reflect.construct(kind, args, target)),
-      apply: (kind, self, args) => inThisThread(pool, Reflect.apply(kind, self, args) ?? self),
+    overrides[`create${name}`] = (options: unknown) => useSimulatedPool(pool, Reflect.construct(value as AnyFunction, [options]));
+    overrides[name] = new Proxy(value as AnyFunction, {
+      construct: (kind, args, target) => useSimulatedPool(pool, Reflect.construct(kind, args, target)),
+      apply: (kind, self, args) => useSimulatedPool(pool, Reflect.apply(kind, self, args) ?? self),
     });
   }
   // Old constants such as `Z_FINISH` are not enumerable.
-  const all = Object.getOwnPropertyNames(zlib).map((name) => [name, own[name] ?? Reflect.get(zlib, name)]);
+  const all = Object.getOwnPropertyNames(zlib).map((name) => [name, overrides[name] ?? Reflect.get(zlib, name)]);
   return Object.fromEntries(all);
 }
 
-/** Returns the class of a web stream. `engines` are Node's functions for each format. */
-function webStreamOf(pool: ThreadPool, engines: Readonly<Record<string, () => unknown>>) {
+/** Creates a web stream class. `engines` maps each format to Node's function that creates its zlib stream. */
+function createWebStreamClass(pool: ThreadPool, engines: Readonly<Record<string, () => unknown>>) {
   return class {
     readonly readable: unknown;
     readonly writable: unknown;
@@ -84,20 +83,20 @@ function webStreamOf(pool: ThreadPool, engines: Readonly<Record<string, () => un
     constructor(format: string) {
       const create = Object.hasOwn(engines, format) ? engines[format] : undefined;
       if (create === undefined) throw nodeError('ERR_INVALID_ARG_VALUE', `The format ${format} is unknown.`, TypeError);
-      ({ readable: this.readable, writable: this.writable } = Duplex.toWeb(inThisThread(pool, create() as Engine)));
+      ({ readable: this.readable, writable: this.writable } = Duplex.toWeb(useSimulatedPool(pool, create() as Engine)));
     }
   };
 }
 
-export function compressionStreamsOf(pool: ThreadPool): Exports {
+export function createCompressionStreams(pool: ThreadPool): Exports {
   return {
-    CompressionStream: webStreamOf(pool, {
+    CompressionStream: createWebStreamClass(pool, {
       brotli: zlib.createBrotliCompress,
       deflate: zlib.createDeflate,
       'deflate-raw': zlib.createDeflateRaw,
       gzip: zlib.createGzip,
     }),
-    DecompressionStream: webStreamOf(pool, {
+    DecompressionStream: createWebStreamClass(pool, {
       brotli: zlib.createBrotliDecompress,
       deflate: zlib.createInflate,
       'deflate-raw': zlib.createInflateRaw,
@@ -107,7 +106,7 @@ export function compressionStreamsOf(pool: ThreadPool): Exports {
 }
 
 /** Returns the global `WebAssembly`. */
-export function webAssemblyOf(pool: ThreadPool): Exports {
+export function createWebAssembly(pool: ThreadPool): Exports {
   const real = Reflect.get(globalThis, 'WebAssembly');
   const compile = (bytes: unknown): Promise<unknown> => pool.run(() => new real.Module(bytes));
   const instantiate = async (source: unknown, imports?: unknown): Promise<unknown> => {
@@ -115,12 +114,12 @@ export function webAssemblyOf(pool: ThreadPool): Exports {
     const module = await compile(source);
     return { module, instance: new real.Instance(module, imports) };
   };
-  const bytesOf = async (response: Promise<Response>): Promise<ArrayBuffer> => (await response).arrayBuffer();
+  const readBody = async (response: Promise<Response>): Promise<ArrayBuffer> => (await response).arrayBuffer();
   return Object.assign(Object.create(real), {
     compile,
     instantiate,
-    compileStreaming: async (response: Promise<Response>) => compile(await bytesOf(response)),
+    compileStreaming: async (response: Promise<Response>) => compile(await readBody(response)),
     instantiateStreaming: async (response: Promise<Response>, imports?: unknown) =>
-      instantiate(await bytesOf(response), imports),
+      instantiate(await readBody(response), imports),
   });
 }

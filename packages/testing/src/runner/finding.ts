@@ -1,4 +1,4 @@
-/** Turns the trace of a violation into a minimal trace and a readable story. */
+/** Turns the trace of a violation into a minimal trace and a story (a readable report of the steps that caused it). */
 import type { ProtocolTypes, RunReport, Scenario, ShrinkProgress, Trace } from '@polder/core/simulator';
 import { record, shrink } from './run.ts';
 import { type RunStory, tellRun } from './story.ts';
@@ -10,7 +10,10 @@ export interface Finding extends RunStory {
   readonly report: RunReport;
   /** The number of runs that shrinking took. */
   readonly runs: number;
-  /** How far the trace was shrunk. `whole`: its replay does not reproduce the violation, so nothing was removed. */
+  /**
+   * How far the trace was shrunk. `whole` means that its replay did not reproduce the violation, so nothing was
+   * removed.
+   */
   readonly size: 'minimal' | 'smaller' | 'whole';
 }
 
@@ -31,22 +34,22 @@ export function realMs(): number {
 
 /** Shrinks the trace of a violation and returns its story. Candidates that make the scenario throw are skipped. */
 export async function investigate<Types extends ProtocolTypes>(
-  typed: Scenario<Types>,
+  typedScenario: Scenario<Types>,
   trace: Trace,
   { forMs = Number.POSITIVE_INFINITY, signal, onProgress }: InvestigateOptions = {},
 ): Promise<Finding> {
-  const scenario = typed as unknown as Scenario<ProtocolTypes>;
-  const untilMs = realMs() + forMs;
+  const scenario = typedScenario as unknown as Scenario<ProtocolTypes>;
+  const deadlineMs = realMs() + forMs;
   try {
     const { minimal, ...shrunk } = await shrink(scenario, trace, {
       onProgress: (progress): undefined => {
         onProgress?.(progress);
       },
-      isOver: () => realMs() >= untilMs || signal?.aborted === true,
+      isOver: () => realMs() >= deadlineMs || signal?.aborted === true,
       onError: () => {},
     });
-    const told = await tellRun(scenario, shrunk.trace.seed, shrunk.trace);
-    return { ...shrunk, ...told, size: minimal ? 'minimal' : 'smaller' };
+    const runStory = await tellRun(scenario, shrunk.trace.seed, shrunk.trace);
+    return { ...shrunk, ...runStory, size: minimal ? 'minimal' : 'smaller' };
   } catch (error) {
     // Does not use `instanceof`, because the scenario's module may import another copy of @polder/core.
     if (!(error instanceof Error && 'code' in error && error.code === 'NothingToShrink')) throw error;

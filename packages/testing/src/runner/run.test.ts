@@ -16,20 +16,20 @@ import { nodes } from '../runtime/nodes.ts';
 import { play, record, replay, run, shrink } from './run.ts';
 import { seats, theatre } from './ticket-shop.test-support.ts';
 
-const hasty = theatre(seats(true));
-const right = theatre(seats(false));
+const buggyShop = theatre(seats(true));
+const correctShop = theatre(seats(false));
 
 describe('asynchronous members', () => {
-  test('keep their invariant in many seeds, and violate it when they check a state before an await and change it after', async () => {
-    const good = await run(right, { seeds: 20 });
+  test('keep their invariant in many seeds, unless they have a check-then-act race across an await', async () => {
+    const good = await run(correctShop, { seeds: 20 });
     expect(good.violations).toEqual([]);
     expect(good.operations.ok).toBeGreaterThan(500);
-    const bad = await run(hasty, { seeds: 20, onSeed: ({ violation }) => violation === null });
+    const bad = await run(buggyShop, { seeds: 20, onSeed: ({ violation }) => violation === null });
     expect(bad.violations).toMatchObject([{ rule: 'Once' }]);
   });
 
-  test('do the same again in the same process and in a new one', async () => {
-    const hashes = [(await record(right, 7)).hash, (await record(right, 7)).hash];
+  test('behave identically for a seed, in the same process and in a new one', async () => {
+    const hashes = [(await record(correctShop, 7)).hash, (await record(correctShop, 7)).hash];
     const module = (name: string): string => JSON.stringify(fileURLToPath(new URL(name, import.meta.url)));
     const program = `
       import { record } from ${module('./run.ts')};
@@ -42,29 +42,29 @@ describe('asynchronous members', () => {
     expect([...hashes, child.stdout]).toEqual(Array(3).fill(hashes[0]));
   });
 
-  test('replay a recorded run, and a trace of it that is shrunk to a few operations', async () => {
-    const { trace, hash, violation } = await record(hasty, 1);
+  test('can replay a recorded run, and its shrunk trace', async () => {
+    const { trace, hash, violation } = await record(buggyShop, 1);
     if (trace === null) throw new Error('a recorded run has a trace');
-    expect(await replay(hasty, trace)).toMatchObject({ hash, violation });
-    const shrunk = await shrink(hasty, trace);
+    expect(await replay(buggyShop, trace)).toMatchObject({ hash, violation });
+    const shrunk = await shrink(buggyShop, trace);
     expect(shrunk.trace.script.length).toBeLessThan(8);
-    expect((await replay(hasty, shrunk.trace)).violation).toEqual(shrunk.trace.violation);
-    expect((await replay(right, shrunk.trace)).violation).toBeNull();
+    expect((await replay(buggyShop, shrunk.trace)).violation).toEqual(shrunk.trace.violation);
+    expect((await replay(correctShop, shrunk.trace)).violation).toBeNull();
   });
 
-  test('are found not to be deterministic if seeds share a variable', async () => {
+  test('are reported as nondeterministic if runs share a variable', async () => {
     let sold = 0;
-    const sharing = theatre((node) => {
+    const sharedStateShop = theatre((node) => {
       node.on('book', async () => {
         await node.sleep(++sold % 7);
         return { value: sold };
       });
     });
-    const { violations } = await run(sharing, { seeds: 1 });
+    const { violations } = await run(sharedStateShop, { seeds: 1 });
     expect(violations.find(({ ofScenario }) => ofScenario)).toMatchObject({ rule: 'Determinism', seed: 1 });
   });
 
-  test('show no state, so the story of a violation contains all that a member had handled before', async () => {
+  test('expose no state, so the story of a violation contains every earlier event of the member', async () => {
     const counter: NodeProgram = (node) => {
       let notes = 0;
       node.on('note', () => ({ value: ++notes }));
@@ -74,7 +74,7 @@ describe('asynchronous members', () => {
       });
       node.on('read', () => ({ value: notes }));
     };
-    const few = check('Few', (history) => {
+    const fewNotes = check('Few', (history) => {
       const found = history.some(({ f, type, value }) => f === 'read' && type === 'ok' && Number(value) >= 4);
       return found ? { result: 'invalid', sentence: 'there are four notes' } : { result: 'valid', sentence: '' };
     });
@@ -83,33 +83,33 @@ describe('asynchronous members', () => {
       faultPhaseUs: 100_000,
     })
       .workload(direct('notes', 'none', ({ draw }) => ({ f: draw(2) === 0 ? 'add' : 'read', key: '', value: null })))
-      .check(few);
+      .check(fewNotes);
     let recorder: StoryRecorder<ProtocolTypes> | null = null;
-    const onBegin = (begun: unknown): void => void (recorder = new StoryRecorder(begun as Run<ProtocolTypes>));
+    const onBegin = (startedRun: unknown): void => void (recorder = new StoryRecorder(startedRun as Run<ProtocolTypes>));
     expect((await play(counting, 1, { onBegin })).violation?.rule).toBe('Few');
-    const told = recorder as unknown as StoryRecorder<ProtocolTypes>;
-    told.observe();
-    const kinds = causalSlice(told.steps).flatMap(({ event }) => (event.type === 'received' ? event.message.kind : []));
+    const storyRecorder = recorder as unknown as StoryRecorder<ProtocolTypes>;
+    storyRecorder.observe();
+    const kinds = causalSlice(storyRecorder.steps).flatMap(({ event }) => (event.type === 'received' ? event.message.kind : []));
     expect(kinds.filter((kind) => kind === 'note').length).toBeGreaterThan(1);
   });
 
   test('run one after the other, if several runs start concurrently', async () => {
-    const [a, b, alone] = [record(right, 3), record(right, 4), record(right, 3)];
+    const [a, b, alone] = [record(correctShop, 3), record(correctShop, 4), record(correctShop, 3)];
     expect((await a).hash).toBe((await alone).hash);
     expect((await b).hash).not.toBe((await a).hash);
   });
 
   test.each(['run', 'record', 'timeline', 'explore'] as const)(
-    'are refused by %s of core, which names what to use',
+    'are rejected by the synchronous method %s, whose error names the alternative',
     (method) => {
       const arguments_ = { run: { seeds: 1 }, record: 1, timeline: 1, explore: {} };
-      const call = (): unknown => (right[method] as (argument: unknown) => unknown)(arguments_[method]);
+      const call = (): unknown => (correctShop[method] as (argument: unknown) => unknown)(arguments_[method]);
       expect(call).toThrow('await run(scenario, { seeds })');
     },
   );
 });
 
-test('ordinary scenarios run as with their own methods', async () => {
+test('synchronous scenarios give the same results as with their own methods', async () => {
   const raft = generalRaft();
   const recorded = await record(raft, 2);
   expect(recorded).toEqual(raft.record(2));

@@ -25,11 +25,11 @@ export async function run<Types extends ProtocolTypes>(
   options: CampaignOptions,
 ): Promise<CampaignReport> {
   if (!isAsynchronous(scenario)) return scenario.run(options);
-  const trials = campaign(driven(scenario.spec), options);
+  const trials = campaign(toDrivenSpec(scenario.spec), options);
   let next = trials.next();
   while (next.done !== true) {
     next = await drive(next.value).then(
-      (played) => trials.next(played),
+      (finishedRun) => trials.next(finishedRun),
       (error) => trials.throw(error),
     );
   }
@@ -88,32 +88,32 @@ export async function play<Types extends ProtocolTypes>(
 ): Promise<RunReport> {
   const { spec } = scenario;
   if (!isAsynchronous(scenario)) {
-    const begun = new Run(spec, seed, options);
-    onBegin?.(begun);
-    return begun.play();
+    const newRun = new Run(spec, seed, options);
+    onBegin?.(newRun);
+    return newRun.play();
   }
   const begin = (): Run<Types> => {
-    const begun = new Run(driven(spec, options.trace), seed, options);
-    onBegin?.(begun);
-    return begun;
+    const newRun = new Run(toDrivenSpec(spec, options.trace), seed, options);
+    onBegin?.(newRun);
+    return newRun;
   };
   return (await drive({ begin })).report();
 }
 
-/** Returns the scenario with members that `drive` can run. */
-function driven<Types extends ProtocolTypes>(spec: Spec<Types>, trace?: Trace): Spec<Types> {
+/** Returns the spec with a protocol whose members `drive` can run. */
+function toDrivenSpec<Types extends ProtocolTypes>(spec: Spec<Types>, trace?: Trace): Spec<Types> {
   const kinds = trace?.frames.map(({ kind }) => kind) ?? [];
   const replicas = (seed: number, members?: number): Protocol<Types> =>
-    (protocolOf(spec.options.replicas, seed, members) as AsyncProtocol<Types>).asynchronous(kinds);
+    (resolveProtocol(spec.options.replicas, seed, members) as AsyncProtocol<Types>).asynchronous(kinds);
   return { ...spec, options: { ...spec.options, replicas } };
 }
 
 /** Whether the members run asynchronous code. Avoids `instanceof`, because this package may be loaded twice. */
 function isAsynchronous<Types extends ProtocolTypes>({ spec }: Scenario<Types>): boolean {
-  return 'asynchronous' in protocolOf(spec.options.replicas, 1);
+  return 'asynchronous' in resolveProtocol(spec.options.replicas, 1);
 }
 
-function protocolOf<Types extends ProtocolTypes>(
+function resolveProtocol<Types extends ProtocolTypes>(
   replicas: Scenario<Types>['spec']['options']['replicas'],
   seed: number,
   members?: number,

@@ -20,13 +20,13 @@ const TOGGLE = `
     response.end(String(!before));
   }).listen(80);`;
 
-/** Overlooks unknown outcomes, so a client that gives up breaks it although the service is correct. */
+/** Ignores unknown outcomes, so a client timeout fails this check even though the service is correct. */
 const alternating = check('Toggles alternate', (history) => {
   const surplus = history.filter(({ type }) => type === 'ok').reduce((sum, { value }) => sum + (value ? 1 : -1), 0);
   return { result: surplus === 0 || surplus === 1 ? 'valid' : 'invalid', sentence: 'the responses do not alternate' };
 });
 
-test('shrinking leaves no operation unanswered that the original run answered', async () => {
+test('shrinking does not turn completed operations into timeouts', async () => {
   const file = join(temporaryDirectory(), 'toggle.mjs');
   await writeFile(file, TOGGLE);
   const replicas = await program(file, {

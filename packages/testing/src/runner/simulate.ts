@@ -21,7 +21,7 @@ import {
 } from '@polder/core/simulator';
 import { type Finding, investigate, realMs } from './finding.ts';
 import { play, record, replay, run } from './run.ts';
-import { BODY_OPTIONS, type BodyOptions, bodyScenario, type TestLocation } from './test-body/body-scenario.ts';
+import { BODY_OPTIONS, type BodyOptions, createBodyScenario, type TestLocation } from './test-body/body-scenario.ts';
 
 interface SearchOptions {
   /** Number of seeds to run. Default: 10 for a scenario, and 100 for a test body. */
@@ -83,8 +83,8 @@ type Settings = Required<SimulateOptions<ProtocolTypes>>;
 
 const DEFAULTS = { seeds: 10, from: 1, shrinkForMs: 30_000, out: 'polder-traces' } as const;
 const BODY_SEEDS = 100;
-/** With fewer seeds, a situation that was never seen is only a warning. `polder hunt` uses the same threshold. */
-const SEEDS_TO_SEE_ALL = 100;
+/** With fewer seeds, an unreached coverage point is only a warning. `polder hunt` uses the same threshold. */
+const MIN_SEEDS_FOR_COVERAGE = 100;
 const WIDTH_COLUMNS = 120;
 /** Real time for finishing the current run and its story after Vitest's timeout. */
 const OVERTIME_MS = 120_000;
@@ -105,7 +105,7 @@ export function simulate(body: () => unknown, options?: SimulateBodyOptions): Te
  */
 export function simulate<Types extends ProtocolTypes>(options: SimulateOptions<Types>): TestFunction;
 export function simulate(first: object, second: SimulateBodyOptions = {}): TestFunction {
-  const start = typeof first === 'function' ? bodyStarter(second) : scenarioStarter(first);
+  const start = typeof first === 'function' ? createBodyTest(second) : createScenarioTest(first);
   // Vitest reads fixture names from this destructuring pattern. The default value keeps runners from treating the
   // parameter as a `done` callback.
   return ({ signal, task, name, fullName, filePath, onTestFailed } = {}) => {
@@ -115,31 +115,31 @@ export function simulate(first: object, second: SimulateBodyOptions = {}): TestF
   };
 }
 
-function scenarioStarter(options: object): (context: TestContext) => Promise<void> {
+function createScenarioTest(options: object): (context: TestContext) => Promise<void> {
   const { scenario } = Object(options) as Settings;
   if (scenario?.spec === undefined) {
     throwInvalidOptions(
       '`simulate` needs a scenario or a function, as in simulate({ scenario: seats }) or simulate(async () => {})',
     );
   }
-  const settings = { ...settingsOf(options, ['scenario']), scenario };
-  return (context) => perform(settings, testOf(context, scenario.name));
+  const settings = { ...parseSettings(options, ['scenario']), scenario };
+  return (context) => runTest(settings, describeTest(context, scenario.name));
 }
 
-function bodyStarter(options: SimulateBodyOptions): (context: TestContext) => Promise<void> {
-  const settings = settingsOf({ ...options, seeds: options.seeds ?? BODY_SEEDS }, BODY_OPTIONS);
+function createBodyTest(options: SimulateBodyOptions): (context: TestContext) => Promise<void> {
+  const settings = parseSettings({ ...options, seeds: options.seeds ?? BODY_SEEDS }, BODY_OPTIONS);
   const { timeoutUs = 1 } = options;
   if (!Number.isSafeInteger(timeoutUs) || timeoutUs < 1)
     throwInvalidOptions(`\`timeoutUs\` is ${timeoutUs}. Use a positive integer, such as seconds(60)`);
   return async (context) => {
-    const test = testOf(context, '');
-    await perform({ ...settings, scenario: await bodyScenario(locationOf(context), options) }, test);
+    const test = describeTest(context, '');
+    await runTest({ ...settings, scenario: await createBodyScenario(getTestLocation(context), options) }, test);
   };
 }
 
-function locationOf({ task, name, fullName = name, filePath }: TestContext): TestLocation {
-  const titlesOf = (each?: VitestTask): string[] => (each === undefined ? [] : [...titlesOf(each.suite), each.name]);
-  if (task !== undefined) return { path: task.file.filepath, fullName: titlesOf(task).join(' > '), isVitest: true };
+function getTestLocation({ task, name, fullName = name, filePath }: TestContext): TestLocation {
+  const getTitles = (each?: VitestTask): string[] => (each === undefined ? [] : [...getTitles(each.suite), each.name]);
+  if (task !== undefined) return { path: task.file.filepath, fullName: getTitles(task).join(' > '), isVitest: true };
   if (filePath !== undefined && fullName !== undefined) return { path: filePath, fullName, isVitest: false };
   return throwInvalidOptions(
     '`simulate(body)` cannot identify its test. Pass it to Vitest or node:test: test(title, simulate(body))',
@@ -156,7 +156,7 @@ async function reportLateError({ task: { result } }: FailedTest, outcome: Promis
   });
 }
 
-function settingsOf(options: object, otherNames: readonly string[]): Required<SearchOptions> {
+function parseSettings(options: object, otherNames: readonly string[]): Required<SearchOptions> {
   const given = Object.entries(options ?? {}).filter(([, value]) => value !== undefined);
   const settings = { ...DEFAULTS, ...Object.fromEntries(given) } as Settings;
   const { seeds, from, shrinkForMs, out } = settings;
@@ -171,12 +171,12 @@ function settingsOf(options: object, otherNames: readonly string[]): Required<Se
   return settings;
 }
 
-function testOf({ signal = new AbortController().signal, task, name, filePath }: TestContext, scenario: string): Test {
+function describeTest({ signal = new AbortController().signal, task, name, filePath }: TestContext, scenario: string): Test {
   const title = task?.name ?? name ?? scenario;
   const path = task?.file.filepath ?? filePath;
   const file = path === undefined ? '' : relative('', path);
   const pattern = title.replace(/[\\^$.*+?()[\]{}|/]/g, '\\$&');
-  // Vitest matches the name prefixed with those of its suites. A timeout of 0 means no timeout.
+  // The real time at which Vitest times out. A timeout of 0 means no timeout.
   const endMs = realMs() + (task?.timeout || Number.POSITIVE_INFINITY);
   const [command, debugging] =
     task === undefined
@@ -197,20 +197,20 @@ function testOf({ signal = new AbortController().signal, task, name, filePath }:
 
 /** Returns this process's module-loading flags, such as `--import tsx`, each followed by a space. */
 function nodeFlags(): string {
-  const loads = /^(?:--import|--require|-r|--loader|--env-file|--experimental-(?:strip|transform)-types)(?:=.|$)/;
-  const takesNext = /^(?:--import|--require|-r|--loader|--env-file)$/;
+  const loaderFlag = /^(?:--import|--require|-r|--loader|--env-file|--experimental-(?:strip|transform)-types)(?:=.|$)/;
+  const flagWithValue = /^(?:--import|--require|-r|--loader|--env-file)$/;
   const { execArgv } = process;
-  const flags = execArgv.filter((flag, i) => loads.test(flag) || takesNext.test(execArgv[i - 1] ?? ''));
+  const flags = execArgv.filter((flag, i) => loaderFlag.test(flag) || flagWithValue.test(execArgv[i - 1] ?? ''));
   return flags.map((flag) => `${shellQuote(flag)} `).join('');
 }
 
-async function perform(settings: Settings, test: Test): Promise<void> {
+async function runTest(settings: Settings, test: Test): Promise<void> {
   const seed = numberFromEnv('POLDER_SEED', /^\d{1,15}$/, 'the number of a seed');
   if (seed === null) return search(settings, test);
   const stopMs = numberFromEnv('POLDER_STOP', /^\d+(?:\.\d+)?$/, 'a time of the story in milliseconds, such as 2.5');
-  const finding = await findAgain(settings, test, seed);
+  const finding = await reproduceSeed(settings, test, seed);
   if (finding === null) return;
-  const error = failureOf(finding, settings, test);
+  const error = createFailureError(finding, settings, test);
   await playForDebugger(settings.scenario, finding, stopMs, error.message);
   throw error;
 }
@@ -226,11 +226,11 @@ async function search(settings: Settings, test: Test): Promise<void> {
   const [violation] = traceable(report);
   if (violation !== undefined) {
     // Printed now, because the runner may time out during shrinking and report only that.
-    console.error(`${test.name}: ${headline(violation)}`);
+    console.error(`${test.name}: ${formatHeadline(violation)}`);
     const { trace } = await record(scenario, violation.seed);
-    throw failureOf(await saveAndShrink(settings, test, trace as Trace), settings, test);
+    throw createFailureError(await saveAndShrink(settings, test, trace as Trace), settings, test);
   }
-  if (report.violations.length > 0) throw new PolderError('RuleBroken', report.violations.map(headline).join('\n'));
+  if (report.violations.length > 0) throw new PolderError('RuleBroken', report.violations.map(formatHeadline).join('\n'));
   if (report.seeds < seeds) {
     const neededMs = Math.ceil(((realMs() - startedMs) * seeds) / report.seeds / 1_000) * 3_000;
     const advice = `Run fewer seeds, or give the test more time: test(name, { timeout: ${neededMs} }, simulate(…))`;
@@ -239,11 +239,11 @@ async function search(settings: Settings, test: Test): Promise<void> {
     console.error(message);
     throw new PolderError('OutOfTime', message);
   }
-  demandEvidence(report, test);
+  checkCoverage(report, test);
 }
 
-/** Throws if the seeds prove nothing, and warns about gaps in coverage. */
-function demandEvidence(report: CampaignReport, { name }: Test): void {
+/** Throws if the runs are all inconclusive or miss a required coverage point, and warns about other coverage gaps. */
+function checkCoverage(report: CampaignReport, { name }: Test): void {
   const { seeds, undecided, firstUndecided } = report;
   const [missed, idle] = [unseen(report), idleFaults(report)];
   const gaps = [
@@ -252,24 +252,22 @@ function demandEvidence(report: CampaignReport, { name }: Test): void {
     ...(idle.length === 0 ? [] : [`These faults never happened in ${seeds} seeds: ${idle.join(', ')}.`]),
     ...doubts(report),
   ];
-  if (undecided === seeds || (missed.length > 0 && seeds >= SEEDS_TO_SEE_ALL)) {
+  if (undecided === seeds || (missed.length > 0 && seeds >= MIN_SEEDS_FOR_COVERAGE)) {
     throw new PolderError('NothingShown', `No invariant was violated, but coverage is insufficient. ${gaps.join(' ')}`);
   }
   for (const gap of [...gaps, ...(report.evidence?.blindSpots ?? [])]) console.warn(`${name}: ${gap}`);
 }
 
-/**
- * Replays the saved trace of a seed, or runs the seed if there is no such trace here. Returns null if neither fails.
- */
-async function findAgain(settings: Settings, test: Test, seed: number): Promise<Finding | null> {
+/** Replays a seed's saved trace, or runs the seed if no saved trace fails. Returns null if there is no violation. */
+async function reproduceSeed(settings: Settings, test: Test, seed: number): Promise<Finding | null> {
   const { scenario } = settings;
-  const saved = await stillFailing(scenario, pathOf(settings, test, seed));
+  const saved = await loadFailingTrace(scenario, getTracePath(settings, test, seed));
   if (saved !== null) return investigate(scenario, saved, { forMs: 0 });
   const { trace, violation } = await record(scenario, seed);
   return violation === null ? null : saveAndShrink(settings, test, trace as Trace);
 }
 
-async function stillFailing(scenario: Settings['scenario'], path: string): Promise<Trace | null> {
+async function loadFailingTrace(scenario: Settings['scenario'], path: string): Promise<Trace | null> {
   if (!existsSync(path)) return null;
   try {
     const trace = parseTrace(readFileSync(path, 'utf8'));
@@ -280,9 +278,9 @@ async function stillFailing(scenario: Settings['scenario'], path: string): Promi
   }
 }
 
-/** Saves the trace of a violation before it is shrunk, and then each smaller one. */
+/** Saves the trace of a violation, and overwrites it with each smaller trace that shrinking finds. */
 async function saveAndShrink(settings: Settings, test: Test, trace: Trace): Promise<Finding> {
-  const path = pathOf(settings, test, trace.seed);
+  const path = getTracePath(settings, test, trace.seed);
   let isWritable = true;
   const save = (best: Trace): void => {
     try {
@@ -304,11 +302,11 @@ async function saveAndShrink(settings: Settings, test: Test, trace: Trace): Prom
   return finding;
 }
 
-function failureOf({ trace, report, story }: Finding, settings: Settings, test: Test): PolderError {
+function createFailureError({ trace, report, story }: Finding, settings: Settings, test: Test): PolderError {
   const { seed, members } = trace;
-  const path = pathOf(settings, test, seed);
+  const path = getTracePath(settings, test, seed);
   const message = [
-    headline({ ...report.violation, seed } as FoundViolation),
+    formatHeadline({ ...report.violation, seed } as FoundViolation),
     '',
     formatStory(story, { members, widthColumns: WIDTH_COLUMNS }),
     '',
@@ -319,12 +317,12 @@ function failureOf({ trace, report, story }: Finding, settings: Settings, test: 
   return new PolderError('RuleBroken', message.join('\n'));
 }
 
-/** Plays the run once more, and lets a debugger stop just before a member takes a step of the story. */
+/** Replays the run, and pauses an attached debugger just before a member takes a step of the story. */
 async function playForDebugger(
   scenario: Settings['scenario'],
   { trace, story, size }: Finding,
   stopMs: number | null,
-  told: string,
+  storyText: string,
 ): Promise<void> {
   const steps = story.filter(({ member, event }) => member > 0 && event.type !== 'violation');
   // Stories round their times to a tenth of a millisecond.
@@ -336,7 +334,7 @@ async function playForDebugger(
       onEvent: ({ timeUs }) => {
         if (!isDue || step === undefined || timeUs < step.atUs) return;
         isDue = false;
-        stopBefore(step, told);
+        stopBefore(step, storyText);
       },
       onSent: () => {},
       onCopy: () => {},
@@ -352,11 +350,11 @@ function stopBefore(_step: StoryStep, _story: string): void {
   debugger; // oxlint-disable-line no-debugger
 }
 
-function headline({ rule, seed, sentence }: FoundViolation): string {
+function formatHeadline({ rule, seed, sentence }: FoundViolation): string {
   return `${describeViolation(rule, seed)}: ${sentence}`;
 }
 
-function pathOf({ out }: Settings, { file, name }: Test, seed: number): string {
+function getTracePath({ out }: Settings, { file, name }: Test, seed: number): string {
   const words = `${basename(file).replace(/\..*/, '')} ${name}`.toLowerCase().match(/[\p{L}\p{N}]+/gu) ?? [];
   return join(out, `${words.join('-').slice(0, 60)}-${seed}.trace.json`);
 }

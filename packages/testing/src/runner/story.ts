@@ -15,7 +15,7 @@ const MAX_STEPS = 2_000;
 /** For runs with more steps, the HTML report contains only the story. */
 const MAX_STEPS_ON_PAGE = 20_000;
 
-/** What happened in a run. */
+/** What happened in a run. Its *story* is the part that explains a violation. */
 export interface RunStory {
   /** The steps that the violation depends on. Empty if there is no violation. */
   readonly story: readonly StoryStep[];
@@ -34,12 +34,12 @@ export async function tellRun<T extends ProtocolTypes>(
     recorder = new StoryRecorder(run);
   };
   const { violation } = await play(scenario, seed, { onBegin, ...(trace === undefined ? {} : { trace }) });
-  const told = recorder as StoryRecorder<T> | null;
-  if (violation === null || told === null) return { story: [], steps: [] };
-  told.observe();
-  const { steps } = told;
-  // Programs get a higher limit: their repeated steps are collapsed in print, and an endless loop has its cause at the
-  // start.
+  const storyRecorder = recorder as StoryRecorder<T> | null;
+  if (violation === null || storyRecorder === null) return { story: [], steps: [] };
+  storyRecorder.observe();
+  const { steps } = storyRecorder;
+  // Programs get a higher limit, because repeated steps are collapsed when printed, and the cause of an endless loop is
+  // at its start.
   const story = causalSlice(steps).slice(hasProgramActions(steps) ? -MAX_STEPS_ON_PAGE : -MAX_STEPS);
   return { story, steps: steps.length > MAX_STEPS_ON_PAGE ? story : steps };
 }

@@ -13,14 +13,17 @@ import {
 import { type Node, RpcError } from '../maelstrom/index.ts';
 import { nodes } from '../runtime/nodes.ts';
 
-/** Sells each seat once, unless `hasty`: then two customers may get a seat while its first sale is being saved. */
-export function seats(hasty: boolean): (node: Node) => void {
+/**
+ * A ticket shop that sells each seat once. With `hasRace`, a seat can be sold again while its first sale is being
+ * saved.
+ */
+export function seats(hasRace: boolean): (node: Node) => void {
   return (node) => {
     const owners = new Map(Object.entries(node.stored));
     node.on('book', async ({ key: seat, value: customer }) => {
       if (node.id !== 'n1') return node.rpc('n1', { type: 'book', key: seat, value: customer });
       if (owners.has(seat)) throw new RpcError(22, `${seat} is taken`);
-      if (!hasty) owners.set(seat, customer);
+      if (!hasRace) owners.set(seat, customer);
       await node.save(seat, customer);
       owners.set(seat, customer);
       return { value: customer };
@@ -28,7 +31,7 @@ export function seats(hasty: boolean): (node: Node) => void {
   };
 }
 
-const once = check('Once', (history) => {
+const soldOnce = check('Once', (history) => {
   const sold = history.filter(({ type }) => type === 'ok').map(({ key }) => key);
   const twice = sold.find((key, i) => sold.indexOf(key) !== i);
   return twice === undefined
@@ -44,5 +47,5 @@ export function theatre(program: (node: Node) => void): Scenario<ProtocolTypes> 
   return scenario({ replicas: nodes({ name: 'seats', members: 3, program }) })
     .workload(booking)
     .faults(swarm(partition(), network.any(), crash(), disk.slow()))
-    .check(once) as unknown as Scenario<ProtocolTypes>;
+    .check(soldOnce) as unknown as Scenario<ProtocolTypes>;
 }

@@ -21,59 +21,59 @@ export type DrivenSimulation = Pick<Run<ProtocolTypes>['simulation'], 'present'>
 
 type Settle = () => Promise<void>;
 
-// Tests may replace the timers of Node.
-const { setImmediate: nextTurn } = globalThis;
+// Captured at load time, because tests may mock Node's timers.
+const { setImmediate: realSetImmediate } = globalThis;
 
 /** Waits for one event-loop iteration, which also surfaces unhandled errors. */
-const settleEventLoop: Settle = () => new Promise((settled) => void nextTurn(settled));
+const settleEventLoop: Settle = () => new Promise((settled) => void realSetImmediate(settled));
 
 /**
  * Waits only for promises to settle, which is five times faster. Unhandled errors surface only after an event-loop
- * iteration, so a run that has one is repeated with `settleEventLoop`.
+ * iteration, so a run that has one is rerun with `settleEventLoop`.
  */
 const settlePromises: Settle = () => new Promise((settled) => process.nextTick(settled));
 
 /** Runs are serialized, because an unhandled rejection cannot be attributed to one of several concurrent runs. */
-let latest: Promise<unknown> = Promise.resolve();
+let previousRun: Promise<unknown> = Promise.resolve();
 
-/** The run to play; see core's `Trial`. `begin` is called again if the fast path is not enough. */
+/** The run to play; see core's `Trial`. `begin` is called a second time if the run needs the slow path. */
 interface Plan<Types extends ProtocolTypes> {
   readonly begin: () => Run<Types>;
   readonly events?: number;
 }
 
-/** Plays a run to its end, or until it has had this number of events. */
+/** Plays a run to its end, or for at most `events` events. */
 export function drive<Types extends ProtocolTypes>({ begin, events }: Plan<Types>): Promise<Run<Types>> {
-  const played = latest.then(async () => {
+  const played = previousRun.then(async () => {
     const run = begin();
-    if (!sharedOf(run).onlyPromises) return play(run, events);
-    return (await tryFastPath(run, events)) ? run : explain(begin(), events);
+    if (!getRunState(run).onlyPromises) return play(run, events);
+    return (await tryFastPath(run, events)) ? run : diagnose(begin(), events);
   });
-  latest = played.catch(() => {});
+  previousRun = played.catch(() => {});
   return played;
 }
 
 /** The fast path. Returns false if something happened that only the slow path can locate or diagnose. */
 async function tryFastPath<Types extends ProtocolTypes>(run: Run<Types>, events?: number): Promise<boolean> {
-  let unhandled = false;
+  let hasUnhandledError = false;
   const release = catchErrors(() => {
-    unhandled = true;
+    hasUnhandledError = true;
   });
   try {
-    await steps(run, settlePromises, events);
+    await runSteps(run, settlePromises, events);
     await settleEventLoop();
-    return !unhandled && sharedOf(run).stray === null && run.report().violation?.rule !== 'Liveness';
+    return !hasUnhandledError && getRunState(run).stray === null && run.report().violation?.rule !== 'Liveness';
   } finally {
-    sharedOf(run).tracer?.end();
+    getRunState(run).tracer?.end();
     release();
   }
 }
 
-/** Repeats a failed run on the slow path, and detects members that wait for real I/O. */
-async function explain<Types extends ProtocolTypes>(run: Run<Types>, events?: number): Promise<Run<Types>> {
-  let awaited: string | null = null;
+/** Reruns a failed run on the slow path, and detects members that wait for real I/O. */
+async function diagnose<Types extends ProtocolTypes>(run: Run<Types>, events?: number): Promise<Run<Types>> {
+  let awaitedResourceType: string | null = null;
   const init = (_id: number, type: string): void => {
-    if (sharedOf(run).active !== null && /REQ|ZLIB|PROCESS|WORKER/.test(type)) awaited ??= type;
+    if (getRunState(run).active !== null && /REQ|ZLIB|PROCESS|WORKER/.test(type)) awaitedResourceType ??= type;
   };
   const hook = createHook({ init }).enable();
   try {
@@ -81,16 +81,16 @@ async function explain<Types extends ProtocolTypes>(run: Run<Types>, events?: nu
   } finally {
     hook.disable();
   }
-  if (awaited === null || run.report().violation?.rule !== 'Liveness') return run;
-  const sentence = `The members wait for something real (${awaited}), which takes no virtual time`;
+  if (awaitedResourceType === null || run.report().violation?.rule !== 'Liveness') return run;
+  const sentence = `The members wait for something real (${awaitedResourceType}), which takes no virtual time`;
   throw new PolderError('NotSimulated', `${sentence}. ${ADVICE}`);
 }
 
 async function play<Types extends ProtocolTypes>(run: Run<Types>, events?: number): Promise<Run<Types>> {
-  const shared = sharedOf(run);
+  const shared = getRunState(run);
   const release = catchErrors((error, event) => shared.active?.fail(error, event));
   try {
-    await steps(run, settleEventLoop, events);
+    await runSteps(run, settleEventLoop, events);
   } finally {
     shared.tracer?.end();
     release();
@@ -99,22 +99,22 @@ async function play<Types extends ProtocolTypes>(run: Run<Types>, events?: numbe
   return run;
 }
 
-async function steps<Types extends ProtocolTypes>(
+async function runSteps<Types extends ProtocolTypes>(
   run: Run<Types>,
   settle: Settle,
   events = Number.POSITIVE_INFINITY,
 ): Promise<void> {
-  const shared = sharedOf(run);
+  const shared = getRunState(run);
   Reflect.set(globalThis, PRESENT, run.simulation);
   try {
     while (shared.stray === null && run.simulation.events < events && run.step()) {
       for (let incarnation = shared.waiting.shift(); incarnation !== undefined; incarnation = shared.waiting.shift()) {
         shared.active = incarnation;
         while (incarnation.next()) {
-          for (let quiet = 0; quiet < incarnation.turns; quiet++) {
-            const { hostCalls: acts } = shared;
+          for (let idleTicks = 0; idleTicks < incarnation.turns; idleTicks++) {
+            const { hostCalls: hostCallsBefore } = shared;
             await settle();
-            if (shared.hostCalls !== acts) quiet = 0;
+            if (shared.hostCalls !== hostCallsBefore) idleTicks = 0;
           }
           if (!run.complete(() => incarnation?.flush(run as unknown as Run<never>))) break;
         }
@@ -127,16 +127,16 @@ async function steps<Types extends ProtocolTypes>(
   }
 }
 
-function sharedOf<Types extends ProtocolTypes>({ simulation }: Run<Types>): RunState {
+function getRunState<Types extends ProtocolTypes>({ simulation }: Run<Types>): RunState {
   return (simulation.protocolRun as AsyncRun<Types>).shared;
 }
 
-/** Routes unhandled errors to `caught` instead of the process's listeners. Returns a function that restores them. */
-function catchErrors(caught: (error: unknown, event: UncaughtEvent) => void): () => void {
+/** Routes unhandled errors to `onError` instead of the process's listeners. Returns a function that restores them. */
+function catchErrors(onError: (error: unknown, event: UncaughtEvent) => void): () => void {
   const events = ['unhandledRejection', 'uncaughtException'] as const;
   const others = events.map((event) => ({ event, listeners: process.rawListeners(event as 'exit') }));
   for (const event of events) {
-    process.removeAllListeners(event).on(event as 'uncaughtException', (error) => caught(error, event));
+    process.removeAllListeners(event).on(event as 'uncaughtException', (error) => onError(error, event));
   }
   return () => {
     for (const { event, listeners } of others) {

@@ -13,30 +13,30 @@ import { PRESENT } from './drive.ts';
 import type { Host } from './host.ts';
 
 type Functions = Readonly<Record<string, unknown>>;
-type Simulated = ReturnType<typeof simulatedFor> & { readonly fetch: unknown };
+type Simulated = ReturnType<typeof createSimulatedGlobals> & { readonly fetch: unknown };
 
 const current = new AsyncLocalStorage<Simulated | undefined>();
-let installed = false;
+let isInstalled = false;
 
 /**
  * Returns a function that runs code with this member's timers, clocks and random numbers. Unless `fetch` is given,
  * calls to it throw.
  */
-export function globalsOf(host: Host, fetch: unknown = notSimulated('fetch')): (code: () => void) => void {
+export function createGlobalsRunner(host: Host, fetch: unknown = notSimulated('fetch')): (code: () => void) => void {
   routeGlobals();
   const run = (code: () => void): void => current.run(simulated, code);
-  // The simulator calls back from outside the member's code.
+  // Timer callbacks are invoked by the simulator, so they must re-enter the member's context.
   const setTimer: Host['setTimer'] = (afterUs, expired) => host.setTimer(afterUs, () => run(expired));
-  const simulated = { ...simulatedFor({ ...host, setTimer }), fetch };
+  const simulated = { ...createSimulatedGlobals({ ...host, setTimer }), fetch };
   return run;
 }
 
-/** Runs simulator code that needs the real globals although a member called it. */
+/** Runs simulator code with the real globals, even if a member called it. */
 export function withRealGlobals<T>(code: () => T): T {
   return current.run(undefined, code);
 }
 
-function simulatedFor(host: Host) {
+function createSimulatedGlobals(host: Host) {
   const clock = new Clock(host);
   let crypto: Functions | null = null;
   return {
@@ -54,13 +54,13 @@ function simulatedFor(host: Host) {
   };
 }
 
-const RANDOM = ['randomBytes', 'randomFill', 'randomFillSync', 'randomInt', 'randomUUID'];
-const REAL = ['child_process', 'dns', 'dns/promises', 'fs', 'fs/promises', 'http', 'https', 'net', 'tls'];
+const RANDOM_FUNCTIONS = ['randomBytes', 'randomFill', 'randomFillSync', 'randomInt', 'randomUUID'];
+const IO_MODULES = ['child_process', 'dns', 'dns/promises', 'fs', 'fs/promises', 'http', 'https', 'net', 'tls'];
 
 /** Permanently replaces Node's globals with wrappers that dispatch on the caller. Idempotent. */
 export function routeGlobals(): void {
-  if (installed) return;
-  installed = true;
+  if (isInstalled) return;
+  isInstalled = true;
   const timers = process.getBuiltinModule('node:timers');
   const promises = process.getBuiltinModule('node:timers/promises');
   const crypto = process.getBuiltinModule('node:crypto');
@@ -73,7 +73,7 @@ export function routeGlobals(): void {
   for (const name of ['wait', 'yield']) {
     route(promises.scheduler, name, ({ promises: own }) => (own['scheduler'] as Functions)[name]);
   }
-  for (const name of RANDOM) route(crypto, name, ({ crypto: own }) => own()[name]);
+  for (const name of RANDOM_FUNCTIONS) route(crypto, name, ({ crypto: own }) => own()[name]);
   for (const name of ['getRandomValues', 'randomUUID'])
     route(globalThis.crypto, name, ({ crypto: own }) => own()[name]);
   const { subtle } = globalThis.crypto;
@@ -94,15 +94,15 @@ export function routeGlobals(): void {
   });
   RealDate.prototype.constructor = Date;
   route(globalThis, 'fetch', ({ fetch }) => fetch);
-  for (const name of REAL) rejectAsyncCalls(name);
+  for (const name of IO_MODULES) rejectAsyncCalls(name);
   streamBlobsInOnePart();
   syncBuiltinESMExports();
 }
 
 /**
- * Node's `Blob.stream()` waits for a real event-loop iteration after each part, and `fetch` bodies use it. The
- * replacement yields the same bytes as one part. It serves all blobs during a run, because Node creates them in many
- * places.
+ * Replaces `Blob.stream()`, which `fetch` bodies use and which waits for a real event-loop iteration after each part.
+ * The replacement yields all bytes as one part. It applies to every blob during a run, because Node creates blobs in
+ * many places.
  */
 function streamBlobsInOnePart(): void {
   const { stream: real } = Object.getOwnPropertyDescriptors(Blob.prototype);
@@ -122,7 +122,7 @@ function streamBlobsInOnePart(): void {
 function rejectAsyncCalls(module: string): void {
   const exports = process.getBuiltinModule(`node:${module}`) as object;
   for (const [name, value] of Object.entries(exports)) {
-    // Classes, and functions such as `isIP` that only compute.
+    // Skip classes, synchronous functions, and pure functions such as `isIP`.
     const isHarmless = /^[A-Z]|^(?:get|is|set|validate)[A-Z]|Sync$/.test(name);
     if (typeof value !== 'function' || isHarmless) continue;
     route(exports, name, () => notSimulated(`${module}.${name}`));

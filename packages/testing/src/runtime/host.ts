@@ -6,8 +6,11 @@
 import type { DiskOperation, DiskResult } from '@polder/core';
 import type { Activity, Answer, Control, Intent, Json, ProgramAction, SimulatedDisk } from '@polder/core/simulator';
 
-/** Adds an action to the story, attributed to the line that called `Host.here`. May be called later, and repeatedly. */
-export type ReportAction = (deed: ProgramAction<string | Uint8Array>) => void;
+/**
+ * Adds an action to the story (the report of a failed run), attributed to the line that called `Host.here`. May be
+ * called later, and repeatedly.
+ */
+export type ReportAction = (action: ProgramAction<string | Uint8Array>) => void;
 
 /**
  * One incarnation of a simulated member, from a start to the next crash. After the crash, its calls have no effect and
@@ -39,9 +42,9 @@ export interface Host {
   /** Returns the member's disk, for synchronous operations. Throws if this incarnation has ended. */
   disk(): SimulatedDisk;
   /**
-   * Marks a crash point inside a synchronous call. If the fault `crashInCall` strikes here, it calls `last`, which may
-   * still report an action, and throws. Later calls have no effect. `release` closes the process's handles; peers
-   * notice that only if the machine keeps its power.
+   * Marks a crash point inside a synchronous call. If the `crashInCall` fault hits this point, `step` calls `last`,
+   * which may report a final action, and then throws. Later calls have no effect. `release` closes the process's
+   * handles, which peers notice only if the machine keeps its power.
    */
   step(last: () => void, release?: () => void): void;
   /** Responds to a client's operation. Only the first response counts. */
@@ -60,9 +63,9 @@ export interface Host {
    * Modules need not report HTTP/1 messages, printed lines or data lost in a crash: the tracer finds those itself.
    */
   here(): ReportAction | null;
-  /** Counts that the code reached this situation. `sometimes(name, counted(name))` makes a search require it. */
+  /** Counts a visit to a named coverage point. `sometimes(name, counted(name))` makes a search require it. */
   mark(name: string): void;
-  /** Counts a call that the simulator has rejected, for the summary of a search. */
+  /** Counts a call to an unsupported API, for the search summary. */
   countRejection(what: string): void;
   /** Counts an HTTP response that a client got, for the summary of a search. */
   countResponse(route: string, status: number): void;
@@ -81,9 +84,9 @@ export type UncaughtEvent = 'uncaughtException' | 'unhandledRejection';
 /** The code that runs on a host. An uncaught exception or unhandled rejection violates `No crash`. */
 export interface Program<Request = Intent> {
   onFrame(from: number, frame: Uint8Array): void;
-  /** Called when a client sends an operation. Answer it with `host.answer`, now, later or never. */
+  /** Called when a client sends an operation. Respond with `host.answer`, now, later or never. */
   onOperation(id: number, operation: Request): void;
-  /** Returns what invariants see of this member, as plain JSON. */
+  /** Returns the member's state for invariants, as plain JSON. */
   state?(): Json;
   /** Called for the fault `terminate` if `stopsGracefully` is set. The program must exit and restart by itself. */
   onTerminate?(graceMs: number): void;
@@ -91,7 +94,10 @@ export interface Program<Request = Intent> {
   onControl?(command: Control): void;
   /** Returns false between `onTerminate` and the program's restart. */
   isReady?(): boolean;
-  /** Returns a higher value for the option `turns`, if this member needs one now. */
+  /**
+   * Returns a higher value for the `turns` option (idle event-loop iterations per event), if this member currently
+   * needs one.
+   */
   turns?(): number;
   /** Called with an error that nobody caught. Returns whether the program has handled it. */
   onError?(error: unknown, event: UncaughtEvent): boolean;
@@ -111,13 +117,15 @@ export type States<State> = readonly (State | null)[];
 export interface ProgramsOptions<Request, State> {
   readonly name: string;
   readonly members: number;
-  /** Only the first so many members receive client operations. Default: all. */
+  /** The number of members, starting from the first, that receive client operations. Default: all. */
   readonly askedMembers?: number;
   /** Whether the programs have `onTerminate`. Default: no. */
   readonly stopsGracefully?: boolean;
   /** Members that faults never stop, pause or damage. Default: none. */
   readonly reliable?: readonly number[];
-  /** Sentences for the search summary about bugs that no search with these programs can find. Default: none. */
+  /**
+   * Notes for the search summary, which describe the bugs that no search with these programs can find. Default: none.
+   */
   readonly blindSpots?: readonly string[];
   /**
    * Starts a member, at the beginning and after each crash. Until the promise is fulfilled, frames to the member are
@@ -137,7 +145,10 @@ export interface ProgramsOptions<Request, State> {
   readonly hostname?: (member: number) => string | undefined;
   /** Invariants, checked after every event. Each returns true, or a sentence that describes the violation. */
   readonly always?: readonly { readonly name: string; readonly holds: (states: States<State>) => true | string }[];
-  /** For `eventually`: returns null if the members are idle and agree, else what is missing. */
+  /**
+   * The convergence check for `eventually`. Returns null if the members are idle and agree, or else a description of
+   * what is missing.
+   */
   readonly settled?: (states: States<State>) => string | null;
   /** Returns the content of a frame for reports, without its kind. */
   readonly readable?: (frame: Uint8Array) => Json;

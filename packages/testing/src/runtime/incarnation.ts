@@ -41,7 +41,7 @@ export interface RunState {
   readonly turns: number;
   /** Returns the file and line of the program from which an error came, or null. */
   readonly whereOf: (error: Error) => string | null;
-  /** How many calls the code has made to its host. An iteration that adds none is idle. */
+  /** The number of host calls so far. An event-loop iteration without a new call counts as idle. */
   hostCalls: number;
   /** The latest incarnation of each member, by member number. */
   readonly incarnations: Incarnation<never, never>[];
@@ -49,9 +49,9 @@ export interface RunState {
   readonly waiting: Incarnation<never, never>[];
   /** The incarnation whose code is running. */
   active: Incarnation<never, never> | null;
-  /** Describes what a member did outside any event. Once set, the run ends. */
+  /** Describes a host call that a member made outside any event, or is null. Setting it ends the run. */
   stray: string | null;
-  /** How often the members have reached each situation that they mark. */
+  /** The number of visits to each named coverage point. */
   readonly marks: Map<string, number>;
   /** The HTTP responses that clients got. Missing until there is one. */
   responses?: ResponseCounts;
@@ -59,10 +59,10 @@ export interface RunState {
   tracer?: Tracer;
 }
 
-const DRAW = 1;
+const RANDOM_STREAM = 1;
 /** V8 keeps arrays up to this size in its heap, where a copy is much cheaper than a view. */
 const SMALL_BYTES = 64;
-/** Reports list every mark, so names must not contain values. */
+/** Limits the number of distinct coverage points, because reports list them all. */
 const MAX_MARKS = 200;
 
 /**
@@ -75,18 +75,18 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
   readonly #shared: RunState;
   readonly #traced: TracedIncarnation;
   #program: Program<Request> | null = null;
-  #ended = false;
+  #hasEnded = false;
   #tasks: (() => void)[] = [];
   #timers = new Map<number, Timer>();
   #lastTimer = 0;
   #lastToken = 0;
-  /** The calls of `Host.step` in the current event. */
+  /** The number of `Host.step` calls in the current event. */
   #steps = 0;
   readonly #submitted = new Map<number, (result: DiskResult) => void>();
   #answers: { readonly id: number; readonly answer: Answer }[] = [];
   #failure: { readonly error: unknown; readonly rule: string } | null = null;
-  #stopped: Error | null = null;
-  /** Set together with `#stopped` if a fault, not the code, ended this incarnation. */
+  #stopError: Error | null = null;
+  /** Set together with `#stopError` if a fault, not the code, ended this incarnation. */
   #interruption: { readonly power: boolean } | null = null;
 
   constructor(environment: Environment<Answer>, options: ProgramsOptions<Request, State>, shared: RunState) {
@@ -97,7 +97,7 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
     this.#traced = {
       name: `member ${environment.member}${hostname === undefined ? '' : ` (${hostname})`}`,
       report: (activity) => {
-        if (!this.#ended && this.#stopped === null) environment.onActivity?.(activity);
+        if (!this.#hasEnded && this.#stopError === null) environment.onActivity?.(activity);
       },
     };
   }
@@ -106,7 +106,7 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
 
   start(): void {
     this.#tasks.push(() => {
-      const started = this.#options.start(this.#host());
+      const started = this.#options.start(this.#createHost());
       if (!(started instanceof Promise)) this.#program = started;
       else void started.then((program) => (this.#program = program));
     });
@@ -121,7 +121,7 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
     this.#tasks.push(() => {
       if (this.#program === null) return;
       this.#environment.onActivity?.({ type: 'callback', name: 'onMessage', args: [from] });
-      this.#program.onFrame(from, untagged(frame));
+      this.#program.onFrame(from, stripKind(frame));
     });
   }
 
@@ -164,7 +164,7 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
 
   turn(): void {
     if (this.#tasks.length > 0) this.#shared.waiting.push(this);
-    this.#wantWake();
+    this.#scheduleWakeUp();
   }
 
   status(): ProgramStatus {
@@ -194,7 +194,7 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
 
   /** Runs the next queued event. Returns false if there is none. */
   next(): boolean {
-    const task = this.#ended ? undefined : this.#tasks.shift();
+    const task = this.#hasEnded ? undefined : this.#tasks.shift();
     if (task === undefined) return false;
     this.#steps = 0;
     const { whereOf } = this.#options;
@@ -210,7 +210,7 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
 
   /** Records an unhandled error. Errors after `stop` are ignored. */
   fail(error: unknown, event: UncaughtEvent = 'uncaughtException'): void {
-    if (this.#stopped !== null || this.#program?.onError?.(error, event) === true) return;
+    if (this.#stopError !== null || this.#program?.onError?.(error, event) === true) return;
     this.#violate(error, 'No crash');
   }
 
@@ -239,11 +239,11 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
     const answers = this.#answers;
     this.#answers = [];
     for (const given of answers) answer(given.id, given.answer);
-    this.#wantWake();
-    if (this.#stopped === null) return;
+    this.#scheduleWakeUp();
+    if (this.#stopError === null) return;
     if (this.#interruption !== null) return run.interrupt(member, this.#interruption.power);
-    stop(this.#stopped);
-    // A machine that outlives its process keeps what the process has written.
+    stop(this.#stopError);
+    // If the machine outlives its process, this is not a power loss, so unsynced writes survive.
     simulation.crash(member, this.#program?.abandon === undefined);
   }
 
@@ -252,12 +252,12 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
     const program = this.#program;
     if (program?.abandon === undefined) return null;
     program.abandon((to, frame, kind) => this.#send(to, frame, kind));
-    return (from, frame) => program.onFrame(from, untagged(frame));
+    return (from, frame) => program.onFrame(from, stripKind(frame));
   }
 
   /** Ends this incarnation. Its promises stay pending, and its calls have no effect. */
   end(): void {
-    this.#ended = true;
+    this.#hasEnded = true;
     this.#tasks = [];
     this.#timers.clear();
     this.#submitted.clear();
@@ -272,9 +272,9 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
     last();
     if (!interruption.power) release?.();
     this.#interruption = interruption;
-    this.#stopped = new Error('The process has ended.');
+    this.#stopError = new Error('The process has ended.');
     if (interruption.power) release?.();
-    throw this.#stopped;
+    throw this.#stopError;
   }
 
   #mark(name: string): void {
@@ -288,17 +288,18 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
     tracer?.here()?.({ type: 'mark', name });
   }
 
-  #wantWake(): void {
+  #scheduleWakeUp(): void {
     let nextUs = Number.POSITIVE_INFINITY;
     for (const { atUs } of this.#timers.values()) nextUs = Math.min(nextUs, atUs);
     this.#environment.world.clock.wakeAt(nextUs);
   }
 
   /**
-   * Whether this incarnation may use its host now. Records code that was woken by something other than the simulator.
+   * Whether this incarnation may use its host now. Also detects code that was woken by something other than the
+   * simulator.
    */
   #mayAct(what: string): boolean {
-    if (this.#ended || this.#stopped !== null) return false;
+    if (this.#hasEnded || this.#stopError !== null) return false;
     this.#shared.hostCalls++;
     if (this.#shared.active === (this as Incarnation<never, never>)) return true;
     const sentence = `Member ${this.#environment.member} ${what} while it had no event to handle`;
@@ -313,7 +314,7 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
     this.#environment.world.network.send(to, tagged);
   }
 
-  #host(): Host {
+  #createHost(): Host {
     const { member, members, world } = this.#environment;
     const { clock, random } = world;
     return {
@@ -321,7 +322,7 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
       members,
       nowUs: () => clock.monotonicUs(),
       wallMs: () => clock.wallMs(),
-      draw: (bound) => (this.#mayAct('drew a random number') ? random.below(DRAW, bound) : 0),
+      draw: (bound) => (this.#mayAct('drew a random number') ? random.below(RANDOM_STREAM, bound) : 0),
       setTimer: (afterUs, expired) => {
         assert(Number.isSafeInteger(afterUs) && afterUs >= 0, 'a timer is set for an integer number of microseconds');
         const id = ++this.#lastTimer;
@@ -349,7 +350,7 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
       step: (last, release) => this.#step(last, release),
       answer: (id, answer) => {
         if (!this.#mayAct('answered a client')) return;
-        // The code may go on changing the original, and the history must not change with it.
+        // Copy the value, so that later mutations by the program do not change the history.
         this.#answers.push({ id, answer: { ...answer, value: JSON.parse(JSON.stringify(answer.value ?? null)) } });
       },
       note: (activity) => {
@@ -357,11 +358,11 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
       },
       here: () => this.#shared.tracer?.here() ?? null,
       mark: (name) => {
-        if (!this.#ended && this.#interruption === null) this.#mark(name);
+        if (!this.#hasEnded && this.#interruption === null) this.#mark(name);
       },
       countRejection: (what) => {
         const [{ marks }, name] = [this.#shared, REJECTED_CALL + what];
-        // Half of the marks are reserved for the program.
+        // Half of the coverage points are reserved for the program.
         if (marks.has(name) || marks.size < MAX_MARKS / 2) marks.set(name, (marks.get(name) ?? 0) + 1);
       },
       countResponse: (route, status) => {
@@ -369,13 +370,13 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
       },
       fail: (error, rule) => (rule === undefined ? this.fail(error) : this.#violate(error, rule)),
       stop: (error) => {
-        if (this.#mayAct('stopped')) this.#stopped ??= error;
+        if (this.#mayAct('stopped')) this.#stopError ??= error;
       },
     };
   }
 }
 
 /** Strips the byte with the frame's kind. */
-function untagged(frame: Uint8Array): Uint8Array {
+function stripKind(frame: Uint8Array): Uint8Array {
   return frame.length <= SMALL_BYTES ? frame.slice(1) : frame.subarray(1);
 }

@@ -27,16 +27,16 @@ import { type Body, type Node, type NodeProgram, RpcError } from '../maelstrom/i
 import { record, run } from '../runner/run.ts';
 import { nodes } from './nodes.ts';
 
-/** A set that grows, in the words of one of Maelstrom's workloads. */
-function growing(request: string, element: string, elements: string): Workload<Body> {
+/** A grow-only set workload that uses the message and field names of one of Maelstrom's workloads. */
+function createSetWorkload(request: string, element: string, elements: string): Workload<Body> {
   return {
     name: request,
     model: 'none',
     begin: ({ draw, fresh }) => {
       return draw(2) === 0 ? { f: 'read', key: '', value: null } : { f: 'add', key: '', value: fresh() };
     },
-    next: ({ f, value }, [answer]) => {
-      if (answer === undefined) {
+    next: ({ f, value }, [response]) => {
+      if (response === undefined) {
         return {
           type: 'ask',
           changes: f === 'add',
@@ -44,14 +44,14 @@ function growing(request: string, element: string, elements: string): Workload<B
         };
       }
       return done(
-        f === 'add' ? value : Array.isArray(answer) ? answer : ((answer as Record<string, Json>)[elements] as Json),
+        f === 'add' ? value : Array.isArray(response) ? response : ((response as Record<string, Json>)[elements] as Json),
       );
     },
   };
 }
 
-/** What was added 3 s before a read is in it, whichever node was asked. */
-const known = check('Known', (history) => {
+/** Checks that a read from any node contains every element that was added at least 3 s earlier. */
+const containsOldElements = check('Known', (history) => {
   const added = history.filter(({ f, type }) => f === 'add' && type === 'ok');
   const reads = history.filter(({ f, type }) => f === 'read' && type === 'ok');
   for (const { time, value } of reads.slice(-20)) {
@@ -61,7 +61,7 @@ const known = check('Known', (history) => {
   return { result: 'valid', sentence: '' };
 });
 
-const generated = check('Unique', (history) => {
+const idsAreUnique = check('Unique', (history) => {
   const ids = history.filter(({ type }) => type === 'ok').map(({ value }) => JSON.stringify(value));
   const [sentence = ''] = ids.filter((id, i) => ids.indexOf(id) !== i);
   return { result: sentence === '' ? 'valid' : 'invalid', sentence };
@@ -76,19 +76,19 @@ function threeNodes(
   return three.workload(workload).faults(...faults) as unknown as Scenario<ProtocolTypes>;
 }
 
-const asking = direct('asking', 'none', () => ({ f: 'ask', key: 'k', value: 7 }));
+const askWorkload = direct('asking', 'none', () => ({ f: 'ask', key: 'k', value: 7 }));
 
-/** Runs a seed in which clients only send `ask`. */
-function ask(program: NodeProgram, ...faults: FaultSource[]): Promise<RunReport> {
-  return record(threeNodes(program, asking, ...faults), 1);
+/** Runs a seed in which clients only send `runAskWorkload`. */
+function runAskWorkload(program: NodeProgram, ...faults: FaultSource[]): Promise<RunReport> {
+  return record(threeNodes(program, askWorkload, ...faults), 1);
 }
 
 describe('the examples for Maelstrom run unchanged', () => {
   test.each([
-    ['broadcast', broadcast, growing('broadcast', 'message', 'messages')],
-    ['g-set', growOnlySet, growing('add', 'element', 'value')],
+    ['broadcast', broadcast, createSetWorkload('broadcast', 'message', 'messages')],
+    ['g-set', growOnlySet, createSetWorkload('add', 'element', 'value')],
   ])('%s reaches everyone although messages are lost', async (_name, program, workload) => {
-    const report = await run(threeNodes(program, workload, network.lossy()).check(known), { seeds: 2 });
+    const report = await run(threeNodes(program, workload, network.lossy()).check(containsOldElements), { seeds: 2 });
     expect(report.violations).toEqual([]);
     expect(report.operations.ok).toBeGreaterThan(1_000);
     expect(report.frames.lost).toBeGreaterThan(0);
@@ -99,19 +99,19 @@ describe('the examples for Maelstrom run unchanged', () => {
       uniqueIds,
       direct('ids', 'none', () => ({ f: 'generate', key: '', value: null })),
     );
-    expect((await run(ids.check(generated), { seeds: 2 })).violations).toEqual([]);
-    const { violations } = await run(ids.faults(crash()).check(generated), { seeds: 1 });
+    expect((await run(ids.check(idsAreUnique), { seeds: 2 })).violations).toEqual([]);
+    const { violations } = await run(ids.faults(crash()).check(idsAreUnique), { seeds: 1 });
     expect(violations).toMatchObject([{ rule: 'Unique' }]);
   });
 });
 
 describe('a simulated node', () => {
-  test('answers with its value, and errors say whether the operation happened', async () => {
+  test('responds with its value, and its error codes distinguish definite from unknown failures', async () => {
     const errors = [22, 0, 13, 999].map((code) => new RpcError(code, 'no'));
-    const report = await ask((node) => {
-      let asked = 0;
+    const report = await runAskWorkload((node) => {
+      let requestCount = 0;
       node.on('ask', ({ key, value }) => {
-        const error = [...errors, new Error('no'), undefined][asked++ % 6];
+        const error = [...errors, new Error('no'), undefined][requestCount++ % 6];
         if (error !== undefined) throw error;
         return { value: [key, value, node.id, node.peers.length] };
       });
@@ -129,7 +129,7 @@ describe('a simulated node', () => {
   });
 
   test('sends RPCs to others and itself, and gets code 0 on timeout', async () => {
-    const report = await ask((node) => {
+    const report = await runAskWorkload((node) => {
       node.on('name', async () => {
         if (node.id === 'n3') await node.sleep(500);
         return { value: node.id };
@@ -146,13 +146,13 @@ describe('a simulated node', () => {
     expect(new Set(values)).toEqual(new Set(['["n1","n2",0]']));
   });
 
-  test('can reject an operation and name the node to ask, which the client then asks', async () => {
+  test('can redirect a client to another node', async () => {
     const program: NodeProgram = (node) =>
       node.on('ask', () => {
         if (node.id !== 'n2') throw new RpcError(11, 'n2 leads', 'n2');
         return {};
       });
-    const { ok, fail } = (await ask(program)).operations;
+    const { ok, fail } = (await runAskWorkload(program)).operations;
     expect(ok).toBeGreaterThan(1_000);
     expect(fail).toBe(0);
   });
@@ -160,7 +160,7 @@ describe('a simulated node', () => {
   test('forgets everything in a crash except what it has saved, and its earlier incarnations never act again', async () => {
     const acts: { readonly node: string; readonly start: number; readonly life: number }[] = [];
     let starts = 0;
-    await ask((node) => {
+    await runAskWorkload((node) => {
       const start = ++starts;
       const life = Number(node.stored['life'] ?? 0) + 1;
       node.on('ask', () => ({}));
@@ -174,12 +174,12 @@ describe('a simulated node', () => {
     }, crash());
     expect(starts).toBeGreaterThan(6);
     for (const id of ['n1', 'n2', 'n3']) {
-      const own = acts.filter(({ node }) => node === id);
-      expect(own.map(({ start }) => start)).toEqual(own.map(({ start }) => start).toSorted((a, b) => a - b));
-      // A node saves its number before it acts, so it has a higher one after a restart.
-      const lives = [...new Map(own.map(({ start, life }) => [start, life])).values()];
-      expect(lives.length).toBeGreaterThan(1);
-      expect(lives).toEqual([...new Set(lives)].toSorted((a, b) => a - b));
+      const nodeActs = acts.filter(({ node }) => node === id);
+      expect(nodeActs.map(({ start }) => start)).toEqual(nodeActs.map(({ start }) => start).toSorted((a, b) => a - b));
+      // A node saves its incarnation number before it acts, so the number is higher after each restart.
+      const incarnations = [...new Map(nodeActs.map(({ start, life }) => [start, life])).values()];
+      expect(incarnations.length).toBeGreaterThan(1);
+      expect(incarnations).toEqual([...new Set(incarnations)].toSorted((a, b) => a - b));
     }
   });
 
@@ -202,13 +202,13 @@ describe('a simulated node', () => {
       },
     ],
   ])('violates "No crash" if %s', async (_what, fails) => {
-    const { violation, simulatedUs } = await ask((node) => node.on('ask', () => fails(node)));
+    const { violation, simulatedUs } = await runAskWorkload((node) => node.on('ask', () => fails(node)));
     expect(violation?.rule).toBe('No crash');
     expect(violation?.sentence).toMatch(/^member \d: TypeError: oops/);
     expect(simulatedUs).toBeLessThan(50_000);
   });
 
-  test('has virtual timers, clocks and random numbers under the names of Node, but the test has real ones', async () => {
+  test('gets virtual timers, clocks and randomness from the Node globals, while the test keeps real ones', async () => {
     const seen: unknown[] = [];
     const program: NodeProgram = (node) =>
       node.on('ask', async () => {
@@ -229,9 +229,9 @@ describe('a simulated node', () => {
         return {};
       });
     const started = Date.now();
-    await ask(program);
+    await runAskWorkload(program);
     const first = seen.splice(0);
-    await ask(program);
+    await runAskWorkload(program);
     expect(first.length).toBeGreaterThan(0);
     expect(seen).toEqual(first);
     expect((first[0] as unknown[]).slice(0, 4)).toEqual([2024, expect.closeTo(2_000, -1), 2, 0xca]);
@@ -240,11 +240,11 @@ describe('a simulated node', () => {
   });
 
   test('cannot use files, and a promise that real I/O resolves ends the run with an explanatory error', async () => {
-    const { violation } = await ask((node) =>
+    const { violation } = await runAskWorkload((node) =>
       node.on('ask', async () => ({ value: (await readFile('/dev/null')).length })),
     );
     expect(violation?.sentence).toContain('fs/promises.readFile is not simulated');
-    const compressing = ask((node) =>
+    const compressing = runAskWorkload((node) =>
       node.on('ask', async () => {
         await promisify(deflate)(Buffer.alloc(1_000));
         return {};
@@ -254,11 +254,11 @@ describe('a simulated node', () => {
   });
 
   test('cannot send to a node that does not exist', async () => {
-    const { violation } = await ask((node) => node.on('ask', (body) => node.rpc('lin-kv', body)));
+    const { violation } = await runAskWorkload((node) => node.on('ask', (body) => node.rpc('lin-kv', body)));
     expect(violation?.sentence).toContain('there is no node lin-kv: the simulator has n1, n2, n3');
   });
 
-  test('shows a part of its state to invariants, and says when all nodes agree', async () => {
+  test('exposes part of its state to invariants', async () => {
     const program: NodeProgram = (node) => {
       let count = 0;
       node.expose(() => ({ count }));
@@ -270,7 +270,7 @@ describe('a simulated node', () => {
         states.every((state) => (state?.count ?? 0) < 9) || 'nine',
     };
     const replicas = nodes({ name: 'counting', members: 3, program, always: [few] });
-    expect((await record(scenario({ replicas }).workload(asking), 1)).violation).toMatchObject({
+    expect((await record(scenario({ replicas }).workload(askWorkload), 1)).violation).toMatchObject({
       rule: 'Few',
       sentence: 'nine',
     });

@@ -3,7 +3,7 @@ import { text, utf8 } from '@polder/core/base';
 import { type Intent, type Json, ParticipantStorage } from '@polder/core/simulator';
 import { type Body, isDefinite } from '../maelstrom/message.ts';
 import { MessageNode, type NodeProgram } from '../maelstrom/node.ts';
-import { globalsOf } from './globals.ts';
+import { createGlobalsRunner } from './globals.ts';
 import type { Host, Program, ProgramsOptions } from './host.ts';
 import { type AsyncProtocol, checkProtocolOptions, type ProgramTypes, programs } from './protocol.ts';
 
@@ -33,14 +33,14 @@ export function nodes<State = unknown>(given: NodesOptions<State>): AsyncProtoco
 }
 
 async function start(host: Host, program: NodeProgram): Promise<Program<Request>> {
-  const { stored, save } = await open(host);
-  const asked = new Map<number, Json>();
+  const { stored, save } = await openStorage(host);
+  const pendingValues = new Map<number, Json>();
   let state: () => Json = () => null;
   const node = new MessageNode({
     stored,
     save,
     send: (_src, dest, body) => {
-      if (dest === CLIENT) answer(host, asked, body);
+      if (dest === CLIENT) respondToClient(host, pendingValues, body);
       else send(host, dest, body, receive);
     },
     setTimer: (afterMs, expired) => host.setTimer(Math.max(1, Math.round(afterMs * 1_000)), expired),
@@ -50,20 +50,20 @@ async function start(host: Host, program: NodeProgram): Promise<Program<Request>
     nowMs: () => host.nowUs() / 1_000,
     wallMs: () => host.wallMs(),
     draw: (bound) => host.draw(bound),
-    expose: (shown) => (state = shown),
+    expose: (getState) => (state = getState),
   });
-  const within = globalsOf(host);
-  const receive = (src: string, body: Body): void => within(() => node.receive(src, body));
-  [node.id, node.ids] = [nameOf(host.member), host.members.map(nameOf)];
-  within(() => program(node));
+  const withNodeGlobals = createGlobalsRunner(host);
+  const receive = (src: string, body: Body): void => withNodeGlobals(() => node.receive(src, body));
+  [node.id, node.ids] = [toNodeId(host.member), host.members.map(toNodeId)];
+  withNodeGlobals(() => program(node));
   receive('', { type: 'init', node_id: node.id, node_ids: node.ids });
   return {
     state: () => state(),
-    onFrame: (from, frame) => receive(nameOf(from), JSON.parse(text(frame))),
+    onFrame: (from, frame) => receive(toNodeId(from), JSON.parse(text(frame))),
     onOperation: (id, operation) => {
       const isBody = 'type' in operation;
-      asked.set(id, isBody ? null : (operation as Intent).value);
-      receive(CLIENT, { ...(isBody ? operation : bodyOf(operation as Intent)), msg_id: id });
+      pendingValues.set(id, isBody ? null : (operation as Intent).value);
+      receive(CLIENT, { ...(isBody ? operation : toBody(operation as Intent)), msg_id: id });
     },
   };
 }
@@ -80,18 +80,18 @@ const PROGRAMMING_ERRORS: ReadonlySet<string> = new Set([
   'TypeError',
 ]);
 
-function nameOf(member: number): string {
+function toNodeId(member: number): string {
   return `n${member}`;
 }
 
-function bodyOf({ f, key, value }: Intent): Body {
+function toBody({ f, key, value }: Intent): Body {
   return { type: f, key, value };
 }
 
 function send(host: Host, dest: string, body: Body, receive: (src: string, body: Body) => void): void {
-  const member = host.members.find((other) => nameOf(other) === dest);
+  const member = host.members.find((other) => toNodeId(other) === dest);
   if (member === undefined) {
-    const names = host.members.map(nameOf).join(', ');
+    const names = host.members.map(toNodeId).join(', ');
     throw new RangeError(`there is no node ${dest}: the simulator has ${names}`);
   }
   if (member === host.member) host.setTimer(1, () => receive(dest, body));
@@ -99,26 +99,26 @@ function send(host: Host, dest: string, body: Body, receive: (src: string, body:
 }
 
 /**
- * Answers a client with the reply's `value`. If the reply has none, the answer is all its fields, or the operation's
- * own value if there are no fields.
+ * Responds to a client with the reply's `value` field. Without that field, it responds with all the reply's fields, or
+ * echoes the operation's value if there are none.
  */
-function answer(host: Host, asked: Map<number, Json>, { type, in_reply_to: id = 0, ...fields }: Body): void {
-  const { value = Object.keys(fields).length === 0 ? (asked.get(id) ?? null) : fields } = fields;
-  asked.delete(id);
+function respondToClient(host: Host, pendingValues: Map<number, Json>, { type, in_reply_to: id = 0, ...fields }: Body): void {
+  const { value = Object.keys(fields).length === 0 ? (pendingValues.get(id) ?? null) : fields } = fields;
+  pendingValues.delete(id);
   if (type !== 'error') return host.answer(id, { completion: 'ok', value });
-  const ask = host.members.find((member) => nameOf(member) === fields['ask']) ?? 0;
+  const ask = host.members.find((member) => toNodeId(member) === fields['ask']) ?? 0;
   host.answer(id, { completion: isDefinite(fields['code']) ? 'fail' : 'info', value: fields['text'], ask });
 }
 
 /** Reads the saved values from the disk. */
-function open(
+function openStorage(
   host: Host,
 ): Promise<{ stored: Readonly<Record<string, Json>>; save: (name: string, value: Json) => Promise<void> }> {
   return new Promise((opened) => {
-    const saving: (() => void)[] = [];
+    const pendingSaves: (() => void)[] = [];
     const save = (name: string, value: Json): Promise<void> =>
       new Promise((saved) => {
-        saving.push(saved);
+        pendingSaves.push(saved);
         host.note({ type: 'storing', name, value });
         storage.store(name, value);
       });
@@ -137,7 +137,7 @@ function open(
       },
       onStored: (name) => {
         host.note({ type: 'callback', name: 'onStored', args: [name] });
-        saving.shift()?.();
+        pendingSaves.shift()?.();
       },
     });
     storage.open();

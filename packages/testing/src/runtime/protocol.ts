@@ -6,7 +6,7 @@ import { MessageKinds } from './message-kinds.ts';
 
 const { checkArgument, FUNCTION, openFields, POSITIVE } = argumentChecks;
 
-/** Throws `InvalidArgument` unless the options have a number of members and the function `code`. */
+/** Throws `InvalidArgument` unless the options have a positive `members` and a function under the key `code`. */
 export function checkProtocolOptions(options: unknown, code: string, usage: string): void {
   checkArgument(openFields({ members: POSITIVE, [code]: FUNCTION }, 'members', code), options, 'options', usage);
 }
@@ -20,11 +20,14 @@ export interface ProgramTypes<Request = Intent> {
 
 /** A protocol whose members run asynchronous code. Core's synchronous functions reject it. */
 export interface AsyncProtocol<Types extends ProtocolTypes> extends Protocol<Types> {
-  /** Returns the protocol for one run, which `drive` must drive. `kinds` are the kinds of frames known before. */
+  /**
+   * Returns the protocol for one run, which must be played with `drive`. `kinds` are the frame kinds that a trace
+   * already knows.
+   */
   readonly asynchronous: (kinds: readonly string[]) => Protocol<Types>;
 }
 
-/** The state of one run, with what its members share. */
+/** One run of an asynchronous protocol, with the state that its members share. */
 export interface AsyncRun<Types extends ProtocolTypes> extends ProtocolRun<Types> {
   readonly shared: RunState;
 }
@@ -35,7 +38,7 @@ export function programs<Request = Intent, State = unknown>(
 ): AsyncProtocol<ProgramTypes<Request>> {
   checkProtocolOptions(options, 'start', "programs({ name: 'echo', members: 3, start: async (host) => … })");
   const { name, members, askedMembers = members, reliable = [] } = options;
-  const refuse = (): never => {
+  const throwAsynchronous = (): never => {
     const sentence = `"${name}" runs asynchronous code, and this function cannot wait for promises`;
     const advice =
       'use `run`, `record`, `replay` or `shrink` of @polder/testing, such as `await run(scenario, { seeds })`';
@@ -60,20 +63,20 @@ export function programs<Request = Intent, State = unknown>(
     answerOf: (answer) => answer,
     always: (options.always ?? []).map(({ name: rule, holds }) => ({
       name: rule,
-      holds: (statuses) => holds(statesOf(members, statuses)),
+      holds: (statuses) => holds(toStates(members, statuses)),
     })),
     finalState: ({ state }) => state,
     readable: {
       message: (frame) => options.readable?.(frame.subarray(1)) ?? null,
       state: ({ state }) => state,
     },
-    explore: refuse,
-    begin: refuse,
+    explore: throwAsynchronous,
+    begin: throwAsynchronous,
   };
   return {
     ...protocol,
-    asynchronous: (known) => {
-      const kinds = new MessageKinds(known);
+    asynchronous: (knownKinds) => {
+      const kinds = new MessageKinds(knownKinds);
       const { onlyPromises = false, turns = 1, whereOf = () => null } = options;
       const shared: RunState = {
         kinds,
@@ -92,7 +95,7 @@ export function programs<Request = Intent, State = unknown>(
   };
 }
 
-function statesOf<State>(members: number, statuses: readonly (ProgramStatus | null)[]): States<State> {
+function toStates<State>(members: number, statuses: readonly (ProgramStatus | null)[]): States<State> {
   const states: (State | null)[] = Array.from({ length: members }, () => null);
   for (const status of statuses) if (status !== null) states[status.member - 1] = status.state as State;
   return states;
@@ -122,7 +125,7 @@ function newRun<Request, State>(
     onWiped: () => {},
     responses: () => shared.responses,
     counts: () => Object.fromEntries(shared.marks),
-    settled: (members) => options.settled?.(statesOf(options.members, members)) ?? null,
+    settled: (members) => options.settled?.(toStates(options.members, members)) ?? null,
     stateOf: (process: Process<ProgramStatus>) => (process instanceof Incarnation ? process.stateBytes() : null),
     sweep: () => {},
     save: () => {},

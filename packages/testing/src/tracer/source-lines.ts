@@ -2,26 +2,26 @@
 import { readFileSync } from 'node:fs';
 import type { SourceLine } from '@polder/core/simulator';
 
-/** Frameworks put dozens of calls between the program and Node. */
+/** The stack depth to capture. Frameworks put dozens of calls between the program and Node. */
 const STACK_FRAMES = 80;
-/** The line itself, and its callers. */
+/** The maximum number of lines to keep: the call site and its callers. */
 const MAX_LINES = 3;
-const LONGEST_CODE_CHARACTERS = 160;
+const MAX_LINE_CHARACTERS = 160;
 const MAX_CODE_LINES = 8;
-/** The number of leading words by which an SQL statement is found in the source. */
+/** The number of leading words used to find an SQL statement in the source. */
 const STATEMENT_WORDS = 8;
 const PACKAGE = /(?:^|[\\/])node_modules[\\/]/;
 
 /** The program's own lines on a stack, innermost first. */
 export interface StackInfo {
   readonly lines: readonly SourceLine[];
-  /** Whether the program called the simulator itself, and not through a package or Node. */
+  /** Whether the program called the simulator directly, not through a package or Node. */
   readonly isDirect: boolean;
   /** Whether the program is on the synchronous stack. Otherwise it only awaits the running code. */
   readonly isRunning: boolean;
 }
 
-/** A frame is a line of the program, or belongs to a package or Node, or to the simulator. */
+/** A stack frame: a line of the program, `foreign` for a package or Node, or `simulator`. */
 type Frame = SourceLine | 'foreign' | 'simulator';
 
 export class SourceLines {
@@ -38,7 +38,7 @@ export class SourceLines {
   here(callers: readonly SourceLine[]): StackInfo {
     const { stackTraceLimit } = Error;
     const prepare = Object.getOwnPropertyDescriptor(Error, 'prepareStackTrace');
-    // Programs and test runners install their own.
+    // Override `prepareStackTrace`, which programs and test runners may have replaced.
     Error.prepareStackTrace = (_error, sites) => sites;
     Error.stackTraceLimit = STACK_FRAMES;
     const sites = new Error('here').stack as unknown as readonly NodeJS.CallSite[];
@@ -48,18 +48,19 @@ export class SourceLines {
     // V8 returns a string instead while it is preparing another error's stack.
     const all: readonly NodeJS.CallSite[] = Array.isArray(sites) ? sites : [];
     const positions = all.map((site) => `${site.getFileName()}:${site.getLineNumber()}:${site.getColumnNumber()}`);
-    return this.#among(positions, all.filter((site) => !site.isAsync()).length, callers);
+    return this.#analyze(positions, all.filter((site) => !site.isAsync()).length, callers);
   }
 
   /** Inspects the stack of an error. */
   of({ stack }: Error): StackInfo {
     const frames = String(stack).matchAll(/^ +at (?:async )?(?:.*? \()?(.+:\d+:\d+)\)?$/gm);
-    return this.#among([...frames].map(([, position = '']) => position));
+    return this.#analyze([...frames].map(([, position = '']) => position));
   }
 
   /**
-   * Returns the source lines of an SQL statement that was sent from `sent`. A pool sends a queued statement when
-   * another call releases a connection, so a unique call that contains the statement's text takes precedence.
+   * Returns the source lines of an SQL statement, given the lines in `sent` that put it on the wire. A pool sends a
+   * queued statement from whichever call releases a connection, so a unique call that contains the statement's text
+   * takes precedence.
    */
   ofStatement(statement: string, sent: readonly SourceLine[]): readonly SourceLine[] {
     const words = statement
@@ -72,18 +73,18 @@ export class SourceLines {
     const text = escaped.replace(/\\\$\d+/g, () => '\\$(?:\\d+|\\{.*?\\})');
     const call = new RegExp(`(?:\\(\\s*|\\w|text:\\s*)['"\`]\\s*${text}`, 'g');
     if (sent.some(({ code }) => code.search(call) >= 0)) return sent;
-    const [only, ...others] = [...this.#files].flatMap(([file, lines]) =>
+    const [match, ...others] = [...this.#files].flatMap(([file, lines]) =>
       [...lines.join('\n').matchAll(call)].map(({ input, index }) =>
-        this.#lineOf(file, input.slice(0, index).split('\n').length),
+        this.#readLine(file, input.slice(0, index).split('\n').length),
       ),
     );
-    return only && others.length === 0 ? [only] : sent;
+    return match && others.length === 0 ? [match] : sent;
   }
 
-  #among(positions: readonly string[], running = positions.length, callers: readonly SourceLine[] = []): StackInfo {
+  #analyze(positions: readonly string[], running = positions.length, callers: readonly SourceLine[] = []): StackInfo {
     const frames = positions.map((position) => this.#frameAt(position));
-    const own = [...frames.filter((frame) => typeof frame === 'object'), ...callers];
-    const lines = own.filter(({ file, line }, i) => own.findIndex((it) => it.file === file && it.line === line) === i);
+    const programLines = [...frames.filter((frame) => typeof frame === 'object'), ...callers];
+    const lines = programLines.filter(({ file, line }, i) => programLines.findIndex((it) => it.file === file && it.line === line) === i);
     const isRunning = frames.slice(0, running).some((frame) => typeof frame === 'object');
     const isDirect = isRunning && typeof frames.find((frame) => frame !== 'simulator') === 'object';
     return { lines: lines.slice(0, MAX_LINES), isDirect, isRunning };
@@ -95,21 +96,21 @@ export class SourceLines {
     const where = this.#whereOf({ name: 'Error', message: '', stack: `Error\n    at ${position}` });
     const [, file, line] = /^(.+):(\d+)$/.exec(where ?? '') ?? [];
     if (file === undefined) frame = position.startsWith('node:') ? 'foreign' : 'simulator';
-    else frame = (PACKAGE.test(file) ? null : this.#lineOf(file, Number(line))) ?? 'foreign';
+    else frame = (PACKAGE.test(file) ? null : this.#readLine(file, Number(line))) ?? 'foreign';
     this.#frames.set(position, frame);
     return frame;
   }
 
-  /** Returns null for code that no file contains, such as the helpers of the compiler. */
-  #lineOf(file: string, line: number): SourceLine | null {
-    if (!this.#files.has(file)) this.#files.set(file, linesIn(file));
+  /** Returns null for code that is not in any file, such as compiler helpers. */
+  #readLine(file: string, line: number): SourceLine | null {
+    if (!this.#files.has(file)) this.#files.set(file, readLines(file));
     const following = this.#files.get(file)?.slice(line - 1, line - 1 + MAX_CODE_LINES) ?? [];
-    return following.length === 0 ? null : { file, line, code: codeOf(following) };
+    return following.length === 0 ? null : { file, line, code: extractCode(following) };
   }
 }
 
-/** Returns the first line, and with it those up to its closing bracket, if that is among them. */
-function codeOf(lines: readonly string[]): string {
+/** Returns the first line, plus the following lines up to its closing bracket if they contain it. */
+function extractCode(lines: readonly string[]): string {
   let open = 0;
   const last = lines.findIndex((line) => {
     open += line.split(/[([{]/).length - line.split(/[)\]}]/).length;
@@ -117,10 +118,10 @@ function codeOf(lines: readonly string[]): string {
   });
   const indent = new RegExp(`^\\s{0,${Math.max(0, lines[0]?.search(/\S/) ?? 0)}}`);
   const kept = lines.slice(0, Math.max(0, last) + 1);
-  return kept.map((line) => line.replace(indent, '').trimEnd().slice(0, LONGEST_CODE_CHARACTERS)).join('\n');
+  return kept.map((line) => line.replace(indent, '').trimEnd().slice(0, MAX_LINE_CHARACTERS)).join('\n');
 }
 
-function linesIn(file: string): readonly string[] {
+function readLines(file: string): readonly string[] {
   try {
     return readFileSync(file, 'utf8').split('\n');
   } catch {

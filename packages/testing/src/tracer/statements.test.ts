@@ -1,4 +1,4 @@
-/** What stories say of a service's SQL statements. */
+/** Tests how a service's SQL statements appear in the story (the report of a failed run). */
 import { writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
@@ -23,7 +23,7 @@ const SERVICE = `import { createServer } from 'node:http'; import { drizzle } fr
     response.end();
   }).listen(80);`;
 
-let storyOf: (
+let getStory: (
   operations?: (history: readonly { index: number; type: string }[]) => Judgement['operations'],
 ) => Promise<readonly StoryStep[]>;
 
@@ -35,52 +35,52 @@ beforeAll(async () => {
     hosts: { db: postgres() },
     operation: async ({ value }, { fetch }) => (await fetch(`http://localhost/${Number(value)}`)).status,
   });
-  const busy = scenario({ replicas, clients: 4, thinkUs: 2_000, faultPhaseUs: seconds(0.04) }).workload(
+  const busyScenario = scenario({ replicas, clients: 4, thinkUs: 2_000, faultPhaseUs: seconds(0.04) }).workload(
     direct('adding', 'none', ({ fresh }) => ({ f: 'add', key: '', value: fresh() })),
   );
-  storyOf = async (operations = () => []) => {
-    const few = check('Few', (history) => {
+  getStory = async (operations = () => []) => {
+    const fewOperations = check('Few', (history) => {
       const done = history.filter(({ type }) => type === 'ok');
       return { result: done.length > 10 ? 'invalid' : 'valid', sentence: '', operations: operations(done) ?? [] };
     });
-    return (await tellRun(busy.check(few), 1)).story;
+    return (await tellRun(busyScenario.check(fewOperations), 1)).story;
   };
 }, 120_000);
 
-function statementsIn(story: readonly StoryStep[]) {
+function extractStatements(story: readonly StoryStep[]) {
   return story.flatMap(({ asked, event }) => {
     if (event.type !== 'did' || event.deed.type !== 'command') return [];
-    const begun = story.find(({ id }) => id === asked)?.event;
+    const invocation = story.find(({ id }) => id === asked)?.event;
     return {
       sql: event.deed.data,
       line: event.lines[0]?.line,
-      value: begun?.type === 'asked' ? begun.operation.value : null,
+      value: invocation?.type === 'asked' ? invocation.operation.value : null,
     };
   });
 }
 
 it('attributes a statement that waited in a pool to its own request and line', async () => {
-  const statements = statementsIn(await storyOf()).slice(1);
+  const statements = extractStatements(await getStory()).slice(1);
   expect(statements.length).toBeGreaterThan(20);
   for (const { sql, ...origin } of statements) {
     expect(origin, sql).toEqual({ line: sql.startsWith('insert') ? 6 : 7, value: Number(/\d+$/.exec(sql)?.[0]) });
   }
 });
 
-it('leaves out the set-up of the database and requests before the start, but not rows that the start has written', async () => {
-  const story = await storyOf();
-  expect(statementsIn(story).filter(({ value }) => value === null)).toMatchObject([
+it('omits schema setup and requests that failed during startup, but keeps rows written at startup', async () => {
+  const story = await getStory();
+  expect(extractStatements(story).filter(({ value }) => value === null)).toMatchObject([
     { sql: 'insert into t values (0)' },
   ]);
   expect(story.filter(({ event }) => event.type === 'answered' && event.completion === 'fail')).toEqual([]);
 });
 
 it('shows only the operations that the check blames', async () => {
-  const story = await storyOf((done) => done.filter((_, i) => i === 3 || i === 7));
+  const story = await getStory((done) => done.filter((_, i) => i === 3 || i === 7));
   expect(story.filter(({ event }) => event.type === 'asked')).toHaveLength(2);
-  expect(statementsIn(story).filter(({ value }) => value !== null)).toHaveLength(4);
+  expect(extractStatements(story).filter(({ value }) => value !== null)).toHaveLength(4);
 });
 
-it('rejects operations that are no events', async () => {
-  await expect(storyOf(() => [3] as never)).rejects.toThrow('`operations` that are a list of events');
+it('rejects a check whose `operations` are not history events', async () => {
+  await expect(getStory(() => [3] as never)).rejects.toThrow('`operations` that are a list of events');
 });

@@ -1,4 +1,4 @@
-/** Stories of small programs. test/system/stories.test.ts has whole services. */
+/** Tests the stories (failure reports) of small programs. test/system/stories.test.ts covers whole services. */
 import { execFileSync } from 'node:child_process';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -25,26 +25,29 @@ import { tellRun } from '../runner/story.ts';
 import { SourceLines } from './source-lines.ts';
 
 const folder = temporaryDirectory();
-let programs = 0;
+let programCount = 0;
 
 /** The first line of `source` is empty, so the code begins in line 2. */
-async function scenarioOf<State>(source: string, options: Partial<ProgramOptions<State>> = {}) {
-  const file = join(folder, `${++programs}.mjs`);
+async function createScenario<State>(source: string, options: Partial<ProgramOptions<State>> = {}) {
+  const file = join(folder, `${++programCount}.mjs`);
   await writeFile(file, source);
   const replicas = await program<State>(file, { members: 1, operation: () => null, ...options });
   const built = scenario({ replicas, clients: 1, faultPhaseUs: seconds(0.2), thinkUs: 30_000 });
-  const asking = direct('asking', 'none', ({ fresh }) => ({ f: 'ask', key: '', value: `needle-${fresh()}` }));
-  return (options.operation === undefined ? built : built.workload(asking)) as unknown as Scenario<ProtocolTypes>;
+  const askWorkload = direct('asking', 'none', ({ fresh }) => ({ f: 'ask', key: '', value: `needle-${fresh()}` }));
+  return (options.operation === undefined ? built : built.workload(askWorkload)) as unknown as Scenario<ProtocolTypes>;
 }
 
-/** Tells the first seed that violates an invariant, with each moment in one line and `p` as the name of the program. */
-async function storyOf(broken: Scenario<ProtocolTypes>, widthColumns = 2_000): Promise<string> {
+/**
+ * Returns the story of the first seed that violates an invariant, with one line per step and the program's path
+ * shortened to `p`.
+ */
+async function findStory(broken: Scenario<ProtocolTypes>, widthColumns = 2_000): Promise<string> {
   const [found] = (await run(broken, { seeds: 50, onSeed: ({ violation }) => violation === null })).violations;
   const { story } = await tellRun(broken, found?.seed ?? 0);
   return `seed ${found?.seed}\n${formatStory(story, { members: 2, widthColumns })}`.replace(/[^\s(]*\/\d+\.mjs/g, 'p');
 }
 
-const never = check('Never', (history) => ({
+const noSuccess = check('Never', (history) => ({
   result: history.some(({ type }) => type === 'ok') ? 'invalid' : 'valid',
   sentence: 'somebody has a result',
 }));
@@ -61,7 +64,7 @@ const TICKETS = `
   }).listen(80);`;
 
 const tickets = (members: number) =>
-  scenarioOf(TICKETS, { members, operation: async (_, { fetch }) => (await fetch('http://member-1/next')).text() });
+  createScenario(TICKETS, { members, operation: async (_, { fetch }) => (await fetch('http://member-1/next')).text() });
 
 describe('the story of a program', () => {
   it('names requests, files, timers, printed lines and losses, each with its line', async () => {
@@ -69,7 +72,7 @@ describe('the story of a program', () => {
       const given = history.filter(({ type }) => type === 'ok').map(({ value }) => value);
       return { result: new Set(given).size < given.length ? 'invalid' : 'valid', sentence: 'twice' };
     });
-    const story = await storyOf((await tickets(1)).faults(crash()).check(unique));
+    const story = await findStory((await tickets(1)).faults(crash()).check(unique));
     expect(story).toContain('Member 1 finds no file last (p:4).');
     expect(story).toMatch(/For p\d, member 1 receives GET \/next from the client/);
     expect(story).toContain('writes `1` to last (p:7)');
@@ -79,18 +82,18 @@ describe('the story of a program', () => {
     expect(story).toMatch(/p:7 +await writeFile\('last', ticket\);/);
   });
 
-  it('changes nothing in the run, and a run without a story looks at no stack', async () => {
-    const troubled = (await tickets(2)).faults(crash(), network.any());
-    const looks = vi.spyOn(SourceLines.prototype, 'here');
+  it('changes nothing in the run, and a run without a story captures no stack traces', async () => {
+    const faulty = (await tickets(2)).faults(crash(), network.any());
+    const stackSpy = vi.spyOn(SourceLines.prototype, 'here');
     for (const seed of [1, 2, 3]) {
-      looks.mockClear();
-      const plain = await play(troubled, seed);
-      expect(looks, `seed ${seed}`).not.toHaveBeenCalled();
-      const told = await play(troubled, seed, { onBegin: (begun) => new StoryRecorder(begun) });
-      expect(looks, `seed ${seed}`).toHaveBeenCalled();
-      expect(told, `seed ${seed}`).toEqual(plain);
+      stackSpy.mockClear();
+      const plain = await play(faulty, seed);
+      expect(stackSpy, `seed ${seed}`).not.toHaveBeenCalled();
+      const traced = await play(faulty, seed, { onBegin: (begun) => new StoryRecorder(begun) });
+      expect(stackSpy, `seed ${seed}`).toHaveBeenCalled();
+      expect(traced, `seed ${seed}`).toEqual(plain);
     }
-    looks.mockRestore();
+    stackSpy.mockRestore();
   });
 
   it('keeps the value of an operation in the middle of long data, also in narrow lines', async () => {
@@ -98,18 +101,18 @@ describe('the story of a program', () => {
       import { createServer } from 'node:http';
       const filler = Array.from({ length: 900 }, (_, i) => 'x' + i);
       createServer(({ url }, response) => response.end(JSON.stringify([filler, url.slice(1), filler]))).listen(80);`;
-    const broken = await scenarioOf(source, {
+    const broken = await createScenario(source, {
       operation: async ({ value }, { fetch }) =>
         (await (await fetch(`http://localhost/${value as string}`)).text()).length,
     });
-    const story = (await storyOf(broken.check(never), 60)).replace(/\s/g, '');
+    const story = (await findStory(broken.check(noSuccess), 60)).replace(/\s/g, '');
     expect(story).toMatch(/`\[\["x0",[^`]*…[^`]*"x899"\],"needle-\d+",\["x0"[^`]*…[^`]*"x899"\]\]`/);
     expect(story).not.toContain('x450');
   });
 
-  it('follows bytes over a socket, counts what repeats, and ends with the line that throws', async () => {
-    const story = await storyOf(
-      await scenarioOf(
+  it('follows bytes over a socket, collapses repeated steps, and ends with the line that throws', async () => {
+    const story = await findStory(
+      await createScenario(
         `
         import { connect, createServer } from 'node:net';
         let beats = 0;
@@ -126,9 +129,9 @@ describe('the story of a program', () => {
     expect(story.split('\n').length, story).toBeLessThan(15);
   });
 
-  it('pairs what is read with what was written after HTTP has handed over its socket', async () => {
-    const story = await storyOf(
-      await scenarioOf(
+  it('matches reads to writes on a socket after an HTTP upgrade', async () => {
+    const story = await findStory(
+      await createScenario(
         `
         import { createServer, get } from 'node:http';
         createServer().on('upgrade', (_, socket) => {
@@ -154,10 +157,10 @@ describe('the story of a program', () => {
         setTimeout(() => console.log('saved'), 60_000);
         response.end();
       }).listen(80);`;
-    const broken = await scenarioOf(source, {
+    const broken = await createScenario(source, {
       operation: async (_, { fetch }) => (await fetch('http://localhost/')).status,
     });
-    const story = await storyOf(broken.check(never));
+    const story = await findStory(broken.check(noSuccess));
     expect(story).toContain('from the client, sets a timer of 60 s (p:5) and answers with 200 (p:6).');
   });
 
@@ -166,13 +169,13 @@ describe('the story of a program', () => {
       import { createServer } from 'node:http';
       console.log('I am', process.env.MEMBER);
       createServer((_, response) => response.end()).listen(80);`;
-    const broken = await scenarioOf(source, {
+    const broken = await createScenario(source, {
       members: 1,
-      hosts: { idle: join(folder, `${programs + 1}.mjs`) },
+      hosts: { idle: join(folder, `${programCount + 1}.mjs`) },
       operation: async (_, { fetch }) => (await fetch('http://localhost/')).status,
     });
     let recorder: StoryRecorder<ProtocolTypes> | undefined;
-    await play(broken.check(never), 1, { onBegin: (begun) => (recorder = new StoryRecorder(begun)) });
+    await play(broken.check(noSuccess), 1, { onBegin: (begun) => (recorder = new StoryRecorder(begun)) });
     recorder?.observe();
     const [all, story] = [recorder?.steps ?? [], causalSlice(recorder?.steps ?? [])];
     expect(formatStory(all, { members: 2 })).toContain('Member 2 (idle) prints `I am 2`');
@@ -180,7 +183,7 @@ describe('the story of a program', () => {
   });
 });
 
-describe('a program that shows its state and marks situations', () => {
+describe('a program that exposes its state and marks coverage points', () => {
   const GOSSIP = `
     import { createServer } from 'node:http';
     const { MEMBER = '1', FORGETS, REAL } = process.env;
@@ -196,20 +199,20 @@ describe('a program that shows its state and marks situations', () => {
 
   const gossip = async (options: Partial<ProgramOptions<string[]>>) =>
     (
-      await scenarioOf<string[]>(GOSSIP, {
+      await createScenario<string[]>(GOSSIP, {
         members: 2,
         settled: ([a, b]) => (`${a}` === `${b}` ? null : `member 1 knows ${a}, and member 2 ${b}`),
         ...options,
       })
     ).eventually('all agree', { withinUs: seconds(1) });
 
-  it('must agree in the end, and checks see what it has', async () => {
+  it('is checked for convergence, and checks see its final state', async () => {
     const seen: unknown[] = [];
-    const looking = check('Looking', (_history, _model, states) => {
+    const recordingCheck = check('Looking', (_history, _model, states) => {
       seen.push(states);
       return { result: 'valid', sentence: '' };
     });
-    expect((await play((await gossip({})).check(looking), 1)).violation).toBeNull();
+    expect((await play((await gossip({})).check(recordingCheck), 1)).violation).toBeNull();
     expect(JSON.stringify(seen.at(-1))).toBe('[["1","2"],["1","2"]]');
     const { violation } = await play(await gossip({ env: () => ({ FORGETS: '2' }) }), 1);
     expect(violation?.sentence).toContain('member 1 knows 1,2, and member 2 2');
@@ -217,17 +220,17 @@ describe('a program that shows its state and marks situations', () => {
 
   it('violates an invariant at the step that changes the state', async () => {
     const always = [{ name: 'Alone', holds: ([a]: readonly (string[] | null)[]) => a?.length !== 2 || 'two' }];
-    expect(await storyOf(await gossip({ always }))).toMatch(/receives GET \/2 from member 2, adds "2" to its state/);
+    expect(await findStory(await gossip({ always }))).toMatch(/receives GET \/2 from member 2, adds "2" to its state/);
   });
 
   it('lets a search report the situations that it never reached', async () => {
-    const wanting = (await gossip({})).sometimes('start', counted('a start')).sometimes('end', counted('an end'));
-    const report = await run(wanting, { seeds: 2 });
+    const withCoverage = (await gossip({})).sometimes('start', counted('a start')).sometimes('end', counted('an end'));
+    const report = await run(withCoverage, { seeds: 2 });
     expect([report.counts, unseen(report)]).toEqual([{ 'a start': 4 }, ['end']]);
   });
 
-  it('rejects names of situations that contain ever new values', async () => {
-    const { violation } = await play(await scenarioOf('for (let i = 0; i < 201; i++) polder.reached("n" + i);'), 1);
+  it('fails if it marks too many distinct coverage points', async () => {
+    const { violation } = await play(await createScenario('for (let i = 0; i < 201; i++) polder.reached("n" + i);'), 1);
     expect(violation?.sentence).toContain('a run marks at most 200 situations');
   });
 

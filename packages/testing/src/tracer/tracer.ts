@@ -1,6 +1,6 @@
 /**
- * Traces programs while a story is being recorded: what they do, at which source line, and for which client. It
- * schedules nothing and draws no random numbers, so it does not change the run.
+ * Traces programs while a story (the report of a failed run) is being recorded: what they do, at which source line, and
+ * for which client. It schedules nothing and uses no randomness, so it does not change the run.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { promiseHooks } from 'node:v8';
@@ -16,7 +16,7 @@ type RawAction = ProgramAction<string | Uint8Array>;
 export interface Task {
   /** The ID of the operation for which the work is done, or -1. */
   readonly operation: number;
-  /** Whether it is the code of a client, and not that of the program. */
+  /** Whether the task runs a scenario client's code, as opposed to the program's. */
   readonly byClient: boolean;
   /** The number of the task's last action, or -1. */
   last: number;
@@ -25,11 +25,12 @@ export interface Task {
   /** Callbacks that report partly received messages. They run before the task's next action. */
   readonly arriving: (() => void)[];
   /**
-   * Whether the task began with a PostgreSQL response. It may then send another task's statement that waited in a pool.
+   * Whether the task began with a PostgreSQL response. Such a task may send a statement that another task queued in a
+   * pool.
    */
   isBorrowed?: boolean;
-  /** Collects the statements that PostgreSQL runs for a borrowed task, whose real sender is not known yet. */
-  orphans?: Orphan[];
+  /** Collects the statements that PostgreSQL runs for a task with `isBorrowed`, whose real sender is not known yet. */
+  orphans?: UnattributedStatement[];
 }
 
 /** The tracer's view of an incarnation. */
@@ -50,7 +51,7 @@ export interface CallSite {
 interface PromiseInfo {
   readonly task: Task;
   readonly lines: readonly SourceLine[];
-  /** The callers of the function that chained this promise. They are no longer on the stack when it continues. */
+  /** The callers of the function that chained this promise. They are no longer on the stack when its reaction runs. */
   readonly callers: readonly SourceLine[];
   /** The promise that this one is chained to, unless the program itself chained it. */
   readonly parent: PromiseInfo | undefined;
@@ -58,7 +59,7 @@ interface PromiseInfo {
 }
 
 /** A write to a socket. */
-interface Written {
+interface SocketWrite {
   /** The byte range of the write within its direction of the connection. */
   readonly from: number;
   readonly to: number;
@@ -68,7 +69,7 @@ interface Written {
   readonly isBorrowed: boolean;
 }
 
-interface Orphan {
+interface UnattributedStatement {
   readonly number: number;
   readonly statement: string;
 }
@@ -76,38 +77,40 @@ interface Orphan {
 export class Tracer {
   readonly tasks = new AsyncLocalStorage<Task>();
   readonly #lines: SourceLines;
-  readonly #stops: (() => void)[];
+  readonly #cleanups: (() => void)[];
   /** The incarnation that is handling an event. */
   #incarnation: TracedIncarnation | null = null;
   /** The fallback task for code that has none during the current event. */
   #fallbackTask = this.newTask();
   #actionCount = 0;
-  /** Reports the package's timer that started the current event. Called only if the program then acts. */
+  /**
+   * Reports the timer that started the current event, if a package set it. It is called only if the program then acts.
+   */
   #reportTimer: (() => void) | null = null;
   /** The writes on each route, oldest first. Datagrams are keyed by their content. */
-  readonly #written = new Map<string, Written[]>();
+  readonly #writes = new Map<string, SocketWrite[]>();
   /** Both routes of each PostgreSQL connection. The server reports statements, so the raw bytes are not reported. */
-  readonly #silent = new Map<string, 'to server' | 'from server'>();
+  readonly #postgresRoutes = new Map<string, 'to server' | 'from server'>();
   /**
-   * For each incarnation, the action that caused the last unreported bytes it received. Its next action follows that
-   * one.
+   * For each incarnation, the action that caused the last unreported bytes it received. It becomes the cause of its
+   * next action.
    */
-  readonly #heard = new Map<TracedIncarnation, number>();
+  readonly #pendingCauses = new Map<TracedIncarnation, number>();
   /** The last action of each incarnation. */
-  readonly #latest = new Map<TracedIncarnation, number>();
+  readonly #lastActions = new Map<TracedIncarnation, number>();
   readonly #redis = new RespDecoder();
   readonly #promises = new WeakMap<object, PromiseInfo>();
-  /** The source lines from before the running promise reaction; null outside reactions. */
-  #continued: readonly SourceLine[] | null = null;
+  /** The source lines that the running promise reaction continues from, or null outside reactions. */
+  #reactionLines: readonly SourceLine[] | null = null;
   #callers: readonly SourceLine[] = [];
   /** Statements with unknown senders, by the route on which their responses arrive. */
-  readonly #orphans = new Map<string, Orphan[]>();
+  readonly #orphans = new Map<string, UnattributedStatement[]>();
   /** The response being read, its unattributed statements, and the last promise that it settled. */
-  #answer: { readonly task: Task; readonly orphans: Orphan[]; waiter?: PromiseInfo } | null = null;
+  #response: { readonly task: Task; readonly orphans: UnattributedStatement[]; waiter?: PromiseInfo } | null = null;
 
   constructor(whereOf: (error: Error) => string | null) {
     this.#lines = new SourceLines(whereOf);
-    this.#stops = [watchHttp(this), this.#watchPromises()];
+    this.#cleanups = [watchHttp(this), this.#watchPromises()];
   }
 
   /**
@@ -129,28 +132,28 @@ export class Tracer {
         });
       },
       settled: (promise) => {
-        const [callSite, promised] = [this.callSite(), this.#promises.get(promise)];
-        if (promised !== undefined && callSite?.isRunning === true) promised.settledAt = callSite.lines;
-        const answer = this.#answer;
+        const [callSite, info] = [this.callSite(), this.#promises.get(promise)];
+        if (info !== undefined && callSite?.isRunning === true) info.settledAt = callSite.lines;
+        const response = this.#response;
         if (
-          promised !== undefined &&
-          answer !== null &&
-          callSite?.task === answer.task &&
-          promised.task !== answer.task
+          info !== undefined &&
+          response !== null &&
+          callSite?.task === response.task &&
+          info.task !== response.task
         )
-          answer.waiter = promised;
+          response.waiter = info;
       },
       before: (promise) => {
-        const promised = this.#promises.get(promise);
-        this.#continued = promised?.parent?.settledAt ?? promised?.lines ?? [];
-        this.#callers = promised?.callers ?? [];
+        const info = this.#promises.get(promise);
+        this.#reactionLines = info?.parent?.settledAt ?? info?.lines ?? [];
+        this.#callers = info?.callers ?? [];
       },
       after: () => this.#leaveReaction(),
     }) as () => void;
   }
 
   #leaveReaction(): void {
-    this.#continued = null;
+    this.#reactionLines = null;
     this.#callers = [];
   }
 
@@ -160,34 +163,35 @@ export class Tracer {
 
   /** Removes all hooks. Call it when the run is over. */
   end(): void {
-    for (const stop of this.#stops.splice(0)) stop();
+    for (const stop of this.#cleanups.splice(0)) stop();
     this.tasks.disable();
   }
 
-  /** Runs the task with which an event begins. The event lasts until `onEventOver`. */
+  /** Runs the first callback of an event. The event lasts until `onEventOver`. */
   onEvent(incarnation: TracedIncarnation, task: () => void): void {
     this.#incarnation = incarnation;
-    // The driver's own promise has brought the event here.
+    // The event is delivered inside one of the driver's promise reactions, which must not count as the program's.
     this.#leaveReaction();
     this.#fallbackTask = this.newTask();
     this.tasks.run(this.#fallbackTask, task);
   }
 
   onEventOver(): void {
-    this.#attributeAnswer();
+    this.#attributeResponse();
     this.#incarnation = null;
     this.#reportTimer = null;
   }
 
   /**
-   * Attributes a statement to the task that awaits its response. A pool serves its queue first, so the last waiter
-   * counts.
+   * Attributes a statement to the task that awaits its response. A pool serves its queue first, so that is the last
+   * waiter.
    */
-  #attributeAnswer(): void {
-    const { orphans = [], waiter } = this.#answer ?? {};
-    this.#answer = null;
+  #attributeResponse(): void {
+    const { orphans = [], waiter } = this.#response ?? {};
+    this.#response = null;
     if (waiter === undefined) return;
-    // Earlier ones were pipelined, or had callbacks. They stay with whoever sent them.
+    // Only the last statement is reattributed. Earlier ones were pipelined or used callbacks, and stay with their
+    // sender.
     for (const { number, statement } of orphans.splice(0).slice(-1)) {
       const lines = this.#lines.ofStatement(statement, waiter.lines);
       this.#incarnation?.report({ type: 'attributed', number, operation: waiter.task.operation, lines });
@@ -200,8 +204,8 @@ export class Tracer {
     const task = this.tasks.getStore() ?? this.#fallbackTask;
     const found = this.#lines.here(this.#callers);
     if (found.isRunning) task.lines = found.lines;
-    if (found.isRunning && this.#continued !== null) this.#continued = found.lines;
-    const lines = [this.#continued ?? [], found.lines].find(({ length }) => length > 0) ?? task.lines;
+    if (found.isRunning && this.#reactionLines !== null) this.#reactionLines = found.lines;
+    const lines = [this.#reactionLines ?? [], found.lines].find(({ length }) => length > 0) ?? task.lines;
     return { ...found, incarnation: this.#incarnation, task, lines };
   }
 
@@ -238,10 +242,10 @@ export class Tracer {
     reportTimer?.();
     for (const reportArrival of task.arriving.splice(0)) reportArrival();
     const { operation, byClient } = task;
-    const after = this.#heard.get(incarnation) ?? task.last;
-    this.#heard.delete(incarnation);
+    const after = this.#pendingCauses.get(incarnation) ?? task.last;
+    this.#pendingCauses.delete(incarnation);
     task.last = this.#actionCount++;
-    this.#latest.set(incarnation, task.last);
+    this.#lastActions.set(incarnation, task.last);
     incarnation.report({
       type: 'did',
       name: incarnation.name,
@@ -271,41 +275,41 @@ export class Tracer {
     const data = Buffer.from(deed.data ?? '');
     const { action, route, offset = 0 } = deed;
     const key = route ?? data.toString('latin1');
-    const all = this.#written.get(key) ?? [];
+    const all = this.#writes.get(key) ?? [];
     if (action === 'send' && route !== undefined && isPostgresStartup(data)) {
-      this.#silent.set(route, 'to server').set(reversed(route), 'from server');
-      this.#orphans.set(reversed(route), []);
+      this.#postgresRoutes.set(route, 'to server').set(reverseRoute(route), 'from server');
+      this.#orphans.set(reverseRoute(route), []);
     }
-    const silent = action === 'close' ? undefined : this.#silent.get(key);
-    const told = silent === undefined ? this.#redis.decode(deed) : null;
+    const postgresDirection = action === 'close' ? undefined : this.#postgresRoutes.get(key);
+    const decoded = postgresDirection === undefined ? this.#redis.decode(deed) : null;
     if (action !== 'receive') {
       const { task, lines, incarnation } = callSite;
-      const number = told === null ? (this.#latest.get(incarnation) ?? -1) : this.report(callSite, told);
+      const number = decoded === null ? (this.#lastActions.get(incarnation) ?? -1) : this.report(callSite, decoded);
       if (action !== 'send') return;
       const { operation, isBorrowed = false } = task;
       all.push({ from: offset, to: offset + Math.max(data.length, 1), number, operation, lines, isBorrowed });
-      this.#written.set(key, all);
+      this.#writes.set(key, all);
       return;
     }
     const written = all.findLast(({ from, to }) => from <= offset && offset < to);
-    // The code that reads a socket works for whoever wrote the data, not for whoever opened the socket.
+    // Attribute the reading code to the operation that wrote the data, not to the one that opened the socket.
     const task = this.newTask(written?.operation, callSite.task.byClient);
     this.tasks.enterWith(task);
-    if (told !== null)
-      this.report({ incarnation: callSite.incarnation, task, lines: [] }, told, { sent: written?.number });
-    else if (silent === 'from server') {
-      this.#heard.set(callSite.incarnation, written?.number ?? -1);
-      this.#attributeAnswer();
-      this.#answer = { task, orphans: this.#orphans.get(key) ?? [] };
+    if (decoded !== null)
+      this.report({ incarnation: callSite.incarnation, task, lines: [] }, decoded, { sent: written?.number });
+    else if (postgresDirection === 'from server') {
+      this.#pendingCauses.set(callSite.incarnation, written?.number ?? -1);
+      this.#attributeResponse();
+      this.#response = { task, orphans: this.#orphans.get(key) ?? [] };
       task.isBorrowed = true;
-    } else if (silent === 'to server') {
+    } else if (postgresDirection === 'to server') {
       Object.assign(task, { last: written?.number ?? -1, lines: written?.lines ?? [] });
-      if (written?.isBorrowed === true) task.orphans = this.#orphans.get(reversed(key)) as Orphan[];
+      if (written?.isBorrowed === true) task.orphans = this.#orphans.get(reverseRoute(key)) as UnattributedStatement[];
     }
   }
 }
 
-function reversed(route: string): string {
+function reverseRoute(route: string): string {
   return route.split(' ').reverse().join(' ');
 }
 

@@ -88,17 +88,17 @@ describe('the anomalies in docs/CHECKERS.md', () => {
   });
 
   test.each(parseExamples().map((example) => [example.name, example] as const))(
-    'the history of %s shows it, and every line is needed',
+    'the example for %s shows that anomaly, and every line is needed',
     (name, example) => {
       expect(found(example, parseOperations(example.lines))).toContain(name);
-      for (let left = 0; left < example.lines.length; left++) {
+      for (let omitted = 0; omitted < example.lines.length; omitted++) {
         const fewer = found(
           example,
-          parseOperations(example.lines).filter((_, at) => at !== left),
+          parseOperations(example.lines).filter((_, at) => at !== omitted),
         );
         // Removing a write turns its reads into thin-air reads, which is a different anomaly.
-        const other = fewer.some((each) => /thin-?air/i.test(each)) && !/thin-?air/i.test(name);
-        if (!other) expect(fewer, `without "${example.lines[left]}"`).not.toContain(name);
+        const isDifferentAnomaly = fewer.some((each) => /thin-?air/i.test(each)) && !/thin-?air/i.test(name);
+        if (!isDifferentAnomaly) expect(fewer, `without "${example.lines[omitted]}"`).not.toContain(name);
       }
     },
   );

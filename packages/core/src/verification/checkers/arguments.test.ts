@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import * as checkers from './index.ts';
 
 const ENTRY_POINTS: Record<string, unknown> = checkers;
-/** `clientOf` only reads a field. */
+/** All exported functions except `clientOf`, which only reads a field. */
 const FUNCTIONS = Object.keys(checkers).filter(
   (name) => typeof ENTRY_POINTS[name] === 'function' && name !== 'clientOf',
 );
@@ -16,7 +16,7 @@ function call(name: string, ...given: unknown[]): unknown {
   return /^[A-Z]/.test(name) ? Reflect.construct(entry, given) : Reflect.apply(entry, undefined, given);
 }
 
-test.each(FUNCTIONS)('%s rejects wrong and missing arguments with its usage', (name) => {
+test.each(FUNCTIONS)('%s rejects invalid and missing arguments with a usage example', (name) => {
   const missing = name === 'LinearizabilityChecker' ? [] : [undefined, null];
   for (const wrong of [...missing, 5, true, {}, [null], Promise.resolve([])]) {
     expect(() => call(name, wrong), JSON.stringify(wrong)).toThrow(REJECTED);

@@ -1,4 +1,4 @@
-/** Validators for the arguments of the checkers. A verdict on misread arguments would be worse than none. */
+/** Validators for the checkers' arguments. A verdict based on misinterpreted arguments would be worse than an error. */
 import {
   ANYTHING,
   checkArgument,
@@ -14,7 +14,7 @@ import { PolderError } from '../../base/error.ts';
 export const POSITIVE = kind((value) => typeof value === 'number' && value >= 1, 'a number from 1');
 export const ARRAY = kind(Array.isArray, 'an array');
 
-const OWN_MODEL = objectWith(
+const CUSTOM_MODEL = objectWith(
   'the name of a model, or a Model',
   'functions',
   'initial',
@@ -22,7 +22,7 @@ const OWN_MODEL = objectWith(
   'identity',
   'complaint',
 );
-export const MODEL: Kind = (value, name) => (typeof value === 'string' ? null : OWN_MODEL(value, name));
+export const MODEL: Kind = (value, name) => (typeof value === 'string' ? null : CUSTOM_MODEL(value, name));
 
 /** The options that both linearizability checkers have. */
 export const SEARCH_OPTIONS = {
@@ -33,21 +33,23 @@ export const SEARCH_OPTIONS = {
   where: FUNCTION,
 };
 
-/** Checks only that the events are objects. `checkEvent` checks their fields, and names their lines. */
+/**
+ * Checks only that the events are objects. `checkEvent` validates their fields, and reports errors with line numbers.
+ */
 export function checkEvents(events: unknown, usage: string): void {
-  const full = `${usage}, with the events of readHistory(text)`;
-  checkArgument(ARRAY, events, 'events', full);
-  const wrong = (events as unknown[]).findIndex((each) => typeof each !== 'object' || each === null);
-  if (wrong >= 0)
-    throw new PolderError('MalformedHistory', `the event at position ${wrong} is not an object. Usage: ${full}`);
+  const fullUsage = `${usage}, with the events of readHistory(text)`;
+  checkArgument(ARRAY, events, 'events', fullUsage);
+  const invalidIndex = (events as unknown[]).findIndex((each) => typeof each !== 'object' || each === null);
+  if (invalidIndex >= 0)
+    throw new PolderError('MalformedHistory', `the event at position ${invalidIndex} is not an object. Usage: ${fullUsage}`);
 }
 
 export function checkOperations(operations: unknown, usage: string): void {
-  const full = `${usage}, with the operations of pairOperations(events)`;
-  checkArgument(ARRAY, operations, 'operations', full);
-  const wrong = (operations as unknown[]).findIndex((each) => !isOperation(each));
-  if (wrong < 0) return;
-  throw invalidArgument(`operations[${wrong}] must have a process, an f and the outcome ok, fail or info`, full);
+  const fullUsage = `${usage}, with the operations of pairOperations(events)`;
+  checkArgument(ARRAY, operations, 'operations', fullUsage);
+  const invalidIndex = (operations as unknown[]).findIndex((each) => !isOperation(each));
+  if (invalidIndex < 0) return;
+  throw invalidArgument(`operations[${invalidIndex}] must have a process, an f and the outcome ok, fail or info`, fullUsage);
 }
 
 function isOperation(value: unknown): boolean {

@@ -1,6 +1,6 @@
 /**
  * A reference checker that shares no code with the real ones. It tries every subset of the indeterminate operations, in
- * every order, on naive objects.
+ * every order, against simple reference models.
  */
 import type { HistoryEvent } from './index.ts';
 
@@ -14,40 +14,40 @@ export interface Span {
   readonly must: boolean;
 }
 
-/** `apply` returns the next state, or null if the result is impossible. States are JSON values. */
-export type Naive = { readonly initial: unknown; apply(state: unknown, span: Span): { state: unknown } | null };
+/** A reference model. `apply` returns the next state, or null if the result is impossible. States are JSON values. */
+export type ReferenceModel = { readonly initial: unknown; apply(state: unknown, span: Span): { state: unknown } | null };
 
-const same = (a: unknown, b: unknown): boolean => JSON.stringify(a) === JSON.stringify(b);
-const when = (condition: boolean, state: unknown): { state: unknown } | null => (condition ? { state } : null);
-const list = (state: unknown): unknown[] => state as unknown[];
+const isEqual = (a: unknown, b: unknown): boolean => JSON.stringify(a) === JSON.stringify(b);
+const stateIf = (condition: boolean, state: unknown): { state: unknown } | null => (condition ? { state } : null);
+const asList = (state: unknown): unknown[] => state as unknown[];
 
-const register: Naive = {
+const register: ReferenceModel = {
   initial: null,
   apply(state, { f, argument, result }) {
-    if (f === 'read') return when(result === undefined || same(result, state), state);
+    if (f === 'read') return stateIf(result === undefined || isEqual(result, state), state);
     if (f === 'write') return { state: argument };
     const [old, next] = argument as [unknown, unknown];
-    return when(same(old, state), next);
+    return stateIf(isEqual(old, state), next);
   },
 };
 
-export const NAIVE: Readonly<Record<string, Naive>> = {
+export const REFERENCE_MODELS: Readonly<Record<string, ReferenceModel>> = {
   register,
   'cas-register': register,
   'append-log': {
     initial: [],
     apply(state, { f, argument, result }) {
-      if (f === 'append') return { state: [...list(state), argument] };
-      return when(result === undefined || same(result ?? [], state), state);
+      if (f === 'append') return { state: [...asList(state), argument] };
+      return stateIf(result === undefined || isEqual(result ?? [], state), state);
     },
   },
   queue: {
     initial: [],
     apply(state, { f, argument, result }) {
-      if (f === 'enqueue') return { state: [...list(state), argument] };
-      const [first, ...rest] = list(state);
-      if (first === undefined) return when(result === undefined || result === null, state);
-      return when(result === undefined || same(first, result), rest);
+      if (f === 'enqueue') return { state: [...asList(state), argument] };
+      const [first, ...rest] = asList(state);
+      if (first === undefined) return stateIf(result === undefined || result === null, state);
+      return stateIf(result === undefined || isEqual(first, result), rest);
     },
   },
   set: {
@@ -55,28 +55,28 @@ export const NAIVE: Readonly<Record<string, Naive>> = {
     apply(state, { f, argument, result }) {
       const sorted = (values: unknown[]): unknown[] =>
         [...new Set(values)].sort((a, b) => (a as number) - (b as number));
-      if (f === 'add') return { state: sorted([...list(state), argument]) };
-      return when(result === undefined || same(sorted(list(result ?? [])), state), state);
+      if (f === 'add') return { state: sorted([...asList(state), argument]) };
+      return stateIf(result === undefined || isEqual(sorted(asList(result ?? [])), state), state);
     },
   },
   lock: {
     initial: null,
     apply(state, { f, argument }) {
       const holder = argument ?? 'somebody';
-      return f === 'acquire' ? when(state === null, holder) : when(state === holder, null);
+      return f === 'acquire' ? stateIf(state === null, holder) : stateIf(state === holder, null);
     },
   },
   text: {
     initial: '',
     apply(state, { f, argument, result }) {
-      if (f === 'read') return when(result === undefined || same(result ?? '', state), state);
+      if (f === 'read') return stateIf(result === undefined || isEqual(result ?? '', state), state);
       return { state: f === 'write' ? argument : `${state as string}${argument as string}` };
     },
   },
   counter: {
     initial: 0,
     apply(state, { f, argument, result }) {
-      if (f === 'read') return when(result === undefined || result === state, state);
+      if (f === 'read') return stateIf(result === undefined || result === state, state);
       return { state: (state as number) + (f === 'add' ? (argument as number) : f === 'increment' ? 1 : -1) };
     },
   },
@@ -94,8 +94,8 @@ export function toSpans(events: readonly HistoryEvent[], length = events.length)
     const end = after < 0 ? undefined : events[after];
     if (end?.type === 'fail') continue;
     const must = end?.type === 'ok' && after < length;
-    const answers = event.f === 'read' || event.f === 'dequeue';
-    const result = end?.type === 'ok' && answers ? end.value : undefined;
+    const hasResult = event.f === 'read' || event.f === 'dequeue';
+    const result = end?.type === 'ok' && hasResult ? end.value : undefined;
     const to = must ? after : Number.POSITIVE_INFINITY;
     spans.push({ f: event.f, argument: event.value, result, from, to, must });
   }
@@ -103,19 +103,19 @@ export function toSpans(events: readonly HistoryEvent[], length = events.length)
 }
 
 /** Whether the history of one object is linearizable. */
-export function isLinearizable(events: readonly HistoryEvent[], naive: Naive, length = events.length): boolean {
+export function isLinearizable(events: readonly HistoryEvent[], model: ReferenceModel, length = events.length): boolean {
   const canLinearize = (rest: readonly Span[], state: unknown): boolean => {
     if (rest.every((span) => !span.must)) return true;
     return rest.some((span, i) => {
       if (rest.some((other) => other.to < span.from)) return false;
-      const next = naive.apply(state, span);
+      const next = model.apply(state, span);
       return next !== null && canLinearize([...rest.slice(0, i), ...rest.slice(i + 1)], next.state);
     });
   };
-  return canLinearize(toSpans(events, length), naive.initial);
+  return canLinearize(toSpans(events, length), model.initial);
 }
 
-/** One way in which an operation can be invoked and end. */
+/** A template for an operation: its invocation and its outcome. */
 export interface Kind {
   readonly f: string;
   readonly argument: unknown;
@@ -125,8 +125,8 @@ export interface Kind {
 }
 
 /**
- * In a shape, each operation's number appears twice: first for its invocation, then for its completion. Each operation
- * has its own process.
+ * Builds a history from an interleaving. In `shape`, each operation's number appears twice: for its invocation, and
+ * then for its completion. Each operation has its own process.
  */
 export function buildHistory(shape: readonly number[], kinds: readonly Kind[]): HistoryEvent[] {
   const invokedProcesses = new Set<number>();
@@ -139,8 +139,8 @@ export function buildHistory(shape: readonly number[], kinds: readonly Kind[]): 
   });
 }
 
-/** Returns every interleaving of this many intervals. */
-export function shapes(operations: number): number[][] {
+/** Returns every interleaving of the invocations and completions of this many operations. */
+export function allInterleavings(operations: number): number[][] {
   const all: number[][] = [];
   const extend = (shape: readonly number[], invoked: number, open: readonly number[]): void => {
     if (shape.length === 2 * operations) return void all.push([...shape]);

@@ -1,10 +1,10 @@
 import { draw, scaled } from '../../base/random.ts';
-import { type Kind, type Naive } from './brute-force.test-support.ts';
+import { type Kind, type ReferenceModel } from './brute-force.test-support.ts';
 import type { HistoryEvent } from './index.ts';
 
-export type Pick = (bound: number) => number;
+export type RandomInt = (bound: number) => number;
 
-export function createPicker(seed: number): Pick {
+export function createPicker(seed: number): RandomInt {
   let n = 0;
   return (bound) => scaled(draw(seed, 1, 0, n++), bound);
 }
@@ -23,61 +23,61 @@ const MEAN_ATTEMPTS = 12;
  * Functions that get unique arguments, so that results reveal their order. With few distinct values, hardly any order
  * could be ruled out.
  */
-const ORDERED: readonly string[] = ['enqueue', 'append'];
+const UNIQUE_ARGUMENT_FUNCTIONS: readonly string[] = ['enqueue', 'append'];
 
 /**
  * Generates a history that is linearizable by construction. Some operations time out and take effect later or never. A
  * currently impossible one, such as a cas that expects another value, fails.
  */
 export function generateHistory(
-  naive: Naive,
+  model: ReferenceModel,
   kinds: readonly Kind[],
-  pick: Pick,
+  pick: RandomInt,
   operations: number,
   clients: number,
 ): HistoryEvent[] {
   const events: HistoryEvent[] = [];
   const running: InFlightOperation[] = [];
-  const lost: InFlightOperation[] = [];
-  let state = naive.initial;
+  const timedOut: InFlightOperation[] = [];
+  let state = model.initial;
   let invokedCount = 0;
   const emit = ({ process, kind }: InFlightOperation, type: HistoryEvent['type'], value: unknown): void => {
     events.push({ index: events.length, process, type, f: kind.f, key: '', value, time: events.length });
   };
-  const takeEffect = (one: InFlightOperation): boolean => {
-    const { f, argument } = one.kind;
-    const next = naive.apply(state, { f, argument, result: undefined, from: 0, to: 0, must: true });
+  const takeEffect = (operation: InFlightOperation): boolean => {
+    const { f, argument } = operation.kind;
+    const next = model.apply(state, { f, argument, result: undefined, from: 0, to: 0, must: true });
     if (next === null) return false;
-    one.answer = f === 'read' ? state : f === 'dequeue' ? ((state as unknown[])[0] ?? null) : argument;
-    one.state = 'happened';
+    operation.answer = f === 'read' ? state : f === 'dequeue' ? ((state as unknown[])[0] ?? null) : argument;
+    operation.state = 'happened';
     state = next.state;
     return true;
   };
   while (invokedCount < operations || running.length > 0) {
-    const late = lost[pick(3 * clients)];
-    if (late?.state === 'asked') takeEffect(late);
+    const timedOutOperation = timedOut[pick(3 * clients)];
+    if (timedOutOperation?.state === 'asked') takeEffect(timedOutOperation);
     if (invokedCount < operations && running.length < clients && pick(2) === 0) {
-      const drawn = kinds[pick(kinds.length)] as Kind;
-      const own = typeof drawn.argument === 'string' ? `${invokedCount};` : invokedCount;
-      const kind = ORDERED.includes(drawn.f) ? { ...drawn, argument: own } : drawn;
-      const one: InFlightOperation = { process: invokedCount++, kind, state: 'asked', answer: null };
-      emit(one, 'invoke', kind.argument);
-      running.push(one);
+      const template = kinds[pick(kinds.length)] as Kind;
+      const uniqueArgument = typeof template.argument === 'string' ? `${invokedCount};` : invokedCount;
+      const kind = UNIQUE_ARGUMENT_FUNCTIONS.includes(template.f) ? { ...template, argument: uniqueArgument } : template;
+      const operation: InFlightOperation = { process: invokedCount++, kind, state: 'asked', answer: null };
+      emit(operation, 'invoke', kind.argument);
+      running.push(operation);
       continue;
     }
     const at = pick(clients);
-    const one = running[at];
-    if (one === undefined) continue;
-    if (one.state === 'asked' && pick(25) > 0) {
-      if (!takeEffect(one) && pick(MEAN_ATTEMPTS) === 0) one.state = 'refused';
+    const operation = running[at];
+    if (operation === undefined) continue;
+    if (operation.state === 'asked' && pick(25) > 0) {
+      if (!takeEffect(operation) && pick(MEAN_ATTEMPTS) === 0) operation.state = 'refused';
       continue;
     }
     running.splice(at, 1);
-    if (one.state === 'asked' || pick(25) === 0) {
-      emit(one, 'info', one.kind.argument);
-      if (one.state === 'asked') lost.push(one);
+    if (operation.state === 'asked' || pick(25) === 0) {
+      emit(operation, 'info', operation.kind.argument);
+      if (operation.state === 'asked') timedOut.push(operation);
     } else {
-      emit(one, one.state === 'happened' ? 'ok' : 'fail', one.state === 'happened' ? one.answer : one.kind.argument);
+      emit(operation, operation.state === 'happened' ? 'ok' : 'fail', operation.state === 'happened' ? operation.answer : operation.kind.argument);
     }
   }
   return events;

@@ -5,12 +5,12 @@ import {
   isLinearizable,
   KINDS,
   type Kind,
-  NAIVE,
-  type Naive,
-  shapes,
+  REFERENCE_MODELS,
+  type ReferenceModel,
+  allInterleavings,
   toSpans,
 } from './brute-force.test-support.ts';
-import { createPicker, generateHistory, type Pick } from './clients.test-support.ts';
+import { createPicker, generateHistory, type RandomInt } from './clients.test-support.ts';
 import {
   checkLinearizable,
   formatHistory,
@@ -52,8 +52,8 @@ const INITIAL_VALUES: Readonly<Record<string, unknown>> = {
   counter: 2,
 };
 
-function naiveOf(model: string): Naive {
-  return NAIVE[model] as Naive;
+function naiveOf(model: string): ReferenceModel {
+  return REFERENCE_MODELS[model] as ReferenceModel;
 }
 
 function expectAgreement(model: string, events: readonly HistoryEvent[], seen: VerdictCounts): void {
@@ -81,7 +81,7 @@ function expectAgreement(model: string, events: readonly HistoryEvent[], seen: V
 function validateOrder(
   { order, prefixLength }: Violation,
   events: readonly HistoryEvent[],
-  naive: Naive,
+  naive: ReferenceModel,
 ): string | null {
   const processes = order.map((operation) => operation.process);
   const subject = `the order of processes ${processes}`;
@@ -150,7 +150,7 @@ function buildShape(count: number, choices: readonly number[]): number[] {
  * Returns the history with one result replaced by another. Locks return no results, so there every failure becomes a
  * success.
  */
-function withAlteredResult(events: readonly HistoryEvent[], pick: Pick): HistoryEvent[] {
+function withAlteredResult(events: readonly HistoryEvent[], pick: RandomInt): HistoryEvent[] {
   const answers = events.filter((event) => event.type === 'ok' && (event.f === 'read' || event.f === 'dequeue'));
   const [victim, other] = [answers[pick(answers.length)], answers[pick(answers.length)]];
   return events.map((event): HistoryEvent => {
@@ -175,7 +175,7 @@ describe.each(MODELS)('%s (L1)', (model) => {
     const seen = { valid: 0, invalid: 0, unknown: 0 };
     const kinds = (KINDS[model] as readonly Kind[]).length;
     for (const count of [1, 2, 3]) {
-      for (const shape of shapes(count)) {
+      for (const shape of allInterleavings(count)) {
         for (let code = 0; code < kinds ** count; code++) {
           const codes = Array.from({ length: count }, (_, i) => Math.floor(code / kinds ** i) % kinds);
           expectAgreement(model, buildHistory(shape, pickKinds(model, codes)), seen);

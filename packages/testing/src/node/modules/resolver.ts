@@ -1,6 +1,6 @@
 /** Resolves specifiers, taking the option `replace` and the simulator's own stubs into account. */
 import { isBuiltin } from 'node:module';
-import { addonStub } from '../stubs/addons.ts';
+import { findAddonStub } from '../stubs/addons.ts';
 import type { Loader } from './loader.ts';
 import type { ResolveKind, Sources } from './sources.ts';
 
@@ -22,7 +22,7 @@ export class Resolver {
 
   /** Returns null if there is no such module. */
   resolve(from: string, specifier: string, kind: ResolveKind): Target | null {
-    const addon = addonStub(from, specifier);
+    const addon = findAddonStub(from, specifier);
     if (addon !== null) return addon;
     if (isBuiltin(specifier)) return this.#findReplacement(withNodePrefix(specifier), from) ?? specifier;
     const byName = this.#findReplacement(specifier, from);
@@ -33,7 +33,7 @@ export class Resolver {
 
   /** Whether the specifier is replaced by name or stubbed. The original file need not exist. */
   replaces(from: string, specifier: string): boolean {
-    return addonStub(from, specifier) !== null || this.#findReplacement(specifier, from) !== null;
+    return findAddonStub(from, specifier) !== null || this.#findReplacement(specifier, from) !== null;
   }
 
   /**

@@ -9,7 +9,7 @@ const RESERVED = /^(?:localhost|member-\d+|[\d.]+)$/;
 export class HostNames {
   readonly #hostnames: readonly string[];
 
-  /** `customNames` has one entry per member, ordered by member number. Throws `InvalidHostName`. */
+  /** The argument has the custom name of each member, ordered by member number. Throws `InvalidHostName`. */
   constructor(own: readonly (string | undefined)[]) {
     this.#hostnames = own.map((given, at) => {
       const name = given?.toLowerCase() ?? `member-${at + 1}`;

@@ -11,7 +11,7 @@ import type { Network } from '../network/network.ts';
 import { type Exports, NotSimulated } from '../not-simulated.ts';
 import type { StartOptions } from '../process.ts';
 import { Realm } from '../realm/realm.ts';
-import { type System, systemOf } from '../system.ts';
+import { type System, createSystem } from '../system.ts';
 import { createClusterModule } from './cluster.ts';
 import { createChildProcessModule, parseSignal } from './fork.ts';
 import { createChannelGlobals, createWorkerThreadsModule } from './threads.ts';
@@ -188,7 +188,7 @@ export class RunningProcess {
     this.context = { host: this.#createHost(), network, handles, enter: () => this.#enter() };
     const printLine = (line: string): void => void (this.isOver || isSilent || print(line));
     const channels = createChannelGlobals(this);
-    this.system = systemOf(
+    this.system = createSystem(
       this.context,
       { file: code.file, ...(code.own && { own: code.own }), args, env, polder, print: printLine },
       {

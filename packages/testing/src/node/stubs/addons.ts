@@ -4,12 +4,12 @@ import { createLibsqlAddon } from '../../databases/sqlite/libsql.ts';
 import { createSqlite3Addon } from '../../databases/sqlite/sqlite3.ts';
 import type { Stub } from '../modules/resolver.ts';
 import type { System } from '../system.ts';
-import { argon2CryptoOf, argon2Of, bcryptOf } from './password-hashes.ts';
+import { createArgon2Crypto, createArgon2Addon, createBcryptAddon } from './password-hashes.ts';
 
-/** By the name of the package. `file` is the one that loads the addon. */
+/** The stub factories, by package name. `file` is the package's file that loads the addon. */
 const ADDONS: Readonly<Record<string, (system: System, file: string) => object>> = {
-  argon2: ({ pool }) => argon2Of(pool),
-  bcrypt: ({ pool }, file) => bcryptOf(pool, file),
+  argon2: ({ pool }) => createArgon2Addon(pool),
+  bcrypt: ({ pool }, file) => createBcryptAddon(pool, file),
   'better-sqlite3': ({ sqlite }) => createBetterSqliteAddon(sqlite),
   libsql: ({ sqlite, pool }) => createLibsqlAddon(sqlite, pool),
   sqlite3: ({ sqlite, pool, host }) => createSqlite3Addon(sqlite, pool, host),
@@ -18,23 +18,26 @@ const ADDONS: Readonly<Record<string, (system: System, file: string) => object>>
 const PACKAGE_FILE = /[\\/]node_modules[\\/]([\w-]+)[\\/](?:lib[\\/])?[\w-]+\.c?js$/;
 
 /** The addons of each process, by package. */
-const created = new WeakMap<System, Map<string, object>>();
+const addonsByProcess = new WeakMap<System, Map<string, object>>();
 
-/** Returns what a file of these packages gets instead of its addon, or of a module that finds the addon; else null. */
-export function addonStub(from: string, specifier: string): Stub | null {
+/**
+ * Returns the stub for an import of a supported package's addon, or of a helper that locates it. Otherwise returns
+ * null.
+ */
+export function findAddonStub(from: string, specifier: string): Stub | null {
   const [, name = ''] = PACKAGE_FILE.exec(from) ?? [];
   const create = Object.hasOwn(ADDONS, name) ? ADDONS[name] : undefined;
   if (create === undefined) return null;
-  const addonOf: Stub = ({ system }) => {
-    const own = created.get(system) ?? new Map<string, object>();
-    if (!own.has(name)) created.set(system, own.set(name, create(system, from)));
-    return own.get(name);
+  const getAddon: Stub = ({ system }) => {
+    const addons = addonsByProcess.get(system) ?? new Map<string, object>();
+    if (!addons.has(name)) addonsByProcess.set(system, addons.set(name, create(system, from)));
+    return addons.get(name);
   };
-  if (specifier.endsWith('.node') || specifier.startsWith('@libsql/')) return addonOf;
-  if (specifier === 'bindings' || specifier === 'node-gyp-build') return (loader) => () => addonOf(loader);
+  if (specifier.endsWith('.node') || specifier.startsWith('@libsql/')) return getAddon;
+  if (specifier === 'bindings' || specifier === 'node-gyp-build') return (loader) => () => getAddon(loader);
   if (specifier.endsWith('node-pre-gyp')) return () => ({ find: () => `${name}.node` });
   if (name === 'better-sqlite3' && specifier === './binding')
-    return (loader) => ({ getBinding: () => addonOf(loader) });
-  if (name === 'argon2' && /^(?:node:)?crypto$/.test(specifier)) return ({ system }) => argon2CryptoOf(system);
+    return (loader) => ({ getBinding: () => getAddon(loader) });
+  if (name === 'argon2' && /^(?:node:)?crypto$/.test(specifier)) return ({ system }) => createArgon2Crypto(system);
   return null;
 }

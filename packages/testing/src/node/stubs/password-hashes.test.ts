@@ -15,9 +15,9 @@ compare(
       await show(...['secret', 'Secret', '', Buffer.from('secret')].map((given) => () => bcrypt.compare(given, hash)));
       console.log(bcrypt.compareSync('secret', hash.replace('2b', '2a')), bcrypt.compareSync('a'.repeat(72), long), bcrypt.compareSync('a'.repeat(71), long));
       bcrypt.genSalt(1, 'a', (error, salt) => console.log(error, salt.slice(0, 7), salt.length));`,
-    'bcrypt rejects what is no salt or hash': `
+    'bcrypt rejects invalid salts and hashes': `
       await show(() => bcrypt.hash('a', 'salt'), () => bcrypt.hashSync('a', 'salt'), () => bcrypt.compare('a', 'hash'), () => bcrypt.getRounds('hash'), () => bcrypt.hash());`,
-    'a given salt has the real hash': `
+    'a salt from outside the simulator produces the real hash': `
       const hash = await bcrypt.hash('secret', '$2b$04$abcdefghijklmnopqrstuu');
       const other = await argon2.hash('secret', { salt: Buffer.alloc(16), memoryCost: 1024, secret: Buffer.from('pepper') });
       console.log(hash, await bcrypt.compare('secret', hash), await bcrypt.compare('wrong', hash), other, await argon2.verify(other, 'secret'));`,
@@ -31,7 +31,7 @@ compare(
   { prelude, processes: 1 },
 );
 
-it('lets other events in during a hash, and computes none of the real cost', async () => {
+it('runs other events during a hash, and skips the real computation', async () => {
   const { lines } = await runProgram(`${prelude}
     setTimeout(() => console.log('timer'), 0);
     const hashes = [bcrypt.hash('a', bcrypt.genSaltSync(31)), argon2.hash('a', { timeCost: 2 ** 31 })];

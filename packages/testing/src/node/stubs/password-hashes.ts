@@ -1,7 +1,7 @@
 /**
- * The native addons of bcrypt and argon2. A real hash takes 50 ms or more, which a search cannot afford thousands of
- * times. So a salt from the simulator begins with a marker, and gets a cheap digest of the same length. Any other salt,
- * such as that of a user in a fixture, gets the real algorithm.
+ * Replacements for the native addons of bcrypt and argon2. A real hash takes 50 ms or more, which is too slow for a
+ * search. Salts generated in the simulator therefore begin with a marker, and get a cheap digest of the same length.
+ * Any other salt, such as one from a fixture, gets the real algorithm.
  */
 import crypto, { createHash } from 'node:crypto';
 import { createRequire } from 'node:module';
@@ -14,40 +14,40 @@ type Callback<T> = (error: unknown, result?: T) => void;
 
 const MARKER = 'Polder';
 const MAX_CACHED_HASHES = 1_000;
-/** The setting of a bcrypt hash: version, cost and salt. */
+/** The prefix of a bcrypt hash: version, cost and salt. */
 const BCRYPT_SALT = /^\$2[ab]?\$(0[4-9]|[12]\d|3[01])\$[./A-Za-z\d]{22}/;
 const BCRYPT_MAX_PASSWORD_BYTES = 72;
 const ARGON2_TYPES = ['argon2d', 'argon2i', 'argon2id'] as const;
 const ARGON2_VERSION = 0x13;
 
-/** Real hashes, by the digest of their inputs. Each run asks for the same few. */
+/** A cache of real hashes, keyed by a digest of their inputs. Every run requests the same few. */
 const realHashes = new Map<string, Data>();
 
-export function bcryptOf(pool: ThreadPool, file: string): object {
+export function createBcryptAddon(pool: ThreadPool, file: string): object {
   const encrypt = (data: Data, setting: string): string => {
     const [salt] = BCRYPT_SALT.exec(setting) ?? [];
     if (salt === undefined)
       throw new Error('Invalid salt. Salt must be in the form of: $Vers$log2(NumRounds)$saltvalue');
-    const digest = digestOf(
+    const digest = digestParts(
       [salt.slice(salt.indexOf('$', 1)), Buffer.from(data).subarray(0, BCRYPT_MAX_PASSWORD_BYTES)],
       24,
     );
     if (salt.includes(`$${MARKER}`)) return salt + bcryptBase64(digest).slice(0, 31);
-    return cached(Buffer.concat([digest, Buffer.from(salt)]), () => realBcrypt(file).hashSync(data, salt));
+    return memoize(Buffer.concat([digest, Buffer.from(salt)]), () => loadRealBcrypt(file).hashSync(data, salt));
   };
   const compare = (data: Data, hash: string): boolean => BCRYPT_SALT.test(hash) && encrypt(data, hash) === hash;
-  const later = <T>(compute: () => T, done: Callback<T>, kind?: 'passwordHash'): void =>
-    callBack(pool.run(compute, kind), done);
+  const runOnPool = <T>(compute: () => T, done: Callback<T>, kind?: 'passwordHash'): void =>
+    settleCallback(pool.run(compute, kind), done);
   return {
     gen_salt_sync: bcryptSalt,
     gen_salt: (minor: string, rounds: number, random: Buffer, done: Callback<string>) =>
-      later(() => bcryptSalt(minor, rounds, random), done),
+      runOnPool(() => bcryptSalt(minor, rounds, random), done),
     encrypt_sync: encrypt,
     encrypt: (data: Data, salt: string, done: Callback<string>) =>
-      later(() => encrypt(data, salt), done, 'passwordHash'),
+      runOnPool(() => encrypt(data, salt), done, 'passwordHash'),
     compare_sync: compare,
     compare: (data: Data, hash: string, done: Callback<boolean>) =>
-      later(() => compare(data, hash), done, 'passwordHash'),
+      runOnPool(() => compare(data, hash), done, 'passwordHash'),
     get_rounds: (hash: string): number => {
       const [, rounds] = /^\$2[a-z]?\$(\d\d)\$/.exec(hash) ?? [];
       if (rounds === undefined) throw new Error('invalid hash provided');
@@ -65,7 +65,7 @@ function bcryptBase64(bytes: Buffer): string {
   return bytes.toString('base64').replaceAll('+', '.');
 }
 
-function realBcrypt(file: string): { hashSync(data: Data, salt: string): string } {
+function loadRealBcrypt(file: string): { hashSync(data: Data, salt: string): string } {
   try {
     return createRequire(file)(file);
   } catch {
@@ -87,7 +87,7 @@ interface Argon2Input {
   readonly version: number;
 }
 
-/** The options of the addon before version 0.40 of the package. */
+/** The options that the addon takes in argon2 versions before 0.40. */
 interface Argon2Options extends Pick<Argon2Input, 'hashLength' | 'type' | 'version'> {
   readonly secret?: Buffer;
   readonly associatedData?: Buffer;
@@ -96,18 +96,18 @@ interface Argon2Options extends Pick<Argon2Input, 'hashLength' | 'type' | 'versi
   readonly parallelism: number;
 }
 
-export function argon2Of(pool: ThreadPool): object {
-  const hashLater = (input: Argon2Input): Promise<Buffer> => pool.run(() => argon2(input), 'passwordHash');
+export function createArgon2Addon(pool: ThreadPool): object {
+  const hashAsync = (input: Argon2Input): Promise<Buffer> => pool.run(() => argon2(input), 'passwordHash');
   const hash = (first: Argon2Input | Buffer, salt: Buffer, options: Argon2Options, done: Callback<Buffer>): unknown => {
-    if (!Buffer.isBuffer(first)) return hashLater(first);
+    if (!Buffer.isBuffer(first)) return hashAsync(first);
     const { memoryCost: m, timeCost: t, parallelism: p, secret = Buffer.of(), associatedData = Buffer.of() } = options;
-    return callBack(hashLater({ ...options, password: first, salt, secret, data: associatedData, m, t, p }), done);
+    return settleCallback(hashAsync({ ...options, password: first, salt, secret, data: associatedData, m, t, p }), done);
   };
   return { hash };
 }
 
-/** Returns the `node:crypto` of the package argon2, which draws its salts with `randomBytes`. */
-export function argon2CryptoOf(system: System): object {
+/** Creates the `node:crypto` that the argon2 package sees. Its `randomBytes` puts the marker into generated salts. */
+export function createArgon2Crypto(system: System): object {
   const simulated = system.load('crypto') as typeof crypto;
   const randomBytes = (size: number, done: Callback<Buffer>): void =>
     simulated.randomBytes(size, (error, bytes) => done(error, bytes.fill(MARKER, 0, Math.min(size, MARKER.length))));
@@ -120,7 +120,7 @@ function argon2({ password, salt, secret, data, hashLength, m, t, p, type, versi
   if (m < 8 * Math.max(1, p)) throw new Error('Memory cost is too small');
   if (t < 1) throw new Error('Time cost is too small');
   if (p < 1) throw new Error('Too few lanes');
-  const digest = digestOf([password, salt, secret, data, [hashLength, m, t, p, type, version].join()], hashLength);
+  const digest = digestParts([password, salt, secret, data, [hashLength, m, t, p, type, version].join()], hashLength);
   if (salt.toString('latin1').startsWith(MARKER)) return digest;
   const algorithm = ARGON2_TYPES[type];
   if (algorithm === undefined || version !== ARGON2_VERSION || !('argon2Sync' in crypto)) {
@@ -130,24 +130,27 @@ function argon2({ password, salt, secret, data, hashLength, m, t, p, type, versi
   const costs = { memory: m, passes: t, parallelism: p, tagLength: hashLength };
   const compute = (): Buffer =>
     crypto.argon2Sync(algorithm, { message: password, nonce: salt, secret, associatedData: data, ...costs });
-  return Buffer.from(cached(digest, compute));
+  return Buffer.from(memoize(digest, compute));
 }
 
-function digestOf(parts: readonly Data[], outputLength: number): Buffer {
+function digestParts(parts: readonly Data[], outputLength: number): Buffer {
   const hash = createHash('shake256', { outputLength });
   for (const part of parts) hash.update(`${Buffer.byteLength(part)}:`).update(part);
   return hash.digest();
 }
 
-function cached<T extends Data>(digest: Buffer, compute: () => T): T {
+function memoize<T extends Data>(digest: Buffer, compute: () => T): T {
   const key = digest.toString('base64');
   if (realHashes.size >= MAX_CACHED_HASHES) realHashes.clear();
   if (!realHashes.has(key)) realHashes.set(key, compute());
   return realHashes.get(key) as T;
 }
 
-/** An exception of the callback is uncaught, as with a real addon, and no rejection. */
-function callBack<T>(result: Promise<T>, done: Callback<T>): void {
+/**
+ * Passes a promise's result to a callback. As with a real addon, a throwing callback causes an uncaught exception, not
+ * a rejection.
+ */
+function settleCallback<T>(result: Promise<T>, done: Callback<T>): void {
   result.then(
     (value) => process.nextTick(done, undefined, value),
     (error: unknown) => process.nextTick(done, error),

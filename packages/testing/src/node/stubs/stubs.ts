@@ -1,17 +1,17 @@
 import type { Stub } from '../modules/resolver.ts';
 import { NotSimulated } from '../not-simulated.ts';
-import { threadStreamOf } from './thread-stream.ts';
+import { createThreadStreamStub } from './thread-stream.ts';
 
-/** Packages that cannot work in the simulator, and what every program gets instead. */
+/** Replacements for packages that cannot work in the simulator. */
 export const STUBS: Readonly<Record<string, Stub>> = {
   // Synchronous calls take no virtual time.
   'atomic-sleep': () => () => {},
-  nock: nockOf,
-  'thread-stream': threadStreamOf,
+  nock: createNockStub,
+  'thread-stream': createThreadStreamStub,
 };
 
-/** nock hooks into parts of Node that simulated connections do not use, so requests would silently pass it. */
-function nockOf(): unknown {
+/** nock patches parts of Node that simulated connections do not use, so requests would silently bypass it. */
+function createNockStub(): unknown {
   const nock = (): never => {
     throw new NotSimulated(
       'nock',
@@ -19,13 +19,13 @@ function nockOf(): unknown {
       'Simulate the external API with the option `hosts`',
     );
   };
-  const nothing = (): void => {};
-  // Hooks call these for the other tests of a file.
+  const noop = (): void => {};
+  // These are no-ops, because a test file's hooks may call them for the sake of its other tests.
   return Object.assign(nock, {
-    activate: nothing,
-    cleanAll: nothing,
-    disableNetConnect: nothing,
-    enableNetConnect: nothing,
-    restore: nothing,
+    activate: noop,
+    cleanAll: noop,
+    disableNetConnect: noop,
+    enableNetConnect: noop,
+    restore: noop,
   });
 }

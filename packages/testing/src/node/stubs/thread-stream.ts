@@ -1,6 +1,6 @@
 /**
- * A stub for the package thread-stream, which runs pino's transports in a thread and waits for it with `Atomics.wait`.
- * Here a transport runs in the thread that logs.
+ * A stub for the thread-stream package, which runs pino's transports in a worker thread and waits for it with
+ * `Atomics.wait`. The stub runs a transport in the logging thread instead.
  */
 import { EventEmitter } from 'node:events';
 import type { Writable } from 'node:stream';
@@ -15,7 +15,7 @@ interface Options {
 type Destination = Writable & { flushSync?(): void };
 type Import = (file: string) => Promise<object>;
 
-export const threadStreamOf: Stub = (loader) =>
+export const createThreadStreamStub: Stub = (loader) =>
   class extends ThreadStream {
     constructor(options: Options) {
       super(options, (file) => loader.import(loader.entry, file));
@@ -27,7 +27,7 @@ class ThreadStream extends EventEmitter {
   writableEnded = false;
   readonly writableNeedDrain = false;
   #destination: Destination | null = null;
-  /** What was written before the destination was open. */
+  /** The data that was written before the destination was open. */
   #buffered = '';
 
   constructor(options: Options, load: Import) {
@@ -63,7 +63,7 @@ class ThreadStream extends EventEmitter {
     try {
       this.#destination?.flushSync?.();
     } catch {
-      // pino's file destination throws while its file is not open. The real package does not reach it either.
+      // pino's file destination throws until its file is open. The real package cannot flush it at that point either.
     }
   }
 

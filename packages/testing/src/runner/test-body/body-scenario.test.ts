@@ -4,24 +4,27 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { seconds, simulate } from '@polder/testing';
 import { beforeEach, describe, expect, test, vi } from 'vitest';
 
-/** Runs the test "it" of a file for `node:test`, whose own body is only a placeholder here. */
-async function outcomeOf(source: string, options: object = {}, fullName = 'it'): Promise<string> {
+/**
+ * Writes `source` to a `node:test` file, simulates its test "it", and returns the error or "passed". The body passed to
+ * `simulate` here is only a placeholder.
+ */
+async function simulateTestFile(source: string, options: object = {}, fullName = 'it'): Promise<string> {
   const out = temporaryDirectory();
   const filePath = join(out, 'own.test.mjs');
   const imports = `import assert from 'node:assert/strict'; import test, * as runner from 'node:test'; import { simulate, postgres } from '@polder/testing';`;
   await writeFile(filePath, `${imports} import { readFile, writeFile } from 'node:fs/promises';\n${source}`);
-  const quiet = vi.spyOn(console, 'error').mockImplementation(() => {});
+  const errorSpy = vi.spyOn(console, 'error').mockImplementation(() => {});
   const outcome = simulate(() => {}, { out, seeds: 5, ...options })({ name: 'it', fullName, filePath });
   return outcome
     .then(
       () => 'passed',
       ({ code, message }) => `${code}: ${message}`,
     )
-    .finally(() => quiet.mockRestore());
+    .finally(() => errorSpy.mockRestore());
 }
 
-describe.each([1])('a suite from a table, which the simulator skips', () => {
-  test('leaves the other tests of the file alone', () => expect(process.env['MEMBER']).toBeUndefined());
+describe.each([1])('a describe.each suite, which the simulator skips', () => {
+  test('still runs in the real process', () => expect(process.env['MEMBER']).toBeUndefined());
 });
 
 describe('a body under Vitest', () => {
@@ -51,7 +54,7 @@ describe('a body under Vitest', () => {
 });
 
 test('a failed assertion is the violation, with its line, the story and the seed', async () => {
-  const outcome = await outcomeOf(`test('it', simulate(async () => {
+  const outcome = await simulateTestFile(`test('it', simulate(async () => {
     await writeFile('count', '0');
     const add = async () => writeFile('count', String(Number(await readFile('count', 'utf8')) + 1));
     await Promise.all([add(), add()]);
@@ -82,8 +85,8 @@ test.each([
   ['work that ends after it', `readFile(import.meta.filename).then(() => assert.fail('late'))`, /late/],
   ['an exit without an error', 'process.exit(0)', /^RuleBroken/],
   ['a rejection that nobody awaits', `Promise.reject(new Error('floating'))`, /floating/],
-])('%s does not let a body pass', async (_, body, expected) => {
-  expect(await outcomeOf(`test('it', simulate(async () => { ${body} }));`)).toMatch(expected);
+])('a body fails despite or because of %s', async (_, body, expected) => {
+  expect(await simulateTestFile(`test('it', simulate(async () => { ${body} }));`)).toMatch(expected);
 });
 
 test('only the body of the named test runs, between the hooks of its suites', async () => {
@@ -93,14 +96,14 @@ test('only the body of the named test runs, between the hooks of its suites', as
     test('it', simulate(note('wrong')));
     runner.describe('other', () => { runner.before(note('wrong')); test('it', simulate(note('wrong'))); });
     runner.describe('suite', async () => { await 0; test.concurrent('it', {}, simulate(note('body'))); runner.before(note('inner')); runner.afterEach(note('after')); });`;
-  expect(await outcomeOf(source, {}, 'suite > it')).toContain('AssertionError: it,inner,body,after (');
+  expect(await simulateTestFile(source, {}, 'suite > it')).toContain('AssertionError: it,inner,body,after (');
 });
 
 test.each([
   [`test('it', (t) => simulate(() => {})(t));`, 'no test'],
   [`test('it', simulate(() => {})); test('it', simulate(() => {}));`, 'several tests'],
 ])('`%s` is rejected with a remedy', async (source, problem) => {
-  expect(await outcomeOf(source)).toMatch(new RegExp(`^InvalidOptions: .* declares ${problem} "it". Give`));
+  expect(await simulateTestFile(source)).toMatch(new RegExp(`^InvalidOptions: .* declares ${problem} "it". Give`));
 });
 
 test('a host that is a program has started when the body begins', async () => {
@@ -108,7 +111,7 @@ test('a host that is a program has started when the body begins', async () => {
   const listen = `(await import('node:http')).createServer((_, response) => response.end('up')).listen(80)`;
   await writeFile(api, `await new Promise((done) => setTimeout(done, 200)); ${listen}`);
   const source = `test('it', simulate(async () => assert.equal(await (await fetch('http://api')).text(), 'up')));`;
-  expect(await outcomeOf(source, { hosts: { api } })).toBe('passed');
+  expect(await simulateTestFile(source, { hosts: { api } })).toBe('passed');
 });
 
 test('a body is rejected with an unknown option, or outside a test', async () => {
@@ -120,8 +123,8 @@ test('a body is rejected with an unknown option, or outside a test', async () =>
 test.each([
   `vitest.beforeEach(() => () => { throw new Error('teardown'); }); vitest.test('it', simulate(() => {}));`,
   `vitest.test('it', simulate(() => vitest.onTestFinished(() => { throw new Error('teardown'); })));`,
-])('an error of the teardown in `%s` is a violation', async (source) => {
-  const outcome = await outcomeOf(`import * as vitest from 'vitest'; ${source}`);
+])('a teardown error in `%s` is a violation', async (source) => {
+  const outcome = await simulateTestFile(`import * as vitest from 'vitest'; ${source}`);
   expect(outcome).toMatch(/^RuleBroken: The test fails with seed 1: member 1: Error: teardown/);
 });
 
@@ -144,6 +147,6 @@ test('a body sees no singleton that real code has put on the global object', asy
       assert.deepEqual([cache.size, globalThis.cache.size, Symbol.for('polder.singleton') in globalThis], [0, 0, false]);
       cache.set('simulated', true);
     }));`;
-  expect([await outcomeOf(source), Reflect.get(globalThis, 'cache'), real.size]).toEqual(['passed', real, 1]);
+  expect([await simulateTestFile(source), Reflect.get(globalThis, 'cache'), real.size]).toEqual(['passed', real, 1]);
   vi.unstubAllGlobals();
 });

@@ -30,14 +30,14 @@ export interface TestLocation {
   readonly isVitest: boolean;
 }
 
-const ENDED = 'the end of the test';
+const TEST_ENDED = 'the end of the test';
 /** How long the other hosts may start up before the body begins. */
 const HEAD_START_US = seconds(1);
 /** How long unawaited work may continue after the body, so that its errors are reported. */
 const GRACE_US = seconds(1);
 
 /** Rejects with `InvalidOptions` if the simulator cannot find the body. */
-export async function bodyScenario(test: TestLocation, options: BodyOptions): Promise<Scenario<ProtocolTypes>> {
+export async function createBodyScenario(test: TestLocation, options: BodyOptions): Promise<Scenario<ProtocolTypes>> {
   const { env = {}, timeoutUs = seconds(60), ...others } = options;
   const hasPrograms = Object.values(options.hosts ?? {}).some((host) => !('start' in Object(host)));
   const delayUs = hasPrograms ? HEAD_START_US : 0;
@@ -53,18 +53,18 @@ export async function bodyScenario(test: TestLocation, options: BodyOptions): Pr
     env: () => env,
     operation: () => null,
   });
-  // The harness reports a body that takes too long before this limit does.
-  const ends = { withinUs: timeoutUs + 2 * GRACE_US, holds: counted(ENDED) };
-  const built = scenario({ replicas, faultPhaseUs: delayUs }).eventually('the test ends', ends);
+  // The harness's own timeout fires before this limit.
+  const endCondition = { withinUs: timeoutUs + 2 * GRACE_US, holds: counted(TEST_ENDED) };
+  const built = scenario({ replicas, faultPhaseUs: delayUs }).eventually('the test ends', endCondition);
   await harness.verify(() => play(built, 1));
   return built as never;
 }
 
 class BodyHarness implements Harness {
   readonly stubs: Harness['stubs'] = {
-    '@polder/testing': (loader) => this.#collectorOf(loader).polderExports(),
-    'node:test': (loader) => this.#collectorOf(loader).nodeTestExports(),
-    vitest: (loader) => this.#collectorOf(loader).vitestExports(this.#vitest ?? {}),
+    '@polder/testing': (loader) => this.#getCollector(loader).polderExports(),
+    'node:test': (loader) => this.#getCollector(loader).nodeTestExports(),
+    vitest: (loader) => this.#getCollector(loader).vitestExports(this.#vitest ?? {}),
   };
   readonly #fullName: string;
   readonly #vitest: Exports | null;
@@ -81,7 +81,10 @@ class BodyHarness implements Harness {
     this.#timeoutUs = timeoutUs;
   }
 
-  /** Plays a run that only loads the file. If loading throws, the search reports that with a story. */
+  /**
+   * Does a dry run that only loads the file, to check that the test exists. Load errors are left for the search to
+   * report.
+   */
   async verify(playOnce: () => Promise<unknown>): Promise<void> {
     let count = 1;
     this.#onCollected = (found) => void (count = found);
@@ -95,41 +98,41 @@ class BodyHarness implements Harness {
 
   readonly around: Harness['around'] = async (load, loader, host) => {
     const sleep = (us: number): Promise<void> => new Promise((done) => void host.setTimer(us, done));
-    const timedOut = `The test has not ended after ${this.#timeoutUs / 1_000} ms of virtual time. If it is only slow, raise timeoutUs.`;
+    const timeoutMessage = `The test has not ended after ${this.#timeoutUs / 1_000} ms of virtual time. If it is only slow, raise timeoutUs.`;
     const fail = (error: unknown): void => host.fail(error, TEST_BODY_RULE);
     const cancelTimeout = host.setTimer(this.#delayUs + this.#timeoutUs, () =>
-      fail(new PolderError('OutOfTime', timedOut)),
+      fail(new PolderError('OutOfTime', timeoutMessage)),
     );
     try {
       if (this.#delayUs > 0) await sleep(this.#delayUs);
-      const collector = this.#collectorOf(loader);
+      const collector = this.#getCollector(loader);
       if (this.#vitest !== null && 'describe' in globalThis)
         declareGlobals(loader, collector.vitestExports(this.#vitest));
-      // As under a test runner, a listener of the tested code does not hide an uncaught error.
+      // As under a test runner, an uncaught error fails the test even if the tested code has its own listener.
       loader.system.process.on('uncaughtException', fail).on('unhandledRejection', fail);
       await load();
       await collector.collect();
       const tests = collector.tests.filter(({ fullName }) => fullName === this.#fullName);
       this.#onCollected?.(tests.length);
       if (this.#onCollected === null) {
-        await countingAssertions(this.#vitest, () => tests[0]?.run());
+        await runWithAssertionCount(this.#vitest, () => tests[0]?.run());
         cancelTimeout();
         await sleep(GRACE_US);
       }
-      host.mark(ENDED);
+      host.mark(TEST_ENDED);
     } catch (error) {
       fail(error);
     }
   };
 
-  #collectorOf({ system }: Pick<Loader, 'system'>): TestCollector {
+  #getCollector({ system }: Pick<Loader, 'system'>): TestCollector {
     if (!this.#collectors.has(system)) this.#collectors.set(system, new TestCollector());
     return this.#collectors.get(system) as TestCollector;
   }
 }
 
-/** Runs a test, and checks `expect.assertions` for this run alone. Vitest would add up all runs. */
-async function countingAssertions(vitest: Exports | null, run: TestBody): Promise<void> {
+/** Runs a test and checks `expect.assertions` for this run alone. Vitest would accumulate the count across runs. */
+async function runWithAssertionCount(vitest: Exports | null, run: TestBody): Promise<void> {
   const expect = Object(vitest?.['expect']);
   const unconstrained = { expectedAssertionsNumber: null, isExpectingAssertions: false };
   expect.setState?.({ ...unconstrained, assertionCalls: 0 });
@@ -143,7 +146,7 @@ async function countingAssertions(vitest: Exports | null, run: TestBody): Promis
   }
 }
 
-/** Vitest's option `globals` has put the real functions on the global object. */
+/** Shadows the real functions that Vitest's `globals` option has put on the global object. */
 function declareGlobals({ system }: Loader, exports: object): void {
   // From here on, definitions on the real global object are private to the process.
   system.realm.onLoad();

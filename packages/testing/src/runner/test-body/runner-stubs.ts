@@ -18,7 +18,7 @@ interface Suite {
 }
 
 export interface CollectedTest {
-  /** The titles of its suites and its own, joined as in `fullName` of `node:test`. */
+  /** The titles of the enclosing suites and of the test, joined as in `fullName` of `node:test`. */
   readonly fullName: string;
   /** Runs the body between its hooks. */
   readonly run: () => Promise<void>;
@@ -31,8 +31,8 @@ const MOCK_FUNCTIONS = ['fn', 'spyOn', 'mocked', 'isMockFunction', 'clearAllMock
 export class TestCollector {
   readonly tests: CollectedTest[] = [];
   readonly #bodies = new WeakSet<object>();
-  /** What the body has passed to `onTestFinished`. */
-  readonly #finishers: TestBody[] = [];
+  /** The callbacks that the body has passed to `onTestFinished`. */
+  readonly #onFinishedCallbacks: TestBody[] = [];
   #isVitest = false;
   #suite: Suite = { parent: null, title: '', before: [], after: [], pending: [] };
 
@@ -47,7 +47,10 @@ export class TestCollector {
     this.#suite = parent;
   }
 
-  /** Returns the exports of `@polder/testing`. Scenarios and hosts exist only outside, so most do nothing. */
+  /**
+   * Returns stubs for the exports of `@polder/testing`. Most are no-ops, because scenarios and hosts exist only outside
+   * the simulator.
+   */
   polderExports(): object {
     const simulate = (body: unknown): unknown => {
       if (typeof body === 'function') this.#bodies.add(body);
@@ -58,17 +61,17 @@ export class TestCollector {
   }
 
   nodeTestExports(): object {
-    const test = declarer((title, body) => this.#addTest(title, body));
-    const [before, after] = [this.#hook('before'), this.#hook('after')];
-    return Object.assign(test, this.#declarations(), { before, after, mock: rejecting('mock', {}, []) });
+    const test = createDeclarer((title, body) => this.#addTest(title, body));
+    const [before, after] = [this.#createHookRegistrar('before'), this.#createHookRegistrar('after')];
+    return Object.assign(test, this.#declarations(), { before, after, mock: createAllowlistProxy('mock', {}, []) });
   }
 
-  /** `real` is the module of the running Vitest. */
+  /** Returns stubs for Vitest's exports. `real` is the running Vitest module. */
   vitestExports(real: Readonly<Record<string, unknown>>): object {
-    const [beforeAll, afterAll] = [this.#hook('before'), this.#hook('after')];
+    const [beforeAll, afterAll] = [this.#createHookRegistrar('before'), this.#createHookRegistrar('after')];
     this.#isVitest = true;
-    const onTestFinished = (finisher: TestBody): void => void this.#finishers.push(finisher);
-    const vi = rejecting('vi', Object(real['vi']), MOCK_FUNCTIONS);
+    const onTestFinished = (finisher: TestBody): void => void this.#onFinishedCallbacks.push(finisher);
+    const vi = createAllowlistProxy('vi', Object(real['vi']), MOCK_FUNCTIONS);
     return {
       ...real,
       ...this.#declarations(),
@@ -77,24 +80,24 @@ export class TestCollector {
       onTestFinished,
       vi,
       vitest: vi,
-      expect: expectOf(real['expect']),
+      expect: wrapExpect(real['expect']),
     };
   }
 
   #declarations(): object {
-    const test = declarer((title, body) => this.#addTest(title, body));
-    const describe = declarer((title, body) => void this.#suite.pending.push([title, body]));
+    const test = createDeclarer((title, body) => this.#addTest(title, body));
+    const describe = createDeclarer((title, body) => void this.#suite.pending.push([title, body]));
     return {
       test,
       it: test,
       describe,
       suite: describe,
-      beforeEach: this.#hook('before'),
-      afterEach: this.#hook('after'),
+      beforeEach: this.#createHookRegistrar('before'),
+      afterEach: this.#createHookRegistrar('after'),
     };
   }
 
-  #hook(kind: 'before' | 'after'): (hook: Hook) => void {
+  #createHookRegistrar(kind: 'before' | 'after'): (hook: Hook) => void {
     return (hook) => void this.#suite[kind].push(hook);
   }
 
@@ -103,7 +106,7 @@ export class TestCollector {
     const suites: Suite[] = [];
     for (let suite: Suite | null = this.#suite; suite !== null; suite = suite.parent) suites.unshift(suite);
     const fullName = [...suites.slice(1).map((suite) => suite.title), title].join(' > ');
-    const context = rejecting('context', { name: title, fullName, task: { name: title } }, [
+    const context = createAllowlistProxy('context', { name: title, fullName, task: { name: title } }, [
       'name',
       'fullName',
       'task',
@@ -114,7 +117,7 @@ export class TestCollector {
       await body();
       for (const hook of suites.toReversed().flatMap(({ after }) => after)) await callHook(hook, context);
       // A hook of Vitest may return its own teardown.
-      for (const teardown of [...(this.#isVitest ? teardowns : []), ...this.#finishers.toReversed()]) {
+      for (const teardown of [...(this.#isVitest ? teardowns : []), ...this.#onFinishedCallbacks.toReversed()]) {
         if (typeof teardown === 'function') await teardown();
       }
     };
@@ -135,7 +138,7 @@ const INERT: object = new Proxy(() => {}, {
 });
 
 /** Returns a function such as `test`, with modifiers such as `test.only` and `test.skipIf(…)`. */
-function declarer(add: (title: string, body: TestBody) => void): object {
+function createDeclarer(add: (title: string, body: TestBody) => void): object {
   const declare = (title: unknown, ...rest: unknown[]): object => {
     const body = rest.find((each) => typeof each === 'function');
     if (body !== undefined) add(typeof title === 'function' ? title.name : String(title), body as TestBody);
@@ -144,7 +147,7 @@ function declarer(add: (title: string, body: TestBody) => void): object {
   const self: object = new Proxy(declare, {
     get: (own, name) => {
       if (name in own || name === 'then' || typeof name === 'symbol') return Reflect.get(own, name);
-      // Only the runner knows how it formats the titles of a table.
+      // Table tests are ignored, because only the real runner knows how their titles are formatted.
       return name === 'each' || name === 'for' ? INERT : self;
     },
   });
@@ -152,12 +155,12 @@ function declarer(add: (title: string, body: TestBody) => void): object {
 }
 
 /**
- * Vitest would report a soft assertion without seed and story, would poll in real time, and would store a snapshot for
- * each run.
+ * Wraps `expect`: soft assertions become hard ones so that they get a seed and a story, and `poll` and snapshots are
+ * rejected.
  */
-function expectOf(real: unknown): unknown {
+function wrapExpect(real: unknown): unknown {
   if (typeof real !== 'function') return real;
-  const own: Record<PropertyKey, unknown> = { poll: Reflect.get(rejecting('expect', {}, []), 'poll') };
+  const own: Record<PropertyKey, unknown> = { poll: Reflect.get(createAllowlistProxy('expect', {}, []), 'poll') };
   const guarded = new Proxy(real, {
     apply: (_, self, args) => withoutSnapshots(Reflect.apply(real, self, args)),
     get: (_, name): unknown => (name === 'soft' ? guarded : Reflect.get(Object.hasOwn(own, name) ? own : real, name)),
@@ -177,12 +180,12 @@ function withoutSnapshots(assertion: object): object {
 }
 
 /** Returns an object that has the allowed members of `real`. Its other methods throw. */
-function rejecting(owner: string, real: object, allowed: readonly string[]): object {
-  const rejected = (name: string) => (): never => {
+function createAllowlistProxy(owner: string, real: object, allowed: readonly string[]): object {
+  const createRejectingStub = (name: string) => (): never => {
     const remedy = 'Use the options `replace` and `env`, and wait with ordinary timers, which take no real time';
     throw new NotSimulated(`${owner}.${name}`, 'it would act on the test runner', remedy);
   };
   const get = (_: object, name: string | symbol): unknown =>
-    typeof name === 'symbol' || allowed.includes(name) ? Reflect.get(real, name) : rejected(name);
+    typeof name === 'symbol' || allowed.includes(name) ? Reflect.get(real, name) : createRejectingStub(name);
   return new Proxy({}, { get });
 }

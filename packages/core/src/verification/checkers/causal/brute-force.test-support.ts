@@ -1,9 +1,12 @@
-/** The three definitions from section 2 of the paper, checked by trying every causal order, without bad patterns. */
+/**
+ * A reference checker for CC, CCv and CM. It applies the definitions in section 2 of Bouajjani et al. (POPL 2017)
+ * directly, by trying every causal order.
+ */
 import { subsets } from '../recorded.test-support.ts';
 import type { RecordedOperation } from '../recorded.ts';
 import type { CausalModel } from './index.ts';
 
-/** `after[i]` has a bit for every operation that comes after operation i. */
+/** A partial order. Element i is a bitmask of the operations that come after operation i. */
 type Order = readonly number[];
 
 /** For small read/write histories. Passes if some subset of the indeterminate writes makes the history causal. */
@@ -20,60 +23,60 @@ function programOrder(operations: readonly RecordedOperation[]): Order {
   return operations.map((before) => {
     let mask = 0;
     for (const [at, after] of operations.entries()) {
-      const later = after.process === before.process && after.invokedAt > before.invokedAt;
-      if (later && before.outcome === 'ok') mask |= 1 << at;
+      const isLater = after.process === before.process && after.invokedAt > before.invokedAt;
+      if (isLater && before.outcome === 'ok') mask |= 1 << at;
     }
     return mask;
   });
 }
 
-const known = new Map<string, Order[]>();
+const orderCache = new Map<string, Order[]>();
 
 /** Returns every strict partial order that contains the given one. */
 function ordersExtending(start: Order): Order[] {
-  const cached = known.get(start.join());
+  const cached = orderCache.get(start.join());
   if (cached !== undefined) return cached;
   const found = new Map<string, Order>([[start.join(), start]]);
   for (const order of found.values()) {
     for (let a = 0; a < order.length; a++) {
       for (let b = 0; b < order.length; b++) {
-        if (a === b || has(order, a, b) || has(order, b, a)) continue;
+        if (a === b || isBefore(order, a, b) || isBefore(order, b, a)) continue;
         const next = order.map((mask, at) =>
-          at === a || has(order, at, a) ? mask | (1 << b) | (order[b] ?? 0) : mask,
+          at === a || isBefore(order, at, a) ? mask | (1 << b) | (order[b] ?? 0) : mask,
         );
         found.set(next.join(), next);
       }
     }
   }
-  known.set(start.join(), [...found.values()]);
+  orderCache.set(start.join(), [...found.values()]);
   return [...found.values()];
 }
 
-function has(order: Order, before: number, after: number): boolean {
+function isBefore(order: Order, before: number, after: number): boolean {
   return ((order[before] ?? 0) & (1 << after)) !== 0;
 }
 
 function satisfies(operations: readonly RecordedOperation[], order: Order, model: CausalModel): boolean {
   const all = operations.map((_, at) => at);
-  const past = (at: number): number[] => all.filter((other) => has(order, other, at));
-  const explains = (sequence: readonly number[], checked: (at: number) => boolean): boolean => {
+  const past = (at: number): number[] => all.filter((other) => isBefore(order, other, at));
+  const explains = (sequence: readonly number[], isChecked: (at: number) => boolean): boolean => {
     const state = new Map<string, unknown>();
     return sequence.every((at) => {
       const { f, key, value } = operations[at] as RecordedOperation;
       if (f === 'write') state.set(key, value);
-      return f === 'write' || !checked(at) || (state.get(key) ?? null) === value;
+      return f === 'write' || !isChecked(at) || (state.get(key) ?? null) === value;
     });
   };
   if (model === 'CCv') {
     return someExtension(order, all, (total) =>
-      all.every((at) => explains([...total.filter((other) => has(order, other, at)), at], (other) => other === at)),
+      all.every((at) => explains([...total.filter((other) => isBefore(order, other, at)), at], (other) => other === at)),
     );
   }
-  const own = (at: number, other: number): boolean =>
+  const isInSessionPrefix = (at: number, other: number): boolean =>
     operations[at]?.process === operations[other]?.process && other <= at && operations[other]?.outcome === 'ok';
   return all.every((at) =>
     someExtension(order, past(at), (sequence) =>
-      explains([...sequence, at], (other) => other === at || (model === 'CM' && own(at, other))),
+      explains([...sequence, at], (other) => other === at || (model === 'CM' && isInSessionPrefix(at, other))),
     ),
   );
 }
@@ -84,7 +87,7 @@ function someExtension(order: Order, items: readonly number[], passes: (total: r
     if (rest.length === 0) return passes(total);
     return rest.some((next) => {
       const others = rest.filter((other) => other !== next);
-      return !others.some((other) => has(order, other, next)) && extend([...total, next], others);
+      return !others.some((other) => isBefore(order, other, next)) && extend([...total, next], others);
     });
   };
   return extend([], items);

@@ -9,7 +9,7 @@ import { type CausalModel, checkCausal } from './index.ts';
 const MODELS: readonly CausalModel[] = ['CC', 'CCv', 'CM'];
 
 /** Parses sessions in the paper's notation: `w x 1` and `r x 1`, where 0 is the initial value. */
-function sessions(...lines: string[]): RecordedOperation[] {
+function parseSessions(...lines: string[]): RecordedOperation[] {
   const operations = lines.flatMap((line, process) =>
     line.split(', ').map((step): OperationTuple => {
       const [f, key, value] = step.split(' ');
@@ -25,35 +25,35 @@ function satisfiedModels(history: readonly RecordedOperation[]): string {
 
 describe('Bouajjani et al., figure 2', () => {
   test('(a) CM but not CCv', () => {
-    expect(satisfiedModels(sessions('w x 1, r x 2', 'w x 2, r x 1'))).toBe('CC CM');
+    expect(satisfiedModels(parseSessions('w x 1, r x 2', 'w x 2, r x 1'))).toBe('CC CM');
   });
 
   test('(b) CCv but not CM', () => {
-    expect(satisfiedModels(sessions('w z 1, w x 1, w y 1', 'w x 2, r z 0, r y 1, r x 2'))).toBe('CC CCv');
+    expect(satisfiedModels(parseSessions('w z 1, w x 1, w y 1', 'w x 2, r z 0, r y 1, r x 2'))).toBe('CC CCv');
   });
 
   test('(c) CC but neither CM nor CCv', () => {
-    expect(satisfiedModels(sessions('w x 1', 'w x 2, r x 1, r x 2'))).toBe('CC');
+    expect(satisfiedModels(parseSessions('w x 1', 'w x 2, r x 1, r x 2'))).toBe('CC');
   });
 
   test('(d) all three, though not sequentially consistent', () => {
-    expect(satisfiedModels(sessions('w x 1, r y 0, w y 1, r x 1', 'w x 2, r y 0, w y 2, r x 2'))).toBe('CC CCv CM');
+    expect(satisfiedModels(parseSessions('w x 1, r y 0, w y 1, r x 1', 'w x 2, r y 0, w y 2, r x 2'))).toBe('CC CCv CM');
   });
 
   test('(e) none', () => {
-    expect(satisfiedModels(sessions('w x 1, w y 1', 'r y 1, w x 2', 'r x 2, r x 1'))).toBe('');
+    expect(satisfiedModels(parseSessions('w x 1, w y 1', 'r y 1, w x 2', 'r x 2, r x 1'))).toBe('');
   });
 });
 
 describe('bad patterns', () => {
   test.each<[string, CausalModel, RecordedOperation[]]>([
-    ['CyclicCO', 'CC', sessions('r x 1, w y 1', 'r y 1, w x 1')],
-    ['WriteCOInitRead', 'CC', sessions('w x 1, w y 1', 'r y 1, r x 0')],
-    ['ThinAirRead', 'CC', sessions('r x 7')],
-    ['WriteCORead', 'CC', sessions('w x 1, w x 2', 'r x 2, r x 1')],
-    ['CyclicCF', 'CCv', sessions('w x 1, r x 2', 'w x 2, r x 1')],
-    ['WriteHBInitRead', 'CM', sessions('w z 1, w x 1, w y 1', 'w x 2, r z 0, r y 1, r x 2')],
-    ['CyclicHB', 'CM', sessions('w x 1', 'w x 2, r x 1, r x 2')],
+    ['CyclicCO', 'CC', parseSessions('r x 1, w y 1', 'r y 1, w x 1')],
+    ['WriteCOInitRead', 'CC', parseSessions('w x 1, w y 1', 'r y 1, r x 0')],
+    ['ThinAirRead', 'CC', parseSessions('r x 7')],
+    ['WriteCORead', 'CC', parseSessions('w x 1, w x 2', 'r x 2, r x 1')],
+    ['CyclicCF', 'CCv', parseSessions('w x 1, r x 2', 'w x 2, r x 1')],
+    ['WriteHBInitRead', 'CM', parseSessions('w z 1, w x 1, w y 1', 'w x 2, r z 0, r y 1, r x 2')],
+    ['CyclicHB', 'CM', parseSessions('w x 1', 'w x 2, r x 1, r x 2')],
   ])('reports %s with its operations and a message', (pattern, model, history) => {
     const [violation, ...others] = checkCausal(history, { model }).violations;
     expect(others).toEqual([]);
@@ -63,7 +63,7 @@ describe('bad patterns', () => {
   });
 
   test('a stale read is explained by the causal path from the newer write', () => {
-    const history = sessions('w x 1, w x 2, w y 1', 'r y 1, w z 1', 'r z 1, r x 1');
+    const history = parseSessions('w x 1, w x 2, w y 1', 'r y 1, w z 1', 'r z 1, r x 1');
     expect(checkCausal(history).violations[0]?.sentence).toBe(
       'Process 2\'s read of 1 at "x" (event 12) is stale: the read comes causally after process 0\'s write of 2 at "x" ' +
         '(event 2): then process 0 did its write of 1 at "y" (event 4); process 1 read that (event 6); then process 1 ' +
@@ -77,7 +77,7 @@ describe('bad patterns', () => {
 const steps = fc.record({ process: fc.nat(2), write: fc.boolean(), key: fc.nat(1), pick: fc.nat(5), odd: fc.nat(15) });
 
 /** Generates short histories whose reads return any written value. Some writes are indeterminate or fail. */
-function histories(length: number): fc.Arbitrary<RecordedOperation[]> {
+function arbitraryHistories(length: number): fc.Arbitrary<RecordedOperation[]> {
   return fc.array(steps, { minLength: 2, maxLength: length }).map((chosen) => {
     const written: number[][] = [[], []];
     for (const [at, { write, key, odd }] of chosen.entries()) if (write && odd !== 1) written[key]?.push(at + 1);
@@ -98,7 +98,7 @@ describe('against the definitions', () => {
     (model) => {
       const seen = { valid: 0, invalid: 0, unknown: 0 };
       fc.assert(
-        fc.property(histories(5), (history) => {
+        fc.property(arbitraryHistories(5), (history) => {
           const { result, violations } = checkCausal(history, { model });
           seen[result]++;
           if (result === 'unknown') return;
@@ -111,7 +111,7 @@ describe('against the definitions', () => {
     TIMEOUT_MS,
   );
 
-  test.each(MODELS)('%s: agrees on every one-key history of two sessions with 1+1 to 2+2 or 1+3 steps', (model) => {
+  test.each(MODELS)('%s: agrees on every one-key history of two sessions with up to four operations', (model) => {
     let count = 0;
     for (const shape of [
       [0, 1],
@@ -145,8 +145,8 @@ function allHistories(shape: readonly number[]): RecordedOperation[][] {
 }
 
 /**
- * Simulates replicas with causal delivery. With `lastWins`, conflicts resolve by Lamport timestamp, otherwise by
- * arrival order.
+ * Simulates replicas with causal delivery. With `lastWins`, conflicts are resolved by Lamport timestamp, and otherwise
+ * by arrival order.
  */
 function runReplicas(seed: number, lastWins: boolean, operations: number): RecordedOperation[] {
   let draws = 0;
@@ -163,8 +163,8 @@ function runReplicas(seed: number, lastWins: boolean, operations: number): Recor
     replica.seen[write.from] = write.number;
     replica.clock = Math.max(replica.clock, write.stamp);
     const old = replica.state.get(write.key);
-    const older = old === undefined || old.stamp < write.stamp || (old.stamp === write.stamp && old.from < write.from);
-    if (!lastWins || older) replica.state.set(write.key, write);
+    const isOlder = old === undefined || old.stamp < write.stamp || (old.stamp === write.stamp && old.from < write.from);
+    if (!lastWins || isOlder) replica.state.set(write.key, write);
   };
   for (let at = 1; at <= operations; at++) {
     const process = pick(count);
@@ -195,7 +195,7 @@ function runReplicas(seed: number, lastWins: boolean, operations: number): Recor
 
 describe('stores', () => {
   test(
-    'causal delivery is causal memory; with last-writer-wins it is causally convergent',
+    'causal delivery satisfies CM, and with last-writer-wins it satisfies CCv',
     () => {
       let divergentCount = 0;
       for (let seed = 0; seed < runs(120); seed++) {
@@ -225,7 +225,7 @@ describe('edge cases and inconclusive histories', () => {
   });
 
   test('a history that exceeds maxCells is unknown', () => {
-    const verdict = checkCausal(sessions('w x 1', 'r x 1'), { maxCells: 3 });
+    const verdict = checkCausal(parseSessions('w x 1', 'r x 1'), { maxCells: 3 });
     expect(verdict).toMatchObject({ result: 'unknown' });
     expect(verdict.reason).toContain('raise maxCells');
   });
@@ -239,8 +239,8 @@ describe('edge cases and inconclusive histories', () => {
       [0, 'read', 1],
     );
     for (const model of MODELS) expect(checkCausal(late, { model }).result).toBe('valid');
-    const back = recorded([0, 'write', 1, 'x', 'info'], [1, 'read', 1], [1, 'read', null]);
-    for (const model of MODELS) expect(checkCausal(back, { model }).result).toBe('invalid');
+    const regressing = recorded([0, 'write', 1, 'x', 'info'], [1, 'read', 1], [1, 'read', null]);
+    for (const model of MODELS) expect(checkCausal(regressing, { model }).result).toBe('invalid');
   });
 
   test('a read of a failed write is a thin-air read', () => {

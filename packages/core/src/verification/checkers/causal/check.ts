@@ -19,10 +19,10 @@ const OPTIONS = /* @__PURE__ */ fields<CausalOptions>({ model: oneOf('CC', 'CCv'
 const DEFAULT_MAX_CELLS = 100_000_000;
 
 /**
- * Checks whether a history of registers is causally consistent, by the bad patterns of Bouajjani, Enea, Guerraoui and
- * Hamza (POPL 2017). A process counts as a session. Each value of a key must be written once, and none may be null,
- * which is the initial value; otherwise the result is `unknown`. A cas counts as a read followed by a write. Whether
- * something came between the two is not checked. Throws `MalformedHistory`.
+ * Checks whether a history of registers is causally consistent, using the bad patterns of Bouajjani, Enea, Guerraoui
+ * and Hamza (POPL 2017). Each process counts as a session. Every value must be written at most once per key, and must
+ * not be null, which is the initial value; otherwise the result is `unknown`. A cas counts as a read followed by a
+ * write, and its atomicity is not checked. Throws `MalformedHistory`.
  */
 export function checkCausal(operations: readonly RecordedOperation[], options: CausalOptions = {}): CausalVerdict {
   checkOperations(operations, USAGE);
@@ -32,9 +32,9 @@ export function checkCausal(operations: readonly RecordedOperation[], options: C
   const reason = history.unusable ?? whyInconclusive(operations);
   if (reason !== null) return buildVerdict<CausalViolation>([], reason);
   const violations: CausalViolation[] = [...findThinAirReads(history, operations)];
-  const tooLarge = `vector clocks of ${history.accesses.length} operations in ${history.chains.length} sessions`;
-  const giveUp = `${tooLarge} need more than ${maxCells} cells: raise maxCells, or check a shorter history`;
-  if (history.accesses.length * history.chains.length > maxCells) return buildVerdict(violations, giveUp);
+  const sizeDescription = `vector clocks of ${history.accesses.length} operations in ${history.chains.length} sessions`;
+  const limitReason = `${sizeDescription} need more than ${maxCells} cells: raise maxCells, or check a shorter history`;
+  if (history.accesses.length * history.chains.length > maxCells) return buildVerdict(violations, limitReason);
   const graph = history.causalGraph().build();
   const clocks = Clocks.of(graph, CAUSAL, history);
   violations.push(...findCausalPatterns(history, graph, clocks));
@@ -42,6 +42,6 @@ export function checkCausal(operations: readonly RecordedOperation[], options: C
   if (model === 'CCv') violations.push(...findCyclicConflict(history, clocks));
   if (model !== 'CM') return buildVerdict(violations, null);
   const memory = checkMemory(history, maxCells);
-  if (memory.type === 'gave-up') return buildVerdict(violations, giveUp);
+  if (memory.type === 'gave-up') return buildVerdict(violations, limitReason);
   return buildVerdict([...violations, ...memory.violations], null);
 }

@@ -4,19 +4,22 @@ import type { Access, CausalHistory } from './history.ts';
 const NO_EDGES: ReadonlyMap<number, readonly number[]> = new Map();
 
 /**
- * Vector clocks: for each access, how many accesses of each chain come before it or are the access itself. `of` returns
- * null if the edges in the mask form a cycle.
+ * Vector clocks. For each access and each chain, they count the chain's accesses up to and including that access in
+ * causal order.
  */
 export class Clocks {
-  readonly #chains: number;
+  readonly #chainCount: number;
   readonly #cells: Int32Array;
 
   private constructor(chains: number, cells: Int32Array) {
-    this.#chains = chains;
+    this.#chainCount = chains;
     this.#cells = cells;
   }
 
-  /** `extra` holds edges in addition to the graph's, as adjacency lists. */
+  /**
+   * Computes the clocks for the graph's edges in `mask`, plus the adjacency lists in `extra`. Returns null if they form
+   * a cycle.
+   */
   static of(
     graph: Digraph,
     mask: number,
@@ -25,41 +28,41 @@ export class Clocks {
   ): Clocks | null {
     const width = chains.length;
     const cells = new Int32Array(accesses.length * width);
-    const waiting = new Int32Array(accesses.length);
+    const inDegrees = new Int32Array(accesses.length);
     for (let edge = 0; edge < graph.edges; edge++) {
-      if ((graph.label(edge) & mask) !== 0) waiting[graph.target(edge)] = (waiting[graph.target(edge)] ?? 0) + 1;
+      if ((graph.label(edge) & mask) !== 0) inDegrees[graph.target(edge)] = (inDegrees[graph.target(edge)] ?? 0) + 1;
     }
-    for (const ends of extra.values()) for (const end of ends) waiting[end] = (waiting[end] ?? 0) + 1;
+    for (const ends of extra.values()) for (const end of ends) inDegrees[end] = (inDegrees[end] ?? 0) + 1;
     const ready: number[] = [];
-    for (const { id } of accesses) if (waiting[id] === 0) ready.push(id);
-    const follow = (id: number, target: number): void => {
+    for (const { id } of accesses) if (inDegrees[id] === 0) ready.push(id);
+    const propagate = (id: number, target: number): void => {
       for (let at = 0; at < width; at++) {
         const count = cells[id * width + at] ?? 0;
         if (count > (cells[target * width + at] ?? 0)) cells[target * width + at] = count;
       }
-      const left = (waiting[target] ?? 0) - 1;
-      waiting[target] = left;
+      const left = (inDegrees[target] ?? 0) - 1;
+      inDegrees[target] = left;
       if (left === 0) ready.push(target);
     };
-    let done = 0;
+    let visitedCount = 0;
     for (let id = ready.pop(); id !== undefined; id = ready.pop()) {
-      done++;
+      visitedCount++;
       const { chain, position } = accesses[id] as Access;
       cells[id * width + chain] = position + 1;
       for (let edge = graph.firstEdge(id); edge < graph.firstEdge(id + 1); edge++) {
-        if ((graph.label(edge) & mask) !== 0) follow(id, graph.target(edge));
+        if ((graph.label(edge) & mask) !== 0) propagate(id, graph.target(edge));
       }
-      for (const target of extra.get(id) ?? []) follow(id, target);
+      for (const target of extra.get(id) ?? []) propagate(id, target);
     }
-    return done === accesses.length ? new Clocks(width, cells) : null;
+    return visitedCount === accesses.length ? new Clocks(width, cells) : null;
   }
 
-  /** Returns how many accesses of the chain come before the access or are the access itself. */
+  /** Returns the number of the chain's accesses that causally precede or equal this access. */
   count(access: Access, chain: number): number {
-    return this.#cells[access.id * this.#chains + chain] ?? 0;
+    return this.#cells[access.id * this.#chainCount + chain] ?? 0;
   }
 
-  /** Whether `before` comes before `after` or is the same access. */
+  /** Whether `before` causally precedes or equals `after`. */
   includes(after: Access, before: Access): boolean {
     return this.count(after, before.chain) > before.position;
   }

@@ -18,9 +18,10 @@ export interface Access {
 }
 
 /**
- * The accesses of a history, in chains. Each process forms a chain. A write of unknown outcome that somebody read forms
- * a chain of its own: it comes after what its process had done before, but it may have taken effect at any later time,
- * so nothing comes after it (zoo rule D6). If nobody read it, it may not have happened and is left out.
+ * The accesses of a history, partitioned into totally ordered chains, one per process. An indeterminate write that was
+ * read gets a separate chain: it follows its process's earlier accesses, but precedes none of the later ones, because
+ * it may have taken effect at any later time (rule D6 of the bug zoo). An indeterminate write that was never read is
+ * omitted.
  */
 export class CausalHistory {
   readonly accesses: Access[] = [];
@@ -34,27 +35,27 @@ export class CausalHistory {
   readonly #writers = new Map<string, Map<unknown, Access>>();
   /** The writes of each key, by chain and in order of position. */
   readonly #writes = new Map<string, Map<number, Access[]>>();
-  /** Links from a process to the chain of one of its unknown writes. */
+  /** Edges from a process's last access to the chain of its indeterminate write. */
   readonly #branches: (readonly [number, number])[] = [];
-  /** Why nothing can be inferred, or null. */
+  /** The reason why the history is too ambiguous to check, or null. */
   readonly unusable: string | null;
 
   constructor(operations: readonly RecordedOperation[]) {
     for (const operation of operations) checkRegisterOperation(operation);
-    const happened = observedWrites(operations);
-    const chainOf = new Map<number, number>();
+    const observed = findObservedWrites(operations);
+    const chainByProcess = new Map<number, number>();
     for (const operation of operations) {
       const { process, outcome } = operation;
-      if (outcome === 'fail' || (outcome === 'info' && !happened.has(operation))) continue;
-      const own = chainOf.get(process);
-      const chain = outcome === 'info' || own === undefined ? this.chains.push([]) - 1 : own;
-      if (outcome === 'ok') chainOf.set(process, chain);
-      else if (own !== undefined) this.#branches.push([defined(this.chains[own]?.at(-1), 'no chain is empty'), chain]);
+      if (outcome === 'fail' || (outcome === 'info' && !observed.has(operation))) continue;
+      const processChain = chainByProcess.get(process);
+      const chain = outcome === 'info' || processChain === undefined ? this.chains.push([]) - 1 : processChain;
+      if (outcome === 'ok') chainByProcess.set(process, chain);
+      else if (processChain !== undefined) this.#branches.push([defined(this.chains[processChain]?.at(-1), 'no chain is empty'), chain]);
       this.#add(operation, chain);
     }
     this.unusable = whyAmbiguous(operations);
     for (const access of this.accesses) {
-      if (access.type === 'read') this.#sources.set(access.id, this.#sourceOf(access));
+      if (access.type === 'read') this.#sources.set(access.id, this.#findSource(access));
     }
   }
 
@@ -115,26 +116,26 @@ export class CausalHistory {
     addTo(chains, chain, access);
   }
 
-  #sourceOf({ key, value }: Access): Access | null | undefined {
+  #findSource({ key, value }: Access): Access | null | undefined {
     return value === null || value === undefined ? null : this.#writers.get(key)?.get(identityOf(value));
   }
 }
 
 /**
- * Returns the operations of unknown outcome that certainly happened, because what they wrote was read, perhaps by
- * another of them.
+ * Returns the indeterminate writes that certainly took effect because their value was read, possibly by a cas whose own
+ * outcome is unknown.
  */
-function observedWrites(operations: readonly RecordedOperation[]): ReadonlySet<RecordedOperation> {
+function findObservedWrites(operations: readonly RecordedOperation[]): ReadonlySet<RecordedOperation> {
   const writers = new Map<string, RecordedOperation>();
   for (const operation of operations) {
     const { f, key, outcome } = operation;
     if (outcome !== 'info' || f === 'read') continue;
-    writers.set(nameOf(key, writtenBy(operation)), operation);
+    writers.set(toLookupKey(key, writtenBy(operation)), operation);
   }
   const found = new Set<RecordedOperation>();
-  const see = (key: string, seen: unknown): void => {
+  const markObserved = (key: string, seen: unknown): void => {
     for (let value = seen; ; ) {
-      const writer = writers.get(nameOf(key, value));
+      const writer = writers.get(toLookupKey(key, value));
       if (writer === undefined || found.has(writer)) return;
       found.add(writer);
       if (writer.f !== 'cas') return;
@@ -142,11 +143,11 @@ function observedWrites(operations: readonly RecordedOperation[]): ReadonlySet<R
     }
   };
   for (const { f, key, value, outcome } of operations) {
-    if (outcome === 'ok' && f !== 'write') see(key, f === 'cas' ? (value as unknown[])[0] : value);
+    if (outcome === 'ok' && f !== 'write') markObserved(key, f === 'cas' ? (value as unknown[])[0] : value);
   }
   return found;
 }
 
-function nameOf(key: string, value: unknown): string {
+function toLookupKey(key: string, value: unknown): string {
   return JSON.stringify([key, canonical(value)]);
 }

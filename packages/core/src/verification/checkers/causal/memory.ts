@@ -9,20 +9,21 @@ export type MemoryResult =
   | { readonly type: 'done'; readonly violations: readonly CausalViolation[] }
   | { readonly type: 'gave-up' };
 
-/** An edge that a read forces: one write must come before another. */
+/** An ordering of two writes that a read implies. */
 interface ForcedEdge {
   readonly from: number;
   readonly to: number;
   readonly read: number;
 }
 
-const ALL = CAUSAL | ORDER.happenedBefore;
+const ALL_EDGES = CAUSAL | ORDER.happenedBefore;
 
 /**
- * Checks causal memory, process by process: a single serialization must explain all of a process's reads. A read of a
- * write w forces every other write to that key that precedes the read to precede w too. That can put more writes before
- * reads, so edges are added up to a fixed point (section 5.3, HB_o; the last operation of a process has all edges of
- * the earlier ones). `maxCells` limits the number of clock entries computed.
+ * Checks causal memory for each process: a single serialization must explain all of the process's reads. If a read
+ * returns write w, every other write to that key that precedes the read must also precede w. Those edges can put more
+ * writes before reads, so they are added until a fixed point is reached. This is HB_o from section 5.3 of the paper; it
+ * suffices to compute it for the last operation of each process. `maxCells` limits the number of clock entries
+ * computed.
  */
 export function checkMemory(history: CausalHistory, maxCells: number): MemoryResult {
   const readsByChain = new Map<number, Access[]>();
@@ -32,14 +33,14 @@ export function checkMemory(history: CausalHistory, maxCells: number): MemoryRes
   const violations: CausalViolation[] = [];
   for (const reads of readsByChain.values()) {
     const edges = new Map<string, ForcedEdge>();
-    const ends = new Map<number, number[]>();
-    for (let grew = true; grew; ) {
+    const successors = new Map<number, number[]>();
+    for (let hasGrown = true; hasGrown; ) {
       cells += history.accesses.length * history.chains.length;
       if (cells > maxCells) return violations.length > 0 ? { type: 'done', violations } : { type: 'gave-up' };
-      const clocks = Clocks.of(causal, CAUSAL, history, ends);
+      const clocks = Clocks.of(causal, CAUSAL, history, successors);
       if (clocks === null) {
-        const graph = graphWith(history, edges.values());
-        violations.push(findCycleViolation('CyclicHB', history, graph, ORDER.happenedBefore, ALL));
+        const graph = buildGraphWith(history, edges.values());
+        violations.push(findCycleViolation('CyclicHB', history, graph, ORDER.happenedBefore, ALL_EDGES));
         break;
       }
       const initial = findInitialRead(history, reads, clocks, edges);
@@ -47,13 +48,13 @@ export function checkMemory(history: CausalHistory, maxCells: number): MemoryRes
         violations.push(initial);
         break;
       }
-      grew = addForced(history, reads, clocks, edges, ends);
+      hasGrown = addForcedEdges(history, reads, clocks, edges, successors);
     }
   }
   return { type: 'done', violations };
 }
 
-function graphWith(history: CausalHistory, edges: Iterable<ForcedEdge>): Digraph {
+function buildGraphWith(history: CausalHistory, edges: Iterable<ForcedEdge>): Digraph {
   const builder = history.causalGraph();
   for (const { from, to, read } of edges) builder.addEdge(from, to, ORDER.happenedBefore, read);
   return builder.build();
@@ -70,20 +71,20 @@ function findInitialRead(
     for (const writes of history.writesOf(read.key).values()) {
       const write = clocks.latest(read, writes);
       if (write === null) continue;
-      const graph = graphWith(history, edges.values());
+      const graph = buildGraphWith(history, edges.values());
       return violation('WriteHBInitRead', [write, read], describeInitialRead(history, graph, write, read));
     }
   }
   return null;
 }
 
-/** Adds the missing edges. Returns whether there were any. */
-function addForced(
+/** Adds the edges that the reads imply and that are still missing. Returns whether it added any. */
+function addForcedEdges(
   history: CausalHistory,
   reads: readonly Access[],
   clocks: Clocks,
   edges: Map<string, ForcedEdge>,
-  ends: Map<number, number[]>,
+  successors: Map<number, number[]>,
 ): boolean {
   const before = edges.size;
   for (const read of reads) {
@@ -95,7 +96,7 @@ function addForced(
       const name = `${write.id} ${source.id}`;
       if (edges.has(name)) continue;
       edges.set(name, { from: write.id, to: source.id, read: read.id });
-      addTo(ends, write.id, source.id);
+      addTo(successors, write.id, source.id);
     }
   }
   return edges.size > before;

@@ -9,7 +9,8 @@ import type { ConsistencyVerdict, RecordedOperation } from '../recorded.ts';
 export type CausalModel = 'CC' | 'CCv' | 'CM';
 
 /**
- * The paper's bad patterns (tables 2 and 3). A history of unique values is consistent exactly if it has none of them.
+ * The paper's bad patterns (tables 2 and 3). A history with unique values is consistent if and only if it has none of
+ * them.
  */
 export type CausalPattern =
   | 'CyclicCO'
@@ -32,7 +33,7 @@ export interface CausalViolation {
 /** The result of `checkCausal`. */
 export type CausalVerdict = ConsistencyVerdict<CausalViolation>;
 
-/** Labels of edges: program order, reads-from, conflict (section 5), and happened-before of one process. */
+/** Edge labels: program order, reads-from, conflict (section 5), and per-process happened-before. */
 export const ORDER = { program: 1, readsFrom: 2, conflict: 4, happenedBefore: 8 } as const;
 
 export const CAUSAL = ORDER.program | ORDER.readsFrom;

@@ -18,8 +18,8 @@ export function findThinAirReads(
   history: CausalHistory,
   operations: readonly RecordedOperation[],
 ): readonly CausalViolation[] {
-  const thin = history.reads().filter((read) => history.source(read) === undefined);
-  return thin.slice(0, MAX_PER_PATTERN).map((read): CausalViolation => {
+  const thinAirReads = history.reads().filter((read) => history.source(read) === undefined);
+  return thinAirReads.slice(0, MAX_PER_PATTERN).map((read): CausalViolation => {
     const failed = operations.find((operation) => {
       const { f, key, outcome } = operation;
       const isSame = key === read.key && identityOf(writtenBy(operation)) === identityOf(read.value);
@@ -39,7 +39,7 @@ export function findCausalPatterns(history: CausalHistory, graph: Digraph, clock
     const source = history.source(read);
     if (source === undefined) continue;
     for (const writes of history.writesOf(read.key).values()) {
-      const write: Access | null = source === null ? first(clocks, read, writes) : clocks.latest(read, writes);
+      const write: Access | null = source === null ? findFirstPrecedingWrite(clocks, read, writes) : clocks.latest(read, writes);
       if (write === null || write === source || (source !== null && !clocks.includes(write, source))) continue;
       const pattern = source === null ? 'WriteCOInitRead' : 'WriteCORead';
       if (counts[pattern]++ < MAX_PER_PATTERN)
@@ -50,7 +50,7 @@ export function findCausalPatterns(history: CausalHistory, graph: Digraph, clock
   return found;
 }
 
-function first(clocks: Clocks, read: Access, writes: readonly Access[]): Access | null {
+function findFirstPrecedingWrite(clocks: Clocks, read: Access, writes: readonly Access[]): Access | null {
   const write = clocks.latest(read, writes);
   return write === null ? null : (writes[0] ?? null);
 }
@@ -64,19 +64,16 @@ function staleReadViolation(
   read: Access,
 ): CausalViolation {
   const path = describePath(history, pathBetween(graph, write.id, read.id, CAUSAL));
-  const known = `the read comes causally after ${describeAccess(write)}: ${path}`;
+  const readAfterWrite = `the read comes causally after ${describeAccess(write)}: ${path}`;
   if (source === null) {
-    return violation(pattern, [write, read], `${describeAccess(read)} saw the initial value, yet ${known}.`);
+    return violation(pattern, [write, read], `${describeAccess(read)} saw the initial value, yet ${readAfterWrite}.`);
   }
-  const replaced = describePath(history, pathBetween(graph, source.id, write.id, CAUSAL));
-  const older = `that write itself comes causally after ${describeAccess(source)}: ${replaced}`;
-  return violation(pattern, [source, write, read], `${describeAccess(read)} is stale: ${known}. And ${older}.`);
+  const overwritePath = describePath(history, pathBetween(graph, source.id, write.id, CAUSAL));
+  const writeAfterSource = `that write itself comes causally after ${describeAccess(source)}: ${overwritePath}`;
+  return violation(pattern, [source, write, read], `${describeAccess(read)} is stale: ${readAfterWrite}. And ${writeAfterSource}.`);
 }
 
-/**
- * Checks causal convergence: the order in which concurrent writes are resolved, as far as reads show it, must have no
- * cycle.
- */
+/** Checks causal convergence: the conflict order that reads imply between concurrent writes must be acyclic. */
 export function findCyclicConflict(history: CausalHistory, clocks: Clocks): CausalViolation[] {
   const builder = history.causalGraph();
   for (const read of history.reads()) {
@@ -106,10 +103,10 @@ export function findCycleViolation(
   const cycle = cycles.filter((each) => each !== null).sort((a, b) => a.length - b.length)[0];
   assert(cycle !== undefined, 'edges that cannot be put in an order hold a cycle of the kind that was added');
   const accesses = cycle.map(({ from }) => history.access(from));
-  const home = accesses[0];
-  assert(home !== undefined, 'a cycle has edges');
+  const firstAccess = accesses[0];
+  assert(firstAccess !== undefined, 'a cycle has edges');
   const meaning = describePattern(pattern, history, cycle[0]?.evidence[0] ?? -1);
-  const sentence = `${meaning}: begin with ${describeAccess(home)}; ${describePath(history, cycle)}.`;
+  const sentence = `${meaning}: begin with ${describeAccess(firstAccess)}; ${describePath(history, cycle)}.`;
   return violation(pattern, accesses, sentence);
 }
 

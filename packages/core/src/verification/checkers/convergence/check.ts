@@ -15,7 +15,7 @@ import { type ConvergenceViolation, findDifference } from './differences.ts';
 export interface ConvergenceOptions {
   /** The position in the history after which nothing was written. Default: the end of the last write. */
   readonly quietFrom?: number;
-  /** Whether writes of unknown outcome can no longer take effect, so that they explain no difference. Default: no. */
+  /** Whether indeterminate writes can no longer take effect, so that they cannot excuse a difference. Default: no. */
   readonly settled?: boolean;
 }
 
@@ -38,10 +38,10 @@ const OPTIONS = /* @__PURE__ */ fields<ConvergenceOptions>({
 });
 
 /**
- * Checks that all processes read the same value last, for each key, after the writes had ended. This is the safety part
- * of eventual consistency (Shapiro, Preguiça, Baquero and Zawirski, "Conflict-free replicated data types", 2011). A
- * process stands for the replica that it talks to. A write of unknown outcome may take effect between two such reads
- * and so explain a difference; then the result is `unknown`, unless `settled` is set.
+ * Checks that, for each key, all processes read the same final value after the writes have ended. This is the safety
+ * part of eventual consistency (Shapiro, Preguiça, Baquero and Zawirski, "Conflict-free replicated data types", 2011).
+ * A process stands for the replica that it talks to. An indeterminate write may take effect between two final reads and
+ * so explain a difference; the result is then `unknown`, unless `settled` is set.
  */
 export function checkConvergence(
   operations: readonly RecordedOperation[],
@@ -51,31 +51,31 @@ export function checkConvergence(
   checkArgument(OPTIONS, options, 'options', USAGE);
   const ordered = inInvocationOrder(operations);
   const quietFrom = options.quietFrom ?? endOfWrites(ordered);
-  const final = new Map<string, Map<number, RecordedOperation>>();
+  const finalReads = new Map<string, Map<number, RecordedOperation>>();
   for (const operation of ordered) {
     const { process, f, key, outcome, invokedAt } = operation;
     if (f !== 'read' || outcome !== 'ok' || invokedAt < quietFrom) continue;
-    final.set(key, (final.get(key) ?? new Map<number, RecordedOperation>()).set(process, operation));
+    finalReads.set(key, (finalReads.get(key) ?? new Map<number, RecordedOperation>()).set(process, operation));
   }
   const violations: ConvergenceViolation[] = [];
-  const excused: string[] = [];
+  const inconclusiveKeys: string[] = [];
   let keys = 0;
-  let anything = false;
-  for (const [key, values] of final) {
+  let hasNonEmptyRead = false;
+  for (const [key, values] of finalReads) {
     if (values.size < 2) continue;
     keys++;
-    for (const { value } of values.values()) anything ||= value !== null && value !== undefined;
-    const held = [...values.values()].map((read) => ({
+    for (const { value } of values.values()) hasNonEmptyRead ||= value !== null && value !== undefined;
+    const observations = [...values.values()].map((read) => ({
       holder: `process ${clientOf(read)}`,
       value: read.value ?? null,
     }));
-    const difference = findDifference(key, held);
+    const difference = findDifference(key, observations);
     if (difference === null) continue;
-    const late = options.settled === true ? [] : ordered.filter((each) => each.key === key && isLateWrite(each));
-    if (mayExplain(late, difference)) excused.push(key);
+    const late = options.settled === true ? [] : ordered.filter((each) => each.key === key && isIndeterminateWrite(each));
+    if (mayExplain(late, difference)) inconclusiveKeys.push(key);
     else violations.push(difference);
   }
-  return { ...buildVerdict(violations, whyUnknown(keys, anything, excused)), keys };
+  return { ...buildVerdict(violations, getUnknownReason(keys, hasNonEmptyRead, inconclusiveKeys)), keys };
 }
 
 /** Checks that replicas have the same state, key by key. A key that a replica does not have counts as a difference. */
@@ -87,16 +87,16 @@ export function checkReplicaStates(replicas: readonly ReplicaState[]): Convergen
   const keys = new Set(states.flatMap(({ entries }) => [...entries.keys()]));
   const violations: ConvergenceViolation[] = [];
   for (const key of keys) {
-    const held = states.map(({ name, entries }) => ({ holder: name, value: entries.get(key) }));
-    const difference = findDifference(key, held);
+    const observations = states.map(({ name, entries }) => ({ holder: name, value: entries.get(key) }));
+    const difference = findDifference(key, observations);
     if (difference !== null) violations.push(difference);
   }
-  const few = replicas.length < 2 ? 'fewer than two replicas were given: pass the states of all of them' : null;
+  const tooFewReason = replicas.length < 2 ? 'fewer than two replicas were given: pass the states of all of them' : null;
   const empty = keys.size === 0 ? 'all replicas are empty, so their equality proves nothing: write first' : null;
-  return { ...buildVerdict(violations, few ?? empty), keys: keys.size };
+  return { ...buildVerdict(violations, tooFewReason ?? empty), keys: keys.size };
 }
 
-/** Returns the position after which only reads were in progress, as far as the ends of operations are known. */
+/** Returns the position at which the last write ended. An indeterminate write counts as ending at its invocation. */
 function endOfWrites(operations: readonly RecordedOperation[]): number {
   let end = 0;
   for (const { f, outcome, invokedAt, completedAt } of operations) {
@@ -105,24 +105,24 @@ function endOfWrites(operations: readonly RecordedOperation[]): number {
   return end;
 }
 
-function isLateWrite({ f, outcome }: RecordedOperation): boolean {
+function isIndeterminateWrite({ f, outcome }: RecordedOperation): boolean {
   return f !== 'read' && outcome === 'info';
 }
 
 /**
- * Whether late writes explain a difference: without the values that they may have written, at most one value remains.
+ * Whether indeterminate writes could explain a difference, that is, whether at most one value remains without theirs.
  */
 function mayExplain(late: readonly RecordedOperation[], { groups }: ConvergenceViolation): boolean {
   if (late.length === 0) return false;
   if (late.some(({ f }) => f !== 'write' && f !== 'cas')) return true;
-  const left = new Set(late.map(({ f, value }) => formatValue(f === 'cas' ? (value as unknown[])[1] : value)));
-  return groups.filter(({ value }) => !left.has(formatValue(value))).length <= 1;
+  const lateValues = new Set(late.map(({ f, value }) => formatValue(f === 'cas' ? (value as unknown[])[1] : value)));
+  return groups.filter(({ value }) => !lateValues.has(formatValue(value))).length <= 1;
 }
 
-function whyUnknown(keys: number, anything: boolean, excused: readonly string[]): string | null {
+function getUnknownReason(keys: number, hasNonEmptyRead: boolean, inconclusiveKeys: readonly string[]): string | null {
   if (keys === 0) return 'no key was read by two processes after the writes had ended: let each read all at the end';
-  if (!anything) return 'all final reads were empty, so their equality proves nothing: write first';
-  const [first, ...others] = excused;
+  if (!hasNonEmptyRead) return 'all final reads were empty, so their equality proves nothing: write first';
+  const [first, ...others] = inconclusiveKeys;
   if (first === undefined) return null;
   const more = others.length === 0 ? '' : ` and ${others.length} more`;
   const late = 'a write of unknown outcome may have landed between the last reads';

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { text, utf8 } from '../../../base/bytes.ts';
 import { encodeKvRequest, type KvRequest, KvStateMachine, type RequestOp, type ResponseOp } from '../../../kv/index.ts';
-import { createPicker, type Pick } from '../clients.test-support.ts';
+import { createPicker, type RandomInt } from '../clients.test-support.ts';
 import { checkKv, formatHistory, type HistoryEvent, type KvAnswered, type KvAsked } from '../index.ts';
 import { KvState, matches } from './kv-state.ts';
 
@@ -120,7 +120,7 @@ type Outcome = 'ok' | 'info';
  * or never.
  */
 function generateHistory(
-  pick: Pick,
+  pick: RandomInt,
   requests: readonly KvAsked[],
   concurrency: number,
   infoPercent: number,
