@@ -24,9 +24,8 @@ import { toColumns } from './linearizable/columns.ts';
 import { KeySearch, type KeySearchResult, type SearchOptions } from './linearizable/key-search.ts';
 
 /**
- * POLDER_CAMPAIGN=100000 npx vitest run --project long --testTimeout 3600000
- * packages/core/src/verification/checkers/every-model.test.ts runs that many random histories of each kind for each
- * model.
+ * The number of random histories of each kind per model, for a long run: POLDER_CAMPAIGN=100000 npx vitest run
+ * --project long --testTimeout 3600000 packages/core/src/verification/checkers/every-model.test.ts
  */
 const CAMPAIGN = Number(process.env['POLDER_CAMPAIGN'] ?? 0);
 const RANDOM_RUNS = CAMPAIGN || 1000;
@@ -52,25 +51,25 @@ const INITIAL_VALUES: Readonly<Record<string, unknown>> = {
   counter: 2,
 };
 
-function naiveOf(model: string): ReferenceModel {
+function getReferenceModel(model: string): ReferenceModel {
   return REFERENCE_MODELS[model] as ReferenceModel;
 }
 
 function expectAgreement(model: string, events: readonly HistoryEvent[], seen: VerdictCounts): void {
-  const naive = naiveOf(model);
+  const reference = getReferenceModel(model);
   const verdict = checkLinearizable(events, { model });
   seen[verdict.result]++;
   if (verdict.result === 'unknown') {
     expect(Object.values(verdict.operations).every(({ ok }) => ok === 0)).toBe(true);
     return;
   }
-  const right = (verdict.result === 'valid') === isLinearizable(events, naive);
-  if (!right) expect.fail(`${model}: ${verdict.result}, brute force says otherwise\n${formatHistory(events)}`);
+  const isCorrect = (verdict.result === 'valid') === isLinearizable(events, reference);
+  if (!isCorrect) expect.fail(`${model}: ${verdict.result}, brute force says otherwise\n${formatHistory(events)}`);
   if (verdict.violation === undefined) return;
   const { prefixLength } = verdict.violation;
-  const shortest = !isLinearizable(events, naive, prefixLength) && isLinearizable(events, naive, prefixLength - 1);
+  const shortest = !isLinearizable(events, reference, prefixLength) && isLinearizable(events, reference, prefixLength - 1);
   if (!shortest) expect.fail(`${model}: ${prefixLength} is not the shortest prefix\n${formatHistory(events)}`);
-  const complaint = validateOrder(verdict.violation, events, naive);
+  const complaint = validateOrder(verdict.violation, events, reference);
   if (complaint !== null) expect.fail(`${model}: ${complaint}\n${formatHistory(events)}`);
 }
 
@@ -81,23 +80,23 @@ function expectAgreement(model: string, events: readonly HistoryEvent[], seen: V
 function validateOrder(
   { order, prefixLength }: Violation,
   events: readonly HistoryEvent[],
-  naive: ReferenceModel,
+  reference: ReferenceModel,
 ): string | null {
   const processes = order.map((operation) => operation.process);
   const subject = `the order of processes ${processes}`;
   if (new Set(processes).size !== processes.length) return `${subject} has one twice`;
   const spans = toSpans(events, prefixLength - 1);
-  const spanOf = new Map(spans.map((span) => [events[span.from]?.process as number, span]));
-  let state = naive.initial;
+  const spanByProcess = new Map(spans.map((span) => [events[span.from]?.process as number, span]));
+  let state = reference.initial;
   for (const [i, { process, invokedAt }] of order.entries()) {
-    const span = spanOf.get(process);
+    const span = spanByProcess.get(process);
     if (span === undefined) return `${subject} has one that was not invoked: ${process}`;
-    const next = naive.apply(state, span);
+    const next = reference.apply(state, span);
     if (next === null) return `${subject} is not legal at ${process}`;
     state = next.state;
     if (order.slice(i + 1).some((other) => other.completedAt < invokedAt)) return `${subject} is not that of real time`;
   }
-  for (const [process, span] of spanOf) {
+  for (const [process, span] of spanByProcess) {
     if (span.must && !processes.includes(process)) return `${subject} lacks ${process}`;
   }
   return null;
@@ -114,7 +113,7 @@ function expectStreamingAgreement(model: string, events: readonly HistoryEvent[]
   for (const [i, event] of events.entries()) {
     const violation = checker.add({ ...event, index: event.index + reads });
     const prefix = events.slice(0, i + 1);
-    if (open) open = isLinearizable(prefix, naiveOf(model));
+    if (open) open = isLinearizable(prefix, getReferenceModel(model));
     if ((violation === null) !== open) expect.fail(`${model}: wrong at event ${i}\n${formatHistory(events)}`);
     if (violation === null) continue;
     expect(violation.prefixLength).toBe(reads + i + 1);
@@ -147,14 +146,14 @@ function buildShape(count: number, choices: readonly number[]): number[] {
 }
 
 /**
- * Returns the history with one result replaced by another. Locks return no results, so there every failure becomes a
- * success.
+ * Returns the history with one result replaced by another. For locks, which return no results, every failure becomes a
+ * success instead.
  */
 function withAlteredResult(events: readonly HistoryEvent[], pick: RandomInt): HistoryEvent[] {
-  const answers = events.filter((event) => event.type === 'ok' && (event.f === 'read' || event.f === 'dequeue'));
-  const [victim, other] = [answers[pick(answers.length)], answers[pick(answers.length)]];
+  const results = events.filter((event) => event.type === 'ok' && (event.f === 'read' || event.f === 'dequeue'));
+  const [victim, other] = [results[pick(results.length)], results[pick(results.length)]];
   return events.map((event): HistoryEvent => {
-    if (answers.length > 0) return event === victim ? { ...event, value: other?.value } : event;
+    if (results.length > 0) return event === victim ? { ...event, value: other?.value } : event;
     return event.type === 'fail' ? { ...event, type: 'ok' } : event;
   });
 }
@@ -198,7 +197,7 @@ describe.each(MODELS)('%s (L1)', (model) => {
 
   test('the verdict matches brute force with a non-empty initial value', () => {
     const first = INITIAL_VALUES[model];
-    const naive = { ...naiveOf(model), initial: first };
+    const reference = { ...getReferenceModel(model), initial: first };
     const seen = { valid: 0, invalid: 0, unknown: 0 };
     fc.assert(
       fc.property(randomHistory(model, 6), (events) => {
@@ -206,7 +205,7 @@ describe.each(MODELS)('%s (L1)', (model) => {
           const verdict = checkLinearizable(events, { model, ...values });
           seen[verdict.result]++;
           if (verdict.result === 'unknown') return;
-          if ((verdict.result === 'valid') !== isLinearizable(events, naive))
+          if ((verdict.result === 'valid') !== isLinearizable(events, reference))
             expect.fail(`${model}: ${verdict.result}, brute force says otherwise\n${formatHistory(events)}`);
           expect(verdict.assumed).toBeUndefined();
           const checker = new LinearizabilityChecker(model, values);
@@ -225,18 +224,18 @@ describe.each(MODELS)('%s (L1)', (model) => {
     const plain: Model = { name, functions, partitioned, initial, identity, step, complaint };
     const seen = { valid: 0, invalid: 0, unknown: 0 };
     fc.assert(
-      fc.property(randomHistory(model, 7), fc.constantFrom(hinted, plain), (events, either) => {
-        const columns = toColumns(events, either, String);
-        const search = new KeySearch(events, columns, columns.events[0] as Int32Array, either, { widest: 0 });
-        // One configuration at a time: an interrupted search continues where it stopped.
+      fc.property(randomHistory(model, 7), fc.constantFrom(hinted, plain), (events, chosenModel) => {
+        const columns = toColumns(events, chosenModel, String);
+        const search = new KeySearch(events, columns, columns.events[0] as Int32Array, chosenModel, { widest: 0 });
+        // Advance one configuration at a time, to check that an interrupted search resumes correctly.
         let found = search.run(1);
         for (let last = 2; found === null; last++) found = search.run(last);
         seen[found.type]++;
-        const naive = naiveOf(model);
+        const reference = getReferenceModel(model);
         const end = found.type === 'invalid' ? (columns.completedAt[found.operation] as number) : events.length;
-        const right =
-          isLinearizable(events, naive, end) && (found.type === 'valid' || !isLinearizable(events, naive, end + 1));
-        if (!right) expect.fail(`${model}: ${found.type} at ${end}\n${formatHistory(events)}`);
+        const isCorrect =
+          isLinearizable(events, reference, end) && (found.type === 'valid' || !isLinearizable(events, reference, end + 1));
+        if (!isCorrect) expect.fail(`${model}: ${found.type} at ${end}\n${formatHistory(events)}`);
       }),
       { seed: 13, numRuns: RANDOM_RUNS },
     );
@@ -249,8 +248,8 @@ describe.each(MODELS)('%s (L1)', (model) => {
     for (let seed = 0; seed < CLIENT_RUNS; seed++) {
       const pick = createPicker(seed);
       const kinds = KINDS[model] as readonly Kind[];
-      const right = generateHistory(naiveOf(model), kinds, pick, 100, model === 'queue' ? 2 : 4);
-      for (const events of [right, withAlteredResult(right, pick)]) {
+      const isCorrect = generateHistory(getReferenceModel(model), kinds, pick, 100, model === 'queue' ? 2 : 4);
+      for (const events of [isCorrect, withAlteredResult(isCorrect, pick)]) {
         const columns = toColumns(events, plain, String);
         const searchWith = (options: SearchOptions): KeySearchResult | null =>
           new KeySearch(events, columns, columns.events[0] as Int32Array, plain, options).run(100_000);
@@ -265,9 +264,9 @@ describe.each(MODELS)('%s (L1)', (model) => {
 
   test('the streaming checker is right after every event of random histories (L6)', () => {
     fc.assert(
-      fc.property(randomHistory(model, 6), fc.boolean(), (events, crowded) => {
+      fc.property(randomHistory(model, 6), fc.boolean(), (events, hasManyOpenReads) => {
         // Reads that never return occupy slots. With 40 of them, the other operations need a second bitmask word.
-        expectStreamingAgreement(model, events, crowded && 'read' in modelNamed(model).functions ? 40 : 0);
+        expectStreamingAgreement(model, events, hasManyOpenReads && 'read' in modelNamed(model).functions ? 40 : 0);
       }),
       { seed: 11, numRuns: RANDOM_RUNS },
     );
@@ -279,7 +278,7 @@ describe.each(MODELS)('%s (L1)', (model) => {
     const clients = model === 'queue' ? 2 : mayGiveUp ? 4 : 7;
     for (let seed = 0; seed < CLIENT_RUNS; seed++) {
       const events = generateHistory(
-        naiveOf(model),
+        getReferenceModel(model),
         KINDS[model] as readonly Kind[],
         createPicker(seed),
         model === 'queue' ? 25 : 60,
@@ -303,7 +302,7 @@ describe.each(MODELS)('%s (L1)', (model) => {
     for (let seed = 0; seed < CLIENT_RUNS; seed++) {
       const pick = createPicker(seed);
       const events = generateHistory(
-        naiveOf(model),
+        getReferenceModel(model),
         KINDS[model] as readonly Kind[],
         pick,
         40,
@@ -320,7 +319,7 @@ describe.each(MODELS)('%s (L1)', (model) => {
         expect.fail(`seed ${seed}: ${streamed} as it came, else ${verdict.result}\n${formatHistory(altered)}`);
       if (verdict.violation !== undefined) {
         found++;
-        const complaint = validateOrder(verdict.violation, altered, naiveOf(model));
+        const complaint = validateOrder(verdict.violation, altered, getReferenceModel(model));
         if (complaint !== null) expect.fail(`seed ${seed}: ${complaint}\n${formatHistory(altered)}`);
       }
     }
@@ -328,8 +327,8 @@ describe.each(MODELS)('%s (L1)', (model) => {
   });
 });
 
-test('the best-first search uses no operation of unknown outcome before it began (D6)', () => {
-  // The read needs both appends of 1. The second one began after 2 was appended, which the read lacks.
+test('the best-first search does not linearize an indeterminate operation before its invocation (D6)', () => {
+  // The read needs both appends of 1. But the second began after the append of 2, which the read does not contain.
   const events = (
     [
       [0, 'invoke', 'append', 1],

@@ -34,14 +34,14 @@ const MALFORMED: [string, unknown[], RegExp][] = [
     [LINE, { ...LINE, index: 1, type: 'ok', value: 2 }],
     /^line 2 .* repeat the value/,
   ],
-  ['indexes that go back', [LINE, { ...LINE, process: 2 }], /^line 2 has index 0 after 0: put the events in order/],
+  ['a non-increasing index', [LINE, { ...LINE, process: 2 }], /^line 2 has index 0 after 0: put the events in order/],
   ['a cas of one value', [{ ...LINE, f: 'cas' }], /^line 1 is a cas without its two values: write \[old, new\]/],
   [
     'an f of another object',
     [LINE, { ...LINE, index: 1, process: 2, f: 'append' }],
     /^line 2 has the unknown f "append": use one of read, write, cas/,
   ],
-  ['a read without an answer', [READ, { ...READ, index: 1, type: 'ok' }], /^line 2 completes a read without a value/],
+  ['a read without a result', [READ, { ...READ, index: 1, type: 'ok' }], /^line 2 completes a read without a value/],
   ['no process', [{ ...LINE, process: '' }], /^line 1 has no process/],
   ['no key', [{ ...LINE, key: {} }], /^line 1 has no key/],
   ['no time', [{ ...LINE, time: null }], /^line 1 has no time/],
@@ -50,7 +50,7 @@ const MALFORMED: [string, unknown[], RegExp][] = [
 ];
 
 for (const [name, lines, message] of MALFORMED) {
-  test(`${name} is refused with the line and what to do (H1)`, () => {
+  test(`${name} is rejected with its line and a remedy (H1)`, () => {
     const error = parseAndCatch(...lines);
     expect(error.code).toBe('MalformedHistory');
     expect(error.message).toMatch(message);

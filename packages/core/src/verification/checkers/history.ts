@@ -12,7 +12,7 @@ import { checkEvents } from './arguments.ts';
 export interface HistoryEvent {
   readonly index: number;
   readonly process: number;
-  /** The client's name, if the history has one in place of a number. `process` then only tells clients apart. */
+  /** The client's name, if the history names its clients. `process` is then an arbitrary unique number. */
   readonly processName?: string;
   readonly type: 'invoke' | 'ok' | 'fail' | 'info';
   /**
@@ -29,12 +29,12 @@ export interface HistoryEvent {
 /** How an operation ended; `info` means that the outcome is unknown. */
 export type Outcome = 'ok' | 'fail' | 'info';
 
-/** An invocation with its completion. An operation that never completed has the outcome `info` (zoo rule D6). */
+/** An invocation paired with its completion. An operation that never completed has the outcome `info`. */
 export interface Operation {
   readonly f: string;
   readonly key: string;
   readonly process: number;
-  /** The client's name, if the history has one in place of a number. `process` then only tells clients apart. */
+  /** The client's name, if the history names its clients. `process` is then an arbitrary unique number. */
   readonly processName?: string;
   readonly outcome: Outcome;
   /**
@@ -44,7 +44,7 @@ export interface Operation {
   readonly value: unknown;
   readonly invokeIndex: number;
   readonly completeIndex: number | null;
-  /** Positions in the history. They decide which operation came first. */
+  /** The positions of the invocation and completion in the history, which define the real-time order. */
   readonly invokedAt: number;
   /** Infinity for `info`, because such an operation stays open forever. */
   readonly completedAt: number;
@@ -55,7 +55,7 @@ export type Where = (position: number) => string;
 
 export const byPosition: Where = (position) => `the event at position ${position}`;
 
-/** Returns what the history calls the client of an event or operation: its name, or else its number. */
+/** Returns the client's name if it has one, or else its process number. */
 export function clientOf({ process, processName }: Pick<HistoryEvent, 'process' | 'processName'>): string | number {
   return processName ?? process;
 }
@@ -87,7 +87,7 @@ export class EventPairs {
   /** Returns the position of the invocation that this event completes, or -1 if it is an invocation itself. */
   add(event: HistoryEvent, position: number): number {
     checkEvent(event, position, this.#where);
-    const index = indexOf(event, position);
+    const index = getIndex(event, position);
     if (index <= this.#lastIndex) {
       const order = `has index ${index} after ${this.#lastIndex}: put the events in order of index`;
       throw malformed(this.#where(position), order);
@@ -95,7 +95,7 @@ export class EventPairs {
     this.#lastIndex = index;
     const current = this.#open.get(event.process);
     if (event.type === 'invoke') {
-      if (current !== undefined) throw this.#stillOpen(event, position, current.position);
+      if (current !== undefined) throw this.#stillOpenError(event, position, current.position);
       this.#open.set(event.process, { position, invoke: event });
       return -1;
     }
@@ -105,20 +105,20 @@ export class EventPairs {
       throw malformed(this.#where(position), what);
     }
     const { invoke } = current;
-    if (invoke.f !== event.f || invoke.key !== event.key) throw this.#mismatch(invoke, event, position);
+    if (invoke.f !== event.f || invoke.key !== event.key) throw this.#mismatchError(invoke, event, position);
     this.#open.delete(event.process);
     return current.position;
   }
 
-  #stillOpen(event: HistoryEvent, position: number, before: number): PolderError {
+  #stillOpenError(event: HistoryEvent, position: number, before: number): PolderError {
     const open = `process ${clientOf(event)} still has the operation of ${this.#where(before)} open`;
     return malformed(this.#where(position), `invokes, but ${open}: complete it (info if unknown) first`);
   }
 
-  #mismatch(invoke: HistoryEvent, event: HistoryEvent, position: number): PolderError {
-    const began = `${invoke.f} of key ${JSON.stringify(invoke.key)}`;
-    const ended = `${event.f} of key ${JSON.stringify(event.key)}`;
-    const what = `completes a ${ended}, but process ${clientOf(event)} invoked a ${began}: make them the same`;
+  #mismatchError(invoke: HistoryEvent, event: HistoryEvent, position: number): PolderError {
+    const invoked = `${invoke.f} of key ${JSON.stringify(invoke.key)}`;
+    const completed = `${event.f} of key ${JSON.stringify(event.key)}`;
+    const what = `completes a ${completed}, but process ${clientOf(event)} invoked a ${invoked}: make them the same`;
     return malformed(this.#where(position), what);
   }
 }
@@ -162,20 +162,20 @@ export function buildOperation(
     process: invoke.process,
     ...(invoke.processName === undefined ? null : { processName: invoke.processName }),
     outcome,
-    value: valueOf(invoke, outcome === 'ok' ? complete : null),
-    invokeIndex: indexOf(invoke, invokedAt),
-    completeIndex: complete === null ? null : indexOf(complete, at),
+    value: getOperationValue(invoke, outcome === 'ok' ? complete : null),
+    invokeIndex: getIndex(invoke, invokedAt),
+    completeIndex: complete === null ? null : getIndex(complete, at),
     invokedAt,
     completedAt: completed ? at : Number.POSITIVE_INFINITY,
   };
 }
 
-/** Programs in JavaScript may leave out `index` and `time`, as files may. */
-function indexOf({ index }: Partial<HistoryEvent>, position: number): number {
+/** Returns an event's index, which defaults to its position because JavaScript callers may omit it. */
+function getIndex({ index }: Partial<HistoryEvent>, position: number): number {
   return index ?? position;
 }
 
-function valueOf(invoke: HistoryEvent, ok: HistoryEvent | null): unknown {
+function getOperationValue(invoke: HistoryEvent, ok: HistoryEvent | null): unknown {
   if (invoke.f === 'read') return ok === null ? null : (ok.value ?? null);
   return ok?.value ?? invoke.value ?? null;
 }
@@ -189,7 +189,7 @@ export function checkEvent(value: unknown, position: number, where: Where): Hist
   if (event.index !== undefined && (!Number.isSafeInteger(event.index) || (event.index as number) < 0)) {
     throw malformed(where(position), 'has no index: number the events from 0');
   }
-  // Programs in JavaScript may name their clients here. The checkers only compare and print them.
+  // JavaScript callers may pass a name instead of a number. The checkers only compare and print it.
   if (!Number.isFinite(event.process) && (typeof event.process !== 'string' || event.process === '')) {
     throw malformed(where(position), 'has no process: give each client a number or a name');
   }
@@ -214,7 +214,9 @@ export function toStoredValue(value: unknown): unknown {
   return toJsonForm(typeof toJSON === 'function' ? (toJSON.call(value) as unknown) : value);
 }
 
-/** JSON would reject a BigInt, and store every set and map as `{}`, which would make them all equal. */
+/**
+ * Converts a BigInt, Set or Map. JSON would reject the first, and serialize the others as `{}`, making them all equal.
+ */
 function toJsonForm(value: unknown): unknown {
   if (typeof value === 'bigint') return integerOf(`${value}`);
   if (!(value instanceof Set || value instanceof Map)) return value;
@@ -227,7 +229,7 @@ export function inCanonicalOrder(items: readonly unknown[]): unknown[] {
   return sorted.map(([, item]) => item);
 }
 
-/** Returns a value as JSON text, which is the same whatever the order of object keys. */
+/** Serializes a value as canonical JSON, which does not depend on the order of object keys. */
 export function canonical(given: unknown): string {
   return stringifyCanonical(toStoredValue(given));
 }

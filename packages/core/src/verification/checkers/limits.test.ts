@@ -37,7 +37,7 @@ test.each([
     (history: HistoryEvent[]) => checkLinearizable(history, { model: 'counter', maxStates: MAX_STATES }),
   ],
   ['a stream', (history: HistoryEvent[]) => checkStreaming(history, MAX_STATES)],
-])('L4: %s gives up sooner on states that need many comparisons, but still decides an easy case', (_, check) => {
+])('L4: %s gives up early if states are costly to compare, but decides an easy case', (_, check) => {
   const { result, reason, states } = check(counterHistory(400, [300, 200]));
   expect(result).toBe('unknown');
   expect(reason).toContain('raise maxStates');

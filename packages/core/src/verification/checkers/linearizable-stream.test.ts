@@ -71,12 +71,12 @@ test('a read that matches the current state is linearized earlier if a later res
   ];
   // The indeterminate increment can have been visible only if process 5 read between the operations of processes 4 and
   // 3.
-  const seen = (value: number): HistoryEvent[] => history(...steps, [6, 'ok', 'read', value]);
+  const historyEndingWith = (value: number): HistoryEvent[] => history(...steps, [6, 'ok', 'read', value]);
   for (const value of [-1, 0, 1, 2]) {
-    const expected = checkLinearizable(seen(value), { model: 'counter' }).result;
-    expect(stream(seen(value), new LinearizabilityChecker('counter')).verdict().result, `${value}`).toBe(expected);
+    const expected = checkLinearizable(historyEndingWith(value), { model: 'counter' }).result;
+    expect(stream(historyEndingWith(value), new LinearizabilityChecker('counter')).verdict().result, `${value}`).toBe(expected);
   }
-  expect(checkLinearizable(seen(1), { model: 'counter' }).result).toBe('valid');
+  expect(checkLinearizable(historyEndingWith(1), { model: 'counter' }).result).toBe('valid');
 });
 
 test('an operation that is open for too long makes the verdict unknown, but hides no violation (D6, L6)', () => {
@@ -101,17 +101,17 @@ test('the memory does not grow with the length of the history (L6)', () => {
     kept = Math.max(kept, checker.kept);
   };
   // Five clients. Every write has a unique value, so that there are always new states to discard.
-  for (let begun = 0; begun < 40_000; begun++) {
+  for (let invoked = 0; invoked < 40_000; invoked++) {
     const f = pick(2) === 0 ? 'read' : 'write';
-    const process = begun % 5;
-    const one = open.findIndex((each) => each.process === process);
-    const [ended] = one < 0 ? [] : open.splice(one, 1);
+    const process = invoked % 5;
+    const openIndex = open.findIndex((each) => each.process === process);
+    const [ended] = openIndex < 0 ? [] : open.splice(openIndex, 1);
     if (ended !== undefined) add(process, 'ok', ended.f, ended.value);
-    const value = f === 'read' ? current : begun;
+    const value = f === 'read' ? current : invoked;
     add(process, 'invoke', f, f === 'read' ? null : value);
     open.push({ process, f, value });
     current = value;
-    if (begun % 10_000 === 9999) {
+    if (invoked % 10_000 === 9999) {
       peaks.push(kept);
       kept = 0;
     }
@@ -155,10 +155,10 @@ test('a custom model works like the others, and is checked as a whole if its key
       return result === undefined || (result as number[]).join() === `${a},${b}` ? [a, b] : IMPOSSIBLE;
     },
   };
-  const seen = (value: unknown): HistoryEvent[] =>
+  const historyEndingWith = (value: unknown): HistoryEvent[] =>
     history([1, 'invoke', 'move', 3], [2, 'invoke', 'read'], [2, 'ok', 'read', value], [1, 'ok', 'move', 3]);
-  expect(checkLinearizable(seen([7, 3]), { model: accounts }).result).toBe('valid');
-  expect(checkLinearizable(seen([10, 0]), { model: accounts }).result).toBe('valid');
-  expect(checkLinearizable(seen([7, 0]), { model: accounts }).result).toBe('invalid');
-  expect(stream(seen([7, 0]), new LinearizabilityChecker(accounts)).verdict().result).toBe('invalid');
+  expect(checkLinearizable(historyEndingWith([7, 3]), { model: accounts }).result).toBe('valid');
+  expect(checkLinearizable(historyEndingWith([10, 0]), { model: accounts }).result).toBe('valid');
+  expect(checkLinearizable(historyEndingWith([7, 0]), { model: accounts }).result).toBe('invalid');
+  expect(stream(historyEndingWith([7, 0]), new LinearizabilityChecker(accounts)).verdict().result).toBe('invalid');
 });

@@ -15,14 +15,14 @@ import type { Model } from './models/model.ts';
 /** Options of `LinearizabilityChecker`. */
 export interface StreamOptions extends FirstValues {
   /**
-   * Maximum number of configurations for one return. If a return needs more, its key becomes `unknown`. Default:
-   * 100,000.
+   * The maximum number of configurations to explore when one operation returns. Beyond it, the key's result is
+   * `unknown`. Default: 100,000.
    */
   readonly maxStates?: number;
   /**
-   * Maximum number of returns on its key for which an operation may stay open before the checker ignores its result.
-   * The verdict can then be `unknown` at best. While a result is pending, the checker keeps all state that it may need.
-   * Default: 100,000.
+   * How many other operations on its key may return while an operation stays open, before the checker ignores that
+   * operation's result. The verdict can then be `unknown` at best. The limit bounds memory, because the checker retains
+   * state while a result is pending. Default: 100,000.
    */
   readonly maxOpenReturns?: number;
   /** As for `checkLinearizable`. */
@@ -42,11 +42,11 @@ const DEFAULT_MAX_OPEN_RETURNS = 100_000;
 
 /**
  * An online linearizability checker, which consumes a history event by event. It discards settled state, so its memory
- * grows with the operations in flight, the indeterminate operations and the number of keys, but not with the length of
+ * grows with the in-flight operations, the indeterminate operations and the number of keys, but not with the length of
  * the history.
  *
  * The verdict is for the history so far. A violation is reported at the first event after which no continuation could
- * explain the responses. That can be a `fail` whose effect was observed earlier.
+ * explain the responses. That event can be a `fail` whose effect was observed earlier.
  */
 export class LinearizabilityChecker {
   readonly #maxStates: number;
@@ -85,14 +85,14 @@ export class LinearizabilityChecker {
    */
   add(event: HistoryEvent): Violation | null {
     const position = this.#position + this.#buffered.length;
-    const begun = this.#pairs.add(event, position);
+    const invocation = this.#pairs.add(event, position);
     if (this.#model === null) {
       this.#inference.add(event, position, this.#where);
       this.#buffered.push(event);
       const { certain } = this.#inference;
-      if (certain !== null) this.#settleModel(certain);
+      if (certain !== null) this.#setModel(certain);
     } else {
-      assert(begun < position, 'a completion follows its invocation');
+      assert(invocation < position, 'a completion follows its invocation');
       this.#consume(event, this.#model);
     }
     return this.#violation;
@@ -100,9 +100,9 @@ export class LinearizabilityChecker {
 
   /** Returns the verdict on the events so far. Operations in progress count as unknown. */
   verdict(): Verdict {
-    const model = this.#model ?? this.#settleModel(this.#inference.model);
+    const model = this.#model ?? this.#setModel(this.#inference.model);
     const operations: Record<string, Record<Outcome, number>> = {};
-    for (const f of Object.keys(model.functions)) operations[f] = { ...this.#countOf(f) };
+    for (const f of Object.keys(model.functions)) operations[f] = { ...this.#getCounts(f) };
     for (const { event } of this.#openOperations.values()) (operations[event.f] as Record<Outcome, number>).info++;
     let states = 0;
     const unfinished: string[] = [];
@@ -120,18 +120,18 @@ export class LinearizabilityChecker {
     return { result: reason === null ? 'valid' : 'unknown', reason, ...summary };
   }
 
-  /** Number of stored records of possible states. This measures memory independently of the machine. */
+  /** The number of configuration records that the checker retains, as a machine-independent measure of memory. */
   get kept(): number {
     let kept = 0;
     for (const object of this.#objects.values()) kept += object.kept;
     return kept;
   }
 
-  #settleModel(model: Model): Model {
+  #setModel(model: Model): Model {
     this.#model = model;
-    const waiting = this.#buffered;
+    const buffered = this.#buffered;
     this.#buffered = [];
-    for (const event of waiting) this.#consume(event, model);
+    for (const event of buffered) this.#consume(event, model);
     return model;
   }
 
@@ -139,16 +139,16 @@ export class LinearizabilityChecker {
     const event = resolveAlias(model, recorded);
     const position = this.#position++;
     if (event.type === 'invoke') return this.#invoke(event, position, model);
-    const begun = this.#openOperations.get(event.process);
-    assert(begun !== undefined, 'a completion was paired with an invocation');
+    const invocation = this.#openOperations.get(event.process);
+    assert(invocation !== undefined, 'a completion was paired with an invocation');
     this.#openOperations.delete(event.process);
-    if (event.type === 'ok') validateCall(model, begun.event, event, position, this.#where);
-    this.#countOf(event.f)[event.type]++;
+    if (event.type === 'ok') validateCall(model, invocation.event, event, position, this.#where);
+    this.#getCounts(event.f)[event.type]++;
     if (this.#violation !== null) return;
-    const { object, pending } = begun;
+    const { object, pending } = invocation;
     switch (event.type) {
       case 'ok':
-        object.complete(pending, toCall(begun.event, event, model));
+        object.complete(pending, toCall(invocation.event, event, model));
         break;
       case 'fail':
         object.refuse(pending);
@@ -157,7 +157,7 @@ export class LinearizabilityChecker {
         object.leaveOpen(pending);
         break;
     }
-    if (object.state === 'impossible') this.#violation = this.#violationAt(begun, event, position);
+    if (object.state === 'impossible') this.#violation = this.#violationAt(invocation, event, position);
   }
 
   #invoke(event: HistoryEvent, position: number, model: Model): void {
@@ -176,13 +176,13 @@ export class LinearizabilityChecker {
     this.#openOperations.set(event.process, { event, position, object, pending });
   }
 
-  #violationAt(begun: OpenOperation, event: HistoryEvent, position: number): Violation {
-    const operation = buildOperation(begun.event, begun.position, event, position);
+  #violationAt(invocation: OpenOperation, event: HistoryEvent, position: number): Violation {
+    const operation = buildOperation(invocation.event, invocation.position, event, position);
     const sentence = event.type === 'fail' ? explainFailedOperation(operation) : explainGenerically(operation);
     return { key: event.key, prefixLength: position + 1, operation, order: [], sentence };
   }
 
-  #countOf(f: string): Record<Outcome, number> {
+  #getCounts(f: string): Record<Outcome, number> {
     let count = this.#counts.get(f);
     if (count === undefined) {
       count = { ok: 0, fail: 0, info: 0 };

@@ -3,7 +3,7 @@ import { draw, scaled } from '../../base/random.ts';
 import { checkLinearizable, firstValuesSeen, formatHistory, type HistoryEvent, parseHistory } from './index.ts';
 
 type Kind = { f: HistoryEvent['f']; value: unknown; outcome: 'ok' | 'fail' | 'info' };
-type Pick = (bound: number) => number;
+type RandomInt = (bound: number) => number;
 
 /** An event as a tuple: process, type, f, value and key, which defaults to "a". */
 type EventTuple = readonly [number, HistoryEvent['type'], HistoryEvent['f'], unknown?, string?];
@@ -63,16 +63,16 @@ const KINDS: Kind[] = [
  * Returns every interleaving of this many operations. Each operation's number appears twice: for its invocation, then
  * its completion.
  */
-function shapes(operations: number): number[][] {
+function allInterleavings(operations: number): number[][] {
   const all: number[][] = [];
   const extend = (shape: number[], invoked: number, open: number[]): void => {
     if (shape.length === 2 * operations) return void all.push(shape);
     if (invoked < operations) extend([...shape, invoked], invoked + 1, [...open, invoked]);
-    for (const one of open) {
+    for (const process of open) {
       extend(
-        [...shape, one],
+        [...shape, process],
         invoked,
-        open.filter((other) => other !== one),
+        open.filter((other) => other !== process),
       );
     }
   };
@@ -81,13 +81,13 @@ function shapes(operations: number): number[][] {
 }
 
 function build(shape: readonly number[], kinds: readonly Kind[], keys: readonly string[] = []): HistoryEvent[] {
-  const begun = new Set<number>();
+  const invoked = new Set<number>();
   return shape.map((process, index) => {
     const { f, value, outcome } = kinds[process] as Kind;
-    const type = begun.has(process) ? outcome : 'invoke';
-    begun.add(process);
-    const unknownYet = f === 'read' && type === 'invoke';
-    return { index, process, type, f, key: keys[process] ?? 'a', value: unknownYet ? null : value, time: index };
+    const type = invoked.has(process) ? outcome : 'invoke';
+    invoked.add(process);
+    const isResultPending = f === 'read' && type === 'invoke';
+    return { index, process, type, f, key: keys[process] ?? 'a', value: isResultPending ? null : value, time: index };
   });
 }
 
@@ -106,7 +106,10 @@ function expectAgreement(events: readonly HistoryEvent[], replay: string): 'vali
   return verdict.result;
 }
 
-/** Operations that fail later are known not to have happened, so they are removed from the prefix too. */
+/**
+ * Asserts that the reported prefix is the shortest invalid one. Operations that fail later are removed from it, because
+ * they did not happen.
+ */
 function checkPrefix(events: readonly HistoryEvent[], length: number, context: string): void {
   const failed = new Set(events.filter((event) => event.type === 'fail').map((event) => event.process));
   const prefix = (end: number): HistoryEvent[] => events.slice(0, end).filter((event) => !failed.has(event.process));
@@ -118,7 +121,7 @@ function checkPrefix(events: readonly HistoryEvent[], length: number, context: s
  * Generates a register history that is linearizable by construction. An indeterminate operation may take effect late or
  * never.
  */
-function simulate(pick: Pick, operations: number, clients: number): HistoryEvent[] {
+function generateHistory(pick: RandomInt, operations: number, clients: number): HistoryEvent[] {
   const events: HistoryEvent[] = [];
   const registers = new Map<string, unknown>();
   type Call = { process: number; f: HistoryEvent['f']; key: string; value: unknown; done: boolean; result: unknown };
@@ -137,17 +140,17 @@ function simulate(pick: Pick, operations: number, clients: number): HistoryEvent
     const [old, next] = call.f === 'cas' ? (call.value as unknown[]) : [];
     if (call.f === 'cas' && old === present) registers.set(call.key, next);
   };
-  for (let begun = 0; begun < operations || calls.length > 0; ) {
+  for (let invoked = 0; invoked < operations || calls.length > 0; ) {
     const late = lost[pick(40)];
     if (late !== undefined && !late.done) apply(late);
-    if (begun < operations && calls.length < clients && pick(2) === 0) {
+    if (invoked < operations && calls.length < clients && pick(2) === 0) {
       const f = (['read', 'write', 'cas'] as const)[pick(3)] as HistoryEvent['f'];
       const key = `k${pick(3)}`;
       const value = f === 'read' ? null : f === 'write' ? nextValue++ : [registers.get(key) ?? null, nextValue++];
       const call = { process: nextProcess++, f, key, value, done: false, result: null };
       emit(call, 'invoke', value);
       calls.push(call);
-      begun++;
+      invoked++;
       continue;
     }
     const at = pick(clients);
@@ -168,7 +171,7 @@ function simulate(pick: Pick, operations: number, clients: number): HistoryEvent
   return events;
 }
 
-function picker(seed: number): Pick {
+function createPicker(seed: number): RandomInt {
   let n = 0;
   return (bound) => scaled(draw(seed, 1, 0, n++), bound);
 }
@@ -177,7 +180,7 @@ describe('the verdict matches brute force (L1)', () => {
   test('on every history of up to three operations', () => {
     const seen = { valid: 0, invalid: 0, unknown: 0 };
     for (const count of [1, 2, 3]) {
-      for (const shape of shapes(count)) {
+      for (const shape of allInterleavings(count)) {
         for (let code = 0; code < KINDS.length ** count; code++) {
           const kinds = shape.slice(0, count).map((_, i) => KINDS[Math.floor(code / KINDS.length ** i) % KINDS.length]);
           seen[expectAgreement(build(shape, kinds as Kind[]), `shape ${shape} code ${code}`)]++;
@@ -191,16 +194,16 @@ describe('the verdict matches brute force (L1)', () => {
   test('on 30000 random histories of four to seven operations on one or two keys', () => {
     const seen = { valid: 0, invalid: 0, unknown: 0 };
     for (let seed = 0; seed < 30_000; seed++) {
-      const pick = picker(seed);
+      const pick = createPicker(seed);
       const count = 4 + pick(4);
       const keys = Array.from({ length: count }, () => (pick(4) === 0 ? 'b' : 'a'));
       const kinds = Array.from({ length: count }, () => KINDS[pick(KINDS.length)] as Kind);
       const shape: number[] = [];
       const open: number[] = [];
-      for (let begun = 0; shape.length < 2 * count; ) {
-        if (begun < count && (open.length === 0 || pick(5) < 3)) {
-          open.push(begun);
-          shape.push(begun++);
+      for (let invoked = 0; shape.length < 2 * count; ) {
+        if (invoked < count && (open.length === 0 || pick(5) < 3)) {
+          open.push(invoked);
+          shape.push(invoked++);
         } else {
           shape.push(...open.splice(pick(open.length), 1));
         }
@@ -277,18 +280,18 @@ describe('client histories (L3)', () => {
 
   test('a register that is linearizable by construction is valid, with unknown operations in it', () => {
     for (let seed = 0; seed < 20; seed++) {
-      const events = simulate(picker(seed), 1500, 5);
+      const events = generateHistory(createPicker(seed), 1500, 5);
       const verdict = checkLinearizable(events, { minimumOk: 500 });
       expect(verdict.result, `seed ${seed}: ${verdict.reason ?? verdict.violation?.sentence}`).toBe('valid');
       expect(verdict.operations.write?.info).toBeGreaterThan(0);
     }
   });
 
-  test('one altered read is rejected, at that read or before', () => {
+  test('one altered read is reported as the violation', () => {
     for (let seed = 0; seed < 20; seed++) {
-      const events = simulate(picker(seed), 300, 5);
+      const events = generateHistory(createPicker(seed), 300, 5);
       const reads = events.filter((event) => event.type === 'ok' && event.f === 'read');
-      const altered = reads[picker(seed + 1000)(reads.length)] as HistoryEvent;
+      const altered = reads[createPicker(seed + 1000)(reads.length)] as HistoryEvent;
       const changed = events.map((event) => (event === altered ? { ...event, value: -1 } : event));
       const { result, violation } = checkLinearizable(changed);
       expect(result, `seed ${seed}`).toBe('invalid');
@@ -318,7 +321,7 @@ describe('client histories (L3)', () => {
   });
 
   test('removing an acknowledged write that was read makes the history invalid', () => {
-    const events = simulate(picker(7), 300, 5);
+    const events = generateHistory(createPicker(7), 300, 5);
     const seen = events.find((event) => event.type === 'ok' && event.f === 'read' && event.value !== null);
     const lost = events.find((event) => event.f === 'write' && event.type === 'ok' && event.value === seen?.value);
     const writer = lost ?? events.find((event) => event.f === 'cas' && (event.value as unknown[])[1] === seen?.value);
@@ -398,7 +401,7 @@ describe('a no-op is not linearized eagerly (L7)', () => {
   });
 });
 
-describe('a verdict never claims more than was seen (L4)', () => {
+describe('a verdict is valid only with enough evidence (L4)', () => {
   test('an empty history is not valid (D5)', () => {
     expect(checkLinearizable([])).toMatchObject({ result: 'unknown', keys: 0 });
   });
@@ -459,7 +462,7 @@ describe('a verdict never claims more than was seen (L4)', () => {
 });
 
 test('a history round-trips through formatHistory and parseHistory (L5)', () => {
-  const events = simulate(picker(3), 200, 4);
+  const events = generateHistory(createPicker(3), 200, 4);
   expect(parseHistory(formatHistory(events))).toEqual(events);
 });
 
@@ -525,7 +528,7 @@ describe('initial values (L9)', () => {
   test('make every recording that starts mid-run valid once they are inferred', () => {
     let used = 0;
     for (let seed = 0; seed < 300; seed++) {
-      const events = simulate(picker(seed), 60, 2);
+      const events = generateHistory(createPicker(seed), 60, 2);
       // Cut where nothing is in flight, not even an indeterminate operation.
       let open = 0;
       const quiet = events.map(({ type }) => (open += type === 'invoke' ? 1 : type === 'info' ? 0 : -1) === 0);

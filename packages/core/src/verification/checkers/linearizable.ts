@@ -28,8 +28,8 @@ export interface CheckOptions extends FirstValues {
    */
   readonly maxStates?: number;
   /**
-   * Minimum number of `ok` operations. With fewer, the result is `unknown`, because the history proves nothing
-   * (zoo rule D5). Default: 1.
+   * The minimum number of `ok` operations. With fewer, the result is `unknown`, because the history proves nothing.
+   * Default: 1.
    */
   readonly minimumOk?: number;
   /** Names positions in error messages. `RecordedHistory.where` names lines. */
@@ -50,8 +50,9 @@ export interface Verdict {
   readonly states: number;
   readonly violation?: Violation;
   /**
-   * The assumed initial value of the violation's key, such as: key "x" held no value at first. Present if that value
-   * was not given and no response before the violation reveals it. A different initial value might explain the history.
+   * The initial value that was assumed for the violation's key, as a phrase such as `key "x" held no value at first`.
+   * It is set if no initial value was given and no earlier response reveals it, because a different one might explain
+   * the history.
    */
   readonly assumed?: string;
 }
@@ -60,7 +61,8 @@ export interface Verdict {
 export interface Violation {
   readonly key: string;
   /**
-   * Length of a prefix of the history that cannot be explained. It is the shortest, unless the verdict has a `reason`.
+   * The length of a non-linearizable prefix of the history. It is the shortest such prefix, unless the verdict has a
+   * `reason`.
    */
   readonly prefixLength: number;
   /** The first operation that cannot be linearized. */
@@ -110,10 +112,10 @@ export function checkLinearizable(recorded: readonly HistoryEvent[], options: Ch
     };
   }
   const ok = Object.values(operations).reduce((sum, each) => sum + each.ok, 0);
-  const [given] = undecided;
+  const [firstUndecided] = undecided;
   const limit =
-    given?.lacks === 'states'
-      ? `${resolveMaxStates(columns.events[given.key] as Int32Array, options.maxStates)} states`
+    firstUndecided?.lacks === 'states'
+      ? `${resolveMaxStates(columns.events[firstUndecided.key] as Int32Array, options.maxStates)} states`
       : null;
   const unfinished = undecided.map(({ key }) => columns.keys[key] as string);
   const reason = whyUnknown(unfinished, limit, ok, minimumOk);
@@ -150,7 +152,7 @@ function buildViolation(
     const complete = completedAt < 0 ? null : (history[completedAt] as HistoryEvent);
     return buildOperation(history[invokedAt] as HistoryEvent, invokedAt, complete, completedAt);
   };
-  const ofKey = [...events].filter((event) => event >= 0).map(operationAt);
+  const keyOperations = [...events].filter((event) => event >= 0).map(operationAt);
   const first = operationAt(operation);
   assert(Number.isFinite(first.completedAt), 'only an operation that returned can be impossible to place');
   const maxStates = resolveMaxStates(events, options.maxStates);
@@ -160,8 +162,8 @@ function buildViolation(
     prefixLength: first.completedAt + 1,
     operation: first,
     order: order.map(operationAt),
-    sentence: explainViolation(first, ofKey, model, initialValueOf(name, options)),
+    sentence: explainViolation(first, keyOperations, model, initialValueOf(name, options)),
   };
-  const assumed = describeAssumption(model, first, ofKey, options);
+  const assumed = describeAssumption(model, first, keyOperations, options);
   return assumed === null ? { violation } : { violation, assumed };
 }

@@ -4,7 +4,7 @@ import { type OperationTuple, recorded, TIMEOUT_MS, trials } from '../recorded.t
 import { checkConvergence, checkReplicaStates } from './index.ts';
 
 describe('final reads', () => {
-  test('are converged if they are equal after the writes have ended, whatever was read before', () => {
+  test('equal reads after the last write count as converged, whatever was read before', () => {
     const history = recorded(
       [0, 'write', 1],
       [1, 'read', null],
@@ -16,7 +16,7 @@ describe('final reads', () => {
     expect(checkConvergence(history)).toEqual({ result: 'valid', reason: null, violations: [], keys: 1 });
   });
 
-  test('a difference lists each value with its holders', () => {
+  test('a difference lists each value with the processes that read it', () => {
     const history = recorded(
       [0, 'write', 1],
       [1, 'write', 2],
@@ -164,7 +164,7 @@ describe('replica states', () => {
     ).toBe('valid');
   });
 
-  test('fewer than two replicas, or only empty ones, are unknown (D5)', () => {
+  test('the result is unknown for fewer than two replicas, or only empty ones (D5)', () => {
     expect(checkReplicaStates([])).toMatchObject({ result: 'unknown' });
     expect(checkReplicaStates([{ name: 'a', entries: [['x', 1]] }])).toMatchObject({ result: 'unknown' });
     expect(

@@ -1,6 +1,6 @@
 import { formatValue, identityOf, quoteKey } from '../recorded.ts';
 
-/** A key that does not have the same value everywhere. */
+/** A key whose value differs between replicas. */
 export interface ConvergenceViolation {
   readonly key: string;
   /** The distinct values with the replicas that hold them, the most common first. */
@@ -9,13 +9,16 @@ export interface ConvergenceViolation {
   readonly sentence: string;
 }
 
-/** Returns how the holders of a key differ, or null. A value is undefined if the holder lacks the key. */
+/**
+ * Returns how the replicas' values for a key differ, or null if they agree. A value is undefined if the replica lacks
+ * the key.
+ */
 export function findDifference(
   key: string,
-  held: readonly { readonly holder: string; readonly value: unknown }[],
+  observations: readonly { readonly holder: string; readonly value: unknown }[],
 ): ConvergenceViolation | null {
   const byValue = new Map<unknown, { value: unknown; holders: string[] }>();
-  for (const { holder, value } of held) {
+  for (const { holder, value } of observations) {
     const identity = value === undefined ? undefined : identityOf(value);
     const group = byValue.get(identity);
     if (group === undefined) byValue.set(identity, { value, holders: [holder] });
@@ -23,44 +26,44 @@ export function findDifference(
   }
   if (byValue.size < 2) return null;
   const groups = [...byValue.values()].sort((a, b) => b.holders.length - a.holders.length);
-  const [most, ...others] = groups;
-  if (most === undefined) return null;
-  // A stored null must not read like a key that is missing elsewhere.
-  const text = (value: unknown): string => (value === null && byValue.has(undefined) ? 'null' : formatValue(value));
-  const differs = others.map(({ value, holders }) => {
-    return `${holders.join(', ')} has ${text(value)}${describeDifference(value, most.value)}`;
+  const [majority, ...others] = groups;
+  if (majority === undefined) return null;
+  // Print a stored null explicitly, to distinguish it from a key that another replica lacks.
+  const format = (value: unknown): string => (value === null && byValue.has(undefined) ? 'null' : formatValue(value));
+  const minorityClauses = others.map(({ value, holders }) => {
+    return `${holders.join(', ')} has ${format(value)}${describeDifference(value, majority.value)}`;
   });
-  const agreed = `${most.holders.join(', ')} ${most.holders.length === 1 ? 'has' : 'have'} ${text(most.value)}`;
-  return { key, groups, sentence: `At ${quoteKey(key)}, ${agreed}, but ${differs.join('; ')}.` };
+  const majorityClause = `${majority.holders.join(', ')} ${majority.holders.length === 1 ? 'has' : 'have'} ${format(majority.value)}`;
+  return { key, groups, sentence: `At ${quoteKey(key)}, ${majorityClause}, but ${minorityClauses.join('; ')}.` };
 }
 
 /** Names the parts that differ, for lists and objects. */
 function describeDifference(value: unknown, from: unknown): string {
   if (Array.isArray(value) && Array.isArray(from)) {
-    const [missing, extra] = [absentIn(from, value), absentIn(value, from)];
+    const [missing, extra] = [subtract(from, value), subtract(value, from)];
     if (missing.length === 0 && extra.length === 0) {
       return value.length === from.length ? ': the same in another order' : ': different numbers of duplicates';
     }
-    return `: ${changes(missing, extra)}`;
+    return `: ${describeChanges(missing, extra)}`;
   }
   if (isObject(value) && isObject(from)) {
     const [missing, extra] = [
-      absentIn(Object.entries(from), Object.entries(value)),
-      absentIn(Object.entries(value), Object.entries(from)),
+      subtract(Object.entries(from), Object.entries(value)),
+      subtract(Object.entries(value), Object.entries(from)),
     ];
-    return `: ${changes(missing, extra)}`;
+    return `: ${describeChanges(missing, extra)}`;
   }
   return '';
 }
 
-function changes(missing: readonly unknown[], extra: readonly unknown[]): string {
+function describeChanges(missing: readonly unknown[], extra: readonly unknown[]): string {
   const parts: string[] = [];
   if (missing.length > 0) parts.push(`without ${missing.map(formatValue).join(', ')}`);
   if (extra.length > 0) parts.push(`with ${extra.map(formatValue).join(', ')} besides`);
   return parts.join(' and ');
 }
 
-function absentIn(items: readonly unknown[], others: readonly unknown[]): unknown[] {
+function subtract(items: readonly unknown[], others: readonly unknown[]): unknown[] {
   const known = new Set(others.map(identityOf));
   return items.filter((item) => !known.has(identityOf(item)));
 }

@@ -29,23 +29,23 @@ export function labelOperation(operation: DrawnOperation, shortened = true): Ope
   const { f, key, outcome, value, member } = operation;
   const ending = outcome === 'ok' ? '' : outcome === 'fail' ? 'failed' : '? unknown';
   const start = key === '' ? printable(f) : `${printable(f)} ${name(key)}`;
-  const place = member === undefined ? '' : ` at m${member}`;
+  const memberSuffix = member === undefined ? '' : ` at m${member}`;
   if (f === 'cas' && Array.isArray(value) && value.length === 2) {
-    return { action: `${start} ${name(value[0])}→${name(value[1])}${place}`, ending };
+    return { action: `${start} ${name(value[0])}→${name(value[1])}${memberSuffix}`, ending };
   }
   // Only a completed read has a value: the one that it returned.
-  if (f === 'read') return { action: outcome === 'ok' ? `${start}${place} → ${name(value)}` : start + place, ending };
-  return { action: (value === null || value === undefined ? start : `${start} ${name(value)}`) + place, ending };
+  if (f === 'read') return { action: outcome === 'ok' ? `${start}${memberSuffix} → ${name(value)}` : start + memberSuffix, ending };
+  return { action: (value === null || value === undefined ? start : `${start} ${name(value)}`) + memberSuffix, ending };
 }
 
 /** Returns the untruncated label, for titles and lists. */
-export function fullLabel(operation: DrawnOperation): string {
+export function formatFullLabel(operation: DrawnOperation): string {
   const { action, ending } = labelOperation(operation, false);
   return ending === '' ? action : `${action} ${ending}`;
 }
 
 /** Returns the label of an operation's client: `p3`, or its name. */
-export function clientLabel(operation: DrawnOperation): string {
+export function formatClient(operation: DrawnOperation): string {
   const client = clientOf(operation);
   return typeof client === 'number' ? `p${client}` : printable(client);
 }
@@ -61,7 +61,7 @@ export function printable(text: string): string {
   return text.replace(UNPRINTABLE, escapeCharacter);
 }
 
-export function ascii(text: string): string {
+export function toAscii(text: string): string {
   const plain = text
     .replaceAll('→', '->')
     .replaceAll('…', '~')
@@ -101,8 +101,8 @@ export function pad(text: string, columns: number): string {
 export function wrap(text: string, columns: number): string[] {
   const lines: string[] = [];
   let line = '';
-  for (const whole of text.split(' ')) {
-    const word = truncate(whole, columns);
+  for (const fullWord of text.split(' ')) {
+    const word = truncate(fullWord, columns);
     if (line !== '' && displayWidth(line) + 1 + displayWidth(word) > columns) {
       lines.push(line);
       line = word;

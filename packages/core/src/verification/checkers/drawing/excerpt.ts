@@ -4,9 +4,9 @@ import { canonical } from '../history.ts';
 import type { DrawnOperation, FaultSpan, HistoryDrawing, LeaderSpan } from './history-drawing.ts';
 
 export interface Excerpt {
-  /** The rows in order of invocation. A gap stands for operations that are left out. */
+  /** The rows in invocation order. A gap stands for omitted operations. */
   readonly rows: readonly Row[];
-  /** Number of operations on keys other than the violation's. They are all left out. */
+  /** The number of operations on keys other than the violation's, all of which are omitted. */
   readonly otherKeys: number;
   readonly faults: readonly FaultSpan[];
   readonly leaders: readonly LeaderSpan[];
@@ -20,8 +20,8 @@ export type Row =
 
 const MAX_SPANS = 16;
 /**
- * When operations must be omitted, the maximum number to keep that mention the value the violation observed, and the
- * maximum number to keep after the violation.
+ * Limits for a truncated drawing: how many older operations that wrote the violation's observed value are kept, and how
+ * many operations after the violation.
  */
 const MAX_MENTIONS = 4;
 const MAX_AFTER = 3;
@@ -44,7 +44,7 @@ export function selectExcerpt(drawing: HistoryDrawing, maxOperations: number): E
   }
   if (skipped > 0) rows.push({ type: 'gap', count: skipped });
   const kept = operations.filter((operation) => shown.kept.has(operation.invokedAt));
-  return { rows, otherKeys: shown.otherKeys, ...spansAndAxis(drawing, kept, kept.length === operations.length) };
+  return { rows, otherKeys: shown.otherKeys, ...selectSpansAndAxis(drawing, kept, kept.length === operations.length) };
 }
 
 function select(
@@ -59,30 +59,30 @@ function select(
     const ends = [...operations.slice(0, limit - tail), ...operations.slice(operations.length - tail)];
     return { kept: new Set(invocations(ends)), otherKeys: 0 };
   }
-  // Keys are independent, so operations on other keys say nothing about this one.
-  const ofKey = operations.filter(({ key }) => key === violation.key);
-  const otherKeys = operations.length - ofKey.length;
-  if (ofKey.length <= limit) return { kept: new Set(invocations(ofKey)), otherKeys };
-  const until = ofKey.filter(({ invokedAt }) => invokedAt < violation.completedAt);
-  const after = ofKey.slice(until.length, until.length + Math.min(MAX_AFTER, Math.floor(limit / 4)));
+  // Keys are independent, so operations on other keys are irrelevant to the violation.
+  const sameKey = operations.filter(({ key }) => key === violation.key);
+  const otherKeys = operations.length - sameKey.length;
+  if (sameKey.length <= limit) return { kept: new Set(invocations(sameKey)), otherKeys };
+  const upToViolation = sameKey.filter(({ invokedAt }) => invokedAt < violation.completedAt);
+  const after = sameKey.slice(upToViolation.length, upToViolation.length + Math.min(MAX_AFTER, Math.floor(limit / 4)));
   const remaining = limit - after.length;
-  const seen = canonical(violation.f === 'cas' ? (violation.value as unknown[])[0] : violation.value);
-  const old = until.slice(0, Math.max(0, until.length - remaining)).filter((each) => mentions(each, seen));
+  const observedValue = canonical(violation.f === 'cas' ? (violation.value as unknown[])[0] : violation.value);
+  const old = upToViolation.slice(0, Math.max(0, upToViolation.length - remaining)).filter((each) => mentions(each, observedValue));
   const mentioned = old.slice(-Math.min(MAX_MENTIONS, Math.floor(remaining / 2)));
-  const near = until.slice(Math.max(0, until.length - (remaining - mentioned.length)));
-  const must = ofKey.filter(({ invokedAt }) => invokedAt === violation.invokedAt);
-  return { kept: new Set(invocations([...mentioned, ...near, ...must, ...after])), otherKeys };
+  const nearby = upToViolation.slice(Math.max(0, upToViolation.length - (remaining - mentioned.length)));
+  const violating = sameKey.filter(({ invokedAt }) => invokedAt === violation.invokedAt);
+  return { kept: new Set(invocations([...mentioned, ...nearby, ...violating, ...after])), otherKeys };
 }
 
-function mentions({ f, value }: DrawnOperation, seen: string): boolean {
+function mentions({ f, value }: DrawnOperation, observedValue: string): boolean {
   if (f === 'read') return false;
-  return (Array.isArray(value) ? value : [value]).some((each) => canonical(each) === seen);
+  return (Array.isArray(value) ? value : [value]).some((each) => canonical(each) === observedValue);
 }
 
-function spansAndAxis(
+function selectSpansAndAxis(
   drawing: HistoryDrawing,
   shown: readonly DrawnOperation[],
-  isWhole: boolean,
+  isComplete: boolean,
 ): Omit<Excerpt, 'rows' | 'otherKeys'> {
   const positions = new Set<number>();
   for (const { invokedAt, completedAt } of shown) {
@@ -100,14 +100,14 @@ function spansAndAxis(
     position,
     timeUs: defined(timesUs[position], 'every event of the history has a time'),
   }));
-  const fromUs = isWhole ? Number.NEGATIVE_INFINITY : (events[0]?.timeUs ?? 0);
-  const toUs = isWhole ? Number.POSITIVE_INFINITY : (events.at(-1)?.timeUs ?? 0);
-  const within = (span: FaultSpan | LeaderSpan): boolean =>
+  const fromUs = isComplete ? Number.NEGATIVE_INFINITY : (events[0]?.timeUs ?? 0);
+  const toUs = isComplete ? Number.POSITIVE_INFINITY : (events.at(-1)?.timeUs ?? 0);
+  const overlapsWindow = (span: FaultSpan | LeaderSpan): boolean =>
     span.fromUs <= toUs && (span.toUs ?? Number.POSITIVE_INFINITY) >= fromUs;
   const byStart = (a: FaultSpan | LeaderSpan, b: FaultSpan | LeaderSpan): number => a.fromUs - b.fromUs;
-  const near = faults.filter(within).sort(byStart).slice(-MAX_SPANS);
-  const led = leaders.filter(within).sort(byStart).slice(-MAX_SPANS);
-  const boundaries = [...near, ...led].flatMap((span) =>
+  const nearby = faults.filter(overlapsWindow).sort(byStart).slice(-MAX_SPANS);
+  const leaderSpans = leaders.filter(overlapsWindow).sort(byStart).slice(-MAX_SPANS);
+  const boundaries = [...nearby, ...leaderSpans].flatMap((span) =>
     span.toUs === null ? [span.fromUs] : [span.fromUs, span.toUs],
   );
   const inside = boundaries.filter((timeUs) => timeUs >= fromUs && timeUs <= toUs);
@@ -118,14 +118,14 @@ function spansAndAxis(
         [...new Set(inside)].sort((a, b) => a - b),
       ),
     ),
-    faults: near,
-    leaders: led,
-    faultsLeftOut: faults.length - near.length,
+    faults: nearby,
+    leaders: leaderSpans,
+    faultsLeftOut: faults.length - nearby.length,
   };
 }
 
 interface Moment {
-  /** Position of an event of the history, or null if a fault begins or ends here. */
+  /** The position of a history event, or null for the start or end of a fault. */
   readonly position: number | null;
   readonly timeUs: number | null;
 }
@@ -168,7 +168,7 @@ export class Axis {
     return defined(this.#rankOfPosition.get(position), 'every event of a drawn operation is on the axis');
   }
 
-  /** Returns the rank at which a span begins or ends. Times outside the picture are at its edge, -1 or `length`. */
+  /** Returns the rank at which a span begins or ends. Times outside the picture map to its edges, -1 or `length`. */
   ofBoundary(timeUs: number): number {
     return this.#rankOfBoundary.get(timeUs) ?? (timeUs < (this.timeUs(0) ?? 0) ? -1 : this.length);
   }

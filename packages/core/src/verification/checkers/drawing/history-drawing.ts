@@ -16,7 +16,7 @@ export interface DrawnOperation {
   readonly member?: number | undefined;
 }
 
-/** The violation of a verdict, with what the drawing can add. */
+/** The violation to highlight in a drawing. */
 export interface DrawnViolation {
   /**
    * The first operation that cannot be linearized. It must be one of the drawing's operations, and is matched by its
@@ -25,7 +25,7 @@ export interface DrawnViolation {
   readonly operation: DrawnOperation;
   /** A human-readable description of the violation. */
   readonly sentence: string;
-  /** The longest legal order that was found before it, from the first operation. */
+  /** The longest legal order of operations that the checker found before the violation. */
   readonly longestOrder?: readonly DrawnOperation[];
 }
 
@@ -46,7 +46,7 @@ export interface FaultSpan {
   readonly kind: FaultKind;
 }
 
-/** The time during which a member led a term, in microseconds. */
+/** The period during which a member was the leader of a term, in microseconds. */
 export interface LeaderSpan {
   readonly member: number;
   readonly term: number;
@@ -54,16 +54,16 @@ export interface LeaderSpan {
   readonly toUs: number | null;
 }
 
-/** The report of a failed run: its member events and messages. */
+/** The story (the report of a failed run): its member events and messages. */
 export interface DrawnStory {
-  /** The outcome, such as the invariant that was violated, and how. */
+  /** The headline, such as the name of the violated invariant. `sentence` gives the details. */
   readonly title: string;
   readonly sentence: string;
   readonly moments: readonly { readonly atUs: number; readonly text: string }[];
   readonly diagram: SpaceTimeDrawing;
 }
 
-/** A history to draw, with a verdict and the faults at that time. The same drawing always gives the same bytes. */
+/** A history to draw, with its violation and concurrent faults. Rendering is deterministic. */
 export interface HistoryDrawing {
   readonly operations: readonly DrawnOperation[];
   readonly violation?: DrawnViolation | undefined;

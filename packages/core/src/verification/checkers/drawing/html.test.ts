@@ -4,17 +4,17 @@ import type { HistoryDrawing } from './history-drawing.ts';
 import { drawHtml } from './html.ts';
 import { operation, sequence } from './operations.test-support.ts';
 
-const bad = operation(0, 'read', 1, 4, 5);
+const staleRead = operation(0, 'read', 1, 4, 5);
 
 const DRAWING: HistoryDrawing = {
-  operations: [operation(0, 'write', 1, 0, 1), operation(1, 'write', 2, 2, 3), bad, operation(1, 'write', 3, 6)],
+  operations: [operation(0, 'write', 1, 0, 1), operation(1, 'write', 2, 2, 3), staleRead, operation(1, 'write', 3, 6)],
   timesUs: [0, 10, 20, 30, 40, 50, 60, 70],
   faults: [
     { label: 'partition {1}|{2,3}', fromUs: 5, toUs: 45, members: [1, 2, 3], kind: 'partitioned' },
     { label: 'torn write', fromUs: 25, toUs: 25, members: [2], kind: 'disk' },
   ],
   leaders: [{ member: 1, term: 4, fromUs: 0, toUs: null }],
-  violation: { operation: bad, sentence: 'Process 0 read 1 too late.', longestOrder: [operation(0, 'write', 1, 0, 1)] },
+  violation: { operation: staleRead, sentence: 'Process 0 read 1 too late.', longestOrder: [operation(0, 'write', 1, 0, 1)] },
 };
 
 const count = (text: string, part: string): number => text.split(part).length - 1;
@@ -98,7 +98,7 @@ describe('drawHtml', () => {
       operations,
       timesUs: [0, 1, 2, 3, 4, 5],
       faults: [{ label: hostile, fromUs: 1, toUs: null, members: [1], kind: 'other' }],
-      violation: { operation: operations[0] ?? bad, sentence: hostile, longestOrder: operations },
+      violation: { operation: operations[0] ?? staleRead, sentence: hostile, longestOrder: operations },
       notes: [hostile],
     });
     expect(html).not.toContain('<img');
@@ -114,11 +114,11 @@ describe('drawHtml', () => {
 
   it('stays well formed whatever the keys and values are', () => {
     const known = markupNames(drawHtml({ ...DRAWING, notes: ['a note'] }));
-    const nasty = fc.string({
+    const specialCharacters = fc.string({
       unit: fc.constantFrom('<', '>', '"', "'", '&', '/', ' ', 'g', '=', '\u202e', '`', '\n'),
     });
     fc.assert(
-      fc.property(fc.array(fc.tuple(nasty, nasty), { minLength: 1, maxLength: 6 }), (pairs) => {
+      fc.property(fc.array(fc.tuple(specialCharacters, specialCharacters), { minLength: 1, maxLength: 6 }), (pairs) => {
         const operations = sequence(pairs.length, (i) => ({ key: pairs[i]?.[0] ?? '', value: pairs[i]?.[1] }));
         const html = drawHtml({ operations, notes: [pairs[0]?.[0] ?? ''] });
         const { elements, attributes } = markupNames(html);
@@ -132,7 +132,7 @@ describe('drawHtml', () => {
     );
   });
 
-  it('leaves out the least relevant operations of a long history, and says how many it drew', () => {
+  it('omits the least relevant operations of a long history, and says how many it drew', () => {
     const operations = [...sequence(1_000, () => ({})), operation(0, 'read', 3, 2_000, 2_001)];
     const violation = { operation: operation(0, 'read', 3, 2_000, 2_001), sentence: 'Too late.' };
     const html = drawHtml({ operations, violation });

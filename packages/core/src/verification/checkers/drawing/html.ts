@@ -4,7 +4,7 @@ import { type Chart, ChartBuilder, type ChartSpan, type ChartTone } from '../../
 import { chartSvg, escapeMarkup } from '../../../clocks/chart-drawing.ts';
 import { checkHistoryDrawing } from '../arguments.ts';
 import { clientOf } from '../history.ts';
-import { clientLabel, formatDuration, formatMilliseconds, fullLabel, plural, printable } from './describe.ts';
+import { formatClient, formatDuration, formatMilliseconds, formatFullLabel, plural, printable } from './describe.ts';
 import { type Excerpt, selectExcerpt } from './excerpt.ts';
 import type { DrawnOperation, FaultKind, FaultSpan, HistoryDrawing } from './history-drawing.ts';
 import { drawSpaceTimeSvg } from './space-time.ts';
@@ -20,26 +20,25 @@ h1 { font-size: 24px; } h2 { font-size: 17px; } figure, pre { margin: 0; overflo
 th { padding-right: 16px; font-weight: 400; text-align: right; vertical-align: top; white-space: nowrap; }`;
 
 /**
- * Draws a history as a single HTML file that loads nothing else. It has a lane for each client with its operations,
- * lanes for members with their faults and the times when they led, the violation, and the longest legal order. Keys and
- * values are always treated as text.
+ * Draws a history as a self-contained HTML file. It shows a lane of operations for each client, a lane of faults and
+ * leadership periods for each member, the violation, and the longest legal order. Keys and values are always escaped.
  */
 export function drawHtml(drawing: HistoryDrawing): string {
   checkHistoryDrawing(drawing, 'drawHtml');
   const { operations, violation, notes = [], faults = [], story } = drawing;
-  const { chart, times } = arrange(drawing, selectExcerpt(drawing, drawing.maxOperations ?? DEFAULT_MAX_OPERATIONS));
+  const { chart, times } = layOut(drawing, selectExcerpt(drawing, drawing.maxOperations ?? DEFAULT_MAX_OPERATIONS));
   const title = escapeText(story?.title ?? (violation === undefined ? 'A history' : 'No order explains this history'));
   const verdict = violation?.sentence ?? story?.sentence;
   const processes = new Set(operations.map(({ process }) => process)).size;
-  const about = [
+  const summary = [
     plural(operations.length, 'operation'),
     processes === 1 ? '1 process' : `${processes} processes`,
     plural(faults.length, 'fault'),
   ];
-  const leftOut = chart.bars.length === operations.length ? '' : `The ${chart.bars.length} most relevant are drawn. `;
+  const omissionNote = chart.bars.length === operations.length ? '' : `The ${chart.bars.length} most relevant are drawn. `;
   const body = [
     `<h1>${title}</h1>`,
-    `<p>${about.join(', ')}. ${leftOut}Time runs down in even steps; what matters is the order.</p>`,
+    `<p>${summary.join(', ')}. ${omissionNote}Time runs down in even steps; what matters is the order.</p>`,
     verdict === undefined ? '' : `<p class="verdict">${escapeText(verdict)}</p>`,
     violation === undefined ? '' : `<p>${linkTo(violation.operation, 'Jump to the first error')}</p>`,
     renderStory(drawing),
@@ -80,7 +79,7 @@ function renderLongestOrder({ violation }: HistoryDrawing, { marks }: Chart): st
   const skipped = Math.max(0, order.length - MAX_LISTED_ORDER);
   const drawn = new Set(marks.map(({ id }) => id));
   const items = order.slice(skipped).map((operation) => {
-    const words = `${escapeText(fullLabel(operation))} (${escapeText(clientLabel(operation))})`;
+    const words = `${escapeText(formatFullLabel(operation))} (${escapeText(formatClient(operation))})`;
     return `<li>${drawn.has(operation.invokedAt) ? linkTo(operation, words) : words}</li>`;
   });
   return `<h2>The longest legal order</h2><p>Up to here one order explains every answer; nothing can come next that explains the marked one.</p>
@@ -95,7 +94,7 @@ function escapeText(text: string): string {
   return escapeMarkup(printable(text));
 }
 
-/** A fault, or the time during which a member led. */
+/** A fault, or a period during which a member was the leader. */
 type Span = Omit<FaultSpan, 'kind'> & { readonly type: ChartSpan['type']; readonly name: string };
 
 const SPAN_TYPES: { readonly [kind in FaultKind]?: ChartSpan['type'] } = {
@@ -110,7 +109,7 @@ const TONES: { readonly [outcome in DrawnOperation['outcome']]: ChartTone } = {
 };
 
 /** Returns a chart with one row per start or end of an operation or span, and the times of the rows. */
-function arrange(drawing: HistoryDrawing, { rows, leaders, faults, axis }: Excerpt): { chart: Chart; times: string[] } {
+function layOut(drawing: HistoryDrawing, { rows, leaders, faults, axis }: Excerpt): { chart: Chart; times: string[] } {
   const operations = rows.flatMap((row) => (row.type === 'operation' ? row.operation : []));
   const spans: Span[] = [
     ...leaders.map(({ member, term, fromUs, toUs }): Span => {
@@ -119,11 +118,11 @@ function arrange(drawing: HistoryDrawing, { rows, leaders, faults, axis }: Excer
     }),
     ...faults.map((span): Span => ({ ...span, type: SPAN_TYPES[span.kind] ?? 'fault', name: span.label })),
   ];
-  const namesOf = (letter: string, numbers: readonly number[]): string[] =>
+  const formatLaneNames = (letter: string, numbers: readonly number[]): string[] =>
     [...new Set(numbers)].sort((a, b) => a - b).map((number) => `${letter}${number}`);
   const names = [
     ...(spans.some(({ members }) => members.length === 0) ? ['all'] : []),
-    ...namesOf(
+    ...formatLaneNames(
       'm',
       spans.flatMap(({ members }) => members),
     ),
@@ -134,9 +133,9 @@ function arrange(drawing: HistoryDrawing, { rows, leaders, faults, axis }: Excer
   // Several spans may begin or end at one rank of the axis, and each needs a row.
   const ends = [
     ...spans.flatMap((span) => {
-      const begins = { item: span, rank: axis.ofBoundary(span.fromUs), atUs: span.fromUs };
-      if (span.toUs === null || span.toUs === span.fromUs) return [begins];
-      return [begins, { item: span, rank: axis.ofBoundary(span.toUs), atUs: span.toUs }];
+      const start = { item: span, rank: axis.ofBoundary(span.fromUs), atUs: span.fromUs };
+      if (span.toUs === null || span.toUs === span.fromUs) return [start];
+      return [start, { item: span, rank: axis.ofBoundary(span.toUs), atUs: span.toUs }];
     }),
     ...operations.flatMap((item) =>
       [item.invokedAt, item.completedAt].filter(Number.isFinite).map((position) => {
@@ -146,16 +145,16 @@ function arrange(drawing: HistoryDrawing, { rows, leaders, faults, axis }: Excer
   ].sort((a, b) => a.rank - b.rank || a.atUs - b.atUs);
   const rowsByItem = new Map<Span | DrawnOperation, number[]>();
   for (const [x, { item }] of ends.entries()) rowsByItem.set(item, [...(rowsByItem.get(item) ?? []), x]);
-  const rowsOf = (item: Span | DrawnOperation): number[] => rowsByItem.get(item) ?? [];
+  const getRows = (item: Span | DrawnOperation): number[] => rowsByItem.get(item) ?? [];
   for (const span of spans) {
     const lanes = span.members.length === 0 ? [0] : span.members.map((member) => names.indexOf(`m${member}`));
-    addSpan(builder, span, lanes, rowsOf(span), ends.length);
+    addSpan(builder, span, lanes, getRows(span), ends.length);
   }
   // A process continues after an operation of unknown outcome, so the operation's bar ends before the next one.
   const nextRows = new Map<number, number>();
   for (const operation of operations.toReversed()) {
     const { process, invokedAt, outcome } = operation;
-    const [x = 0, endX = (nextRows.get(process) ?? ends.length + 1) - 1] = rowsOf(operation);
+    const [x = 0, endX = (nextRows.get(process) ?? ends.length + 1) - 1] = getRows(operation);
     nextRows.set(process, x);
     const words = describe(operation, drawing);
     const from = builder.mark({ id: invokedAt, lane: clientLanes.get(process) ?? 0, x, ...words });
@@ -191,22 +190,25 @@ function describe(
     return timeUs === undefined ? `event ${position}` : `${formatDuration(timeUs)} (event ${position})`;
   };
   const ends = outcome === 'info' ? 'nobody knows whether it happened' : `returned at ${when(completedAt)}`;
-  const place = violation?.longestOrder?.findIndex((each) => each.invokedAt === invokedAt) ?? -1;
+  const orderIndex = violation?.longestOrder?.findIndex((each) => each.invokedAt === invokedAt) ?? -1;
   const isViolation = violation?.operation.invokedAt === invokedAt;
   const verdict = isViolation ? ` The first that cannot be placed: ${printable(violation.sentence)}` : '';
   return {
-    label: `${clientLabel(operation)} ${fullLabel(operation)}${place < 0 ? '' : ` (number ${place + 1} of the order)`}`,
-    text: `Process ${printable(String(clientOf(operation)))}: ${fullLabel(operation)}. Invoked at ${when(invokedAt)}, ${ends}.${verdict}`,
+    label: `${formatClient(operation)} ${formatFullLabel(operation)}${orderIndex < 0 ? '' : ` (number ${orderIndex + 1} of the order)`}`,
+    text: `Process ${printable(String(clientOf(operation)))}: ${formatFullLabel(operation)}. Invoked at ${when(invokedAt)}, ${ends}.${verdict}`,
     tone: isViolation ? 'bad' : TONES[outcome],
   };
 }
 
-/** Returns the lane of each process. Its label cannot identify it, because a client may be named like a member. */
+/**
+ * Adds the client lanes, and returns them by process number. Labels cannot identify lanes, because a client may be
+ * named like a member.
+ */
 function addClientLanes(builder: ChartBuilder, operations: readonly DrawnOperation[]): Map<number, number> {
   const lanes = new Map<number, number>();
   for (const operation of operations.toSorted((a, b) => a.process - b.process)) {
     if (lanes.has(operation.process)) continue;
-    lanes.set(operation.process, builder.lanes.push({ name: clientLabel(operation), type: 'client' }) - 1);
+    lanes.set(operation.process, builder.lanes.push({ name: formatClient(operation), type: 'client' }) - 1);
   }
   return lanes;
 }

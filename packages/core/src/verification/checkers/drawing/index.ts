@@ -1,4 +1,4 @@
-/** Draws a history with its verdict and faults, as text for a terminal or as a page. */
+/** Draws a history with its verdict and faults, as terminal text or as an HTML page. */
 
 export type {
   DrawnOperation,

@@ -100,7 +100,7 @@ describe('drawSpaceTimeSvg', () => {
     for (const [, from, to] of arrows) expect(Number(to)).toBeGreaterThan(Number(from));
   });
 
-  it('shows that a member is down, even if it stopped before the first line', () => {
+  it('shows that a member is down, even if it crashed before the first drawn row', () => {
     expect(drawSpaceTimeSvg(ELECTION)).toContain('class="span down"');
     const late = drawSpaceTimeSvg({ ...ELECTION, maxMoments: 3 });
     expect(late).toContain('9 earlier lines');

@@ -1,10 +1,10 @@
-/** A space-time diagram, as Lamport drew it: messages between members, and how the state of members changed. */
+/** A Lamport space-time diagram: the messages between members, and the members' state changes. */
 
 import { checkArgument } from '../../../base/argument-checks.ts';
 import { type Chart, ChartBuilder, type ChartSpan, type ChartTone } from '../../../clocks/chart.ts';
 import { chartSvg, chartText, type Strokes } from '../../../clocks/chart-drawing.ts';
 import { ARRAY, WIDTH } from '../arguments.ts';
-import { ascii, displayWidth, formatDuration, pad, plural, printable, truncate } from './describe.ts';
+import { toAscii, displayWidth, formatDuration, pad, plural, printable, truncate } from './describe.ts';
 
 /** How a member's lane looks. */
 export type MemberState = 'follower' | 'candidate' | 'leader' | 'down' | 'paused';
@@ -35,11 +35,11 @@ export interface SpaceTimeDrawing {
   readonly members: readonly number[];
   readonly messages: readonly DrawnMessage[];
   readonly changes: readonly MemberChange[];
-  /** Maximum number of arrivals, losses and changes to draw. The last ones are drawn, and the others are counted. */
+  /** The maximum number of arrivals, losses and state changes to draw. Earlier ones are omitted and counted. */
   readonly maxMoments?: number;
 }
 
-/** A drawing of messages, with options for text. */
+/** A space-time diagram with options for text output. */
 export interface SpaceTimeText extends SpaceTimeDrawing {
   /** Width in columns, at least 40. Default: 80. */
   readonly widthColumns?: number;
@@ -76,33 +76,33 @@ export function drawSpaceTimeText(drawing: SpaceTimeText): string {
     'widthColumns',
     'drawSpaceTimeText({ members, messages, changes, widthColumns: 80 })',
   );
-  const plain = (text: string): string => (drawing.ascii === true ? ascii(text) : text);
-  const { chart, times, leftOut } = arrange(drawing, drawing.maxMoments ?? DEFAULT_MAX_MOMENTS.text);
+  const toCharset = (text: string): string => (drawing.ascii === true ? toAscii(text) : text);
+  const { chart, times, leftOut } = layOut(drawing, drawing.maxMoments ?? DEFAULT_MAX_MOMENTS.text);
   const pitch = Math.max(4, Math.min(10, Math.floor((widthColumns * 0.5) / Math.max(members.length, 1))));
   const columns = members.map(() => pitch);
   const { header, rows } = chartText(chart, columns, drawing.ascii === true ? ASCII : UNICODE);
-  const timeOf = (x: number): string => plain(times[x] ?? '');
-  const timeColumns = Math.max(4, ...rows.map(({ mark }) => displayWidth(timeOf(mark.x))));
+  const formatRowTime = (x: number): string => toCharset(times[x] ?? '');
+  const timeColumns = Math.max(4, ...rows.map(({ mark }) => displayWidth(formatRowTime(mark.x))));
   const lanesColumns = pitch * Math.max(members.length - 1, 0) + 3;
   const labelColumns = widthColumns - timeColumns - 2 - lanesColumns - 2;
   const margin = ' '.repeat(timeColumns + 2);
   const lines = [margin + header];
-  if (leftOut > 0) lines.push(plain(`${margin}⋮ ${plural(leftOut, 'earlier line')} left out`));
+  if (leftOut > 0) lines.push(toCharset(`${margin}⋮ ${plural(leftOut, 'earlier line')} left out`));
   for (const { mark, lanes } of rows) {
-    const label = truncate(plain(mark.label), labelColumns);
-    lines.push(`${pad(timeOf(mark.x), timeColumns)}  ${pad(lanes.trimEnd(), lanesColumns)}  ${label}`);
+    const label = truncate(toCharset(mark.label), labelColumns);
+    lines.push(`${pad(formatRowTime(mark.x), timeColumns)}  ${pad(lanes.trimEnd(), lanesColumns)}  ${label}`);
   }
   const text = lines.map((line) => `${line.trimEnd()}\n`).join('');
   return drawing.ascii === true ? text.replaceAll('…', '~') : text;
 }
 
 /**
- * Draws the messages of a run as an SVG picture that needs no other file. Time runs down in even steps. Each member has
- * a lane, and each message an arrow from where it was sent to where it arrived.
+ * Draws the messages of a run as a self-contained SVG image. Time runs down in even steps. Each member has a lane, and
+ * each message is an arrow from sender to receiver.
  */
 export function drawSpaceTimeSvg(drawing: SpaceTimeDrawing): string {
   checkDrawing(drawing, 'drawSpaceTimeSvg');
-  const { chart, times, leftOut } = arrange(drawing, drawing.maxMoments ?? DEFAULT_MAX_MOMENTS.svg);
+  const { chart, times, leftOut } = layOut(drawing, drawing.maxMoments ?? DEFAULT_MAX_MOMENTS.svg);
   const title = `Messages between ${plural(drawing.members.length, 'member')}; time runs down`;
   return chartSvg(chart, { title, times, notes: leftOut === 0 ? [] : [`${plural(leftOut, 'earlier line')} left out`] });
 }
@@ -130,18 +130,18 @@ const STATE_STYLES: { readonly [state in MemberState]: readonly [ChartSpan['type
 };
 
 /** Returns a chart of the last `maxMoments` moments, and the time of each row. */
-function arrange(drawing: SpaceTimeDrawing, maxMoments: number): { chart: Chart; times: string[]; leftOut: number } {
-  const ofMessage = (message: DrawnMessage): Moment =>
+function layOut(drawing: SpaceTimeDrawing, maxMoments: number): { chart: Chart; times: string[]; leftOut: number } {
+  const toMoment = (message: DrawnMessage): Moment =>
     message.receivedUs === null
       ? { type: 'loss', atUs: message.sentUs, message }
       : { type: 'arrival', atUs: message.receivedUs, message };
   const all: Moment[] = [
-    ...drawing.messages.map(ofMessage),
+    ...drawing.messages.map(toMoment),
     ...drawing.changes.map((change): Moment => ({ type: 'change', atUs: change.atUs, change })),
   ];
   all.sort((a, b) => a.atUs - b.atUs || ORDER[a.type] - ORDER[b.type]);
   const leftOut = Math.max(0, all.length - maxMoments);
-  const rows = new Rows(drawing.members, all[leftOut - 1]?.atUs ?? Number.NEGATIVE_INFINITY);
+  const rows = new RowBuilder(drawing.members, all[leftOut - 1]?.atUs ?? Number.NEGATIVE_INFINITY);
   for (const moment of all.slice(0, leftOut)) if (moment.type === 'change') rows.become(moment.change, -1);
   const shown = all.slice(leftOut);
   const unsent = shown.flatMap((moment) => (moment.type === 'arrival' ? moment.message : []));
@@ -154,15 +154,15 @@ function arrange(drawing: SpaceTimeDrawing, maxMoments: number): { chart: Chart;
   return { chart: rows.finish(), times: rows.times, leftOut };
 }
 
-/** Gives each moment the next row of a chart. Callers add the moments in order of time. */
-class Rows {
+/** Builds a chart by assigning each event the next row. Callers must add events in time order. */
+class RowBuilder {
   readonly times: string[] = [];
   readonly #members: readonly number[];
   /** Time of the last omitted moment. Messages sent before it start above the first row. */
   readonly #sinceUs: number;
   readonly #builder = new ChartBuilder();
   readonly #sendMarks = new Map<string, number>();
-  /** The present state of each lane, and the row at which it began. */
+  /** The current state of each lane, and the row at which it began. */
   readonly #states = new Map<number, { readonly type: ChartSpan['type'] | null; readonly x: number }>();
 
   constructor(members: readonly number[], sinceUs: number) {
@@ -182,7 +182,7 @@ class Rows {
     const { member, atUs, state } = change;
     const label = `m${member} ${printable(change.label)}`;
     this.become(change, this.times.length);
-    this.#mark(member, this.#row(atUs), label, `${label}, at ${formatDuration(atUs)}`, STATE_STYLES[state][1]);
+    this.#addMark(member, this.#addRow(atUs), label, `${label}, at ${formatDuration(atUs)}`, STATE_STYLES[state][1]);
   }
 
   /** Returns the unlabelled mark at which a message begins. Messages that a member sends simultaneously share it. */
@@ -190,7 +190,7 @@ class Rows {
     const name = `${from} ${sentUs}`;
     const mark =
       this.#sendMarks.get(name) ??
-      this.#mark(from, sentUs < this.#sinceUs ? -1 : this.#row(sentUs), '', `m${from} sends`, 'plain');
+      this.#addMark(from, sentUs < this.#sinceUs ? -1 : this.#addRow(sentUs), '', `m${from} sends`, 'plain');
     this.#sendMarks.set(name, mark);
     return mark;
   }
@@ -198,16 +198,16 @@ class Rows {
   message(message: DrawnMessage): void {
     const { from, to, sentUs, receivedUs } = message;
     const label = printable(message.label);
-    const way = `${label}: m${from} to m${to}, sent at ${formatDuration(sentUs)}`;
+    const route = `${label}: m${from} to m${to}, sent at ${formatDuration(sentUs)}`;
     if (receivedUs === null) {
-      const x = this.#row(sentUs);
-      const mark = this.#mark(from, x, `${label}, lost`, `${way}, lost`, 'fault');
+      const x = this.#addRow(sentUs);
+      const mark = this.#addMark(from, x, `${label}, lost`, `${route}, lost`, 'fault');
       this.#builder.lost(mark, this.#members.indexOf(to), x, label);
       return;
     }
-    const took = formatDuration(receivedUs - sentUs);
+    const latency = formatDuration(receivedUs - sentUs);
     const sent = this.sending(message);
-    const mark = this.#mark(to, this.#row(receivedUs), `${label} (${took})`, `${way}, arrived ${took} later`, 'plain');
+    const mark = this.#addMark(to, this.#addRow(receivedUs), `${label} (${latency})`, `${route}, arrived ${latency} later`, 'plain');
     this.#builder.arrow(sent, mark, label);
   }
 
@@ -216,11 +216,11 @@ class Rows {
     return this.#builder.finish(this.times.length, null);
   }
 
-  #row(atUs: number): number {
+  #addRow(atUs: number): number {
     return this.times.push(formatDuration(atUs)) - 1;
   }
 
-  #mark(member: number, x: number, label: string, text: string, tone: ChartTone): number {
+  #addMark(member: number, x: number, label: string, text: string, tone: ChartTone): number {
     return this.#builder.mark({ id: -1, lane: this.#members.indexOf(member), x, label, text, tone });
   }
 }

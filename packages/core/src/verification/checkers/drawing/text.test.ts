@@ -115,7 +115,7 @@ describe('drawText', () => {
     `);
   });
 
-  it('is readable at 80 columns with 30 operations: nothing left out, no line longer', () => {
+  it('fits 30 operations into 80 columns without omitting any', () => {
     const lines = drawText({ operations: sequence(30, () => ({})) })
       .trimEnd()
       .split('\n');
@@ -207,7 +207,7 @@ describe('drawText with a long history', () => {
     ]);
   });
 
-  it('leaves out faults that had already ended, and says so', () => {
+  it('omits faults that ended before the drawn window, and counts them', () => {
     const operations = [...sequence(200, () => ({})), last];
     const timesUs = Array.from({ length: 402 }, (_, i) => i * 1_000);
     const span = (label: string, fromUs: number, toUs: number | null) =>

@@ -1,11 +1,11 @@
 import { checkArgument } from '../../../base/argument-checks.ts';
 import { checkHistoryDrawing, WIDTH } from '../arguments.ts';
 import {
-  ascii,
-  clientLabel,
+  toAscii,
+  formatClient,
   displayWidth,
   formatDuration,
-  fullLabel,
+  formatFullLabel,
   labelOperation,
   pad,
   plural,
@@ -16,7 +16,7 @@ import {
 import { type Excerpt, selectExcerpt } from './excerpt.ts';
 import type { DrawnOperation, FaultSpan, HistoryDrawing, LeaderSpan } from './history-drawing.ts';
 
-/** A drawing of a history, with options for text. */
+/** A history drawing with options for text output. */
 export interface TextDrawing extends HistoryDrawing {
   /** Width in columns, at least 40. Default: 80. */
   readonly widthColumns?: number;
@@ -61,7 +61,7 @@ const ASCII: Strokes = {
 };
 
 const DEFAULT_MAX_OPERATIONS = 40;
-const LAST_OF_ORDER = 8;
+const MAX_LISTED_ORDER = 8;
 
 /**
  * Draws a history for a terminal: one line per operation in invocation order, with a bar from invocation to return.
@@ -87,7 +87,7 @@ class TextPicture {
   readonly #processColumns: number;
   readonly #labelColumns: number;
   readonly #barColumns: number;
-  /** The rank of the last column. It is after the last moment if anything lasts longer. */
+  /** The axis rank of the last column. It is one past the last event if an operation or span is still open. */
   readonly #lastRank: number;
 
   constructor(drawing: TextDrawing, excerpt: Excerpt, widthColumns: number) {
@@ -101,10 +101,10 @@ class TextPicture {
     for (const row of excerpt.rows) {
       if (row.type === 'gap') continue;
       isOpen ||= row.operation.outcome === 'info';
-      process = Math.max(process, displayWidth(this.#client(row.operation)));
-      label = Math.max(label, displayWidth(this.#plain(fullLabel(row.operation))));
+      process = Math.max(process, displayWidth(this.#formatClient(row.operation)));
+      label = Math.max(label, displayWidth(this.#sanitize(formatFullLabel(row.operation))));
     }
-    for (const span of excerpt.faults) label = Math.max(label, displayWidth(this.#plain(span.label)) - process - 1);
+    for (const span of excerpt.faults) label = Math.max(label, displayWidth(this.#sanitize(span.label)) - process - 1);
     this.#lastRank = excerpt.axis.length - (isOpen ? 0 : 1);
     this.#processColumns = process;
     this.#labelColumns = Math.min(label, Math.floor(widthColumns * 0.4) - process);
@@ -113,17 +113,17 @@ class TextPicture {
 
   spans(): string[] {
     const { faults, leaders } = this.#excerpt;
-    const leads = leaders.map((span) => this.#span(`m${span.member} leads, term ${span.term}`, span));
-    return [...leads, ...faults.map((span) => this.#span(span.label, span))];
+    const leads = leaders.map((span) => this.#renderSpan(`m${span.member} leads, term ${span.term}`, span));
+    return [...leads, ...faults.map((span) => this.#renderSpan(span.label, span))];
   }
 
-  /** The time axis from the first to the last moment, with their times if these are known. */
+  /** Renders the time axis, labelled with its first and last time if they are known. */
   timeLine(): string[] {
     const { axis } = this.#excerpt;
     if (axis.length === 0) return ['  no operations'];
     const [first, last] = [axis.timeUs(0), axis.timeUs(axis.length - 1)];
-    const start = first === null ? 'time ' : `${this.#plain(formatDuration(first))} `;
-    const end = last === null ? '' : ` ${this.#plain(formatDuration(last))}`;
+    const start = first === null ? 'time ' : `${this.#sanitize(formatDuration(first))} `;
+    const end = last === null ? '' : ` ${this.#sanitize(formatDuration(last))}`;
     const stroke = bar(0, this.#barColumns - start.length - end.length - 1, this.#strokes.axis);
     return [`${' '.repeat(this.#widthColumns - this.#barColumns)}${start}${stroke}${end}`];
   }
@@ -132,19 +132,19 @@ class TextPicture {
     const lines: string[] = [];
     for (const row of this.#excerpt.rows) {
       if (row.type === 'gap') {
-        lines.push(this.#plain(`  ⋮ ${plural(row.count, 'operation')} left out`));
+        lines.push(this.#sanitize(`  ⋮ ${plural(row.count, 'operation')} left out`));
         continue;
       }
       const { operation, isViolation } = row;
-      const process = pad(this.#client(operation), this.#processColumns);
+      const process = pad(this.#formatClient(operation), this.#processColumns);
       const mark = isViolation ? this.#strokes.arrow : ' ';
-      lines.push(`${mark} ${process} ${this.#label(operation)}  ${this.#bar(operation, isViolation)}`);
+      lines.push(`${mark} ${process} ${this.#formatLabel(operation)}  ${this.#renderBar(operation, isViolation)}`);
       if (isViolation) lines.push(...this.#paragraph(this.#drawing.violation?.sentence ?? '', ' '.repeat(4)));
     }
     return lines;
   }
 
-  /** Returns what the picture leaves out, the longest legal order and the notes. */
+  /** Renders the counts of omitted items, the longest legal order and the notes. */
   remarks(): string[] {
     const { otherKeys, faultsLeftOut } = this.#excerpt;
     const remarks: string[] = [];
@@ -152,7 +152,7 @@ class TextPicture {
     if (faultsLeftOut > 0) remarks.push(`${plural(faultsLeftOut, 'fault')} outside this picture left out.`);
     const order = this.#drawing.violation?.longestOrder ?? [];
     if (order.length > 0) {
-      const last = order.slice(-LAST_OF_ORDER).map((each) => `${fullLabel(each)} (${clientLabel(each)})`);
+      const last = order.slice(-MAX_LISTED_ORDER).map((each) => `${formatFullLabel(each)} (${formatClient(each)})`);
       const before = order.length > last.length ? `${order.length - last.length} earlier, ` : '';
       remarks.push(`Longest legal order, ${plural(order.length, 'operation')}: ${before}${last.join(', ')}.`);
     }
@@ -160,33 +160,33 @@ class TextPicture {
     return paragraphs.length === 0 ? [] : ['', ...paragraphs];
   }
 
-  #client(operation: DrawnOperation): string {
-    return truncate(this.#plain(clientLabel(operation)), Math.floor(this.#widthColumns / 5));
+  #formatClient(operation: DrawnOperation): string {
+    return truncate(this.#sanitize(formatClient(operation)), Math.floor(this.#widthColumns / 5));
   }
 
-  #label(operation: DrawnOperation): string {
+  #formatLabel(operation: DrawnOperation): string {
     const { action, ending } = labelOperation(operation);
     const after = ending === '' ? '' : ` ${ending}`;
-    return pad(truncate(this.#plain(action), this.#labelColumns - after.length) + after, this.#labelColumns);
+    return pad(truncate(this.#sanitize(action), this.#labelColumns - after.length) + after, this.#labelColumns);
   }
 
-  #bar(operation: DrawnOperation, isViolation: boolean): string {
+  #renderBar(operation: DrawnOperation, isViolation: boolean): string {
     const { axis } = this.#excerpt;
     const from = this.#column(axis.ofEvent(operation.invokedAt));
     const to = operation.outcome === 'info' ? this.#barColumns - 1 : this.#column(axis.ofEvent(operation.completedAt));
     return bar(from, to, isViolation ? this.#strokes.violation : this.#strokes[operation.outcome]);
   }
 
-  #span(label: string, span: FaultSpan | LeaderSpan): string {
+  #renderSpan(label: string, span: FaultSpan | LeaderSpan): string {
     const { axis } = this.#excerpt;
     const columns = this.#processColumns + 1 + this.#labelColumns;
     const from = this.#column(axis.ofBoundary(span.fromUs));
     const to = span.toUs === null ? this.#barColumns - 1 : this.#column(axis.ofBoundary(span.toUs));
-    const isMoment = span.toUs === span.fromUs;
+    const isInstantaneous = span.toUs === span.fromUs;
     const stroke = span.toUs === null ? this.#strokes.open : this.#strokes.fault;
-    const name = pad(truncate(this.#plain(label), columns), columns);
+    const name = pad(truncate(this.#sanitize(label), columns), columns);
     // A span shorter than a column must not look instantaneous.
-    return `  ${name}  ${bar(from, isMoment ? from : Math.max(to, Math.min(from + 1, this.#barColumns - 1)), stroke)}`;
+    return `  ${name}  ${bar(from, isInstantaneous ? from : Math.max(to, Math.min(from + 1, this.#barColumns - 1)), stroke)}`;
   }
 
   #column(rank: number): number {
@@ -195,12 +195,12 @@ class TextPicture {
   }
 
   #paragraph(text: string, indent: string): string[] {
-    return wrap(this.#plain(text), this.#widthColumns - indent.length).map((line) => indent + line);
+    return wrap(this.#sanitize(text), this.#widthColumns - indent.length).map((line) => indent + line);
   }
 
-  #plain(text: string): string {
+  #sanitize(text: string): string {
     const line = printable(text);
-    return this.#drawing.ascii === true ? ascii(line) : line;
+    return this.#drawing.ascii === true ? toAscii(line) : line;
   }
 }
 

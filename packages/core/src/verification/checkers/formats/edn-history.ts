@@ -9,9 +9,9 @@ import type { RecordedHistory } from './recorded.ts';
 const ADVICE = 'write {:process 0, :type :invoke, :f :read, :value nil}';
 
 /**
- * Reads a history in the form of Jepsen and Knossos: a vector of maps, or one map after another. Each map has at least
- * `:process :type :f :value`, and may have `:key` and `:time`; `:index` is not needed. Events of the nemesis are left
- * out. Throws `MalformedHistory` with the line.
+ * Parses a history in the EDN format of Jepsen and Knossos: a vector of maps, or a sequence of maps. Each map needs
+ * `:process :type :f :value`, and may have `:key`, `:time` and `:index`. Nemesis events are skipped. Throws
+ * `MalformedHistory` with the line number.
  */
 export function parseEdnHistory(text: string): RecordedHistory {
   const collector = new EventCollector();
@@ -33,7 +33,7 @@ export function parseEdnHistory(text: string): RecordedHistory {
   return collector.finish(appendsStrings(collector.events) ? withPlainText : undefined);
 }
 
-/** Whether the events append to strings. All their values are strings then, so quotes carry no information. */
+/** Whether this is a history of string appends. All values are then strings, so quotes carry no information. */
 function appendsStrings(events: readonly HistoryEvent[]): boolean {
   return (
     events.some(({ f }) => f === 'append') &&
@@ -41,7 +41,10 @@ function appendsStrings(events: readonly HistoryEvent[]): boolean {
   );
 }
 
-/** Removes the quotes that distinguish a string from other EDN values. They would be missing inside a longer string. */
+/**
+ * Removes the quotes that distinguish a string from other EDN values, because a concatenated result would not contain
+ * them.
+ */
 function withPlainText(event: HistoryEvent): HistoryEvent {
   return { ...event, value: decodeString(event.value) ?? event.value };
 }
@@ -53,17 +56,17 @@ function addEvent(reader: EdnReader, collector: EventCollector): void {
   if (typeof form !== 'object' || form === null || Array.isArray(form))
     throw malformed(where, `is not a map: ${ADVICE}`);
   const fields = form as Readonly<Record<string, unknown>>;
-  const required = (name: string): unknown => {
+  const getRequiredField = (name: string): unknown => {
     if (fields[name] !== undefined) return fields[name];
     throw malformed(where, `has no ${name}: write {:process :type :f :value}`);
   };
-  const client = required(':process');
+  const client = getRequiredField(':process');
   if (isNemesis(client))
     return collector.leaveOutNemesis(keywordName(fields[':type']), keywordName(fields[':f']), line);
   const process = collector.processOf(clientName(client), line);
-  const type = parseEventType(keywordName(required(':type')));
+  const type = parseEventType(keywordName(getRequiredField(':type')));
   if (type === undefined) throw malformed(where, 'has an unknown :type: use one of :invoke, :ok, :fail, :info');
-  const f = keywordName(fields[':f'] ?? collector.functionOf(process, type, fields[':value']) ?? required(':f'));
+  const f = keywordName(fields[':f'] ?? collector.functionOf(process, type, fields[':value']) ?? getRequiredField(':f'));
   if (f === '') throw malformed(where, 'has no :f: write what the operation does, such as :read');
   collector.follow(fields[':index'], line);
   const key = fields[':key'] === undefined ? '' : collector.keyText(fields[':key']);

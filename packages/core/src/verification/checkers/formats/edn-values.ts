@@ -1,7 +1,7 @@
 /**
- * Converts EDN values to JSON, so that two are equal exactly if they are equal in EDN. Values that JSON lacks become
- * strings in EDN's notation: `:keyword`, `'symbol`, `\c`, `1/2`, `2.50M`, `##Inf`. A string that looks like one of
- * these keeps its quotes.
+ * Converts EDN values to JSON, such that the results are equal if and only if the EDN values are. Values that JSON
+ * lacks become strings in EDN notation: `:keyword`, `'symbol`, `\c`, `1/2`, `2.50M`, `##Inf`. An EDN string that looks
+ * like one of these keeps its quotes.
  */
 
 import { integerOf } from '../../../base/exact-json.ts';
@@ -34,7 +34,7 @@ export function decodeString(value: unknown): string | null {
   return LIKE_AN_ATOM.test(value) ? null : value;
 }
 
-/** `name` is what follows the backslash. */
+/** Encodes a character literal. `name` is the text after the backslash. */
 export function characterOf(name: string): string {
   const code = /^u[0-9a-fA-F]{4}$/.test(name) ? Number.parseInt(name.slice(1), 16) : null;
   return `\\${code === null ? (CHARACTERS.get(name) ?? name) : String.fromCharCode(code)}`;
@@ -62,10 +62,10 @@ function encodeDouble(value: number): unknown {
 }
 
 function encodeRatio(numerator: string, denominator: string): unknown {
-  const [above, below] = [BigInt(numerator), BigInt(denominator)];
-  let [divisor, rest] = [above < 0n ? -above : above, below];
+  const [top, bottom] = [BigInt(numerator), BigInt(denominator)];
+  let [divisor, rest] = [top < 0n ? -top : top, bottom];
   while (rest !== 0n) [divisor, rest] = [rest, divisor % rest];
-  return below === divisor ? integerOf(String(above / divisor)) : `${above / divisor}/${below / divisor}`;
+  return bottom === divisor ? integerOf(String(top / divisor)) : `${top / divisor}/${bottom / divisor}`;
 }
 
 export function setOf(items: readonly unknown[]): unknown {
@@ -73,7 +73,7 @@ export function setOf(items: readonly unknown[]): unknown {
 }
 
 /** Returns the elements of a set, or undefined for anything else. */
-export function elementsOf(value: unknown): readonly unknown[] | undefined {
+export function getSetElements(value: unknown): readonly unknown[] | undefined {
   if (typeof value !== 'object' || value === null || !Object.hasOwn(value, SET)) return undefined;
   return (value as { readonly [SET]: readonly unknown[] })[SET];
 }
@@ -98,7 +98,7 @@ function normalizeInstant(text: string): string {
   return `${instant.toISOString().slice(0, 19)}${digits === '' ? '' : `.${digits}`}Z`;
 }
 
-/** Returns the name for a map's key. Keywords without a namespace get the given one. */
+/** Converts a map key to a property name. Keywords without a namespace get the given one. */
 export function keyText(key: unknown, namespace: string): string {
   if (typeof key !== 'string') return canonical(key);
   if (namespace !== '' && key.startsWith(':')) {

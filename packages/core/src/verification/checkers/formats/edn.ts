@@ -10,7 +10,7 @@ export class EdnError extends Error {
   }
 }
 
-/** Maximum depth of nesting. It is greater than any history needs, and protects the stack from malicious input. */
+/** The maximum nesting depth. It exceeds what any history needs, and protects the stack from malicious input. */
 const MAX_DEPTH = 200;
 const CLOSING: Readonly<Record<string, string>> = { '(': ')', '[': ']', '{': '}' };
 const SPACE = /[\s,]*/y;
@@ -20,26 +20,26 @@ const ESCAPE = /\\(u[0-9a-fA-F]{4}|[0-7]{1,3}|[\s\S])/g;
 const ESCAPES: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t', b: '\b', f: '\f', '"': '"', '\\': '\\' };
 
 /**
- * Reads EDN (extensible data notation) as JSON. Two values are equal exactly if EDN says so; see `edn-values.ts`. A map
- * becomes an object, a list or vector an array, a set `{"#set": [...]}`, and a tagged value `{"#tag": value}`.
+ * Parses EDN (extensible data notation) into JSON values that preserve EDN equality; see `edn-values.ts`. A map becomes
+ * an object, a list or vector an array, a set `{"#set": [...]}`, and a tagged value `{"#tag": value}`.
  */
 export class EdnReader {
   readonly #text: string;
   #at = 0;
   #line = 1;
   /** The position up to which lines were counted. */
-  #counted = 0;
+  #countedUpTo = 0;
 
   constructor(text: string) {
     this.#text = text;
   }
 
-  /** The line of the last form read or, after `ended`, of the next one. */
+  /** The current line: that of the last form read, or of the next form once whitespace has been skipped. */
   get line(): number {
-    for (let at = this.#text.indexOf('\n', this.#counted); at >= 0 && at < this.#at; ) {
+    for (let at = this.#text.indexOf('\n', this.#countedUpTo); at >= 0 && at < this.#at; ) {
       this.#line++;
-      this.#counted = at + 1;
-      at = this.#text.indexOf('\n', this.#counted);
+      this.#countedUpTo = at + 1;
+      at = this.#text.indexOf('\n', this.#countedUpTo);
     }
     return this.#line;
   }
@@ -176,9 +176,9 @@ export class EdnReader {
     return inner.replace(ESCAPE, (escape, code: string) => {
       if (code.length === 5) return String.fromCharCode(Number.parseInt(code.slice(1), 16));
       if (/^[0-7]/.test(code)) return String.fromCharCode(Number.parseInt(code, 8));
-      const meant = ESCAPES[code];
-      if (meant === undefined) throw this.#error(`has a string with the unknown escape "${escape}"`);
-      return meant;
+      const replacement = ESCAPES[code];
+      if (replacement === undefined) throw this.#error(`has a string with the unknown escape "${escape}"`);
+      return replacement;
     });
   }
 

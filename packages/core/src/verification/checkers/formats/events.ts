@@ -1,11 +1,11 @@
 import { canonical, type HistoryEvent, malformed, pairOperations, type Where } from '../history.ts';
 import { identityOf } from '../recorded.ts';
 import { hasSteps } from '../transactions/parse.ts';
-import { elementsOf } from './edn-values.ts';
+import { getSetElements } from './edn-values.ts';
 import { separateKeys } from './independent-keys.ts';
 import type { LeftOut, RecordedHistory } from './recorded.ts';
 
-/** An event as a foreign format describes it, before it has an index. */
+/** An event from another tool's format, such as Jepsen's, before it has an index. */
 export interface ForeignEvent {
   readonly process: number;
   readonly type: HistoryEvent['type'];
@@ -39,22 +39,22 @@ export function unquoteNumber(value: unknown): unknown {
   return typeof value === 'string' && /^\d{1,15}$/.test(value) ? Number(value) : value;
 }
 
-/** Collects the events of a file, and counts what is left out. */
+/** Collects the events of a file, and counts the lines that are skipped. */
 export class EventCollector {
   readonly events: HistoryEvent[] = [];
   readonly #lines: number[] = [];
   readonly #leftOut = new Map<string, { count: number; firstLine: number }>();
   readonly #keys = new Map<string, unknown>();
-  /** The provisional process of each named client: -1, -2 and so on. */
-  readonly #named = new Map<string, number>();
+  /** The provisional process number of each named client: -1, -2 and so on. */
+  readonly #provisionalNumbers = new Map<string, number>();
   /** The first line in which the nemesis invokes each function. */
   readonly #nemesisCalls = new Map<unknown, number>();
   #doubt: string | null = null;
   #lastIndex = -1;
 
   /**
-   * Adds an event of a foreign format. If an operation failed or timed out, such a format has the reason (`:timed-out`)
-   * in place of the value. The reason says nothing about the object, so it is dropped.
+   * Adds an event from another tool's format. For a failed or timed-out operation, such formats put the reason
+   * (`:timed-out`) in place of the value. The reason is irrelevant to the check, so it is dropped.
    */
   addForeign({ process, type, f, key, value, time }: ForeignEvent, line: number): void {
     const effectiveValue = type === 'fail' || type === 'info' ? null : value;
@@ -75,8 +75,8 @@ export class EventCollector {
       const found = client === undefined || client === null ? '' : `, but ${canonical(client)}`;
       throw malformed(`line ${line}`, `has no process${found}: give each client a number or a name`);
     }
-    if (!this.#named.has(name)) this.#named.set(name, -1 - this.#named.size);
-    return this.#named.get(name) as number;
+    if (!this.#provisionalNumbers.has(name)) this.#provisionalNumbers.set(name, -1 - this.#provisionalNumbers.size);
+    return this.#provisionalNumbers.get(name) as number;
   }
 
   leaveOutNemesis(type: unknown, f: unknown, line: number): void {
@@ -102,8 +102,8 @@ export class EventCollector {
   }
 
   /**
-   * Checks that a foreign format's event index increases. If not, the file may hold several runs, each from the initial
-   * state.
+   * Checks that the file's event indexes increase. If they do not, it may hold several runs that each start from the
+   * initial state.
    */
   follow(index: unknown, line: number): void {
     if (typeof index !== 'number') return;
@@ -143,7 +143,7 @@ export class EventCollector {
       if (!this.events.some((event) => event.f === f)) continue;
       this.doubt(`line ${line} is a ${canonical(f)} of "nemesis", which is left out: if that is a client, rename it`);
     }
-    const named = this.#withNames();
+    const named = this.#assignProcessNumbers();
     const translated = translate === undefined ? named : named.map(translate);
     const events = setsAsLists(separateKeys(translated, where, (key) => this.keyText(key)));
     try {
@@ -157,12 +157,12 @@ export class EventCollector {
   }
 
   /** Gives the named clients the lowest numbers that no other client has. */
-  #withNames(): HistoryEvent[] {
-    if (this.#named.size === 0) return this.events;
+  #assignProcessNumbers(): HistoryEvent[] {
+    if (this.#provisionalNumbers.size === 0) return this.events;
     const taken = new Set(this.events.map(({ process }) => process));
     const clients = new Map<number, Pick<HistoryEvent, 'process' | 'processName'>>();
     let process = 0;
-    for (const [processName, provisional] of this.#named) {
+    for (const [processName, provisional] of this.#provisionalNumbers) {
       while (taken.has(process)) process++;
       clients.set(provisional, { process: process++, processName });
     }
@@ -175,11 +175,11 @@ export class EventCollector {
  * from lists.
  */
 function setsAsLists(events: HistoryEvent[]): HistoryEvent[] {
-  const isSet = ({ value }: HistoryEvent): boolean => elementsOf(value) !== undefined;
+  const isSet = ({ value }: HistoryEvent): boolean => getSetElements(value) !== undefined;
   if (!events.some(isSet) || events.some((event) => event.type === 'invoke' && event.f !== 'add' && isSet(event))) {
     return events;
   }
   return events.map((event) =>
-    event.f === 'add' ? event : { ...event, value: elementsOf(event.value) ?? event.value },
+    event.f === 'add' ? event : { ...event, value: getSetElements(event.value) ?? event.value },
   );
 }

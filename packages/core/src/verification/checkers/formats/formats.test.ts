@@ -129,8 +129,8 @@ describe('malformed files are rejected with a line number (F3)', () => {
   test('a validation error from the model also names the line', () => {
     const { events, where } = readHistory('\n\n{"process":0,"type":"invoke","f":"cas","value":[1]}', 'jsonl');
     expect(() => checkLinearizable(events, { where })).toThrow(/^line 3 is a cas without its two values/);
-    const { events: log, where: ofLog } = readHistory('x\njepsen.util - 0\t:invoke\t:sing\tnil');
-    expect(() => checkLinearizable(log, { where: ofLog })).toThrow(/^line 2 has the unknown f "sing"/);
+    const { events: log, where: logWhere } = readHistory('x\njepsen.util - 0\t:invoke\t:sing\tnil');
+    expect(() => checkLinearizable(log, { where: logWhere })).toThrow(/^line 2 has the unknown f "sing"/);
   });
 });
 
@@ -152,7 +152,7 @@ describe("Jepsen's values (F4)", () => {
       .map(([process, type, f, value]) => `{:process ${process} :type :${type} :f :${f} :value ${value}}`)
       .join('\n');
 
-  test('[key value] of independent keys is distinguished from a plain pair, and each key is checked alone', () => {
+  test('[key value] of independent keys is distinguished from a plain pair, and split by key', () => {
     const keyed = readHistory(
       edn(
         [0, 'invoke', 'write', '[1 5]'],
@@ -178,7 +178,7 @@ describe("Jepsen's values (F4)", () => {
     expect(() => readHistory(mixed)).toThrow('line 1 has no key, but line 2 has one');
   });
 
-  test('a set in a result becomes a list of its elements, but a set that is written does not', () => {
+  test('a set in a result becomes a list, unless sets are also written as values', () => {
     const grown = edn(
       [0, 'invoke', 'add', '1'],
       [0, 'ok', 'add', '1'],

@@ -1,20 +1,20 @@
 import { type HistoryEvent, malformed, type Where } from '../history.ts';
 
 /**
- * Separates the keys in histories of Jepsen's tests of independent keys, which write each value as `[key value]`. Such
- * a history is recognized by a read that asks for `[key nil]`, or a cas of `[key [old new]]`. Other histories stay as
- * they are. Throws `MalformedHistory` if only some operations have a key.
+ * Extracts the keys from a history of Jepsen's `independent` workloads, which write each value as `[key value]`. Such a
+ * history is recognized by a read invoked with `[key nil]`, or a cas with `[key [old new]]`. Other histories are
+ * returned unchanged. Throws `MalformedHistory` if only some operations have a key.
  */
 export function separateKeys(events: HistoryEvent[], where: Where, keyText: (key: unknown) => string): HistoryEvent[] {
   const invocations = events.filter(({ type }) => type === 'invoke');
   const read = invocations.find(isTupleRead);
   if (read === undefined && !invocations.some(isTupleCas)) return events;
   if (events.some(({ key }) => key !== '')) return events;
-  const single = events.findIndex(({ type, value }) => type === 'invoke' && !isPair(value));
-  if (single >= 0) {
+  const keylessIndex = events.findIndex(({ type, value }) => type === 'invoke' && !isPair(value));
+  if (keylessIndex >= 0) {
     if (read === undefined) return events;
     const what = `has no key, but ${where(events.indexOf(read))} has one: write each value as [key value]`;
-    throw malformed(where(single), what);
+    throw malformed(where(keylessIndex), what);
   }
   /** The key of the operation that each process has in progress. */
   const open = new Map<number, string>();

@@ -5,8 +5,8 @@ import { EventCollector, isNemesis, parseEventType } from './events.ts';
 import type { RecordedHistory } from './recorded.ts';
 
 /**
- * An operation, such as `0<tab>:invoke<tab>:cas<tab>[0 1]`, with blanks or tabs between the columns and anything before
- * them.
+ * Matches an operation such as `0<tab>:invoke<tab>:cas<tab>[0 1]`, with spaces or tabs between the columns, after any
+ * prefix.
  */
 const OPERATION = /(?:^|\s)("[^"]+"|[^\s"]+)\s+:(invoke|ok|fail|info)\s+:([^\s]+)(?:\s+(.*))?$/;
 /** Matches lines that look like a damaged operation. */
@@ -15,7 +15,7 @@ const LIKE_AN_OPERATION =
 /** Spreadsheets may write 1 as 1.0 or 1E+00. */
 const PROCESS = /^\d{1,15}(?:\.0+)?(?:E\+0+)?$/;
 /**
- * A client's name as a string, keyword or symbol. `:type` before `:invoke` belongs to a map, and `-` ends a log's
+ * Matches a client's name as a string, keyword or symbol. It excludes `:type`, which is an EDN map key, and a log
  * prefix.
  */
 const NAME = /^"([^"]+)"$|^(?!:type$|jepsen\.):?([^\s"{}[\]]*\p{L}[^\s"{}[\]]*|-\d+)$/u;
@@ -24,22 +24,22 @@ const FIRST_CELL = /^(?:[^\t]* - )?([^\t]+)\t:(?:invoke|ok|fail|info)\t/;
 const LOG_PREFIX = /^[\d[+.,-]|\d:\d|\b(?:INFO|DEBUG|WARN)\b|^$/;
 
 /**
- * Reads the operations in a log of Jepsen and leaves out other lines. Throws `MalformedHistory` with the line if a
- * value cannot be read, or if the log has no operations.
+ * Parses the operations in a Jepsen log, and skips other lines. Throws `MalformedHistory` with the line number if a
+ * value cannot be parsed, or if the log has no operations.
  */
 export function parseJepsenLog(text: string): RecordedHistory {
   const collector = new EventCollector();
-  for (const [i, written] of text.split('\n').entries()) {
+  for (const [i, rawLine] of text.split('\n').entries()) {
     const line = i + 1;
-    const content = unquoteCells(withoutColours(written));
+    const content = unquoteCells(withoutColours(rawLine));
     const [, process = '', type = '', f = '', rest = ''] = OPERATION.exec(content.trimEnd()) ?? [];
-    const known = parseEventType(type);
+    const eventType = parseEventType(type);
     const client = parseClient(process, content);
     if (isNemesis(client)) {
       collector.leaveOutNemesis(type, f, line);
-    } else if (known !== undefined && client !== undefined) {
-      const value = parseValue(rest, known, line);
-      collector.addForeign({ process: collector.processOf(client, line), type: known, f, key: '', value }, line);
+    } else if (eventType !== undefined && client !== undefined) {
+      const value = parseValue(rest, eventType, line);
+      collector.addForeign({ process: collector.processOf(client, line), type: eventType, f, key: '', value }, line);
     } else if (content.trim() !== '') {
       collector.leaveOut('lines without an operation', line);
       if (LIKE_AN_OPERATION.test(content)) {
@@ -52,7 +52,10 @@ export function parseJepsenLog(text: string): RecordedHistory {
   throw malformed('the file', `holds no operation as Jepsen logs them: ${advice}`);
 }
 
-/** `word` is the last word before the type. In a tab-separated line, a name may contain spaces. */
+/**
+ * Parses the client column. `word` is the last word before the event type. In a tab-separated line, a name may contain
+ * spaces.
+ */
 function parseClient(word: string, line: string): number | string | undefined {
   if (PROCESS.test(word)) return Number(word);
   const [, quoted, bare] = NAME.exec(word) ?? [];
@@ -73,8 +76,8 @@ function unquoteCells(line: string): string {
 }
 
 /**
- * Reads a value. Anything after it, such as an error, is ignored, and so is the reason that replaces it in `fail` and
- * `info`.
+ * Parses the value column, ignoring anything after it, such as an error. Returns null for `fail` and `info`, where the
+ * column holds a reason.
  */
 function parseValue(rest: string, type: string, line: number): unknown {
   if (type === 'fail' || type === 'info') return null;

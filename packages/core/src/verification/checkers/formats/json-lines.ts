@@ -12,8 +12,8 @@ import type { RecordedHistory } from './recorded.ts';
 const EVENT_TYPES: readonly unknown[] = ['invoke', 'ok', 'fail', 'info'] satisfies HistoryEvent['type'][];
 
 /**
- * Reads a history from JSON lines or one JSON array of events. Empty lines are allowed. Throws `MalformedHistory` with
- * the line and what to do.
+ * Parses a history from JSON lines or from one JSON array of events. Empty lines are allowed. Throws `MalformedHistory`
+ * with the line number and a remedy.
  */
 export function parseHistory(jsonl: string): HistoryEvent[] {
   checkArgument(TEXT_OR_BYTES, jsonl, 'jsonl', "parseHistory(readFileSync(path, 'utf8'))");
@@ -21,8 +21,7 @@ export function parseHistory(jsonl: string): HistoryEvent[] {
 }
 
 /**
- * Reads JSON events. An event without a key belongs to the object ''. A missing index or time is replaced by the
- * position in the file.
+ * Parses JSON events. A missing key defaults to the empty string, and a missing index or time to the event's position.
  */
 export function parseJsonLines(text: string): RecordedHistory {
   const collector = new EventCollector();
@@ -48,15 +47,15 @@ export function parseJsonLines(text: string): RecordedHistory {
 }
 
 function normalizeEvent(
-  { index, process: client, type: word, f, key, value, time }: Readonly<Record<string, unknown>>,
+  { index, process: client, type: rawType, f, key, value, time }: Readonly<Record<string, unknown>>,
   collector: EventCollector,
   line: number,
 ): Readonly<Record<string, unknown>> {
   const position = (collector.events.at(-1)?.index ?? -1) + 1;
   const process = collector.processOf(client, line);
-  const plain = typeof word === 'string' ? word.trim().toLowerCase() : word;
+  const normalizedType = typeof rawType === 'string' ? rawType.trim().toLowerCase() : rawType;
   // An unknown type is reported as spelled in the file.
-  const type = EVENT_TYPES.includes(plain) ? plain : word;
+  const type = EVENT_TYPES.includes(normalizedType) ? normalizedType : rawType;
   return {
     index: unquoteNumber(index) ?? position,
     process,

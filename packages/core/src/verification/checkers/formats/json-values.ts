@@ -11,12 +11,12 @@ const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
 const OPENING = new Set([0x5b, 0x7b]);
 const CLOSING = new Set([0x5d, 0x7d]);
-const BETWEEN = /[\s,]*/y;
+const SEPARATORS = /[\s,]*/y;
 const PRIMITIVE = /[^\s,[\]{}"]+/y;
 
 /**
- * Returns the JSON values of a text: one on each line, several lines for each, or the elements of one array. Throws
- * `MalformedHistory` with the line of a value that cannot be read.
+ * Yields the JSON values in a string: one per line, pretty-printed over several lines, or the elements of one array.
+ * Throws `MalformedHistory` with the line number of a value that cannot be parsed.
  */
 export function* jsonValues(text: string): Generator<JsonValue, void> {
   let [at, line, arrayLine] = [0, 1, 0];
@@ -27,9 +27,9 @@ export function* jsonValues(text: string): Generator<JsonValue, void> {
     at = to;
   };
   for (;;) {
-    BETWEEN.lastIndex = at;
-    BETWEEN.test(text);
-    advanceTo(BETWEEN.lastIndex);
+    SEPARATORS.lastIndex = at;
+    SEPARATORS.test(text);
+    advanceTo(SEPARATORS.lastIndex);
     if (at >= text.length) break;
     if (text[at] === (arrayLine === 0 ? '[' : ']')) {
       arrayLine = arrayLine === 0 ? line : 0;
@@ -47,7 +47,7 @@ export function* jsonValues(text: string): Generator<JsonValue, void> {
       end = findValueEnd(text, at);
       value = tryParse(text.slice(at, end));
     }
-    if (value === undefined) throw notJson(text.slice(at, lineEnd(text, at)), line);
+    if (value === undefined) throw invalidJsonError(text.slice(at, lineEnd(text, at)), line);
     yield { value, line };
     advanceTo(end);
   }
@@ -55,21 +55,21 @@ export function* jsonValues(text: string): Generator<JsonValue, void> {
     throw malformed(`line ${arrayLine}`, 'begins a JSON array that does not end: the file is cut short');
 }
 
-/** Removes the comma after an element of an array that has its own line. */
+/** Removes the trailing comma from a line that holds one array element. */
 function withoutComma(line: string): string {
   const json = line.trimEnd();
   return json.endsWith(',') ? json.slice(0, -1) : json;
 }
 
 /** Matches a string literal, or a trailing comma in an array or object. */
-const TEXT_OR_LAST_COMMA = /("(?:[^"\\]|\\.)*")|,(?=\s*[\]}])/g;
+const STRING_OR_TRAILING_COMMA = /("(?:[^"\\]|\\.)*")|,(?=\s*[\]}])/g;
 
 /** Returns undefined if the text is not JSON. Trailing commas are tolerated. */
-function tryParse(json: string, isLast = false): unknown {
+function tryParse(json: string, isRetry = false): unknown {
   try {
     return parseExactJson(json);
   } catch {
-    return isLast ? undefined : tryParse(json.replace(TEXT_OR_LAST_COMMA, '$1'), true);
+    return isRetry ? undefined : tryParse(json.replace(STRING_OR_TRAILING_COMMA, '$1'), true);
   }
 }
 
@@ -112,7 +112,7 @@ function countNewlines(text: string): number {
   return count;
 }
 
-function notJson(found: string, line: number): Error {
+function invalidJsonError(found: string, line: number): Error {
   if (/[:[,]\s*(?:NaN|-?Infinity)\b/.test(found)) {
     return malformed(`line ${line}`, 'has NaN or Infinity, which is not JSON: write null, or a string');
   }

@@ -1,12 +1,14 @@
 import type { EventCollector } from './events.ts';
 
-/** Matches lines that may be part of an event: a bracket, a member of an object, a keyword of EDN or a comment. */
+/**
+ * Matches lines that may be part of an event: those with a bracket, an object property, an EDN keyword or a comment.
+ */
 const PART_OF_EVENT = /[{}[\]]|"\s*:|(?:^|\s):\w|^\s*(?:[;,]|\)\s*$)/;
 
 /**
- * Removes the lines above the first event and below the last one, such as a title. The other lines keep their numbers.
- * `event` matches the start of a line with an event. If one of these lines may be part of a damaged event, nothing is
- * removed, so that the reader reports the damage.
+ * Removes the lines before the first event and after the last one, such as a title, while preserving line numbers.
+ * `event` matches the start of a line with an event. Lines that may belong to a damaged event are kept, so that the
+ * parser reports the damage.
  */
 export function stripHeaderAndFooter(text: string, event: RegExp, collector: EventCollector): string {
   const start = Math.max(0, text.search(event));
@@ -31,7 +33,7 @@ function endOfEvents(text: string): number {
   let end = text.length;
   for (;;) {
     const newline = text.lastIndexOf('\n', end - 1);
-    // The first line has an event.
+    // Stop at the first line, which is known to hold an event.
     if (newline < 0 || PART_OF_EVENT.test(text.slice(newline + 1, end))) return end;
     end = newline;
   }

@@ -9,22 +9,22 @@ import { parseJsonLines } from './json-lines.ts';
 import type { RecordedHistory } from './recorded.ts';
 
 /**
- * Formats of histories: `jsonl` for Polder's own JSON lines, `log` for Jepsen's log, `edn` for histories of Jepsen and
- * Knossos.
+ * The history formats: `jsonl` for Polder's JSON lines, `log` for Jepsen's log, and `edn` for Jepsen and Knossos
+ * histories.
  */
 export const FORMATS = ['jsonl', 'log', 'edn'] as const;
-/** The name of a format of histories. */
+/** The name of a history format. */
 export type HistoryFormat = (typeof FORMATS)[number];
 
 /**
- * Reads a history from the bytes or the text of a file. The format is recognized by the content, unless it is given.
- * Throws `MalformedHistory`, `UnknownFormat` and `UnreadableText`.
+ * Reads a history from a file's bytes or text. The format is detected from the content unless it is given. Throws
+ * `MalformedHistory`, `UnknownFormat` and `UnreadableText`.
  */
 export function readHistory(source: string | Uint8Array, format?: string): RecordedHistory {
   checkArgument(TEXT_OR_BYTES, source, 'source', "readHistory(readFileSync(path), 'jsonl')");
   const text = decodeText(source);
-  const named = format ?? detectFormat(text);
-  switch (named) {
+  const formatName = format ?? detectFormat(text);
+  switch (formatName) {
     case 'jsonl':
       return parseJsonLines(text);
     case 'log':
@@ -37,16 +37,16 @@ export function readHistory(source: string | Uint8Array, format?: string): Recor
         { knownFormats: FORMATS },
       );
     default:
-      throw new PolderError('UnknownFormat', `there is no format "${named}": use one of ${FORMATS.join(', ')}`);
+      throw new PolderError('UnknownFormat', `there is no format "${formatName}": use one of ${FORMATS.join(', ')}`);
   }
 }
 
 /**
- * An event in EDN or JSON at the start of a text, perhaps in a list and with tags. The captured character identifies
- * the format.
+ * Matches the start of an EDN or JSON event, optionally tagged or inside a list. The captured character identifies the
+ * format.
  */
 const MAP = /^(?:#[\w./]+\s*)?[[(]?\s*(?:#[\w./]+\s*)?\{\s*(.)/;
-/** The columns of Jepsen's log. `:type :ok` before `:f` means EDN. */
+/** Matches the columns of Jepsen's log, but not an EDN map in which `:type :ok` precedes `:f`. */
 const COLUMNS = /(?:^|\s)"?(?!:type\s)[^\s"{}]+"?\s+"?:(?:invoke|ok|fail|info)"?\s+"?:/m;
 const FIRST_MAP = /^[ \t]*(?:#[\w./]+\s*)?[[({]/m;
 

@@ -1,6 +1,6 @@
 import type { HistoryEvent, Where } from '../history.ts';
 
-/** Lines or events of a file that say nothing about the object. */
+/** A category of lines or events that the parser skipped. */
 export interface LeftOut {
   /** A description such as "events of the nemesis". */
   readonly what: string;
@@ -8,12 +8,15 @@ export interface LeftOut {
   readonly firstLine: number;
 }
 
-/** A history that was read from a text. It knows the line of each event, so that error messages can name it. */
+/** A history that was parsed from a file. It knows the line of each event, for error messages. */
 export interface RecordedHistory {
   readonly events: HistoryEvent[];
   /** Names the line of a position, as in "line 7". Pass it to the checkers as `where`. */
   readonly where: Where;
   readonly leftOut: readonly LeftOut[];
-  /** Why no verdict on these events is certain, or null. For example, a line that may be an event could not be read. */
+  /**
+   * A reason to distrust any verdict on these events, or null. For example, a line that may be an event could not be
+   * parsed.
+   */
   readonly doubt: string | null;
 }

@@ -31,7 +31,7 @@ const ednLines = (events: readonly Event[]): string[] =>
     return `{:process ${process}, :type :${type}, :f :${f}, :key ${edn(key)}, :value ${edn(value)}}`;
   });
 
-const FORMS: Readonly<Record<string, (events: readonly Event[]) => string>> = {
+const LAYOUTS: Readonly<Record<string, (events: readonly Event[]) => string>> = {
   'JSON lines': (events) => events.map((event) => JSON.stringify(event)).join('\n'),
   'JSON lines with a comma too many': (events) =>
     events.map((event) => JSON.stringify(event).replace(/\}$/, ', }')).join('\n'),
@@ -51,7 +51,7 @@ const FORMS: Readonly<Record<string, (events: readonly Event[]) => string>> = {
   'an EDN list of records': (events) => `(${ednLines(events).join(' ').replaceAll('{:p', '#jepsen.history.Op{:p')})`,
 };
 
-const SAVED: Readonly<Record<string, (text: string) => string>> = {
+const WHITESPACE_VARIANTS: Readonly<Record<string, (text: string) => string>> = {
   'as it is': (text) => text,
   'with CRLF': (text) => text.replaceAll('\n', '\r\n'),
   'with CR': (text) => `${text}\n`.replaceAll('\n', '\r'),
@@ -62,7 +62,7 @@ const SAVED: Readonly<Record<string, (text: string) => string>> = {
 };
 
 const utf16 = (text: string): Uint8Array => new Uint8Array(Uint16Array.from(text, (unit) => unit.charCodeAt(0)).buffer);
-const ENCODED: Readonly<Record<string, (text: string) => Uint8Array | string>> = {
+const ENCODINGS: Readonly<Record<string, (text: string) => Uint8Array | string>> = {
   text: (text) => text,
   'UTF-8': utf8,
   'UTF-8 with a mark': (text) => utf8(`\ufeff${text}`),
@@ -75,11 +75,11 @@ const oneOf = <Value>(choices: Readonly<Record<string, Value>>): fc.Arbitrary<st
 
 test('a history parses the same in any layout, line ending and encoding (F1)', () => {
   fc.assert(
-    fc.property(HISTORY, oneOf(FORMS), oneOf(SAVED), oneOf(ENCODED), (events, form, saved, encoded) => {
-      const text = (SAVED[saved] as (text: string) => string)(
-        (FORMS[form] as (events: readonly Event[]) => string)(events),
+    fc.property(HISTORY, oneOf(LAYOUTS), oneOf(WHITESPACE_VARIANTS), oneOf(ENCODINGS), (events, form, variant, encoding) => {
+      const text = (WHITESPACE_VARIANTS[variant] as (text: string) => string)(
+        (LAYOUTS[form] as (events: readonly Event[]) => string)(events),
       );
-      const read = readHistory((ENCODED[encoded] as (text: string) => Uint8Array | string)(text));
+      const read = readHistory((ENCODINGS[encoding] as (text: string) => Uint8Array | string)(text));
       const expected = events.map((event, index) => ({ ...event, index, time: index }));
       expect(read.events.map(({ process, type, f, key }) => [process, type, f, key])).toEqual(
         expected.map(({ process, type, f, key }) => [process, type, f, key]),
@@ -97,8 +97,8 @@ test('a randomly corrupted file either parses or throws MalformedHistory (F3)', 
     put: fc.constantFrom('', '\n', '"', '{', ']', ':', '#', '\\', ' ', '0', '\r'),
   });
   fc.assert(
-    fc.property(HISTORY, oneOf(FORMS), fc.array(edit, { minLength: 1, maxLength: 3 }), (events, form, edits) => {
-      let text = (FORMS[form] as (events: readonly Event[]) => string)(events);
+    fc.property(HISTORY, oneOf(LAYOUTS), fc.array(edit, { minLength: 1, maxLength: 3 }), (events, form, edits) => {
+      let text = (LAYOUTS[form] as (events: readonly Event[]) => string)(events);
       for (const { at, gone, put } of edits) {
         const where = at % (text.length + 1);
         text = text.slice(0, where) + put + text.slice(where + gone);

@@ -1,23 +1,23 @@
 import type { Digraph } from './digraph.ts';
 
 export interface Components {
-  /** The component of each node that lies on a cycle of plain nodes, or -1. */
+  /** The component ID of each node, or -1 if its component has fewer than two plain (non-junction) nodes. */
   readonly of: Int32Array;
-  /** The plain nodes of each component that has at least two, in ascending order. */
+  /** The plain nodes of each component that has at least two of them, in ascending order. */
   readonly cyclic: readonly (readonly number[])[];
 }
 
 /**
- * Finds strongly connected components along edges whose label is in `mask` (Tarjan, 1972). It does not recurse, so long
- * paths are no problem. `among` excludes nodes with a negative entry, and edges between nodes with different entries.
- * Use it for a finer graph, whose components lie within those of a coarser one.
+ * Finds the strongly connected components along edges whose label is in `mask` (Tarjan, 1972). It is iterative, so long
+ * paths cannot overflow the stack. Pass the component IDs of a larger mask as `among` to search only within those
+ * components.
  */
 export function findComponents(graph: Digraph, mask: number, among?: Int32Array): Components {
   const of = new Int32Array(graph.nodes).fill(-1);
   const order = new Int32Array(graph.nodes).fill(-1);
   const low = new Int32Array(graph.nodes);
   const nextEdge = new Int32Array(graph.nodes);
-  const open: number[] = [];
+  const stack: number[] = [];
   const path: number[] = [];
   const cyclic: number[][] = [];
   const isCyclic: boolean[] = [];
@@ -25,13 +25,13 @@ export function findComponents(graph: Digraph, mask: number, among?: Int32Array)
   const enter = (node: number): void => {
     order[node] = low[node] = visited++;
     nextEdge[node] = graph.firstEdge(node);
-    open.push(node);
+    stack.push(node);
     path.push(node);
   };
   const close = (root: number): void => {
     const members: number[] = [];
     for (let node = -1; node !== root; ) {
-      node = open.pop() ?? root;
+      node = stack.pop() ?? root;
       of[node] = isCyclic.length;
       if (!graph.isJunction(node)) members.push(node);
     }
@@ -62,18 +62,18 @@ export function findComponents(graph: Digraph, mask: number, among?: Int32Array)
 }
 
 /**
- * Returns the length of the longest path to each node along edges in `mask`, or -1 for nodes on a cycle or after one.
- * Paths lead from lower to higher levels, so a search can skip most of the graph.
+ * Returns the length of the longest path to each node along edges in `mask`, or -1 for nodes on or downstream of a
+ * cycle. Paths lead from lower to higher levels, which lets a search skip most of the graph.
  */
 export function computeLevels(graph: Digraph, mask: number): Int32Array {
-  const waiting = new Int32Array(graph.nodes);
+  const inDegrees = new Int32Array(graph.nodes);
   for (let edge = 0; edge < graph.edges; edge++) {
-    if ((graph.label(edge) & mask) !== 0) waiting[graph.target(edge)] = (waiting[graph.target(edge)] ?? 0) + 1;
+    if ((graph.label(edge) & mask) !== 0) inDegrees[graph.target(edge)] = (inDegrees[graph.target(edge)] ?? 0) + 1;
   }
   const levels = new Int32Array(graph.nodes).fill(-1);
   const depth = new Int32Array(graph.nodes);
   const ready: number[] = [];
-  for (let node = 0; node < graph.nodes; node++) if (waiting[node] === 0) ready.push(node);
+  for (let node = 0; node < graph.nodes; node++) if (inDegrees[node] === 0) ready.push(node);
   for (let node = ready.pop(); node !== undefined; node = ready.pop()) {
     const level = depth[node] ?? 0;
     levels[node] = level;
@@ -81,8 +81,8 @@ export function computeLevels(graph: Digraph, mask: number): Int32Array {
       if ((graph.label(edge) & mask) === 0) continue;
       const target = graph.target(edge);
       depth[target] = Math.max(depth[target] ?? 0, level + 1);
-      const left = (waiting[target] ?? 0) - 1;
-      waiting[target] = left;
+      const left = (inDegrees[target] ?? 0) - 1;
+      inDegrees[target] = left;
       if (left === 0) ready.push(target);
     }
   }

@@ -6,31 +6,31 @@ export interface CycleShape {
   readonly start: number;
   /** All other edges have a label in `rest`. */
   readonly rest: number;
-  /** Edges with a label in this mask must not follow each other anywhere on the cycle. */
+  /** No two edges with a label in this mask may be adjacent on the cycle. */
   readonly apart?: number;
 }
 
 /**
- * Finds shortest cycles of a given shape, with breadth-first searches that share their buffers. An edge of a cycle
- * leads from one plain node to another, through any junctions. Each search prunes paths as long as the best cycle so
- * far, and nodes whose level shows that they cannot reach the start.
+ * Finds shortest cycles of a given shape, with breadth-first searches that share their buffers. One edge of a cycle
+ * leads from one plain node to another, possibly through junctions (see `Digraph`). Each search prunes paths that are
+ * as long as the best cycle so far, and nodes whose level shows that they cannot reach the start.
  */
 export class CycleSearch {
   readonly #graph: Digraph;
   readonly #seen: Int32Array;
-  readonly #cameFrom: Int32Array;
-  readonly #cameBy: Int32Array;
-  #search = 0;
+  readonly #parentStates: Int32Array;
+  readonly #parentEdges: Int32Array;
+  #searchId = 0;
   #budget: number;
 
   /** `maxVisits` limits how many nodes all searches together may visit. */
   constructor(graph: Digraph, maxVisits: number) {
     this.#graph = graph;
     this.#budget = maxVisits;
-    // A state consists of a node and whether the last edge was one that must stay apart from others.
+    // A search state is a node plus a flag for whether the last edge had a label in `apart`.
     this.#seen = new Int32Array(2 * graph.nodes);
-    this.#cameFrom = new Int32Array(2 * graph.nodes);
-    this.#cameBy = new Int32Array(2 * graph.nodes);
+    this.#parentStates = new Int32Array(2 * graph.nodes);
+    this.#parentEdges = new Int32Array(2 * graph.nodes);
   }
 
   /** Whether the visit budget sufficed. If false, the search may have missed a cycle or a shorter one. */
@@ -47,65 +47,65 @@ export class CycleSearch {
   }
 
   /**
-   * Returns the shortest cycle of the shape among `members`, the plain nodes of one component along `start` and `rest`.
-   * Returns null if there is none, or if none was found within the limit.
+   * Returns the shortest cycle of the given shape among `members`, which are the plain nodes of one strongly connected
+   * component. Returns null if there is none, or if none was found within the visit budget.
    */
-  shortest(members: readonly number[], of: Int32Array, shape: CycleShape, levels: Int32Array | null): Edge[] | null {
+  shortest(members: readonly number[], componentOf: Int32Array, shape: CycleShape, levels: Int32Array | null): Edge[] | null {
     const graph = this.#graph;
     let best: Edge[] | null = null;
-    const certain = (shape.start & ~shape.rest) === 0 && shape.apart === undefined;
+    const isCycleGuaranteed = (shape.start & ~shape.rest) === 0 && shape.apart === undefined;
     for (const node of members) {
       for (let edge = graph.firstEdge(node); edge < graph.firstEdge(node + 1); edge++) {
-        if ((graph.label(edge) & shape.start) === 0 || of[graph.target(edge)] !== of[node]) continue;
+        if ((graph.label(edge) & shape.start) === 0 || componentOf[graph.target(edge)] !== componentOf[node]) continue;
         if (best?.length === 2) return best;
-        if (this.#budget <= 0 && (best !== null || !certain)) return best;
+        if (this.#budget <= 0 && (best !== null || !isCycleGuaranteed)) return best;
         const limit: number = best === null ? graph.nodes + 1 : best.length - 1;
-        best = this.#searchFrom(node, edge, of, shape, levels, limit) ?? best;
+        best = this.#searchFrom(node, edge, componentOf, shape, levels, limit) ?? best;
       }
     }
     return best;
   }
 
-  /** Returns a cycle of at most `limit` edges that starts with `edge` from `home`, or null. */
+  /** Returns a cycle of at most `limit` edges that leaves `origin` through `edge`, or null. */
   #searchFrom(
-    home: number,
+    origin: number,
     edge: number,
-    of: Int32Array,
+    componentOf: Int32Array,
     { rest, apart = 0 }: CycleShape,
     levels: Int32Array | null,
     limit: number,
   ): Edge[] | null {
     const graph = this.#graph;
-    const homeLevel = levels?.[home] ?? -1;
-    const beyond = (node: number): boolean => {
+    const originLevel = levels?.[origin] ?? -1;
+    const cannotReachOrigin = (node: number): boolean => {
       const level = levels?.[node] ?? -1;
-      return homeLevel >= 0 && (level < 0 || level >= homeLevel);
+      return originLevel >= 0 && (level < 0 || level >= originLevel);
     };
-    const search = ++this.#search;
+    const search = ++this.#searchId;
     const enter = (node: number, flag: number, from: number, by: number): number => {
       const state = 2 * node + flag;
-      if (this.#seen[state] === search || of[node] !== of[home] || beyond(node)) return -1;
+      if (this.#seen[state] === search || componentOf[node] !== componentOf[origin] || cannotReachOrigin(node)) return -1;
       this.#seen[state] = search;
-      this.#cameFrom[state] = from;
-      this.#cameBy[state] = by;
+      this.#parentStates[state] = from;
+      this.#parentEdges[state] = by;
       return state;
     };
     const startFlag = (graph.label(edge) & apart) === 0 ? 0 : 1;
     const first = enter(graph.target(edge), startFlag, -1, edge);
-    /** Adds the successor states to `into`. Returns the edge that closes the cycle at `home`, or -1. */
-    const leave = (state: number, into: number[]): number => {
+    /** Adds the successor states to `into`. Returns the edge that closes the cycle at `origin`, or -1. */
+    const expand = (state: number, into: number[]): number => {
       const [node, flag] = [state >> 1, state & 1];
       const junction = graph.isJunction(node);
       this.#budget--;
       for (let out = graph.firstEdge(node); out < graph.firstEdge(node + 1); out++) {
         const label = graph.label(out);
-        const guarded = (label & apart) === 0 ? 0 : 1;
+        const apartFlag = (label & apart) === 0 ? 0 : 1;
         // Edges that leave the junction at the start of the cycle still belong to its first edge.
         if ((label & rest) === 0 && !(junction && state === first && label === graph.label(edge))) continue;
-        if (guarded === 1 && flag === 1 && !junction) continue;
+        if (apartFlag === 1 && flag === 1 && !junction) continue;
         const target = graph.target(out);
-        if (target === home && (guarded === 0 || startFlag === 0)) return out;
-        const entered = enter(target, junction ? flag : guarded, state, out);
+        if (target === origin && (apartFlag === 0 || startFlag === 0)) return out;
+        const entered = enter(target, junction ? flag : apartFlag, state, out);
         if (entered >= 0) into.push(entered);
       }
       return -1;
@@ -115,28 +115,30 @@ export class CycleSearch {
       // Junctions are handled first and within the same layer, because they do not add to the length.
       for (let at = 0; at < layer.length; at++) {
         const state = layer[at] ?? 0;
-        const last = graph.isJunction(state >> 1) ? leave(state, layer) : -1;
-        if (last >= 0) return this.#path(home, edge, state, last);
+        const last = graph.isJunction(state >> 1) ? expand(state, layer) : -1;
+        if (last >= 0) return this.#path(origin, edge, state, last);
       }
       if (length === limit) break;
       const next: number[] = [];
       for (const state of layer) {
-        const last = graph.isJunction(state >> 1) ? -1 : leave(state, next);
-        if (last >= 0) return this.#path(home, edge, state, last);
+        const last = graph.isJunction(state >> 1) ? -1 : expand(state, next);
+        if (last >= 0) return this.#path(origin, edge, state, last);
       }
       layer = next;
     }
     return null;
   }
 
-  /** Rebuilds the cycle from `home` via `edge` to `state`, and back via `last`. Edges through a junction are merged. */
-  #path(home: number, edge: number, state: number, last: number): Edge[] {
+  /**
+   * Rebuilds the cycle from `origin` via `edge` to `state`, and back via `last`. Edges through a junction are merged.
+   */
+  #path(origin: number, edge: number, state: number, last: number): Edge[] {
     const graph = this.#graph;
     const edges: number[] = [last];
-    for (let at = state; at >= 0; at = this.#cameFrom[at] ?? -1) edges.push(this.#cameBy[at] ?? edge);
+    for (let at = state; at >= 0; at = this.#parentStates[at] ?? -1) edges.push(this.#parentEdges[at] ?? edge);
     edges.reverse();
     const path: Edge[] = [];
-    let [from, through] = [home, -1];
+    let [from, through] = [origin, -1];
     for (const each of edges) {
       const to = graph.target(each);
       if (graph.isJunction(to)) {

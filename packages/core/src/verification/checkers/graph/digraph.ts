@@ -100,7 +100,7 @@ export class DigraphBuilder {
     return this.#nodes++;
   }
 
-  /** Adds an edge. One from a node to itself is left out, because nothing comes before itself. */
+  /** Adds an edge. Self-loops are ignored. */
   addEdge(from: number, to: number, label: number, first = -1, second = -1): void {
     assert(label > 0 && (label & (label - 1)) === 0, 'a label is one bit');
     if (from === to) return;

@@ -33,8 +33,8 @@ const graphs = fc
     }),
   })
   .map(({ arrows, junctions }) => {
-    const through = junctions.flatMap(([before, after, by]) =>
-      before.flatMap((from) => after.filter((to) => !before.includes(to)).map((to): Arrow => [from, to, by])),
+    const through = junctions.flatMap(([before, after, edgeLabel]) =>
+      before.flatMap((from) => after.filter((to) => !before.includes(to)).map((to): Arrow => [from, to, edgeLabel])),
     );
     const all = [...arrows, ...through].filter(([from, to]) => from !== to);
     return { graph: buildGraph(arrows, junctions), arrows: all };
@@ -49,8 +49,8 @@ function bruteForceShortest(arrows: readonly Arrow[], { start, rest, apart = 0 }
       for (let step = 1; step < length; step++) {
         const next = ends.flatMap(({ at, guarded }) =>
           arrows
-            .filter(([from, , by]) => from === at && (by & rest) !== 0 && !(guarded && (by & apart) !== 0))
-            .map(([, to, by]) => ({ at: to, guarded: (by & apart) !== 0 })),
+            .filter(([from, , edgeLabel]) => from === at && (edgeLabel & rest) !== 0 && !(guarded && (edgeLabel & apart) !== 0))
+            .map(([, to, edgeLabel]) => ({ at: to, guarded: (edgeLabel & apart) !== 0 })),
         );
         ends = [...new Map(next.map((end) => [`${end.at} ${end.guarded}`, end])).values()];
       }
@@ -71,9 +71,9 @@ function searchShortest(graph: Digraph, shape: CycleShape): Edge[] | null {
 describe('cycles', () => {
   test.each<[string, CycleShape]>([
     ['of one kind of edge', { start: SOLID, rest: SOLID }],
-    ['with one edge of a kind at least', { start: DASHED, rest: SOLID | DASHED }],
+    ['with at least one edge of a kind', { start: DASHED, rest: SOLID | DASHED }],
     ['with exactly one edge of a kind', { start: DOTTED, rest: SOLID | DASHED }],
-    ['with edges that keep apart', { start: DOTTED, rest: SOLID | DOTTED, apart: DOTTED }],
+    ['with non-adjacent edges of a kind', { start: DOTTED, rest: SOLID | DOTTED, apart: DOTTED }],
   ])(
     'the shortest cycle %s matches brute force',
     (_, shape) => {
@@ -83,7 +83,7 @@ describe('cycles', () => {
           expect(cycle?.length ?? null).toBe(bruteForceShortest(arrows, shape));
           for (const [at, edge] of (cycle ?? []).entries()) {
             expect(edge.to).toBe(cycle?.[(at + 1) % cycle.length]?.from);
-            expect(arrows.some(([from, to, by]) => from === edge.from && to === edge.to && by === edge.label)).toBe(
+            expect(arrows.some(([from, to, edgeLabel]) => from === edge.from && to === edge.to && edgeLabel === edge.label)).toBe(
               true,
             );
           }
@@ -127,8 +127,8 @@ describe('cycles', () => {
       fc.assert(
         fc.property(graphs, ({ graph, arrows }) => {
           const levels = computeLevels(graph, SOLID | DASHED);
-          for (const [from, to, by] of arrows) {
-            if ((by & (SOLID | DASHED)) === 0 || levels[to] === -1) continue;
+          for (const [from, to, edgeLabel] of arrows) {
+            if ((edgeLabel & (SOLID | DASHED)) === 0 || levels[to] === -1) continue;
             expect(levels[from]).toBeGreaterThanOrEqual(0);
             expect(levels[to]).toBeGreaterThan(levels[from] as number);
           }

@@ -3,60 +3,60 @@ import type { Call } from '../models/model.ts';
 import { identityOf } from '../recorded.ts';
 import { type Columns, FAIL, OK } from './columns.ts';
 
-/** Stands for the result of a read that no order explains. Nobody writes this value. */
+/** The result assigned to a read that no append order explains. No operation writes this value. */
 const IMPOSSIBLE_VALUE = 'impossible';
-const FIRST = -1;
+const NO_PREDECESSOR = -1;
 
 /**
- * Translates a log whose values are each appended once into a register that holds the last value. Reads show which
- * value follows which, so that append becomes a `cas` from one to the other. An append that no read shows comes after
- * all others and becomes a plain write. Only the order in time remains open, which leaves the search few choices.
+ * Reduces a log whose values are each appended once to a register that holds the last appended value. Reads reveal each
+ * value's predecessor, so its append becomes a `cas` from that predecessor. An append that no read contains comes after
+ * all others, and becomes a plain write. This leaves the search few choices.
  *
- * Only reads that returned before the position `before` count, because a later read cannot contradict an earlier one.
+ * Only reads that returned before position `before` are used, because a later read cannot contradict an earlier one.
  */
-export function appendsAsSwaps(
+export function translateAppendsToCas(
   history: readonly HistoryEvent[],
   { invokedAt, completedAt, outcome }: Columns,
   events: Int32Array,
   before: number,
 ): ((operation: number) => Call | null) | null {
-  const invoked = (operation: number): HistoryEvent => history[invokedAt[operation] as number] as HistoryEvent;
+  const getInvocation = (operation: number): HistoryEvent => history[invokedAt[operation] as number] as HistoryEvent;
   const appends = new Map<unknown, number>();
   for (const operation of events) {
-    if (operation < 0 || outcome[operation] === FAIL || invoked(operation).f !== 'append') continue;
-    const value = identityOf(invoked(operation).value);
+    if (operation < 0 || outcome[operation] === FAIL || getInvocation(operation).f !== 'append') continue;
+    const value = identityOf(getInvocation(operation).value);
     if (appends.has(value)) return null;
     appends.set(value, operation);
   }
   /** For each append, its immediate predecessor according to the reads. */
   const previous = new Map<number, number>();
-  const answers = new Map<number, unknown>();
+  const readResults = new Map<number, unknown>();
   for (const event of events) {
     const read = ~event;
-    if (read < 0 || outcome[read] !== OK || invoked(read).f !== 'read') continue;
+    if (read < 0 || outcome[read] !== OK || getInvocation(read).f !== 'read') continue;
     const at = completedAt[read] as number;
     if (at >= before) break;
     const { value } = history[at] as HistoryEvent;
-    let last = FIRST;
-    let possible = true;
+    let last = NO_PREDECESSOR;
+    let isPossible = true;
     for (const element of Array.isArray(value) ? (value as unknown[]) : []) {
       const append = appends.get(identityOf(element));
       if (append === undefined || (previous.get(append) ?? last) !== last) {
-        possible = false;
+        isPossible = false;
         break;
       }
       previous.set(append, last);
       last = append;
     }
-    answers.set(read, possible ? (last === FIRST ? null : last) : IMPOSSIBLE_VALUE);
+    readResults.set(read, isPossible ? (last === NO_PREDECESSOR ? null : last) : IMPOSSIBLE_VALUE);
   }
   const call = (f: string, argument: unknown, result?: unknown): Call => ({ f, key: '', argument, result });
   return (operation) => {
-    if (invoked(operation).f === 'read') {
-      return answers.has(operation) ? call('read', null, answers.get(operation)) : null;
+    if (getInvocation(operation).f === 'read') {
+      return readResults.has(operation) ? call('read', null, readResults.get(operation)) : null;
     }
     const last = previous.get(operation);
-    if (last !== undefined) return call('cas', [last === FIRST ? null : last, operation]);
+    if (last !== undefined) return call('cas', [last === NO_PREDECESSOR ? null : last, operation]);
     return outcome[operation] === OK ? call('write', operation) : null;
   };
 }

@@ -2,20 +2,27 @@ import { assert, defined } from '../../../base/assert.ts';
 import { type Configurations, PLACED, SUPERSEDED } from './configurations.ts';
 import type { FrontierSearch, Pending, Round } from './frontier-search.ts';
 
-/** `lost`: no path was found, but evicted rounds may have held one. `full`: the memory limit was reached. */
+/**
+ * `lost` means that no path was found, but evicted rounds may have held one. `full` means that the memory limit was
+ * reached.
+ */
 export type BestFirstResult = 'possible' | 'impossible' | 'lost' | 'full' | 'interrupted';
 
 /**
- * The penalty for linearizing an operation before its return, in explained returns. With a low value, the search tries
- * every order of a few operations before it backtracks. With a high value, it backtracks far at each dead end.
+ * The priority penalty for linearizing an operation before its return, in units of explained returns. With a low value,
+ * the search tries every order of a few operations before it backtracks. With a high value, it backtracks far at each
+ * dead end.
  */
 const EARLY_PENALTY = 10;
-/** Keeps the merit of the first returns above 0. */
-const FIRST_MERIT = 100;
+/** An offset that keeps priorities positive in the first rounds. */
+const BASE_PRIORITY = 100;
 /** Fixed memory overhead of a round, in records. */
 const RECORDS_PER_ROUND = 10;
 
-/** A round, with how many records of its `seen` and `results` have been enqueued. */
+/**
+ * A round (the search for one operation's return), with the number of its `seen` and `results` records that have been
+ * enqueued.
+ */
 interface TrackedRound {
   readonly round: Round;
   seen: number;
@@ -37,12 +44,12 @@ export class BestFirst {
   readonly #next: () => Pending | null;
   /** The retained rounds, and the index of the first of them. */
   #rounds: TrackedRound[] = [];
-  #first = 0;
+  #firstRoundIndex = 0;
   /** The memory that these rounds take, in records. */
   #records = 0;
   /**
-   * A bucket queue indexed by merit. Each bucket holds pairs of a round index and a record: the index for a record of
-   * `seen`, ~index for one of `results`.
+   * A bucket queue indexed by priority. Each bucket holds pairs of a round index and a record index, which is bitwise
+   * negated for a record of `results`.
    */
   #queue: number[][] = [];
 
@@ -64,30 +71,30 @@ export class BestFirst {
   /** Runs until the search's total effort reaches `maxEffort`. */
   run(maxEffort: number): BestFirstResult {
     while (this.#search.effort < maxEffort) {
-      if (this.#used > this.#memory && !this.#makeRoom()) return 'full';
+      if (this.#used > this.#memory && !this.#freeMemory()) return 'full';
       if (this.#search.full) return 'full';
       while (this.#queue.at(-1)?.length === 0) this.#queue.pop();
       const best = this.#queue.at(-1);
-      if (best === undefined) return this.#first === 0 ? 'impossible' : 'lost';
-      const [record, number] = [best.pop(), best.pop()];
-      assert(record !== undefined && number !== undefined, 'what waits is a pair');
+      if (best === undefined) return this.#firstRoundIndex === 0 ? 'impossible' : 'lost';
+      const [record, roundIndex] = [best.pop(), best.pop()];
+      assert(record !== undefined && roundIndex !== undefined, 'what waits is a pair');
       if (record >= 0) {
-        this.#search.expand(this.#roundAt(number).round, record);
-        this.#enqueueNew(number);
+        this.#search.expand(this.#roundAt(roundIndex).round, record);
+        this.#enqueueNew(roundIndex);
         continue;
       }
-      if (number + 1 === this.#first + this.#rounds.length) {
+      if (roundIndex + 1 === this.#firstRoundIndex + this.#rounds.length) {
         const next = this.#next();
         if (next === null) return 'possible';
-        this.#begin(next, this.#roundAt(number).round.results);
+        this.#begin(next, this.#roundAt(roundIndex).round.results);
       }
-      this.#enter(number + 1, ~record);
+      this.#enter(roundIndex + 1, ~record);
     }
     return 'interrupted';
   }
 
-  #roundAt(number: number): TrackedRound {
-    return defined(this.#rounds[number - this.#first], 'a round was begun before it is searched');
+  #roundAt(roundIndex: number): TrackedRound {
+    return defined(this.#rounds[roundIndex - this.#firstRoundIndex], 'a round was begun before it is searched');
   }
 
   #begin(target: Pending, entries: Configurations): void {
@@ -96,26 +103,26 @@ export class BestFirst {
     this.#search.release(target);
   }
 
-  #enter(number: number, record: number): void {
-    this.#search.enter(this.#roundAt(number).round, record);
-    this.#enqueueNew(number);
+  #enter(roundIndex: number, record: number): void {
+    this.#search.enter(this.#roundAt(roundIndex).round, record);
+    this.#enqueueNew(roundIndex);
   }
 
   /** Enqueues the round's new records. */
-  #enqueueNew(number: number): void {
-    const tracked = this.#roundAt(number);
+  #enqueueNew(roundIndex: number): void {
+    const tracked = this.#roundAt(roundIndex);
     const { seen, results } = tracked.round;
     this.#records += seen.count - tracked.seen + results.count - tracked.results;
-    for (; tracked.seen < seen.count; tracked.seen++) this.#enqueue(number, seen, tracked.seen, tracked.seen);
+    for (; tracked.seen < seen.count; tracked.seen++) this.#enqueue(roundIndex, seen, tracked.seen, tracked.seen);
     for (; tracked.results < results.count; tracked.results++)
-      this.#enqueue(number, results, tracked.results, ~tracked.results);
+      this.#enqueue(roundIndex, results, tracked.results, ~tracked.results);
   }
 
-  #enqueue(number: number, records: Configurations, index: number, record: number): void {
+  #enqueue(roundIndex: number, records: Configurations, index: number, record: number): void {
     if (records.data[index * records.stride] === SUPERSEDED) return;
-    const merit = Math.max(0, FIRST_MERIT + number - this.#first - EARLY_PENALTY * countPlaced(records, index));
-    while (this.#queue.length <= merit) this.#queue.push([]);
-    this.#queue[merit]?.push(number, record);
+    const priority = Math.max(0, BASE_PRIORITY + roundIndex - this.#firstRoundIndex - EARLY_PENALTY * countPlaced(records, index));
+    while (this.#queue.length <= priority) this.#queue.push([]);
+    this.#queue[priority]?.push(roundIndex, record);
   }
 
   get #used(): number {
@@ -123,7 +130,7 @@ export class BestFirst {
   }
 
   /** Evicts rounds until half of the memory is free. Returns false if the newest round alone needs more. */
-  #makeRoom(): boolean {
+  #freeMemory(): boolean {
     while (this.#rounds.length > 1) {
       this.#evict();
       if (this.#used < this.#memory / 2) return true;
@@ -133,28 +140,28 @@ export class BestFirst {
 
   /** Keeps only the newest rounds, which hold about a quarter of the records. */
   #evict(): void {
-    const enough = this.#records / 4;
+    const targetRecords = this.#records / 4;
     let from = this.#rounds.length - 1;
-    this.#records = sizeOf(this.#rounds[from] as TrackedRound);
-    while (from > 1 && this.#records < enough) this.#records += sizeOf(this.#rounds[--from] as TrackedRound);
+    this.#records = countRecords(this.#rounds[from] as TrackedRound);
+    while (from > 1 && this.#records < targetRecords) this.#records += countRecords(this.#rounds[--from] as TrackedRound);
     this.#rounds = this.#rounds.slice(from);
-    this.#first += from;
+    this.#firstRoundIndex += from;
     this.#search.forgetAllBut(this.#rounds.map(({ round }) => round));
-    const waiting = this.#queue;
+    const oldQueue = this.#queue;
     this.#queue = [];
-    for (const pairs of waiting) {
+    for (const pairs of oldQueue) {
       for (let i = 0; i < pairs.length; i += 2) {
-        const [number, record] = [pairs[i] as number, pairs[i + 1] as number];
-        if (number < this.#first) continue;
-        const { seen, results } = this.#roundAt(number).round;
-        if (record < 0) this.#enqueue(number, results, ~record, record);
-        else this.#enqueue(number, seen, record, record);
+        const [roundIndex, record] = [pairs[i] as number, pairs[i + 1] as number];
+        if (roundIndex < this.#firstRoundIndex) continue;
+        const { seen, results } = this.#roundAt(roundIndex).round;
+        if (record < 0) this.#enqueue(roundIndex, results, ~record, record);
+        else this.#enqueue(roundIndex, seen, record, record);
       }
     }
   }
 }
 
-function sizeOf({ round }: TrackedRound): number {
+function countRecords({ round }: TrackedRound): number {
   return RECORDS_PER_ROUND + round.seen.count + round.results.count;
 }
 

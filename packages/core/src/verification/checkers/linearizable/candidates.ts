@@ -11,14 +11,15 @@ export const AWAITED = -1;
 export type SlotActions = readonly number[];
 
 /**
- * Chooses the operations worth linearizing before the returning one: those that produce a topic consumed, directly or
- * transitively, by the returning operation or by one that cannot wait (see `Model.gives`).
+ * Chooses the operations that are worth linearizing before the returning one. A *topic* is something, such as a
+ * register value, that one operation produces and another consumes (see `Model.gives`). The candidates produce a topic
+ * that is consumed, directly or transitively, by the returning operation or by one that cannot be deferred.
  */
 export class Candidates {
   readonly slots: number[] = [];
   readonly kinds: number[] = [];
-  /** For each topic and each slot, the round in which it was last taken or chosen. */
-  readonly #taken: number[] = [];
+  /** The last round in which each topic was consumed. `#chosen` has the last round in which each slot was chosen. */
+  readonly #consumed: number[] = [];
   readonly #chosen: number[] = [];
   #round = 0;
 
@@ -32,22 +33,22 @@ export class Candidates {
       if (action === AWAITED) continue;
       const mustBeTried = slot !== target && (machine.gives(action) === null || !machine.canWait(action));
       if (mustBeTried && !machine.reads(action)) this.#choose(slot);
-      if (mustBeTried || slot === target) this.#take(machine.takes(action), kinds);
+      if (mustBeTried || slot === target) this.#consume(machine.takes(action), kinds);
     }
     let kindsFollowed = 0;
-    for (let grew = true; grew; ) {
-      grew = false;
+    for (let hasGrown = true; hasGrown; ) {
+      hasGrown = false;
       for (; kindsFollowed < this.kinds.length; kindsFollowed++) {
-        this.#take(machine.takes(kinds.kind(this.kinds[kindsFollowed] as number).action), kinds);
+        this.#consume(machine.takes(kinds.kind(this.kinds[kindsFollowed] as number).action), kinds);
       }
       for (let slot = 0; slot < actions.length; slot++) {
         const action = actions[slot] as number;
         if (action === AWAITED || slot === target || this.#chosen[slot] === this.#round) continue;
-        if (!this.#givesWhatIsTaken(machine.gives(action))) continue;
+        if (!this.#producesConsumedTopic(machine.gives(action))) continue;
         this.#choose(slot);
-        const takes = machine.takes(action);
-        if (takes.length > 0) grew = true;
-        this.#take(takes, kinds);
+        const consumedTopics = machine.takes(action);
+        if (consumedTopics.length > 0) hasGrown = true;
+        this.#consume(consumedTopics, kinds);
       }
     }
   }
@@ -58,17 +59,17 @@ export class Candidates {
     this.slots.push(slot);
   }
 
-  #givesWhatIsTaken(topics: readonly number[] | null): boolean {
+  #producesConsumedTopic(topics: readonly number[] | null): boolean {
     if (topics === null) return false;
-    for (const topic of topics) if (this.#taken[topic] === this.#round) return true;
+    for (const topic of topics) if (this.#consumed[topic] === this.#round) return true;
     return false;
   }
 
-  #take(topics: readonly number[], kinds: UnknownKinds): void {
+  #consume(topics: readonly number[], kinds: UnknownKinds): void {
     for (const topic of topics) {
-      if (this.#taken[topic] === this.#round) continue;
-      while (this.#taken.length <= topic) this.#taken.push(0);
-      this.#taken[topic] = this.#round;
+      if (this.#consumed[topic] === this.#round) continue;
+      while (this.#consumed.length <= topic) this.#consumed.push(0);
+      this.#consumed[topic] = this.#round;
       if (kinds.size === 0) continue;
       for (const kind of kinds.giving(topic)) if (!this.kinds.includes(kind)) this.kinds.push(kind);
     }

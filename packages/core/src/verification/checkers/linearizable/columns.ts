@@ -6,7 +6,10 @@ export const OK = 0;
 export const FAIL = 1;
 export const INFO = 2;
 
-/** A history in columns, so that a million operations are cheap. Operations are numbered in order of invocation. */
+/**
+ * A history in columnar form, so that a million operations need little memory. Operations are numbered in invocation
+ * order.
+ */
 export interface Columns {
   readonly operations: number;
   /** Positions of the invocation and the completion. The latter is -1 if the operation never completed. */
@@ -27,15 +30,15 @@ export function toColumns(history: readonly HistoryEvent[], model: Model, where:
   const invokedAt = new Int32Array(history.length);
   const completedAt = new Int32Array(history.length).fill(-1);
   const outcome = new Uint8Array(history.length).fill(INFO);
-  const keyOf = new Int32Array(history.length);
+  const keyByOperation = new Int32Array(history.length);
   const keyIds = new Map<string, number>();
   const keyEvents: number[] = [];
   const counts = new Map(Object.keys(model.functions).map((f) => [f, [0, 0, 0]]));
   let operations = 0;
   for (let position = 0; position < history.length; position++) {
     const event = history[position] as HistoryEvent;
-    const invoked = pairs.add(event, position);
-    if (invoked < 0) {
+    const invocationPosition = pairs.add(event, position);
+    if (invocationPosition < 0) {
       validateCall(model, event, null, position, where);
       const key = model.partitioned ? event.key : '';
       let id = keyIds.get(key);
@@ -44,45 +47,45 @@ export function toColumns(history: readonly HistoryEvent[], model: Model, where:
         keyIds.set(key, id);
       }
       invokedAt[operations] = position;
-      keyOf[operations] = id;
+      keyByOperation[operations] = id;
       operationAt[position] = operations++;
     } else {
-      const invoke = history[invoked] as HistoryEvent;
+      const invoke = history[invocationPosition] as HistoryEvent;
       if (event.type === 'ok') validateCall(model, invoke, event, position, where);
-      const operation = operationAt[invoked] as number;
+      const operation = operationAt[invocationPosition] as number;
       completedAt[operation] = position;
       outcome[operation] = event.type === 'ok' ? OK : event.type === 'fail' ? FAIL : INFO;
       operationAt[position] = ~operation;
     }
     const at = operationAt[position] as number;
-    const id = keyOf[at < 0 ? ~at : at] as number;
+    const id = keyByOperation[at < 0 ? ~at : at] as number;
     keyEvents[id] = (keyEvents[id] as number) + 1;
   }
   for (let operation = 0; operation < operations; operation++) {
     const { f } = history[invokedAt[operation] as number] as HistoryEvent;
     const count = defined(counts.get(f), 'the model knows every function');
-    const ended = outcome[operation] as number;
-    count[ended] = (count[ended] as number) + 1;
+    const outcomeCode = outcome[operation] as number;
+    count[outcomeCode] = (count[outcomeCode] as number) + 1;
   }
-  const events = byKey(operationAt, keyOf, keyEvents);
+  const events = groupByKey(operationAt, keyByOperation, keyEvents);
   return { operations, invokedAt, completedAt, outcome, keys: [...keyIds.keys()], events, counts };
 }
 
-function byKey(operationAt: Int32Array, keyOf: Int32Array, sizes: readonly number[]): Int32Array[] {
+function groupByKey(operationAt: Int32Array, keyByOperation: Int32Array, sizes: readonly number[]): Int32Array[] {
   const events = sizes.map((size) => new Int32Array(size));
   const filled = sizes.map(() => 0);
   for (const at of operationAt) {
-    const key = keyOf[at < 0 ? ~at : at] as number;
-    const place = filled[key] as number;
-    (events[key] as Int32Array)[place] = at;
-    filled[key] = place + 1;
+    const key = keyByOperation[at < 0 ? ~at : at] as number;
+    const writeIndex = filled[key] as number;
+    (events[key] as Int32Array)[writeIndex] = at;
+    filled[key] = writeIndex + 1;
   }
   return events;
 }
 
 export function toCall(invoke: HistoryEvent, ok: HistoryEvent | null, model: Model): Call {
-  const answers = ok !== null && model.functions[invoke.f]?.answers === true;
-  return { f: invoke.f, key: invoke.key, argument: invoke.value, result: answers ? ok.value : undefined };
+  const hasResult = ok !== null && model.functions[invoke.f]?.answers === true;
+  return { f: invoke.f, key: invoke.key, argument: invoke.value, result: hasResult ? ok.value : undefined };
 }
 
 /** Throws `MalformedHistory` if the model rejects the values of an invocation or of a successful operation. */

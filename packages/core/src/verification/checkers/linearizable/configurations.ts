@@ -10,19 +10,20 @@ export const PLACED = 3;
 /** Replaces the state of a record that another one dominates. */
 export const SUPERSEDED = -1;
 
-/** Up to this many records are compared one by one, without buckets. */
+/** Up to this many records are scanned linearly, without hash buckets. */
 const MAX_LINEAR_SCAN = 8;
 const BUCKETS = 16;
 const MAX_LOAD_FACTOR = 4;
-const NOTHING = new Int32Array(0);
+const EMPTY = new Int32Array(0);
 
 /**
- * The configurations that an object may have reached. Each consists of the state, the operations in progress that are
- * placed, those that are covered (they would have fitted in earlier without changing anything), and the unknown
- * operations that were used. They are flat integers, in the order in which they were added.
+ * The set of configurations that an object may have reached, stored as flat integer records in insertion order. A
+ * configuration consists of the state, the in-flight operations that are *placed* (already linearized), those that are
+ * *covered* (they could have been linearized earlier without changing anything), and the indeterminate operations that
+ * were used.
  *
- * Superfluous ones are left out. If two have the same state and the same operations placed, the one that used no more
- * and covers no less can do whatever the other can.
+ * Dominated configurations are dropped. Of two with the same state and the same placed operations, one dominates if it
+ * has used no more and covers no less than the other.
  */
 export class Configurations {
   readonly words: number;
@@ -31,15 +32,15 @@ export class Configurations {
   /** Number of records, including superseded ones. */
   count = 0;
   #superseded = 0;
-  /** See `separate`. Empty if there are no such slots. */
-  #neverCovered: Int32Array = NOTHING;
+  /** The mask of slots whose operations are never covered, or an empty array if there are none. */
+  #neverCovered: Int32Array = EMPTY;
   /**
    * Hash buckets, keyed by the state and the placed slots that are never covered. `#heads` has each bucket's last
    * record, and `#next` each record's predecessor.
    */
   #buckets = 0;
-  #heads: Int32Array = NOTHING;
-  #next: Int32Array = NOTHING;
+  #heads: Int32Array = EMPTY;
+  #next: Int32Array = EMPTY;
 
   constructor(words: number, capacity = 4) {
     this.words = words;
@@ -56,19 +57,19 @@ export class Configurations {
     this.count = 0;
     this.#superseded = 0;
     this.#buckets = 0;
-    this.#neverCovered = NOTHING;
+    this.#neverCovered = EMPTY;
   }
 
   /**
-   * Sets the mask of slots whose operations are never covered. One record can dominate another only if both have the
-   * same of these slots placed, so other pairs need not be compared.
+   * Sets the mask of slots whose operations are never covered. One record can dominate another only if they agree on
+   * which of these slots are placed, so other pairs need not be compared.
    */
   separate(neverCovered: Int32Array): void {
     this.#neverCovered = neverCovered;
-    if (this.#buckets > 0) this.#index(this.#buckets);
+    if (this.#buckets > 0) this.#rebuildIndex(this.#buckets);
   }
 
-  #bucketOf(data: Int32Array, at: number): number {
+  #getBucket(data: Int32Array, at: number): number {
     let hash = data[at + STATE] as number;
     for (let word = 0; word < this.#neverCovered.length; word++) {
       const placed = (data[at + PLACED + word] as number) & (this.#neverCovered[word] as number);
@@ -94,7 +95,7 @@ export class Configurations {
       this.data[at + STATE] = state(this.data[at + STATE] as number);
       this.data[at + USED] = used(this.data[at + USED] as number);
     }
-    if (this.#buckets > 0) this.#index(this.#buckets);
+    if (this.#buckets > 0) this.#rebuildIndex(this.#buckets);
   }
 
   /** Collects the used sets of all records. */
@@ -104,7 +105,7 @@ export class Configurations {
     }
   }
 
-  /** Copies a record into one with at least as many words. Returns false if the record is superseded. */
+  /** Copies a record into `record`, whose bitmasks may be wider. Returns false if the record is superseded. */
   read(index: number, record: Int32Array, words: number): boolean {
     const at = index * this.stride;
     const { data } = this;
@@ -113,9 +114,9 @@ export class Configurations {
     record[USED] = data[at + USED] as number;
     record[TRACE] = data[at + TRACE] as number;
     for (let word = 0; word < words; word++) {
-      const there = word < this.words;
-      record[PLACED + word] = there ? (data[at + PLACED + word] as number) : 0;
-      record[PLACED + words + word] = there ? (data[at + PLACED + this.words + word] as number) : 0;
+      const hasWord = word < this.words;
+      record[PLACED + word] = hasWord ? (data[at + PLACED + word] as number) : 0;
+      record[PLACED + words + word] = hasWord ? (data[at + PLACED + this.words + word] as number) : 0;
     }
     return true;
   }
@@ -129,19 +130,19 @@ export class Configurations {
         this.#append(record);
         return true;
       }
-      this.#index(BUCKETS);
+      this.#rebuildIndex(BUCKETS);
     }
-    const bucket = this.#bucketOf(record, 0);
-    let after = -1;
+    const bucket = this.#getBucket(record, 0);
+    let previous = -1;
     for (let i = this.#heads[bucket] as number; i >= 0; i = this.#next[i] as number) {
       if (this.data[i * this.stride] !== SUPERSEDED && !this.#checkDominance(i, record, used)) return false;
-      if (this.data[i * this.stride] !== SUPERSEDED) after = i;
-      else if (after < 0) this.#heads[bucket] = this.#next[i] as number;
-      else this.#next[after] = this.#next[i] as number;
+      if (this.data[i * this.stride] !== SUPERSEDED) previous = i;
+      else if (previous < 0) this.#heads[bucket] = this.#next[i] as number;
+      else this.#next[previous] = this.#next[i] as number;
     }
     this.#append(record);
     this.#link(this.count - 1, bucket);
-    if (this.count > MAX_LOAD_FACTOR * this.#buckets) this.#index(this.#buckets * 4);
+    if (this.count > MAX_LOAD_FACTOR * this.#buckets) this.#rebuildIndex(this.#buckets * 4);
     return true;
   }
 
@@ -185,13 +186,13 @@ export class Configurations {
     this.count++;
   }
 
-  #index(buckets: number): void {
+  #rebuildIndex(buckets: number): void {
     this.#buckets = buckets;
     if (this.#heads.length < buckets) this.#heads = new Int32Array(buckets);
     this.#heads.fill(-1, 0, buckets);
     for (let i = 0; i < this.count; i++) {
       const at = i * this.stride;
-      if (this.data[at] !== SUPERSEDED) this.#link(i, this.#bucketOf(this.data, at));
+      if (this.data[at] !== SUPERSEDED) this.#link(i, this.#getBucket(this.data, at));
     }
   }
 

@@ -10,7 +10,8 @@ import { Zones } from './zones.ts';
 const FIRST_PASS_STATES = 1_000;
 const GROWTH = 4;
 /**
- * Once a violation is known, the search for an earlier one may explore as many states again, and at least this many.
+ * Once a violation is known, the search for an earlier one may explore as many states as were explored so far, and at
+ * least this many.
  */
 const MIN_EXTRA_STATES = 10_000;
 
@@ -33,22 +34,22 @@ export class AllKeysSearch {
   states = 0;
   readonly #history: readonly HistoryEvent[];
   readonly #columns: Columns;
-  readonly #modelOf: (key: string) => Model;
+  readonly #getModel: (key: string) => Model;
   /** Searches that reached a limit or were abandoned. */
-  readonly #cutShort: UnfinishedSearch[] = [];
-  #lastState = Number.POSITIVE_INFINITY;
+  readonly #abandoned: UnfinishedSearch[] = [];
+  #stateLimit = Number.POSITIVE_INFINITY;
 
-  constructor(history: readonly HistoryEvent[], columns: Columns, modelOf: (key: string) => Model) {
+  constructor(history: readonly HistoryEvent[], columns: Columns, getModel: (key: string) => Model) {
     this.#history = history;
     this.#columns = columns;
-    this.#modelOf = modelOf;
+    this.#getModel = getModel;
   }
 
-  run(maxStatesOf: (events: Int32Array) => number): void {
+  run(getMaxStates: (events: Int32Array) => number): void {
     let clusters: Int32Array | null = null;
     let unfinished: UnfinishedSearch[] = [];
     for (const [key, events] of this.#columns.events.entries()) {
-      const model = this.#modelOf(this.#columns.keys[key] as string);
+      const model = this.#getModel(this.#columns.keys[key] as string);
       if (isRegister(model)) clusters ??= new Int32Array(this.#columns.operations);
       const zones =
         clusters === null
@@ -59,14 +60,14 @@ export class AllKeysSearch {
         if (operation >= 0) this.#recordViolation(key, operation);
         continue;
       }
-      const history = new KeyHistory(this.#history, this.#columns, events, model, maxStatesOf(events));
+      const history = new KeyHistory(this.#history, this.#columns, events, model, getMaxStates(events));
       const each = { key, history, search: history.search() };
       if (!this.#continue(each, FIRST_PASS_STATES)) unfinished.push(each);
     }
     for (let passLimit = FIRST_PASS_STATES * GROWTH; unfinished.length > 0; passLimit *= GROWTH) {
       unfinished = unfinished.filter((each) => {
-        if (this.states < this.#lastState) return !this.#continue(each, passLimit);
-        this.#cutShort.push(each);
+        if (this.states < this.#stateLimit) return !this.#continue(each, passLimit);
+        this.#abandoned.push(each);
         return false;
       });
     }
@@ -75,7 +76,7 @@ export class AllKeysSearch {
   /** Returns the keys that may have a violation before the one that was found. */
   unprovenKeys(): number[] {
     const before = this.#positionOfViolation();
-    return this.#cutShort.filter(({ search }) => !search.hasExplained(before)).map(({ key }) => key);
+    return this.#abandoned.filter(({ search }) => !search.hasExplained(before)).map(({ key }) => key);
   }
 
   /** Continues the search of one key. Returns false if the key needs another pass. */
@@ -90,13 +91,13 @@ export class AllKeysSearch {
     if (found?.type === 'invalid') this.#recordViolation(key, found.operation);
     else if (found?.type !== 'valid') {
       this.undecided.push({ key, lacks: found === null ? 'states' : 'memory' });
-      this.#cutShort.push(unfinished);
+      this.#abandoned.push(unfinished);
     }
     return true;
   }
 
   #recordViolation(key: number, operation: number): void {
-    if (this.violation === null) this.#lastState = this.states + Math.max(this.states, MIN_EXTRA_STATES);
+    if (this.violation === null) this.#stateLimit = this.states + Math.max(this.states, MIN_EXTRA_STATES);
     const position = this.#columns.completedAt[operation] as number;
     if (position < this.#positionOfViolation()) this.violation = { key, operation };
   }

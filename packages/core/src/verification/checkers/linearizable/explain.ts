@@ -3,17 +3,17 @@ import type { Model } from '../models/model.ts';
 import { initialRegisterValue, isRegister } from '../models/registers.ts';
 
 /**
- * Explains why an operation cannot be linearized. `ofKey` contains the operations on the same object, and `first` is
- * the object's initial value.
+ * Explains why an operation cannot be linearized. `keyOperations` are the operations on the same object, and `first` is
+ * its initial value.
  */
 export function explainViolation(
   operation: Operation,
-  ofKey: readonly Operation[],
+  keyOperations: readonly Operation[],
   model: Model,
   first: unknown,
 ): string {
-  if (isRegister(model)) return explainRegisterViolation(operation, ofKey, canonical(initialRegisterValue(model)));
-  const missing = missingElement(operation, ofKey, first);
+  if (isRegister(model)) return explainRegisterViolation(operation, keyOperations, canonical(initialRegisterValue(model)));
+  const missing = describeMissingElement(operation, keyOperations, first);
   return missing === null ? explainGenerically(operation) : `${describeWithEvents(operation)}, but ${missing}.`;
 }
 
@@ -22,10 +22,11 @@ export function explainGenerically(operation: Operation): string {
   return `${describeWithEvents(operation)}, but no order of the operations so far explains both that and the answers before it.`;
 }
 
-const FEWER_ORDERS = 'use more keys or fewer concurrent clients';
+const ADVICE = 'use more keys or fewer concurrent clients';
 
 /**
- * Explains why there is no result, or returns null if there is one. `limit`: the states allowed, or null for memory.
+ * Returns the reason for an `unknown` result, or null if the result is conclusive. `limit` describes the state limit,
+ * or is null if memory ran out.
  */
 export function whyUnknown(
   unfinished: readonly string[],
@@ -35,8 +36,8 @@ export function whyUnknown(
 ): string | null {
   if (unfinished.length > 0) {
     const keys = formatKeys(unfinished);
-    if (limit === null) return `${keys}: so many orders are possible that they do not fit into memory; ${FEWER_ORDERS}`;
-    return `${keys}: no answer within ${limit}; raise maxStates, or ${FEWER_ORDERS}`;
+    if (limit === null) return `${keys}: so many orders are possible that they do not fit into memory; ${ADVICE}`;
+    return `${keys}: no answer within ${limit}; raise maxStates, or ${ADVICE}`;
   }
   if (ok >= minimumOk) return null;
   return `only ${ok} operations succeeded, but at least ${minimumOk} are required: run for longer`;
@@ -62,24 +63,24 @@ function describeWithEvents(operation: Operation): string {
 /** Describes an operation that was reported as failed although its effect was seen. */
 export function explainFailedOperation(operation: Operation): string {
   const what = `${operation.f}${operation.value === null ? '' : ` of ${canonical(operation.value)}`}`;
-  const told = `Process ${clientOf(operation)} was told at event ${operation.completeIndex} that its ${what} had failed`;
-  return `${told}${atKey(operation.key)}, but the answers before that can be explained only if it happened.`;
+  const subject = `Process ${clientOf(operation)} was told at event ${operation.completeIndex} that its ${what} had failed`;
+  return `${subject}${formatKeySuffix(operation.key)}, but the answers before that can be explained only if it happened.`;
 }
 
-function explainRegisterViolation(operation: Operation, ofKey: readonly Operation[], first: string): string {
+function explainRegisterViolation(operation: Operation, keyOperations: readonly Operation[], first: string): string {
   const { key, invokeIndex, completeIndex } = operation;
   const observed = canonical(operation.f === 'cas' ? (operation.value as unknown[])[0] : operation.value);
   const who = `Process ${clientOf(operation)} ${operation.f === 'cas' ? 'swapped' : 'read'} ${formatValue(observed)}`;
-  const start = `${who}${atKey(key)} (events ${invokeIndex} to ${completeIndex})`;
-  const writers = ofKey.filter(
+  const start = `${who}${formatKeySuffix(key)} (events ${invokeIndex} to ${completeIndex})`;
+  const writers = keyOperations.filter(
     (other) => other !== operation && other.f !== 'read' && writtenValue(other) === observed,
   );
-  const inTime = writers.filter((other) => other.invokedAt < operation.completedAt && other.outcome !== 'fail');
-  if (inTime.length === 0 && observed !== first) {
+  const possibleWriters = writers.filter((other) => other.invokedAt < operation.completedAt && other.outcome !== 'fail');
+  if (possibleWriters.length === 0 && observed !== first) {
     const failed = writers.some((other) => other.invokedAt < operation.completedAt);
     return `${start}, but ${failed ? 'the only operation to write that had failed' : 'nobody had written that by then'}.`;
   }
-  const before = ofKey.filter((other) => other.f !== 'read' && other.completedAt < operation.invokedAt);
+  const before = keyOperations.filter((other) => other.f !== 'read' && other.completedAt < operation.invokedAt);
   const latest = before.filter((other) => other.outcome === 'ok').sort((a, b) => b.completedAt - a.completedAt)[0];
   if (latest !== undefined && writtenValue(latest) !== observed) {
     const did = `process ${clientOf(latest)}'s ${latest.f} of ${formatValue(writtenValue(latest))}`;
@@ -90,11 +91,11 @@ function explainRegisterViolation(operation: Operation, ofKey: readonly Operatio
 }
 
 /** Describes an element of the result that no operation can have added, or returns null. */
-function missingElement(operation: Operation, ofKey: readonly Operation[], first: unknown): string | null {
+function describeMissingElement(operation: Operation, keyOperations: readonly Operation[], first: unknown): string | null {
   const seen = operation.f === 'dequeue' ? [operation.value] : Array.isArray(operation.value) ? operation.value : [];
   if (operation.f !== 'dequeue' && operation.f !== 'read') return null;
   const given = new Set(Array.isArray(first) ? first.map(canonical) : []);
-  for (const other of ofKey) {
+  for (const other of keyOperations) {
     if (other.outcome === 'fail' || other.invokedAt > operation.completedAt) continue;
     if (other.f !== 'read' && other.f !== 'dequeue') given.add(canonical(other.value));
   }
@@ -106,7 +107,7 @@ function did(operation: Operation): string {
   const { f, key, value } = operation;
   const process = clientOf(operation);
   const what = value === null ? '' : ` ${canonical(value)}`;
-  const at = atKey(key);
+  const at = formatKeySuffix(key);
   switch (f) {
     case 'read':
       return `Process ${process} read ${formatValue(canonical(value))}${at}`;
@@ -123,7 +124,7 @@ function did(operation: Operation): string {
   }
 }
 
-function atKey(key: string): string {
+function formatKeySuffix(key: string): string {
   return key === '' ? '' : ` at key ${JSON.stringify(key)}`;
 }
 

@@ -2,7 +2,7 @@ import type { HistoryEvent } from '../history.ts';
 import { APPEND_LOG } from '../models/append-log.ts';
 import type { Model } from '../models/model.ts';
 import { CAS_REGISTER } from '../models/registers.ts';
-import { appendsAsSwaps } from './append-order.ts';
+import { translateAppendsToCas } from './append-order.ts';
 import type { Columns } from './columns.ts';
 import { KeySearch, type KeySearchResult } from './key-search.ts';
 import { Trace } from './trace.ts';
@@ -31,8 +31,8 @@ export class KeyHistory {
     return new KeySearch(history, columns, events, CAS_REGISTER, { trace, call });
   }
 
-  #swaps(before: number): ReturnType<typeof appendsAsSwaps> {
-    return this.#model === APPEND_LOG ? appendsAsSwaps(this.#history, this.#columns, this.#events, before) : null;
+  #swaps(before: number): ReturnType<typeof translateAppendsToCas> {
+    return this.#model === APPEND_LOG ? translateAppendsToCas(this.#history, this.#columns, this.#events, before) : null;
   }
 
   /**
