@@ -14,7 +14,7 @@ import { type Columns, toColumns } from './linearizable/columns.ts';
 import { AllKeysSearch } from './linearizable/every-key.ts';
 import { explainViolation, whyMaybeEarlier, whyUnknown } from './linearizable/explain.ts';
 import { KeyHistory } from './linearizable/key-history.ts';
-import { describeAssumption, type FirstValues, initialValueOf, modelByKey } from './models/first-value.ts';
+import { describeAssumption, type FirstValues, getInitialValue, modelByKey } from './models/first-value.ts';
 import { isAlias, ModelInference, modelNamed, resolveAlias } from './models/infer.ts';
 import type { Model } from './models/model.ts';
 
@@ -162,7 +162,7 @@ function buildViolation(
     prefixLength: first.completedAt + 1,
     operation: first,
     order: order.map(operationAt),
-    sentence: explainViolation(first, keyOperations, model, initialValueOf(name, options)),
+    sentence: explainViolation(first, keyOperations, model, getInitialValue(name, options)),
   };
   const assumed = describeAssumption(model, first, keyOperations, options);
   return assumed === null ? { violation } : { violation, assumed };

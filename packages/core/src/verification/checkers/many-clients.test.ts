@@ -21,7 +21,7 @@ const TEXT: Model<string> = {
   complaint: () => null,
 };
 
-test.each([1, 2, 3])('a log of 50 clients that append and read takes few states per request, seed %i (L8)', (seed) => {
+test.each([1, 2, 3])('checking a log with 50 concurrent clients takes few states per request, seed %i (L8)', (seed) => {
   const events = textLog(createPicker(seed), 50, 10, 1_000);
   const { result, states } = checkLinearizable(events, { model: TEXT });
   expect(result).toBe('valid');
@@ -41,18 +41,18 @@ test.each([1, 2, 3])('a read that misses an append is detected among 50 clients,
 
 /** Returns a history that dequeues in reverse invocation order, so the search must try many orders of the enqueues. */
 function hardQueueHistory(key: string, clients: number, first: number): HistoryEvent[] {
-  const each = Array.from({ length: clients }, (_, i) => i);
+  const clientIds = Array.from({ length: clients }, (_, i) => i);
   const emit = (process: number, type: 'invoke' | 'ok', f: string, value: unknown): HistoryEvent => {
     return { index: 0, process: first + process, type, f, key, value, time: 0 };
   };
   return [
-    ...each.map((i) => emit(i, 'invoke', 'enqueue', i)),
-    ...each.map((i) => emit(i, 'ok', 'enqueue', i)),
-    ...each.flatMap((i) => [emit(i, 'invoke', 'dequeue', null), emit(i, 'ok', 'dequeue', clients - 1 - i)]),
+    ...clientIds.map((i) => emit(i, 'invoke', 'enqueue', i)),
+    ...clientIds.map((i) => emit(i, 'ok', 'enqueue', i)),
+    ...clientIds.flatMap((i) => [emit(i, 'invoke', 'dequeue', null), emit(i, 'ok', 'dequeue', clients - 1 - i)]),
   ];
 }
 
-test('a log to which 50 clients append is checked by the order that reads show (L8)', () => {
+test('a log to which 50 clients append is checked using the order that reads reveal (L8)', () => {
   const pick = createPicker(5);
   const [events, log, open]: [HistoryEvent[], number[], number[]] = [[], [], []];
   const emit = (process: number, type: 'invoke' | 'ok', f: string, value: unknown): void => {
@@ -79,14 +79,14 @@ test('a log to which 50 clients append is checked by the order that reads show (
   });
 });
 
-test.each(['first', 'last'])('an obvious violation that comes %s does not wait for a difficult key (L8)', (place) => {
+test.each(['first', 'last'])('an obvious violation that comes %s is found without solving a hard key (L8)', (position) => {
   const call = { index: 0, process: 99, f: 'dequeue', key: 'plain', time: 0 };
   const plain: HistoryEvent[] = [
     { ...call, type: 'invoke', value: null },
     { ...call, type: 'ok', value: 'ghost' },
   ];
   const hard = hardQueueHistory('difficult', 12, 0);
-  const events = place === 'first' ? [...plain, ...hard] : [...hard, ...plain];
+  const events = position === 'first' ? [...plain, ...hard] : [...hard, ...plain];
   const verdict = checkLinearizable(events.map((event, index) => ({ ...event, index })));
   expect(verdict).toMatchObject({ result: 'invalid', violation: { key: 'plain' } });
   expect(verdict.states).toBeLessThan(30_000);

@@ -1,4 +1,4 @@
-/** Shorthand for histories, and the number of random histories that the tests try. */
+/** Shorthand for an operation in a test history. */
 import type { RecordedOperation } from './recorded.ts';
 
 export type OperationTuple = readonly [
@@ -17,15 +17,15 @@ export function recorded(...operations: readonly OperationTuple[]): RecordedOper
   });
 }
 
-/** POLDER_RANDOM_HISTORIES raises how many random histories each property tries: see SPEC.md. */
-export function runs(usual: number): number {
-  const wanted = Number(process.env['POLDER_RANDOM_HISTORIES'] ?? 0);
-  return Math.max(usual, Number.isSafeInteger(wanted) ? wanted : 0);
+/** Returns how many random histories a property test tries. POLDER_RANDOM_HISTORIES raises the number (see SPEC.md). */
+export function runCount(defaultCount: number): number {
+  const requested = Number(process.env['POLDER_RANDOM_HISTORIES'] ?? 0);
+  return Math.max(defaultCount, Number.isSafeInteger(requested) ? requested : 0);
 }
 
 /** Parameters for fast-check: a fixed seed by default, and a random one if POLDER_RANDOM_HISTORIES is set. */
-export function trials(usual: number): { numRuns: number; seed?: number } {
-  return process.env['POLDER_RANDOM_HISTORIES'] === undefined ? { numRuns: usual, seed: 1 } : { numRuns: runs(usual) };
+export function propertyOptions(defaultCount: number): { numRuns: number; seed?: number } {
+  return process.env['POLDER_RANDOM_HISTORIES'] === undefined ? { numRuns: defaultCount, seed: 1 } : { numRuns: runCount(defaultCount) };
 }
 
 /** Test timeout, raised to an hour if POLDER_RANDOM_HISTORIES is set. */

@@ -2,12 +2,12 @@ import { PolderError } from '../../base/error.ts';
 import { canonical, clientOf, stringifyCanonical, toStoredValue } from './history.ts';
 
 /**
- * The fields of an operation that the consistency checkers need. The `Operation` of a paired history has them. An
- * operation with the outcome `info` may take effect at any time after its invocation, or never (zoo rule D6).
+ * The fields of an operation that the consistency checkers need. The result of `pairOperations` satisfies this type. An
+ * operation with the outcome `info` may take effect at any time after its invocation, or never.
  */
 export interface RecordedOperation {
   readonly process: number;
-  /** The client's name, if the history has one in place of a number. `process` then only tells clients apart. */
+  /** The client's name, if the history names its clients. `process` is then an arbitrary unique number. */
   readonly processName?: string;
   readonly f: string;
   readonly key: string;
@@ -46,7 +46,7 @@ export function buildVerdict<Violation>(
 /**
  * Returns a `Map` key that is equal exactly for equal JSON values. Primitives, the most common case, are their own key.
  */
-export function identityOf(given: unknown): unknown {
+export function toMapKey(given: unknown): unknown {
   const value = toStoredValue(given);
   return typeof value === 'object' && value !== null ? `\u0000${stringifyCanonical(value)}` : (value ?? null);
 }
@@ -81,7 +81,7 @@ export function inInvocationOrder(operations: readonly RecordedOperation[]): rea
   return operations;
 }
 
-/** Throws `MalformedHistory` unless it is an operation of a register. */
+/** Throws `MalformedHistory` unless the operation is a read, a write or a cas. */
 export function checkRegisterOperation(operation: RecordedOperation): void {
   const { f, key, value } = operation;
   if (f === 'read' || f === 'write' || (f === 'cas' && Array.isArray(value) && value.length === 2)) return;
@@ -90,7 +90,7 @@ export function checkRegisterOperation(operation: RecordedOperation): void {
 }
 
 /** Returns the value that a write or a cas stores. */
-export function writtenBy({ f, value }: RecordedOperation): unknown {
+export function getWrittenValue({ f, value }: RecordedOperation): unknown {
   return f === 'cas' ? (value as unknown[])[1] : value;
 }
 
@@ -99,7 +99,7 @@ export function whyAmbiguous(operations: readonly RecordedOperation[]): string |
   const writers = new Map<string, RecordedOperation>();
   for (const operation of operations) {
     if (operation.outcome === 'fail' || operation.f === 'read') continue;
-    const value = writtenBy(operation) ?? null;
+    const value = getWrittenValue(operation) ?? null;
     if (value === null)
       return `${describeOperation(operation)} looks like the initial value: write a value, also to delete`;
     const name = canonical([operation.key, value]);
@@ -121,7 +121,7 @@ export function whyInconclusive(operations: readonly RecordedOperation[]): strin
   return null;
 }
 
-/** Describes a thin-air read. */
+/** Describes a thin-air read: a read of a value that was never written. */
 export function describeThinAirRead(operation: RecordedOperation): string {
   const start = describeOperation(operation);
   return `${start.slice(0, 1).toUpperCase()}${start.slice(1)} saw what no operation can have written.`;

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { draw, scaled } from '../../../base/random.ts';
-import { type OperationTuple, recorded, runs, TIMEOUT_MS, trials } from '../recorded.test-support.ts';
+import { type OperationTuple, recorded, runCount, TIMEOUT_MS, propertyOptions } from '../recorded.test-support.ts';
 import type { RecordedOperation } from '../recorded.ts';
 import { isCausal } from './brute-force.test-support.ts';
 import { type CausalModel, checkCausal } from './index.ts';
@@ -104,7 +104,7 @@ describe('against the definitions', () => {
           if (result === 'unknown') return;
           expect(result, violations[0]?.sentence).toBe(isCausal(history, model) ? 'valid' : 'invalid');
         }),
-        trials(1_200),
+        propertyOptions(1_200),
       );
       expect(Math.min(seen.valid, seen.invalid)).toBeGreaterThan(50);
     },
@@ -198,7 +198,7 @@ describe('stores', () => {
     'causal delivery satisfies CM, and with last-writer-wins it satisfies CCv',
     () => {
       let divergentCount = 0;
-      for (let seed = 0; seed < runs(120); seed++) {
+      for (let seed = 0; seed < runCount(120); seed++) {
         const arrival = runReplicas(seed, false, 60);
         expect(checkCausal(arrival, { model: 'CM' }).result, `seed ${seed}`).toBe('valid');
         expect(checkCausal(runReplicas(seed, true, 60), { model: 'CCv' }).result, `seed ${seed}`).toBe('valid');

@@ -2,7 +2,7 @@ import { defined } from '../../../base/assert.ts';
 import { addTo } from '../add-to.ts';
 import { DigraphBuilder } from '../graph/digraph.ts';
 import { canonical } from '../history.ts';
-import { checkRegisterOperation, identityOf, type RecordedOperation, whyAmbiguous, writtenBy } from '../recorded.ts';
+import { checkRegisterOperation, toMapKey, type RecordedOperation, whyAmbiguous, getWrittenValue } from '../recorded.ts';
 import { ORDER } from './model.ts';
 
 /** A read or a write. A successful cas is a read followed directly by a write. */
@@ -110,14 +110,14 @@ export class CausalHistory {
   #addWrite(access: Access): void {
     const { key, chain, value } = access;
     const writers = this.#writers.get(key) ?? new Map<unknown, Access>();
-    this.#writers.set(key, writers.set(identityOf(value), access));
+    this.#writers.set(key, writers.set(toMapKey(value), access));
     const chains = this.#writes.get(key) ?? new Map<number, Access[]>();
     this.#writes.set(key, chains);
     addTo(chains, chain, access);
   }
 
   #findSource({ key, value }: Access): Access | null | undefined {
-    return value === null || value === undefined ? null : this.#writers.get(key)?.get(identityOf(value));
+    return value === null || value === undefined ? null : this.#writers.get(key)?.get(toMapKey(value));
   }
 }
 
@@ -130,7 +130,7 @@ function findObservedWrites(operations: readonly RecordedOperation[]): ReadonlyS
   for (const operation of operations) {
     const { f, key, outcome } = operation;
     if (outcome !== 'info' || f === 'read') continue;
-    writers.set(toLookupKey(key, writtenBy(operation)), operation);
+    writers.set(toLookupKey(key, getWrittenValue(operation)), operation);
   }
   const found = new Set<RecordedOperation>();
   const markObserved = (key: string, seen: unknown): void => {

@@ -3,7 +3,7 @@ import { findComponents } from '../graph/components.ts';
 import { CycleSearch } from '../graph/cycles.ts';
 import type { Digraph } from '../graph/digraph.ts';
 import { clientOf } from '../history.ts';
-import { identityOf, type RecordedOperation, writtenBy } from '../recorded.ts';
+import { toMapKey, type RecordedOperation, getWrittenValue } from '../recorded.ts';
 import { Clocks } from './clocks.ts';
 import { describeAccess, describePath, pathBetween } from './explain.ts';
 import type { Access, CausalHistory } from './history.ts';
@@ -22,7 +22,7 @@ export function findThinAirReads(
   return thinAirReads.slice(0, MAX_PER_PATTERN).map((read): CausalViolation => {
     const failed = operations.find((operation) => {
       const { f, key, outcome } = operation;
-      const isSame = key === read.key && identityOf(writtenBy(operation)) === identityOf(read.value);
+      const isSame = key === read.key && toMapKey(getWrittenValue(operation)) === toMapKey(read.value);
       return outcome === 'fail' && f !== 'read' && isSame;
     });
     const why = failed === undefined ? 'nobody wrote that' : 'the only operation to write that had failed';

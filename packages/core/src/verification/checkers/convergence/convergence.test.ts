@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { type OperationTuple, recorded, TIMEOUT_MS, trials } from '../recorded.test-support.ts';
+import { type OperationTuple, recorded, TIMEOUT_MS, propertyOptions } from '../recorded.test-support.ts';
 import { checkConvergence, checkReplicaStates } from './index.ts';
 
 describe('final reads', () => {
@@ -63,7 +63,7 @@ describe('final reads', () => {
           seen[expected]++;
           expect(checkConvergence(history).result).toBe(expected);
         }),
-        trials(2_000),
+        propertyOptions(2_000),
       );
       expect(Math.min(...Object.values(seen))).toBeGreaterThan(50);
     },

@@ -1,4 +1,4 @@
-import { formatValue, identityOf, quoteKey } from '../recorded.ts';
+import { formatValue, toMapKey, quoteKey } from '../recorded.ts';
 
 /** A key whose value differs between replicas. */
 export interface ConvergenceViolation {
@@ -19,7 +19,7 @@ export function findDifference(
 ): ConvergenceViolation | null {
   const byValue = new Map<unknown, { value: unknown; holders: string[] }>();
   for (const { holder, value } of observations) {
-    const identity = value === undefined ? undefined : identityOf(value);
+    const identity = value === undefined ? undefined : toMapKey(value);
     const group = byValue.get(identity);
     if (group === undefined) byValue.set(identity, { value, holders: [holder] });
     else group.holders.push(holder);
@@ -64,8 +64,8 @@ function describeChanges(missing: readonly unknown[], extra: readonly unknown[])
 }
 
 function subtract(items: readonly unknown[], others: readonly unknown[]): unknown[] {
-  const known = new Set(others.map(identityOf));
-  return items.filter((item) => !known.has(identityOf(item)));
+  const known = new Set(others.map(toMapKey));
+  return items.filter((item) => !known.has(toMapKey(item)));
 }
 
 function isObject(value: unknown): value is object {

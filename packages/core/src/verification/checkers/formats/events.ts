@@ -1,5 +1,5 @@
 import { canonical, type HistoryEvent, malformed, pairOperations, type Where } from '../history.ts';
-import { identityOf } from '../recorded.ts';
+import { toMapKey } from '../recorded.ts';
 import { hasSteps } from '../transactions/parse.ts';
 import { getSetElements } from './edn-values.ts';
 import { separateKeys } from './independent-keys.ts';
@@ -125,7 +125,7 @@ export class EventCollector {
 
   /** Converts a key of any type to a string. Different keys always get different strings. */
   keyText(key: unknown): string {
-    const identity = identityOf(key);
+    const identity = toMapKey(key);
     let text = typeof key === 'string' ? key : canonical(key);
     while (this.#keys.has(text) && this.#keys.get(text) !== identity) text = JSON.stringify(text);
     this.#keys.set(text, identity);

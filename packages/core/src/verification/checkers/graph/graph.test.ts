@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { TIMEOUT_MS, trials } from '../recorded.test-support.ts';
+import { TIMEOUT_MS, propertyOptions } from '../recorded.test-support.ts';
 import { computeLevels, findComponents } from './components.ts';
 import { CycleSearch, type CycleShape } from './cycles.ts';
 import { type Digraph, DigraphBuilder, type Edge } from './digraph.ts';
@@ -88,7 +88,7 @@ describe('cycles', () => {
             );
           }
         }),
-        trials(1_500),
+        propertyOptions(1_500),
       );
     },
     TIMEOUT_MS,
@@ -115,7 +115,7 @@ describe('cycles', () => {
             }
           }
         }),
-        trials(1_500),
+        propertyOptions(1_500),
       );
     },
     TIMEOUT_MS,
@@ -133,7 +133,7 @@ describe('cycles', () => {
             expect(levels[to]).toBeGreaterThan(levels[from] as number);
           }
         }),
-        trials(1_500),
+        propertyOptions(1_500),
       );
     },
     TIMEOUT_MS,

@@ -1,6 +1,6 @@
 import type { HistoryEvent } from '../history.ts';
 import type { Call } from '../models/model.ts';
-import { identityOf } from '../recorded.ts';
+import { toMapKey } from '../recorded.ts';
 import { type Columns, FAIL, OK } from './columns.ts';
 
 /** The result assigned to a read that no append order explains. No operation writes this value. */
@@ -24,7 +24,7 @@ export function translateAppendsToCas(
   const appends = new Map<unknown, number>();
   for (const operation of events) {
     if (operation < 0 || outcome[operation] === FAIL || getInvocation(operation).f !== 'append') continue;
-    const value = identityOf(getInvocation(operation).value);
+    const value = toMapKey(getInvocation(operation).value);
     if (appends.has(value)) return null;
     appends.set(value, operation);
   }
@@ -40,7 +40,7 @@ export function translateAppendsToCas(
     let last = NO_PREDECESSOR;
     let isPossible = true;
     for (const element of Array.isArray(value) ? (value as unknown[]) : []) {
-      const append = appends.get(identityOf(element));
+      const append = appends.get(toMapKey(element));
       if (append === undefined || (previous.get(append) ?? last) !== last) {
         isPossible = false;
         break;

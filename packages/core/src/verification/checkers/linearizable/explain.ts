@@ -57,7 +57,7 @@ function formatKeys(keys: readonly string[]): string {
 }
 
 function describeWithEvents(operation: Operation): string {
-  return `${did(operation)} (events ${operation.invokeIndex} to ${operation.completeIndex})`;
+  return `${describeOutcome(operation)} (events ${operation.invokeIndex} to ${operation.completeIndex})`;
 }
 
 /** Describes an operation that was reported as failed although its effect was seen. */
@@ -83,9 +83,9 @@ function explainRegisterViolation(operation: Operation, keyOperations: readonly 
   const before = keyOperations.filter((other) => other.f !== 'read' && other.completedAt < operation.invokedAt);
   const latest = before.filter((other) => other.outcome === 'ok').sort((a, b) => b.completedAt - a.completedAt)[0];
   if (latest !== undefined && writtenValue(latest) !== observed) {
-    const did = `process ${clientOf(latest)}'s ${latest.f} of ${formatValue(writtenValue(latest))}`;
+    const describeOutcome = `process ${clientOf(latest)}'s ${latest.f} of ${formatValue(writtenValue(latest))}`;
     const acknowledged = `was acknowledged at event ${latest.completeIndex}, before that began`;
-    return `${start}, but ${did} ${acknowledged}, and no order of the operations brings ${formatValue(observed)} back.`;
+    return `${start}, but ${describeOutcome} ${acknowledged}, and no order of the operations brings ${formatValue(observed)} back.`;
   }
   return `${start}, but no order of the operations so far explains both that and the answers before it.`;
 }
@@ -103,7 +103,7 @@ function describeMissingElement(operation: Operation, keyOperations: readonly Op
   return missing === undefined ? null : `nobody had put ${canonical(missing)} there by then`;
 }
 
-function did(operation: Operation): string {
+function describeOutcome(operation: Operation): string {
   const { f, key, value } = operation;
   const process = clientOf(operation);
   const what = value === null ? '' : ` ${canonical(value)}`;

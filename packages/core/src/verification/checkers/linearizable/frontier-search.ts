@@ -3,7 +3,7 @@ import type { Call } from '../models/model.ts';
 import { AWAITED, Candidates, type SlotActions } from './candidates.ts';
 import { Configurations, PLACED, STATE, SUPERSEDED, TRACE, USED } from './configurations.ts';
 import type { Machine } from './machine.ts';
-import { NO_TRACE, type Trace, type Way } from './trace.ts';
+import { NO_TRACE, type Trace, type Placement } from './trace.ts';
 import { UnchangedMasks } from './unchanged-masks.ts';
 import { UnknownKinds } from './unknown-kinds.ts';
 import { UsedSets } from './used-sets.ts';
@@ -17,37 +17,42 @@ export interface Pending {
   readonly operation: number;
 }
 
-/** The search for the configurations that are possible after one return. It can be interrupted and continued. */
+/** The resumable search for the configurations that are possible after one operation, `target`, returns. */
 export interface Round {
   target: Pending;
   /** The operations in progress at this return, by slot. */
   pending: readonly (Pending | null)[];
   actions: SlotActions;
-  /** The last operation of unknown outcome that began before this return. Later ones cannot explain it. */
+  /**
+   * The last operation of unknown outcome that was invoked before this return. Later operations cannot explain the
+   * return.
+   */
   newestUnknown: number;
   /** The configurations after the previous return. */
   entries: Configurations;
-  /** Configurations that do not contain the target yet. */
+  /** Configurations in which the target is not linearized yet. */
   seen: Configurations;
-  /** Configurations that contain the target. */
+  /** Configurations in which the target is linearized. */
   results: Configurations;
   /**
-   * The operations that are worth placing before the target. They are chosen when the first configuration is expanded.
+   * The operations that are worth linearizing before the target. They are chosen when the first configuration is
+   * expanded.
    */
   candidates: Pick<Candidates, 'slots' | 'kinds'> | null;
 }
 
 const NO_CALL: Call = { f: '', key: '', argument: undefined, result: undefined };
 /**
- * The tables are rebuilt when they exceed both this many records and `GROWTH` times their size after the last rebuild.
+ * The tables are garbage-collected when they exceed both this many records and `GROWTH` times their size after the last
+ * collection.
  */
 const MINIMUM_WEIGHT = 8192;
 const GROWTH = 4;
-/** Maximum number of small records per search, which take a few hundred megabytes. */
+/** Memory limit of a search, counted in small records. This many records take a few hundred megabytes. */
 export const MAXIMUM_WEIGHT = 3_000_000;
 /**
- * Step budget per allowed configuration. Most configurations take a few dozen steps, but each is compared with all
- * others of the same state, and many indeterminate operations can make those thousands.
+ * Step budget per allowed configuration. Most configurations take a few dozen steps. But each configuration is compared
+ * with all others that have the same state, and with many indeterminate operations there can be thousands.
  */
 export const STEPS_PER_STATE = 1_000;
 
@@ -83,7 +88,7 @@ export class FrontierSearch {
   /** Scratch records: the configuration being expanded, its successor, and the successor after the target returns. */
   #current: Int32Array;
   #successor: Int32Array;
-  #done: Int32Array;
+  #finished: Int32Array;
   readonly #unchanged = new UnchangedMasks();
   /** Slots whose operations overwrite any state, as a mask. */
   #overwriting = new Int32Array(1);
@@ -96,7 +101,7 @@ export class FrontierSearch {
     this.#round = this.#emptyRound(this.#frontier);
     this.#current = new Int32Array(this.#frontier.stride);
     this.#successor = new Int32Array(this.#frontier.stride);
-    this.#done = new Int32Array(this.#frontier.stride);
+    this.#finished = new Int32Array(this.#frontier.stride);
     this.#successor[STATE] = machine.initial;
     this.#successor[TRACE] = NO_TRACE;
     this.#frontier.add(this.#successor, this.#used);
@@ -150,8 +155,7 @@ export class FrontierSearch {
   }
 
   /**
-   * Whether the operation can count as placed in every configuration without changing anything. Not for searches with a
-   * trace.
+   * Whether the operation is a read that is possible in every configuration. Do not use this in a search with a trace.
    */
   changesNothing({ action }: Pending): boolean {
     const { data, stride, count } = this.#frontier;
@@ -166,8 +170,8 @@ export class FrontierSearch {
   /** Records that the operation definitely did not happen. */
   markFailed({ slot }: Pending): void {
     this.#transform((record) => {
-      if (has(record, PLACED, slot)) return false;
-      drop(record, PLACED + this.#words, slot);
+      if (hasBit(record, PLACED, slot)) return false;
+      clearBit(record, PLACED + this.#words, slot);
       return true;
     });
   }
@@ -177,14 +181,14 @@ export class FrontierSearch {
     const reads = action === AWAITED || this.#machine.reads(action);
     const kind = reads ? -1 : this.unknown(call, operation);
     this.#transform((record) => {
-      if (has(record, PLACED, slot)) record[USED] = this.#used.with(record[USED] as number, kind);
-      drop(record, PLACED, slot);
-      drop(record, PLACED + this.#words, slot);
+      if (hasBit(record, PLACED, slot)) record[USED] = this.#used.with(record[USED] as number, kind);
+      clearBit(record, PLACED, slot);
+      clearBit(record, PLACED + this.#words, slot);
       return true;
     });
   }
 
-  /** Starts an operation of unknown outcome. Returns its kind. */
+  /** Registers an operation of unknown outcome. Returns its kind (see `UnknownKinds`). */
   unknown(call: Call, operation = 0): number {
     this.#newestUnknown = operation;
     return this.#kinds.add(call, operation, this.#machine);
@@ -210,7 +214,7 @@ export class FrontierSearch {
 
   /**
    * Handles the return of an operation. Returns false if that takes more than `budget` configurations, more than
-   * `steps`, or too much memory.
+   * `steps` steps, or too much memory.
    */
   complete(target: Pending, budget: number, steps = budget * STEPS_PER_STATE): boolean {
     const round = this.#round;
@@ -263,13 +267,13 @@ export class FrontierSearch {
     if (round.candidates !== null) this.#updateOverwriting();
   }
 
-  /** Adds a configuration of the previous return, before any operation is placed. */
+  /** Seeds the round with one configuration from the previous return. */
   enter(round: Round, index: number): void {
     this.#switchRound(round);
     if (round.entries.read(index, this.#successor, this.#words)) this.#visit();
   }
 
-  /** Places each candidate in a configuration that does not contain the target. */
+  /** Generates the successors of a configuration by placing (linearizing) each candidate in it. */
   expand(round: Round, index: number): void {
     this.#switchRound(round);
     if (!round.seen.read(index, this.#current, this.#words)) return;
@@ -285,18 +289,18 @@ export class FrontierSearch {
     const { slots, kinds } = this.#candidates;
     round.candidates = { slots: [...slots], kinds: [...kinds] };
     this.#updateOverwriting();
-    this.#separate();
+    this.#markNeverCovered();
   }
 
   /** Computes the mask of pending operations that can never be covered: those that neither read nor overwrite. */
-  #separate(): void {
+  #markNeverCovered(): void {
     const { actions, seen, results } = this.#round;
     let mask: Int32Array | null = null;
     for (let slot = 0; slot < actions.length; slot++) {
       const action = actions[slot] as number;
-      if (action === AWAITED || has(this.#overwriting, 0, slot) || this.#machine.reads(action)) continue;
+      if (action === AWAITED || hasBit(this.#overwriting, 0, slot) || this.#machine.reads(action)) continue;
       mask ??= new Int32Array(this.#words);
-      put(mask, 0, slot);
+      setBit(mask, 0, slot);
     }
     if (mask === null) return;
     seen.separate(mask);
@@ -308,7 +312,7 @@ export class FrontierSearch {
     this.#overwriting.fill(0);
     for (let slot = 0; slot < actions.length; slot++) {
       const action = actions[slot] as number;
-      if (action !== AWAITED && this.#machine.overwrites(action)) put(this.#overwriting, 0, slot);
+      if (action !== AWAITED && this.#machine.overwrites(action)) setBit(this.#overwriting, 0, slot);
     }
   }
 
@@ -317,102 +321,103 @@ export class FrontierSearch {
    * expanded later.
    */
   #visit(): void {
-    const made = this.#successor;
+    const successor = this.#successor;
     const target = this.#round.target.slot;
     this.#cover();
-    if (has(made, PLACED, target)) return this.#finish(made);
-    if (has(made, PLACED + this.#words, target)) {
-      this.#finish(made);
+    if (hasBit(successor, PLACED, target)) return this.#finish(successor);
+    if (hasBit(successor, PLACED + this.#words, target)) {
+      this.#finish(successor);
       if (this.#machine.reads(this.#round.actions[target] as number)) return;
     }
-    this.#round.seen.add(made, this.#used);
+    this.#round.seen.add(successor, this.#used);
   }
 
   #finish(record: Int32Array): void {
-    copy(record, this.#done);
+    copy(record, this.#finished);
     const { slot } = this.#round.target;
-    drop(this.#done, PLACED, slot);
-    drop(this.#done, PLACED + this.#words, slot);
-    this.#round.results.add(this.#done, this.#used);
+    clearBit(this.#finished, PLACED, slot);
+    clearBit(this.#finished, PLACED + this.#words, slot);
+    this.#round.results.add(this.#finished, this.#used);
   }
 
   /** Covers the reads that are possible in the state of `#successor`. */
   #cover(): void {
-    const made = this.#successor;
+    const successor = this.#successor;
     const words = this.#words;
-    const at = this.#unchanged.at(made[STATE] as number, this.#machine, this.#round.actions);
+    const at = this.#unchanged.at(successor[STATE] as number, this.#machine, this.#round.actions);
     const masks = this.#unchanged.masks;
     for (let word = 0; word < words; word++) {
-      const before = (made[PLACED + word] as number) | (made[PLACED + words + word] as number);
+      const before = (successor[PLACED + word] as number) | (successor[PLACED + words + word] as number);
       const more = (masks[at + word] as number) & ~before;
       if (more === 0) continue;
-      made[PLACED + words + word] = (made[PLACED + words + word] as number) | more;
+      successor[PLACED + words + word] = (successor[PLACED + words + word] as number) | more;
       if (this.#trace !== null) this.#traceMask(more, word, 'unchanged');
     }
   }
 
   #expand(): void {
-    const [current, made, machine] = [this.#current, this.#successor, this.#machine];
+    const [current, successor, machine] = [this.#current, this.#successor, this.#machine];
     const { actions, candidates, target } = this.#round;
     assert(candidates !== null, 'candidates are chosen before anything is expanded');
     const state = current[STATE] as number;
     const last = machine.step(state, actions[target.slot] as number);
-    copy(current, made);
-    if (last >= 0 && this.#move(target.slot, last)) this.#finish(made);
+    copy(current, successor);
+    if (last >= 0 && this.#placePending(target.slot, last)) this.#finish(successor);
     for (const slot of candidates.slots) {
-      if (slot === target.slot || has(current, PLACED, slot)) continue;
+      if (slot === target.slot || hasBit(current, PLACED, slot)) continue;
       const next = machine.step(state, actions[slot] as number);
-      copy(current, made);
-      if (next >= 0 && this.#move(slot, next)) this.#visit();
+      copy(current, successor);
+      if (next >= 0 && this.#placePending(slot, next)) this.#visit();
     }
-    for (const kind of candidates.kinds) this.#use(kind, state);
+    for (const kind of candidates.kinds) this.#placeUnknown(kind, state);
   }
 
-  #use(kind: number, state: number): void {
+  #placeUnknown(kind: number, state: number): void {
     const { action, operations } = this.#kinds.kind(kind);
     const next = this.#machine.step(state, action);
     if (next < 0) return;
     const used = this.#current[USED] as number;
     const uses = this.#used.count(used, kind);
     if (uses >= operations.length || (operations[uses] as number) > this.#round.newestUnknown) return;
-    const made = this.#successor;
-    copy(this.#current, made);
-    made[STATE] = next;
-    made[USED] = this.#used.with(used, kind);
+    const successor = this.#successor;
+    copy(this.#current, successor);
+    successor[STATE] = next;
+    successor[USED] = this.#used.with(used, kind);
     if (this.#trace !== null) {
       const operation = this.#kinds.operation(kind, uses);
-      made[TRACE] = this.#trace.add(made[TRACE] as number, operation, 'placed');
+      successor[TRACE] = this.#trace.add(successor[TRACE] as number, operation, 'placed');
     }
     if (this.#coverOverwritten(action) || next !== state) this.#visit();
   }
 
   /**
-   * Places a slot's operation in `#successor`. Returns false if that gains nothing because the operation is covered.
+   * Places a slot's operation in `#successor`. Returns false if that is redundant: the operation was already covered
+   * and changes nothing.
    */
-  #move(slot: number, next: number): boolean {
-    const made = this.#successor;
-    const changes = next !== made[STATE] || !has(made, PLACED + this.#words, slot);
-    made[STATE] = next;
-    put(made, PLACED, slot);
-    drop(made, PLACED + this.#words, slot);
+  #placePending(slot: number, next: number): boolean {
+    const successor = this.#successor;
+    const changes = next !== successor[STATE] || !hasBit(successor, PLACED + this.#words, slot);
+    successor[STATE] = next;
+    setBit(successor, PLACED, slot);
+    clearBit(successor, PLACED + this.#words, slot);
     if (this.#trace !== null) this.#traceMask(1 << (slot & 31), slot >>> 5, 'placed');
     return this.#coverOverwritten(this.#round.actions[slot] as number) || changes;
   }
 
   /**
-   * Covers every other pending write that `by` overwrites. Returns whether there was any. This makes even a write of
-   * the current value worth placing.
+   * Covers every other pending write that the action `by` overwrites. Returns whether there was such a write. If so,
+   * `by` is worth placing even if it leaves the state unchanged.
    */
   #coverOverwritten(by: number): boolean {
     if (!this.#machine.overwrites(by)) return false;
-    const made = this.#successor;
+    const successor = this.#successor;
     const words = this.#words;
     let hidden = false;
     for (let word = 0; word < words; word++) {
-      const before = (made[PLACED + word] as number) | (made[PLACED + words + word] as number);
+      const before = (successor[PLACED + word] as number) | (successor[PLACED + words + word] as number);
       const more = (this.#overwriting[word] as number) & ~before;
       if (more === 0) continue;
-      made[PLACED + words + word] = (made[PLACED + words + word] as number) | more;
+      successor[PLACED + words + word] = (successor[PLACED + words + word] as number) | more;
       hidden = true;
       if (this.#trace !== null) this.#traceMask(more, word, 'hidden');
     }
@@ -420,7 +425,7 @@ export class FrontierSearch {
   }
 
   /** Notes in the trace how each slot in one word of a mask was handled. */
-  #traceMask(mask: number, word: number, way: Way): void {
+  #traceMask(mask: number, word: number, way: Placement): void {
     for (let bit = 0; bit < 32; bit++) {
       if ((mask & (1 << bit)) === 0) continue;
       const operation = this.#round.pending[32 * word + bit]?.operation;
@@ -446,7 +451,7 @@ export class FrontierSearch {
     return this.#machine.weight + this.#kinds.size + this.#used.size;
   }
 
-  /** Whether `forget` is due. */
+  /** Whether the tables are large enough to be garbage-collected. */
   get crowded(): boolean {
     return this.weight > this.#weightLimit;
   }
@@ -471,7 +476,10 @@ export class FrontierSearch {
     this.#weightLimit = Math.max(MINIMUM_WEIGHT, GROWTH * this.weight);
   }
 
-  /** Like `forget`, but keeps these unfinished rounds. The search cannot backtrack past the first of them. */
+  /**
+   * Garbage-collects the tables, but keeps what these unfinished rounds need. The search can then no longer backtrack
+   * past the first of them.
+   */
   forgetAllBut(rounds: readonly Round[]): void {
     this.#frontier = defined(rounds[0], 'a search keeps its newest round').entries;
     const pending = new Set<Pending | null>();
@@ -493,7 +501,7 @@ export class FrontierSearch {
     const { stride } = this.#round.seen;
     this.#current = new Int32Array(stride);
     this.#successor = new Int32Array(stride);
-    this.#done = new Int32Array(stride);
+    this.#finished = new Int32Array(stride);
     this.#overwriting = new Int32Array(this.#words);
     this.#transform(() => true);
     this.#round.results = new Configurations(this.#words);
@@ -505,16 +513,16 @@ function copy(from: Int32Array, to: Int32Array): void {
   for (let i = 0; i < from.length; i++) to[i] = from[i] as number;
 }
 
-function has(record: Int32Array, words: number, slot: number): boolean {
+function hasBit(record: Int32Array, words: number, slot: number): boolean {
   return ((record[words + (slot >>> 5)] as number) & (1 << (slot & 31))) !== 0;
 }
 
-function put(record: Int32Array, words: number, slot: number): void {
+function setBit(record: Int32Array, words: number, slot: number): void {
   const at = words + (slot >>> 5);
   record[at] = (record[at] as number) | (1 << (slot & 31));
 }
 
-function drop(record: Int32Array, words: number, slot: number): void {
+function clearBit(record: Int32Array, words: number, slot: number): void {
   const at = words + (slot >>> 5);
   record[at] = (record[at] as number) & ~(1 << (slot & 31));
 }

@@ -26,36 +26,39 @@ export class KeyHistory {
   /** Creates a search that may use every response before the given position of the history. */
   search(before = Number.POSITIVE_INFINITY, trace: Trace | null = null): KeySearch {
     const [history, columns, events] = [this.#history, this.#columns, this.#events];
-    const call = this.#swaps(before);
+    const call = this.#translateToCas(before);
     if (call === null) return new KeySearch(history, columns, events, this.#model, { trace });
     return new KeySearch(history, columns, events, CAS_REGISTER, { trace, call });
   }
 
-  #swaps(before: number): ReturnType<typeof translateAppendsToCas> {
+  #translateToCas(before: number): ReturnType<typeof translateAppendsToCas> {
     return this.#model === APPEND_LOG ? translateAppendsToCas(this.#history, this.#columns, this.#events, before) : null;
   }
 
   /**
-   * Returns the first operation that cannot be explained, after a search has found one. A search that used later
-   * responses may blame an operation that is too early, so this bisects. Returns null if that takes too many
-   * configurations.
+   * Returns the first operation that cannot be linearized, given the one that a full search blamed. That search may
+   * have used later responses and blamed an operation too early, so this method bisects. Returns null if it needs too
+   * many configurations.
    */
   firstImpossible(found: number): KeySearchResult | null {
-    if (this.#swaps(0) === null) return { type: 'invalid', operation: found };
+    if (this.#translateToCas(0) === null) return { type: 'invalid', operation: found };
     const ends = [...this.#events].filter((event) => event < 0).map((event) => ~event);
     let [legal, illegal] = [-1, ends.length - 1];
     while (illegal - legal > 1) {
       const middle = Math.floor((legal + illegal) / 2);
       const end = (this.#columns.completedAt[ends[middle] as number] as number) + 1;
-      const answer = this.search(end).run(this.maxStates, end);
-      if (answer?.type === 'valid') legal = middle;
-      else if (answer?.type === 'invalid') illegal = middle;
-      else return answer;
+      const result = this.search(end).run(this.maxStates, end);
+      if (result?.type === 'valid') legal = middle;
+      else if (result?.type === 'invalid') illegal = middle;
+      else return result;
     }
     return { type: 'invalid', operation: ends[illegal] as number };
   }
 
-  /** Returns a linearization that explains every return before `end`, or an empty array if that takes too long. */
+  /**
+   * Returns a linearization of everything that returned before the operation `end` did, or an empty array if the search
+   * takes too long.
+   */
   orderBefore(end: number): number[] {
     const trace = new Trace(this.maxStates);
     const before = this.#columns.completedAt[end] as number;

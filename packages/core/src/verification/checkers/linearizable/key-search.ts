@@ -17,8 +17,8 @@ export type KeySearchResult =
   | { readonly type: 'unknown' };
 
 /**
- * If a return needs more configurations than this, it and all later ones are searched best first. Until then the search
- * is breadth first, which discards settled state and so suits long histories.
+ * If one return needs more configurations than this, the search switches to best-first for the rest of the history.
+ * Until then it is breadth-first, which keeps no old state and so suits long histories.
  */
 const MAX_BREADTH = 100;
 /** Factor by which the breadth-first limit grows on each restart. */
@@ -26,17 +26,17 @@ const BREADTH_GROWTH = 100;
 
 /** Options of a search. */
 export interface SearchOptions {
-  /** Returns the call that stands for an operation, or null to leave it out. By default, the recorded call. */
+  /** Returns the call to use for an operation, or null to omit the operation. By default, the recorded call is used. */
   readonly call?: (operation: number) => Call | null;
   /** Needed for `longestOrder`. */
   readonly trace?: Trace | null;
-  /** Number of configurations up to which the search is breadth first. */
+  /** Number of configurations above which the search switches from breadth-first to best-first. */
   readonly widest?: number;
   /** Maximum number of records that the best-first search may keep. */
   readonly memory?: number;
 }
 
-/** Searches the operations of one key. The search can be interrupted and continued. */
+/** A resumable search for a linearization of one key's operations. */
 export class KeySearch {
   readonly #history: readonly HistoryEvent[];
   readonly #columns: Columns;
@@ -47,7 +47,7 @@ export class KeySearch {
   #maxBreadth: number;
   readonly #memory: number;
   readonly #open = new Map<number, Pending>();
-  readonly #taken: ReadonlySet<unknown> | null;
+  readonly #consumedTopics: ReadonlySet<unknown> | null;
   readonly #call: (operation: number) => Call | null;
   #bestFirst: BestFirst | null = null;
   /** Number of events that were read, and the operation that returned last. */
@@ -69,10 +69,10 @@ export class KeySearch {
     this.#columns = columns;
     this.#events = events;
     this.#model = model;
-    this.#call = call ?? ((operation) => this.#recorded(operation));
+    this.#call = call ?? ((operation) => this.#recordedCall(operation));
     this.#trace = trace;
     this.#search = new FrontierSearch(createMachine(model), trace);
-    this.#taken = model.seenInAnswers === true ? this.#takenByAnswers() : null;
+    this.#consumedTopics = model.seenInAnswers === true ? this.#collectConsumedTopics() : null;
   }
 
   /** Number of configurations explored. */
@@ -134,7 +134,7 @@ export class KeySearch {
     this.#bestFirst = null;
   }
 
-  /** Reads events up to the next return that counts. Returns null if there is none. */
+  /** Reads events up to the next successful return before `#before`. Returns null if there is none. */
   #next(): Pending | null {
     const { outcome } = this.#columns;
     for (; this.#at < this.#events.length; this.#at++) {
@@ -143,7 +143,7 @@ export class KeySearch {
       const ended = outcome[operation] as number;
       if (event >= 0 && ended !== FAIL) this.#invoke(operation, ended);
       if (event >= 0 || ended !== OK) continue;
-      if (this.#isOver(operation)) return null;
+      if (this.#isPastEnd(operation)) return null;
       this.#at++;
       this.#returned = operation;
       const pending = this.#open.get(operation) as Pending;
@@ -153,7 +153,7 @@ export class KeySearch {
     return null;
   }
 
-  #isOver(operation: number): boolean {
+  #isPastEnd(operation: number): boolean {
     return (this.#columns.completedAt[operation] as number) >= this.#before;
   }
 
@@ -163,10 +163,10 @@ export class KeySearch {
     if (ended === OK) {
       this.#open.set(operation, this.#search.open(call, operation));
     } else if (this.#model.functions[call.f]?.reads !== true) {
-      const given = this.#model.gives?.(call);
-      const taken = this.#taken;
-      const seen = taken === null || given === undefined || given.some((topic) => taken.has(topic));
-      if (seen) this.#search.unknown(call, operation);
+      const produced = this.#model.gives?.(call);
+      const consumed = this.#consumedTopics;
+      const isObservable = consumed === null || produced === undefined || produced.some((topic) => consumed.has(topic));
+      if (isObservable) this.#search.unknown(call, operation);
     }
   }
 
@@ -182,25 +182,25 @@ export class KeySearch {
   }
 
   /** Returns every topic that some response consumes (see `Model.seenInAnswers`). */
-  #takenByAnswers(): Set<unknown> {
-    const taken = new Set<unknown>();
+  #collectConsumedTopics(): Set<unknown> {
+    const consumed = new Set<unknown>();
     for (const event of this.#events) {
       if (event < 0 || this.#columns.outcome[event] !== OK) continue;
-      const call = this.#recorded(event);
+      const call = this.#recordedCall(event);
       if (this.#model.functions[call.f]?.answers !== true) continue;
-      for (const topic of this.#model.takes?.(call) ?? []) taken.add(topic);
+      for (const topic of this.#model.takes?.(call) ?? []) consumed.add(topic);
     }
-    return taken;
+    return consumed;
   }
 
-  #recorded(operation: number): Call {
+  #recordedCall(operation: number): Call {
     const { invokedAt, completedAt, outcome } = this.#columns;
     const invoke = this.#history[invokedAt[operation] as number] as HistoryEvent;
     const ended = outcome[operation] === INFO ? -1 : (completedAt[operation] as number);
     return toCall(invoke, ended < 0 ? null : (this.#history[ended] as HistoryEvent), this.#model);
   }
 
-  /** Returns the longest order that the search found to explain everything so far. */
+  /** Returns the longest linearization of the events processed so far. */
   longestOrder(trace: Trace): number[] {
     const { frontier } = this.#bestFirst ?? this.#search;
     const record = new Int32Array(frontier.stride);

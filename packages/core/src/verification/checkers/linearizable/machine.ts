@@ -16,7 +16,7 @@ export interface Machine {
   /** Whether the action never changes a state. */
   reads(action: number): boolean;
   overwrites(action: number): boolean;
-  /** Returns the topics that the action gives, or null if they are unknown. */
+  /** Returns the topics that the action produces, or null if they are unknown. */
   gives(action: number): readonly number[] | null;
   takes(action: number): readonly number[];
   canWait(action: number): boolean;
@@ -31,7 +31,9 @@ export function createMachine(model: Model): Machine {
   return isRegister(model) ? new RegisterMachine(initialRegisterValue(model)) : new InternedMachine(model);
 }
 
-/** Maximum number of distinct calls in one search, so that they fit into the keys of the cache. */
+/**
+ * Maximum number of distinct calls in one search, so that a state id and an action id fit into one numeric cache key.
+ */
 const MAX_ACTIONS = 2 ** 21;
 const UNITS_PER_RECORD = 64;
 /** A non-string state with a string identity takes about this many times the memory of that string. */
@@ -49,7 +51,7 @@ class InternedMachine implements Machine {
   readonly #gives: (readonly number[] | null)[] = [];
   readonly #takes: (readonly number[])[] = [];
   readonly #steps = new Map<number, number>();
-  #text = 0;
+  #stringLength = 0;
 
   constructor(model: Model) {
     this.#model = model;
@@ -57,31 +59,31 @@ class InternedMachine implements Machine {
   }
 
   get weight(): number {
-    return this.#states.length + this.#calls.length + this.#steps.size + Math.floor(this.#text / UNITS_PER_RECORD);
+    return this.#states.length + this.#calls.length + this.#steps.size + Math.floor(this.#stringLength / UNITS_PER_RECORD);
   }
 
   action(call: Call): number {
     const result = call.result === undefined ? '' : canonical(call.result);
-    const name = `${call.f} ${this.#model.partitioned ? '' : canonical(call.key)} ${canonical(call.argument)} ${result}`;
-    const known = this.#actionIds.get(name);
+    const key = `${call.f} ${this.#model.partitioned ? '' : canonical(call.key)} ${canonical(call.argument)} ${result}`;
+    const known = this.#actionIds.get(key);
     if (known !== undefined) return known;
     const action = this.#calls.length;
     assert(action < MAX_ACTIONS, 'a search has a bounded number of distinct calls');
-    this.#actionIds.set(name, action);
+    this.#actionIds.set(key, action);
     this.#calls.push(call);
-    this.#text += name.length;
+    this.#stringLength += key.length;
     this.#gives.push(this.#model.gives?.(call)?.map((topic) => this.#topics.id(topic)) ?? null);
     this.#takes.push((this.#model.takes?.(call) ?? []).map((topic) => this.#topics.id(topic)));
     return action;
   }
 
   step(state: number, action: number): number {
-    const name = state * MAX_ACTIONS + action;
-    const known = this.#steps.get(name);
+    const key = state * MAX_ACTIONS + action;
+    const known = this.#steps.get(key);
     if (known !== undefined) return known;
     const next = this.#model.step(this.#states[state], this.#call(action));
     const id = next === IMPOSSIBLE ? -1 : this.#stateId(next);
-    this.#steps.set(name, id);
+    this.#steps.set(key, id);
     return id;
   }
 
@@ -121,7 +123,7 @@ class InternedMachine implements Machine {
     const id = this.#states.length;
     this.#states.push(state);
     this.#stateIds.set(identity, id);
-    if (typeof identity === 'string') this.#text += identity.length * (identity === state ? 1 : TEXT_WEIGHT);
+    if (typeof identity === 'string') this.#stringLength += identity.length * (identity === state ? 1 : TEXT_WEIGHT);
     return id;
   }
 

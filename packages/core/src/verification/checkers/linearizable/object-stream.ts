@@ -2,7 +2,7 @@ import type { Call } from '../models/model.ts';
 import type { Configurations } from './configurations.ts';
 import { type FrontierSearch, type Pending, STEPS_PER_STATE } from './frontier-search.ts';
 
-/** An operation's completion. It is kept for replay while a pending response may still change what was possible. */
+/** An operation's completion. It is kept for replay as long as a pending response may still require a rewind. */
 interface Moment {
   readonly type: 'complete' | 'refuse' | 'leaveOpen';
   readonly pending: Pending;
@@ -15,8 +15,8 @@ export type StreamState = 'possible' | 'impossible' | 'gaveUp';
 
 /**
  * Checks one object online. A response, such as the value read, constrains what its operation may have seen at any time
- * since its invocation. So when the response arrives, the search rewinds to the invocation and replays. For that, it
- * keeps every moment since the invocation of the oldest operation that awaits a response.
+ * since its invocation. So when the response arrives, the search rewinds to the invocation and replays the completions
+ * ("moments") since then. It retains all moments since the invocation of the oldest operation that awaits a response.
  */
 export class ObjectStream {
   readonly #search: FrontierSearch;
@@ -28,20 +28,21 @@ export class ObjectStream {
   /** Operations that await a response, oldest first, each with the index of the first moment after its invocation. */
   readonly #awaited = new Map<Pending, number>();
   /** Operations that were open for so long that their responses will be ignored. */
-  readonly #unwatched = new Set<Pending>();
+  readonly #ignored = new Set<Pending>();
   #sawEverything = true;
   #gaveUp = false;
   /**
-   * The step count at which the search gives up. It works like a token bucket: each operation adds a little, up to what
-   * `maxStates` allows one response. This keeps many responses just under the limit from adding up to minutes.
+   * The step count at which the search gives up. It works like a token bucket: each operation adds some steps, up to
+   * the budget that `maxStates` gives a single response. Otherwise, many responses just under the limit could add up to
+   * minutes.
    */
-  #lastStep: number;
+  #stepLimit: number;
 
   constructor(search: FrontierSearch, maxStates: number, maxMoments: number) {
     this.#search = search;
     this.#maxStates = maxStates;
     this.#maxMoments = maxMoments;
-    this.#lastStep = maxStates * STEPS_PER_STATE;
+    this.#stepLimit = maxStates * STEPS_PER_STATE;
   }
 
   get states(): number {
@@ -66,21 +67,21 @@ export class ObjectStream {
   /** Starts an operation. `answers` means that its response reveals what it did, `reads` that it is read-only. */
   invoke(call: Call, answers: boolean, reads: boolean): Pending {
     if (this.#gaveUp) return { call, action: 0, slot: 0, operation: 0 };
-    this.#lastStep = Math.min(this.#lastStep + this.#maxStates, this.#search.steps + this.#maxStates * STEPS_PER_STATE);
+    this.#stepLimit = Math.min(this.#stepLimit + this.#maxStates, this.#search.steps + this.#maxStates * STEPS_PER_STATE);
     const pending = this.#search.open(call, 0, answers && reads);
     if (answers) this.#awaited.set(pending, this.#first + this.#moments.length);
     return pending;
   }
 
-  /** Handles the return of an operation. `answered` is its call including the result. */
-  complete(pending: Pending, answered: Call): void {
-    if (this.#unwatched.delete(pending)) return;
+  /** Handles the return of an operation. `completedCall` is its call including the result. */
+  complete(pending: Pending, completedCall: Call): void {
+    if (this.#ignored.delete(pending)) return;
     const since = this.#awaited.get(pending);
     this.#awaited.delete(pending);
     if (since !== undefined && !this.#gaveUp) {
-      this.#search.answer(pending, answered);
-      const plain = !this.#awaitedAfter(since) && this.#search.changesNothing(pending);
-      if (!plain && !this.#replay(since - this.#first)) {
+      this.#search.answer(pending, completedCall);
+      const canSkipReplay = !this.#isAwaitingLater(since) && this.#search.changesNothing(pending);
+      if (!canSkipReplay && !this.#replay(since - this.#first)) {
         this.#gaveUp = true;
         return;
       }
@@ -89,13 +90,13 @@ export class ObjectStream {
   }
 
   refuse(pending: Pending): void {
-    if (this.#unwatched.delete(pending)) return;
+    if (this.#ignored.delete(pending)) return;
     this.#awaited.delete(pending);
     this.#handleCompletion('refuse', pending);
   }
 
   leaveOpen(pending: Pending): void {
-    if (this.#unwatched.delete(pending)) return;
+    if (this.#ignored.delete(pending)) return;
     this.#awaited.delete(pending);
     this.#handleCompletion('leaveOpen', pending);
   }
@@ -109,14 +110,14 @@ export class ObjectStream {
     if (!this.#apply(type, pending)) this.#gaveUp = true;
     if (this.state !== 'possible') return;
     this.#search.release(pending);
-    this.#forget();
+    this.#collectGarbage();
   }
 
   #apply(type: Moment['type'], pending: Pending): boolean {
-    if (this.#search.steps > this.#lastStep) return false;
+    if (this.#search.steps > this.#stepLimit) return false;
     switch (type) {
       case 'complete':
-        return this.#search.complete(pending, this.#maxStates, this.#lastStep - this.#search.steps);
+        return this.#search.complete(pending, this.#maxStates, this.#stepLimit - this.#search.steps);
       case 'refuse':
         this.#search.markFailed(pending);
         return true;
@@ -130,17 +131,17 @@ export class ObjectStream {
    * Whether an operation invoked later awaits its response. That response will rewind to a moment at which the search
    * must know what the earlier operation may have seen.
    */
-  #awaitedAfter(since: number): boolean {
-    for (const began of this.#awaited.values()) if (began > since) return true;
+  #isAwaitingLater(since: number): boolean {
+    for (const invokedAt of this.#awaited.values()) if (invokedAt > since) return true;
     return false;
   }
 
   /** Replays the moments from index `from`, with the new response. */
   #replay(from: number): boolean {
     const { pending } = this.#search;
-    const again = this.#moments.slice(from);
-    for (const moment of again) if (moment.type === 'leaveOpen') this.#search.recall(moment.pending);
-    for (const [i, moment] of again.entries()) {
+    const toReplay = this.#moments.slice(from);
+    for (const moment of toReplay) if (moment.type === 'leaveOpen') this.#search.recall(moment.pending);
+    for (const [i, moment] of toReplay.entries()) {
       this.#search.travel(moment.inProgress, i === 0 ? moment.before : null);
       if (i > 0) moment.before = this.#search.frontier.copy();
       if (!this.#apply(moment.type, moment.pending)) return false;
@@ -150,7 +151,7 @@ export class ObjectStream {
     return true;
   }
 
-  #forget(): void {
+  #collectGarbage(): void {
     const oldest = this.#awaited.values().next().value ?? this.#first + this.#moments.length;
     const settled = oldest - this.#first;
     // Removing the prefix copies the rest, so it is done only when the prefix is at least half of the array.
@@ -165,7 +166,7 @@ export class ObjectStream {
     const [tooOld] = this.#first + this.#moments.length - oldest > this.#maxMoments ? this.#awaited.keys() : [];
     if (tooOld === undefined) return;
     this.leaveOpen(tooOld);
-    this.#unwatched.add(tooOld);
+    this.#ignored.add(tooOld);
     this.#sawEverything = false;
   }
 

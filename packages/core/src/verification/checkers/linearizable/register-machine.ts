@@ -3,61 +3,61 @@ import type { Call } from '../models/model.ts';
 import type { Machine } from './machine.ts';
 import { ValueTable } from './value-table.ts';
 
-/** Maximum number of values in one search, so that a pair of them fits into one exact number. */
+/** Maximum number of values in one search, so that a pair of value ids fits into one safe integer. */
 const MAX_VALUES = 2 ** 26;
 
 /** A machine for registers with and without cas. States and topics are value ids. */
 export class RegisterMachine implements Machine {
   readonly initial: number;
-  readonly #first: unknown;
+  readonly #initialValue: unknown;
   readonly #table = new ValueTable();
   readonly #values: unknown[] = [];
   readonly #actionIds = new Map<number, number>();
   /** For each action, the value that it expects (-1 for any) and the value that it writes (-1 for none). */
-  readonly #finds: number[] = [];
-  readonly #leaves: number[] = [];
+  readonly #expected: number[] = [];
+  readonly #written: number[] = [];
   readonly #gives: (readonly number[])[] = [];
   readonly #takes: (readonly number[])[] = [];
 
-  constructor(first: unknown) {
-    this.#first = first;
-    this.initial = this.#value(first);
+  constructor(initialValue: unknown) {
+    this.#initialValue = initialValue;
+    this.initial = this.#valueId(initialValue);
   }
 
   get weight(): number {
-    return this.#values.length + this.#finds.length;
+    return this.#values.length + this.#expected.length;
   }
 
   action({ f, argument, result }: Call): number {
     switch (f) {
       case 'read': {
-        if (result === undefined) return this.#action(-1, -1);
-        const value = this.#value(result);
-        return this.#action(value, value);
+        if (result === undefined) return this.#actionId(-1, -1);
+        const value = this.#valueId(result);
+        return this.#actionId(value, value);
       }
       case 'write':
-        return this.#action(-1, this.#value(argument));
+        return this.#actionId(-1, this.#valueId(argument));
       default: {
         const [old, next] = argument as [unknown, unknown];
-        return this.#action(this.#value(old), this.#value(next));
+        return this.#actionId(this.#valueId(old), this.#valueId(next));
       }
     }
   }
 
   step(state: number, action: number): number {
-    const finds = this.#finds[action] as number;
-    if (finds >= 0 && finds !== state) return -1;
-    const leaves = this.#leaves[action] as number;
-    return leaves < 0 ? state : leaves;
+    const expected = this.#expected[action] as number;
+    if (expected >= 0 && expected !== state) return -1;
+    const written = this.#written[action] as number;
+    return written < 0 ? state : written;
   }
 
   reads(action: number): boolean {
-    const leaves = this.#leaves[action] as number;
-    return leaves < 0 || leaves === this.#finds[action];
+    const written = this.#written[action] as number;
+    return written < 0 || written === this.#expected[action];
   }
 
   overwrites(action: number): boolean {
-    return this.#finds[action] === -1 && this.#leaves[action] !== -1;
+    return this.#expected[action] === -1 && this.#written[action] !== -1;
   }
 
   gives(action: number): readonly number[] {
@@ -73,7 +73,7 @@ export class RegisterMachine implements Machine {
   }
 
   fresh(): Machine {
-    return new RegisterMachine(this.#first);
+    return new RegisterMachine(this.#initialValue);
   }
 
   carry(state: number, other: Machine): number {
@@ -81,7 +81,7 @@ export class RegisterMachine implements Machine {
     return other.#value(this.#values[state]);
   }
 
-  #value(value: unknown): number {
+  #valueId(value: unknown): number {
     const id = this.#table.id(value);
     if (id === this.#values.length) {
       assert(id < MAX_VALUES, 'a search has a bounded number of values');
@@ -90,16 +90,16 @@ export class RegisterMachine implements Machine {
     return id;
   }
 
-  #action(finds: number, leaves: number): number {
-    const name = (finds + 1) * MAX_VALUES + leaves + 1;
-    const known = this.#actionIds.get(name);
+  #actionId(expected: number, written: number): number {
+    const key = (expected + 1) * MAX_VALUES + written + 1;
+    const known = this.#actionIds.get(key);
     if (known !== undefined) return known;
-    const action = this.#finds.length;
-    this.#actionIds.set(name, action);
-    this.#finds.push(finds);
-    this.#leaves.push(leaves);
-    this.#gives.push(leaves < 0 ? [] : [leaves]);
-    this.#takes.push(finds < 0 ? [] : [finds]);
+    const action = this.#expected.length;
+    this.#actionIds.set(key, action);
+    this.#expected.push(expected);
+    this.#written.push(written);
+    this.#gives.push(written < 0 ? [] : [written]);
+    this.#takes.push(expected < 0 ? [] : [expected]);
     return action;
   }
 }

@@ -1,8 +1,5 @@
-/**
- * Records how each configuration was reached, so that a linearization can be reconstructed. It grows with the whole
- * search, so it is kept only to explain a violation.
- */
-export type Way = 'placed' | 'unchanged' | 'hidden';
+/** How an operation was linearized (see `TraceNode.way`). */
+export type Placement = 'placed' | 'unchanged' | 'hidden';
 
 interface TraceNode {
   readonly parent: number;
@@ -11,7 +8,7 @@ interface TraceNode {
    * `placed`: the operation comes next. `unchanged`: it would have changed nothing here. `hidden`: the operation placed
    * just before this node would have overwritten it.
    */
-  readonly way: Way;
+  readonly way: Placement;
 }
 
 export const NO_TRACE = -1;
@@ -28,7 +25,7 @@ export class Trace {
     return this.#nodes.length > this.#limit;
   }
 
-  add(parent: number, operation: number, way: Way): number {
+  add(parent: number, operation: number, way: Placement): number {
     this.#nodes.push({ parent, operation, way });
     return this.#nodes.length - 1;
   }
@@ -44,7 +41,7 @@ export class Trace {
       if (way === 'placed') {
         order.push(operation);
       } else if (!placed.has(operation)) {
-        // The first opportunity is as good as a later one.
+        // Any point at which the operation was covered is legal, so use the first.
         placed.add(operation);
         if (way === 'unchanged') order.push(operation);
         else order.splice(-1, 0, operation);

@@ -8,13 +8,13 @@ export class UnchangedMasks {
   #round = 0;
   #words = 1;
 
-  /** Clears the cache when the operations in progress have changed. */
+  /** Clears the cache. Call this whenever the operations in progress have changed. */
   begin(words: number): void {
     this.#words = words;
     this.#round = (this.#round + 1) | 0;
   }
 
-  /** Returns where the words of a state begin in `masks`. */
+  /** Returns the offset of a state's bit mask in `masks`, and computes the mask if it is not cached. */
   at(state: number, machine: Machine, actions: SlotActions): number {
     const at = state * this.#words;
     if (state >= this.#rounds.length || at + this.#words > this.masks.length) this.#grow(state);

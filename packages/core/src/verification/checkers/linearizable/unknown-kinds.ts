@@ -15,7 +15,7 @@ interface UnknownKind {
 /** Operations of unknown outcome. Those with the same action are interchangeable and count as one kind. */
 export class UnknownKinds {
   #kinds: UnknownKind[] = [];
-  readonly #ofAction = new Map<number, number>();
+  readonly #kindByAction = new Map<number, number>();
   readonly #byTopic = new Map<number, number[]>();
   /** Kinds whose produced topics are unknown. */
   readonly #unclassified: number[] = [];
@@ -31,7 +31,7 @@ export class UnknownKinds {
   /** Adds an operation of unknown outcome and returns its kind. */
   add(call: Call, operation: number, machine: Machine): number {
     const action = machine.action(call);
-    const known = this.#ofAction.get(action);
+    const known = this.#kindByAction.get(action);
     if (known === undefined) return this.#addKind(call, action, [operation], machine);
     this.kind(known).operations.push(operation);
     return known;
@@ -40,7 +40,7 @@ export class UnknownKinds {
   #addKind(call: Call, action: number, operations: number[], machine: Machine): number {
     const kind = this.#kinds.length;
     this.#kinds.push({ call, action, operations });
-    this.#ofAction.set(action, kind);
+    this.#kindByAction.set(action, kind);
     const topics = machine.gives(action);
     if (topics === null) this.#unclassified.push(kind);
     for (const topic of topics ?? []) addTo(this.#byTopic, topic, kind);
@@ -49,7 +49,7 @@ export class UnknownKinds {
 
   /** Undoes one `add`. */
   recall(action: number): void {
-    this.kind(defined(this.#ofAction.get(action), 'what is recalled was added')).operations.pop();
+    this.kind(defined(this.#kindByAction.get(action), 'what is recalled was added')).operations.pop();
   }
 
   /**
@@ -61,8 +61,8 @@ export class UnknownKinds {
   }
 
   /**
-   * Rebuilds the kinds for another machine, keeping those that still matter. Uses shared by all of `live` are settled,
-   * and a kind that is used up everywhere is dropped.
+   * Rebuilds the kinds for another machine. Uses that all `live` configurations share are removed, and a kind with no
+   * unused operation left is dropped.
    */
   settled(
     live: Iterable<Configurations>,

@@ -1,6 +1,6 @@
 import { defined } from '../../../base/assert.ts';
 
-/** Maximum number of kinds in one search, so that they fit into the keys of the table. */
+/** Maximum number of kinds in one search, so that a set id and a kind fit into one numeric cache key. */
 const MAX_KINDS = 2 ** 24;
 /** Cost of copying an entry into a map key, measured in comparisons. */
 const STEPS_PER_KEY_ENTRY = 10;
@@ -10,7 +10,7 @@ const STEPS_PER_KEY_ENTRY = 10;
  * one entry per use. The empty set has id 0.
  */
 export class UsedSets {
-  /** The work done with these sets: entries that were read, and configurations that were compared. */
+  /** Work counter: the number of entries read plus the number of configurations compared. */
   steps = 0;
   readonly #sets: (readonly number[])[] = [[]];
   readonly #ids = new Map<string, number>([['', 0]]);
@@ -25,23 +25,23 @@ export class UsedSets {
   }
 
   with(set: number, kind: number): number {
-    const name = set * MAX_KINDS + kind;
-    const known = this.#with.get(name);
+    const key = set * MAX_KINDS + kind;
+    const known = this.#with.get(key);
     if (known !== undefined) return known;
     const kinds = this.kinds(set);
     this.steps += STEPS_PER_KEY_ENTRY * kinds.length;
     const at = kinds.findIndex((other) => other > kind);
     const id = this.id(at < 0 ? [...kinds, kind] : [...kinds.slice(0, at), kind, ...kinds.slice(at)]);
-    this.#with.set(name, id);
+    this.#with.set(key, id);
     return id;
   }
 
   /** Returns the id of a set, given as sorted kinds. */
   id(kinds: readonly number[]): number {
-    const name = kinds.join();
-    const known = this.#ids.get(name);
+    const key = kinds.join();
+    const known = this.#ids.get(key);
     if (known !== undefined) return known;
-    this.#ids.set(name, this.#sets.length);
+    this.#ids.set(key, this.#sets.length);
     this.#sets.push(kinds);
     return this.#sets.length - 1;
   }

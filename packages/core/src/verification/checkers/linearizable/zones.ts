@@ -21,7 +21,7 @@ export class Zones {
   readonly #events: Int32Array;
   /** For each operation, twice its cluster index, plus one for the write. Cluster 0 is the initial value. */
   readonly #clusterOf: Int32Array;
-  /** These arrays are indexed by cluster. */
+  /** The following arrays are indexed by cluster. */
   readonly #written: Uint8Array;
   readonly #firstReturn: Int32Array;
   readonly #lastInvoked: Int32Array;
@@ -77,8 +77,7 @@ export class Zones {
   firstImpossible(): number {
     const { length } = this.#events;
     if (this.#isLegalPrefix(length)) return -1;
-    // If a prefix of a history cannot be explained, no continuation can change that, so binary search finds the first
-    // error.
+    // If a prefix is not linearizable, no longer prefix is, so binary search finds the first violation.
     let [legal, illegal] = [0, length];
     while (illegal - legal > 1) {
       const middle = Math.floor((legal + illegal) / 2);
@@ -118,7 +117,7 @@ export class Zones {
         lastInvoked[cluster] = invokedAt[operation] as number;
       }
     }
-    return this.#zonesAreApart(returned);
+    return this.#areZonesDisjoint(returned);
   }
 
   #position(i: number): number {
@@ -127,7 +126,7 @@ export class Zones {
   }
 
   /** Checks the zones of the first `clusters` clusters, which are in the order of their first returns. */
-  #zonesAreApart(clusters: number): boolean {
+  #areZonesDisjoint(clusters: number): boolean {
     let forwardStart = NEVER;
     let forwardEnd = -1;
     for (let i = 0; i < clusters; i++) {

@@ -41,7 +41,7 @@ export const APPEND_LOG: Model<LogNode> = {
   identity: (state) => state,
   step(state: LogNode, call: Call): LogNode | Impossible {
     if (call.f === 'append') return state.with(canonical(call.argument));
-    return call.result === undefined || holds(state, elements(call.result)) ? state : IMPOSSIBLE;
+    return call.result === undefined || hasValues(state, elements(call.result)) ? state : IMPOSSIBLE;
   },
   complaint({ f, argument, result }: Call): string | null {
     if (f === 'append') {
@@ -50,7 +50,7 @@ export const APPEND_LOG: Model<LogNode> = {
     if (result === undefined || result === null || Array.isArray(result)) return null;
     return 'reads something other than a list: write the whole log as a list, or choose the model text';
   },
-  // An append can wait for reads but not for other appends, because the log remembers their order.
+  // An append can be postponed past reads but not past other appends, because the log records their order.
   gives: (call) => (call.f === 'append' ? [canonical(call.argument), END] : []),
   takes: (call) => (call.f === 'read' ? elements(call.result).map(canonical) : [END]),
   canWait: (call) => call.f === 'append',
@@ -62,7 +62,7 @@ function elements(result: unknown): readonly unknown[] {
   return Array.isArray(result) ? result : [];
 }
 
-function holds(log: LogNode, values: readonly unknown[]): boolean {
+function hasValues(log: LogNode, values: readonly unknown[]): boolean {
   if (log.length !== values.length) return false;
   let node: LogNode | null = log;
   for (let i = values.length - 1; i >= 0 && node !== null; i--, node = node.parent) {

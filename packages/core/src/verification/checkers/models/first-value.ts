@@ -15,21 +15,20 @@ export interface FirstValues {
 
 /** Returns the model for each key, which starts with the given value. Throws `InvalidFirstValue`. */
 export function modelByKey(model: Model, { firstValue, firstValues }: FirstValues): (key: string) => Model {
-  const usual = firstValue === undefined ? model : startingWith(model, firstValue);
-  const own = new Map([...(firstValues ?? [])].map(([key, value]) => [key, startingWith(model, value)]));
-  return (key) => own.get(key) ?? usual;
+  const defaultModel = firstValue === undefined ? model : withInitialValue(model, firstValue);
+  const modelsByKey = new Map([...(firstValues ?? [])].map(([key, value]) => [key, withInitialValue(model, value)]));
+  return (key) => modelsByKey.get(key) ?? defaultModel;
 }
 
 /** Returns a key's initial value, or null if the object started empty. */
-export function initialValueOf(key: string, { firstValue, firstValues }: FirstValues): unknown {
+export function getInitialValue(key: string, { firstValue, firstValues }: FirstValues): unknown {
   return (firstValues?.has(key) === true ? firstValues.get(key) : firstValue) ?? null;
 }
 
 /**
- * Infers the initial value of each key, for `firstValues`: a value that was observed before any change had returned,
- * and that no change can have produced by then. If the history is linearizable, it was the key's initial value. Use
- * this only for recordings of stores that already held data, because a thin-air read looks the same. Throws
- * `MalformedHistory`.
+ * Infers the initial value of each key, for the `firstValues` option. A value counts as initial if it was observed
+ * before any write had returned, and no write can have produced it by then. Use this only for recordings of stores that
+ * already held data, because a read of a value that was never written looks the same. Throws `MalformedHistory`.
  */
 export function firstValuesSeen(history: readonly HistoryEvent[]): ReadonlyMap<string, unknown> {
   checkEvents(history, 'firstValuesSeen(events)');
@@ -40,13 +39,13 @@ export function firstValuesSeen(history: readonly HistoryEvent[]): ReadonlyMap<s
   }
   for (const [key, operations] of byKey) {
     const changes = operations.filter(({ f }) => !READS.has(f));
-    const answers = operations.filter(({ f, outcome }) => outcome === 'ok' && (READS.has(f) || f === 'cas'));
-    // A cas of unknown outcome can have written a value only if its expected value was present, which another response
-    // then shows.
-    const certain = changes.filter(({ f, outcome }) => f !== 'cas' || outcome === 'ok');
+    const observations = operations.filter(({ f, outcome }) => outcome === 'ok' && (READS.has(f) || f === 'cas'));
+    // A cas of unknown outcome can have written only if the key held its expected value, which another response would
+    // reveal.
+    const certainChanges = changes.filter(({ f, outcome }) => f !== 'cas' || outcome === 'ok');
     const first =
-      answers.find((each) => revealsInitialValue(each, changes)) ??
-      answers.find((each) => revealsInitialValue(each, certain));
+      observations.find((each) => revealsInitialValue(each, changes)) ??
+      observations.find((each) => revealsInitialValue(each, certainChanges));
     if (first !== undefined) found.set(key, observedValue(first));
   }
   return found;
@@ -60,13 +59,13 @@ const REPLACES: ReadonlySet<string> = new Set(['write', 'put', 'cas']);
  * Whether the operation observed the initial value, because no change can explain its result. `changes` must be in
  * invocation order.
  */
-function revealsInitialValue(answer: Operation, changes: readonly Operation[]): boolean {
+function revealsInitialValue(observation: Operation, changes: readonly Operation[]): boolean {
   for (const change of changes) {
-    if (change.invokedAt > answer.completedAt) return true;
-    if (change === answer) continue;
+    if (change.invokedAt > observation.completedAt) return true;
+    if (change === observation) continue;
     const { f, value, completedAt } = change;
-    if (!REPLACES.has(f) || completedAt < answer.invokedAt) return false;
-    if (canonical(f === 'cas' ? casValues(value)[1] : value) === canonical(observedValue(answer))) return false;
+    if (!REPLACES.has(f) || completedAt < observation.invokedAt) return false;
+    if (canonical(f === 'cas' ? casValues(value)[1] : value) === canonical(observedValue(observation))) return false;
   }
   return true;
 }
@@ -76,7 +75,7 @@ function observedValue({ f, value }: Operation): unknown {
   return f === 'cas' ? casValues(value)[0] : value;
 }
 
-/** Returns the old and the new value of a cas. The model rejects one that lacks them. */
+/** Returns the old and the new value of a cas, or an empty array if it is malformed. The model rejects it later. */
 function casValues(value: unknown): readonly unknown[] {
   return Array.isArray(value) ? value : [];
 }
@@ -100,32 +99,32 @@ const EMPTY_DESCRIPTIONS: ReadonlyMap<string, string> = new Map([
 export function describeAssumption(
   model: Model,
   { key, invokedAt }: Operation,
-  ofKey: readonly Operation[],
+  keyOperations: readonly Operation[],
   { firstValue, firstValues }: FirstValues,
 ): string | null {
-  const unused = EMPTY_DESCRIPTIONS.get(model.name);
-  if (unused === undefined || firstValue !== undefined || firstValues?.has(key) === true) return null;
-  const isSettled = ofKey.some(({ f, value, outcome, completedAt }) => {
+  const emptyDescription = EMPTY_DESCRIPTIONS.get(model.name);
+  if (emptyDescription === undefined || firstValue !== undefined || firstValues?.has(key) === true) return null;
+  const isSettled = keyOperations.some(({ f, value, outcome, completedAt }) => {
     if (outcome !== 'ok' || completedAt > invokedAt) return false;
     const call = { f, key, argument: value, result: undefined };
-    // Operations that can wait, such as an append, are possible in any state and so reveal nothing.
+    // Operations that can be postponed, such as an append, are possible in any state and so reveal nothing.
     return model.functions[f]?.answers === true || model.overwrites?.(call) === true || model.canWait?.(call) !== true;
   });
   if (isSettled) return null;
-  return `${key === '' ? `the ${model.name}` : `key ${JSON.stringify(key)}`} ${unused} at first`;
+  return `${key === '' ? `the ${model.name}` : `key ${JSON.stringify(key)}`} ${emptyDescription} at first`;
 }
 
-function startingWith(model: Model, value: unknown): Model {
+function withInitialValue(model: Model, value: unknown): Model {
   if (isRegister(model)) return registerWith(model, value);
   if (model.holding === undefined)
-    throw invalid(`the model ${model.name} has no first value: implement its method holding, or leave the value out`);
+    throw invalidFirstValueError(`the model ${model.name} has no first value: implement its method holding, or leave the value out`);
   if (model.holding(value) === IMPOSSIBLE)
-    throw invalid(
+    throw invalidFirstValueError(
       `${canonical(value)} is not a valid first value for the model ${model.name}: give what a read of it returns`,
     );
   return { ...model, initial: () => model.holding?.(value) };
 }
 
-function invalid(what: string): PolderError {
+function invalidFirstValueError(what: string): PolderError {
   return new PolderError('InvalidFirstValue', what);
 }

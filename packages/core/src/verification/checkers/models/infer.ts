@@ -24,7 +24,7 @@ const FUNCTION_ALIASES: ReadonlyMap<string, string> = new Map([
 export function modelNamed(name: string): Model {
   const found = MODELS.find((model) => model.name === name);
   if (found !== undefined) return found;
-  throw new PolderError('UnknownModel', `there is no model "${name}": use one of ${MODELS.map(nameOf).join(', ')}`);
+  throw new PolderError('UnknownModel', `there is no model "${name}": use one of ${MODELS.map(getName).join(', ')}`);
 }
 
 /** Returns a history with `get` and `put` translated to `read` and `write`, for display. */
@@ -36,8 +36,8 @@ export function inModelWords(history: readonly HistoryEvent[]): readonly History
 
 /** Whether `f` is an alias of one of the model's functions. */
 export function isAlias(f: string, model: Model): boolean {
-  const own = FUNCTION_ALIASES.get(f);
-  return own !== undefined && !Object.hasOwn(model.functions, f) && Object.hasOwn(model.functions, own);
+  const modelFunction = FUNCTION_ALIASES.get(f);
+  return modelFunction !== undefined && !Object.hasOwn(model.functions, f) && Object.hasOwn(model.functions, modelFunction);
 }
 
 /**
@@ -51,8 +51,8 @@ export function resolveAlias(model: Model, event: HistoryEvent): HistoryEvent {
 }
 
 /**
- * Returns the other models that fit a history's operations and might give a different verdict than the inferred one. If
- * one does, only the user knows which is right.
+ * Returns the other models that fit a history's operations and might give a different verdict than the inferred model.
+ * If the verdicts differ, only the user can tell which model is right.
  */
 export function otherModels(history: readonly HistoryEvent[], inferred: string): readonly Model[] {
   const usage = 'otherModels(events, verdict.model)';
@@ -60,7 +60,7 @@ export function otherModels(history: readonly HistoryEvent[], inferred: string):
   checkArgument(STRING, inferred, 'inferred', usage);
   const functions = [...new Set(history.map(({ f }) => FUNCTION_ALIASES.get(f) ?? f))];
   return MODELS.filter(({ name, functions: known }) => {
-    // A cas-register also covers a register, and a string that nobody appends to.
+    // The cas-register model subsumes the register model, and the text model if nothing is appended.
     const isCovered = name === 'register' || (name === 'text' && functions.includes('write'));
     return name !== inferred && !isCovered && functions.every((f) => Object.hasOwn(known, f));
   });
@@ -77,7 +77,7 @@ export class ModelInference {
   #readsStrings = false;
   #writesNonStrings = false;
 
-  /** Adds an event. Throws `MalformedHistory` if no model knows all functions so far. */
+  /** Adds an event. Throws `MalformedHistory` if no model supports all the functions seen so far. */
   add(event: HistoryEvent, position: number, where: Where): void {
     const { type, value } = event;
     const f = FUNCTION_ALIASES.get(event.f) ?? event.f;
@@ -95,13 +95,13 @@ export class ModelInference {
 
   #narrow(f: string, recorded: string, position: number, where: Where): void {
     const possible = this.#candidates.filter((model) => model !== TEXT || !this.#writesNonStrings);
-    const left = possible.filter((model) => Object.hasOwn(model.functions, f));
-    if (left.length === 0) {
+    const remaining = possible.filter((model) => Object.hasOwn(model.functions, f));
+    if (remaining.length === 0) {
       const known = new Set(possible.flatMap((model) => Object.keys(model.functions)));
       const what = `has the unknown f ${JSON.stringify(recorded)}: use one of ${[...known].join(', ')}`;
       throw malformed(where(position), what);
     }
-    this.#candidates = left;
+    this.#candidates = remaining;
     this.#functions.add(f);
   }
 
@@ -128,6 +128,6 @@ export class ModelInference {
   }
 }
 
-function nameOf(model: Model): string {
+function getName(model: Model): string {
   return model.name;
 }

@@ -12,7 +12,7 @@ export const IMPOSSIBLE: unique symbol = Symbol('impossible');
 /** The type of `IMPOSSIBLE`. */
 export type Impossible = typeof IMPOSSIBLE;
 
-/** Properties of a model's function that do not depend on its values. */
+/** Properties of a model's function that do not depend on its argument or result. */
 export interface FunctionKind {
   /** Whether the function never changes the state. */
   readonly reads: boolean;
@@ -32,7 +32,7 @@ export interface FunctionKind {
 export interface Model<State = unknown> {
   readonly name: string;
   readonly functions: Readonly<Record<string, FunctionKind>>;
-  /** Whether each key is an object of its own, so that the operations of different keys can be checked separately. */
+  /** Whether each key is an independent object, so that the operations of different keys can be checked separately. */
   readonly partitioned: boolean;
   initial(): State;
   /**
@@ -46,12 +46,16 @@ export interface Model<State = unknown> {
   /** Validates the values of a call. Returns the problem as a clause that follows "line 3 ", or null. */
   complaint(call: Call): string | null;
   /**
-   * Optimization hint: returns the topics that a call produces, such as the value that it writes. The search linearizes
-   * an operation early only if a returning operation, or one that cannot wait, consumes one of its topics. Without this
-   * method, or if it returns undefined, every operation is tried.
+   * Optimization hint: returns the topics that a call produces. A topic is any value that links calls which affect each
+   * other, such as the value that a write stores and a read returns. The search linearizes an operation early only if
+   * one of its topics is consumed by a returning operation, or by one that cannot be postponed. Without this method, or
+   * if it returns undefined, every operation is tried.
    */
   gives?(call: Call): readonly unknown[] | undefined;
-  /** Optimization hint: returns the topics that a call consumes, either to be possible or to be ordered correctly. */
+  /**
+   * Optimization hint: returns the topics that a call consumes, that is, those on which its result or its position
+   * depends.
+   */
   takes?(call: Call): readonly unknown[];
   /**
    * Optimization hint: whether the operation can be postponed as long as no other operation consumes its topics. That
@@ -64,7 +68,9 @@ export interface Model<State = unknown> {
    * operations.
    */
   readonly seenInAnswers?: boolean;
-  /** Whether the operation is possible in every state and leaves a state that does not depend on the one before. */
+  /**
+   * Whether the operation is possible in every state and produces a state that does not depend on the previous state.
+   */
   overwrites?(call: Call): boolean;
 }
 

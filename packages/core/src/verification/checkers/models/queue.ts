@@ -27,8 +27,8 @@ export const QUEUE: Model<readonly string[]> = {
     if (argument === undefined || argument === null) return 'enqueues no value: write one that is not null';
     return validateEcho(f, argument, result);
   },
-  // A value stays in front until it is dequeued. So a dequeue can wait for its own return or for that of another one,
-  // unless it found nothing. Enqueues can wait for dequeues, but not for each other.
+  // A value stays at the front until it is dequeued. So a successful dequeue can be postponed until it or another
+  // dequeue returns. An enqueue can be postponed past dequeues, but not past other enqueues.
   gives: (call) => (call.f === 'enqueue' ? [canonical(call.argument), BACK] : [FRONT]),
   takes: (call) => (call.f === 'enqueue' ? [BACK] : [FRONT, canonical(call.result ?? null)]),
   canWait: (call) => call.f === 'enqueue' || call.result !== null,

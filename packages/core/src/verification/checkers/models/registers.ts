@@ -2,8 +2,8 @@ import { canonical } from '../history.ts';
 import { type Call, IMPOSSIBLE, type Impossible, type Model, MUTATES, READS } from './model.ts';
 
 /**
- * The initial value of each built-in register model. The search has a fast path for these; copies are treated like any
- * other model.
+ * The initial value of each built-in register model. The search has a fast path for these models, but not for copies of
+ * them.
  */
 const INITIAL_VALUES = new WeakMap<Model, unknown>();
 
@@ -22,16 +22,16 @@ export function initialRegisterValue(model: Model): unknown {
 }
 
 /** Returns the same kind of register with a different initial value. */
-export function registerWith({ name, functions }: Model, first: unknown): Model {
-  return register(name, functions, first);
+export function registerWith({ name, functions }: Model, initialValue: unknown): Model {
+  return register(name, functions, initialValue);
 }
 
-function register(name: string, functions: Model['functions'], first: unknown = null): Model<string> {
+function register(name: string, functions: Model['functions'], initialValue: unknown = null): Model<string> {
   const model: Model<string> = {
     name,
     functions,
     partitioned: true,
-    initial: () => canonical(first),
+    initial: () => canonical(initialValue),
     identity: (state) => state,
     step,
     complaint,
@@ -40,7 +40,7 @@ function register(name: string, functions: Model['functions'], first: unknown = 
     canWait: (call) => call.f === 'write',
     overwrites: (call) => call.f === 'write',
   };
-  INITIAL_VALUES.set(model, first);
+  INITIAL_VALUES.set(model, initialValue);
   return model;
 }
 
@@ -73,7 +73,7 @@ function complaint({ f, argument, result }: Call): string | null {
   return validateEcho(f, argument, result);
 }
 
-/** Returns a validation error if a result differs from the argument. The result may echo the argument or be null. */
+/** Checks that a result is null or echoes the argument. Returns the problem, or null. */
 export function validateEcho(f: string, argument: unknown, result: unknown): string | null {
   if (result === undefined || result === null || result === argument) return null;
   if (canonical(result) === canonical(argument)) return null;

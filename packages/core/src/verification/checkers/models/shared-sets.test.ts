@@ -3,17 +3,17 @@ import { createPicker } from '../clients.test-support.ts';
 import { checkLinearizable, type HistoryEvent } from '../index.ts';
 import { type SharedSet, SharedSets } from './shared-sets.ts';
 
-test('equal sets are the same object, in whatever order and however often elements were added', () => {
+test('equal sets are the same object, regardless of insertion order and duplicates', () => {
   const sets = new SharedSets();
   const objects = new Map<string, SharedSet>();
   const names = new Map<SharedSet, string>();
   for (let seed = 0; seed < 300; seed++) {
     const pick = createPicker(seed);
-    const few = Array.from({ length: 3 }, () => pick(300));
+    const pool = Array.from({ length: 3 }, () => pick(300));
     const elements = new Set<number>();
     let set = sets.empty;
     for (let i = 0; i < 12; i++) {
-      const element = few[pick(3)] as number;
+      const element = pool[pick(3)] as number;
       elements.add(element);
       set = sets.with(set, `${element}`);
       const name = [...elements].sort((a, b) => a - b).join();
@@ -25,7 +25,7 @@ test('equal sets are the same object, in whatever order and however often elemen
   }
 });
 
-test('a large set is checked without a copy per element', () => {
+test('a large set is checked without copying it for each added element', () => {
   const [clients, adds] = [10, 10_000];
   const events: HistoryEvent[] = [];
   const emit = (process: number, type: 'invoke' | 'ok', f: string, value: unknown): void => {

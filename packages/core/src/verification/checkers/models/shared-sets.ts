@@ -1,11 +1,11 @@
 import { assert } from '../../../base/assert.ts';
 
 /** Number of elements in one leaf, which is the number of bits in its mask. */
-const LEAF = 32;
-/** Maximum number of nodes in one search, so that a pair of them fits into one exact number. */
+const LEAF_SIZE = 32;
+/** Maximum number of nodes in one search, so that a pair of node ids fits into one safe integer. */
 const MAX_NODES = 2 ** 26;
 
-/** A set of numbers below `LEAF * 2 ** height`, as a binary tree. */
+/** A set of numbers below `LEAF_SIZE * 2 ** height`, as a binary tree. */
 export interface SharedSet {
   readonly id: number;
   readonly height: number;
@@ -35,7 +35,7 @@ export class SharedSets {
       this.#numbers.set(element, number);
     }
     let root = set;
-    while (number >= LEAF * 2 ** root.height) root = this.#pair(root, null, root.height + 1);
+    while (number >= LEAF_SIZE * 2 ** root.height) root = this.#pair(root, null, root.height + 1);
     return this.#with(root, number);
   }
 
@@ -47,13 +47,13 @@ export class SharedSets {
 
   #with(set: SharedSet, number: number): SharedSet {
     if (set.height === 0) return this.#leaf(set.mask | (1 << number));
-    const half = LEAF * 2 ** (set.height - 1);
-    if (number < half) return this.#pair(this.#with(set.lower ?? this.#blank(set), number), set.upper, set.height);
-    return this.#pair(set.lower, this.#with(set.upper ?? this.#blank(set), number - half), set.height);
+    const half = LEAF_SIZE * 2 ** (set.height - 1);
+    if (number < half) return this.#pair(this.#with(set.lower ?? this.#emptyHalf(set), number), set.upper, set.height);
+    return this.#pair(set.lower, this.#with(set.upper ?? this.#emptyHalf(set), number - half), set.height);
   }
 
-  /** Returns an empty half of the set. */
-  #blank({ height }: SharedSet): SharedSet {
+  /** Returns an empty subtree for one half of the set. */
+  #emptyHalf({ height }: SharedSet): SharedSet {
     return height === 1 ? this.empty : this.#pair(null, null, height - 1);
   }
 
@@ -69,11 +69,11 @@ export class SharedSets {
   #pair(lower: SharedSet | null, upper: SharedSet | null, height: number): SharedSet {
     // A pair of two empty halves is not interned, because its cache key would not include the height.
     if (lower === null && upper === null) return { id: -1, height, mask: 0, lower, upper };
-    const name = ((lower?.id ?? -1) + 1) * MAX_NODES + (upper?.id ?? -1) + 1;
-    let pair = this.#pairs.get(name);
+    const key = ((lower?.id ?? -1) + 1) * MAX_NODES + (upper?.id ?? -1) + 1;
+    let pair = this.#pairs.get(key);
     if (pair === undefined) {
       pair = { id: this.#nextId(), height, mask: 0, lower, upper };
-      this.#pairs.set(name, pair);
+      this.#pairs.set(key, pair);
     }
     return pair;
   }

@@ -5,13 +5,13 @@ import type { KvAnswered, KvAsked } from './kv-operation.ts';
 export interface Call {
   readonly operation: Operation;
   readonly asked: KvAsked;
-  /** Canonical JSON of the request, so equal requests have equal names. */
+  /** The canonical JSON of the request, which identifies equal requests. */
   readonly name: string;
   /** The response, or null if the outcome is unknown. */
   readonly answered: KvAnswered | null;
   /** Whether the response shows that the operation created its revision rather than only observing it. */
   readonly wrote: boolean;
-  /** Whether the request alone suggests that it may write. */
+  /** Whether the request contains a put or a delete. */
   readonly mayWrite: boolean;
 }
 

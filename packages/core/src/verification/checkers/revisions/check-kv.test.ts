@@ -85,13 +85,13 @@ const deleteRange = fc.record(
   { f: fc.constant('deleteRange' as const), key, end: fc.constantFrom('c', '\u0000') },
   { requiredKeys: ['f', 'key'] },
 );
-const comparing = fc.constantFrom('equal' as const, 'notEqual' as const, 'greater' as const, 'less' as const);
+const comparison = fc.constantFrom('equal' as const, 'notEqual' as const, 'greater' as const, 'less' as const);
 const compare = fc.oneof(
-  fc.record({ key, target: fc.constant('value' as const), result: comparing, operand: value }),
+  fc.record({ key, target: fc.constant('value' as const), result: comparison, operand: value }),
   fc.record({
     key,
     target: fc.constantFrom('version' as const, 'mod' as const, 'create' as const),
-    result: comparing,
+    result: comparison,
     operand: fc.nat(4),
   }),
 );
@@ -103,7 +103,7 @@ const txn = fc.record({
   failure: branch,
 });
 /** A nested transaction, whose inner compare sees the state before the preceding put. */
-const nested = fc.tuple(txn, comparing, fc.nat(2)).map(([inner, result, operand]): KvAsked => {
+const nested = fc.tuple(txn, comparison, fc.nat(2)).map(([inner, result, operand]): KvAsked => {
   const compare = [{ key: 'd', target: 'version' as const, result, operand }];
   const success: KvAsked[] = [
     { f: 'put', key: 'd', value: '1' },
@@ -133,26 +133,26 @@ function generateHistory(
   const emit = (process: number, type: HistoryEvent['type'], f: string, value: unknown): void => {
     events.push({ index: events.length, process, type, f, key: '', value, time: 0 });
   };
-  for (let begun = 0; begun < requests.length || running.length > 0; ) {
+  for (let started = 0; started < requests.length || running.length > 0; ) {
     const late = lost[pick(10)];
     if (late !== undefined && late.answer === null) late.answer = store.execute(late.asked);
-    if (begun < requests.length && running.length < concurrency && pick(2) === 0) {
-      const asked = requests[begun] as KvAsked;
-      emit(begun, 'invoke', asked.f, asked);
-      running.push({ process: begun++, asked, answer: null });
+    if (started < requests.length && running.length < concurrency && pick(2) === 0) {
+      const asked = requests[started] as KvAsked;
+      emit(started, 'invoke', asked.f, asked);
+      running.push({ process: started++, asked, answer: null });
       continue;
     }
     const at = pick(concurrency);
-    const one = running[at];
-    if (one === undefined) continue;
-    const outcome: Outcome | null = pick(100) < infoPercent ? 'info' : one.answer === null ? null : 'ok';
+    const operation = running[at];
+    if (operation === undefined) continue;
+    const outcome: Outcome | null = pick(100) < infoPercent ? 'info' : operation.answer === null ? null : 'ok';
     if (outcome === null) {
-      one.answer = store.execute(one.asked);
+      operation.answer = store.execute(operation.asked);
       continue;
     }
     running.splice(at, 1);
-    emit(one.process, outcome, one.asked.f, outcome === 'ok' ? one.answer : one.asked);
-    if (outcome === 'info') lost.push(one);
+    emit(operation.process, outcome, operation.asked.f, outcome === 'ok' ? operation.answer : operation.asked);
+    if (outcome === 'info') lost.push(operation);
   }
   return events;
 }
@@ -190,11 +190,11 @@ test('KvState predicts the response of the real store to any request (V1)', () =
       const store = new Store();
       let state = new KvState(1);
       for (const asked of requests) {
-        const right = state.apply(asked);
+        const expected = state.apply(asked);
         const answered = store.execute(asked);
-        expect(matches(answered, right.answer), JSON.stringify({ asked, answered, right: right.answer })).toBe(true);
-        expect(answered.revision).toBe(right.answer.revision);
-        state = right.state;
+        expect(matches(answered, expected.answer), JSON.stringify({ asked, answered, right: expected.answer })).toBe(true);
+        expect(answered.revision).toBe(expected.answer.revision);
+        state = expected.state;
       }
     }),
     { seed: 3, numRuns: 400 },
@@ -204,7 +204,7 @@ test('KvState predicts the response of the real store to any request (V1)', () =
 describe('the verdict matches brute force (V2)', () => {
   const history = fc.tuple(fc.array(request, { minLength: 2, maxLength: 5 }), fc.nat(1_000_000));
 
-  test('on histories of concurrent clients with timeouts (D6)', () => {
+  test('accepts histories of concurrent clients with timeouts (D6)', () => {
     fc.assert(
       fc.property(history, ([requests, seed]) => {
         const events = generateHistory(createPicker(seed), requests, 3, 12);
@@ -216,7 +216,7 @@ describe('the verdict matches brute force (V2)', () => {
     );
   });
 
-  test('on histories with an altered response, and the reported prefix is the shortest', () => {
+  test('agrees on histories with an altered response, and reports the shortest invalid prefix', () => {
     let invalid = 0;
     fc.assert(
       fc.property(history, fc.nat(100), fc.nat(100), ([requests, seed], which, how) => {
@@ -245,7 +245,7 @@ describe('the verdict matches brute force (V2)', () => {
   });
 });
 
-describe('histories of a store (V3)', () => {
+describe('checkKv on example histories (V3)', () => {
   type EventTuple = [number, HistoryEvent['type'], string, unknown];
   const history = (...events: EventTuple[]): HistoryEvent[] =>
     events.map(([process, type, f, value], index) => ({ index, process, type, f, key: '', value, time: index }));
@@ -258,7 +258,7 @@ describe('histories of a store (V3)', () => {
     [process, 'ok', 'range', { revision, kvs: value === null ? [] : [{ key: 'a', value, modRevision: mod }] }],
   ];
 
-  test('a long history with many unknown writes is valid, and one lost write is not', () => {
+  test('a long history with many unknown writes is valid, and becomes invalid if one write is removed', () => {
     const requests = fc.sample(request, { seed: 1, numRuns: 400 });
     const events = generateHistory(createPicker(1), requests, 5, 3);
     expect(events.some((event) => event.type === 'info')).toBe(true);
@@ -289,7 +289,7 @@ describe('histories of a store (V3)', () => {
     expect(checkKv(history(...putA(2, 'y', 3), ...read, ...putA(1, 'x'))).result).toBe('invalid');
   });
 
-  test('a read of an older revision than one that had returned is a stale read', () => {
+  test('a read is stale if a newer revision had been returned before it began', () => {
     const stale = history(...putA(1, 'x', 2), ...putA(2, 'y', 3), ...readA(3, 2, 'x', 2));
     const { result, violation } = checkKv(stale);
     expect(result).toBe('invalid');
@@ -327,7 +327,7 @@ describe('histories of a store (V3)', () => {
   });
 
   test('a malformed request or response is rejected with its position (V4)', () => {
-    const refused: [EventTuple[], RegExp][] = [
+    const malformedCases: [EventTuple[], RegExp][] = [
       [[[1, 'invoke', 'write', 1]], /^the event at position 0 has the unknown f "write"/],
       [[[1, 'invoke', 'put', { key: 'a' }]], /^the event at position 0 is a put without its "value"/],
       [
@@ -349,6 +349,6 @@ describe('histories of a store (V3)', () => {
         /^the event at position 0 is a txn without its list "failure"/,
       ],
     ];
-    for (const [events, message] of refused) expect(() => checkKv(history(...events))).toThrow(message);
+    for (const [events, message] of malformedCases) expect(() => checkKv(history(...events))).toThrow(message);
   });
 });

@@ -22,7 +22,7 @@ export interface KvOptions {
   readonly firstRevision?: number;
   /** Maximum number of states to explore before the result is `unknown`. Default: one million. */
   readonly maxStates?: number;
-  /** As for `checkLinearizable`. */
+  /** Minimum number of successful operations for a `valid` result, as in `checkLinearizable`. */
   readonly minimumOk?: number;
   readonly where?: Where;
 }
@@ -30,7 +30,7 @@ export interface KvOptions {
 /** The result of `checkKv`. */
 export interface KvVerdict {
   readonly result: 'valid' | 'invalid' | 'unknown';
-  /** Why the result is `unknown`, or why the violation of an `invalid` one may not be the first. Otherwise null. */
+  /** Why the result is `unknown`, or, for `invalid`, why there may be an earlier violation. Otherwise null. */
   readonly reason: string | null;
   readonly operations: Readonly<Record<string, Readonly<Record<Outcome, number>>>>;
   /** The highest revision in any response. */
@@ -42,8 +42,8 @@ export interface KvVerdict {
 /** Where a history stops being linearizable. */
 export interface KvViolation {
   /**
-   * Length of a prefix that cannot be explained, whatever follows. It is the shortest, unless the verdict has a
-   * `reason`.
+   * Length of a prefix that is not linearizable, whatever follows it. It is the shortest such prefix, unless the
+   * verdict has a `reason`.
    */
   readonly prefixLength: number;
   /** The last operation of that prefix. */
@@ -76,18 +76,18 @@ export function checkKv(history: readonly HistoryEvent[], options: KvOptions = {
   checkValues(history, operations, where);
   const calls = toCalls(history, operations);
   const replayPrefix = (end: number): ReplayResult => new Replay(calls, end, firstRevision, maxStates).run();
-  const found = replayPrefix(history.length);
+  const result = replayPrefix(history.length);
   const summary = {
     operations: countOperations(operations),
     lastRevision: calls.reduce((last, call) => Math.max(last, call.answered?.revision ?? 0), firstRevision),
-    states: found.states,
+    states: result.states,
   };
-  if (found.type === 'invalid') {
+  if (result.type === 'invalid') {
     const { reason, violation } = findShortestViolation(calls, history.length, replayPrefix);
     return { result: 'invalid', reason, ...summary, violation };
   }
   const ok = operations.filter((operation) => operation.outcome === 'ok').length;
-  const reason = whyUnknown(found, maxStates, ok, minimumOk);
+  const reason = whyUnknown(result, maxStates, ok, minimumOk);
   return { result: reason === null ? 'valid' : 'unknown', reason, ...summary };
 }
 
@@ -100,7 +100,9 @@ export function isKvHistory(history: readonly HistoryEvent[]): boolean {
   });
 }
 
-/** Finds the shortest prefix that cannot be explained. No continuation can explain it, so binary search works. */
+/**
+ * Finds the shortest prefix that is not linearizable. No longer prefix is linearizable either, so binary search works.
+ */
 function findShortestViolation(
   calls: readonly Call[],
   length: number,
@@ -115,32 +117,32 @@ function findShortestViolation(
     else [legal, isProven] = [middle, type !== 'unknown'];
   }
   const last = calls.find((call) => call.operation.completedAt === illegal - 1);
-  const found = replayPrefix(illegal);
-  assert(last !== undefined && found.type === 'invalid', 'only a return can make a history impossible');
+  const result = replayPrefix(illegal);
+  assert(last !== undefined && result.type === 'invalid', 'only a return can make a history impossible');
   return {
     reason: isProven ? null : 'the search of a shorter prefix was cut short, so there may be an earlier violation',
     violation: {
       prefixLength: illegal,
       operation: last.operation,
-      sentence: explainViolation(last.operation, found.why),
+      sentence: explainViolation(last.operation, result.why),
     },
   };
 }
 
 function checkValues(history: readonly HistoryEvent[], operations: readonly Operation[], where: Where): void {
   for (const { f, outcome, invokedAt, completedAt } of operations) {
-    const asked = history[invokedAt]?.value;
+    const request = history[invokedAt]?.value;
     if (!KV_FUNCTIONS.includes(f)) {
       throw malformed(
         where(invokedAt),
         `has the unknown f ${JSON.stringify(f)}: use one of ${KV_FUNCTIONS.join(', ')}`,
       );
     }
-    const complaint = validateRequest(f, asked);
-    if (complaint !== null) throw malformed(where(invokedAt), complaint);
+    const requestProblem = validateRequest(f, request);
+    if (requestProblem !== null) throw malformed(where(invokedAt), requestProblem);
     if (outcome !== 'ok') continue;
-    const wrong = validateResponse(f, asked, history[completedAt]?.value);
-    if (wrong !== null) throw malformed(where(completedAt), wrong);
+    const responseProblem = validateResponse(f, request, history[completedAt]?.value);
+    if (responseProblem !== null) throw malformed(where(completedAt), responseProblem);
   }
 }
 
@@ -153,9 +155,9 @@ function countOperations(operations: readonly Operation[]): Record<string, Recor
   return counts;
 }
 
-function whyUnknown(found: ReplayResult, maxStates: number, ok: number, minimumOk: number): string | null {
-  if (found.type === 'unknown') {
-    return `too many ways to fill revision ${found.revision} with writes of unknown outcome (${maxStates} states): raise maxStates, or read more often`;
+function whyUnknown(result: ReplayResult, maxStates: number, ok: number, minimumOk: number): string | null {
+  if (result.type === 'unknown') {
+    return `too many ways to fill revision ${result.revision} with writes of unknown outcome (${maxStates} states): raise maxStates, or read more often`;
   }
   if (ok >= minimumOk) return null;
   return `only ${ok} operations succeeded, but at least ${minimumOk} are required: run for longer`;

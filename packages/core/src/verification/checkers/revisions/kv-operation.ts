@@ -53,7 +53,7 @@ export type KvAsked =
   | ({ readonly f: 'deleteRange' } & DeleteRangeRequest)
   | ({ readonly f: 'txn' } & TxnRequest);
 
-/** A key in a response. Missing fields are not checked. */
+/** A key-value pair in a response. Missing fields are not checked. */
 export interface KeySeen {
   readonly key: string;
   readonly value?: string;
@@ -94,27 +94,27 @@ export function validateRequest(f: string, value: unknown, depth = 0): string | 
   }
 }
 
-/** Validates a response, which must have enough fields to tell whether something was written. */
-export function validateResponse(f: string, asked: unknown, value: unknown): string | null {
+/** Validates a response. It must have enough fields to show whether the request wrote anything. */
+export function validateResponse(f: string, request: unknown, value: unknown): string | null {
   if (!isRecord(value)) return `answers a ${f} without an object: write at least {revision}`;
   if (!isRevision(value['revision'])) return `answers a ${f} without its revision: write the revision of the store`;
-  return validateParts(value, 0) ?? validateEffect(f, asked, value);
+  return validateParts(value, 0) ?? validateEffect(f, request, value);
 }
 
-function validateEffect(f: string, asked: unknown, value: unknown): string | null {
-  if (!isRecord(value) || !isRecord(asked)) return `answers a ${f} without an object`;
+function validateEffect(f: string, request: unknown, value: unknown): string | null {
+  if (!isRecord(value) || !isRecord(request)) return `answers a ${f} without an object`;
   if (f === 'deleteRange' && !isRevision(value['deleted']))
     return 'answers a deleteRange without "deleted": write how many';
   if (f !== 'txn') return null;
   if (typeof value['succeeded'] !== 'boolean') return 'answers a txn without "succeeded": write true or false';
-  const branch = listOf(asked, value['succeeded'] ? 'success' : 'failure');
-  const responses = listOf(value, 'responses');
+  const branch = getList(request, value['succeeded'] ? 'success' : 'failure');
+  const responses = getList(value, 'responses');
   for (const [i, operation] of branch.entries()) {
     const inner = isRecord(operation) ? operation['f'] : undefined;
     if (inner !== 'deleteRange' && inner !== 'txn') continue;
     if (responses.length !== branch.length) return 'answers a txn without a response for each operation of its branch';
-    const complaint = validateEffect(inner, operation, responses[i]);
-    if (complaint !== null) return complaint;
+    const problem = validateEffect(inner, operation, responses[i]);
+    if (problem !== null) return problem;
   }
   return null;
 }
@@ -128,15 +128,15 @@ function validateRange(value: Record<string, unknown>): string | null {
     checkOptional(value, 'revision', 'number', 'range') ?? checkOptional(value, 'limit', 'number', 'range');
   if (numbers !== null) return numbers;
   for (const flag of ['serializable', 'countOnly', 'keysOnly']) {
-    const complaint = checkOptional(value, flag, 'boolean', 'range');
-    if (complaint !== null) return complaint;
+    const problem = checkOptional(value, flag, 'boolean', 'range');
+    if (problem !== null) return problem;
   }
   return null;
 }
 
 function validateTxn(value: Record<string, unknown>, depth: number): string | null {
   if (depth > MAX_DEPTH) return `is a txn nested more than ${MAX_DEPTH} deep`;
-  for (const compare of listOf(value, 'compare')) {
+  for (const compare of getList(value, 'compare')) {
     const isValid =
       isRecord(compare) &&
       typeof compare['key'] === 'string' &&
@@ -148,10 +148,10 @@ function validateTxn(value: Record<string, unknown>, depth: number): string | nu
   for (const branch of ['compare', 'success', 'failure']) {
     if (!Array.isArray(value[branch])) return `is a txn without its list "${branch}"`;
   }
-  for (const operation of [...listOf(value, 'success'), ...listOf(value, 'failure')]) {
+  for (const operation of [...getList(value, 'success'), ...getList(value, 'failure')]) {
     if (!isRecord(operation) || typeof operation['f'] !== 'string') return 'has an operation in its txn without f';
-    const complaint = validateRequest(operation['f'], operation, depth + 1);
-    if (complaint !== null) return complaint;
+    const problem = validateRequest(operation['f'], operation, depth + 1);
+    if (problem !== null) return problem;
   }
   return null;
 }
@@ -161,13 +161,13 @@ function validateParts(value: Record<string, unknown>, depth: number): string | 
   for (const list of ['kvs', 'responses']) {
     if (value[list] !== undefined && !Array.isArray(value[list])) return `has an answer whose "${list}" is not a list`;
   }
-  for (const seen of listOf(value, 'kvs')) {
-    if (!isRecord(seen) || typeof seen['key'] !== 'string') return 'has an answer with a key-value without its key';
+  for (const kv of getList(value, 'kvs')) {
+    if (!isRecord(kv) || typeof kv['key'] !== 'string') return 'has an answer with a key-value without its key';
   }
-  for (const response of listOf(value, 'responses')) {
+  for (const response of getList(value, 'responses')) {
     if (!isRecord(response)) return 'has an answer with a response that is not an object';
-    const complaint = validateParts(response, depth + 1);
-    if (complaint !== null) return complaint;
+    const problem = validateParts(response, depth + 1);
+    if (problem !== null) return problem;
   }
   return null;
 }
@@ -181,7 +181,7 @@ function checkOptional(value: Record<string, unknown>, name: string, type: strin
   return `is a ${f} whose "${name}" is no ${type}`;
 }
 
-function listOf(value: Record<string, unknown>, name: string): readonly unknown[] {
+function getList(value: Record<string, unknown>, name: string): readonly unknown[] {
   const list = value[name];
   return Array.isArray(list) ? list : [];
 }

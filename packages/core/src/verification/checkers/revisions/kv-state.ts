@@ -28,19 +28,19 @@ export const NO_END = '\u0000';
 export class KvState {
   readonly revision: number;
   readonly #keys: Keys;
-  readonly #before: KvState | null;
+  readonly #previous: KvState | null;
 
   constructor(revision: number, keys: Keys = new Map(), before: KvState | null = null) {
     this.revision = revision;
     this.#keys = keys;
-    this.#before = before;
+    this.#previous = before;
   }
 
   /** Returns the response to a request and the state after it. The revision grows by one if anything changed. */
-  apply(asked: KvAsked): { state: KvState; answer: KvAnswered; changed: boolean } {
+  apply(request: KvAsked): { state: KvState; answer: KvAnswered; changed: boolean } {
     const keys = new Map(this.#keys);
     const run = new Execution(keys, this.#keys, this.revision + 1, (revision) => this.#keysAt(revision));
-    const answer = run.execute(asked);
+    const answer = run.execute(request);
     if (!run.changed) return { state: this, answer: { ...answer, revision: this.revision }, changed: false };
     const state = new KvState(this.revision + 1, keys, this);
     return { state, answer: { ...answer, revision: state.revision }, changed: true };
@@ -53,8 +53,8 @@ export class KvState {
 
   #keysAt(revision: number): Keys {
     if (this.revision <= revision) return this.#keys;
-    let before = this.#before;
-    while (before !== null && before.revision > revision) before = before.#before;
+    let before = this.#previous;
+    while (before !== null && before.revision > revision) before = before.#previous;
     // Revisions from before the history began are treated as empty.
     return before === null ? new Map() : before.#keys;
   }
@@ -69,27 +69,27 @@ class Execution {
   changed = false;
   readonly #keys: Map<string, Version>;
   /** The state before the whole request. All comparisons see it, even nested ones. */
-  readonly #before: Keys;
+  readonly #previous: Keys;
   readonly #revision: number;
   readonly #keysAtRevision: (revision: number) => Keys;
 
   constructor(keys: Map<string, Version>, before: Keys, revision: number, at: (revision: number) => Keys) {
     this.#keys = keys;
-    this.#before = before;
+    this.#previous = before;
     this.#revision = revision;
     this.#keysAtRevision = at;
   }
 
-  execute(asked: KvAsked): KvAnswered {
-    switch (asked.f) {
+  execute(request: KvAsked): KvAnswered {
+    switch (request.f) {
       case 'put':
-        return this.#put(asked);
+        return this.#put(request);
       case 'range':
-        return this.#range(asked);
+        return this.#range(request);
       case 'deleteRange':
-        return this.#deleteRange(asked);
+        return this.#deleteRange(request);
       case 'txn':
-        return this.#txn(asked);
+        return this.#txn(request);
     }
   }
 
@@ -106,8 +106,8 @@ class Execution {
     const now = revision === undefined || revision <= 0 || revision >= this.#revision;
     const found = versionsInRange(now ? this.#keys : this.#keysAtRevision(revision), key, end);
     if (countOnly === true) return { kvs: [], count: found.length };
-    const cut = limit === undefined || limit <= 0 ? found : found.slice(0, limit);
-    return { kvs: keysOnly === true ? cut.map(withoutValue) : cut, count: found.length };
+    const limited = limit === undefined || limit <= 0 ? found : found.slice(0, limit);
+    return { kvs: keysOnly === true ? limited.map(withoutValue) : limited, count: found.length };
   }
 
   #deleteRange({ key, end }: DeleteRangeRequest): KvAnswered {
@@ -118,7 +118,7 @@ class Execution {
   }
 
   #txn({ compare, success, failure }: TxnRequest): KvAnswered {
-    const succeeded = compare.every((each) => holds(each, this.#before.get(each.key)));
+    const succeeded = compare.every((each) => evaluateCompare(each, this.#previous.get(each.key)));
     const responses = (succeeded ? success : failure).map((each) => this.execute(each));
     return { succeeded, responses };
   }
@@ -139,12 +139,12 @@ function versionsInRange(keys: Keys, key: string, end: string | undefined): read
   return inside.sort((a, b) => compareKeys(a.key, b.key));
 }
 
-function holds({ target, result, operand }: CompareAsked, present: Version | undefined): boolean {
-  if (target === 'value' && present === undefined) return false;
+function evaluateCompare({ target, result, operand }: CompareAsked, current: Version | undefined): boolean {
+  if (target === 'value' && current === undefined) return false;
   const order =
     target === 'value'
-      ? compareKeys(present?.value ?? '', String(operand))
-      : targetValue(target, present) - Number(operand);
+      ? compareKeys(current?.value ?? '', String(operand))
+      : targetValue(target, current) - Number(operand);
   switch (result) {
     case 'equal':
       return order === 0;
@@ -157,14 +157,14 @@ function holds({ target, result, operand }: CompareAsked, present: Version | und
   }
 }
 
-function targetValue(target: 'version' | 'create' | 'mod', present: Version | undefined): number {
+function targetValue(target: 'version' | 'create' | 'mod', current: Version | undefined): number {
   switch (target) {
     case 'version':
-      return present?.version ?? 0;
+      return current?.version ?? 0;
     case 'create':
-      return present?.createRevision ?? 0;
+      return current?.createRevision ?? 0;
     case 'mod':
-      return present?.modRevision ?? 0;
+      return current?.modRevision ?? 0;
   }
 }
 
@@ -173,27 +173,27 @@ function compareKeys(a: string, b: string): number {
 }
 
 /** Whether a response matches the expected one. Missing fields are not compared. */
-export function matches(answered: KvAnswered, expected: KvAnswered): boolean {
+export function matches(actual: KvAnswered, expected: KvAnswered): boolean {
   for (const name of ['revision', 'count', 'deleted', 'succeeded'] as const) {
-    if (answered[name] !== undefined && expected[name] !== undefined && answered[name] !== expected[name]) return false;
+    if (actual[name] !== undefined && expected[name] !== undefined && actual[name] !== expected[name]) return false;
   }
   return (
-    listsMatch(answered.kvs, expected.kvs, keyMatches) && listsMatch(answered.responses, expected.responses, matches)
+    listsMatch(actual.kvs, expected.kvs, keyMatches) && listsMatch(actual.responses, expected.responses, matches)
   );
 }
 
-export function keyMatches(seen: KeySeen, expected: KeySeen): boolean {
+export function keyMatches(actual: KeySeen, expected: KeySeen): boolean {
   for (const name of ['key', 'value', 'createRevision', 'modRevision', 'version'] as const) {
-    if (seen[name] !== undefined && expected[name] !== undefined && seen[name] !== expected[name]) return false;
+    if (actual[name] !== undefined && expected[name] !== undefined && actual[name] !== expected[name]) return false;
   }
   return true;
 }
 
 function listsMatch<Item>(
-  seen: readonly Item[] | undefined,
+  actual: readonly Item[] | undefined,
   expected: readonly Item[] | undefined,
-  fit: (a: Item, b: Item) => boolean,
+  itemMatches: (a: Item, b: Item) => boolean,
 ): boolean {
-  if (seen === undefined || expected === undefined) return true;
-  return seen.length === expected.length && seen.every((each, i) => fit(each, expected[i] as Item));
+  if (actual === undefined || expected === undefined) return true;
+  return actual.length === expected.length && actual.every((each, i) => itemMatches(each, expected[i] as Item));
 }

@@ -29,8 +29,8 @@ export class Replay {
   readonly #writers = new Map<number, Call>();
   readonly #readers = new Map<number, Call[]>();
   /**
-   * Writes of unknown outcome, grouped by request. `notBefore` has each one's lowest possible sort key, in invocation
-   * order.
+   * Writes of unknown outcome, grouped by request. `notBefore` lists the lowest possible sort key of each write, in
+   * invocation order.
    */
   readonly #unknown = new Map<string, { readonly call: Call; readonly notBefore: number[] }>();
   /** For each revision, the keys that some response reports as modified at that revision. */
@@ -47,18 +47,18 @@ export class Replay {
   }
 
   run(): ReplayResult {
-    const why = this.#arrange();
+    const why = this.#indexCalls();
     if (why !== null) return { type: 'invalid', states: 0, why };
     let possible: CandidateState[] = [{ state: new KvState(this.#firstRevision), used: [] }];
     for (let revision = this.#firstRevision; revision <= this.#lastRevision; revision++) {
       if (revision > this.#firstRevision) {
         const next = this.#next(possible, revision);
         if (this.#states > this.#maxStates) return { type: 'unknown', states: this.#states, revision };
-        if (next.length === 0) return this.#invalid(this.#whyNotMade(possible, revision));
+        if (next.length === 0) return this.#invalid(this.#explainMissingWrite(possible, revision));
         possible = next;
       }
       const seen = possible.filter(({ state }) => this.#findMismatch(state) === null);
-      if (seen.length === 0) return this.#invalid(this.#whyNotSeen(possible, revision));
+      if (seen.length === 0) return this.#invalid(this.#explainReadMismatch(possible, revision));
       possible = seen;
     }
     return { type: 'valid', states: this.#states };
@@ -69,7 +69,7 @@ export class Replay {
   }
 
   /** Gives each call its sort key. Returns a violation that follows from the sort keys alone, or null. */
-  #arrange(): string | null {
+  #indexCalls(): string | null {
     const returns = this.#calls
       .filter((call) => this.#hasReturned(call))
       .sort((a, b) => a.operation.completedAt - b.operation.completedAt);
@@ -83,13 +83,13 @@ export class Replay {
         done !== undefined && done.operation.completedAt < invokedAt;
         done = returns[++next]
       ) {
-        if (sortKeyOf(done) > latest) [latest, latestCall] = [sortKeyOf(done), done];
+        if (getSortKey(done) > latest) [latest, latestCall] = [getSortKey(done), done];
       }
       if (!this.#hasReturned(call)) {
         if (call.mayWrite) this.#addUnknown(call, latest);
         continue;
       }
-      const why = this.#indexCall(call) ?? (mayBeStale(call) ? null : whyTooOld(call, latest, latestCall));
+      const why = this.#indexCall(call) ?? (mayBeStale(call) ? null : explainStaleness(call, latest, latestCall));
       if (why !== null) return why;
     }
     return null;
@@ -108,7 +108,7 @@ export class Replay {
   #indexCall(call: Call): string | null {
     const revision = call.answered?.revision ?? 0;
     this.#lastRevision = Math.max(this.#lastRevision, revision);
-    this.#collect(call.answered ?? {});
+    this.#collectChanges(call.answered ?? {});
     const minRevision = this.#firstRevision + (call.wrote ? 1 : 0);
     if (revision < minRevision) return `the revisions of this store begin with ${this.#firstRevision}`;
     if (!call.wrote) {
@@ -121,17 +121,17 @@ export class Replay {
     return null;
   }
 
-  #collect({ kvs = [], responses = [] }: KvAnswered): void {
+  #collectChanges({ kvs = [], responses = [] }: KvAnswered): void {
     for (const seen of kvs) {
       if (seen.modRevision !== undefined) addTo(this.#changed, seen.modRevision, seen);
     }
-    for (const response of responses) this.#collect(response);
+    for (const response of responses) this.#collectChanges(response);
   }
 
   /** Returns the possible states at a revision, given those at the previous one. */
   #next(possible: readonly CandidateState[], revision: number): CandidateState[] {
     const writer = this.#writers.get(revision);
-    if (writer === undefined) return this.#fill(possible, revision);
+    if (writer === undefined) return this.#tryUnknownWrites(possible, revision);
     const next: CandidateState[] = [];
     for (const { state, used } of possible) {
       this.#states++;
@@ -145,7 +145,7 @@ export class Replay {
    * Finds which write of unknown outcome may have created a revision that no other write claims. Writes with the same
    * request are interchangeable.
    */
-  #fill(possible: readonly CandidateState[], revision: number): CandidateState[] {
+  #tryUnknownWrites(possible: readonly CandidateState[], revision: number): CandidateState[] {
     const next = new Map<string, CandidateState>();
     for (const { state, used } of possible) {
       for (const [name, { call, notBefore }] of this.#unknown) {
@@ -154,7 +154,7 @@ export class Replay {
         if (earliest === undefined || earliest > 2 * revision) continue;
         if (++this.#states > this.#maxStates) return [...next.values()];
         const { state: after, changed } = state.apply(call.asked);
-        if (!changed || !this.#changedAsSeen(after, revision)) continue;
+        if (!changed || !this.#matchesObservedChanges(after, revision)) continue;
         const all = [...used, name].sort();
         next.set(`${all.join('\n')}\n${after.identity}`, { state: after, used: all });
       }
@@ -162,7 +162,7 @@ export class Replay {
     return [...next.values()];
   }
 
-  #changedAsSeen(state: KvState, revision: number): boolean {
+  #matchesObservedChanges(state: KvState, revision: number): boolean {
     return (this.#changed.get(revision) ?? []).every((seen) => {
       const key = state.seen(seen.key);
       return key?.modRevision === revision && keyMatches(seen, key);
@@ -178,7 +178,7 @@ export class Replay {
     return null;
   }
 
-  #whyNotMade(possible: readonly CandidateState[], revision: number): string {
+  #explainMissingWrite(possible: readonly CandidateState[], revision: number): string {
     const writer = this.#writers.get(revision);
     if (writer === undefined) return `no write can have made revision ${revision} as it was seen`;
     const [only] = possible;
@@ -188,16 +188,16 @@ export class Replay {
     return `${describeCall(writer)} at revision ${revision} should have answered ${canonical(right.answer)}`;
   }
 
-  #whyNotSeen(possible: readonly CandidateState[], revision: number): string {
+  #explainReadMismatch(possible: readonly CandidateState[], revision: number): string {
     const [only] = possible;
-    const wrong = possible.length === 1 && only !== undefined ? this.#findMismatch(only.state) : null;
-    if (wrong === null)
+    const mismatch = possible.length === 1 && only !== undefined ? this.#findMismatch(only.state) : null;
+    if (mismatch === null)
       return `nothing that the store can have held at revision ${revision} gives all answers of that revision`;
-    return `${describeCall(wrong.call)} at revision ${revision} should have answered ${canonical(wrong.right)}`;
+    return `${describeCall(mismatch.call)} at revision ${revision} should have answered ${canonical(mismatch.right)}`;
   }
 }
 
-function sortKeyOf({ answered, wrote }: Call): number {
+function getSortKey({ answered, wrote }: Call): number {
   return 2 * (answered?.revision ?? 0) + (wrote ? 0 : 1);
 }
 
@@ -206,8 +206,8 @@ function mayBeStale({ asked }: Call): boolean {
   return asked.f === 'range' && asked.serializable === true;
 }
 
-function whyTooOld(call: Call, latest: number, latestCall: Call | undefined): string | null {
-  if (latestCall === undefined || sortKeyOf(call) >= latest) return null;
+function explainStaleness(call: Call, latest: number, latestCall: Call | undefined): string | null {
+  if (latestCall === undefined || getSortKey(call) >= latest) return null;
   return `${describeCall(latestCall)} had returned at revision ${latestCall.answered?.revision} before that began`;
 }
 

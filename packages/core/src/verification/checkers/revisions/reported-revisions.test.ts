@@ -108,7 +108,7 @@ test('V6: reports a member whose revision goes backwards, but not reordered conc
   ]);
 });
 
-test('V6: accepts stale reads, but no new watch, from a member that announces that it is behind', () => {
+test('V6: accepts stale reads, but not a new watch, from a member that has announced it is behind', () => {
   notifyFourRevisions();
   read({ key: 'b' }, 5, [['b', 'v5', 5]]);
   checker.add({ type: 'alone', member: 'm3' });
@@ -142,7 +142,7 @@ test('V7: reports a read that contradicts the watches, even if they report its r
   ]);
 });
 
-test('continues from its saved state', () => {
+test('the checker resumes from its saved state', () => {
   notifyFourRevisions();
   watch('m2 new', null, 7);
   notify('m2 new', put(8, 'd'));

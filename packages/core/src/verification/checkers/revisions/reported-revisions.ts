@@ -22,8 +22,8 @@ export interface ToldChange {
 }
 
 /**
- * A member's response or notification, as plain JSON. `atLeast` is what `newest` returned for the member when the
- * client sent the request, because concurrent responses may overtake each other.
+ * Something that a member reported to a client, as plain JSON. `atLeast` is the value of `newest(member)` when the
+ * client sent the request. It is captured then because concurrent responses may overtake each other.
  */
 export type Told =
   /** A range read at the current or an older revision. A write's response counts as a read of its key. */
@@ -52,12 +52,15 @@ export type Told =
       readonly changes: readonly ToldChange[];
       readonly through: number;
     }
-  /** The changes before `from` are compacted, so the watch can only continue there. */
+  /** The changes before `from` are compacted, so the watch can only resume at `from`. */
   | { readonly type: 'compacted'; readonly watch: string; readonly from: number }
   /** The member has restarted without a quorum, and announces that its reads may be stale until it has caught up. */
   | { readonly type: 'alone'; readonly member: string };
 
-/** Avoids the shared validators, which every simulated store would otherwise load in the browser. */
+/**
+ * Creates the error directly, because importing the shared validators would enlarge the browser bundle of every
+ * simulated store.
+ */
 function usageError(usage: string): PolderError {
   return new PolderError('InvalidArgument', `Invalid arguments. Usage: ${usage}`);
 }
@@ -84,32 +87,35 @@ interface RevisionReport {
 /** The revision of an empty store. */
 const FIRST_REVISION = 1;
 
-/** Checks a store from its first revision on. Its keys must sort in the same order as their string forms. */
+/**
+ * Checks the revisions that members report to clients, starting at the store's first revision. The store's keys must
+ * sort in the same order as their string forms.
+ */
 export class ToldRevisions {
-  readonly #violated: (rule: ToldRule, sentence: string) => void;
+  readonly #onViolation: (rule: ToldRule, sentence: string) => void;
   /** The first report of each revision, and its source. */
   readonly #revisions = new Map<number, RevisionReport>();
   /** Changes of each key, in the order of their revisions. */
   readonly #changes = new Map<string, ToldChange[]>();
-  #known = FIRST_REVISION;
+  #knownThrough = FIRST_REVISION;
   readonly #watches = new Map<string, { readonly member: string; through: number }>();
   readonly #newest = new Map<string, number>();
-  readonly #alone = new Set<string>();
+  readonly #staleMembers = new Set<string>();
   /** Reads at revisions that no watch has reported yet. */
-  #waiting: readonly ReportedRead[] = [];
+  #waitingReads: readonly ReportedRead[] = [];
 
   /** `violated` is called for each violation. With `state`, the checker resumes where another one stopped. */
   constructor(violated: (rule: ToldRule, sentence: string) => void, state?: ToldState) {
     if (typeof violated !== 'function' || (state !== undefined && !Array.isArray(state?.revisions))) {
       throw usageError('new ToldRevisions((rule, sentence) => { … }, savedState)');
     }
-    this.#violated = violated;
+    this.#onViolation = violated;
     if (state === undefined) return;
-    for (const [revision, member, changes] of state.revisions) this.#learn(revision, member, changes);
+    for (const [revision, member, changes] of state.revisions) this.#recordRevision(revision, member, changes);
     for (const [watch, member, through] of state.watches) this.#watches.set(watch, { member, through });
     for (const [member, revision] of state.newest) this.#newest.set(member, revision);
-    for (const member of state.alone) this.#alone.add(member);
-    this.#waiting = state.waiting;
+    for (const member of state.alone) this.#staleMembers.add(member);
+    this.#waitingReads = state.waiting;
   }
 
   get state(): ToldState {
@@ -117,14 +123,14 @@ export class ToldRevisions {
       revisions: [...this.#revisions].map(([revision, { member, changes }]) => [revision, member, changes]),
       watches: [...this.#watches].map(([watch, { member, through }]) => [watch, member, through]),
       newest: [...this.#newest],
-      alone: [...this.#alone],
-      waiting: this.#waiting,
+      alone: [...this.#staleMembers],
+      waiting: this.#waitingReads,
     };
   }
 
-  /** Watches have reported everything up to this revision. */
+  /** The revision up to which watches have reported every change. */
   get known(): number {
-    return this.#known;
+    return this.#knownThrough;
   }
 
   /** Returns a key that changed at this revision, or null if no watch has reported it. */
@@ -142,19 +148,19 @@ export class ToldRevisions {
     return (this.#watches.get(watch)?.through ?? FIRST_REVISION) + 1;
   }
 
-  add(told: Told): void {
-    if (typeof told?.type !== 'string') throw usageError("add({ type: 'changes', watch, changes, through })");
-    switch (told.type) {
+  add(report: Told): void {
+    if (typeof report?.type !== 'string') throw usageError("add({ type: 'changes', watch, changes, through })");
+    switch (report.type) {
       case 'read':
-        return this.#onRead(told);
+        return this.#onRead(report);
       case 'watch':
-        return this.#onWatch(told);
+        return this.#onWatch(report);
       case 'changes':
-        return this.#onChanges(told);
+        return this.#onChanges(report);
       case 'compacted':
-        return this.#onCompacted(told);
+        return this.#onCompacted(report);
       case 'alone':
-        this.#alone.add(told.member);
+        this.#staleMembers.add(report.member);
         return;
     }
   }
@@ -163,7 +169,7 @@ export class ToldRevisions {
     // A watch with an explicit start revision is correct even on a lagging member.
     if (revision < atLeast && from === null) {
       const effect = 'so it will tell old changes as new ones';
-      this.#violated(
+      this.#onViolation(
         'Watch',
         `${member} accepts a watch at revision ${revision}, after it had shown ${atLeast}, ${effect}`,
       );
@@ -175,26 +181,26 @@ export class ToldRevisions {
   #onChanges({ watch, changes, through }: Extract<Told, { type: 'changes' }>): void {
     const open = this.#openWatch(watch);
     const { member, through: before } = open;
-    /** The changes of each revision after `before`. */
-    const told: ToldChange[][] = [];
+    /** The changes after `before`, grouped by revision. */
+    const report: ToldChange[][] = [];
     let last = before;
     for (const change of changes) {
       const { revision } = change;
       if (revision <= before || revision < last || revision > through) {
         const why = revision <= before ? `, although the watch goes on after ${before}` : ` after ${last}`;
-        this.#violated('Watch', `${member} tells a watch of revision ${revision}${why}`);
+        this.#onViolation('Watch', `${member} tells a watch of revision ${revision}${why}`);
       }
       last = revision;
-      const all = told[revision - before - 1];
-      if (all === undefined) told[revision - before - 1] = [change];
+      const all = report[revision - before - 1];
+      if (all === undefined) report[revision - before - 1] = [change];
       else all.push(change);
     }
     for (let revision = before + 1; revision <= through; revision++) {
-      this.#compare(member, revision, told[revision - before - 1] ?? []);
+      this.#compare(member, revision, report[revision - before - 1] ?? []);
     }
     open.through = Math.max(before, through);
     this.#noteRevision(member, through);
-    if (this.#waiting.length > 0) this.#checkWaitingReads();
+    if (this.#waitingReads.length > 0) this.#checkWaitingReads();
   }
 
   #compare(member: string, revision: number, changes: readonly ToldChange[]): void {
@@ -205,24 +211,25 @@ export class ToldRevisions {
       const [reported, first] = [formatChanges(changes), formatChanges(known.changes)];
       if (reported === first) return;
       const why = `${known.member} told: ${first}`;
-      this.#violated('Watch', `${member} tells a watch of revision ${revision}: ${reported}; ${why}`);
+      this.#onViolation('Watch', `${member} tells a watch of revision ${revision}: ${reported}; ${why}`);
     } else if (changes.length === 0) {
-      this.#violated(
+      this.#onViolation(
         'Watch',
         `${member} tells a watch nothing of revision ${revision}, which must have changed something`,
       );
     } else if (changes.length > 1 && new Set(changes.map(({ key }) => key)).size < changes.length) {
       const reported = formatChanges(changes);
-      this.#violated('Watch', `${member} tells a watch of a key twice at revision ${revision}: ${reported}`);
-    } else this.#learn(revision, member, changes);
+      this.#onViolation('Watch', `${member} tells a watch of a key twice at revision ${revision}: ${reported}`);
+    } else this.#recordRevision(revision, member, changes);
   }
 
-  #learn(revision: number, member: string, changes: readonly ToldChange[]): void {
+  #recordRevision(revision: number, member: string, changes: readonly ToldChange[]): void {
     this.#revisions.set(revision, { member, changes });
-    while (this.#revisions.has(this.#known + 1)) this.#known++;
+    while (this.#revisions.has(this.#knownThrough + 1)) this.#knownThrough++;
     for (const change of changes) {
       const all = this.#changes.get(change.key) ?? [];
-      // A new watch may receive a revision before another one has caught up.
+      // Insert in revision order, because a new watch may report a revision before an older watch has reported the
+      // earlier ones.
       all.splice(all.findLastIndex((earlier) => earlier.revision < revision) + 1, 0, change);
       this.#changes.set(change.key, all);
     }
@@ -231,7 +238,7 @@ export class ToldRevisions {
   #onCompacted({ watch, from }: Extract<Told, { type: 'compacted' }>): void {
     const open = this.#openWatch(watch);
     const next = open.through + 1;
-    if (from <= next) this.#violated('Watch', `${open.member} calls revision ${next} compacted, but not ${from}`);
+    if (from <= next) this.#onViolation('Watch', `${open.member} calls revision ${next} compacted, but not ${from}`);
     open.through = from - 1;
   }
 
@@ -243,37 +250,37 @@ export class ToldRevisions {
 
   #onRead(read: ReportedRead): void {
     const { member, atLeast, answer } = read;
-    if (answer.revision < atLeast && !this.#alone.has(member))
-      this.#violated(
+    if (answer.revision < atLeast && !this.#staleMembers.has(member))
+      this.#onViolation(
         'Serializable read',
         `${member} answers a read at revision ${answer.revision}, after it had shown ${atLeast}`,
       );
     this.#noteRevision(member, answer.revision);
-    if (revisionOf(read) <= this.#known) this.#checkRead(read);
-    else this.#waiting = [...this.#waiting, read];
+    if (getReadRevision(read) <= this.#knownThrough) this.#checkRead(read);
+    else this.#waitingReads = [...this.#waitingReads, read];
   }
 
   #noteRevision(member: string, revision: number): void {
     if (revision < this.newest(member)) return;
     this.#newest.set(member, revision);
-    this.#alone.delete(member);
+    this.#staleMembers.delete(member);
   }
 
   #checkWaitingReads(): void {
-    const due = this.#waiting.filter((read) => revisionOf(read) <= this.#known);
+    const due = this.#waitingReads.filter((read) => getReadRevision(read) <= this.#knownThrough);
     if (due.length === 0) return;
-    this.#waiting = this.#waiting.filter((read) => revisionOf(read) > this.#known);
+    this.#waitingReads = this.#waitingReads.filter((read) => getReadRevision(read) > this.#knownThrough);
     for (const read of due) this.#checkRead(read);
   }
 
   #checkRead(read: ReportedRead): void {
-    const revision = revisionOf(read);
+    const revision = getReadRevision(read);
     const { kvs } = read.answer;
     const known = this.#keysAt(read.asked, revision);
     if (areSame(kvs, known) && kvs.every(({ modRevision }, i) => modRevision === known[i]?.modRevision)) return;
     const [reported, expected] = [formatKeys(kvs), formatKeys(known)];
     if (reported === expected) return;
-    this.#violated(
+    this.#onViolation(
       'Serializable read',
       `${read.member} answers that at revision ${revision} there was ${reported}, but watches told of ${expected}`,
     );
@@ -294,7 +301,7 @@ export class ToldRevisions {
 }
 
 /** Returns the revision whose state a read observed. */
-function revisionOf({ asked, answer }: ReportedRead): number {
+function getReadRevision({ asked, answer }: ReportedRead): number {
   return asked.revision ?? answer.revision;
 }
 

@@ -55,34 +55,34 @@ export function checkSequential(
   checkArgument(OPTIONS, options, 'options', USAGE);
   const { maxStates = DEFAULT_MAX_STATES } = options;
   const program = new Program(inInvocationOrder(operations));
-  const nothing = { states: 0, order: null };
+  const noSearch = { states: 0, order: null };
   const reason = whyInconclusive(operations);
-  if (reason !== null) return { ...buildVerdict<SequentialViolation>([], reason), ...nothing };
-  const thin = program.thinAir[0];
-  if (thin !== undefined) {
-    const violation = { longestOrder: [], stuck: [thin.operation], sentence: describeThinAirRead(thin.operation) };
-    return { ...buildVerdict([violation], null), ...nothing };
+  if (reason !== null) return { ...buildVerdict<SequentialViolation>([], reason), ...noSearch };
+  const thinAirStep = program.thinAir[0];
+  if (thinAirStep !== undefined) {
+    const violation = { longestOrder: [], stuck: [thinAirStep.operation], sentence: describeThinAirRead(thinAirStep.operation) };
+    return { ...buildVerdict([violation], null), ...noSearch };
   }
   const search = new SequentialSearch(program, maxStates);
-  const found = search.run();
+  const result = search.run();
   const { states } = search;
-  switch (found.type) {
+  switch (result.type) {
     case 'valid':
-      return { ...buildVerdict<SequentialViolation>([], null), states, order: found.order };
+      return { ...buildVerdict<SequentialViolation>([], null), states, order: result.order };
     case 'unknown': {
       const limit = `no answer within ${maxStates} states: raise maxStates, or use fewer processes or a shorter history`;
       return { ...buildVerdict<SequentialViolation>([], limit), states, order: null };
     }
     case 'invalid': {
-      const met = found.stuck.map(({ step, met: value }) => {
+      const obstacles = result.stuck.map(({ step, met: value }) => {
         const why = step.sees === null ? 'may not be overwritten yet' : 'stands there';
         return `${describeOperation(step.operation)}, where ${formatValue(program.values[value])} ${why}`;
       });
-      const placed = found.order.length;
+      const placed = result.order.length;
       const start = `No order that preserves each process's program order explains every response: the longest found places ${placed} operations`;
-      const sentence = `${start}, and then none of these fits: ${met.join('; ')}.`;
-      const stuck = found.stuck.map(({ step }) => step.operation);
-      return { ...buildVerdict([{ longestOrder: found.order, stuck, sentence }], null), states, order: null };
+      const sentence = `${start}, and then none of these fits: ${obstacles.join('; ')}.`;
+      const stuck = result.stuck.map(({ step }) => step.operation);
+      return { ...buildVerdict([{ longestOrder: result.order, stuck, sentence }], null), states, order: null };
     }
   }
 }

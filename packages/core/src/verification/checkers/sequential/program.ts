@@ -1,7 +1,7 @@
 import { defined } from '../../../base/assert.ts';
-import { checkRegisterOperation, identityOf, type RecordedOperation } from '../recorded.ts';
+import { checkRegisterOperation, toMapKey, type RecordedOperation } from '../recorded.ts';
 
-/** One operation. `sees` and `leaves` are ids of key-value pairs. */
+/** One operation. Keys and key-value pairs are interned as numbers. */
 export interface Step {
   readonly operation: RecordedOperation;
   readonly key: number;
@@ -34,7 +34,7 @@ export class Program {
   /** Reads and cas operations that saw a value which nobody can have written. */
   readonly thinAir: Step[];
   readonly #keys = new Map<string, number>();
-  readonly #names: Map<unknown, number>[] = [];
+  readonly #valueIds: Map<unknown, number>[] = [];
   readonly #processes = new Map<number, number>();
 
   constructor(operations: readonly RecordedOperation[]) {
@@ -66,7 +66,7 @@ export class Program {
     else this.optional.push({ step, process: index, after: steps.length });
   }
 
-  /** Removes operations that may not have happened and whose value nobody saw. They explain nothing. */
+  /** Removes optional steps whose value nobody read, because they cannot help to explain the history. */
   #dropUnobservable(): void {
     for (let before = -1; before !== this.optional.length; ) {
       before = this.optional.length;
@@ -83,17 +83,17 @@ export class Program {
     if (known !== undefined) return known;
     const key = this.initial.length;
     this.#keys.set(name, key);
-    this.#names.push(new Map());
+    this.#valueIds.push(new Map());
     this.initial.push(this.#value(key, null));
     return key;
   }
 
   #value(key: number, value: unknown): number {
-    const names = defined(this.#names[key], 'the key is known');
-    const identity = identityOf(value);
-    const known = names.get(identity);
+    const valueIds = defined(this.#valueIds[key], 'the key is known');
+    const identity = toMapKey(value);
+    const known = valueIds.get(identity);
     if (known !== undefined) return known;
-    names.set(identity, this.values.length);
+    valueIds.set(identity, this.values.length);
     this.values.push(value);
     this.observers.push(0);
     this.writers.push(0);

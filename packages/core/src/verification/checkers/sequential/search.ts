@@ -5,7 +5,8 @@ export type SequentialResult =
   | { readonly type: 'valid'; readonly order: readonly RecordedOperation[] }
   | { readonly type: 'unknown' }
   /**
-   * `order` is the longest order found. `stuck` has the next operation of each process, with the value that it found.
+   * `order` is the longest order found. `stuck` lists the next operation of each process, with the id of its key's
+   * current value.
    */
   | {
       readonly type: 'invalid';
@@ -14,7 +15,7 @@ export type SequentialResult =
     };
 
 interface Move {
-  /** A process index or, above that range, an optional step. */
+  /** A process index, or the number of processes plus the index of an optional step. */
   readonly mover: number;
   readonly step: Step;
   /** The id of the key's value before the move. */
@@ -35,8 +36,8 @@ interface Frame {
  * visits a state twice. Four reductions speed it up without affecting the result:
  * - A read of the current value is placed immediately, because it changes nothing.
  * - A value is not overwritten while an operation must still see it and nobody is left to write it again.
- * - An optional step is placed only right before an operation that sees its value, because earlier is of no use.
- * - An optional step that would leave the current value is not placed.
+ * - An optional step is placed only right before an operation that sees its value, because placing it earlier gains nothing.
+ * - An optional step that would write the current value is not placed.
  */
 export class SequentialSearch {
   readonly #program: Program;
@@ -129,11 +130,11 @@ export class SequentialSearch {
   }
 
   #canPlace({ key, sees, leaves }: Step): boolean {
-    const present = this.#values[key] ?? 0;
-    if (sees !== null && sees !== present) return false;
-    if (leaves === null || leaves === present) return true;
-    const observers = (this.#observers[present] ?? 0) - (sees === present ? 1 : 0);
-    return observers <= 0 || (this.#writers[present] ?? 0) > 0;
+    const current = this.#values[key] ?? 0;
+    if (sees !== null && sees !== current) return false;
+    if (leaves === null || leaves === current) return true;
+    const observers = (this.#observers[current] ?? 0) - (sees === current ? 1 : 0);
+    return observers <= 0 || (this.#writers[current] ?? 0) > 0;
   }
 
   #placeReads(): void {
@@ -154,7 +155,7 @@ export class SequentialSearch {
     const step = optional?.step ?? this.#head(mover);
     if (step === undefined) return;
     this.#moves.push({ mover, step, met: this.#values[step.key] ?? 0 });
-    this.#shift(mover, step, 1);
+    this.#updateCounters(mover, step, 1);
     if (step.leaves !== null) this.#values[step.key] = step.leaves;
   }
 
@@ -162,12 +163,12 @@ export class SequentialSearch {
     while (this.#moves.length > moves) {
       const move = this.#moves.pop();
       if (move === undefined) return;
-      this.#shift(move.mover, move.step, -1);
+      this.#updateCounters(move.mover, move.step, -1);
       this.#values[move.step.key] = move.met;
     }
   }
 
-  #shift(mover: number, { sees, leaves }: Step, by: 1 | -1): void {
+  #updateCounters(mover: number, { sees, leaves }: Step, by: 1 | -1): void {
     const optional = mover - this.#positions.length;
     if (leaves !== null) this.#writers[leaves] = (this.#writers[leaves] ?? 0) - by;
     if (optional >= 0) {

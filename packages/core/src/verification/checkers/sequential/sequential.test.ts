@@ -2,15 +2,15 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { draw, scaled } from '../../../base/random.ts';
 import { checkCausal } from '../causal/index.ts';
-import { type OperationTuple, recorded, subsets, TIMEOUT_MS, trials } from '../recorded.test-support.ts';
+import { type OperationTuple, recorded, subsets, TIMEOUT_MS, propertyOptions } from '../recorded.test-support.ts';
 import type { RecordedOperation } from '../recorded.ts';
 import { checkSequential } from './index.ts';
 
 /** A reference checker that tries every subset of the indeterminate operations, in every interleaving. */
 function isSequential(history: readonly RecordedOperation[]): boolean {
-  const must = history.filter(({ outcome }) => outcome === 'ok');
-  const may = history.filter(({ outcome, f }) => outcome === 'info' && f !== 'read');
-  return subsets(may).some((happened) => canOrder([...must, ...happened], new Map()));
+  const required = history.filter(({ outcome }) => outcome === 'ok');
+  const optional = history.filter(({ outcome, f }) => outcome === 'info' && f !== 'read');
+  return subsets(optional).some((happened) => canOrder([...required, ...happened], new Map()));
 }
 
 function canOrder(rest: readonly RecordedOperation[], state: ReadonlyMap<string, unknown>): boolean {
@@ -50,11 +50,11 @@ describe('sequential consistency', () => {
   test(
     'the verdict matches brute force over all interleavings',
     () => {
-      const seen = { valid: 0, invalid: 0, unknown: 0 };
+      const counts = { valid: 0, invalid: 0, unknown: 0 };
       fc.assert(
         fc.property(histories, (history) => {
           const { result, violations, order } = checkSequential(history);
-          seen[result]++;
+          counts[result]++;
           expect(result === 'unknown').toBe(history.every(({ f, outcome }) => f === 'write' || outcome !== 'ok'));
           if (result === 'unknown') return;
           expect(result, violations[0]?.sentence).toBe(isSequential(history) ? 'valid' : 'invalid');
@@ -66,9 +66,9 @@ describe('sequential consistency', () => {
               ),
             ).toBe(true);
         }),
-        trials(5_000),
+        propertyOptions(5_000),
       );
-      expect(Math.min(seen.valid, seen.invalid)).toBeGreaterThan(300);
+      expect(Math.min(counts.valid, counts.invalid)).toBeGreaterThan(300);
     },
     TIMEOUT_MS,
   );
@@ -108,13 +108,13 @@ describe('sequential consistency', () => {
           for (const model of ['CC', 'CCv', 'CM'] as const)
             expect(checkCausal(history, { model }).result).not.toBe('invalid');
         }),
-        trials(1_500),
+        propertyOptions(1_500),
       );
     },
     TIMEOUT_MS,
   );
 
-  test("Lamport: both processes enter, each having read the other's flag as unset", () => {
+  test("rejects Lamport's example, in which two processes each read the other's flag as unset", () => {
     const history = recorded(
       [0, 'write', 1, 'a'],
       [0, 'read', null, 'b'],
@@ -138,7 +138,7 @@ describe('sequential consistency', () => {
     expect(checkSequential(orders).result).toBe('invalid');
   });
 
-  test('an unknown write may come late, even after a read of its own process missed it (D6)', () => {
+  test('an unknown write may take effect after a later read by the same process (D6)', () => {
     const history = recorded([0, 'write', 1, 'x', 'info'], [0, 'read', null], [1, 'read', 1], [0, 'read', 1]);
     expect(checkSequential(history).result).toBe('valid');
     expect(checkSequential(recorded([0, 'write', 1, 'x', 'fail'], [1, 'read', 1])).violations[0]?.sentence).toContain(
@@ -157,7 +157,7 @@ describe('sequential consistency', () => {
     expect(checkSequential(history).result).toBe('valid');
   });
 
-  test('a history without a successful read is unknown, and so is a search that hits its bound (D5)', () => {
+  test('a history without a successful read is unknown, and so is a search that hits its limit (D5)', () => {
     expect(checkSequential([])).toMatchObject({ result: 'unknown', violations: [] });
     expect(checkSequential(recorded([0, 'write', 1, 'x', 'info']))).toMatchObject({ result: 'unknown' });
     expect(checkSequential(recorded([0, 'write', 1]))).toMatchObject({ result: 'unknown' });
@@ -177,18 +177,18 @@ describe('sequential consistency', () => {
     let draws = 0;
     const pick = (bound: number): number => scaled(draw(1, 0, 0, draws++), bound);
     const log: (readonly [string, number])[] = [];
-    const seen = [0, 0, 0, 0, 0];
+    const counts = [0, 0, 0, 0, 0];
     const operations = Array.from({ length: 10_000 }, (_, at): OperationTuple => {
       const process = pick(5);
       const key = `k${pick(3)}`;
       if (pick(3) === 0) {
         log.push([key, at]);
-        seen[process] = log.length;
+        counts[process] = log.length;
         return [process, 'write', at, key];
       }
-      const from = seen[process] ?? 0;
-      seen[process] = Math.min(log.length, from + pick(5));
-      return [process, 'read', log.slice(0, seen[process]).findLast(([name]) => name === key)?.[1] ?? null, key];
+      const from = counts[process] ?? 0;
+      counts[process] = Math.min(log.length, from + pick(5));
+      return [process, 'read', log.slice(0, counts[process]).findLast(([name]) => name === key)?.[1] ?? null, key];
     });
     expect(checkSequential(recorded(...operations))).toMatchObject({ result: 'valid' });
   });

@@ -17,7 +17,7 @@ import {
   type VersionedOperation,
 } from './model.ts';
 import { ValueOrder } from './values.ts';
-import { checkVersions, versionOf } from './versions.ts';
+import { checkVersions, getVersion } from './versions.ts';
 
 /** Options of `checkSessions`. */
 export interface SessionOptions {
@@ -29,9 +29,9 @@ const USAGE = "checkSessions(operations, { guarantees: ['read-your-writes'] })";
 const OPTIONS = /* @__PURE__ */ fields<SessionOptions>({ guarantees: listOf(oneOf(...GUARANTEES)) });
 
 /**
- * Checks the session guarantees, key by key. If the successful operations of a key have versions, these give the order;
- * only a read of an absent key may have none. Otherwise, each value of the key must be written once and none may be
- * null, and the order is inferred. Writes of unknown outcome do not restrict what comes after them. Throws
+ * Checks the session guarantees for each key. If the successful operations on a key have versions, the versions define
+ * the order, and only a read of an absent key may lack one. Otherwise the order is inferred, which requires that each
+ * value of the key is written once and is not null. Writes of unknown outcome do not constrain later operations. Throws
  * `MalformedHistory` for functions other than read, write and cas.
  */
 export function checkSessions(operations: readonly VersionedOperation[], options: SessionOptions = {}): SessionVerdict {
@@ -45,22 +45,22 @@ export function checkSessions(operations: readonly VersionedOperation[], options
   }
   const violations: SessionViolation[] = [];
   const reasons: string[] = [];
-  for (const [key, ofKey] of byKey) {
-    if (ofKey.some(({ version, outcome }) => version !== undefined && outcome === 'ok')) {
-      const untagged = ofKey.find((operation) => operation.outcome === 'ok' && versionOf(operation) === null);
-      if (untagged === undefined) violations.push(...checkVersions(key, ofKey, guarantees));
+  for (const [key, keyOperations] of byKey) {
+    if (keyOperations.some(({ version, outcome }) => version !== undefined && outcome === 'ok')) {
+      const untagged = keyOperations.find((operation) => operation.outcome === 'ok' && getVersion(operation) === null);
+      if (untagged === undefined) violations.push(...checkVersions(key, keyOperations, guarantees));
       else reasons.push(`${describeOperation(untagged)} has no version, and others of that key have: tag all or none`);
       continue;
     }
-    const ambiguous = whyAmbiguous(ofKey);
+    const ambiguous = whyAmbiguous(keyOperations);
     if (ambiguous !== null) {
       reasons.push(ambiguous);
       continue;
     }
-    const order = new ValueOrder(key, ofKey, guarantees);
-    const thin = order.thinAir();
-    if (thin === null) violations.push(...order.check());
-    else violations.push(thinAirRead(key, thin));
+    const order = new ValueOrder(key, keyOperations, guarantees);
+    const thinAirOperation = order.thinAir();
+    if (thinAirOperation === null) violations.push(...order.check());
+    else violations.push(thinAirRead(key, thinAirOperation));
   }
   if (!operations.some(({ outcome, f }) => outcome === 'ok' && f !== 'write')) {
     reasons.push('no read succeeded, so nothing shows what a session knew: run for longer, with reads');

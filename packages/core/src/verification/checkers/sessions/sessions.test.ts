@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { checkCausal } from '../causal/index.ts';
-import { type OperationTuple, permutations, recorded, TIMEOUT_MS, trials } from '../recorded.test-support.ts';
+import { type OperationTuple, permutations, recorded, TIMEOUT_MS, propertyOptions } from '../recorded.test-support.ts';
 import type { RecordedOperation } from '../recorded.ts';
 import { checkSessions, type SessionGuarantee, type VersionedOperation } from './index.ts';
 
@@ -21,7 +21,7 @@ function satisfies(
   guarantees: readonly SessionGuarantee[],
   rank: (operation: RecordedOperation, role: 'read' | 'write') => number,
 ): boolean {
-  const does = ({ f }: RecordedOperation, role: 'read' | 'write'): boolean => f === role || f === 'cas';
+  const hasRole = ({ f }: RecordedOperation, role: 'read' | 'write'): boolean => f === role || f === 'cas';
   return history.every((second) =>
     history.every((first) => {
       if (first.process !== second.process || first.invokedAt >= second.invokedAt || first.outcome !== 'ok')
@@ -35,7 +35,7 @@ function satisfies(
             'writes-follow-reads': ['read', 'write'],
           } as const
         )[guarantee];
-        if (!does(first, before) || !does(second, after) || second.outcome === 'fail') return true;
+        if (!hasRole(first, before) || !hasRole(second, after) || second.outcome === 'fail') return true;
         if (after === 'read' && second.outcome !== 'ok') return true;
         const [older, newer] = [rank(first, before), rank(second, after)];
         return after === 'write' ? older < newer : older <= newer;
@@ -112,7 +112,7 @@ describe('session guarantees against their definitions', () => {
             expect(someOrderHolds(history, violation.guarantees), violation.sentence).toBe(false);
           }
         }),
-        trials(4_000),
+        propertyOptions(4_000),
       );
       expect(Math.min(seen.valid, seen.invalid)).toBeGreaterThan(300);
     },
@@ -120,7 +120,7 @@ describe('session guarantees against their definitions', () => {
   );
 
   test(
-    'versions: a guarantee is violated exactly if a pair of operations that it orders goes backwards',
+    'versions: a guarantee is violated exactly if two operations that it orders have reversed versions',
     () => {
       fc.assert(
         fc.property(versionHistories, (history) => {
@@ -128,9 +128,9 @@ describe('session guarantees against their definitions', () => {
           const rank = ({ version }: VersionedOperation): number => version ?? -1;
           const keys = ['x', 'y'].map((key) => history.filter((operation) => operation.key === key));
           // A key without any version is checked by its values.
-          const tagged = keys.filter((ofKey) => ofKey.some(({ version }) => version !== undefined));
+          const tagged = keys.filter((keyOperations) => keyOperations.some(({ version }) => version !== undefined));
           for (const guarantee of GUARANTEES) {
-            const holds = tagged.every((ofKey) => satisfies(ofKey, [guarantee], rank));
+            const holds = tagged.every((keyOperations) => satisfies(keyOperations, [guarantee], rank));
             expect(violations.some(({ guarantees }) => guarantees.includes(guarantee))).toBe(!holds);
           }
           if (violations.length > 0) expect(result).toBe('invalid');
@@ -141,7 +141,7 @@ describe('session guarantees against their definitions', () => {
             expect(pair?.first?.invokedAt).toBeLessThan(pair?.second.invokedAt ?? 0);
           }
         }),
-        trials(4_000),
+        propertyOptions(4_000),
       );
     },
     TIMEOUT_MS,
@@ -160,20 +160,20 @@ test(
         seen[result]++;
         if (result === 'valid') expect(checkSessions(history).result).toBe('valid');
       }),
-      trials(2_000),
+      propertyOptions(2_000),
     );
     expect(seen.valid).toBeGreaterThan(100);
   },
   TIMEOUT_MS,
 );
 
-describe('Terry et al., each guarantee broken alone', () => {
+describe('histories that violate a single guarantee (Terry et al.)', () => {
   test.each<[SessionGuarantee, VersionedOperation[]]>([
     ['read-your-writes', recorded([0, 'write', 1], [0, 'read', null])],
     ['monotonic-reads', recorded([0, 'write', 1], [1, 'read', 1], [1, 'read', null])],
     ['monotonic-reads', recorded([0, 'write', 1], [2, 'write', 2], [1, 'read', 1], [1, 'read', 2], [1, 'read', 1])],
     ['writes-follow-reads', recorded([0, 'read', 1], [0, 'write', 2], [1, 'read', 2], [1, 'write', 1])],
-  ])('%s', (guarantee, history) => {
+  ])('detects a violation of %s', (guarantee, history) => {
     const { violations } = checkSessions(history);
     expect(violations.map(({ guarantees }) => guarantees)).toEqual([[guarantee]]);
     expect(violations[0]?.sentence).toMatch(new RegExp(`^${guarantee} is broken at "x".*event \\d`));
@@ -182,7 +182,7 @@ describe('Terry et al., each guarantee broken alone', () => {
     }
   });
 
-  test('monotonic-writes, by versions', () => {
+  test('detects a violation of monotonic-writes from versions', () => {
     const [first, second, third] = recorded([0, 'write', 'a'], [0, 'write', 'b'], [1, 'read', 'a']) as [
       VersionedOperation,
       VersionedOperation,
@@ -198,7 +198,7 @@ describe('Terry et al., each guarantee broken alone', () => {
     ]);
   });
 
-  test('with values alone, two guarantees may contradict each other without showing which is broken', () => {
+  test('without versions, reports both guarantees if it is unclear which one is violated', () => {
     const { violations } = checkSessions(recorded([0, 'write', 1], [0, 'write', 2], [1, 'read', 2], [1, 'read', 1]));
     expect(violations).toMatchObject([{ guarantees: ['monotonic-reads', 'monotonic-writes'] }]);
     expect(violations[0]?.sentence).toContain('monotonic-reads and monotonic-writes cannot both hold at "x"');
@@ -212,7 +212,7 @@ describe('edge cases and inconclusive histories', () => {
     }
   });
 
-  test('an unknown write does not restrict what follows, but it counts if it was seen (D6)', () => {
+  test('an unknown write constrains later reads only after it has been read (D6)', () => {
     expect(checkSessions(recorded([0, 'write', 1, 'x', 'info'], [0, 'read', null], [0, 'read', 1])).result).toBe(
       'valid',
     );

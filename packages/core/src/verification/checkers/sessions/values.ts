@@ -1,7 +1,7 @@
 import { findComponents } from '../graph/components.ts';
 import { CycleSearch } from '../graph/cycles.ts';
 import { type Digraph, DigraphBuilder, type Edge } from '../graph/digraph.ts';
-import { describeOperation, formatValue, identityOf, quoteKey, writtenBy } from '../recorded.ts';
+import { describeOperation, formatValue, toMapKey, quoteKey, getWrittenValue } from '../recorded.ts';
 import {
   GUARANTEES,
   type SessionGuarantee,
@@ -10,7 +10,10 @@ import {
   type VersionedOperation,
 } from './model.ts';
 
-/** Labels of edges between values, which mean "is not newer than". `given` needs no guarantee. */
+/**
+ * Edge labels. An edge from a to b means that value a is not newer than value b. `given` edges hold regardless of any
+ * guarantee.
+ */
 const LABELS: Readonly<Record<SessionGuarantee | 'given', number>> = {
   'read-your-writes': 1,
   'monotonic-reads': 2,
@@ -24,9 +27,12 @@ const INITIAL = 0;
 interface Session {
   /** The value that the session read last, and the operation that read it. */
   lastRead: { value: number; operation: number } | null;
-  /** The session's writes. `behind` is a junction that follows all values that the session wrote earlier. */
+  /**
+   * The session's writes. `behind` is a junction (a helper node) that comes after all values that the session wrote
+   * earlier.
+   */
   readonly writes: { value: number; operation: number; behind: number }[];
-  /** A junction after all values that the session read. */
+  /** A junction that comes after all values that the session read, or -1. */
   behindReads: number;
 }
 
@@ -51,8 +57,8 @@ export class ValueOrder {
     this.#values.set(null, INITIAL);
     for (const operation of operations) {
       if (operation.outcome === 'fail' || operation.f === 'read') continue;
-      this.#values.set(identityOf(writtenBy(operation)), this.#valuesById.length);
-      this.#valuesById.push(writtenBy(operation));
+      this.#values.set(toMapKey(getWrittenValue(operation)), this.#valuesById.length);
+      this.#valuesById.push(getWrittenValue(operation));
     }
     this.#builder = new DigraphBuilder(this.#valuesById.length);
   }
@@ -64,7 +70,7 @@ export class ValueOrder {
       const { process, f, outcome } = operation;
       if (f === 'read' || outcome === 'fail') continue;
       const own = ownWrites.get(process) ?? new Map<number, number>();
-      ownWrites.set(process, own.set(this.#valueId(writtenBy(operation)), at));
+      ownWrites.set(process, own.set(this.#valueId(getWrittenValue(operation)), at));
     }
     for (const [at, operation] of this.#operations.entries()) {
       const { f, outcome, process, value } = operation;
@@ -75,7 +81,7 @@ export class ValueOrder {
         this.#read(session, this.#valueId(value), at, ownWrites.get(process)?.get(this.#valueId(value)) ?? -1);
         continue;
       }
-      const written = this.#valueId(writtenBy(operation));
+      const written = this.#valueId(getWrittenValue(operation));
       this.#builder.addEdge(INITIAL, written, LABELS.given, -1, at);
       if (f === 'cas') {
         const old = this.#valueId((value as unknown[])[0]);
@@ -89,19 +95,19 @@ export class ValueOrder {
   }
 
   #valueId(value: unknown): number {
-    const number = this.#values.get(identityOf(value));
+    const number = this.#values.get(toMapKey(value));
     return number ?? INITIAL;
   }
 
   /** Returns an operation that saw a value which nobody else wrote, or null. Callers must check this before `check`. */
   thinAir(): VersionedOperation | null {
-    const thin = this.#operations.find((operation) => {
+    const found = this.#operations.find((operation) => {
       const { f, outcome, value } = operation;
       if (outcome !== 'ok' || f === 'write') return false;
-      const saw = identityOf(f === 'cas' ? (value as unknown[])[0] : value);
-      return !this.#values.has(saw) || (f === 'cas' && saw === identityOf(writtenBy(operation)));
+      const observed = toMapKey(f === 'cas' ? (value as unknown[])[0] : value);
+      return !this.#values.has(observed) || (f === 'cas' && observed === toMapKey(getWrittenValue(operation)));
     });
-    return thin ?? null;
+    return found ?? null;
   }
 
   /** `ownWrite` is the position at which the session itself writes the value, or -1. */
@@ -151,15 +157,15 @@ export class ValueOrder {
   }
 
   #findCycles(graph: Digraph): void {
-    const every = GUARANTEES.reduce((mask, guarantee) => mask | LABELS[guarantee], 0) | LABELS.given;
-    const all = findComponents(graph, every);
+    const allLabels = GUARANTEES.reduce((mask, guarantee) => mask | LABELS[guarantee], 0) | LABELS.given;
+    const all = findComponents(graph, allLabels);
     if (all.cyclic.length === 0) return;
     const search = new CycleSearch(graph, MAX_VISITS);
     const reported = new Set<number>();
-    const searchCycles = (start: number, rest: number, lesser: boolean): void => {
+    const searchCycles = (start: number, rest: number, isSecondary: boolean): void => {
       const { of, cyclic } = findComponents(graph, start | rest, all.of);
       for (const members of cyclic) {
-        if (lesser && members.some((value) => reported.has(value))) continue;
+        if (isSecondary && members.some((value) => reported.has(value))) continue;
         const cycle = search.shortest(members, of, { start, rest: start | rest }, null);
         if (cycle === null) continue;
         for (const { from } of cycle) reported.add(from);
@@ -167,7 +173,7 @@ export class ValueOrder {
       }
     };
     for (const guarantee of GUARANTEES) searchCycles(LABELS[guarantee], LABELS.given, false);
-    searchCycles(every, every, true);
+    searchCycles(allLabels, allLabels, true);
   }
 
   #explain(cycle: readonly Edge[]): SessionViolation {

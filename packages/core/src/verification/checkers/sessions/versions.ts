@@ -1,7 +1,7 @@
 import { describeOperation, quoteKey } from '../recorded.ts';
 import type { SessionGuarantee, SessionViolation, VersionedOperation } from './model.ts';
 
-interface Newest {
+interface VersionRecord {
   readonly version: number;
   readonly operation: VersionedOperation;
 }
@@ -16,13 +16,13 @@ export function checkVersions(
   guarantees: ReadonlySet<SessionGuarantee>,
 ): SessionViolation[] {
   const violations: SessionViolation[] = [];
-  const sessions = new Map<number, { read: Newest | null; written: Newest | null }>();
+  const sessions = new Map<number, { read: VersionRecord | null; written: VersionRecord | null }>();
   for (const operation of operations) {
-    const version = versionOf(operation);
+    const version = getVersion(operation);
     if (operation.outcome !== 'ok' || version === null) continue;
     const session = sessions.get(operation.process) ?? { read: null, written: null };
     sessions.set(operation.process, session);
-    const compare = (guarantee: SessionGuarantee, before: Newest | null, strict: boolean): void => {
+    const compare = (guarantee: SessionGuarantee, before: VersionRecord | null, strict: boolean): void => {
       if (before === null || !guarantees.has(guarantee)) return;
       if (version > before.version || (version === before.version && !strict)) return;
       violations.push(buildViolation(guarantee, key, before, { version, operation }));
@@ -44,12 +44,12 @@ export function checkVersions(
 /**
  * Returns the version of an operation. A read that found nothing may have none, which counts as older than all others.
  */
-export function versionOf({ f, value, version }: VersionedOperation): number | null {
+export function getVersion({ f, value, version }: VersionedOperation): number | null {
   if (version !== undefined) return version;
   return f === 'read' && (value === null || value === undefined) ? Number.NEGATIVE_INFINITY : null;
 }
 
-function buildViolation(guarantee: SessionGuarantee, key: string, before: Newest, after: Newest): SessionViolation {
+function buildViolation(guarantee: SessionGuarantee, key: string, before: VersionRecord, after: VersionRecord): SessionViolation {
   const formatVersion = (version: number): string => (Number.isFinite(version) ? `version ${version}` : 'no version');
   const [first, second] = [before, after].map(({ version, operation }) => {
     return `${describeOperation(operation)} has ${formatVersion(version)}`;

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { recorded, TIMEOUT_MS, trials } from '../recorded.test-support.ts';
+import { recorded, TIMEOUT_MS, propertyOptions } from '../recorded.test-support.ts';
 import type { RecordedOperation } from '../recorded.ts';
-import { isObserved, isSerializable } from './brute-force.test-support.ts';
+import { isFullyObserved, isSerializable } from './brute-force.test-support.ts';
 import { checkTransactions } from './index.ts';
 
 const KEYS = ['x', 'y'];
@@ -34,11 +34,11 @@ const listHistories = fc
       for (const { key, append, value } of steps) if (append && counts) appended[key]?.push(value);
       return { ...shape, steps };
     });
-    const orders = appended.map((values) => shuffled(values, mixing));
+    const orders = appended.map((values) => shuffle(values, mixing));
     return planned.map(({ steps, outcome, process, begins, lasts }) => {
       const value = steps.map(({ key, append, value: element, length, odd }) => {
         if (append) return ['append', KEYS[key], element];
-        const order = odd === 0 ? shuffled(orders[key] ?? [], [1, 0, 0, 2, 1, 0, 0, 0]) : (orders[key] ?? []);
+        const order = odd === 0 ? shuffle(orders[key] ?? [], [1, 0, 0, 2, 1, 0, 0, 0]) : (orders[key] ?? []);
         const list = order.slice(0, length);
         return ['r', KEYS[key], outcome !== 'ok' ? null : odd === 1 ? [...list, 1] : list];
       });
@@ -47,7 +47,7 @@ const listHistories = fc
     });
   });
 
-function shuffled<Item>(items: readonly Item[], mixing: readonly number[]): Item[] {
+function shuffle<Item>(items: readonly Item[], mixing: readonly number[]): Item[] {
   const result: Item[] = [];
   for (const [at, item] of items.entries()) result.splice((mixing[at] ?? 0) % (at + 1), 0, item);
   return result;
@@ -57,19 +57,19 @@ describe('transactions against brute force', () => {
   test(
     'serializability: the check is sound, and complete for fully observed histories',
     () => {
-      const seen = { valid: 0, invalid: 0, unknown: 0 };
+      const counts = { valid: 0, invalid: 0, unknown: 0 };
       fc.assert(
         fc.property(listHistories, (history) => {
           const verdict = checkTransactions(history);
-          seen[verdict.result]++;
+          counts[verdict.result]++;
           if (verdict.result === 'unknown') return;
           const serializable = isSerializable(history);
           if (verdict.result === 'invalid') expect(serializable, verdict.violations[0]?.sentence).toBe(false);
-          else if (isObserved(history)) expect(serializable).toBe(true);
+          else if (isFullyObserved(history)) expect(serializable).toBe(true);
         }),
-        trials(4_000),
+        propertyOptions(4_000),
       );
-      expect(Math.min(...Object.values(seen))).toBeGreaterThan(100);
+      expect(Math.min(...Object.values(counts))).toBeGreaterThan(100);
     },
     TIMEOUT_MS,
   );
@@ -77,19 +77,19 @@ describe('transactions against brute force', () => {
   test(
     'strict serializability: the check is sound, and complete for fully observed histories',
     () => {
-      const seen = { valid: 0, invalid: 0, unknown: 0 };
+      const counts = { valid: 0, invalid: 0, unknown: 0 };
       fc.assert(
         fc.property(listHistories, (history) => {
           const verdict = checkTransactions(history, { model: 'strict-serializable' });
-          seen[verdict.result]++;
+          counts[verdict.result]++;
           if (verdict.result === 'unknown') return;
           const serializable = isSerializable(history, true);
           if (verdict.result === 'invalid') expect(serializable, verdict.violations[0]?.sentence).toBe(false);
-          else if (isObserved(history)) expect(serializable).toBe(true);
+          else if (isFullyObserved(history)) expect(serializable).toBe(true);
         }),
-        trials(4_000),
+        propertyOptions(4_000),
       );
-      expect(Math.min(...Object.values(seen))).toBeGreaterThan(100);
+      expect(Math.min(...Object.values(counts))).toBeGreaterThan(100);
     },
     TIMEOUT_MS,
   );
@@ -103,7 +103,10 @@ function selections(items: readonly number[]): number[][] {
   ];
 }
 
-/** Every history of two transactions with two steps each on two keys, the second of known or unknown outcome. */
+/**
+ * Generates every history of two transactions with two steps each on two keys. The second transaction either succeeds
+ * or has an unknown outcome.
+ */
 function* allHistories(): Generator<RecordedOperation[]> {
   for (let shape = 0; shape < 256; shape++) {
     const steps = [0, 1, 2, 3].map((at) => ({
@@ -128,19 +131,19 @@ function* allHistories(): Generator<RecordedOperation[]> {
 }
 
 test('the verdict matches brute force on every history of two transactions with two steps each', () => {
-  const seen = { valid: 0, invalid: 0, unknown: 0 };
+  const counts = { valid: 0, invalid: 0, unknown: 0 };
   for (const history of allHistories()) {
     for (const strict of [false, true]) {
       const { result } = checkTransactions(history, { model: strict ? 'strict-serializable' : 'serializable' });
-      seen[result]++;
+      counts[result]++;
       if (result === 'unknown') continue;
       const context = JSON.stringify(history.map(({ value }) => value));
       if (result === 'invalid') expect(isSerializable(history, strict), context).toBe(false);
-      else if (isObserved(history)) expect(isSerializable(history, strict), context).toBe(true);
+      else if (isFullyObserved(history)) expect(isSerializable(history, strict), context).toBe(true);
     }
   }
-  expect(seen.valid).toBeGreaterThan(500);
-  expect(seen.invalid).toBeGreaterThan(2_000);
+  expect(counts.valid).toBeGreaterThan(500);
+  expect(counts.invalid).toBeGreaterThan(2_000);
 });
 
 /** Generates register histories with unique values, whose reads return any written value or null. */
@@ -200,25 +203,25 @@ describe('registers against brute force', () => {
   test.each([false, true])(
     'an invalid verdict is sound, and a missed anomaly comes with a caveat (strict: %s)',
     (strict) => {
-      const seen = { valid: 0, invalid: 0, unknown: 0, missed: 0 };
+      const counts = { valid: 0, invalid: 0, unknown: 0, missed: 0 };
       fc.assert(
         fc.property(registerHistories, (history) => {
           const model = strict ? 'strict-serializable' : 'serializable';
           const verdict = checkTransactions(history, { model });
-          seen[verdict.result]++;
+          counts[verdict.result]++;
           if (verdict.result === 'unknown') return;
           const serializable = isSerializable(history, strict);
           if (verdict.result === 'invalid') expect(serializable, verdict.violations[0]?.sentence).toBe(false);
           else if (!serializable) {
-            seen.missed++;
+            counts.missed++;
             expect(verdict.caveat, JSON.stringify(history)).toContain('blind writes');
           }
         }),
-        trials(4_000),
+        propertyOptions(4_000),
       );
-      expect(Math.min(seen.valid, seen.invalid, seen.unknown)).toBeGreaterThan(100);
+      expect(Math.min(counts.valid, counts.invalid, counts.unknown)).toBeGreaterThan(100);
       // The missed anomalies depend on the order of blind writes.
-      expect(seen.missed).toBeLessThan(seen.invalid / 4);
+      expect(counts.missed).toBeLessThan(counts.invalid / 4);
     },
     TIMEOUT_MS,
   );

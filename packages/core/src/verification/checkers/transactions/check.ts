@@ -76,7 +76,10 @@ export function checkTransactions(
   return caveat === null ? verdict : { ...verdict, caveat };
 }
 
-/** The order of a register's versions is known only where each writer has read the previous one. */
+/**
+ * Returns a caveat if a key has blind writes. The order of a register's versions is known only where each writer has
+ * read the previous version.
+ */
 function blindWriteCaveat({ type, transactions, interned }: TransactionHistory): string | null {
   if (type === 'list-append') return null;
   const writtenKeys = new Set<number>();
@@ -109,7 +112,10 @@ function whyDuplicateWrite({ transactions, interned }: TransactionHistory): stri
   return `${what} is written more than once (${who}): write each value of a key once, so that a read shows its writer`;
 }
 
-/** A read that found nothing may have seen the initial value, or a write of null. */
+/**
+ * Explains why a write of null makes the history ambiguous, or returns null. A read of null could have seen either the
+ * initial value or that write.
+ */
 function whyNullWrite({ type, transactions, interned }: TransactionHistory): string | null {
   if (type === 'list-append') return null;
   const steps = transactions.flatMap((transaction) => transaction.steps.map((step) => ({ transaction, step })));

@@ -10,8 +10,8 @@ import type { TransactionHistory } from './parse.ts';
 const { ww, wr, rw } = LABELS;
 
 /**
- * Shapes of cycles, from the most serious. A `lesser` shape is not searched for among transactions that already showed
- * a more serious cycle.
+ * Shapes of cycles, most serious first. A `lesser` shape is not searched for among transactions that are already part
+ * of a more serious cycle.
  */
 const SHAPES: readonly (CycleShape & { readonly lesser: boolean })[] = [
   { start: ww, rest: ww, lesser: false },
@@ -22,9 +22,9 @@ const SHAPES: readonly (CycleShape & { readonly lesser: boolean })[] = [
 ];
 
 /**
- * Finds cycles of dependencies and adds the shortest one of each kind for each strongly connected component. Without
- * such a component, which is the usual case, this takes two passes over the graph. Returns whether the search was
- * exhaustive. If not, every component with a cycle still shows one, but there may be a more serious or a shorter one.
+ * Finds dependency cycles and reports the shortest one of each kind for each strongly connected component. An acyclic
+ * graph, the usual case, takes two passes. Returns whether the search was exhaustive. If it was not, a cycle is still
+ * reported for every cyclic component, but a more serious or shorter one may exist.
  */
 export function findCycles(
   graph: Digraph,
@@ -33,11 +33,11 @@ export function findCycles(
   findings: Findings,
   maxVisits: number,
 ): boolean {
-  const inTime = timeOrder === 'none' ? 0 : LABELS[timeOrder];
+  const timeLabel = timeOrder === 'none' ? 0 : LABELS[timeOrder];
   /** Adds the rw and ww dependencies that follow only from process or real-time order. */
   const withTimeEdges = (labels: number): number =>
     labels | (labels & rw ? RW_IN_TIME : 0) | (labels & ww ? WW_IN_TIME : 0);
-  const all = findComponents(graph, inTime === 0 ? ww | wr | rw : withTimeEdges(ww | wr | rw) | inTime);
+  const all = findComponents(graph, timeLabel === 0 ? ww | wr | rw : withTimeEdges(ww | wr | rw) | timeLabel);
   if (all.cyclic.length === 0) return true;
   const search = new CycleSearch(graph, maxVisits);
   const reported = new Uint8Array(graph.nodes);
@@ -54,23 +54,26 @@ export function findCycles(
     }
   };
   for (const shape of SHAPES) searchShape(shape, shape.lesser);
-  if (inTime !== 0) {
+  if (timeLabel !== 0) {
     for (const shape of SHAPES) {
       if (shape.apart === undefined)
-        searchShape({ start: withTimeEdges(shape.start), rest: withTimeEdges(shape.rest) | inTime }, true);
+        searchShape({ start: withTimeEdges(shape.start), rest: withTimeEdges(shape.rest) | timeLabel }, true);
     }
   }
   return search.exhaustive;
 }
 
-/** Names the anomaly by the edges that the cycle really has, so the name is right even if the search was cut short. */
+/**
+ * Classifies a cycle by its actual edges rather than by the shape searched for, so the result is right even if the
+ * search was cut short.
+ */
 function classifyCycle(cycle: readonly Edge[], timeOrder: TimeOrder): Anomaly {
   const count = (label: number): number => cycle.filter((edge) => edge.label === label).length;
   const adjacent = cycle.some((edge, at) => edge.label === rw && cycle[(at + 1) % cycle.length]?.label === rw);
   const needsTime = cycle.some(({ label }) => (label & (ww | wr | rw)) === 0);
   const suffix = needsTime && timeOrder !== 'none' ? (`-${timeOrder}` as const) : '';
-  const missed = count(rw) + count(RW_IN_TIME);
-  if (missed > 1) return suffix === '' && !adjacent ? 'G-nonadjacent' : `G2-item${suffix}`;
-  if (missed === 1) return `G-single${suffix}`;
+  const antiDependencies = count(rw) + count(RW_IN_TIME);
+  if (antiDependencies > 1) return suffix === '' && !adjacent ? 'G-nonadjacent' : `G2-item${suffix}`;
+  if (antiDependencies === 1) return `G-single${suffix}`;
   return `${count(wr) > 0 ? 'G1c' : 'G0'}${suffix}`;
 }

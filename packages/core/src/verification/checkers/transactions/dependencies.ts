@@ -9,7 +9,7 @@ export const RW_IN_TIME = 32;
 export const WW_IN_TIME = 64;
 
 /**
- * Limits pairwise edges among transactions that read and then replaced the same version. Each such pair is a lost
+ * Limit on pairwise edges among transactions that read and then replaced the same version. Each such pair is a lost
  * update.
  */
 const MAX_RIVALS = 8;
@@ -49,8 +49,8 @@ export class Dependencies {
   }
 
   /**
-   * Whether the transaction certainly took effect: it succeeded, or its outcome is unknown but someone saw a part of
-   * it.
+   * Whether the transaction certainly took effect: it succeeded, or its outcome is unknown but one of its writes was
+   * read.
    */
   hasHappened(transaction: number): boolean {
     return this.#happened[transaction] === 1;
@@ -79,12 +79,12 @@ export class Dependencies {
     this.builder.addEdge(this.writer(element), reader.id, LABELS.wr, element, INITIAL);
   }
 
-  /** Records that each of `readers` saw `version`, which `later` replaced. */
+  /** Adds edges from each of `readers`, which read `version`, to the writer of `later`, which replaced it. */
   replaced(readers: readonly Transaction[], version: number, later: number, label: number): void {
     for (const reader of readers) this.builder.addEdge(reader.id, this.writer(later), label, version, later);
   }
 
-  /** Records that each of `readers` saw `version`, and that all elements in `later` come after it. */
+  /** Adds rw edges from each of `readers`, which read `version`, to the writers of all `later` elements. */
   overwritten(readers: readonly Transaction[], version: number, later: readonly number[]): void {
     if (readers.length === 0 || later.length === 0) return;
     const writers = new Set(later.map((element) => this.writer(element)));

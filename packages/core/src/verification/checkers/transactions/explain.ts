@@ -27,16 +27,16 @@ export function explainCycle(
     const to = (at + 1) % cycle.length;
     const [before, after] = [members[at], members[to]];
     assert(before !== undefined && after !== undefined, 'both ends of an edge are members of its cycle');
-    const words = edgeFormatter(typeOf(edge), edge, interned, type === 'list-append' ? 'appended' : 'wrote');
-    const sentence = words(`T${at + 1}`, `T${to + 1}`, before, after);
-    return { type: typeOf(edge), from: at, to, sentence };
+    const format = edgeFormatter(getDependencyType(edge), edge, interned, type === 'list-append' ? 'appended' : 'wrote');
+    const sentence = format(`T${at + 1}`, `T${to + 1}`, before, after);
+    return { type: getDependencyType(edge), from: at, to, sentence };
   });
-  const who = members.map(({ operation }, at) => {
+  const legend = members.map(({ operation }, at) => {
     return `T${at + 1} is process ${clientOf(operation)}'s ${canonical(operation.value)} (event ${operation.invokedAt})`;
   });
   const meaning = MEANING[anomaly.replace(/-(process|realtime)$/, '') as Anomaly] ?? '';
-  const why = dependencies.map(({ from, to, sentence }) => `T${from + 1} comes before T${to + 1}, for ${sentence}`);
-  const sentence = `${anomaly}, ${meaning}. ${why.join('. ')}. So each comes before itself. ${who.join('; ')}.`;
+  const reasons = dependencies.map(({ from, to, sentence }) => `T${from + 1} comes before T${to + 1}, for ${sentence}`);
+  const sentence = `${anomaly}, ${meaning}. ${reasons.join('. ')}. So each comes before itself. ${legend.join('; ')}.`;
   return { transactions: members.map(({ operation }) => operation), cycle: dependencies, sentence };
 }
 
@@ -46,19 +46,19 @@ function edgeFormatter(
   type: DependencyType,
   { evidence: [one, other] }: Edge,
   interned: Interned,
-  wrote: string,
+  writeVerb: string,
 ): EdgeFormatter {
   const value = (element: number): string => formatElement(interned, element);
   const key = formatKey(interned, interned.keyOf[other === INITIAL ? one : other] ?? INITIAL);
   switch (type) {
     case 'ww':
       return (before, after) =>
-        `${before} ${wrote} ${value(one)} to ${key} and ${after} ${wrote} ${value(other)} after it`;
+        `${before} ${writeVerb} ${value(one)} to ${key} and ${after} ${writeVerb} ${value(other)} after it`;
     case 'wr':
-      return (before, after) => `${before} ${wrote} ${value(one)} to ${key} and ${after} read it`;
+      return (before, after) => `${before} ${writeVerb} ${value(one)} to ${key} and ${after} read it`;
     case 'rw':
       return (before, after) =>
-        `${before} read ${key} when its newest value was ${value(one)}, without ${value(other)}, which ${after} ${wrote} later`;
+        `${before} read ${key} when its newest value was ${value(one)}, without ${value(other)}, which ${after} ${writeVerb} later`;
     case 'process':
       return (before, after, { operation }) => `process ${clientOf(operation)} ran ${before} and then ${after}`;
     case 'realtime':
@@ -67,7 +67,7 @@ function edgeFormatter(
   }
 }
 
-function typeOf(edge: Edge): DependencyType {
+function getDependencyType(edge: Edge): DependencyType {
   if (edge.label === RW_IN_TIME) return 'rw';
   if (edge.label === WW_IN_TIME) return 'ww';
   const type = DEPENDENCY_TYPES.find((each) => LABELS[each] === edge.label);

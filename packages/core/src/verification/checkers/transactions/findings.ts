@@ -4,15 +4,15 @@ import type { Anomaly, TransactionViolation } from './model.ts';
 export class Findings {
   readonly violations: TransactionViolation[] = [];
   readonly counts: Partial<Record<Anomaly, number>> = {};
-  readonly #maxOfEach: number;
+  readonly #maxPerKind: number;
 
   constructor(maxOfEach: number) {
-    this.#maxOfEach = maxOfEach;
+    this.#maxPerKind = maxOfEach;
   }
 
   add(anomaly: Anomaly, describe: () => Omit<TransactionViolation, 'anomaly'>): void {
     const count = (this.counts[anomaly] ?? 0) + 1;
     this.counts[anomaly] = count;
-    if (count <= this.#maxOfEach) this.violations.push({ anomaly, ...describe() });
+    if (count <= this.#maxPerKind) this.violations.push({ anomaly, ...describe() });
   }
 }

@@ -11,7 +11,10 @@ const LEVELS: readonly TransactionModel[] = [
   'strict-serializable',
 ];
 
-/** Transactions run one after the other, each as "PROCESS OUTCOME: STEP, STEP". A step is "append x 1" or "r x [1]". */
+/**
+ * Parses a history of sequential transactions, each written as "PROCESS OUTCOME: STEP, STEP". A step is "append x 1" or
+ * "r x [1]".
+ */
 function parse(history: string) {
   return history.split('; ').map((transaction, at) => {
     const [head = '', steps = ''] = transaction.split(': ');

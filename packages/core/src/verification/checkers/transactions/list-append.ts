@@ -44,7 +44,7 @@ export class ListAnalysis {
     this.#keys = interned.keyNames.map((_, key) => ({ key, reads: [], appends: [] }));
   }
 
-  /** Adds the dependencies, and the anomalies that need no cycle. Returns the updates. */
+  /** Adds the dependencies, and reports the anomalies that are not cycles. Returns the read-then-write updates. */
   run(allowsDirtyReads: boolean): Update[] {
     const updates: Update[] = [];
     for (const transaction of this.#transactions) this.#indexSteps(transaction, updates);
@@ -57,7 +57,7 @@ export class ListAnalysis {
       const order = this.#inferOrder(list);
       if (order !== null) this.#addOrder(list, order);
       // With dirty reads, incompatible orders are tolerated, but they must not hide a G0.
-      else if (allowsDirtyReads) this.#addWriteOrder(longestOf(list.reads)?.elements ?? []);
+      else if (allowsDirtyReads) this.#addWriteOrder(findLongest(list.reads)?.elements ?? []);
     }
     return updates;
   }
@@ -65,7 +65,7 @@ export class ListAnalysis {
   /** Assigns the steps of a transaction to their keys, and compares its reads with its own earlier steps. */
   #indexSteps(transaction: Transaction, updates: Update[]): void {
     const local = new Map<number, { base: readonly number[] | null; own: number[] }>();
-    const done = new Set<number>();
+    const ownAppends = new Set<number>();
     for (const step of transaction.steps) {
       const { key } = step;
       const list = this.#keys[key];
@@ -74,22 +74,22 @@ export class ListAnalysis {
         list?.appends.push({ transaction, element: step.element });
         if (state === undefined) local.set(key, { base: null, own: [step.element] });
         else state.own.push(step.element);
-        if (state?.base?.every((element) => !done.has(element)) && state.own.length === 1) {
+        if (state?.base?.every((element) => !ownAppends.has(element)) && state.own.length === 1) {
           updates.push({ transaction, key, version: state.base.at(-1) ?? INITIAL });
         }
-        done.add(step.element);
+        ownAppends.add(step.element);
       } else if (step.type === 'list') {
         const { elements } = step;
-        list?.reads.push({ transaction, elements: this.#withoutOwnEnd(transaction, elements) });
+        list?.reads.push({ transaction, elements: this.#stripOwnAppends(transaction, elements) });
         if (elements.some((element) => this.#interned.writerOf[element] === transaction.id)) {
-          this.#checkOwn(transaction, key, elements, done);
+          this.#checkOwnAppends(transaction, key, elements, ownAppends);
         }
         if (state !== undefined && !matchesOwnSteps(elements, state.base, state.own)) {
           this.#findings.add('internal', () => {
-            const saw = describeRead(this.#interned, transaction, key, formatList(this.#interned, elements));
-            const due = formatList(this.#interned, [...(state.base ?? []), ...state.own]);
-            const what = state.base === null ? `a list that ends with ${due}` : due;
-            return acyclicAnomaly([transaction], `${saw}, but after its own steps it should have read ${what}.`);
+            const readText = describeRead(this.#interned, transaction, key, formatList(this.#interned, elements));
+            const expected = formatList(this.#interned, [...(state.base ?? []), ...state.own]);
+            const what = state.base === null ? `a list that ends with ${expected}` : expected;
+            return acyclicAnomaly([transaction], `${readText}, but after its own steps it should have read ${what}.`);
           });
         }
         local.set(key, { base: elements, own: [] });
@@ -98,19 +98,19 @@ export class ListAnalysis {
   }
 
   /** Strips the transaction's own appends, which in a correct history are at the end of the list. */
-  #withoutOwnEnd({ id }: Transaction, elements: readonly number[]): readonly number[] {
+  #stripOwnAppends({ id }: Transaction, elements: readonly number[]): readonly number[] {
     return elements.slice(0, elements.findLastIndex((element) => this.#interned.writerOf[element] !== id) + 1);
   }
 
-  /** Checks that a transaction does not read its own appends before it makes them, or twice. */
-  #checkOwn(transaction: Transaction, key: number, elements: readonly number[], done: ReadonlySet<number>): void {
+  /** Checks that a transaction does not read its own append before making it, and does not see it twice. */
+  #checkOwnAppends(transaction: Transaction, key: number, elements: readonly number[], ownAppends: ReadonlySet<number>): void {
     if (new Set(elements).size < elements.length) this.#addDuplicate(transaction, key, elements);
     for (const element of elements) {
-      if (this.#interned.writerOf[element] !== transaction.id || done.has(element)) continue;
+      if (this.#interned.writerOf[element] !== transaction.id || ownAppends.has(element)) continue;
       this.#findings.add('future-read', () => {
-        const saw = describeRead(this.#interned, transaction, key, formatList(this.#interned, elements));
+        const readText = describeRead(this.#interned, transaction, key, formatList(this.#interned, elements));
         const what = formatElement(this.#interned, element);
-        return acyclicAnomaly([transaction], `${saw}, before it appended ${what} itself.`);
+        return acyclicAnomaly([transaction], `${readText}, before it appended ${what} itself.`);
       });
     }
   }
@@ -120,24 +120,24 @@ export class ListAnalysis {
     const interned = this.#interned;
     for (const { transaction, elements } of reads) {
       for (const element of elements) {
-        const writer = this.#writerOf(element);
+        const writer = this.#findWriter(element);
         if (writer !== null && writer.outcome !== 'fail') continue;
-        const saw = `${describeTransaction(transaction)} read ${formatElement(interned, element)} in ${formatKey(interned, key)}`;
+        const readText = `${describeTransaction(transaction)} read ${formatElement(interned, element)} in ${formatKey(interned, key)}`;
         if (writer === null) {
-          this.#findings.add('thin-air-read', () => acyclicAnomaly([transaction], `${saw}, which nobody appended.`));
+          this.#findings.add('thin-air-read', () => acyclicAnomaly([transaction], `${readText}, which nobody appended.`));
         } else {
-          const sentence = `${saw}, which ${describeTransaction(writer)} appended, and that one failed.`;
+          const sentence = `${readText}, which ${describeTransaction(writer)} appended, and that one failed.`;
           this.#findings.add('G1a', () => acyclicAnomaly([writer, transaction], sentence));
         }
       }
       const last = elements.at(-1) ?? INITIAL;
-      const writer = this.#writerOf(last);
+      const writer = this.#findWriter(last);
       if (writer === null || writer === transaction || writer.outcome === 'fail' || interned.isFinal[last]) continue;
       this.#findings.add('G1b', () => {
-        const saw = describeRead(interned, transaction, key, formatList(interned, elements));
+        const readText = describeRead(interned, transaction, key, formatList(interned, elements));
         return acyclicAnomaly(
           [writer, transaction],
-          `${saw}, in the middle of ${describeTransaction(writer)}, which appended more there.`,
+          `${readText}, in the middle of ${describeTransaction(writer)}, which appended more there.`,
         );
       });
     }
@@ -146,7 +146,7 @@ export class ListAnalysis {
   /** Returns the order of the key's versions, or null if its reads contradict each other. */
   #inferOrder({ key, reads }: ListKey): readonly number[] | null {
     const interned = this.#interned;
-    const longest = longestOf(reads);
+    const longest = findLongest(reads);
     if (longest === null) return [];
     let agreed = true;
     for (const read of reads) {
@@ -158,12 +158,12 @@ export class ListAnalysis {
       } else if (!isPrefix) {
         agreed = false;
         this.#findings.add('incompatible-order', () => {
-          const saw = [read, longest].map(({ transaction, elements }) => {
+          const readText = [read, longest].map(({ transaction, elements }) => {
             return describeRead(interned, transaction, key, formatList(interned, elements));
           });
           return acyclicAnomaly(
             [read.transaction, longest.transaction],
-            `${saw.join(', and ')}: neither is a prefix of the other.`,
+            `${readText.join(', and ')}: neither is a prefix of the other.`,
           );
         });
       }
@@ -173,8 +173,8 @@ export class ListAnalysis {
 
   #addDuplicate(transaction: Transaction, key: number, elements: readonly number[]): void {
     this.#findings.add('duplicate-elements', () => {
-      const saw = describeRead(this.#interned, transaction, key, formatList(this.#interned, elements));
-      return acyclicAnomaly([transaction], `${saw}: one append took effect twice.`);
+      const readText = describeRead(this.#interned, transaction, key, formatList(this.#interned, elements));
+      return acyclicAnomaly([transaction], `${readText}: one append took effect twice.`);
     });
   }
 
@@ -212,14 +212,14 @@ export class ListAnalysis {
   #checkOwnOrder(order: readonly number[]): void {
     const appended = new Map<number, number>();
     for (const element of order) {
-      const writer = this.#writerOf(element);
+      const writer = this.#findWriter(element);
       if (writer === null) continue;
-      const due = appended.get(writer.id) ?? 0;
+      const expected = appended.get(writer.id) ?? 0;
       const ordinal = this.#interned.ordinalOf[element] ?? 0;
-      appended.set(writer.id, due + 1);
-      if (ordinal === due) continue;
+      appended.set(writer.id, expected + 1);
+      if (ordinal === expected) continue;
       const what = describeWrite(this.#interned, writer, element, 'appended');
-      const sentence = `${what} as number ${ordinal + 1} of its appends there, but reads show it as number ${due + 1}.`;
+      const sentence = `${what} as number ${ordinal + 1} of its appends there, but reads show it as number ${expected + 1}.`;
       this.#findings.add('incompatible-order', () => acyclicAnomaly([writer], sentence));
       return;
     }
@@ -228,10 +228,10 @@ export class ListAnalysis {
   #checkDirtyUpdate(order: readonly number[]): void {
     let failed: number | null = null;
     for (const element of order) {
-      const writer = this.#writerOf(element);
+      const writer = this.#findWriter(element);
       if (writer?.outcome === 'fail') failed ??= element;
       if (failed === null || writer === null || writer.outcome === 'fail') continue;
-      const abortedWriter = this.#writerOf(failed);
+      const abortedWriter = this.#findWriter(failed);
       if (abortedWriter === null) continue;
       const lost = describeWrite(this.#interned, abortedWriter, failed, 'appended');
       const kept = describeWrite(this.#interned, writer, element, 'appended');
@@ -242,21 +242,21 @@ export class ListAnalysis {
     }
   }
 
-  #writerOf(element: number): Transaction | null {
+  #findWriter(element: number): Transaction | null {
     const writer = this.#interned.writerOf[element] ?? NOBODY;
     return writer === NOBODY ? null : (this.#transactions[writer] ?? null);
   }
 }
 
-function longestOf(reads: readonly ListRead[]): ListRead | null {
+function findLongest(reads: readonly ListRead[]): ListRead | null {
   let longest: ListRead | null = null;
   for (const read of reads) if (read.elements.length > (longest?.elements.length ?? -1)) longest = read;
   return longest;
 }
 
 /**
- * Whether a read agrees with the transaction's own earlier steps: it must show the previous read, if any, followed by
- * the appends since.
+ * Whether a read agrees with the transaction's own earlier steps: it must return the result of the previous read, if
+ * any, followed by the later appends.
  */
 function matchesOwnSteps(elements: readonly number[], base: readonly number[] | null, own: readonly number[]): boolean {
   const before = elements.length - own.length;

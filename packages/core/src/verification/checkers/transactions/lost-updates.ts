@@ -6,15 +6,15 @@ import { INITIAL, type Interned } from './parse.ts';
 
 /** Finds lost updates: two committed transactions that read the same version of a key and both wrote the key. */
 export function findLostUpdates(updates: readonly Update[], interned: Interned, findings: Findings): void {
-  const rivals = new Map<string, { update: Update; transactions: Transaction[] }>();
+  const updatesByVersion = new Map<string, { update: Update; transactions: Transaction[] }>();
   for (const update of updates) {
     const { transaction, key, version } = update;
     const name = version === INITIAL ? `key ${key}` : `element ${version}`;
-    const known = rivals.get(name);
-    if (known === undefined) rivals.set(name, { update, transactions: [transaction] });
+    const known = updatesByVersion.get(name);
+    if (known === undefined) updatesByVersion.set(name, { update, transactions: [transaction] });
     else known.transactions.push(transaction);
   }
-  for (const { update, transactions } of rivals.values()) {
+  for (const { update, transactions } of updatesByVersion.values()) {
     if (transactions.length < 2) continue;
     findings.add('lost-update', () => {
       const who = transactions.slice(0, 2).map(describeTransaction).join(' and ');

@@ -1,9 +1,9 @@
 import type { ConsistencyVerdict, RecordedOperation } from '../recorded.ts';
 
 /**
- * Everything that can be wrong with a history of transactions. G0 to G2 are Adya's phenomena ("Weak consistency", PhD
- * thesis, MIT 1999). The other names, and those with an order in time, are Elle's (Kingsbury and Alvaro, "Elle:
- * inferring isolation anomalies from experimental observations", VLDB 2020). docs/CHECKERS.md explains each.
+ * The anomalies that a history of transactions can have. G0 to G2 are Adya's phenomena ("Weak consistency", PhD thesis,
+ * MIT 1999). The other names, including the `-process` and `-realtime` variants, are Elle's (Kingsbury and Alvaro,
+ * "Elle: inferring isolation anomalies from experimental observations", VLDB 2020). docs/CHECKERS.md explains each.
  */
 export type Anomaly = (typeof ANOMALIES)[number];
 
@@ -115,7 +115,7 @@ export interface TransactionViolation {
   readonly anomaly: Anomaly;
   /** The transactions involved, in cycle order if the anomaly is a cycle. */
   readonly transactions: readonly RecordedOperation[];
-  /** The edges of the cycle, which end where it began. Empty for an anomaly without a cycle. */
+  /** The edges of the cycle, in order. Empty if the anomaly is not a cycle. */
   readonly cycle: readonly Dependency[];
   /** A human-readable description of the violation. */
   readonly sentence: string;

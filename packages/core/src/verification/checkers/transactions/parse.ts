@@ -1,5 +1,5 @@
 import { canonical } from '../history.ts';
-import { identityOf, malformedOperation, type RecordedOperation } from '../recorded.ts';
+import { toMapKey, malformedOperation, type RecordedOperation } from '../recorded.ts';
 import type { Step, Transaction } from './model.ts';
 
 /** The writer of an element that no transaction wrote. */
@@ -25,7 +25,7 @@ export class Interned {
   readonly #elements: Map<unknown, number>[] = [];
 
   key(name: unknown): number {
-    const identity = identityOf(name);
+    const identity = toMapKey(name);
     const known = this.#keys.get(identity);
     if (known !== undefined) return known;
     const key = this.keyNames.length;
@@ -37,7 +37,7 @@ export class Interned {
 
   element(key: number, value: unknown): number {
     const elements = this.#elements[key];
-    const identity = identityOf(value);
+    const identity = toMapKey(value);
     const known = elements?.get(identity);
     if (known !== undefined) return known;
     const element = this.valueOf.length;

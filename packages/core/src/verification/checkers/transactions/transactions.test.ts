@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { draw, scaled } from '../../../base/random.ts';
-import { recorded, runs } from '../recorded.test-support.ts';
+import { recorded, runCount } from '../recorded.test-support.ts';
 import type { RecordedOperation } from '../recorded.ts';
 import { checkTransactions, type TransactionModel } from './index.ts';
 import { type Isolation, runTinyDatabase } from './tiny-database.test-support.ts';
@@ -23,7 +23,7 @@ const RUN = { clients: 4, transactions: 24, keys: 3, fail: 10, info: 10 };
 function survey(isolation: Isolation, model: TransactionModel, type: 'list-append' | 'register' = 'list-append') {
   const results = { valid: 0, invalid: 0, unknown: 0 };
   const anomalies = new Set<string>();
-  for (let seed = 0; seed < runs(800) / 4; seed++) {
+  for (let seed = 0; seed < runCount(800) / 4; seed++) {
     let draws = 0;
     const pick = (bound: number): number => scaled(draw(seed, 0, 0, draws++), bound);
     const verdict = checkTransactions(runTinyDatabase({ ...RUN, isolation, type }, pick), { model });
