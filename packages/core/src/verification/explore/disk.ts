@@ -17,11 +17,11 @@ export function applyRecord(disk: Recovered, record: LogRecord): Recovered {
     case 'registered':
       return { ...disk, registered: true };
     case 'snapshot':
-      throw outOfScope('a snapshot');
+      throw outOfScopeError('a snapshot');
     case 'chosen':
       return { ...disk, chosenIndex: record.index };
     case 'accepted':
-      throw outOfScope('Paxos');
+      throw outOfScopeError('Paxos');
     default:
       return unreachable(record);
   }
@@ -32,7 +32,7 @@ export function withEntry(entries: readonly Entry[], entry: Entry): readonly Ent
   return [...entries.filter((each) => each.index < entry.index), entry];
 }
 
-export function outOfScope(what: string): PolderError {
+export function outOfScopeError(what: string): PolderError {
   return new PolderError('OutOfScope', `exploration does not cover ${what}: use fewer entries, or simulate instead`);
 }
 

@@ -16,11 +16,14 @@ export interface ExplorationBounds {
   /** Maximum number of crashes. A crashed member loses what is not durable and restarts immediately. Default: 0. */
   readonly crashes?: number;
   /**
-   * Maximum number of messages that arrive twice. Default: 0. There is no bound for losses, because any message may
-   * stay in flight forever.
+   * Maximum number of messages that arrive twice. Default: 0. Message loss needs no bound, because any message may stay
+   * in flight forever.
    */
   readonly duplicates?: number;
-  /** The clients' requests, in order; each may go to any member that accepts it. Raft only uses their number. */
+  /**
+   * The clients' requests, in order. Each may go to any member that accepts it. For Raft, only the number of requests
+   * matters.
+   */
   readonly operations?: readonly Intent[];
   /** Called after every few hundred states. Return `false` to stop the exploration, for example after a minute. */
   readonly onProgress?: (progress: ExploreProgress) => boolean | undefined;

@@ -35,12 +35,12 @@ function toModel(machine: Machine): Model<number, number> {
 /** Computes each state's minimum depth by depth-first search, revisiting a state whenever a shorter path is found. */
 function naiveDepths(machine: Machine): Map<number, number> {
   const depths = new Map<number, number>();
-  const walk = (state: number, depth: number): void => {
+  const result = (state: number, depth: number): void => {
     if ((depths.get(state) ?? Number.POSITIVE_INFINITY) <= depth) return;
     depths.set(state, depth);
-    for (const next of machine.edges[state] ?? []) if (next !== null) walk(next, depth + 1);
+    for (const next of machine.edges[state] ?? []) if (next !== null) result(next, depth + 1);
   };
-  for (const state of machine.initial) walk(state, 0);
+  for (const state of machine.initial) result(state, 0);
   return depths;
 }
 
@@ -57,19 +57,19 @@ describe('explore', () => {
     fc.assert(
       fc.property(machines, fc.boolean(), (machine, exact) => {
         const naive = naiveDepths({ ...machine, bad: -1 });
-        const walk = explore(toModel({ ...machine, bad: -1 }), { exact });
-        expect(walk.states).toBe(naive.size);
-        expect(walk.depth).toBe(Math.max(...naive.values()));
+        const result = explore(toModel({ ...machine, bad: -1 }), { exact });
+        expect(result.states).toBe(naive.size);
+        expect(result.depth).toBe(Math.max(...naive.values()));
         const transitions = [...naive.keys()].flatMap((state) => machine.edges[state]?.filter((to) => to !== null));
-        expect(walk.transitions).toBe(transitions.length);
-        expect(walk).toMatchObject({ complete: true, stoppedBy: null, violation: null });
-        expect(walk.unreached).toEqual(naive.has(machine.goal) ? [] : ['goal']);
+        expect(result.transitions).toBe(transitions.length);
+        expect(result).toMatchObject({ complete: true, stoppedBy: null, violation: null });
+        expect(result.unreached).toEqual(naive.has(machine.goal) ? [] : ['goal']);
       }),
       { seed: 1, numRuns: 2_000 },
     );
   });
 
-  it('finds a violation exactly if a naive walk does, by a shortest walk that replays (E3, E4)', () => {
+  it('finds a violation exactly if a naive search does, with a shortest replayable path (E3, E4)', () => {
     fc.assert(
       fc.property(machines, (machine) => {
         const depth = naiveDepths(machine).get(machine.bad);
@@ -90,7 +90,7 @@ describe('explore', () => {
     );
   });
 
-  it('gives a shortest walk to each goal (E5)', () => {
+  it('returns a shortest path to each goal (E5)', () => {
     fc.assert(
       fc.property(machines, (machine) => {
         const harmless = { ...machine, bad: -1 };
@@ -120,23 +120,23 @@ function counter(end: number, broken = -1): Model<number, 'count' | 'stand'> {
 
 describe('a limited exploration', () => {
   it('stops at maxStates and is reported as incomplete (E6)', () => {
-    const walk = explore(counter(100), { maxStates: 5 });
-    expect(walk).toMatchObject({ states: 5, complete: false, stoppedBy: 'maxStates', unreached: ['seven'] });
+    const result = explore(counter(100), { maxStates: 5 });
+    expect(result).toMatchObject({ states: 5, complete: false, stoppedBy: 'maxStates', unreached: ['seven'] });
     expect(explore(counter(4), { maxStates: 5 })).toMatchObject({ states: 5, complete: true });
   });
 
   it('stops at maxDepth and is reported as incomplete (E6)', () => {
-    const walk = explore(counter(100), { maxDepth: 5 });
-    expect(walk).toMatchObject({ states: 6, depth: 5, complete: false, stoppedBy: 'maxDepth' });
+    const result = explore(counter(100), { maxDepth: 5 });
+    expect(result).toMatchObject({ states: 6, depth: 5, complete: false, stoppedBy: 'maxDepth' });
     expect(explore(counter(100, 5), { maxDepth: 5 }).violation?.actions).toHaveLength(5);
     expect(explore(counter(100, 6), { maxDepth: 5 }).violation).toBeNull();
   });
 
   it('reports progress, and stops if onProgress returns false (E6)', () => {
     const reported: number[] = [];
-    const walk = explore(counter(100_000), { onProgress: ({ states }) => reported.push(states) < 3 });
+    const result = explore(counter(100_000), { onProgress: ({ states }) => reported.push(states) < 3 });
     expect(reported).toHaveLength(3);
-    expect(walk).toMatchObject({ complete: false, stoppedBy: 'onProgress', states: reported[2] });
+    expect(result).toMatchObject({ complete: false, stoppedBy: 'onProgress', states: reported[2] });
   });
 
   it('gives the same result when advanced incrementally (E6)', () => {
@@ -158,7 +158,7 @@ describe('a terminal state', () => {
     });
   });
 
-  it('is not confused with a state where a limit ended the walk (E7)', () => {
+  it('is not confused with a state at which a limit stopped the search (E7)', () => {
     expect(explore(counter(9), { maxDepth: 3 }).violation).toBeNull();
   });
 });
@@ -184,29 +184,29 @@ function workers(
   };
 }
 
-describe('symmetry', () => {
-  it('leaves one state for each class, and the same verdict at the same depth, on random symmetric machines (E9)', () => {
-    const drawn = fc.array(fc.array(fc.nat(3), { maxLength: 2 }), { minLength: 4, maxLength: 4 });
+describe('symmetry reduction', () => {
+  it('keeps one state per class and finds the same verdict at the same depth, on random machines (E9)', () => {
+    const randomEdges = fc.array(fc.array(fc.nat(3), { maxLength: 2 }), { minLength: 4, maxLength: 4 });
     fc.assert(
-      fc.property(drawn, fc.nat(16), (edges, bad) => {
-        const [all, some] = [explore(workers(edges, bad, false)), explore(workers(edges, bad, true))];
-        expect(some.violation?.actions.length).toBe(all.violation?.actions.length);
-        if (some.violation !== null) {
+      fc.property(randomEdges, fc.nat(16), (edges, bad) => {
+        const [full, reduced] = [explore(workers(edges, bad, false)), explore(workers(edges, bad, true))];
+        expect(reduced.violation?.actions.length).toBe(full.violation?.actions.length);
+        if (reduced.violation !== null) {
           const model = workers(edges, bad, true);
           let state = [0, 0, 0];
-          for (const action of some.violation.actions) state = model.next(state, action) ?? [];
-          expect(state).toEqual(some.violation.state);
+          for (const action of reduced.violation.actions) state = model.next(state, action) ?? [];
+          expect(state).toEqual(reduced.violation.state);
           return;
         }
-        expect(some.states).toBeLessThanOrEqual(all.states);
-        expect(some.depth).toBe(all.depth);
+        expect(reduced.states).toBeLessThanOrEqual(full.states);
+        expect(reduced.depth).toBe(full.depth);
         const classes = new Set<string>();
         const collect = { ...workers(edges, bad, false), encode: (state: number[]) => state.join() };
         const explorer = explore({
           ...collect,
           always: [{ name: '', sentence: '', holds: (state) => classes.add([...state].sort().join()) !== undefined }],
         });
-        expect(explorer.complete && some.states).toBe(classes.size);
+        expect(explorer.complete && reduced.states).toBe(classes.size);
       }),
       { seed: 4, numRuns: 500 },
     );

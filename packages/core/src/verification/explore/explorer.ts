@@ -10,7 +10,7 @@ import { NONE, type Visited, VisitedEncodings, VisitedFingerprints } from './vis
 
 /** Limits and options of an exploration. */
 export interface ExploreOptions {
-  /** Maximum number of states. The walk stops before it would exceed this; default: no limit. */
+  /** Maximum number of states. The exploration stops before it would exceed this; default: no limit. */
   readonly maxStates?: number;
   /**
    * Maximum number of actions from an initial state. States at this distance are checked but not expanded; default: no
@@ -58,16 +58,16 @@ export interface Exploration<State, Action> {
   readonly states: number;
   /** Number of tried actions that led to a state, known or new. */
   readonly transitions: number;
-  /** The largest distance, in actions, of any state found from an initial state. */
+  /** The largest distance from an initial state to any state found, in actions. */
   readonly depth: number;
-  /** Whether every state was found and expanded. A violation ends the walk earlier. */
+  /** Whether every reachable state was found and expanded. A violation stops the exploration early. */
   readonly complete: boolean;
-  /** Why the walk is not complete. */
+  /** Why the exploration is incomplete, or null. */
   readonly stoppedBy: 'violation' | 'maxStates' | 'maxDepth' | 'onProgress' | null;
   readonly violation: Violation<State, Action> | null;
   /** The shortest walk to each goal that was reached, in the model's order. */
   readonly reached: readonly Reached<State, Action>[];
-  /** The goals that were not reached. After a complete walk, no such state exists; otherwise none was seen. */
+  /** The goals that were not reached. If the exploration is complete, they are unreachable. */
   readonly unreached: readonly string[];
   /** Memory used by the set of visited states, in bytes. */
   readonly memoryBytes: number;
@@ -131,21 +131,21 @@ export class Explorer<State, Action> {
     return { states: this.#visited.size, transitions: this.#transitions, depth, waiting };
   }
 
-  /** Returns what is known so far. */
+  /** Returns the result so far. */
   result(): Exploration<State, Action> {
     const { states, transitions, depth } = this.progress();
     const goals = this.#model.sometimes ?? [];
     const reached = goals
       .filter((goal) => this.#reached.has(goal))
       .map((goal) => ({ goal: goal.name, ...this.#walkTo(this.#reached.get(goal) ?? NONE) }));
-    const broken = this.#violated;
+    const violated = this.#violated;
     return {
       states,
       transitions,
       depth,
       complete: this.#done && this.#stoppedBy === null,
       stoppedBy: this.#stoppedBy,
-      violation: broken === null ? null : this.#explain(broken.property, broken.state),
+      violation: violated === null ? null : this.#explain(violated.property, violated.state),
       reached,
       unreached: this.#unreachedGoals.map((goal) => goal.name),
       memoryBytes: this.#visited.memoryBytes,
@@ -228,21 +228,21 @@ export class Explorer<State, Action> {
   }
 
   /**
-   * Reconstructs the walk to a state. Only parents are stored, so the actions are found by trying them in the same
-   * order as when the state was found.
+   * Reconstructs the path to a state. Only parent ids are stored, so each action is found again by trying the parent's
+   * actions in their original order.
    */
   #walkTo(stateId: number): Walk<State, Action> {
-    const numbers: number[] = [];
-    for (let at = stateId; at !== NONE; at = this.#visited.parentOf(at)) numbers.unshift(at);
-    const is = (state: State, sought: number) => this.#visited.find(this.#encoding(state)) === sought;
-    const start = this.#model.initial().find((state) => is(state, numbers[0] ?? NONE));
+    const stateIds: number[] = [];
+    for (let at = stateId; at !== NONE; at = this.#visited.parentOf(at)) stateIds.unshift(at);
+    const hasId = (state: State, wantedId: number) => this.#visited.find(this.#encoding(state)) === wantedId;
+    const start = this.#model.initial().find((state) => hasId(state, stateIds[0] ?? NONE));
     let state = defined(start, 'a walk begins in an initial state');
     const actions: Action[] = [];
-    for (const sought of numbers.slice(1)) {
+    for (const wantedId of stateIds.slice(1)) {
       let isFound = false;
       for (const action of this.#model.actions(state)) {
         const next = this.#model.next(state, action);
-        if (next === null || !is(next, sought)) continue;
+        if (next === null || !hasId(next, wantedId)) continue;
         actions.push(action);
         state = next;
         isFound = true;

@@ -27,8 +27,8 @@ export class Facts {
     const facts = new Map(this.at(set).map((fact) => [this.#key(fact), fact]));
     for (const fact of extractFacts(view)) {
       const earlier = facts.get(this.#key(fact));
-      const first = earlier?.type === 'committed' && fact.type === 'committed' && earlier.term <= fact.term;
-      if (!first) facts.set(this.#key(fact), fact);
+      const keepsEarlier = earlier?.type === 'committed' && fact.type === 'committed' && earlier.term <= fact.term;
+      if (!keepsEarlier) facts.set(this.#key(fact), fact);
     }
     const sorted = [...facts].sort(([a], [b]) => (a < b ? -1 : 1));
     const text = sorted.map(([name, fact]) => (fact.type === 'committed' ? `${name} ${fact.term}` : name)).join(',');
@@ -49,7 +49,7 @@ export class Facts {
     }
   }
 
-  /** Entries are interned, so identity implies equality and vice versa. */
+  /** Returns an id for the entry. Entries are interned, so equal entries are the same object. */
   #entryId(entry: Entry): number {
     const known = this.#entries.get(entry) ?? this.#entries.size;
     this.#entries.set(entry, known);

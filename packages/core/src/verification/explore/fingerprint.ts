@@ -1,9 +1,9 @@
 import type { Encoding } from './model.ts';
 
 /**
- * Computes a 64-bit fingerprint of an encoding, in two halves that are independent until the last step. It protects
- * against accidental collisions, not against an attacker. For a given unit, each step is a bijection of the half, so
- * encodings of the same length that differ in one unit never collide.
+ * Computes a 64-bit fingerprint of an encoding, in two 32-bit halves that are independent until the last step. It
+ * protects against accidental collisions, not against an attacker. Each mixing step is a bijection, so two encodings of
+ * the same length that differ in one element never collide.
  */
 export class Fingerprint {
   low = 0;

@@ -2,7 +2,7 @@ import { defined } from '../../base/assert.ts';
 
 /** Assigns consecutive ids to values, from 0. Values with the same key get the same id. */
 export class Interned<T> {
-  readonly #numbers = new Map<string, number>();
+  readonly #ids = new Map<string, number>();
   readonly #values: T[] = [];
 
   get size(): number {
@@ -10,16 +10,16 @@ export class Interned<T> {
   }
 
   numberOf(key: string, make: () => T): number {
-    const known = this.#numbers.get(key);
+    const known = this.#ids.get(key);
     if (known !== undefined) return known;
-    const number = this.#values.length;
-    this.#numbers.set(key, number);
+    const id = this.#values.length;
+    this.#ids.set(key, id);
     this.#values.push(make());
-    return number;
+    return id;
   }
 
-  at(number: number): T {
-    return defined(this.#values[number], 'a number was given out');
+  at(id: number): T {
+    return defined(this.#values[id], 'a number was given out');
   }
 }
 

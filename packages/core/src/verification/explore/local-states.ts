@@ -10,7 +10,7 @@ import { initialConfiguration } from '../../consensus/configuration.ts';
 import { writeEntry } from '../../consensus/entry-codec.ts';
 import type { Effect, Entry, LogRecord, Mark, Recovered, ReplicaEvent } from '../../consensus/replica.ts';
 import { writeRecord } from '../../log/records.ts';
-import { applyRecord, diskCodec, outOfScope, withEntry } from './disk.ts';
+import { applyRecord, diskCodec, outOfScopeError, withEntry } from './disk.ts';
 import { byteKey, Interned } from './interned.ts';
 import type { ExplorableSystem, MemberView, SystemBounds } from './system.ts';
 
@@ -21,7 +21,7 @@ export interface Envelope<Message> {
   readonly message: Message;
 }
 
-interface Local {
+interface LocalState {
   readonly member: number;
   readonly nowUs: number;
   readonly saved: Uint8Array;
@@ -50,14 +50,14 @@ export type LocalEvent =
   | { readonly type: 'propose'; readonly id: number }
   | { readonly type: 'deliver'; readonly envelope: number };
 
-/** Greater than the key of any event, so that a local state and an event together make one integer key. */
-const EVENTS = 0x4000000;
+/** Greater than any event key, so that a local state id and an event key fit into one integer. */
+const EVENT_KEY_LIMIT = 0x4000000;
 const PROPOSALS_MAX = 16;
 
 export class LocalStates<Message> {
   readonly #system: ExplorableSystem<Message>;
   readonly #bounds: SystemBounds;
-  readonly #locals = new Interned<Local>();
+  readonly #locals = new Interned<LocalState>();
   readonly #envelopes = new Interned<Envelope<Message>>();
   /** The receiver's index in `members`, by envelope id. */
   readonly #receivers: number[] = [];
@@ -101,7 +101,7 @@ export class LocalStates<Message> {
   /** See `ExplorableSystem.ignores`. */
   ignores(local: number, envelope: number): boolean {
     if (this.#system.ignores === undefined) return false;
-    const key = local * EVENTS + envelope;
+    const key = local * EVENT_KEY_LIMIT + envelope;
     const known = this.#ignored.get(key);
     if (known !== undefined) return known;
     const ignored = this.#system.ignores(this.view(local), this.#envelopes.at(envelope).message);
@@ -114,7 +114,7 @@ export class LocalStates<Message> {
   }
 
   step(local: number, event: LocalEvent): LocalStep {
-    const key = local * EVENTS + eventKey(event);
+    const key = local * EVENT_KEY_LIMIT + eventKey(event);
     const known = this.#steps.get(key);
     if (known !== undefined) return known;
     const step = this.#compute(this.#locals.at(local), event);
@@ -122,7 +122,7 @@ export class LocalStates<Message> {
     return step;
   }
 
-  #compute(local: Local, event: LocalEvent): LocalStep {
+  #compute(local: LocalState, event: LocalEvent): LocalStep {
     const { member, nowUs, view } = local;
     switch (event.type) {
       case 'crash':
@@ -158,9 +158,9 @@ export class LocalStates<Message> {
     } as const;
     const log = disk.entries.map((entry) => this.#internEntry(entry));
     const view = { member, status, log, disk, applied: [], failure: null };
-    const nothing = { pending: [], persisted: 0, sends: [], applies: [] };
+    const emptyQueues = { pending: [], persisted: 0, sends: [], applies: [] };
     return this.#run(
-      { member, nowUs, saved: new Uint8Array(0), ...nothing, view },
+      { member, nowUs, saved: new Uint8Array(0), ...emptyQueues, view },
       {
         type: 'start',
         recovered: disk,
@@ -173,7 +173,7 @@ export class LocalStates<Message> {
    * Handles one event and the flush that ends its batch. With immediate persists, the records become durable
    * synchronously and the replica is notified.
    */
-  #run(from: Local, event: ReplicaEvent<Message>): LocalStep {
+  #run(from: LocalState, event: ReplicaEvent<Message>): LocalStep {
     const sends: number[] = [];
     let local = this.#stepReplica(from, event, sends);
     while (this.#bounds.persists === 'immediate' && local.view.failure === null) {
@@ -181,17 +181,17 @@ export class LocalStates<Message> {
       if (mark === undefined) break;
       local = this.#stepReplica(makeDurable(local, mark), { type: 'persisted', mark }, sends);
     }
-    const settled = local;
-    return { local: this.#locals.numberOf(keyOfLocal(settled), () => settled), sends };
+    const finalState = local;
+    return { local: this.#locals.numberOf(localStateKey(finalState), () => finalState), sends };
   }
 
-  #stepReplica(from: Local, event: ReplicaEvent<Message>, sends: number[]): Local {
+  #stepReplica(from: LocalState, event: ReplicaEvent<Message>, sends: number[]): LocalState {
     const effects: Effect<Message>[] = [];
     const replica = this.#system.create(from.member, { put: (effect) => effects.push(effect) });
     if (event.type !== 'start') replica.load(new ByteReader(from.saved));
     const dueUs = event.type === 'tick' ? replica.deadlineUs() : 0;
     const nowUs = Number.isFinite(dueUs) ? Math.max(from.nowUs, dueUs) : from.nowUs;
-    const to: Mutable<Local> = { ...from, nowUs };
+    const to: Mutable<LocalState> = { ...from, nowUs };
     try {
       for (let next: ReplicaEvent<Message> | null = event; next !== null; ) {
         replica.step(nowUs, next);
@@ -211,7 +211,7 @@ export class LocalStates<Message> {
     return to;
   }
 
-  #applyEffects(local: Mutable<Local>, effects: readonly Effect<Message>[]): void {
+  #applyEffects(local: Mutable<LocalState>, effects: readonly Effect<Message>[]): void {
     const records: LogRecord[] = [];
     let last: Mark = 0;
     for (const effect of effects) {
@@ -239,7 +239,7 @@ export class LocalStates<Message> {
         case 'closeSnapshot':
         case 'storeSnapshot':
         case 'installSnapshot':
-          throw outOfScope('the transfer of a snapshot');
+          throw outOfScopeError('the transfer of a snapshot');
         default:
           unreachable(effect);
       }
@@ -255,13 +255,13 @@ export class LocalStates<Message> {
    * Releases messages and entries whose writes are now durable. Returns the index of the last entry applied, or 0 if
    * there is none.
    */
-  #release(local: Mutable<Local>, sends: number[]): number {
+  #release(local: Mutable<LocalState>, sends: number[]): number {
     const ready = (held: { readonly after: Mark }) => held.after <= local.persisted;
     for (const { envelope } of local.sends.filter(ready)) sends.push(envelope);
     local.sends = local.sends.filter((held) => !ready(held));
     // Entries are applied in index order, so one that waits holds back those after it.
-    const waits = local.applies.findIndex((held) => !ready(held));
-    const applied = local.applies.slice(0, waits === -1 ? local.applies.length : waits).map((held) => held.entry);
+    const firstWaiting = local.applies.findIndex((held) => !ready(held));
+    const applied = local.applies.slice(0, firstWaiting === -1 ? local.applies.length : firstWaiting).map((held) => held.entry);
     local.applies = local.applies.slice(applied.length);
     local.view = { ...local.view, applied: [...local.view.applied, ...applied] };
     return applied.at(-1)?.index ?? 0;
@@ -301,7 +301,7 @@ function eventKey(event: LocalEvent): number {
   }
 }
 
-function makeDurable(local: Local, mark: Mark): Local {
+function makeDurable(local: LocalState, mark: Mark): LocalState {
   let { disk } = local.view;
   for (const group of local.pending) if (group.mark <= mark) disk = group.records.reduce(applyRecord, disk);
   const pending = local.pending.filter((group) => group.mark > mark);
@@ -309,10 +309,9 @@ function makeDurable(local: Local, mark: Mark): Local {
 }
 
 /**
- * The key leaves out the log, which follows from the disk and the pending records, and the status, which follows from
- * the replica.
+ * The key omits the log and the status, because they follow from the disk, the pending records and the replica's state.
  */
-function keyOfLocal(local: Local): string {
+function localStateKey(local: LocalState): string {
   const writer = new ByteWriter(512);
   writer.varint(local.member);
   writer.varint(local.nowUs);

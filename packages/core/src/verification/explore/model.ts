@@ -14,7 +14,10 @@ export interface Property<State> {
   readonly holds: (state: State) => boolean;
 }
 
-/** A kind of state that the walk must reach. A walk in which nothing happened proves nothing. */
+/**
+ * A kind of state that the exploration must reach. Goals guard against an exploration that passes only because nothing
+ * happened.
+ */
 export interface Goal<State> {
   readonly name: string;
   readonly reached: (state: State) => boolean;
@@ -39,13 +42,13 @@ export interface Model<State, Action> {
    */
   representative?(state: State): State;
   describe(action: Action): string;
-  /** Must hold in every state. */
+  /** Invariants, which must hold in every state. */
   readonly always: readonly Property<State>[];
-  /** Each must be reached in some state. */
+  /** Goals, each of which must be reached in some state. */
   readonly sometimes?: readonly Goal<State>[];
   /**
-   * Must hold in every state from which no action leads to another state (up to symmetry). The explorer does not look
-   * for endless cycles.
+   * Properties that must hold in every terminal state: one from which no action leads to another state (up to
+   * symmetry). The explorer does not look for infinite cycles.
    */
   readonly atEnd?: readonly Property<State>[];
 }

@@ -53,7 +53,7 @@ class Elector implements Replica<Message> {
     if (event.type === 'persisted' && this.#votedFor === this.#member) this.#count(this.#member);
     if (event.type !== 'receive') return;
     if (event.message === 'ask') {
-      if (this.#rules.asserts) assert(!this.#leads, 'nobody else asks once this member leads');
+      if (this.#rules.asserts) assert(!this.#isLeader, 'nobody else asks once this member leads');
       if (this.#votedFor === 0) this.#vote(event.from);
       if (this.#votedFor === event.from) this.#send(event.from, 'grant');
     } else {
@@ -77,7 +77,7 @@ class Elector implements Replica<Message> {
     this.#outbox.put({ type: 'send', to, message, after: this.#rules.waitsForItsDisk ? this.#mark : 0 });
   }
 
-  get #leads(): boolean {
+  get #isLeader(): boolean {
     return this.#grants.length > this.#members.length / 2;
   }
 
@@ -86,7 +86,7 @@ class Elector implements Replica<Message> {
   }
 
   status(): ReplicaStatus {
-    const role = this.#leads ? 'leader' : 'follower';
+    const role = this.#isLeader ? 'leader' : 'follower';
     const log = { commitIndex: 0, lastIndex: 0, firstIndex: 1 };
     const configuration = initialConfiguration(this.#members);
     return { role, term: 1, leader: 0, ...log, registered: true, configuration, configurationIndex: 0 };
@@ -133,44 +133,44 @@ const ZERO_BOUNDS: SystemBounds = {
   drops: 0,
   persists: 'immediate',
 };
-const walk = (system: ExplorableSystem<Message>, bounds: Partial<SystemBounds>) =>
+const exploreSystem = (system: ExplorableSystem<Message>, bounds: Partial<SystemBounds>) =>
   explore(new SystemModel(system, { ...ZERO_BOUNDS, ...bounds }));
 
 describe('a custom protocol that only implements the Replica interface', () => {
   it('has one leader despite losses, delays, duplicates, reordering and crashes (E16)', () => {
     const bounds = { timeouts: 3, crashes: 2, duplicates: 2, drops: 1, persists: 'delayed' } as const;
-    const result = walk(election(), bounds);
+    const result = exploreSystem(election(), bounds);
     expect(result).toMatchObject({ complete: true, violation: null, unreached: [] });
     expect(result.states).toBeGreaterThan(10_000);
   });
 
-  it('shows a forgotten vote only if members may crash (E16)', () => {
-    expect(walk(election({ remembersItsVote: false }), { timeouts: 3 })).toMatchObject({
+  it('exposes a vote that is not persisted only if members may crash (E16)', () => {
+    expect(exploreSystem(election({ remembersItsVote: false }), { timeouts: 3 })).toMatchObject({
       complete: true,
       violation: null,
     });
-    const { violation } = walk(election({ remembersItsVote: false }), { timeouts: 3, crashes: 2 });
+    const { violation } = exploreSystem(election({ remembersItsVote: false }), { timeouts: 3, crashes: 2 });
     expect(violation).toMatchObject({ property: 'one leader', sentence: '2 members led' });
     expect(violation?.described).toContain('member 3 crashes and starts again');
   });
 
-  it('shows a vote that is sent before it is durable only if persists are delayed (E16)', () => {
+  it('exposes a vote that is sent before it is durable only if persists are delayed (E16)', () => {
     const bounds = { timeouts: 3, crashes: 3 };
-    expect(walk(election({ waitsForItsDisk: false }), bounds)).toMatchObject({ complete: true, violation: null });
-    const { violation } = walk(election({ waitsForItsDisk: false }), { ...bounds, persists: 'delayed' });
+    expect(exploreSystem(election({ waitsForItsDisk: false }), bounds)).toMatchObject({ complete: true, violation: null });
+    const { violation } = exploreSystem(election({ waitsForItsDisk: false }), { ...bounds, persists: 'delayed' });
     expect(violation?.property).toBe('one leader');
   });
 
-  it('shows votes that are counted twice only if messages may be duplicated (E16, R4)', () => {
+  it('exposes votes that are counted twice only if messages may be duplicated (E16, R4)', () => {
     const five = election({ countsVoters: false }, true, 5);
-    expect(walk(five, { timeouts: 2 })).toMatchObject({ complete: true, violation: null });
-    const { violation } = walk(five, { timeouts: 2, duplicates: 2 });
+    expect(exploreSystem(five, { timeouts: 2 })).toMatchObject({ complete: true, violation: null });
+    const { violation } = exploreSystem(five, { timeouts: 2, duplicates: 2 });
     expect(violation?.property).toBe('one leader');
     expect(violation?.described.filter((action) => action.endsWith('and stays in flight'))).not.toEqual([]);
   });
 
   it('reports a failed assertion as a violation, with its message (E16)', () => {
-    const { violation } = walk(election({ asserts: true }), { timeouts: 2 });
+    const { violation } = exploreSystem(election({ asserts: true }), { timeouts: 2 });
     expect(violation).toMatchObject({
       property: 'Assertions',
       sentence: 'member 1 failed an assertion: nobody else asks once this member leads',
@@ -180,10 +180,10 @@ describe('a custom protocol that only implements the Replica interface', () => {
   it('gives the same verdict with symmetry reduction (E12)', () => {
     for (const rules of [{}, { remembersItsVote: false }, { countsVoters: false }]) {
       const bounds = { timeouts: 2, crashes: 2, duplicates: 1 };
-      const [all, some] = [walk(election(rules, false), bounds), walk(election(rules), bounds)];
-      expect(some.violation?.actions.length).toBe(all.violation?.actions.length);
-      expect(some.states).toBeLessThan(all.states);
-      if (all.violation === null) expect(some.depth).toBe(all.depth);
+      const [full, reduced] = [exploreSystem(election(rules, false), bounds), exploreSystem(election(rules), bounds)];
+      expect(reduced.violation?.actions.length).toBe(full.violation?.actions.length);
+      expect(reduced.states).toBeLessThan(full.states);
+      if (full.violation === null) expect(reduced.depth).toBe(full.depth);
     }
   });
 
@@ -196,8 +196,8 @@ describe('a custom protocol that only implements the Replica interface', () => {
       const action = model.actions(state as never).find((each) => model.describe(each) === line);
       state = model.next(state as never, action as never) ?? undefined;
     }
-    expect(model.view(state as never).facts).toEqual(violation === null ? [] : [led(1), led(2)]);
+    expect(model.view(state as never).facts).toEqual(violation === null ? [] : [ledFact(1), ledFact(2)]);
   });
 });
 
-const led = (member: number) => ({ type: 'led', term: 1, member });
+const ledFact = (member: number) => ({ type: 'led', term: 1, member });

@@ -1,6 +1,6 @@
 /**
- * Turns a system of replicas into a model: its actions are all that a driver, a network, disks and timers could do
- * next.
+ * Turns a system of replicas into a model. Its actions are everything that the driver, the network, the disks and the
+ * timers could do next.
  */
 import { assert, defined, unreachable } from '../../base/assert.ts';
 import { Facts } from './facts.ts';
@@ -8,11 +8,11 @@ import { type LocalEvent, LocalStates } from './local-states.ts';
 import type { Goal, Model, Property } from './model.ts';
 import type { ExplorableSystem, SystemBounds, SystemView } from './system.ts';
 
-const COUNTED = ['timeouts', 'proposals', 'crashes', 'duplicates', 'drops'] as const;
+const BUDGETS = ['timeouts', 'proposals', 'crashes', 'duplicates', 'drops'] as const;
 /** Sentinel for "no envelope". */
 const NONE = -1;
 
-type Counted = (typeof COUNTED)[number];
+type Budget = (typeof BUDGETS)[number];
 
 /**
  * The state of the whole system. Each number is the id of a local state, a set of facts or an envelope; see
@@ -24,7 +24,7 @@ export interface SystemState {
   readonly facts: number;
   /** The envelopes in flight, in ascending order. The same envelope may occur more than once. */
   readonly network: readonly number[];
-  readonly spent: Readonly<Record<Counted, number>>;
+  readonly spent: Readonly<Record<Budget, number>>;
   /**
    * How many members have acted or received something. Only symmetric systems count this, to decide who may act next.
    */
@@ -37,7 +37,7 @@ export type SystemAction =
   | { readonly type: 'timeout' | 'persist' | 'crash' | 'propose'; readonly member: number }
   | { readonly type: 'deliver' | 'duplicate' | 'drop'; readonly envelope: number };
 
-const COSTS: Readonly<Record<SystemAction['type'], Counted | null>> = {
+const BUDGET_BY_ACTION: Readonly<Record<SystemAction['type'], Budget | null>> = {
   timeout: 'timeouts',
   persist: null,
   crash: 'crashes',
@@ -55,7 +55,7 @@ export class SystemModel<Message> implements Model<SystemState, SystemAction> {
   readonly #bounds: SystemBounds;
   readonly #locals: LocalStates<Message>;
   readonly #facts = new Facts();
-  #viewed: { readonly state: SystemState; readonly view: SystemView } | null = null;
+  #cachedView: { readonly state: SystemState; readonly view: SystemView } | null = null;
 
   constructor(system: ExplorableSystem<Message>, bounds: SystemBounds) {
     assert(system.members.length > 0, 'a system has members');
@@ -79,10 +79,10 @@ export class SystemModel<Message> implements Model<SystemState, SystemAction> {
   }
 
   view(state: SystemState): SystemView {
-    if (this.#viewed?.state === state) return this.#viewed.view;
+    if (this.#cachedView?.state === state) return this.#cachedView.view;
     const members = state.members.map((local) => this.#locals.view(local));
     const view = { members, facts: this.#facts.at(state.facts) };
-    this.#viewed = { state, view };
+    this.#cachedView = { state, view };
     return view;
   }
 
@@ -98,9 +98,10 @@ export class SystemModel<Message> implements Model<SystemState, SystemAction> {
 
   actions({ members, network, spent, touched }: SystemState): readonly SystemAction[] {
     const actions: SystemAction[] = [];
-    const left = (what: Counted) => spent[what] < this.#bounds[what];
+    const left = (what: Budget) => spent[what] < this.#bounds[what];
     const [timeouts, crashes, proposals] = [left('timeouts'), left('crashes'), left('proposals')];
-    // Of the members that have not acted yet, only the first may act next; see `ExplorableSystem.symmetric`.
+    // Symmetry reduction: among the members that have not acted yet, only the first may act (see
+    // `ExplorableSystem.symmetric`).
     for (let member = 0; member < members.length && member <= touched; member++) {
       const local = defined(members[member], 'a member has a local state');
       if (timeouts) actions.push({ type: 'timeout', member });
@@ -120,8 +121,8 @@ export class SystemModel<Message> implements Model<SystemState, SystemAction> {
   }
 
   next(state: SystemState, action: SystemAction): SystemState | null {
-    const counted = COSTS[action.type];
-    const spent = counted === null ? state.spent : { ...state.spent, [counted]: state.spent[counted] + 1 };
+    const budget = BUDGET_BY_ACTION[action.type];
+    const spent = budget === null ? state.spent : { ...state.spent, [budget]: state.spent[budget] + 1 };
     const member = 'member' in action ? action.member : this.#locals.receiver(action.envelope);
     const touched = Math.max(state.touched, member + 1);
     const taken = action.type === 'deliver' || action.type === 'drop' ? action.envelope : NONE;
@@ -129,7 +130,7 @@ export class SystemModel<Message> implements Model<SystemState, SystemAction> {
       return { ...state, network: this.#inFlight(state, state.members, taken, []), spent, touched };
     }
     const before = defined(state.members[member], 'a member has a local state');
-    const { local, sends } = this.#locals.step(before, this.#eventOf(state, action));
+    const { local, sends } = this.#locals.step(before, this.#toEvent(state, action));
     // A message that changes nothing now stays in flight and may still arrive later, so no behaviour is missed.
     if (local === before && sends.length === 0) return null;
     const members = local === before ? state.members : state.members.map((each, i) => (i === member ? local : each));
@@ -143,8 +144,8 @@ export class SystemModel<Message> implements Model<SystemState, SystemAction> {
   }
 
   /**
-   * Returns the envelopes in flight without `taken` and with `sends`, in ascending order. Messages that their receivers
-   * ignore are left out.
+   * Returns the envelopes in flight after removing `taken` and adding `sends`, in ascending order. Messages that their
+   * receivers will always ignore are dropped.
    */
   #inFlight(from: SystemState, members: readonly number[], taken: number, sends: readonly number[]): number[] {
     const network: number[] = [];
@@ -164,7 +165,7 @@ export class SystemModel<Message> implements Model<SystemState, SystemAction> {
 
   encode({ members, facts, network, spent, touched }: SystemState): number[] {
     const encoding = [...members, facts, touched];
-    for (const what of COUNTED) encoding.push(spent[what]);
+    for (const what of BUDGETS) encoding.push(spent[what]);
     for (const envelope of network) encoding.push(envelope);
     return encoding;
   }
@@ -192,9 +193,9 @@ export class SystemModel<Message> implements Model<SystemState, SystemAction> {
     }
   }
 
-  #eventOf(state: SystemState, action: SystemAction): LocalEvent {
+  #toEvent(state: SystemState, action: SystemAction): LocalEvent {
     if ('envelope' in action) return { type: 'deliver', envelope: action.envelope };
-    // IDs count the proposals of the whole walk, so that every command is different.
+    // Proposals are numbered along the whole path, so that every command is different.
     if (action.type === 'propose') return { type: 'propose', id: state.spent.proposals + 1 };
     return { type: action.type };
   }

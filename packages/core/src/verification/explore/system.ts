@@ -1,4 +1,4 @@
-/** What a protocol must provide so that the explorer can walk over the states of its real replicas. */
+/** What a protocol must provide so that the explorer can enumerate the states of its real replicas. */
 import type { Codec, Entry, Outbox, Recovered, Replica, ReplicaStatus } from '../../consensus/replica.ts';
 import type { Goal, Property } from './model.ts';
 
@@ -15,8 +15,8 @@ export interface ExplorableSystem<Message> {
   readonly members: readonly number[];
   readonly codec: Codec<Message>;
   /**
-   * Creates a replica that is not started yet. Every call for a member must create the same machine: the replica's
-   * state comes only from what it loads and receives.
+   * Creates a replica that is not started yet. Every call for a member must create an identical replica, whose state
+   * depends only on what it loads and receives.
    */
   create(member: number, outbox: Outbox<Message>): Replica<Message>;
   directoryOf(member: number): number;
@@ -28,16 +28,16 @@ export interface ExplorableSystem<Message> {
    */
   carries?(message: Message): boolean;
   /**
-   * Whether the member will ignore this message from now on, whatever happens to it, crashes included. Such messages
-   * are removed from the network, so that states which differ only by them count as one.
+   * Whether the member will always ignore this message from now on, even after a crash. Such messages are removed from
+   * the network, so that states which differ only in them count as one.
    */
   ignores?(member: MemberView, message: Message): boolean;
   /** Whether clients propose commands to a member with this status; default: yes. */
   takesProposals?(status: ReplicaStatus): boolean;
   /**
-   * Whether members differ only by name: no rule orders them, all start in the same state, and a member chooses whom to
-   * send to only by what it has received. The explorer then follows only walks in which members first act in the order
-   * of `members`; every other walk is one of these with the members renamed.
+   * Whether the members are interchangeable: no rule orders them, all start in the same state, and a member picks
+   * recipients only based on what it has received. The explorer then follows only paths in which the members take their
+   * first actions in the order of `members`. Every other path is a renaming of one of these.
    */
   readonly symmetric: boolean;
   describe(message: Message): string;
@@ -45,7 +45,7 @@ export interface ExplorableSystem<Message> {
   readonly sometimes: readonly Goal<SystemView>[];
 }
 
-/** Limits on what may happen in one walk. An exploration says nothing about behaviour beyond them. */
+/** Limits on what may happen on one path. An exploration says nothing about behaviour beyond these limits. */
 export interface SystemBounds {
   /** Maximum number of timeouts that expire, counted over all members. */
   readonly timeouts: number;
@@ -78,7 +78,7 @@ export interface MemberView {
   readonly disk: Recovered;
   /** Entries applied since the member's last start. */
   readonly applied: readonly Entry[];
-  /** The message of a failed assertion: the member met a state that should be impossible, and stopped. */
+  /** The message of a failed assertion, which stopped the member, or null. */
   readonly failure: string | null;
 }
 

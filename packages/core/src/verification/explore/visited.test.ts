@@ -3,7 +3,7 @@ import { ByteWriter } from '../../base/bytes.ts';
 import { Fingerprint } from './fingerprint.ts';
 import { NONE, VisitedEncodings, VisitedFingerprints } from './visited.ts';
 
-/** Returns encodings that are as similar as the states of a model: a few small numbers, most of them the same. */
+/** Returns similar encodings, like those of a model's states: a few small numbers, most of them equal. */
 function encodings(count: number): Uint8Array[] {
   return Array.from({ length: count }, (_, i) => {
     const writer = new ByteWriter(24);
@@ -30,7 +30,7 @@ describe('the set of visited states', () => {
     }
   });
 
-  it('costs 18 to 24 bytes for each state, once there are many (E10)', () => {
+  it('uses 18 to 24 bytes per state when it holds many states (E10)', () => {
     const visited = new VisitedFingerprints();
     for (let i = 0; i < 400_000; i++) {
       visited.find(`${i}`);
@@ -65,21 +65,21 @@ describe('a fingerprint', () => {
 
   it('does not collide for integers that differ only in their highest bits (E10)', () => {
     const fingerprint = new Fingerprint();
-    const prints = new Set<string>();
+    const fingerprints = new Set<string>();
     for (let i = 0; i < 1 << 12; i++) {
       const digits = [i & 15, (i >> 4) & 15, i >> 8];
       fingerprint.of(digits.map((digit) => (digit << 28) >>> 0));
-      prints.add(`${fingerprint.low}`).add(`h${fingerprint.high}`);
+      fingerprints.add(`${fingerprint.low}`).add(`h${fingerprint.high}`);
     }
-    expect(prints.size).toBe(2 << 12);
+    expect(fingerprints.size).toBe(2 << 12);
   });
 
-  it('depends on every unit, on the length, and on the order (E10)', () => {
-    const prints = [[], [0], [0, 0], [1, 2], [2, 1], [1, 3]].map((bytes) => {
+  it('depends on every element, on the length, and on the order (E10)', () => {
+    const fingerprints = [[], [0], [0, 0], [1, 2], [2, 1], [1, 3]].map((bytes) => {
       const fingerprint = new Fingerprint();
       fingerprint.of(Uint8Array.from(bytes));
       return `${fingerprint.low} ${fingerprint.high}`;
     });
-    expect(new Set(prints).size).toBe(prints.length);
+    expect(new Set(fingerprints).size).toBe(fingerprints.length);
   });
 });

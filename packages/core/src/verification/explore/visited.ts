@@ -18,7 +18,7 @@ export interface Visited {
 
 const PAGE_STATES = 1 << 14;
 const FIELDS = 3;
-const FIRST_SLOTS = 1 << 12;
+const INITIAL_SLOTS = 1 << 12;
 /** A state's id plus 1 must fit into a 32-bit slot. */
 const STATES_MAX = 0xfffffffe;
 
@@ -34,7 +34,7 @@ const STATES_MAX = 0xfffffffe;
 export class VisitedFingerprints implements Visited {
   readonly #fingerprint = new Fingerprint();
   #pages: Uint32Array[] = [];
-  #slots = new Uint32Array(FIRST_SLOTS);
+  #slots = new Uint32Array(INITIAL_SLOTS);
   #size = 0;
   /** The free slot at which the last `find` ended. */
   #slot = 0;
@@ -105,7 +105,7 @@ export class VisitedFingerprints implements Visited {
 export class VisitedEncodings implements Visited {
   readonly #states = new Map<string, number>();
   readonly #parents: number[] = [];
-  #sought = '';
+  #lastEncoding = '';
   #memoryBytes = 0;
 
   get size(): number {
@@ -118,15 +118,15 @@ export class VisitedEncodings implements Visited {
   }
 
   find(encoding: Encoding): number {
-    this.#sought = typeof encoding === 'string' ? encoding : packToString(encoding);
-    return this.#states.get(this.#sought) ?? NONE;
+    this.#lastEncoding = typeof encoding === 'string' ? encoding : packToString(encoding);
+    return this.#states.get(this.#lastEncoding) ?? NONE;
   }
 
   append(parent: number): void {
-    assert(!this.#states.has(this.#sought), 'append follows a find that found nothing');
-    this.#states.set(this.#sought, this.size);
+    assert(!this.#states.has(this.#lastEncoding), 'append follows a find that found nothing');
+    this.#states.set(this.#lastEncoding, this.size);
     this.#parents.push(parent);
-    this.#memoryBytes += this.#sought.length * 2 + 8;
+    this.#memoryBytes += this.#lastEncoding.length * 2 + 8;
   }
 
   parentOf(state: number): number {

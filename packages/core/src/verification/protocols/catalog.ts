@@ -1,4 +1,4 @@
-/** The catalog of all protocols. A new protocol adds its searches and its injected bugs here. */
+/** The catalog of all protocols. A new protocol adds its scenarios and its injected bugs here. */
 import { checkArgument, oneOf } from '../../base/argument-checks.ts';
 import type { ProtocolTypes } from '../simulation/protocol.ts';
 import type { Scenario } from '../simulation/search/scenario.ts';
@@ -29,7 +29,7 @@ export function searchOf(name: SearchName): Scenario<ProtocolTypes> {
   return SEARCHES[name]() as unknown as Scenario<ProtocolTypes>;
 }
 
-/** All injected bugs. zoo/README.md says what catches each. */
+/** All injected bugs. zoo/README.md lists the scenario that catches each bug. */
 export const BUGS: readonly Bug[] = [
   ...ELECTION_BUGS,
   ...REPLICATION_BUGS,

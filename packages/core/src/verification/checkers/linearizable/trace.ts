@@ -13,6 +13,7 @@ interface TraceNode {
 
 export const NO_TRACE = -1;
 
+/** Records how each configuration was reached. It grows with the search, so it is used only to explain violations. */
 export class Trace {
   readonly #nodes: TraceNode[] = [];
   readonly #limit: number;

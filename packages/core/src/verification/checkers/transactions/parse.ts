@@ -11,15 +11,18 @@ export const INITIAL = -1;
 export class Interned {
   readonly keyNames: string[] = [];
   /**
-   * For each element: its key, its value, its writer, its index among that writer's writes to the key, and whether it
-   * is the last of those writes.
+   * These arrays are indexed by element id. They hold the element's key, its value, its writer, its index among that
+   * writer's writes to the key, and whether it is the last of those writes.
    */
   readonly keyOf: number[] = [];
   readonly valueOf: unknown[] = [];
   readonly writerOf: number[] = [];
   readonly ordinalOf: number[] = [];
   readonly isFinal: boolean[] = [];
-  /** The first element that was written twice, or INITIAL. If there is one, nothing can be inferred. */
+  /**
+   * The first element that was written twice, or INITIAL if there is none. A duplicate makes dependency inference
+   * impossible.
+   */
   repeated: number = INITIAL;
   readonly #keys = new Map<unknown, number>();
   readonly #elements: Map<unknown, number>[] = [];
@@ -70,28 +73,28 @@ export interface TransactionHistory {
  */
 export function parseTransactions(operations: readonly RecordedOperation[]): TransactionHistory {
   const interned = new Interned();
-  const own = operations.filter((operation) => operation.f === 'txn');
-  const type = inferType(own);
-  const writes = type === 'list-append' ? 'append' : 'write';
-  const steps = own.map((operation, id) => {
-    const found: Step[] = [];
+  const txnOperations = operations.filter((operation) => operation.f === 'txn');
+  const type = inferType(txnOperations);
+  const writeType = type === 'list-append' ? 'append' : 'write';
+  const steps = txnOperations.map((operation, id) => {
+    const parsed: Step[] = [];
     const last = new Map<number, number>();
     for (const [f, name, value] of microOperations(operation)) {
       const key = interned.key(name);
       if (f === 'r') {
-        if (operation.outcome === 'ok') found.push(parseRead(operation, type, key, value, interned));
+        if (operation.outcome === 'ok') parsed.push(parseRead(operation, type, key, value, interned));
         continue;
       }
       const element = interned.written(key, value, id);
       const before = last.get(key);
       interned.ordinalOf[element] = before === undefined ? 0 : (interned.ordinalOf[before] ?? 0) + 1;
       last.set(key, element);
-      found.push({ type: writes, key, element });
+      parsed.push({ type: writeType, key, element });
     }
     for (const element of last.values()) interned.isFinal[element] = true;
-    return found;
+    return parsed;
   });
-  const transactions = own.map((operation, id): Transaction => {
+  const transactions = txnOperations.map((operation, id): Transaction => {
     return { id, operation, outcome: operation.outcome, steps: steps[id] ?? [] };
   });
   return { type, transactions, interned };
@@ -107,7 +110,7 @@ const FUNCTION_ALIASES: ReadonlyMap<unknown, MicroOperation[0]> = new Map([
   ['read', 'r'],
 ]);
 
-/** Whether a value can only be a list of steps of a transaction. */
+/** Whether the value is a non-empty list of transaction steps. */
 export function hasSteps(value: unknown): boolean {
   return Array.isArray(value) && value.length > 0 && value.every((each) => parseStep(each) !== null);
 }
@@ -142,11 +145,11 @@ function inferType(operations: readonly RecordedOperation[]): TransactionHistory
         readsLists ||= Array.isArray(value);
         continue;
       }
-      const found = f === 'append' ? 'list-append' : 'register';
-      if (type !== null && type !== found) {
+      const parsed = f === 'append' ? 'list-append' : 'register';
+      if (type !== null && type !== parsed) {
         throw malformedOperation(operation, 'mixes append with w: check the two kinds as two histories');
       }
-      type = found;
+      type = parsed;
     }
   }
   return type ?? (readsLists ? 'list-append' : 'register');

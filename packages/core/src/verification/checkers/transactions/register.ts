@@ -17,19 +17,19 @@ interface RegisterKey {
   /** The transactions that read each version. */
   readonly readers: Map<number, Transaction[]>;
   /**
-   * Final writes, grouped by the version that their transaction had read. `blind` has the writes of transactions that
-   * had not read the key.
+   * Each transaction's final write to the key, grouped by the version that the transaction had read. Writes without a
+   * preceding read are in `blind`.
    */
   readonly replacements: Map<number, number[]>;
   readonly blind: number[];
 }
 
 /**
- * Infers dependencies from registers, which do not show their history. Only two rules give an order of versions here:
- * the initial value comes before every write, and the version that a transaction read comes before the one that it
- * wrote. The second rule follows from serializability, and already from PL-2: otherwise the transaction would both
- * follow and precede the writer of what it read (G1c). `version-order.ts` adds what the order of transactions implies.
- * Where writes are blind, anomalies may go unnoticed, but none is invented.
+ * Infers dependencies from registers. Unlike a list, a register does not reveal its history, so only two rules order
+ * its versions: the initial value precedes every write, and the version that a transaction read precedes the version
+ * that it wrote. The second rule holds from PL-2 upwards, because otherwise the transaction would both follow and
+ * precede the writer of the version it read (G1c). `version-order.ts` adds what the order of transactions implies. With
+ * blind writes, anomalies may be missed, but there are no false positives.
  */
 export class RegisterAnalysis {
   readonly #transactions: readonly Transaction[];
@@ -46,7 +46,7 @@ export class RegisterAnalysis {
     this.#keys = interned.keyNames.map((_, key) => ({ key, readers: new Map(), replacements: new Map(), blind: [] }));
   }
 
-  /** Adds the dependencies, and the anomalies that need no cycle. Returns the updates. */
+  /** Adds the dependencies, and reports the anomalies that are not cycles. Returns the read-then-write updates. */
   run(allowsDirtyReads: boolean): Update[] {
     const updates: Update[] = [];
     for (const transaction of this.#transactions) this.#indexSteps(transaction, updates);
@@ -57,26 +57,26 @@ export class RegisterAnalysis {
   #indexSteps(transaction: Transaction, updates: Update[]): void {
     /** For each key, the value that a read must return, and the value from before the transaction wrote the key. */
     const local = new Map<number, { due: number; replaced: number | null; isOwn: boolean }>();
-    const done = new Set<number>();
+    const ownWrites = new Set<number>();
     for (const step of transaction.steps) {
       const { key } = step;
       const register = this.#keys[key];
       if (register === undefined) continue;
       const state = local.get(key);
       if (step.type === 'write') {
-        done.add(step.element);
+        ownWrites.add(step.element);
         const replaced = state === undefined ? null : state.isOwn ? state.replaced : state.due;
         if (state?.isOwn === false) updates.push({ transaction, key, version: state.due });
         if (this.#interned.isFinal[step.element]) addWrite(register, step.element, replaced);
         local.set(key, { due: step.element, replaced, isOwn: true });
       } else if (step.type === 'read') {
         const { element } = step;
-        if (!done.has(element) && this.#writerOf(element) === transaction) this.#addFuture(transaction, key, element);
+        if (!ownWrites.has(element) && this.#findWriter(element) === transaction) this.#reportFutureRead(transaction, key, element);
         else if (state !== undefined && state.due !== element) {
           this.#findings.add('internal', () => {
-            const saw = describeRead(this.#interned, transaction, key, formatElement(this.#interned, element));
+            const readText = describeRead(this.#interned, transaction, key, formatElement(this.#interned, element));
             const what = formatElement(this.#interned, state.due);
-            return acyclicAnomaly([transaction], `${saw}, but after its own steps it should have read ${what}.`);
+            return acyclicAnomaly([transaction], `${readText}, but after its own steps it should have read ${what}.`);
           });
         }
         if (state?.due === element) continue;
@@ -87,28 +87,28 @@ export class RegisterAnalysis {
     }
   }
 
-  #addFuture(transaction: Transaction, key: number, element: number): void {
+  #reportFutureRead(transaction: Transaction, key: number, element: number): void {
     this.#findings.add('future-read', () => {
-      const saw = describeRead(this.#interned, transaction, key, formatElement(this.#interned, element));
-      return acyclicAnomaly([transaction], `${saw}, before it wrote that itself.`);
+      const readText = describeRead(this.#interned, transaction, key, formatElement(this.#interned, element));
+      return acyclicAnomaly([transaction], `${readText}, before it wrote that itself.`);
     });
   }
 
   #checkWriter(transaction: Transaction, key: number, element: number): void {
     if (element === INITIAL) return;
     const interned = this.#interned;
-    const writer = this.#writerOf(element);
+    const writer = this.#findWriter(element);
     if (writer === transaction) return;
-    const saw = (): string => describeRead(interned, transaction, key, formatElement(interned, element));
+    const readText = (): string => describeRead(interned, transaction, key, formatElement(interned, element));
     if (writer === null) {
-      this.#findings.add('thin-air-read', () => acyclicAnomaly([transaction], `${saw()}, which nobody wrote.`));
+      this.#findings.add('thin-air-read', () => acyclicAnomaly([transaction], `${readText()}, which nobody wrote.`));
     } else if (writer.outcome === 'fail') {
       this.#findings.add('G1a', () =>
-        acyclicAnomaly([writer, transaction], `${saw()}, which ${describeTransaction(writer)} wrote and failed.`),
+        acyclicAnomaly([writer, transaction], `${readText()}, which ${describeTransaction(writer)} wrote and failed.`),
       );
     } else if (!interned.isFinal[element]) {
       const sentence = `which ${describeTransaction(writer)} overwrote itself before it was done`;
-      this.#findings.add('G1b', () => acyclicAnomaly([writer, transaction], `${saw()}, ${sentence}.`));
+      this.#findings.add('G1b', () => acyclicAnomaly([writer, transaction], `${readText()}, ${sentence}.`));
     }
   }
 
@@ -136,10 +136,10 @@ export class RegisterAnalysis {
   }
 
   #checkDirtyUpdate(key: number, version: number, elements: readonly number[]): void {
-    const abortedWriter = this.#writerOf(version);
+    const abortedWriter = this.#findWriter(version);
     if (abortedWriter === null) return;
     for (const element of elements) {
-      const writer = this.#writerOf(element);
+      const writer = this.#findWriter(element);
       if (writer === null || writer.outcome === 'fail') continue;
       this.#findings.add('dirty-update', () => {
         const lost = describeWrite(this.#interned, abortedWriter, version);
@@ -149,7 +149,7 @@ export class RegisterAnalysis {
     }
   }
 
-  #writerOf(element: number): Transaction | null {
+  #findWriter(element: number): Transaction | null {
     const writer = this.#interned.writerOf[element] ?? NOBODY;
     return writer === NOBODY ? null : (this.#transactions[writer] ?? null);
   }

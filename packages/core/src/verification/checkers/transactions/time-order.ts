@@ -3,9 +3,9 @@ import { LABELS } from './dependencies.ts';
 import type { Transaction } from './model.ts';
 
 /**
- * Adds real-time edges: one transaction ended before another began. A chain of junctions needs only as many edges as
- * there are events, whatever the concurrency. A transaction of unknown outcome never ends, so nothing comes after it
- * (zoo rule D6).
+ * Adds real-time edges, from each transaction to those that began after it ended. The edges go through a chain of
+ * junctions, so their number is linear in the number of events. A transaction of unknown outcome never ends, so nothing
+ * comes after it (zoo rule D6).
  */
 export function addRealtimeOrder(builder: DigraphBuilder, transactions: readonly Transaction[]): void {
   const events: { at: number; node: number; ends: boolean }[] = [];
@@ -18,18 +18,18 @@ export function addRealtimeOrder(builder: DigraphBuilder, transactions: readonly
   // before completions.
   events.sort((a, b) => a.at - b.at || Number(a.ends) - Number(b.ends));
   let junction = -1;
-  let begunSince = true;
+  let needsNewJunction = true;
   for (const { node, ends } of events) {
     if (!ends) {
       if (junction >= 0) builder.addEdge(junction, node, LABELS.realtime);
-      begunSince = true;
+      needsNewJunction = true;
       continue;
     }
-    if (begunSince) {
+    if (needsNewJunction) {
       const next = builder.addJunction();
       if (junction >= 0) builder.addEdge(junction, next, LABELS.realtime);
       junction = next;
-      begunSince = false;
+      needsNewJunction = false;
     }
     builder.addEdge(node, junction, LABELS.realtime);
   }

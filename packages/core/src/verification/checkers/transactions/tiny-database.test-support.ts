@@ -1,4 +1,4 @@
-/** A minimal database for each isolation level. It runs interleaved clients and records their history. */
+/** The isolation levels of a minimal test database, which runs interleaved clients and records their history. */
 import type { RecordedOperation } from '../recorded.ts';
 
 export type Isolation =
@@ -11,12 +11,12 @@ export type Isolation =
 
 type List = readonly number[];
 type State = ReadonlyMap<string, List>;
-type Micro = ['append' | 'w' | 'r', string, unknown];
+type MicroOperation = ['append' | 'w' | 'r', string, unknown];
 
 interface Client {
   readonly process: number;
-  steps: Micro[];
-  done: Micro[];
+  steps: MicroOperation[];
+  done: MicroOperation[];
   snapshot: State;
   snapshotAt: number;
   own: Map<string, List>;
@@ -50,7 +50,7 @@ export function runTinyDatabase(run: Run, pick: (bound: number) => number): Reco
     client.invokedAt = time++;
     client.done = [];
     client.own = new Map();
-    client.steps = Array.from({ length: 1 + pick(3) }, (): Micro => {
+    client.steps = Array.from({ length: 1 + pick(3) }, (): MicroOperation => {
       const key = `k${pick(run.keys)}`;
       if (pick(2) === 0) return ['r', key, null];
       return [run.type === 'list-append' ? 'append' : 'w', key, nextValue++];
@@ -68,7 +68,7 @@ export function runTinyDatabase(run: Run, pick: (bound: number) => number): Reco
   };
 
   const step = (client: Client): void => {
-    const [f, key, value] = client.steps[client.done.length] as Micro;
+    const [f, key, value] = client.steps[client.done.length] as MicroOperation;
     const own = client.own.get(key) ?? [];
     if (f !== 'r') {
       client.own.set(key, [...own, value as number]);

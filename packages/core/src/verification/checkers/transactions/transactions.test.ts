@@ -70,7 +70,7 @@ describe.each(['list-append', 'register'] as const)(
   },
 );
 
-test('dirty writes without rollback show every anomaly that locks and snapshots are there to prevent', () => {
+test('dirty writes without rollback show every anomaly that locks and snapshots prevent', () => {
   const { anomalies } = survey('dirty-writes', 'serializable');
   const expected = ['G0', 'G1a', 'G1b', 'G1c', 'G-single', 'dirty-update', 'lost-update', 'internal'];
   expect(anomalies).toEqual(expect.arrayContaining(expected));
@@ -103,7 +103,7 @@ describe('examples from the literature', () => {
     expect(findAnomalies(history)).toEqual(['G1a']);
   });
 
-  test('Adya, G1b: a read of what its writer overwrote before committing', () => {
+  test('Adya, G1b: a read of a value that its writer overwrote before committing', () => {
     expect(
       findAnomalies(
         txns(
@@ -197,7 +197,7 @@ describe('examples from the literature', () => {
     expect(findAnomalies(history)).toContain('lost-update');
   });
 
-  test('Berenson et al., H5: each checks both accounts and draws from the other: write skew, which snapshots allow', () => {
+  test('Berenson et al., H5: withdrawals from two accounts are write skew, which snapshot isolation allows', () => {
     const history = concurrent(
       [
         ['w', 'x', 50],
@@ -222,7 +222,7 @@ describe('examples from the literature', () => {
     });
   });
 
-  test('Elle, section 6.1 (TiDB): an append that missed another one which came first is read skew', () => {
+  test('Elle, section 6.1 (TiDB): missing an append that precedes one’s own is read skew', () => {
     const history = concurrent(
       [
         ['append', 34, 2],
@@ -244,7 +244,7 @@ describe('examples from the literature', () => {
     ).toEqual(['rw', 'ww']);
   });
 
-  test('Cerone and Gotsman: a long fork is no snapshot, though no two transactions contradict each other', () => {
+  test('Cerone and Gotsman: a long fork violates snapshot isolation, though no two transactions conflict', () => {
     const history = concurrent(
       [['append', 'x', 1]],
       [['append', 'y', 2]],
@@ -370,7 +370,7 @@ describe('other anomalies and edge cases', () => {
     expect(findAnomalies(history)).toContain('G1c');
   });
 
-  test('a long fork is found among write skews too', () => {
+  test('a long fork is also found in a history that contains write skew', () => {
     const history = concurrent(
       [['append', 'x', 1]],
       [['append', 'y', 2]],
@@ -403,7 +403,7 @@ describe('other anomalies and edge cases', () => {
     expect(findAnomalies(history, 'read-uncommitted')).toEqual(['G1a', 'dirty-update']);
   });
 
-  test('a read that misses what was committed before it began is allowed, unless real time counts', () => {
+  test('a read that misses an earlier commit is serializable, but not strictly serializable', () => {
     const history = txns([['append', 'x', 1]], [['r', 'x', []]]);
     expect(checkTransactions(history).result).toBe('valid');
     const verdict = checkTransactions(history, { model: 'strict-serializable' });
@@ -413,7 +413,7 @@ describe('other anomalies and edge cases', () => {
     expect(verdict.violations[0]?.sentence).toContain('was over (event 1) when T1 began (event 2)');
   });
 
-  test('an unknown transaction may have happened, later or never, and happened if anyone saw it (D6)', () => {
+  test('a transaction of unknown outcome may commit late or never, and has committed if it was read (D6)', () => {
     const unseen = recorded([0, 'txn', [['append', 'x', 1]], '', 'info'], [1, 'txn', [['r', 'x', []]], '']);
     expect(checkTransactions(unseen, { model: 'strict-serializable' }).result).toBe('valid');
     const late = recorded(
@@ -457,7 +457,7 @@ describe('other anomalies and edge cases', () => {
     }
   });
 
-  test('a search that was cut short never calls a history with cycles valid', () => {
+  test('a search that hits its limit never reports a history with cycles as valid', () => {
     const skew = concurrent(
       [
         ['r', 'x', []],
@@ -525,7 +525,7 @@ describe('other anomalies and edge cases', () => {
 });
 
 describe('registers with blind writes', () => {
-  test('a value that was overwritten before the read began is stale, in real time and within a process', () => {
+  test('reading an already overwritten value violates both real-time order and process order', () => {
     const stale = recorded(
       [0, 'txn', [['w', 'x', 1]], ''],
       [0, 'txn', [['w', 'x', 2]], ''],

@@ -54,26 +54,26 @@ export function addVersionOrder(
   const addReadOrder = (version: Version, later: Version): void => {
     addTimeOrder(version, later);
     // Real-time edges already connect writers that do not overlap.
-    if (startOf(version) < later.writer.operation.completedAt && startOf(later) < version.writer.operation.completedAt)
+    if (getStartTime(version) < later.writer.operation.completedAt && getStartTime(later) < version.writer.operation.completedAt)
       dependencies.follows(version.element, later.element, WW_IN_TIME);
   };
-  for (const ofKey of byKey) {
-    if (ofKey.length < 2) continue;
-    addByCause(ofKey, sources, addOrder);
-    if (timeOrder === 'process') addByProcess(ofKey, addTimeOrder);
-    if (timeOrder === 'realtime') addByTime(ofKey, addTimeOrder, addReadOrder);
+  for (const keyVersions of byKey) {
+    if (keyVersions.length < 2) continue;
+    addCausalOrder(keyVersions, sources, addOrder);
+    if (timeOrder === 'process') addByProcess(keyVersions, addTimeOrder);
+    if (timeOrder === 'realtime') addByTime(keyVersions, addTimeOrder, addReadOrder);
   }
 }
 
 type AddOrder = (version: Version, later: Version) => void;
 
 /** For each writer of the key, finds the nearest other writers of the key among its ancestors along wr edges. */
-function addByCause(ofKey: readonly Version[], sources: readonly ReadonlySet<Transaction>[], addOrder: AddOrder): void {
-  const ofWriter = new Map(ofKey.map((version) => [version.writer, version]));
-  for (const later of ofKey) {
+function addCausalOrder(keyVersions: readonly Version[], sources: readonly ReadonlySet<Transaction>[], addOrder: AddOrder): void {
+  const versionByWriter = new Map(keyVersions.map((version) => [version.writer, version]));
+  for (const later of keyVersions) {
     const found = new Set([later.writer]);
     for (const transaction of found) {
-      const version = ofWriter.get(transaction);
+      const version = versionByWriter.get(transaction);
       if (version !== undefined && version !== later) {
         addOrder(version, later);
         continue;
@@ -83,9 +83,9 @@ function addByCause(ofKey: readonly Version[], sources: readonly ReadonlySet<Tra
   }
 }
 
-function addByProcess(ofKey: readonly Version[], addOrder: AddOrder): void {
+function addByProcess(keyVersions: readonly Version[], addOrder: AddOrder): void {
   const last = new Map<number, Version>();
-  for (const version of ofKey) {
+  for (const version of keyVersions) {
     const { process } = version.writer.operation;
     const before = last.get(process);
     if (before?.writer.outcome === 'ok') addOrder(before, version);
@@ -94,42 +94,43 @@ function addByProcess(ofKey: readonly Version[], addOrder: AddOrder): void {
 }
 
 /**
- * `ofKey` is in invocation order. Only the nearest later versions get an edge; the rest follow through real-time edges.
+ * `keyVersions` is in invocation order. Only the nearest later versions get an edge; the rest follow through real-time
+ * edges.
  */
-function addByTime(ofKey: readonly Version[], addOrder: AddOrder, addReadOrder: AddOrder): void {
-  const ended = ofKey.filter(({ writer }) => writer.outcome === 'ok');
+function addByTime(keyVersions: readonly Version[], addOrder: AddOrder, addReadOrder: AddOrder): void {
+  const ended = keyVersions.filter(({ writer }) => writer.outcome === 'ok');
   ended.sort((a, b) => a.writer.operation.completedAt - b.writer.operation.completedAt);
   let next = 0;
   for (const version of ended) {
     const { completedAt } = version.writer.operation;
-    while (next < ofKey.length && startOf(ofKey[next]) <= completedAt) next++;
+    while (next < keyVersions.length && getStartTime(keyVersions[next]) <= completedAt) next++;
     let firstEnd = Number.POSITIVE_INFINITY;
-    for (let at = next; at < ofKey.length && startOf(ofKey[at]) <= firstEnd; at++) {
-      const later = ofKey[at] as Version;
+    for (let at = next; at < keyVersions.length && getStartTime(keyVersions[at]) <= firstEnd; at++) {
+      const later = keyVersions[at] as Version;
       firstEnd = Math.min(firstEnd, later.writer.operation.completedAt);
       addOrder(version, later);
     }
   }
-  for (const later of ofKey) {
+  for (const later of keyVersions) {
     const lastRead = Math.max(...later.readers.slice(-1).map(({ operation }) => operation.invokedAt));
     // Walks back through the writers that completed before the last read, until one precedes an already visited writer
     // in real time.
-    let lastBegin = Number.NEGATIVE_INFINITY;
-    for (let at = endedBefore(ended, lastRead) - 1; at >= 0; at--) {
+    let latestStart = Number.NEGATIVE_INFINITY;
+    for (let at = countEndedBefore(ended, lastRead) - 1; at >= 0; at--) {
       const version = ended[at] as Version;
-      if (version.writer.operation.completedAt < lastBegin) break;
-      lastBegin = Math.max(lastBegin, version.writer.operation.invokedAt);
+      if (version.writer.operation.completedAt < latestStart) break;
+      latestStart = Math.max(latestStart, version.writer.operation.invokedAt);
       if (version !== later) addReadOrder(version, later);
     }
   }
 }
 
-function startOf(version: Version | undefined): number {
+function getStartTime(version: Version | undefined): number {
   return version?.writer.operation.invokedAt ?? Number.POSITIVE_INFINITY;
 }
 
-/** Returns how many of the versions, in order of completion, were complete before that time. */
-function endedBefore(ended: readonly Version[], time: number): number {
+/** Returns how many of the versions were completed before `time`. `ended` must be in order of completion. */
+function countEndedBefore(ended: readonly Version[], time: number): number {
   let [low, high] = [0, ended.length];
   while (low < high) {
     const middle = (low + high) >>> 1;

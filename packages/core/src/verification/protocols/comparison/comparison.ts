@@ -27,7 +27,7 @@ export interface Compared {
     | null;
 }
 
-/** Does one measurement per step, so that the caller can show progress or stop. */
+/** Measures one protocol, and yields a label before each measurement so that the caller can show progress or stop. */
 export function* comparing(contestant: Contestant): Generator<string, Compared> {
   const { name, sizes, theory } = contestant;
   const [members = 3] = sizes;

@@ -15,16 +15,16 @@ export interface Contestant<Types extends ProtocolTypes = ProtocolTypes> {
   readonly protocol: (members: number) => Protocol<Types>;
   /** Returns the request that writes value `n`. */
   readonly write: (n: number) => Types['request'];
-  /** Sizes of the clusters to measure, the usual one first. */
+  /** Cluster sizes to measure. The first is the default size. */
   readonly sizes: readonly number[];
   /** The theoretical cost of one write, without other traffic. */
   readonly theory?: Theory;
 }
 
 export interface Theory {
-  /** Number of messages until the write is committed and every member knows it, in a cluster of n. */
+  /** Number of messages until the write is committed and every member knows that, as a function of the cluster size. */
   readonly messages: { readonly formula: string; readonly of: (members: number) => number };
-  /** Number of message delays from the request to the response, at the caller's member. */
+  /** Number of message delays from the request to the response, measured at the member that the client contacts. */
   readonly delays: number;
   /** How many member failures the protocol tolerates, as a formula. */
   readonly tolerates: string;

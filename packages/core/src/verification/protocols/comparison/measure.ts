@@ -63,8 +63,8 @@ export function measureLatency(contestant: Contestant, members: number, where: '
   });
   writers.begin([leader]);
   simulation.runUntil(() => writers.done.length >= 10 * WRITES, 100 * OBSERVED_US);
-  const took = writers.done.map(latencyUs);
-  return { p50Us: quantile(took, 0.5), p99Us: quantile(took, 0.99) };
+  const latenciesUs = writers.done.map(latencyUs);
+  return { p50Us: quantile(latenciesUs, 0.5), p99Us: quantile(latenciesUs, 0.99) };
 }
 
 /** Returns the longest time without any response, while clients at all running members write continuously. */
@@ -90,10 +90,10 @@ export function measureOutage(contestant: Contestant, members: number, fault: Tr
 /** Adds latency to all links to and from the member. */
 function slowDown(simulation: Simulation<ProtocolTypes>, victim: number): void {
   const zoneOf = simulation.ids.map((id) => (id === victim ? 1 : 0));
-  const late: Latency = { type: 'uniform', minUs: SLOW_US, maxUs: SLOW_US };
+  const slowLatency: Latency = { type: 'uniform', minUs: SLOW_US, maxUs: SLOW_US };
   const between = [
-    [LOCAL_LATENCY, late],
-    [late, late],
+    [LOCAL_LATENCY, slowLatency],
+    [slowLatency, slowLatency],
   ];
   simulation.setWeather({ ...NORMAL_NETWORK, latency: { type: 'links', placeOf: zoneOf, between } });
 }

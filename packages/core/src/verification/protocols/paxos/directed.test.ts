@@ -41,7 +41,7 @@ function read(cluster: PaxosCluster): string {
 
 const carriesEntries = (message: PaxosMessage): boolean => message.type === 'accept' && message.entries.length > 0;
 
-describe('on a slow disk', () => {
+describe('Paxos on a slow disk', () => {
   it.each([1, 3])('an acknowledged write survives if all %i members crash at that moment (M3)', (members) => {
     for (const seed of SEEDS) {
       const cluster = startCluster({ seed, members, diskSpeed: SLOW_DISK });
@@ -77,8 +77,8 @@ describe('on a slow disk', () => {
   });
 });
 
-describe('a leader that dies', () => {
-  it('after one acceptance leaves the entry undecided, but all members see the same outcome (M4)', () => {
+describe('when the leader dies', () => {
+  it('all members agree on the outcome of an entry that only one follower had accepted (M4)', () => {
     for (const seed of SEEDS) {
       const cluster = startCluster({ seed, members: 3 });
       expect(write(cluster, 'before')).toBe(true);
@@ -98,7 +98,7 @@ describe('a leader that dies', () => {
     }
   });
 
-  it('has a successor that must first catch up from a member with a compacted log (M1)', () => {
+  it('a lagging member catches up from a member with a compacted log (M1)', () => {
     for (const seed of SEEDS) {
       const cluster = startCluster({ seed, members: 3, ...SMALL });
       const leader = cluster.leader();

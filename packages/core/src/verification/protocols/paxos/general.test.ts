@@ -6,14 +6,15 @@ const SEEDS = 10;
 const onlySeed = process.env['POLDER_SEED'];
 
 describe('Paxos under random faults', () => {
-  it('holds all invariants, and makes progress after the faults (M1, M2, M3, M4, M5, M6, M7, M8, M9, D7)', () => {
+  it('satisfies all invariants, and makes progress after the faults (M1, M2, M3, M4, M5, M6, M7, M8, M9, D7)', () => {
     const range = onlySeed === undefined ? { seeds: SEEDS } : { seeds: 1, from: Number(onlySeed) };
     const report = generalPaxos().run(range);
     const [violation] = report.violations;
     const replay = `POLDER_SEED=${violation?.seed} npx vitest run packages/core/src/verification/protocols/paxos/general.test.ts`;
     expect(violation, `replay with: ${replay}`).toBeUndefined();
     if (onlySeed !== undefined) return;
-    // D5: a campaign in which nothing happened proves nothing.
+    // Check that the campaign exercised the protocol, because a run in which nothing happened proves nothing (zoo rule
+    // D5).
     expect(report.undecided).toBe(0);
     expect(report.counts['elections']).toBeGreaterThan(2 * SEEDS);
     expect(report.counts['acknowledged']).toBeGreaterThan(100 * SEEDS);

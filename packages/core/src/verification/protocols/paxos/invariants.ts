@@ -23,15 +23,15 @@ type Pending = { readonly after: number } & (
 
 /** The observed state of one member. */
 interface ObservedMember {
-  /** This and the next four fields are reset at each crash. */
+  /** The fields from `pending` to `promised` are reset at each crash. */
   pending: Pending[];
   commitIndex: number;
   appliedIndex: number;
   appliedTerm: number;
   promised: number;
   /**
-   * The remaining fields survive crashes, until the disk is wiped. This is the highest ballot durably promised or
-   * accepted.
+   * The highest ballot that the member has durably promised or accepted. The fields from here on survive crashes, until
+   * the disk is wiped.
    */
   saidBallot: number;
   everApplied: number;
@@ -53,10 +53,13 @@ interface ChosenValue {
   readonly fills: boolean;
 }
 
-/** A chosen configuration, which governs the indexes after its own. */
+/** A chosen configuration. It applies to all later indexes. */
 interface ChosenConfiguration {
   readonly index: number;
-  /** The ballot that chose it. Lower ballots choose nothing under it, because their leaders did not know it. */
+  /**
+   * The ballot in which it was chosen. Lower ballots cannot choose values in this configuration, because their leaders
+   * did not know it.
+   */
   readonly ballot: number;
   readonly voters: readonly number[];
   readonly joint: boolean;
@@ -73,7 +76,10 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
   #configurations: ChosenConfiguration[];
   /** Indexes with a proposed configuration that nobody has learned yet. The voters for later indexes are undecided. */
   #undecidedConfigs = new Set<number>();
-  /** Durably accepted proposals that wait for an earlier configuration, by index * BALLOT_LIMIT + ballot. */
+  /**
+   * Durably accepted proposals that cannot be evaluated until an earlier configuration is decided, by index *
+   * BALLOT_LIMIT + ballot.
+   */
   #waiting = new Set<number>();
 
   /** The first `founders` members bootstrap the cluster. The others may be added later. */
@@ -97,23 +103,23 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
 
   /** Checks that a restarted member still has everything that it promised, accepted or applied (zoo rule M3). */
   onStart(member: number, { term, accepted = [], snapshotIndex }: Recovered): void {
-    const seen = this.#getMember(member);
-    if (term < seen.saidBallot) {
-      this.violated('Memory', `member ${member} promised ballot ${seen.saidBallot}, and starts again with ${term}`);
+    const observed = this.#getMember(member);
+    if (term < observed.saidBallot) {
+      this.violated('Memory', `member ${member} promised ballot ${observed.saidBallot}, and starts again with ${term}`);
     }
     const ballots = new Map(accepted.map(({ entry, ballot }) => [entry.index, ballot]));
-    seen.accepted = seen.accepted.filter(([index]) => index > snapshotIndex);
-    for (const [index, ballot] of seen.accepted) {
+    observed.accepted = observed.accepted.filter(([index]) => index > snapshotIndex);
+    for (const [index, ballot] of observed.accepted) {
       if ((ballots.get(index) ?? 0) >= ballot) continue;
       this.violated('Memory', `member ${member} accepted ballot ${ballot} at ${index}, and has forgotten it`);
     }
     const last = accepted.at(-1)?.entry.index ?? snapshotIndex;
-    if (last < seen.everApplied) {
-      this.violated('Memory', `member ${member} applied ${seen.everApplied}, and starts again with ${last}`);
+    if (last < observed.everApplied) {
+      this.violated('Memory', `member ${member} applied ${observed.everApplied}, and starts again with ${last}`);
     }
-    seen.promised = term;
-    // Some of these records may have become durable after the process died. They count, too.
-    seen.accepted = [];
+    observed.promised = term;
+    // Some of these records may have become durable after the process died, so count all of them again.
+    observed.accepted = [];
     for (const { entry, ballot } of accepted) this.#onDurable(member, entry.index, ballot);
   }
 
@@ -134,11 +140,14 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
 
   onLoaded(member: number, appliedIndex: number): void {
     this.#getMember(member).appliedIndex = appliedIndex;
-    // The state does not contain the term of its last entry, so it is taken from the record of applied entries.
+    // The snapshot does not contain the term of its last entry, so look the term up in the applied entries.
     this.#getMember(member).appliedTerm = this.applied[appliedIndex - 1]?.term ?? 0;
   }
 
-  /** Checks the voters of a member that starts or has installed a snapshot. A joining member may know none yet. */
+  /**
+   * Checks the voters of a member that starts or has installed a snapshot. A joining member may not know any voters
+   * yet.
+   */
   onMembers(member: number, { configuration, commitIndex }: ReplicaStatus): void {
     const voters = getVoters(configuration);
     const expected = this.#configurationAt(commitIndex + 1).voters;
@@ -220,19 +229,19 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
   }
 
   onPersisted(member: number, mark: number): void {
-    const seen = this.#getMember(member);
-    if (seen.pending.length === 0) return;
-    for (const each of seen.pending) {
+    const observed = this.#getMember(member);
+    if (observed.pending.length === 0) return;
+    for (const each of observed.pending) {
       if (each.after > mark) continue;
-      seen.saidBallot = Math.max(seen.saidBallot, each.ballot);
+      observed.saidBallot = Math.max(observed.saidBallot, each.ballot);
       if (each.type === 'accepted') this.#onDurable(member, each.index, each.ballot);
     }
-    seen.pending = seen.pending.filter(({ after }) => after > mark);
+    observed.pending = observed.pending.filter(({ after }) => after > mark);
   }
 
   #onDurable(member: number, index: number, ballot: number): void {
-    const seen = this.#getMember(member);
-    seen.accepted.push([index, ballot]);
+    const observed = this.#getMember(member);
+    observed.accepted.push([index, ballot]);
     const proposed = defined(this.#proposals.get(index * BALLOT_LIMIT + ballot), 'what is durable was written');
     proposed.acceptors |= 1 << member;
     this.#checkChosen(index, ballot);
@@ -268,17 +277,17 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
   // ── Learning (§2.3) ───────────────────────────────────────────────────────────────────────────────────────
 
   onApplied(member: number, entry: Entry): void {
-    const seen = this.#getMember(member);
+    const observed = this.#getMember(member);
     const { index, term } = entry;
-    if (index !== seen.appliedIndex + 1) {
-      this.violated('Apply order', `member ${member} applied index ${index} after ${seen.appliedIndex}`);
+    if (index !== observed.appliedIndex + 1) {
+      this.violated('Apply order', `member ${member} applied index ${index} after ${observed.appliedIndex}`);
     }
-    if (term < seen.appliedTerm) {
-      this.violated('Leaders in order', `member ${member} applied term ${term} after term ${seen.appliedTerm}`);
+    if (term < observed.appliedTerm) {
+      this.violated('Leaders in order', `member ${member} applied term ${term} after term ${observed.appliedTerm}`);
     }
-    seen.appliedIndex = index;
-    seen.appliedTerm = term;
-    seen.everApplied = Math.max(seen.everApplied, index);
+    observed.appliedIndex = index;
+    observed.appliedTerm = term;
+    observed.everApplied = Math.max(observed.everApplied, index);
     this.checkApplied(member, entry);
   }
 
@@ -295,16 +304,16 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
   }
 
   onStatus(member: number, { role, term, commitIndex, lastIndex }: ReplicaStatus): void {
-    const seen = this.#getMember(member);
-    if (term < seen.promised) {
-      this.violated('Promise', `member ${member} went back from ballot ${seen.promised} to ${term}`);
+    const observed = this.#getMember(member);
+    if (term < observed.promised) {
+      this.violated('Promise', `member ${member} went back from ballot ${observed.promised} to ${term}`);
     }
-    if (commitIndex < seen.commitIndex || commitIndex > lastIndex) {
-      const before = `it was ${seen.commitIndex}, and its log ends at ${lastIndex}`;
+    if (commitIndex < observed.commitIndex || commitIndex > lastIndex) {
+      const before = `it was ${observed.commitIndex}, and its log ends at ${lastIndex}`;
       this.violated('Commit index', `member ${member} commits ${commitIndex}: ${before}`);
     }
-    seen.promised = term;
-    seen.commitIndex = commitIndex;
+    observed.promised = term;
+    observed.commitIndex = commitIndex;
     if (role !== 'leader') return;
     const leader = this.leaders.get(term);
     if (leader === undefined) this.leaders.set(term, member);
@@ -312,7 +321,8 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
   }
 
   /**
-   * Checks P2b once more for the whole run, because a higher ballot may have proposed before the lower one was chosen.
+   * Checks P2b again over the whole run, because a higher ballot may have proposed a value before the lower ballot's
+   * value was chosen.
    */
   sweep(): void {
     for (const [key, { fingerprint }] of this.#proposals) {

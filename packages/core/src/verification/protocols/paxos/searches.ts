@@ -30,7 +30,7 @@ const protocolFactory =
   (members, randomOptions) =>
     paxos(members, { ...SMALL, ...randomOptions, ...options });
 
-/** Returns the general campaign of Paxos, which `polder hunt` runs. */
+/** Returns the general campaign of Paxos: a mix of all fault types. `polder hunt` runs it. */
 export function generalPaxos(
   options: PaxosSimulationOptions = {},
   settings: Partial<ScenarioOptions<StoreTypes>> = {},
@@ -55,7 +55,7 @@ export function paxosMembershipWalk(options: PaxosSimulationOptions = {}): Scena
 }
 
 /**
- * Returns a campaign in which leaders change all the time, so that one leader's entries surface after its successor's
+ * Returns a campaign with constant leader changes, so that a leader's entries are discovered only after its successor's
  * (consensus/paxos/SPEC.md, "Order").
  */
 export function paxosStorm(options: PaxosSimulationOptions = {}): Scenario<StoreTypes> {
@@ -87,7 +87,7 @@ export function paxosRestarts(options: PaxosSimulationOptions = {}): Scenario<St
   return restarts('paxos-restarts', protocolFactory(options));
 }
 
-/** Returns a campaign in which disks hang, rot and get lost, and the members repair themselves. */
+/** Returns a campaign in which disks hang, are corrupted or are lost, and the members repair themselves. */
 export function paxosBadDisks(options: PaxosSimulationOptions = {}): Scenario<StoreTypes> {
   return badDisks('paxos-bad-disks', protocolFactory(options));
 }

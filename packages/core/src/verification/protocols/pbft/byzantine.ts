@@ -44,13 +44,13 @@ export interface ByzantineOptions {
   readonly send: (to: number, frame: Uint8Array) => void;
 }
 
-interface Held {
+interface DelayedFrame {
   readonly to: number;
   readonly frame: Uint8Array;
   readonly atUs: number;
 }
 
-const HELD = record<Held>({ to: varint, frame: bytes, atUs: varint });
+const DELAYED_FRAME = record<DelayedFrame>({ to: varint, frame: bytes, atUs: varint });
 const CHANGES_EVERY_US = 250_000;
 /** How many frames or batches a Byzantine member remembers. Older ones are already decided. */
 const MAX_REMEMBERED = 24;
@@ -66,7 +66,7 @@ export class ByzantineMember extends Archived {
   #capturedFrames: Uint8Array[] = [];
   /** Pairs of a batch's digest and the digest of the conflicting batch that other members received. */
   #conflictingDigests: (readonly [string, string])[] = [];
-  #held: Held[] = [];
+  #delayedFrames: DelayedFrame[] = [];
   /** The last decoded frame, cached because most frames are broadcast. Not part of the saved state. */
   #lastDecoded: { readonly frame: Uint8Array; readonly message: Outgoing } | null = null;
 
@@ -82,7 +82,7 @@ export class ByzantineMember extends Archived {
   }
 
   get deadlineUs(): number {
-    return this.#held.reduce((earliest, { atUs }) => Math.min(earliest, atUs), Number.POSITIVE_INFINITY);
+    return this.#delayedFrames.reduce((earliest, { atUs }) => Math.min(earliest, atUs), Number.POSITIVE_INFINITY);
   }
 
   /** The current behaviour, which all Byzantine members share and which changes from time to time. */
@@ -96,23 +96,26 @@ export class ByzantineMember extends Archived {
     if (this.#oneIn(4)) this.#capturedFrames = [...this.#capturedFrames.slice(1 - MAX_REMEMBERED), frame];
     const message = frame[0] === SUSPICION ? tryDecodeFrame(frame) : null;
     if (message?.type === 'suspicion' && !this.#options.byzantine.includes(message.member))
-      this.#backSuspicion(message);
+      this.#supportSuspicion(message);
   }
 
-  /** Backs a member's suspicion of the primary, to that member only: with its own suspicion or a forged quorum. */
-  #backSuspicion(heard: Suspicion): void {
+  /**
+   * Supports a member's suspicion of the primary, but only towards that member. Sends it either this member's own
+   * suspicion or a forged quorum.
+   */
+  #supportSuspicion(suspicion: Suspicion): void {
     const { member, members, send } = this.#options;
-    if (!members.includes(heard.member)) return;
-    const own = this.#sign({ ...heard, member });
+    if (!members.includes(suspicion.member)) return;
+    const own = this.#sign({ ...suspicion, member });
     const isForged = this.#oneIn(2);
-    const proof = [heard, ...members.map((by) => (isForged ? { ...own, member: by } : own))].slice(0, members.length);
+    const proof = [suspicion, ...members.map((by) => (isForged ? { ...own, member: by } : own))].slice(0, members.length);
     this.#tamperCount++;
-    send(heard.member, encodeFrame(this.#oneIn(4) ? { type: 'suspected', proof } : own));
+    send(suspicion.member, encodeFrame(this.#oneIn(4) ? { type: 'suspected', proof } : own));
   }
 
   onTick(): void {
-    const due = this.#held.filter(({ atUs }) => atUs <= this.#options.nowUs());
-    this.#held = this.#held.filter((held) => !due.includes(held));
+    const due = this.#delayedFrames.filter(({ atUs }) => atUs <= this.#options.nowUs());
+    this.#delayedFrames = this.#delayedFrames.filter((delayed) => !due.includes(delayed));
     for (const { to, frame } of due) this.#options.send(to, frame);
   }
 
@@ -124,7 +127,7 @@ export class ByzantineMember extends Archived {
     const { message } = this.#lastDecoded;
     if (behaviour === 'slow' && (message.type === 'proposal' || message.type === 'newView')) {
       this.#tamperCount++;
-      this.#held.push({ to, frame, atUs: nowUs() + delayUs });
+      this.#delayedFrames.push({ to, frame, atUs: nowUs() + delayUs });
       return;
     }
     if (behaviour === 'noise' && this.#oneIn(4)) return this.#garble(to, frame);
@@ -135,7 +138,7 @@ export class ByzantineMember extends Archived {
   }
 
   #tamper(behaviour: Behaviour, to: number, message: Outgoing): readonly Outgoing[] {
-    // View changes are rare, so it tampers with them regardless of its current behaviour.
+    // View changes are rare, so tamper with them regardless of the current behaviour.
     if (message.type === 'newView' && behaviour !== 'silent' && this.#oneIn(2)) return [this.#forgeNewView(message)];
     if (message.type === 'viewChange' && behaviour !== 'silent' && this.#oneIn(2))
       return [
@@ -176,8 +179,8 @@ export class ByzantineMember extends Archived {
   /** Equivocates: each batch has two versions, and Byzantine members vote for both. The receiver's ID selects one. */
   #equivocate(message: Outgoing): Outgoing {
     if (message.type === 'prepare' || message.type === 'commit') {
-      const twin = this.#conflictingDigests.find(([digest]) => digest === message.digest);
-      return twin === undefined ? message : this.#sign({ ...message, digest: twin[1] });
+      const conflict = this.#conflictingDigests.find(([digest]) => digest === message.digest);
+      return conflict === undefined ? message : this.#sign({ ...message, digest: conflict[1] });
     }
     if (message.type !== 'proposal') return message;
     const batch = message.batch.slice(1);
@@ -230,7 +233,7 @@ export class ByzantineMember extends Archived {
     return { ...vote, member: by, signature: invalidSignature(by) };
   }
 
-  /** Returns a new view that replaces everything that was prepared. */
+  /** Returns a new-view message that replaces every prepared batch with the empty batch. */
   #forgeNewView(message: Extract<Outgoing, { type: 'newView' }>): Outgoing {
     const { member } = this.#options;
     const { view, prePrepares, viewChanges } = message;
@@ -247,23 +250,23 @@ export class ByzantineMember extends Archived {
     });
   }
 
-  /** Returns the same batch again, with a sequence number that is too early or outside the window. */
+  /** Returns the same proposal with a higher sequence number, which may lie outside the window. */
   #skipAhead(message: Extract<Outgoing, { type: 'proposal' }>): Outgoing {
-    const sequence = message.prePrepare.sequence + 1 + this.#below(4 * this.#options.window);
+    const sequence = message.prePrepare.sequence + 1 + this.#randomBelow(4 * this.#options.window);
     return { ...message, prePrepare: this.#sign({ ...message.prePrepare, sequence }) };
   }
 
   /** Sends a frame that passes the checksum but is malformed. */
   #garble(to: number, frame: Uint8Array): void {
-    const garbled = frame.slice(0, 1 + this.#below(frame.length));
-    const at = this.#below(garbled.length);
-    garbled[at] = this.#below(256);
+    const garbled = frame.slice(0, 1 + this.#randomBelow(frame.length));
+    const at = this.#randomBelow(garbled.length);
+    garbled[at] = this.#randomBelow(256);
     this.#tamperCount++;
     this.#options.send(to, garbled);
   }
 
   #replayOldFrame(to: number): void {
-    const old = this.#capturedFrames[this.#below(Math.max(1, this.#capturedFrames.length))];
+    const old = this.#capturedFrames[this.#randomBelow(Math.max(1, this.#capturedFrames.length))];
     if (old === undefined || !this.#options.members.includes(to)) return;
     this.#tamperCount++;
     this.#options.send(to, old);
@@ -275,10 +278,10 @@ export class ByzantineMember extends Archived {
   }
 
   #oneIn(count: number): boolean {
-    return this.#below(count) === 0;
+    return this.#randomBelow(count) === 0;
   }
 
-  #below(bound: number): number {
+  #randomBelow(bound: number): number {
     const { collusionSeed, member } = this.#options;
     return scaled(draw(collusionSeed, STREAM.chance, member, this.#draws++), bound);
   }
@@ -288,13 +291,14 @@ export class ByzantineMember extends Archived {
     this.#tamperCount = field(varint, this.#tamperCount);
     this.#capturedFrames = field(list(bytes), this.#capturedFrames);
     this.#conflictingDigests = field(json(), this.#conflictingDigests);
-    this.#held = field(list(HELD), this.#held);
+    this.#delayedFrames = field(list(DELAYED_FRAME), this.#delayedFrames);
   }
 }
 
 /**
- * A Byzantine member that equivocates. As the primary, it sends each member a different single request of a batch, and
- * votes for each version first. It replies 0 to all clients, forwards no requests, and never asks for a view change.
+ * Options of `Equivocator`, a Byzantine member that equivocates. As the primary, it sends each member a different
+ * single request of a batch, and immediately votes for each version. It replies 0 to all clients, forwards no requests,
+ * and never asks for a view change.
  */
 
 export interface EquivocatorOptions {

@@ -100,7 +100,7 @@ describe('PBFT, checkpoints (§4.3)', () => {
     expect(cluster.pbft(4).state()).toEqual(cluster.pbft(2).state());
   });
 
-  it('the state and the last replies are restored from a log that spans only a few checkpoints (PB16)', () => {
+  it('a restart restores the state and the last replies from a compacted log (PB16)', () => {
     const cluster = new PbftCluster(4);
     writeRange(cluster, 1, 42);
     const state = cluster.pbft(3).state();
@@ -113,7 +113,7 @@ describe('PBFT, checkpoints (§4.3)', () => {
     expect(cluster.executions.filter(({ member, timestamp }) => member === 3 && timestamp <= 40).length).toBe(40);
   });
 
-  it('a restarted member’s view change is accepted if its window exceeds an earlier checkpoint’s (PB19)', () => {
+  it('a view change is accepted from a restarted member whose window is ahead of the others’ (PB19)', () => {
     const cluster = new PbftCluster(4);
     writeRange(cluster, 1, 4);
     // Only member 2 receives checkpoints after the one at sequence number 4.

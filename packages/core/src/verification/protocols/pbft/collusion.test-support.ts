@@ -1,6 +1,7 @@
 /**
- * Colluding Byzantine members that support every side. They vote for every proposal. As primaries, they propose two
- * batches for one sequence number, and start one view from different quorums. Quorum intersection must defeat this.
+ * Colluding Byzantine members that vote for every proposal. As primaries, they propose two batches for one sequence
+ * number, and start the same view from different quorums. Quorum intersection must keep the correct members in
+ * agreement.
  */
 import type { NewView, ViewChange, Vote } from '../../../consensus/pbft/index.ts';
 import { CLIENT, type PbftCluster } from './manual-cluster.ts';
@@ -14,7 +15,7 @@ const MAX_REMEMBERED = 12;
 export class Colluders {
   readonly #cluster: PbftCluster;
   readonly #byzantine: readonly number[];
-  readonly #below: RandomBelow;
+  readonly #randomBelow: RandomBelow;
   /** Recent proposals, by view, sequence number and digest. */
   #proposed = new Map<string, Vote>();
   /** View changes, by view and member. */
@@ -22,10 +23,10 @@ export class Colluders {
   #seenCount = 0;
   #requests = 0;
 
-  constructor(cluster: PbftCluster, byzantine: readonly number[], below: RandomBelow) {
+  constructor(cluster: PbftCluster, byzantine: readonly number[], randomBelow: RandomBelow) {
     this.#cluster = cluster;
     this.#byzantine = byzantine;
-    this.#below = below;
+    this.#randomBelow = randomBelow;
   }
 
   act(): void {
@@ -39,7 +40,7 @@ export class Colluders {
 
   /** Returns a random subset of the correct members. */
   some(): number[] {
-    return this.#cluster.ids.filter((id) => !this.#byzantine.includes(id) && this.#below(3) > 0);
+    return this.#cluster.ids.filter((id) => !this.#byzantine.includes(id) && this.#randomBelow(3) > 0);
   }
 
   #listen(): void {
@@ -71,13 +72,13 @@ export class Colluders {
   #sendTwoNewViews(member: number, view: number, changes: ReadonlyMap<number, ViewChange>): void {
     const proofs = this.#cluster.proofs(member);
     if (proofs.primaryOf(view) !== member) return;
-    const nothing = { type: 'viewChange', view, stable: 0, proof: [], prepared: [] } as const;
+    const emptyViewChange = { type: 'viewChange', view, stable: 0, proof: [], prepared: [] } as const;
     const own = this.#byzantine.map((faulty) =>
-      this.#cluster.proofs(faulty).sign<ViewChange>({ ...nothing, member: faulty }),
+      this.#cluster.proofs(faulty).sign<ViewChange>({ ...emptyViewChange, member: faulty }),
     );
     for (let times = 0; times < 2; times++) {
       const viewChanges = [...changes.values(), ...own];
-      while (viewChanges.length > proofs.quorum) viewChanges.splice(this.#below(viewChanges.length), 1);
+      while (viewChanges.length > proofs.quorum) viewChanges.splice(this.#randomBelow(viewChanges.length), 1);
       const { stable, digests } = proofs.beginning(viewChanges);
       const prePrepares = digests.map((digest, i) =>
         proofs.sign<Vote>({ type: 'prePrepare', member, view, sequence: stable + 1 + i, digest }),

@@ -13,13 +13,13 @@ function disturb(
   cluster: PbftCluster,
   correct: readonly number[],
   randomSubset: () => number[],
-  below: RandomBelow,
+  randomBelow: RandomBelow,
 ): void {
-  const id = correct[below(correct.length)] as number;
-  switch (below(7)) {
+  const id = correct[randomBelow(correct.length)] as number;
+  switch (randomBelow(7)) {
     case 0: {
-      const lost = 1 + below(4);
-      cluster.cut = () => below(5) < lost;
+      const lost = 1 + randomBelow(4);
+      cluster.cut = () => randomBelow(5) < lost;
       return;
     }
     case 1:
@@ -39,7 +39,7 @@ function disturb(
       return;
     default: {
       const timestamp = 1 + Math.floor(cluster.nowUs);
-      return cluster.tell(cluster.request(CLIENT + 2 + below(3), timestamp, 'x', timestamp), randomSubset());
+      return cluster.tell(cluster.request(CLIENT + 2 + randomBelow(3), timestamp, 'x', timestamp), randomSubset());
     }
   }
 }
@@ -47,12 +47,12 @@ function disturb(
 /** Runs one random schedule. Returns a description of a disagreement or a liveness failure, or null. */
 function runSchedule(seed: number, size: number, rules: Partial<PbftRules> = {}): string | null {
   let draws = 0;
-  const below: RandomBelow = (bound) => scaled(draw(seed, 1, 0, draws++), bound);
-  const first = below(size);
+  const randomBelow: RandomBelow = (bound) => scaled(draw(seed, 1, 0, draws++), bound);
+  const first = randomBelow(size);
   const byzantine = Array.from({ length: Math.floor((size - 1) / 3) }, (_, i) => 1 + ((first + 2 * i) % size));
   const cluster = new PbftCluster(size, { rules, byzantine });
   const correct = cluster.ids.filter((id) => !byzantine.includes(id));
-  const colluders = new Colluders(cluster, byzantine, below);
+  const colluders = new Colluders(cluster, byzantine, randomBelow);
   const agreed = new Map<number, string>();
   const findDisagreement = (): string | null => {
     for (const id of correct) {
@@ -64,9 +64,9 @@ function runSchedule(seed: number, size: number, rules: Partial<PbftRules> = {})
     return null;
   };
   for (let step = 0; step < STEPS; step++) {
-    disturb(cluster, correct, () => colluders.some(), below);
+    disturb(cluster, correct, () => colluders.some(), randomBelow);
     colluders.act();
-    cluster.run(([1, 20, 100, 500][below(4)] as number) * MS);
+    cluster.run(([1, 20, 100, 500][randomBelow(4)] as number) * MS);
     const disagreement = findDisagreement();
     if (disagreement !== null) return disagreement;
   }
@@ -79,7 +79,7 @@ function runSchedule(seed: number, size: number, rules: Partial<PbftRules> = {})
   return findDisagreement() ?? (isServed ? null : `schedule ${seed}: members do not come to rest`);
 }
 
-describe('PBFT among Byzantine members that support every side', () => {
+describe('PBFT with colluding Byzantine members that vote for every proposal', () => {
   it('correct members never disagree, and all serve again once the network heals (B1, B4, PB2, PB9, PB16)', () => {
     for (let seed = 1; seed <= SCHEDULES; seed++) expect(runSchedule(seed, seed % 4 === 0 ? 7 : 4)).toBeNull();
   });

@@ -37,8 +37,8 @@ export interface EquivocationOptions {
   /** Whether members may request a change to the second view. Default: yes. */
   readonly viewChange?: boolean;
   /**
-   * `together` (default): matching votes arrive when they complete a quorum. `singly`: each arrives at any time, which
-   * reaches no additional outcomes.
+   * How votes are delivered. `together` (default): matching votes arrive when they complete a quorum. `singly`: each
+   * vote arrives at any time, which reaches no additional outcomes.
    */
   readonly votes?: 'together' | 'singly';
 }
@@ -128,15 +128,15 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
   }
 
   initial(): readonly EquivocationState[] {
-    const asked = this.#intern(request());
-    const locals = CORRECT.map((member) => this.#step(member, null, [asked]).local);
+    const requestId = this.#intern(request());
+    const locals = CORRECT.map((member) => this.#step(member, null, [requestId]).local);
     return [{ locals, said: [] }];
   }
 
   actions({ locals, said }: EquivocationState): readonly EquivocationAction[] {
     const all = [...this.#byzantineMessages, ...said, ...this.#byzantineViewChanges(said)];
     return CORRECT.flatMap((member, i) => {
-      const arrivals = this.#arrivals(all.filter((message) => this.#senderOf(message) !== member));
+      const arrivals = this.#arrivals(all.filter((message) => this.#getSender(message) !== member));
       const { view } = this.#locals.at(defined(locals[i], 'each member has a state'));
       if (this.#options.viewChange !== false && view === 0) arrivals.push([]);
       return arrivals.map((messages) => ({ member, messages }));
@@ -149,7 +149,7 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
     const { local, said } = this.#step(member, before, messages);
     const newMessages = said.filter((message) => !state.said.includes(message));
     const isSilent = newMessages.length === 0 && this.#locals.at(local).executed === this.#locals.at(before).executed;
-    // A vote that completes no quorum can just as well arrive later, together with the votes that do.
+    // A vote that does not complete a quorum can be delivered later instead, together with the votes that complete it.
     const mayWait = this.#options.votes !== 'singly' && messages.some((message) => this.#isVote(message));
     if (local === before || (isSilent && mayWait)) return null;
     const locals = state.locals.map((each, i) => (i === index ? local : each));
@@ -162,15 +162,15 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
 
   describe({ member, messages }: EquivocationAction): string {
     if (messages.length === 0) return `member ${member} asks for another primary`;
-    const heard = messages.map((message) => this.#messages.at(message));
-    const senders = messages.map((message) => this.#senderOf(message)).join(', ');
-    const digest = heard.map((message) => ('digest' in message ? ` for ${message.digest}` : ''))[0] ?? '';
-    return `member ${member} receives ${heard[0]?.type}${digest} from ${senders}`;
+    const received = messages.map((message) => this.#messages.at(message));
+    const senders = messages.map((message) => this.#getSender(message)).join(', ');
+    const digest = received.map((message) => ('digest' in message ? ` for ${message.digest}` : ''))[0] ?? '';
+    return `member ${member} receives ${received[0]?.type}${digest} from ${senders}`;
   }
 
   /** Returns the externally visible part of a state: what was sent and executed. */
   outcome(state: EquivocationState): string {
-    const said = state.said.map((message) => keyOf(this.#messages.at(message))).sort();
+    const said = state.said.map((message) => messageKey(this.#messages.at(message))).sort();
     return JSON.stringify([said, this.#executed(state)]);
   }
 
@@ -179,7 +179,7 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
   }
 
   #intern(message: PbftMessage): number {
-    return this.#messages.numberOf(keyOf(message), () => message);
+    return this.#messages.numberOf(messageKey(message), () => message);
   }
 
   #isVote(message: number): boolean {
@@ -187,7 +187,7 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
     return type === 'prepare' || type === 'commit';
   }
 
-  #senderOf(message: number): number {
+  #getSender(message: number): number {
     const said = this.#messages.at(message);
     return 'member' in said ? said.member : BYZANTINE;
   }
@@ -200,11 +200,14 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
     return [{ type: 'proposal', prePrepare: vote('prePrepare', 0), batch }, vote('commit', 0), ...later];
   }
 
-  /** The Byzantine member claims to have prepared nothing, or either batch if it has a certificate for it. */
+  /**
+   * Returns the view changes that the Byzantine member can send. It claims to have prepared nothing, or either batch if
+   * it has a certificate for that batch.
+   */
   #byzantineViewChanges(said: readonly number[]): readonly number[] {
     if (this.#options.viewChange === false) return [];
-    const heard = said.map((message) => this.#messages.at(message));
-    const prepares = heard.filter((message): message is Vote => message.type === 'prepare' && message.view === 0);
+    const received = said.map((message) => this.#messages.at(message));
+    const prepares = received.filter((message): message is Vote => message.type === 'prepare' && message.view === 0);
     const key = prepares.map(({ member, digest }) => `${member} ${digest}`).join();
     const known = this.#viewChanges.get(key);
     if (known !== undefined) return known;
@@ -274,8 +277,8 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
     }
     const { view, active, primary } = pbft.status();
     const needsChanges = view === 0 || (primary === member && !active);
-    const heard = messages.filter((message) => this.#messages.at(message).type === 'viewChange');
-    const changes = needsChanges ? union(known?.changes ?? [], heard) : [];
+    const received = messages.filter((message) => this.#messages.at(message).type === 'viewChange');
+    const changes = needsChanges ? union(known?.changes ?? [], received) : [];
     const local = {
       saved: encoded((writer) => pbft.save(writer)),
       view,
@@ -310,10 +313,10 @@ function request(): Request {
 }
 
 /**
- * Returns a message's identity. The signers of a certificate do not matter, so view changes and new views are equal if
- * they prove the same.
+ * Returns a key that identifies a message. The signers of a certificate do not matter, so view changes and new views
+ * that prove the same batches get the same key.
  */
-function keyOf(message: PbftMessage): string {
+function messageKey(message: PbftMessage): string {
   const digests = (votes: readonly Vote[]): string => votes.map(({ digest }) => digest).join();
   if (message.type === 'viewChange')
     return `${message.type} ${message.member} ${digests(message.prepared.map(({ prePrepare }) => prePrepare))}`;

@@ -8,12 +8,12 @@ const SECOND = 1_000_000;
 
 describe('members that receive the command `equivocate`', () => {
   let cluster: Simulation<PbftTypes>;
-  let answers: Map<number, unknown>;
+  let results: Map<number, unknown>;
 
   beforeEach(() => {
     cluster = new Simulation({ protocol: pbft(4, { byzantine: [] }), seed: 1 });
-    answers = new Map();
-    const onOutcome = (id: number, { value }: PbftTypes['outcome']): void => void answers.set(id, value);
+    results = new Map();
+    const onOutcome = (id: number, { value }: PbftTypes['outcome']): void => void results.set(id, value);
     cluster.attach({ onTimer: () => {}, onOutcome, save: () => {}, load: () => {} });
     cluster.run(SECOND / 10);
   });
@@ -31,17 +31,17 @@ describe('members that receive the command `equivocate`', () => {
     cluster.run(SECOND / 50);
     expect(executed()).toEqual([1, 1, 1, 1]);
     cluster.run(2 * SECOND);
-    expect(requestIds.map((id) => answers.get(id))).toEqual([2, 3, 4]);
+    expect(requestIds.map((id) => results.get(id))).toEqual([2, 3, 4]);
     expect(new Set(executed().slice(1)).size).toBe(1);
     expect(cluster.status().map((status) => status?.primary)).toEqual([2, 2, 2, 2]);
     expect(cluster.status().map((status) => status?.correct)).toEqual([false, true, true, true]);
   });
 
-  it('a client rejects the reply of such a member, because no other member matches it (B9, PB20)', () => {
+  it('a client rejects the reply of an equivocating member, because no other reply matches it (B9, PB20)', () => {
     cluster.control(4, { type: 'equivocate' });
     const [id = 0] = write(4, 7);
     cluster.run(SECOND);
-    expect(answers.get(id)).toBe(7);
+    expect(results.get(id)).toBe(7);
   });
 
   it('a run with an equivocating member is reproduced from a checkpoint (PB21)', () => {
@@ -56,7 +56,7 @@ describe('members that receive the command `equivocate`', () => {
     expect(cluster.hash).toBe(hash);
   });
 
-  it('two of four make correct members execute different requests, which the simulator reports', () => {
+  it('the simulator reports a disagreement if two of four members equivocate', () => {
     cluster.control(1, { type: 'equivocate' });
     cluster.control(2, { type: 'equivocate' });
     write(1, 1, 2);

@@ -11,10 +11,13 @@ import {
 } from '../../../consensus/pbft/index.ts';
 import { hashOf, RollingHash } from '../../simulation/world/rolling-hash.ts';
 
-/** The kind index of malformed frames. A kind's index seeds the fate of its frames, so it must never change. */
+/**
+ * The kind index of malformed frames. The simulator derives each frame's random delay and loss from its kind index, so
+ * indexes must never change.
+ */
 const MALFORMED_KIND = 13;
 
-/** The kinds of frames in traces and pictures. */
+/** The frame kinds that traces and diagrams show. */
 export const PBFT_FRAMES = {
   frameKinds: [...PBFT_MESSAGE_TYPES.slice(0, MALFORMED_KIND), 'noise', ...PBFT_MESSAGE_TYPES.slice(MALFORMED_KIND)],
   kindOf: (frame: Uint8Array): number => {
@@ -49,8 +52,8 @@ export function decodeFrame(frame: Uint8Array): PbftMessage | Reply {
 }
 
 /**
- * Fast, deterministic substitutes for hashes and signatures. They sign for one signer only, so a Byzantine member
- * cannot forge the signatures of others.
+ * Simulated hashes and signatures are fast, deterministic substitutes for real ones. Each `Signer` signs for one member
+ * only, so a Byzantine member cannot forge the signatures of others.
  */
 
 const SIGNATURE_BYTES = 8;

@@ -18,7 +18,8 @@ describe('PBFT with Byzantine members, under random faults', () => {
     const replay = `POLDER_SEED=${violation?.seed} npx vitest run packages/core/src/verification/protocols/pbft/general.test.ts`;
     expect(violation, `replay with: ${replay}`).toBeUndefined();
     if (onlySeed !== undefined) return;
-    // D5: a campaign in which nothing happened proves nothing.
+    // Check that the campaign exercised the protocol, because a run in which nothing happened proves nothing (zoo rule
+    // D5).
     expect(report.undecided).toBe(0);
     expect(unseen(report)).toEqual([]);
     expect(report.operations.ok).toBeGreaterThan(50 * SEEDS);
@@ -33,7 +34,7 @@ describe('PBFT with Byzantine members, under random faults', () => {
     expect(fork.end().hash).toBe(whole.hash);
   });
 
-  it('has a fault phase of 0.5 s for most seeds, and a trace keeps its length in the long campaign', () => {
+  it('has a 0.5 s fault phase for most seeds, and keeps that length when the long campaign replays a trace', () => {
     const short = generalPbft().record(1);
     expect([short.healedAtUs, runOnce(generalPbft().spec, 31).healedAtUs]).toEqual([500_000, 3_000_000]);
     const replay = longPbft().replay(short.trace as Trace);

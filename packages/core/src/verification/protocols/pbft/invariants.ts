@@ -12,7 +12,7 @@ type ExecutedBatch = Parameters<NonNullable<PbftHostOptions['onExecuted']>>[0];
 
 const COUNTERS = ['executed', 'views', 'checkpoints', 'transfers', 'lies', 'answers', 'malformedFrames'] as const;
 type CounterName = (typeof COUNTERS)[number];
-/** The counters that restart with each incarnation of a member. */
+/** The counters that reset when a member restarts. */
 const PER_INCARNATION = [
   'views',
   'checkpoints',
@@ -20,7 +20,7 @@ const PER_INCARNATION = [
   'malformedFrames',
   'lies',
 ] as const satisfies readonly CounterName[];
-/** The first bytes of frames that contain votes. */
+/** The type bytes of the frames that contain votes. */
 const VOTES: ReadonlySet<number> = new Set(
   (['proposal', 'prepare', 'commit', 'newView'] as const).map((type) => PBFT_MESSAGE_TYPES.indexOf(type)),
 );
@@ -37,7 +37,7 @@ export class PbftInvariants extends Archived {
   #signedDigests = new Map<string, string>();
   /** Members that are Byzantine or whose disk is damaged. */
   #faulty: Set<number>;
-  /** The frame that was checked last, because most frames go to all other members. */
+  /** The frame that was checked last. Most frames are broadcast, and need to be checked only once. */
   #lastCheckedFrame: Uint8Array | null = null;
   /** What each member's current incarnation has counted. */
   #incarnationCounts = new Map<number, Partial<Record<CounterName, number>>>();
@@ -73,11 +73,11 @@ export class PbftInvariants extends Archived {
       });
     for (const { client, timestamp, result } of requests) {
       const name = `${client}:${timestamp}`;
-      const done = this.#requests.get(name);
-      if (done !== undefined && done.sequence !== sequence)
+      const execution = this.#requests.get(name);
+      if (execution !== undefined && execution.sequence !== sequence)
         this.#violated(
           'Once',
-          `member ${member} executes a request at ${sequence} that was executed at ${done.sequence}`,
+          `member ${member} executes a request at ${sequence} that was executed at ${execution.sequence}`,
         );
       this.#requests.set(name, { sequence, result: text(result) });
     }
@@ -86,8 +86,8 @@ export class PbftInvariants extends Archived {
   /** Called when a client accepts a result. */
   onBelieved(client: number, timestamp: number, result: Uint8Array): void {
     this.#count('answers', 1);
-    const done = this.#requests.get(`${client}:${timestamp}`);
-    if (done?.result !== text(result))
+    const execution = this.#requests.get(`${client}:${timestamp}`);
+    if (execution?.result !== text(result))
       this.#violated('Honest answers', `a client believes ${text(result)}, which no correct member has given it`);
   }
 
@@ -108,7 +108,7 @@ export class PbftInvariants extends Archived {
     }
   }
 
-  /** Called after each turn of a member, so it must be cheap when nothing has changed. */
+  /** Called after each step of a member, so it must be cheap when nothing has changed. */
   onStatus(member: number, status: PbftHostStatus, lies: number): void {
     const { view, stable, transfers, malformedFrames, highest, executed } = status;
     const before = this.#incarnationCounts.get(member) ?? {};

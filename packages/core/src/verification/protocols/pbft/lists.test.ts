@@ -9,7 +9,8 @@ const SECOND_US = 1_000_000;
 const ALL = [1, 2, 3, 4];
 
 /**
- * Returns four hosts whose members can start with any member list. The invariants expect one cluster, so they are off.
+ * Returns four hosts, each of which can be started with any member list. The invariants expect a single cluster, so
+ * they are disabled.
  */
 function createHosts() {
   const lists = new Map<number, readonly number[]>();
@@ -57,20 +58,20 @@ function createHosts() {
   };
 }
 
-it('a single member keeps serving its data if its list grows; the others form their own cluster (PB26)', () => {
+it('a single member keeps serving its data if its member list grows; the others form their own cluster (PB26)', () => {
   const { start, stop, write, keys } = createHosts();
   start([1], [1]);
   expect(write(1, 'old')).toBe(true);
   stop(1);
   start(ALL, ALL);
-  // Enough writes for several checkpoints, whose state would replace that of lagging members.
+  // Write enough for several checkpoints. If member 1 had joined, a state transfer would replace its data.
   for (let i = 0; i < 40; i++) expect(write(2, `new ${i % 3}`)).toBe(true);
   expect(keys(1)).toEqual(['old']);
   expect([write(1, 'older'), keys(1)]).toEqual([true, ['old', 'older']]);
   expect(keys(3)).toEqual(['new 0', 'new 1', 'new 2']);
 });
 
-it('members keep their data and their quorum if the list shrinks (PB26)', () => {
+it('members keep their data and their quorum if the member list shrinks (PB26)', () => {
   const { start, stop, write, keys } = createHosts();
   start(ALL, ALL);
   expect(write(1, 'old')).toBe(true);

@@ -1,4 +1,4 @@
-/** Lets a test control PBFT members step by step: each message, disk and clock moves only when the test says so. */
+/** Lets a test control PBFT members step by step: messages, disks and the clock advance only when the test says so. */
 import { ByteReader, encoded, text } from '../../../base/bytes.ts';
 import { contentOf } from '../../../consensus/pbft/codec.ts';
 import type { PbftEffect } from '../../../consensus/pbft/contract.ts';
@@ -133,7 +133,7 @@ export class PbftCluster {
     this.#flush(id);
   }
 
-  /** The member loses power. */
+  /** Simulates a power loss of the member. */
   crash(id: number): void {
     this.#member(id).alive = false;
   }
@@ -154,7 +154,7 @@ export class PbftCluster {
     return { ...unsigned, signature: createSigner(client).sign(contentOf(unsigned)) };
   }
 
-  /** Delivers a message to a member now, whoever sent it. */
+  /** Delivers a message to one member immediately, bypassing the network. */
   hand(to: number, message: PbftMessage, from = 0): void {
     const member = this.#member(to);
     if (!member.alive) return;
@@ -171,13 +171,13 @@ export class PbftCluster {
 
   /** Returns how many distinct members have replied with each result. */
   answers(client: number, timestamp: number): Map<string, number> {
-    const by = new Map<string, Set<number>>();
+    const membersByResult = new Map<string, Set<number>>();
     for (const reply of this.replies) {
       if (reply.client !== client || reply.timestamp !== timestamp) continue;
       const result = text(reply.result);
-      by.set(result, (by.get(result) ?? new Set()).add(reply.member));
+      membersByResult.set(result, (membersByResult.get(result) ?? new Set()).add(reply.member));
     }
-    return new Map([...by].map(([result, members]) => [result, members.size]));
+    return new Map([...membersByResult].map(([result, members]) => [result, members.size]));
   }
 
   /** Lets time pass. Everything that is sent in the meantime arrives. */
@@ -203,9 +203,9 @@ export class PbftCluster {
 
   deliver(): void {
     while (this.#inFlight.length > 0) {
-      const flights = this.#inFlight;
+      const envelopes = this.#inFlight;
       this.#inFlight = [];
-      for (const flight of flights) this.#arrive(flight);
+      for (const envelope of envelopes) this.#arrive(envelope);
     }
   }
 
@@ -225,9 +225,9 @@ export class PbftCluster {
     return this.#settings.byzantine?.includes(id) === true;
   }
 
-  #arrive(flight: Envelope): void {
-    const { from, to, message } = flight;
-    if (this.#isByzantine(to)) this.heard.push(flight);
+  #arrive(envelope: Envelope): void {
+    const { from, to, message } = envelope;
+    if (this.#isByzantine(to)) this.heard.push(envelope);
     else this.hand(to, message, from);
   }
 
@@ -270,11 +270,11 @@ export class PbftCluster {
     }
   }
 
-  #send(flight: Envelope): void {
-    const { from, to, message } = flight;
+  #send(envelope: Envelope): void {
+    const { from, to, message } = envelope;
     if (this.cut(from, to, message)) return;
-    if (this.keep(from, to, message)) this.kept.push(flight);
-    else this.#inFlight.push(flight);
+    if (this.keep(from, to, message)) this.kept.push(envelope);
+    else this.#inFlight.push(envelope);
   }
 
   #member(id: number): Member {

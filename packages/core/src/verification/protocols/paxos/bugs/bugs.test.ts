@@ -24,7 +24,7 @@ const FIRST_SEED: Readonly<Record<string, number>> = {
   'r13-paxos-changes-on-a-guess': 140,
 };
 
-describe('the zoo of Paxos', () => {
+describe('injected bugs in Paxos', () => {
   it.each(PAXOS_BUGS.filter(({ caughtBy }) => caughtBy.type === 'general'))(
     '$id is caught by the general campaign (M1, M3, M5, S1)',
     (bug) => {
@@ -52,7 +52,7 @@ describe('the zoo of Paxos', () => {
     ['R10', leases.lateAnswer],
     ['R25', leases.restart],
     ['R25', leases.handOver],
-  ])('%s: its schedule passes without an injected bug', (_, schedule) => {
+  ])('the schedule for %s passes without an injected bug', (_, schedule) => {
     for (const seed of [1, 2, 3]) schedule(noSabotage(), seed);
   });
 });

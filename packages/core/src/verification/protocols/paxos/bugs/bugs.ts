@@ -1,4 +1,4 @@
-/** Injected bugs in Multi-Paxos: violations of the zoo's rules M1 to M9, and others. */
+/** Injected bugs in Multi-Paxos. Most violate one of the rules M1 to M9 in zoo/README.md. */
 import { PAXOS_RULES, type PaxosMessage } from '../../../../consensus/paxos/index.ts';
 import { noSabotage } from '../../store/sabotage.ts';
 import { ZOO_SEARCH } from '../../store/searches.ts';

@@ -18,13 +18,13 @@ export function newCluster(options: PaxosClusterOptions, recording?: Recording):
   return cluster;
 }
 
-/** Elects `electable`: delivers prepares and accepts only from it, and only to `voters`. */
-export function elect(cluster: PaxosCluster, electable: number, voters: readonly number[]): void {
+/** Elects `candidate` by delivering only its prepare and accept messages, and only to `voters`. */
+export function elect(cluster: PaxosCluster, candidate: number, voters: readonly number[]): void {
   cluster.filter = (from, to, message) => {
     const isRequest = message.type === 'prepare' || message.type === 'accept';
-    return isRequest && (from !== electable || !voters.includes(to)) ? 'drop' : 'deliver';
+    return isRequest && (from !== candidate || !voters.includes(to)) ? 'drop' : 'deliver';
   };
-  cluster.runUntil(() => cluster.member(electable).status()?.role === 'leader', 3_000_000);
+  cluster.runUntil(() => cluster.member(candidate).status()?.role === 'leader', 3_000_000);
 }
 
 /** Writes until one write succeeds. Throws a `Violation` if none does in time. */
@@ -77,7 +77,7 @@ export const lateAccepts: PaxosSchedule = (sabotage, seed, recording) => {
   cluster.runUntil(() => [2, 3].includes(cluster.leader()), 3_000_000);
   mustWrite(cluster, cluster.leader(), 3_000_000, 'though two of three members are connected');
   cluster.run(100_000);
-  // A third ballot is promised, which proposes nothing for that slot.
+  // The members promise a third ballot, whose leader proposes nothing for that slot.
   cluster.transferLeadership(cluster.leader(), 5 - cluster.leader());
   cluster.run(100_000);
   cluster.releaseHeld();
@@ -88,7 +88,7 @@ export const lateAccepts: PaxosSchedule = (sabotage, seed, recording) => {
 };
 
 /**
- * An old leader left entries at one member, and a newer leader has led since. The next leader finds them
+ * An old leader replicates entries to only one member. A second leader never sees them, but the third leader finds them
  * (consensus/paxos/SPEC.md, "Order").
  */
 export const entriesOfOldLeader: PaxosSchedule = (sabotage, seed, recording) => {
@@ -118,7 +118,10 @@ export const entriesOfOldLeader: PaxosSchedule = (sabotage, seed, recording) => 
   if (cluster.invariants.counts()['late'] === 0) throw new Violation('Schedule', 'nothing came late', cluster.nowUs);
 };
 
-/** A member accepts a value that is then acknowledged. It loses its disk and continues (zoo rule M6). */
+/**
+ * A member accepts a value, and the write is acknowledged. The member then loses its disk and keeps participating (zoo
+ * rule M6).
+ */
 export const wipedAcceptor: PaxosSchedule = (sabotage, seed, recording) => {
   const cluster = newCluster({ seed, members: 3, sabotage }, recording);
   elect(cluster, 1, [2]);
@@ -127,7 +130,7 @@ export const wipedAcceptor: PaxosSchedule = (sabotage, seed, recording) => {
   cluster.crash(2);
   cluster.wipe(2);
   cluster.restart(2);
-  // The lost disk held the peers' directory IDs. A peer registers again when it restarts.
+  // The lost disk held the peers' data directory IDs. Restart a peer, so that it registers its ID again.
   cluster.crash(3);
   cluster.restart(3);
   elect(cluster, 1, []);
@@ -188,7 +191,9 @@ export function mustRead(cluster: PaxosCluster, member: number, newest: string):
   throw new Violation('Linearizability', sentence, cluster.nowUs);
 }
 
-/** Returns a cluster of `members`, of which `initial` vote. Member 1 leads, and the others are learners. */
+/**
+ * Returns a cluster of `members` members. The first `initial` are voters and the others are learners. Member 1 leads.
+ */
 function withLearners(
   sabotage: PaxosSabotage,
   seed: number,
@@ -201,7 +206,8 @@ function withLearners(
   elect(cluster, 1, founders);
   cluster.filter = null;
   cluster.run(100_000);
-  // The first request only gives the leader a ballot that allows changes.
+  // The first request, which removes a nonexistent member, only makes the leader start a ballot that allows membership
+  // changes.
   for (const change of [
     'remove 99',
     ...Array.from({ length: members - initial }, (_, i) => `add ${initial + i + 1}`),
@@ -257,7 +263,7 @@ export const lastVoterLeaves: PaxosSchedule = (sabotage, seed, recording) => {
   throw new Violation('Liveness', 'member 1 has left, member 2 has stayed alone, and nobody leads', cluster.nowUs);
 };
 
-/** Schedules against read leases. */
+/** Schedules that expose bugs in read leases. */
 export const leases = leaseSchedules<PaxosMessage, PaxosSabotage>({
   newCluster: (sabotage, seed) => new PaxosCluster({ seed, members: 3, leaseReads: true, sabotage }),
   request: 'prepare',

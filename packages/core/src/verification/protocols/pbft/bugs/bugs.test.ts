@@ -14,13 +14,13 @@ const FIRST_SEED: ReadonlyMap<string, number> = new Map([
   ['b11-reads-without-order', 3],
 ]);
 
-describe('the zoo of PBFT', () => {
+describe('injected bugs in PBFT', () => {
   it.each(PBFT_BUGS.filter(({ id }) => FIRST_SEED.has(id)))('the campaign catches $id (B3, B4, B7, B9, B11)', (bug) => {
     expect(detect(bug, { from: FIRST_SEED.get(bug.id) ?? 1, seeds: 5 })).toMatchObject({ caught: true });
   });
 
-  // The test of the whole zoo checks that these schedules catch their bugs.
-  it('has schedules that pass without an injected bug (B8, B10)', () => {
+  // A separate test, which covers all injected bugs, checks that these schedules catch their bugs.
+  it('the hand-written schedules pass without an injected bug (B8, B10)', () => {
     expect([starvedClient({}), unawareMember({})]).toEqual([null, null]);
   });
 });

@@ -6,7 +6,7 @@ import { CLIENT, MS } from '../manual-cluster.ts';
 import type { PbftSimulationOptions } from '../types.ts';
 import { withByzantinePrimary } from './recorded-cluster.ts';
 
-/** A faulty primary serves one client well and ignores another. */
+/** A faulty primary serves one client and ignores another. */
 export function starvedClient({ rules = {} }: PbftSimulationOptions, recording?: Recording): string | null {
   const cluster = withByzantinePrimary(rules, recording);
   const proofs = cluster.proofs(1);
@@ -24,8 +24,8 @@ export function starvedClient({ rules = {} }: PbftSimulationOptions, recording?:
 }
 
 /**
- * Two of four members know of a request and leave the view of its silent primary. They need the third correct member
- * for a quorum.
+ * Two of four members know of a request and start a view change, because the primary is silent. They need the third
+ * correct member, which never saw the request, for a quorum.
  */
 export function unawareMember({ rules = {} }: PbftSimulationOptions, recording?: Recording): string | null {
   const cluster = withByzantinePrimary(rules, recording);
