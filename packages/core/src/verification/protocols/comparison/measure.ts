@@ -4,7 +4,7 @@ import type { ProtocolTypes } from '../../simulation/protocol.ts';
 import { Simulation } from '../../simulation/simulation.ts';
 import type { Latency, Region } from '../../simulation/world/latency.ts';
 import { LOCAL_LATENCY, NORMAL_NETWORK } from '../../simulation/world/network.ts';
-import { quantileOf } from '../plan/quantile.ts';
+import { sortedQuantile } from '../plan/quantile.ts';
 import type { Contestant } from './contestant.ts';
 import { Meter, type Traffic } from './meter.ts';
 import { type Write, Writers } from './writers.ts';
@@ -134,7 +134,7 @@ function startCluster(contestant: Contestant, members: number, options: ClusterO
 
 function quantile(values: readonly number[], fraction: number): number {
   assert(values.length > 0, 'a client had an answer');
-  return quantileOf(
+  return sortedQuantile(
     values.toSorted((a, b) => a - b),
     fraction,
   );

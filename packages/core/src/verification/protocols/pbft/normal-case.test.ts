@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { PbftMessage, Vote } from '../../../consensus/pbft/index.ts';
 import { CLIENT, MS, PbftCluster } from './manual-cluster.ts';
 
-/** A validly signed proposal of the Byzantine member `member`. */
+/** Returns a validly signed proposal from the Byzantine member `member`. */
 function proposal(cluster: PbftCluster, member: number, view: number, sequence: number, values: readonly number[]) {
   const proofs = cluster.proofs(member);
   const batch = values.map((value) => cluster.request(CLIENT + value, 1, 'x', value));
@@ -67,7 +67,7 @@ describe('PBFT, the normal case (§4.2)', () => {
     expect(cluster.answers(CLIENT, 1)).toEqual(new Map([['1', 4]]));
   });
 
-  it('a member counts its own commit only once its disk has the certificate (PB3)', () => {
+  it('a member counts its own commit only after the prepare certificate is durable (PB3)', () => {
     const cluster = new PbftCluster(4, { byzantine: [1] });
     cluster.cut = () => true;
     const { prePrepare, batch } = proposal(cluster, 1, 0, 1, [1]);
@@ -119,7 +119,7 @@ describe('PBFT, the normal case (§4.2)', () => {
     expect(cluster.status(2).executed).toBeGreaterThan(16);
   });
 
-  it('a batch is rejected as a whole if it contains a request that no client has signed (PB6)', () => {
+  it('the whole batch is rejected if it contains a request that no client has signed (PB6)', () => {
     const cluster = new PbftCluster(4, { byzantine: [1] });
     const proofs = cluster.proofs(1);
     const signed = cluster.request(CLIENT, 1, 'x', 1);
@@ -159,7 +159,7 @@ describe('PBFT, the normal case (§4.2)', () => {
     expect(sizes.map((_, i) => cluster.answers(CLIENT + i, 1).size)).toEqual([1, 1]);
   });
 
-  it('members that were given the same list in different orders agree about who the primary is', () => {
+  it('members that were given the same member list in different orders agree on the primary', () => {
     const cluster = new PbftCluster(4, { listOf: (id) => [id, ...[1, 2, 3, 4].filter((other) => other !== id)] });
     cluster.tell(cluster.request(CLIENT, 1, 'x', 1), [1]);
     cluster.run(MS);

@@ -36,7 +36,7 @@ describe('PBFT, messages in an unlikely order', () => {
     expect(cluster.executions.map(({ member }) => member).sort()).toEqual([2, 3, 4]);
   });
 
-  it("the next primary loses power between the other members' view changes and its own (PB14)", () => {
+  it("recovers if the next primary loses power before its own view change is durable (PB14)", () => {
     const cluster = new PbftCluster(4, { byzantine: [1] });
     cluster.tell(cluster.request(CLIENT, 1, 'x', 1));
     cluster.slow.add(2);
@@ -49,7 +49,7 @@ describe('PBFT, messages in an unlikely order', () => {
     expect(cluster.answers(CLIENT, 1)).toEqual(new Map([['1', 3]]));
   });
 
-  it('a member loses power in a new view before it has received a batch that the view carries over (PB15)', () => {
+  it('a member that loses power in a new view still fetches a batch that the view carried over (PB15)', () => {
     const cluster = new PbftCluster(4);
     cluster.cut = (from, to, message) => isCommit(from, to, message) || (to === 3 && message.type === 'proposal');
     cluster.tell(cluster.request(CLIENT, 1, 'x', 1), [1]);
@@ -66,7 +66,7 @@ describe('PBFT, messages in an unlikely order', () => {
     expect(cluster.digestAt(3, 1)).toBe(cluster.digestAt(2, 1));
   });
 
-  it('another checkpoint becomes stable while the state of the last one is being sent (PB18)', () => {
+  it('a state transfer completes even if a newer checkpoint becomes stable in the meantime (PB18)', () => {
     const cluster = new PbftCluster(4);
     const write = (from: number, to: number): void => {
       for (let i = from; i <= to; i++) {

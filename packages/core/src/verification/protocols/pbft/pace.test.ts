@@ -26,22 +26,22 @@ describe('PBFT, slow primaries', () => {
     return (cluster.nowUs - startUs) / MS;
   };
 
-  it('a primary that holds each request until just before the timeout is replaced, and requests are fast again (PB25)', () => {
-    const took = Array.from({ length: 10 }, () => measureRequestMs(380));
-    expect(took.slice(0, 5).every((ms) => ms >= 380)).toBe(true);
+  it('a primary that delays each request until just before the timeout is replaced (PB25)', () => {
+    const durationsMs = Array.from({ length: 10 }, () => measureRequestMs(380));
+    expect(durationsMs.slice(0, 5).every((ms) => ms >= 380)).toBe(true);
     expect(cluster.ids.map((id) => cluster.status(id).view)).toEqual([1, 1, 1, 1]);
     cluster.tell(cluster.request(CLIENT, ++timestamp, 'x', timestamp));
     cluster.run(MS);
     expect(cluster.answers(CLIENT, timestamp).size).toBe(1);
   });
 
-  it('a primary stays if its requests are fast, or if they are slow because the members need as long to agree (PB25)', () => {
+  it('a primary is kept if requests are fast, or if they are slow only because agreement is slow (PB25)', () => {
     for (let i = 0; i < 30; i++) measureRequestMs(i % 3 === 0 ? 90 : 1);
     for (let i = 0; i < 30; i++) measureRequestMs(150, 100);
     expect(cluster.ids.map((id) => cluster.status(id).view)).toEqual([0, 0, 0, 0]);
   });
 
-  it('a few late requests in a long time change nothing (PB25)', () => {
+  it('occasional late requests do not cause a view change (PB25)', () => {
     for (let i = 0; i < 12; i++) {
       measureRequestMs(380);
       cluster.run(2_000 * MS);

@@ -13,8 +13,8 @@ import { decodeOperation, decodeResult, encodeOperation, RegisterStore } from '.
 import { type PbftSimulationOptions, type PbftStatusOfMember, QUICK_PBFT, SMALL_PBFT } from './types.ts';
 
 /**
- * A client's ID encodes the machine it runs on. It includes the member's directory, so no ID is reused after a disk is
- * lost.
+ * Maximum number of clients per machine. A client's ID encodes its machine and the member's data directory ID, so no ID
+ * is reused after a disk is lost.
  */
 const MAX_CLIENTS = 64;
 const MEMBER_ID_LIMIT = 32;

@@ -91,7 +91,7 @@ export class PbftRun<Types extends ProtocolTypes & { readonly status: PbftStatus
 
   onAnswered(): void {}
 
-  /** A member with a failed disk has lost its signed votes, so it counts as faulty. */
+  /** Called when a member's disk fails. The member has lost its signed votes, so it counts as faulty from now on. */
   mayStop(member: number): boolean {
     this.#invariants.onDamaged(member);
     return false;

@@ -1,4 +1,4 @@
-/** The store that simulated PBFT members replicate: registers whose values are unique, as histories require. */
+/** The store that simulated PBFT members replicate is a map of registers. This is its result for a failed operation. */
 import { ByteReader, encoded, text, utf8 } from '../../../base/bytes.ts';
 import type { Service } from '../../../consensus/pbft/index.ts';
 import type { Answer, Json } from '../../simulation/protocol.ts';

@@ -27,7 +27,7 @@ import type { PbftInvariants } from './invariants.ts';
 import { PbftRun, readablePbft } from './protocol.ts';
 import { type PbftSimulationOptions, type PbftStatusOfMember, SMALL_PBFT } from './types.ts';
 
-/** The types of requests, outcomes and status of members that replicate the key-value store by PBFT. */
+/** The request, outcome and status types of members that replicate the key-value store with PBFT. */
 export interface PbftStoreTypes {
   readonly request: StoreRequest;
   readonly outcome: StoreOutcome;

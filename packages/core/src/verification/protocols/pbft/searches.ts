@@ -1,4 +1,7 @@
-/** The general campaign of PBFT, with all faults and with Byzantine members. It is the same for every injected bug. */
+/**
+ * The general campaign of PBFT, which uses all fault types and Byzantine members. Every injected bug is tested with the
+ * same campaign.
+ */
 
 import { PBFT_RULES } from '../../../consensus/pbft/index.ts';
 import { blackout, clock, crash, disk, freeze, network, partition, pause } from '../../simulation/faults/index.ts';
@@ -15,12 +18,13 @@ import { type PbftStoreTypes, pbftStore } from './replicated-store.ts';
 import type { PbftSimulationOptions, PbftTypes } from './types.ts';
 
 /**
- * Only one in this many seeds has seven members, because four members catch five times as many bugs for the same work.
+ * Only one in this many seeds has seven members, because four-member runs catch five times as many bugs per unit of
+ * work.
  */
 const SEVEN_MEMBERS_SEEDS = 16;
 /**
- * One in this many seeds is long. Short runs catch as many bugs for the same work, except those that need several view
- * changes. It is coprime with `SEVEN_MEMBERS_SEEDS`, so some long runs have seven members, too.
+ * One in this many seeds is a long run. Short runs catch as many bugs per unit of work, except bugs that need several
+ * view changes. The number is coprime with `SEVEN_MEMBERS_SEEDS`, so some long runs have seven members.
  */
 const LONG_SEEDS = 31;
 
@@ -48,8 +52,8 @@ export function generalPbft(
 }
 
 /**
- * Returns the same campaign with long runs only, of which every fourth has seven members. The lab has recorded seeds of
- * it.
+ * Returns the general campaign with long runs only. Every fourth run has seven members. The browser lab refers to
+ * specific seeds of this campaign.
  */
 export function longPbft(): Scenario<PbftTypes> {
   return generalPbft(
@@ -62,8 +66,8 @@ export function longPbft(): Scenario<PbftTypes> {
 }
 
 /**
- * Returns a campaign in which members are so far apart that a request takes longer than the first timeout. Nothing
- * else is wrong. Members make progress only if their timeout grows from view to view.
+ * Returns a campaign without faults in which the network is so slow that a request takes longer than the first timeout.
+ * Members make progress only if their timeout grows from view to view.
  */
 export function pbftFarApart(options: PbftSimulationOptions = {}): Scenario<PbftTypes> {
   return scenario<PbftTypes>({
@@ -100,8 +104,8 @@ function allFaults(...more: readonly FaultSource[]): Swarm {
 }
 
 /**
- * Reports to most members that their connection to one peer, usually the primary, has closed. Without `dies`, the
- * report is false. With `dies`, the peer crashes or the primary is cut off in three of four cases.
+ * Tells most members that their connection to one peer, usually the primary, has closed. Without `dies`, this is always
+ * a false alarm. With `dies`, three times out of four the peer really crashes or the primary is cut off.
  */
 export function closedConnections({ dies }: { readonly dies: boolean }): FaultSource {
   return source('closed connections', 2, (scene, draw) => {
@@ -118,15 +122,17 @@ export function closedConnections({ dies }: { readonly dies: boolean }): FaultSo
   });
 }
 
-/** Sends operations to the members as they are, because their store understands them. */
+/**
+ * Returns the register workload. Its operations need no translation, because `RegisterStore` executes them directly.
+ */
 function registers(): Workload<Intent> {
   const workload = kv.registers();
   return direct(workload.name, workload.model, (choice) => workload.begin(choice));
 }
 
 /**
- * Chooses the Byzantine members for a seed. One in four seeds has none, and may lose disks instead. Any member may be
- * Byzantine, even the first primary.
+ * Chooses the Byzantine members for a seed. One in four seeds has no Byzantine member, which leaves room for lost
+ * disks. Any member may be Byzantine, even the first primary.
  */
 function chooseByzantine(seed: number, members: number): PbftSimulationOptions {
   const faults = seed % 8 < 2 ? 0 : PBFT_RULES.faults(members);

@@ -10,7 +10,7 @@ const SEEDS = 5;
 const onlySeed = process.env['POLDER_SEED'];
 
 describe('the key-value store on PBFT', () => {
-  it('holds all invariants with Byzantine members and all other faults (PB24)', () => {
+  it('satisfies all invariants with Byzantine members and all other faults (PB24)', () => {
     const range = onlySeed === undefined ? { seeds: SEEDS } : { seeds: 1, from: Number(onlySeed) };
     const report = generalPbftStore().run(range);
     const [violation] = report.violations;

@@ -7,7 +7,10 @@ import { CLIENT, MS, PbftCluster } from './manual-cluster.ts';
 import { type PbftStoreTypes, pbftStore } from './replicated-store.ts';
 import { closedConnections } from './searches.ts';
 
-/** A quarter of the view timeout, and longer than the primary may stay silent after a hint. */
+/**
+ * A quarter of the view timeout. It is longer than the primary may stay silent after a hint (a report that its
+ * connection closed).
+ */
 const SHORT_US = 100 * MS;
 const LONG_US = 2_000 * MS;
 
@@ -31,7 +34,7 @@ function cutOff(cluster: PbftCluster, ids: readonly number[], us = SHORT_US): vo
   cluster.cut = () => false;
 }
 
-const isAboutSuspicions = ({ type }: PbftMessage): boolean => type === 'suspicion' || type === 'suspected';
+const isSuspicionMessage = ({ type }: PbftMessage): boolean => type === 'suspicion' || type === 'suspected';
 
 describe('PBFT, a connection to the primary closes', () => {
   it.each([4, 7])(
@@ -86,7 +89,7 @@ describe('PBFT, a connection to the primary closes', () => {
     expect(receivedSuspicions(cluster)).toEqual([]);
   });
 
-  it('one member that has lost the primary stays in the view, whatever a Byzantine member tells it (PB28)', () => {
+  it('a single member that is cut off from the primary stays in the view despite Byzantine messages (PB28)', () => {
     const cluster = new PbftCluster(4, { byzantine: [4] });
     cutOff(cluster, [2]);
     const [honest] = receivedSuspicions(cluster) as [Suspicion];
@@ -99,7 +102,7 @@ describe('PBFT, a connection to the primary closes', () => {
     expect([honest.member, ...getViews(cluster, [1, 2, 3])]).toEqual([2, 0, 0, 0]);
   });
 
-  it('a Byzantine member cannot collect suspicions while the primary does its work (PB28)', () => {
+  it('a Byzantine member cannot combine old suspicions to depose a working primary (PB28)', () => {
     const cluster = new PbftCluster(4, { byzantine: [4] });
     cutOff(cluster, [2]);
     cluster.tell(cluster.request(CLIENT, 1, 'x', 1), [1]);
@@ -121,7 +124,7 @@ describe('PBFT, a connection to the primary closes', () => {
   ])('if a Byzantine member completes the quorum for only one member, the others follow %s (PB29)', (_, isLost) => {
     const cluster = new PbftCluster(4, { byzantine: [4] });
     cutOff(cluster, [2, 3]);
-    cluster.cut = (_from, _to, message) => isLost && isAboutSuspicions(message);
+    cluster.cut = (_from, _to, message) => isLost && isSuspicionMessage(message);
     cluster.hand(3, signSuspicion(cluster, 4), 4);
     cluster.deliver();
     expect(getViews(cluster, [1, 2, 3])).toEqual(isLost ? [0, 0, 'waits'] : [1, 1, 1]);
@@ -130,7 +133,7 @@ describe('PBFT, a connection to the primary closes', () => {
     expect(getViews(cluster, [1, 2, 3])).toEqual([1, 1, 1]);
   });
 
-  it('a proof is used only once (PB28)', () => {
+  it('a quorum of suspicions causes only one view change (PB28)', () => {
     const cluster = new PbftCluster(4);
     const proof = [2, 3, 4].map((id) => signSuspicion(cluster, id));
     for (let i = 0; i < 2; i++) {
@@ -143,7 +146,7 @@ describe('PBFT, a connection to the primary closes', () => {
   it('a member that receives no suspicions follows the others, or they all wait for the timeout (PB29)', () => {
     const views = [4, 7].map((size) => {
       const cluster = new PbftCluster(size);
-      cluster.cut = (_, to, message) => to === 2 && isAboutSuspicions(message);
+      cluster.cut = (_, to, message) => to === 2 && isSuspicionMessage(message);
       cluster.crash(1);
       cluster.close(1, cluster.ids.slice(2));
       cluster.tell(cluster.request(CLIENT, 1, 'x', 1));
@@ -159,7 +162,7 @@ describe('PBFT, a connection to the primary closes', () => {
   });
 });
 
-describe('simulated members with the key-value store, whose timeout is longer than the run', () => {
+describe('a simulated key-value store whose view timeout is longer than the run', () => {
   const storeTiming = { electionTimeoutUs: seconds(60), heartbeatUs: 15_000, proposalTimeoutUs: seconds(2) };
   const run = (dies: boolean) =>
     scenario<PbftStoreTypes>({
@@ -172,10 +175,10 @@ describe('simulated members with the key-value store, whose timeout is longer th
       .faults(closedConnections({ dies }))
       .run({ seeds: 2 });
 
-  it('change the view when the primary dies, but not after false hints (PB27, PB28)', () => {
-    const [wrong, right] = [run(false), run(true)];
-    expect([...wrong.violations, ...right.violations]).toEqual([]);
-    expect(wrong.counts['views'] ?? 0).toBe(0);
-    expect(right.counts['views']).toBeGreaterThan(0);
+  it('changes the view when the primary dies, but not after false hints (PB27, PB28)', () => {
+    const [falseHints, trueHints] = [run(false), run(true)];
+    expect([...falseHints.violations, ...trueHints.violations]).toEqual([]);
+    expect(falseHints.counts['views'] ?? 0).toBe(0);
+    expect(trueHints.counts['views']).toBeGreaterThan(0);
   });
 });

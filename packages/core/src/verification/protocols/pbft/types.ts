@@ -20,9 +20,9 @@ export interface PbftSimulationOptions {
   readonly liars?: readonly number[];
   /** @deprecated Use `collusionSeed`. */
   readonly plot?: number;
-  /** For the zoo: replaces the member's access to its disk. */
+  /** For injected bugs: wraps the member's access to its disk. */
   readonly disk?: RaftSabotage['disk'];
-  /** For the zoo: members answer reads from their own state, without ordering them (zoo rule B11). */
+  /** For injected bugs: members serve reads from their own state, without ordering them (zoo rule B11). */
   readonly readsUnordered?: boolean;
 }
 

@@ -53,7 +53,7 @@ describe('PBFT, view changes (§4.4)', () => {
     expect(cluster.executions.filter(({ member }) => member === 3).map(({ result }) => result)).toEqual(['1', '2']);
   });
 
-  it('a new view that leaves out what was prepared, or invents something, is rejected (B2, PB10)', () => {
+  it('a new view that omits a prepared batch or invents one is rejected (B2, PB10)', () => {
     const cluster = new PbftCluster(4, { byzantine: [2] });
     cluster.cut = isCommit;
     cluster.tell(cluster.request(CLIENT, 1, 'x', 1), [1]);
@@ -63,15 +63,15 @@ describe('PBFT, view changes (§4.4)', () => {
     const digests = cluster.proofs(2).beginning(changes).digests;
     expect(changes.length).toBe(3);
     expect(digests.length).toBe(1);
-    const isEntered = () => cluster.status(3).active;
+    const hasEnteredView = () => cluster.status(3).active;
     for (const wrongDigests of [[nothing], [], [...digests, nothing], [...digests, ...digests]]) {
       cluster.tell(newView(cluster, changes, wrongDigests));
-      expect(isEntered()).toBe(false);
+      expect(hasEnteredView()).toBe(false);
     }
     cluster.tell(newView(cluster, changes.slice(1), digests));
-    expect(isEntered()).toBe(false);
+    expect(hasEnteredView()).toBe(false);
     cluster.tell(newView(cluster, changes, digests));
-    expect(isEntered()).toBe(true);
+    expect(hasEnteredView()).toBe(true);
   });
 
   it('each member checks the proofs in a view change itself (B3, PB11)', () => {
@@ -116,7 +116,7 @@ describe('PBFT, view changes (§4.4)', () => {
     expect((second - first) / first).toBeCloseTo(2, 0);
   });
 
-  it('a member joins the lowest later view once f + 1 members have moved on, but not f (B8, PB12)', () => {
+  it('a member joins the lowest later view once f + 1 members have requested later views, but not after only f (B8, PB12)', () => {
     const cluster = new PbftCluster(4);
     cluster.cut = () => true;
     cluster.hand(2, emptyViewChange(cluster, 4, 7));
@@ -203,24 +203,24 @@ describe('PBFT, view changes (§4.4)', () => {
     cluster.run(450 * MS);
     const changes = receivedViewChanges(cluster, 1);
     expect(changes.map(({ prepared }) => prepared.length).sort()).toEqual([0, 0, 1]);
-    const without = [...changes.filter(({ member }) => member !== 4), emptyViewChange(cluster, 2, 1)];
+    const changesWithoutPrepared = [...changes.filter(({ member }) => member !== 4), emptyViewChange(cluster, 2, 1)];
     cluster.cut = () => false;
     const { nothing } = cluster.proofs(2);
     cluster.hand(1, newView(cluster, changes, [digest]));
-    for (const to of [3, 4]) cluster.hand(to, newView(cluster, without, []));
+    for (const to of [3, 4]) cluster.hand(to, newView(cluster, changesWithoutPrepared, []));
     const sequence = 1;
     for (const type of ['prepare', 'commit'] as const) {
       for (const each of [digest, nothing])
         cluster.tell(cluster.proofs(2).sign<Vote>({ type, member: 2, view: 1, sequence, digest: each }));
     }
     cluster.run(3_000 * MS);
-    const done = [1, 3, 4].map((id) => cluster.digestAt(id, 1));
-    expect(done[0]).not.toBeNull();
-    expect(new Set(done).size).toBe(1);
+    const executedDigests = [1, 3, 4].map((id) => cluster.digestAt(id, 1));
+    expect(executedDigests[0]).not.toBeNull();
+    expect(new Set(executedDigests).size).toBe(1);
     expect(cluster.answers(CLIENT, 1)).toEqual(new Map([['1', 3]]));
   });
 
-  it('a member asks for a batch that a new view carries over and that it lacks (PB15)', () => {
+  it('a member fetches a missing batch that a new view carries over (PB15)', () => {
     const cluster = new PbftCluster(4);
     cluster.cut = (_, to, { type }) => type === 'commit' || (to === 3 && type === 'proposal');
     cluster.tell(cluster.request(CLIENT, 1, 'x', 1), [1]);
@@ -233,7 +233,7 @@ describe('PBFT, view changes (§4.4)', () => {
     expect(cluster.digestAt(3, 1)).toBe(cluster.digestAt(2, 1));
   });
 
-  it('a single member that lost power between two views enters the next one', () => {
+  it('a one-member cluster that lost power between two views enters the next view', () => {
     const one = new PbftCluster(1);
     one.members.get(1)?.log.push(encodePbftRecord({ type: 'left', view: 1 }));
     one.crash(1);

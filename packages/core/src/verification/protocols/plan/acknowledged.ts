@@ -6,7 +6,7 @@ interface Write {
   readonly atUs: number;
 }
 
-/** The latest acknowledged writes of each key, against which the staleness of reads is measured. */
+/** The latest acknowledged writes of each key. They are the reference for measuring the staleness of reads. */
 export class AcknowledgedWrites {
   /** The writes of each key, in ascending order of their tags. */
   readonly #writes = new Map<string, Write[]>();
@@ -17,12 +17,12 @@ export class AcknowledgedWrites {
     let position = writes.length;
     while (position > 0 && compareTags((writes[position - 1] as Write).tag, tag) > 0) position--;
     writes.splice(position, 0, { tag, atUs });
-    // Staleness is capped at `BEHIND_MAX`, so older writes do not matter. Twice as many are kept, because some were
-    // acknowledged after a read began.
+    // Staleness is capped at `BEHIND_MAX`, so older writes do not matter. Keep twice that many, because some of them
+    // may have been acknowledged after a read began.
     if (writes.length > 2 * BEHIND_MAX) writes.shift();
   }
 
-  /** Returns how many writes were acknowledged by `atUs` and are newer than what a read returned. */
+  /** Returns how many writes were acknowledged by `atUs` and are newer than `tag`, the version that a read returned. */
   newerThan(key: string, tag: Tag | null, atUs: number): number {
     const writes = this.#writes.get(key) ?? [];
     return writes.filter((write) => write.atUs <= atUs && compareTags(write.tag, tag) > 0).length;

@@ -4,7 +4,7 @@ import type { PlanTypes } from './member.ts';
 
 type Outcome = PlanTypes['outcome'];
 
-/** Base class of a plan's actors. It keeps each scheduled action under the token of its timer. */
+/** Base class of the actors in a `Plan` simulation. It schedules actions on the simulator's timers. */
 export abstract class Agent<Action> implements Actor<Outcome> {
   protected readonly simulation: Simulation<PlanTypes>;
   readonly #owner: number;
@@ -22,21 +22,21 @@ export abstract class Agent<Action> implements Actor<Outcome> {
   }
 
   onTimer(token: number): void {
-    const due = defined(this.#scheduled.get(token), 'a timer has what is due');
+    const action = defined(this.#scheduled.get(token), 'a timer has what is due');
     this.#scheduled.delete(token);
-    this.onDue(due);
+    this.onDue(action);
   }
 
-  protected after(delayUs: number, due: Action): void {
-    this.#scheduled.set(++this.#lastToken, due);
+  protected after(delayUs: number, action: Action): void {
+    this.#scheduled.set(++this.#lastToken, action);
     this.simulation.timer(this.#owner, this.simulation.nowUs + delayUs, this.#lastToken);
   }
 
-  protected abstract onDue(due: Action): void;
+  protected abstract onDue(action: Action): void;
 
   abstract onOutcome(id: number, outcome: Outcome): void;
 
-  /** A plan runs from its beginning to its end, so it is never saved. */
+  /** A plan always runs from start to end, so it is never saved. */
   save(): void {
     assert(false, 'a plan is not saved');
   }

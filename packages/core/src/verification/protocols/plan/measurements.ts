@@ -1,7 +1,7 @@
-/** What a plan measured, by region, kind of request and level. */
+/** The measurements of a `Plan`, by region, kind of request and consistency level. */
 import { defined } from '../../../base/assert.ts';
 import { LEVELS, type Level } from '../../../registers/index.ts';
-import { quantileOf } from './quantile.ts';
+import { sortedQuantile } from './quantile.ts';
 
 export const KINDS = ['read', 'write'] as const;
 export type Kind = (typeof KINDS)[number];
@@ -29,7 +29,7 @@ export interface PlannedLatency {
   readonly p999Us: number;
 }
 
-/** What was measured for one kind of request at one level. */
+/** The measurements for one kind of request at one consistency level. */
 export interface PlannedRequests {
   /** Name of the region, or null for all regions. */
   readonly region: string | null;
@@ -41,7 +41,7 @@ export interface PlannedRequests {
   readonly failures: Readonly<Record<string, number>>;
   /** Latency of the answered requests, or null if there are none. */
   readonly latency: PlannedLatency | null;
-  /** For reads, by index k: the fraction that returned one of the last k + 1 versions. */
+  /** For reads, element k is the fraction that returned one of the last k + 1 versions. Null for writes. */
   readonly withinVersions: readonly number[] | null;
 }
 
@@ -91,7 +91,7 @@ export class Measurements {
 
 function computePercentiles(sortedUs: readonly number[]): PlannedLatency | null {
   if (sortedUs.length === 0) return null;
-  const at = (fraction: number): number => quantileOf(sortedUs, fraction);
+  const at = (fraction: number): number => sortedQuantile(sortedUs, fraction);
   return { p50Us: at(0.5), p90Us: at(0.9), p99Us: at(0.99), p999Us: at(0.999) };
 }
 

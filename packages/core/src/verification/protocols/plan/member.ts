@@ -1,4 +1,6 @@
-/** A member in a plan. It runs the production host, without invariant checks. */
+/**
+ * The request, outcome and status types of a member in a `Plan`. It runs the production host, without invariant checks.
+ */
 import { ByteReader, encoded } from '../../../base/bytes.ts';
 import {
   type RegisterOutcome,

@@ -18,7 +18,7 @@ export class Outages extends Agent<Action> {
   readonly #random: PlanRandom;
   readonly #members: readonly (readonly number[])[];
   #active = false;
-  /** Number of outages that have begun. */
+  /** Number of member outages that have started. */
   memberOutages = 0;
   cuts = 0;
 
@@ -47,27 +47,27 @@ export class Outages extends Agent<Action> {
 
   onOutcome(): void {}
 
-  protected onDue(due: Action): void {
+  protected onDue(action: Action): void {
     const { faults } = this.#spec;
-    switch (due.type) {
+    switch (action.type) {
       case 'fails':
         if (!this.#active) return;
         this.memberOutages++;
-        this.simulation.crash(due.member, false);
-        return this.after(this.#random.intervalUs(faults.memberOutageUs), { type: 'recovers', member: due.member });
+        this.simulation.crash(action.member, false);
+        return this.after(this.#random.intervalUs(faults.memberOutageUs), { type: 'recovers', member: action.member });
       case 'recovers':
-        this.simulation.restart(due.member);
-        return this.#scheduleFailure(due.member);
+        this.simulation.restart(action.member);
+        return this.#scheduleFailure(action.member);
       case 'parts':
         if (!this.#active) return;
         this.cuts++;
-        this.#eachLink(due.regions, (from, to) => this.simulation.network.block(from, to));
-        return this.after(this.#random.intervalUs(faults.cutUs), { type: 'meets', regions: due.regions });
+        this.#forEachLink(action.regions, (from, to) => this.simulation.network.block(from, to));
+        return this.after(this.#random.intervalUs(faults.cutUs), { type: 'meets', regions: action.regions });
       case 'meets':
-        this.#eachLink(due.regions, (from, to) => this.simulation.network.unblock(from, to));
-        return this.#scheduleCut(due.regions);
+        this.#forEachLink(action.regions, (from, to) => this.simulation.network.unblock(from, to));
+        return this.#scheduleCut(action.regions);
       default:
-        due satisfies never;
+        action satisfies never;
     }
   }
 
@@ -81,7 +81,7 @@ export class Outages extends Agent<Action> {
     this.after(this.#random.intervalUs(meanUptimeUs(regionsCutPerMillion, cutUs)), { type: 'parts', regions });
   }
 
-  #eachLink([a, b]: readonly [number, number], change: (from: number, to: number) => void): void {
+  #forEachLink([a, b]: readonly [number, number], change: (from: number, to: number) => void): void {
     for (const left of this.#members[a] ?? []) {
       for (const right of this.#members[b] ?? []) {
         change(left, right);

@@ -19,8 +19,8 @@ function quorum(n: number, count: number, stream: number, trial: number): Set<nu
   );
 }
 
-describe('the closed form of k-staleness', () => {
-  it('matches the fraction of random read quorums that miss the last k writes', () => {
+describe('the closed-form probability of reading one of the last k versions', () => {
+  it('matches the fraction of random read quorums that see one of the last k writes', () => {
     const trials = 20_000;
     for (const { n, r, w, k } of [
       { n: 3, r: 1, w: 1, k: 1 },
@@ -45,7 +45,7 @@ describe('the closed form of k-staleness', () => {
     expect(withinVersions(three, 10)).toBeCloseTo(0.983, 3);
   });
 
-  it('never misses if quorums overlap, and may miss if they need not', () => {
+  it('has a miss probability of zero exactly if R + W > N', () => {
     fc.assert(
       fc.property(sizes, (each) => {
         expect(missProbability(each) === 0).toBe(each.r + each.w > each.n);
@@ -57,16 +57,16 @@ describe('the closed form of k-staleness', () => {
   it('grows with R, with W and with k', () => {
     fc.assert(
       fc.property(sizes, fc.integer({ min: 1, max: 8 }), (each, k) => {
-        const here = withinVersions(each, k);
-        expect(withinVersions(each, k + 1)).toBeGreaterThanOrEqual(here);
-        if (each.r < each.n) expect(withinVersions({ ...each, r: each.r + 1 }, k)).toBeGreaterThanOrEqual(here);
-        if (each.w < each.n) expect(withinVersions({ ...each, w: each.w + 1 }, k)).toBeGreaterThanOrEqual(here);
+        const probability = withinVersions(each, k);
+        expect(withinVersions(each, k + 1)).toBeGreaterThanOrEqual(probability);
+        if (each.r < each.n) expect(withinVersions({ ...each, r: each.r + 1 }, k)).toBeGreaterThanOrEqual(probability);
+        if (each.w < each.n) expect(withinVersions({ ...each, w: each.w + 1 }, k)).toBeGreaterThanOrEqual(probability);
       }),
     );
   });
 });
 
-describe('the Monte Carlo of WARS', () => {
+describe('the Monte Carlo simulation of the WARS latency model', () => {
   const exponential = (meanUs: number): Latency => ({ type: 'exponential', minUs: 0, meanUs });
   const identicalReplicas = (n: number, w: Latency, ars: Latency): WarsReplica[] =>
     Array.from({ length: n }, () => ({ w: [w], a: [ars], r: [ars], s: [ars] }));

@@ -6,7 +6,7 @@
 import { assert, defined } from '../../../base/assert.ts';
 import { draw } from '../../../base/random.ts';
 import { type Latency, sampleUs } from '../../simulation/world/latency.ts';
-import { quantileOf } from './quantile.ts';
+import { sortedQuantile } from './quantile.ts';
 
 /** Number of replicas, and how many of them reads and writes wait for. */
 export interface QuorumSizes {
@@ -16,8 +16,8 @@ export interface QuorumSizes {
 }
 
 /**
- * Returns the probability that a read quorum does not overlap the last write's quorum, if nothing else spreads the
- * write (equation 1).
+ * Returns the probability that a read quorum does not overlap the last write's quorum, assuming that the write is not
+ * propagated any further (equation 1).
  */
 export function missProbability({ n, r, w }: QuorumSizes): number {
   assert(n >= 1 && r >= 1 && w >= 1 && r <= n && w <= n, 'quorums have from one to n members');
@@ -72,18 +72,18 @@ export class WarsTrials {
     const [writesUs, readsUs, visibleUs] = [arrays(n), arrays(n), arrays(n * n)];
     this.n = n;
     for (let trial = 0; trial < trials; trial++) {
-      const legs = replicas.map((replica, i) => drawLegs(replica, seed, i, trial));
-      const acknowledgedUs = legs.map(({ w, a }) => w + a).sort(ascending);
-      const answers = legs.map(({ w, r, s }) => ({ answeredUs: r + s, lateUs: w - r }));
+      const delays = replicas.map((replica, i) => drawDelays(replica, seed, i, trial));
+      const acknowledgedUs = delays.map(({ w, a }) => w + a).sort(ascending);
+      const answers = delays.map(({ w, r, s }) => ({ answeredUs: r + s, lateUs: w - r }));
       answers.sort((x, y) => x.answeredUs - y.answeredUs);
       let minLateUs = Number.POSITIVE_INFINITY;
       for (const [r, { answeredUs, lateUs }] of answers.entries()) {
-        put(readsUs, r, trial, answeredUs);
-        put(writesUs, r, trial, defined(acknowledgedUs[r], 'as many acknowledgements as answers'));
+        setSample(readsUs, r, trial, answeredUs);
+        setSample(writesUs, r, trial, defined(acknowledgedUs[r], 'as many acknowledgements as answers'));
         // The first r answers contain the write if at least one of these replicas received the write before the read.
         minLateUs = Math.min(minLateUs, lateUs);
         for (const [w, us] of acknowledgedUs.entries()) {
-          put(visibleUs, r * n + w, trial, Math.max(0, minLateUs - us));
+          setSample(visibleUs, r * n + w, trial, Math.max(0, minLateUs - us));
         }
       }
     }
@@ -107,7 +107,7 @@ export class WarsTrials {
 
   /** Returns how long after its acknowledgement this fraction of the writes is visible to reads (t-visibility). */
   visibleUs(r: number, w: number, fraction: number): number {
-    return quantile(this.#visible(r, w), fraction);
+    return quantile(this.#visibilitySamples(r, w), fraction);
   }
 
   /**
@@ -115,7 +115,7 @@ export class WarsTrials {
    * (t-visibility).
    */
   visibleWithin(r: number, w: number, us: number): number {
-    const samples = this.#visible(r, w);
+    const samples = this.#visibilitySamples(r, w);
     let [low, high] = [0, samples.length];
     while (low < high) {
       const middle = (low + high) >> 1;
@@ -125,16 +125,16 @@ export class WarsTrials {
     return low / samples.length;
   }
 
-  #visible(r: number, w: number): Uint32Array {
+  #visibilitySamples(r: number, w: number): Uint32Array {
     assert(r >= 1 && r <= this.n && w >= 1 && w <= this.n, 'quorums have from one to n members');
     return defined(this.#visibleUs[(r - 1) * this.n + w - 1], 'every pair of quorum sizes is sampled');
   }
 }
 
-/** The ID of the random stream for these trials. No simulated world uses it. */
+/** The ID of the random stream for these trials. It differs from all streams of the simulator. */
 const WARS_STREAM = 1_900;
 
-function drawLegs(replica: WarsReplica, seed: number, index: number, trial: number) {
+function drawDelays(replica: WarsReplica, seed: number, index: number, trial: number) {
   let leg = 0;
   const sum = (latencies: readonly Latency[]): number => {
     let us = 0;
@@ -144,12 +144,12 @@ function drawLegs(replica: WarsReplica, seed: number, index: number, trial: numb
   return { w: sum(replica.w), a: sum(replica.a), r: sum(replica.r), s: sum(replica.s) };
 }
 
-function put(arrays: readonly Uint32Array[], index: number, trial: number, us: number): void {
+function setSample(arrays: readonly Uint32Array[], index: number, trial: number, us: number): void {
   defined(arrays[index], 'there is an array for each quorum size')[trial] = us;
 }
 
 function quantile(samples: Uint32Array | undefined, fraction: number): number {
-  return quantileOf(defined(samples, 'quorums have from one to n members'), fraction);
+  return sortedQuantile(defined(samples, 'quorums have from one to n members'), fraction);
 }
 
 function ascending(a: number, b: number): number {

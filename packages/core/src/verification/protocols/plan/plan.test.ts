@@ -6,7 +6,7 @@ import { Plan, type PlanReport } from './plan.ts';
 import type { PlanFaults, PlanSpec } from './spec.ts';
 
 const fixed = (us: number): Latency => ({ type: 'uniform', minUs: us, maxUs: us });
-const EVEN = { weak: 1, eventual: 1, causal: 1, strong: 1 };
+const EQUAL_WEIGHTS = { weak: 1, eventual: 1, causal: 1, strong: 1 };
 const NO_FAULTS: PlanFaults = {
   memberDownPerMillion: 0,
   memberOutageUs: 1_000_000,
@@ -32,8 +32,8 @@ const SPEC: PlanSpec = {
   requests: 2_000,
   requestsPerSecond: 50,
   readsPerMillion: 500_000,
-  readLevels: EVEN,
-  writeLevels: EVEN,
+  readLevels: EQUAL_WEIGHTS,
+  writeLevels: EQUAL_WEIGHTS,
   keys: 200,
   keySkewThousandths: 0,
   roamingPerMillion: 0,
@@ -96,20 +96,20 @@ describe('a plan', () => {
     expect(latency.p99Us).toBeLessThan(6_100);
   });
 
-  it('makes strong writes visible to strong reads immediately, and to eventual reads on arrival', () => {
-    const visibilityOf = (written: Level, read: Level, writer: string | null, reader: string | null) => {
+  it('makes strong writes visible to strong reads immediately, and eventual writes visible once they have replicated', () => {
+    const getVisibility = (written: Level, read: Level, writer: string | null, reader: string | null) => {
       const found = baseline.visibility.find(
         (each) => each.written === written && each.read === read && each.writer === writer && each.reader === reader,
       );
       return (us: number) => found?.seen[baseline.probedUs.indexOf(us)] ?? null;
     };
-    expect(visibilityOf('strong', 'strong', null, null)(0)).toBe(1);
-    expect(visibilityOf('eventual', 'eventual', 'a', 'a')(0)).toBe(1);
+    expect(getVisibility('strong', 'strong', null, null)(0)).toBe(1);
+    expect(getVisibility('eventual', 'eventual', 'a', 'a')(0)).toBe(1);
     // The write needs 25 ms to reach region c, plus a disk write there.
-    expect(visibilityOf('eventual', 'eventual', 'a', 'c')(20_000)).toBe(0);
-    expect(visibilityOf('eventual', 'eventual', 'a', 'c')(30_000)).toBe(1);
-    expect(visibilityOf('eventual', 'eventual', 'c', 'b')(30_000)).toBe(0);
-    expect(visibilityOf('eventual', 'eventual', 'c', 'b')(50_000)).toBe(1);
+    expect(getVisibility('eventual', 'eventual', 'a', 'c')(20_000)).toBe(0);
+    expect(getVisibility('eventual', 'eventual', 'a', 'c')(30_000)).toBe(1);
+    expect(getVisibility('eventual', 'eventual', 'c', 'b')(30_000)).toBe(0);
+    expect(getVisibility('eventual', 'eventual', 'c', 'b')(50_000)).toBe(1);
   });
 
   it('reports visibility that never decreases with time or with the number of allowed versions', () => {
@@ -126,13 +126,13 @@ describe('a plan', () => {
   });
 
   it('returns old versions more often if keys are popular and members far apart', () => {
-    const hot = { keys: 2, readLevels: { ...EVEN, strong: 0 }, writeLevels: { ...EVEN, strong: 0 }, probes: 0 };
-    const newest = (report: PlanReport): number => findRow(report, 'read', 'eventual').withinVersions?.[0] ?? 0;
-    const far = newest(runPlan(hot));
+    const hot = { keys: 2, readLevels: { ...EQUAL_WEIGHTS, strong: 0 }, writeLevels: { ...EQUAL_WEIGHTS, strong: 0 }, probes: 0 };
+    const freshFraction = (report: PlanReport): number => findRow(report, 'read', 'eventual').withinVersions?.[0] ?? 0;
+    const far = freshFraction(runPlan(hot));
     expect(far).toBeLessThan(0.95);
     const near = SPEC.between.map((row) => row.map(() => fixed(300)));
-    expect(newest(runPlan({ ...hot, between: near }))).toBeGreaterThan(far + 0.02);
-    expect(newest(baseline)).toBeGreaterThan(far + 0.02);
+    expect(freshFraction(runPlan({ ...hot, between: near }))).toBeGreaterThan(far + 0.02);
+    expect(freshFraction(baseline)).toBeGreaterThan(far + 0.02);
   });
 
   it('delays causal sessions only if they move between regions', () => {
@@ -159,7 +159,7 @@ describe('a plan with faults', () => {
     expect(findRow(report, 'read', 'eventual', 'a').latency.p99Us).toBeGreaterThanOrEqual(30_000);
   });
 
-  it('does not affect weak requests while regions are cut from each other', () => {
+  it('still serves non-strong reads while regions are partitioned from each other', () => {
     const report = runPlan({
       faults: { ...NO_FAULTS, regionsCutPerMillion: 600_000, cutUs: 4_000_000 },
       requestsPerSecond: 20,
@@ -170,7 +170,7 @@ describe('a plan with faults', () => {
     expect(availability(report, 'write', 'strong')).toBeLessThan(0.95);
   });
 
-  it('cuts both directions: writes of each region stay invisible in the other', () => {
+  it('partitions both directions, so each region’s writes stay invisible in the other', () => {
     const eventualOnly = { weak: 0, eventual: 1, causal: 0, strong: 0 };
     const report = runPlan({
       regions: SPEC.regions.slice(0, 2),
@@ -201,7 +201,7 @@ describe('a plan is reproducible', () => {
   const faults = { ...NO_FAULTS, memberDownPerMillion: 50_000, stallPerMillion: 10_000 };
   const small = { faults, requests: 300, probes: 10, roamingPerMillion: 100_000 };
 
-  it('gives the same report for the same seed, whatever the step size, and another for another seed', () => {
+  it('gives the same report for the same seed, at any step size, and a different one for another seed', () => {
     const once = runPlan({ ...small, seed: 7 });
     const slow = new Plan({ ...SPEC, ...small, seed: 7 });
     while (!slow.finished) slow.advance(17);

@@ -1,6 +1,6 @@
 /**
- * Predicts what consistency levels cost. It runs the registers' real code in a world with the planned latencies,
- * requests and faults, and measures the result. No formula is involved.
+ * Predicts what each consistency level costs. It runs the real register code in a simulation with the given latencies,
+ * requests and faults, and measures the result.
  */
 import { assert } from '../../../base/assert.ts';
 import { Simulation } from '../../simulation/simulation.ts';
@@ -14,7 +14,9 @@ import { memberCount, type PlanSpec, placesOf } from './spec.ts';
 import { Traffic } from './traffic.ts';
 import { type PlannedVisibility, PROBED_US, Visibility } from './visibility.ts';
 
-/** A new store must hear from every member before it serves strong requests. It may take this long, in microseconds. */
+/**
+ * Time limit for startup, in microseconds. A new store must hear from every member before it serves strong requests.
+ */
 const START_LIMIT_US = 600_000_000;
 const STREAMS = { outages: 11, probes: 12 } as const;
 

@@ -3,10 +3,10 @@ import type { Latency } from '../../simulation/world/latency.ts';
 import { exponential, minusLogarithm, sampleUs } from '../../simulation/world/latency.ts';
 import { CONCERN, type RandomStreams } from '../../simulation/world/random-streams.ts';
 
-const WORDS = 0x100000000;
+const UINT32_RANGE = 0x100000000;
 const LN_2_TO_32 = 22.18070977791825;
 
-/** Random numbers for a plan's clients and faults. Each has its own stream. */
+/** A stream of random numbers for a plan. Clients and faults use separate streams. */
 export class PlanRandom {
   readonly #streams: RandomStreams;
   readonly #key: number;
@@ -26,11 +26,11 @@ export class PlanRandom {
 
   /** Returns an exponentially distributed time of at least 1 µs. */
   intervalUs(meanUs: number): number {
-    return 1 + Math.floor(minusLogarithm(this.below(WORDS)) * meanUs);
+    return 1 + Math.floor(minusLogarithm(this.below(UINT32_RANGE)) * meanUs);
   }
 
   latencyUs(latency: Latency): number {
-    return sampleUs(latency, 1, 2, this.below(WORDS));
+    return sampleUs(latency, 1, 2, this.below(UINT32_RANGE));
   }
 }
 
@@ -46,7 +46,7 @@ export class WeightedChoice {
 
   draw(random: PlanRandom): number {
     const sums = this.#sums;
-    const drawn = (random.below(WORDS) / WORDS) * (sums.at(-1) as number);
+    const drawn = (random.below(UINT32_RANGE) / UINT32_RANGE) * (sums.at(-1) as number);
     let [low, high] = [0, sums.length - 1];
     while (low < high) {
       const middle = (low + high) >> 1;

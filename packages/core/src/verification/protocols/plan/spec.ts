@@ -11,7 +11,7 @@ export interface PlanRegion {
   readonly members: number;
   /** The region's share of all requests, as a weight. */
   readonly load: number;
-  /** Number of clients in the region. Each has its own session, which its causal requests carry along. */
+  /** Number of clients in the region. Each client has its own session, whose token it sends with causal requests. */
   readonly sessions: number;
 }
 
@@ -33,12 +33,12 @@ export interface PlanFaults {
 /** The relative frequency of each consistency level. */
 export type LevelWeights = Readonly<Record<Level, number>>;
 
-/** Everything that a plan needs to know. */
+/** The complete input of a plan. */
 export interface PlanSpec {
   /** The same spec with the same seed gives the same report. */
   readonly seed: number;
   readonly regions: readonly PlanRegion[];
-  /** One-way latency from the region of the first index to that of the second, which may be the same. */
+  /** One-way latencies: `between[a][b]` is from region a to region b. The diagonal is the latency within a region. */
   readonly between: readonly (readonly Latency[])[];
   /** One-way latency between a client and the members of its own region. */
   readonly client: Latency;

@@ -60,7 +60,7 @@ export class Traffic extends Agent<Action> {
   readonly #memberRegions: readonly number[];
   /** For each region: its own members, and all others by increasing distance. */
   readonly #membersByDistance: readonly { readonly own: readonly number[]; readonly others: readonly number[] }[];
-  readonly #open = new Map<number, Operation>();
+  readonly #pending = new Map<number, Operation>();
   #startedCount = 0;
   #endedCount = 0;
 
@@ -93,26 +93,26 @@ export class Traffic extends Agent<Action> {
   }
 
   onOutcome(id: number, outcome: RegisterOutcome): void {
-    const operation = this.#open.get(id);
+    const operation = this.#pending.get(id);
     if (operation === undefined) return;
-    this.#open.delete(id);
-    const member = this.#memberOf(operation);
-    if (outcome.type === 'written') this.onWritten?.(operation.key, outcome, this.#regionOf(member));
+    this.#pending.delete(id);
+    const member = this.#currentMember(operation);
+    if (outcome.type === 'written') this.onWritten?.(operation.key, outcome, this.#getRegion(member));
     this.after(this.#drawLatencyUs(operation.region, member), { type: 'answered', operation, outcome });
   }
 
-  protected onDue(due: Action): void {
-    switch (due.type) {
+  protected onDue(action: Action): void {
+    switch (action.type) {
       case 'begins':
-        return this.#begin(due.region);
+        return this.#startOperation(action.region);
       case 'arrives':
-        return this.#submit(due.operation);
+        return this.#submit(action.operation);
       case 'refused':
-        return this.#tryNext(due.operation);
+        return this.#tryNext(action.operation);
       case 'answered':
-        return this.#end(due.operation, due.outcome);
+        return this.#finishOperation(action.operation, action.outcome);
       default:
-        due satisfies never;
+        action satisfies never;
     }
   }
 
@@ -123,15 +123,15 @@ export class Traffic extends Agent<Action> {
     this.after(this.#arrivals.intervalUs(1_000_000 / perSecond), { type: 'begins', region });
   }
 
-  #begin(home: number): void {
+  #startOperation(home: number): void {
     if (this.#startedCount === this.#spec.requests) return;
     this.#startedCount++;
     this.#scheduleArrival(home);
     const { regions, readsPerMillion, roamingPerMillion } = this.#spec;
     const choices = this.#choices;
     const sessions = defined(this.#sessions[home], 'a region has sessions');
-    const number = choices.below(sessions.length);
-    const session = defined(sessions[number], 'a session has a number');
+    const sessionIndex = choices.below(sessions.length);
+    const session = defined(sessions[sessionIndex], 'a session has a number');
     const roams = regions.length > 1 && choices.happens(roamingPerMillion);
     const region = roams ? (home + 1 + choices.below(regions.length - 1)) % regions.length : home;
     const kind = choices.happens(readsPerMillion) ? 'read' : 'write';
@@ -144,7 +144,7 @@ export class Traffic extends Agent<Action> {
       level,
       key: `k${this.#keys.draw(choices)}`,
       startedUs: this.simulation.nowUs,
-      order: this.#orderFor(region, number),
+      order: this.#orderFor(region, sessionIndex),
       tries: 0,
     };
     this.measurements.cell(region, kind, level).asked++;
@@ -152,13 +152,13 @@ export class Traffic extends Agent<Action> {
   }
 
   #sendToMember(operation: Operation): void {
-    this.after(this.#drawLatencyUs(operation.region, this.#memberOf(operation)), { type: 'arrives', operation });
+    this.after(this.#drawLatencyUs(operation.region, this.#currentMember(operation)), { type: 'arrives', operation });
   }
 
   #submit(operation: Operation): void {
-    const member = this.#memberOf(operation);
+    const member = this.#currentMember(operation);
     const id = this.simulation.ask(member, this.#buildRequest(operation));
-    if (id !== 0) this.#open.set(id, operation);
+    if (id !== 0) this.#pending.set(id, operation);
     // The member is down. The client notices after a round trip.
     else this.after(this.#drawLatencyUs(operation.region, member), { type: 'refused', operation });
   }
@@ -167,14 +167,14 @@ export class Traffic extends Agent<Action> {
     operation.tries++;
     if (operation.tries < operation.order.length) return this.#sendToMember(operation);
     this.#endedCount++;
-    this.#cellOf(operation).fail('NobodyThere');
+    this.#getCell(operation).fail('NobodyThere');
   }
 
-  #end(operation: Operation, outcome: RegisterOutcome): void {
+  #finishOperation(operation: Operation, outcome: RegisterOutcome): void {
     this.#endedCount++;
     const { nowUs } = this.simulation;
     const { key, startedUs, session, level } = operation;
-    const cell = this.#cellOf(operation);
+    const cell = this.#getCell(operation);
     if (outcome.type === 'NotApplied' || outcome.type === 'Unknown') return cell.fail(outcome.code);
     if (outcome.type === 'written') this.#acknowledged.add(key, outcome.tag, nowUs);
     else {
@@ -192,20 +192,20 @@ export class Traffic extends Agent<Action> {
     return kind === 'read' ? { type: 'read', ...common } : { type: 'write', ...common, value: VALUE, tag: null };
   }
 
-  #cellOf({ region, kind, level }: Operation) {
+  #getCell({ region, kind, level }: Operation) {
     return this.measurements.cell(region, kind, level);
   }
 
-  #memberOf({ order, tries }: Operation): number {
+  #currentMember({ order, tries }: Operation): number {
     return defined(order[tries], 'somebody is asked');
   }
 
-  #regionOf(member: number): number {
+  #getRegion(member: number): number {
     return defined(this.#memberRegions[member - 1], 'every member has a place');
   }
 
   #drawLatencyUs(region: number, member: number): number {
-    return this.#latencies.latencyUs(this.#latencyTo(region, this.#regionOf(member)));
+    return this.#latencies.latencyUs(this.#latencyTo(region, this.#getRegion(member)));
   }
 
   /**
@@ -220,9 +220,9 @@ export class Traffic extends Agent<Action> {
 
   #sortByDistance(region: number) {
     const ids = this.simulation.ids;
-    const own = ids.filter((id) => this.#regionOf(id) === region);
-    const usTo = (id: number): number => sampleUs(this.#latencyTo(region, this.#regionOf(id)), 1, 2, MEDIAN);
-    const others = ids.filter((id) => this.#regionOf(id) !== region).sort((a, b) => usTo(a) - usTo(b) || a - b);
+    const own = ids.filter((id) => this.#getRegion(id) === region);
+    const medianLatencyUs = (id: number): number => sampleUs(this.#latencyTo(region, this.#getRegion(id)), 1, 2, MEDIAN);
+    const others = ids.filter((id) => this.#getRegion(id) !== region).sort((a, b) => medianLatencyUs(a) - medianLatencyUs(b) || a - b);
     return { own, others };
   }
 

@@ -8,8 +8,8 @@ import { type PlanRandom, WeightedChoice } from './random.ts';
 import { type PlanSpec, placesOf } from './spec.ts';
 
 /**
- * How long after the acknowledgement reads start, in microseconds: immediately, then from half a millisecond to ten
- * seconds.
+ * The delays between a write's acknowledgement and the reads that probe for it, in microseconds: zero, then from half a
+ * millisecond to ten seconds.
  */
 export const PROBED_US: readonly number[] = probedTimes();
 
@@ -21,7 +21,9 @@ function probedTimes(): number[] {
   return [...times, 10_000_000];
 }
 
-/** The delays at which strong reads start. There are fewer of them, so that each gets enough samples. */
+/**
+ * The delays at which strong reads probe. This subset of `PROBED_US` is small, so that each delay gets enough samples.
+ */
 export const LANDMARKS_US: readonly number[] = [0, 1_000, 10_000, 50_000, 100_000, 200_000, 500_000, 1_000_000];
 
 interface Probe {
@@ -39,7 +41,10 @@ interface LevelPair {
   readonly written: Level;
   readonly read: Level;
   begun: number;
-  /** Number of reads, and of those that saw the write, by the writer's region, the reader's region and the time. */
+  /**
+   * Number of probing reads (`asked`) and of those that saw the write (`seen`), indexed by writer region, reader region
+   * and delay.
+   */
   readonly asked: Uint32Array;
   readonly seen: Uint32Array;
 }
@@ -52,13 +57,14 @@ export interface PlannedVisibility {
   readonly writer: string | null;
   readonly reader: string | null;
   readonly probes: number;
-  /** For each time of `PROBED_US`: the fraction of reads that saw the write, or null if there were none. */
+  /** For each delay in `PROBED_US`, the fraction of reads that saw the write, or null if there were no reads. */
   readonly seen: readonly (number | null)[];
 }
 
 /**
- * Probes for acknowledged writes. Local reads are monotonic, so they are repeated until one sees the write. A strong
- * read may propagate what it finds, so each write gets only one strong probe.
+ * Probes for acknowledged writes with reads. Local reads are monotonic, so they are repeated until one sees the write.
+ * A strong read may propagate the value it finds, which would distort later probes, so each write gets only one strong
+ * probe.
  */
 export class Visibility extends Agent<Probe> {
   readonly #spec: PlanSpec;
@@ -66,7 +72,7 @@ export class Visibility extends Agent<Probe> {
   readonly #readers: WeightedChoice;
   readonly #members: readonly (readonly number[])[];
   readonly #pairs: readonly LevelPair[];
-  readonly #open = new Map<number, Probe>();
+  readonly #pending = new Map<number, Probe>();
 
   constructor(simulation: Simulation<PlanTypes>, spec: PlanSpec, random: PlanRandom) {
     super(simulation);
@@ -89,7 +95,7 @@ export class Visibility extends Agent<Probe> {
   }
 
   get finished(): boolean {
-    return this.dueCount === 0 && this.#open.size === 0;
+    return this.dueCount === 0 && this.#pending.size === 0;
   }
 
   onWritten(key: string, tag: Tag, level: Level, writer: number): void {
@@ -109,14 +115,14 @@ export class Visibility extends Agent<Probe> {
   }
 
   onOutcome(id: number, outcome: RegisterOutcome): void {
-    const probe = this.#open.get(id);
+    const probe = this.#pending.get(id);
     if (probe === undefined) return;
-    this.#open.delete(id);
-    // Unanswered reads say nothing about staleness. They count for availability.
+    this.#pending.delete(id);
+    // Failed reads say nothing about staleness.
     if (outcome.type !== 'read') return;
-    const sees = compareTags(outcome.tag, probe.tag) >= 0;
-    if (probe.pair.read === 'strong') return this.#count(probe, probe.step, sees);
-    if (sees) {
+    const sawWrite = compareTags(outcome.tag, probe.tag) >= 0;
+    if (probe.pair.read === 'strong') return this.#count(probe, probe.step, sawWrite);
+    if (sawWrite) {
       for (let step = probe.step; step < PROBED_US.length; step++) this.#count(probe, step, true);
       return;
     }
@@ -147,7 +153,7 @@ export class Visibility extends Agent<Probe> {
       timeoutUs,
       token: null,
     });
-    if (id !== 0) this.#open.set(id, probe);
+    if (id !== 0) this.#pending.set(id, probe);
   }
 
   #summarizeLink(pair: LevelPair, writer: number, reader: number): PlannedVisibility {
@@ -175,10 +181,10 @@ export class Visibility extends Agent<Probe> {
     };
   }
 
-  #count({ pair, writer, reader }: Probe, step: number, sees: boolean): void {
+  #count({ pair, writer, reader }: Probe, step: number, sawWrite: boolean): void {
     const index = this.#index(writer, reader, step);
     pair.asked[index] = (pair.asked[index] ?? 0) + 1;
-    if (sees) pair.seen[index] = (pair.seen[index] ?? 0) + 1;
+    if (sawWrite) pair.seen[index] = (pair.seen[index] ?? 0) + 1;
   }
 
   #index(writer: number, reader: number, step: number): number {

@@ -4,19 +4,19 @@ import { raft } from './protocol.ts';
 import { generalRaft } from './searches.ts';
 
 /**
- * The cluster sizes are fixed: a sole member that loses its disk becomes a new cluster, which violates other
- * invariants.
+ * The cluster size is always 3 or 5, because a single member that loses its disk becomes a new cluster, which violates
+ * other invariants.
  */
 const replicas = (seed: number) => raft(seed % 2 === 0 ? 3 : 5, { snapshotEntries: 60, trailingEntries: 20 });
 
-it('a run beyond the fault budget ends with a violated invariant or with stopped members, and reports it', () => {
-  const beyond = generalRaft({}, { replicas, mayStop: true, budget: { damagedMembers: 5, driftPpm: 500 } }).faults(
+it('a run that exceeds the fault budget reports a violated invariant or stopped members', () => {
+  const overBudget = generalRaft({}, { replicas, mayStop: true, budget: { damagedMembers: 5, driftPpm: 500 } }).faults(
     disk.lost(),
     disk.rot(),
     disk.misdirect(),
     partition(),
   );
-  const report = beyond.run({ seeds: 12 });
+  const report = overBudget.run({ seeds: 12 });
   const damaged = (report.faults.wipe ?? 0) + (report.faults.rot ?? 0) + (report.faults.misdirect ?? 0);
   expect(damaged).toBeGreaterThan(20);
   // A cluster with a majority of empty disks cannot make progress.

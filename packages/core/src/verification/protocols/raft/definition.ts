@@ -1,4 +1,7 @@
-/** Describes Raft to the store's simulation. Imports nothing of the explorer, so that the lab can leave it out. */
+/**
+ * Describes Raft to the store simulation. This module does not import the explorer, so that the browser lab can omit it
+ * from its bundle.
+ */
 import type { RaftMessage, RaftRules } from '../../../consensus/raft/index.ts';
 import { RAFT } from '../../../consensus/raft/protocol.ts';
 import type { Protocol } from '../../simulation/protocol.ts';

@@ -33,7 +33,7 @@ function restartAll(cluster: SimulatedCluster): void {
   for (const id of cluster.ids) cluster.restart(id);
 }
 
-describe('on a slow disk', () => {
+describe('Raft on a slow disk', () => {
   it.each([1, 3])('an acknowledged write survives if all %i members crash at that moment', (members) => {
     for (const seed of SEEDS) {
       const cluster = new SimulatedCluster({ seed, members, diskSpeed: SLOW_DISK });
@@ -92,11 +92,11 @@ describe('on a slow disk', () => {
   });
 });
 
-describe('a disk that fails', () => {
+describe('Raft after a disk failure or a lost leader', () => {
   it.each([
     ['sync', 'EIO'],
     ['append', 'ENOSPC'],
-  ] as const)('%s with %s stops the leader, the others go on, and nothing acknowledged is lost (R24)', (type, code) => {
+  ] as const)('if %s fails with %s, the leader stops and no acknowledged write is lost (R24)', (type, code) => {
     for (const seed of [1, 2, 3]) {
       const cluster = new SimulatedCluster({ seed, members: 3, mayStop: true });
       expect(write(cluster, 'kept'), `seed ${seed}`).toBe(true);
@@ -118,11 +118,11 @@ describe('a disk that fails', () => {
     }
   });
 
-  it('leaves a log that is corrupt in its middle, and the member refuses to start and names file and offset (R20)', () => {
+  it('a member whose log is corrupt in the middle refuses to start, and reports the file and offset (R20)', () => {
     const cluster = new SimulatedCluster({ seed: 1, members: 3, mayStop: true });
     for (let i = 0; i < 10; i++) expect(write(cluster, `${i}`)).toBe(true);
     cluster.run(500_000);
-    // A torn write may damage the end of a log. So something must be written after the middle.
+    // Damage at the end of a log looks like a torn write, so write more entries after the ones that will be corrupted.
     expect(write(cluster, 'last')).toBe(true);
     cluster.run(500_000);
     const victim = cluster.ids.find((id) => id !== cluster.leader()) as number;

@@ -33,14 +33,14 @@ function readValue(cluster: SimulatedCluster): string {
 }
 
 describe('members with a durable store', () => {
-  it('hold all invariants under random faults, and make progress afterwards (R29)', () => {
+  it('satisfy all invariants under random faults, and make progress afterwards (R29)', () => {
     const report = generalRaft({ durable: true }).run({ seeds: 15, from: 5_000 });
     expect(report.violations).toEqual([]);
     expect(unseen(report)).toEqual([]);
     expect(report.counts['snapshotsInstalled']).toBeGreaterThan(10);
   });
 
-  it.each([1, 3])('lose nothing acknowledged if all %i lose power at any moment (R29)', (members) => {
+  it.each([1, 3])('lose no acknowledged write if all %i members lose power at any moment (R29)', (members) => {
     for (let seed = 1; seed <= 8; seed++) {
       const cluster = new SimulatedCluster({ seed, members, ...DURABLE });
       let last = 'nothing';
@@ -93,7 +93,7 @@ describe('members with a durable store', () => {
     expect(cluster.stopped.get(victim)?.message ?? '').not.toContain('a change knows');
   });
 
-  it('that lag behind the leader’s log install a new store, and remove the old one (R17, R29)', () => {
+  it('install a new store and remove the old one if they lag behind the leader’s log (R17, R29)', () => {
     const cluster = new SimulatedCluster({ seed: 1, members: 3, ...DURABLE });
     expect(write(cluster, 'first')).toBe(true);
     const behind = cluster.ids.find((id) => id !== cluster.leader()) ?? 0;
@@ -112,27 +112,27 @@ describe('members with a durable store', () => {
     expect(applied()).toBeGreaterThanOrEqual(60);
   });
 
-  it('end writes that waited for space as Unknown when a snapshot replaces the state (R23, R29)', () => {
+  it('report Unknown for writes that were waiting for disk space when a snapshot was installed (R23, R29)', () => {
     const cluster = new SimulatedCluster({ seed: 1, members: 3, maxOverlayBytes: 2_000, ...DURABLE });
     expect(write(cluster, 'first')).toBe(true);
-    const full = cluster.ids.find((id) => id !== cluster.leader()) ?? 0;
-    const others = cluster.ids.filter((id) => id !== full);
-    const status = () => cluster.member(full).status();
+    const fullMember = cluster.ids.find((id) => id !== cluster.leader()) ?? 0;
+    const others = cluster.ids.filter((id) => id !== fullMember);
+    const status = () => cluster.member(fullMember).status();
     cluster.runUntil(() => status()?.appliedIndex === cluster.invariants.appliedIndex, 500_000);
     // The log is fully written, so the next append is the store's.
-    cluster.member(full).world.files.failNext('append', 'ENOSPC');
+    cluster.member(fullMember).world.files.failNext('append', 'ENOSPC');
     expect(cluster.runUntil(() => status()?.storeIsFull === true, 500_000)).toBe(true);
-    const writeIds = ['a', 'b'].map((key) => cluster.propose(full, { ...put('x'.repeat(2_000)), key: utf8(key) }));
+    const writeIds = ['a', 'b'].map((key) => cluster.propose(fullMember, { ...put('x'.repeat(2_000)), key: utf8(key) }));
     const committed = () => (status()?.commitIndex ?? 0) > (status()?.appliedIndex ?? 0);
     expect(cluster.runUntil(committed, 500_000)).toBe(true);
-    cluster.partition([full], others);
+    cluster.partition([fullMember], others);
     for (let i = 0; i < 40; i++) expect(write(cluster, `${i}`)).toBe(true);
     cluster.heal();
     expect(cluster.runUntil(() => cluster.invariants.snapshotsInstalled > 0, 900_000)).toBe(true);
     expect(writeIds.map((id) => cluster.outcome(id))).toMatchObject([{ type: 'applied' }, { reason: 'Unknown' }]);
   });
 
-  it('stop and say what to do if the store lost something that the log no longer has (R29)', () => {
+  it('stop with StoreBehindLog if the store lost data that the log no longer has (R29)', () => {
     const cluster = new SimulatedCluster({ seed: 1, members: 1, mayStop: true, ...DURABLE });
     for (let i = 0; i < 50; i++) expect(write(cluster, `${i}`)).toBe(true);
     cluster.run(500_000);

@@ -29,7 +29,7 @@ function exploreSystem(
   return { ...explore(model, options), locals: model.computed.locals };
 }
 
-/** SPEC.md lists these scopes and larger ones. */
+/** Bounds with the expected size of the state space. SPEC.md lists these and larger ones. */
 const SCOPES: readonly [bounds: Partial<SystemBounds>, states: number, transitions: number, depth: number][] = [
   [{ timeouts: 1 }, 78, 139, 12],
   [{ timeouts: 2 }, 4_687, 9_938, 23],
@@ -93,7 +93,7 @@ describe('state-space reductions are sound', () => {
     }
   });
 
-  it('dropping a message reaches no member state that delaying it does not (E14)', () => {
+  it('dropping messages reaches the same member states as delaying them (E14)', () => {
     const bounds = { timeouts: 1, proposals: 1 };
     const [lossy, late] = [exploreSystem(raftSystem(), { ...bounds, drops: 1 }), exploreSystem(raftSystem(), bounds)];
     expect(lossy.locals).toBe(late.locals);
@@ -101,7 +101,10 @@ describe('state-space reductions are sound', () => {
   });
 });
 
-/** Injected bugs that show within two or three elections. The first counterexample found is a shortest one. */
+/**
+ * Injected bugs that appear within two or three elections, each with the violated property and the length of its
+ * shortest counterexample.
+ */
 const BUGS: readonly [string, Partial<RaftRules>, Partial<SystemBounds>, property: string, depth: number][] = [
   [
     'S1: half of the members is a majority',
@@ -135,7 +138,7 @@ describe('the explorer finds a broken rule', () => {
     expect(violation?.actions).toHaveLength(depth);
   });
 
-  it('a voter compares only indexes, and an old leader has the longer log (E15, R3)', () => {
+  it('detects voters that compare only indexes when an old leader has the longer log (E15, R3)', () => {
     const start = [
       { term: 1, log: [1, 1] },
       { term: 2, log: [2] },
@@ -149,7 +152,7 @@ describe('the explorer finds a broken rule', () => {
     expect(exploreSystem(raftSystem({ start }), { timeouts: 2 })).toMatchObject({ complete: true, violation: null });
   });
 
-  it('an entry of an earlier term is committed by counting, from Figure 8 (b) (E15, R1)', () => {
+  it('detects committing an earlier term’s entry by counting, starting from Figure 8 (b) (E15, R1)', () => {
     const rules: Partial<RaftRules> = { mayCommit: () => true };
     const start = [
       { term: 2, log: [1] },
@@ -195,7 +198,7 @@ function mapEffects(
 describe('the explorer finds a driver that does not wait for the disk', () => {
   const delayed = { timeouts: 2, crashes: 1, persists: 'delayed' } as const;
 
-  it('messages are sent before the writes that they depend on are durable (E15, R2)', () => {
+  it('detects messages sent before the writes that they depend on are durable (E15, R2)', () => {
     const buggy = mapEffects(raftSystem(), (effect) => (effect.type === 'send' ? { ...effect, after: 0 } : effect));
     const { violation } = exploreSystem(buggy, delayed);
     expect(violation?.property).toBe('Election Safety');
@@ -203,7 +206,7 @@ describe('the explorer finds a driver that does not wait for the disk', () => {
     expect(violation?.described).toContain('member 3 crashes and starts again');
   });
 
-  it('entries are applied before they are durable (E15, R28)', () => {
+  it('detects entries applied before they are durable (E15, R28)', () => {
     const buggy = mapEffects(raftSystem(), (effect) => (effect.type === 'apply' ? { ...effect, after: 0 } : effect));
     expect(exploreSystem(buggy, { ...delayed, timeouts: 1 }).violation?.property).toBe('Durable Before Applied');
   });

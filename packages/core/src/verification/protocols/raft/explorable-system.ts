@@ -24,7 +24,7 @@ export interface RaftSystemOptions {
   /** The initial disk of each member, instead of empty disks. Use a reachable state. */
   readonly start?: readonly RaftStart[];
   readonly rules?: Partial<RaftRules>;
-  /** Whether members tell each other that they are in a later term; see `isNotice`. Default: no. */
+  /** Whether the network carries rejections that only announce a later term (see `isNotice`). Default: no. */
   readonly notices?: boolean;
   /** Whether to use symmetry reduction; default: yes, unless `start` is given. Turn it off for comparison. */
   readonly symmetry?: boolean;
@@ -47,7 +47,7 @@ export function raftSystem(options: RaftSystemOptions = {}): ExplorableSystem<Ra
   const directoryOf = (member: number) => DIRECTORY + member;
   const directories = new Map(members.map((member) => [member, directoryOf(member)]));
   const shared = { boot: 1, snapshotIndex: 0, snapshotTerm: 0, snapshotFile: '', directories, registered: true };
-  const startOf = (member: number) => options.start?.[member - 1] ?? { term: 0, log: [] };
+  const getStartState = (member: number) => options.start?.[member - 1] ?? { term: 0, log: [] };
   return {
     members,
     codec: raftCodec,
@@ -55,7 +55,7 @@ export function raftSystem(options: RaftSystemOptions = {}): ExplorableSystem<Ra
       new Raft({ member, members, directory: directoryOf(member), random, timing, rules }, outbox),
     directoryOf,
     disk: (member) => {
-      const { term, votedFor = 0, log } = startOf(member);
+      const { term, votedFor = 0, log } = getStartState(member);
       return { ...shared, term, votedFor, entries: log.map((factsOfType, i) => noOp(factsOfType, i + 1)) };
     },
     carries: (message) => message.type !== 'register' && message.type !== 'forward' && (notices || !isNotice(message)),
@@ -73,8 +73,8 @@ function noOp(term: number, index: number): Entry {
 }
 
 /**
- * Whether the message only announces a later term: it rejects a vote or an older leader. Requests and appends announce
- * terms, too.
+ * Whether the message is a term notice: a rejection of a vote request or of an older leader, whose only effect is to
+ * announce a later term.
  */
 function isNotice(message: RaftMessage): boolean {
   if (message.type === 'voteReply') return !message.granted;
@@ -82,28 +82,28 @@ function isNotice(message: RaftMessage): boolean {
 }
 
 /**
- * Whether the member will ignore this message forever. The reasons are that a durable term never decreases, even in a
- * crash, and that a member is candidate or leader of a term only once. None of this depends on `RaftRules`, so the
- * reduction hides no injected bug.
+ * Whether the member will ignore this message forever. This relies on two facts: a durable term never decreases, even
+ * in a crash, and a member is candidate or leader of a term only once. Neither depends on `RaftRules`, so the reduction
+ * hides no injected bug.
  */
 function ignores({ status, disk }: MemberView, message: RaftMessage, notices: boolean): boolean {
   if (!('term' in message) || disk.term < message.term) return false;
-  const past = disk.term > message.term;
-  const follows = status.term > message.term || status.role === 'follower' || status.role === 'precandidate';
+  const isOutdated = disk.term > message.term;
+  const isFollowing = status.term > message.term || status.role === 'follower' || status.role === 'precandidate';
   switch (message.type) {
     case 'requestVote':
       // The member would answer an outdated request with a notice.
-      return !notices && (past || message.preVote);
+      return !notices && (isOutdated || message.preVote);
     case 'voteReply':
-      if (message.preVote) return past || message.granted;
-      return past || follows || status.role === 'leader';
+      if (message.preVote) return isOutdated || message.granted;
+      return isOutdated || isFollowing || status.role === 'leader';
     case 'appended':
     case 'conflict':
-      return past || follows;
+      return isOutdated || isFollowing;
     case 'timeoutNow':
-      return past;
+      return isOutdated;
     case 'append':
-      return past && !notices;
+      return isOutdated && !notices;
     case 'snapshotChunk':
     case 'snapshotReply':
       return false;
@@ -224,9 +224,9 @@ const DURABLE_FIRST = property('Durable Before Applied', ({ members }) => {
   return null;
 });
 
-const leads = (member: MemberView) => member.status.role === 'leader';
+const isLeader = (member: MemberView) => member.status.role === 'leader';
 
 const GOALS: readonly Goal<SystemView>[] = [
-  { name: 'a leader is elected', reached: ({ members }) => members.some(leads) },
+  { name: 'a leader is elected', reached: ({ members }) => members.some(isLeader) },
   { name: 'an entry is applied', reached: ({ facts }) => factsOfType(facts, 'applied').length > 0 },
 ];

@@ -4,18 +4,18 @@ import { duplicatedVotes, figure8, lateVotes, oldLeaderReturns, type Schedule } 
 import type { RaftSabotage } from './protocol.ts';
 
 const SEEDS = [1, 2, 3, 4, 5];
-/** An injected bug does harm only with some seeds, so this many are tried. */
+/** An injected bug causes a violation only with some seeds, so more seeds are tried. */
 const MORE_SEEDS = Array.from({ length: 40 }, (_, i) => i + 1);
 const runCorrect = (schedule: Schedule): void => SEEDS.forEach((seed) => schedule(noSabotage(), seed));
 const runWithBug = (schedule: Schedule, rules: RaftSabotage['rules']): void =>
   MORE_SEEDS.forEach((seed) => schedule({ ...noSabotage(), rules }, seed));
 
-describe('Figure 8', () => {
-  it('does not commit an earlier term’s entry that is on a majority, so replacing it is safe (R1)', () => {
+describe('Figure 8 of the Raft paper', () => {
+  it('a leader does not commit an earlier term’s entry just because a majority has it (R1)', () => {
     expect(() => runCorrect(figure8)).not.toThrow();
   });
 
-  it('shows a violation if a leader commits such an entry by counting (R1)', () => {
+  it('a violation occurs if a leader commits an earlier term’s entry by counting copies (R1)', () => {
     expect(() => runWithBug(figure8, { mayCommit: () => true })).toThrow(/Leader Completeness|State Machine Safety/);
   });
 });

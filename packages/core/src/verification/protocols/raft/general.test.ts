@@ -7,7 +7,7 @@ const SEEDS = 40;
 const onlySeed = process.env['POLDER_SEED'];
 
 describe('Raft under random faults', () => {
-  it('holds all invariants in every seed, and makes progress after the faults end (D7)', () => {
+  it('satisfies all invariants in every seed, and makes progress after the faults end (D7)', () => {
     const range = onlySeed === undefined ? { seeds: SEEDS } : { seeds: 1, from: Number(onlySeed) };
     const report = generalRaft().run(range);
     console.info(`campaign: ${JSON.stringify(report)}`);
@@ -18,16 +18,19 @@ describe('Raft under random faults', () => {
   });
 
   it.each([
-    [34_600, 'R26: owes nothing to three of which one died before it was registered and another lost its disk'],
-    [77_952, 'R18: goes on with a snapshot for a peer that started anew in the middle of it'],
-    [4_925, 'R18: sends the newer of two snapshots that were asked for'],
-    [24, 'RI34: brings a member up to date again that had lost what it had confirmed'],
-  ])('found by seed %i: %s', (seed) => {
+    [34_600, 'R26: no progress is required if one of three members died unregistered and another lost its disk'],
+    [77_952, 'R18: a snapshot transfer completes although the receiver restarted in the middle'],
+    [4_925, 'R18: the newer of two requested snapshots is sent'],
+    [24, 'RI34: a member that lost acknowledged entries catches up again'],
+  ])('regression test for seed %i: %s', (seed) => {
     expect(generalRaft({}, { edition: 1 }).run({ seeds: 1, from: seed }).violations).toEqual([]);
   });
 });
 
-/** D5: a campaign in which nothing happened proves nothing. */
+/**
+ * Checks that the campaign exercised the protocol, because a run in which nothing happened proves nothing (zoo rule
+ * D5).
+ */
 function expectExercised(report: CampaignReport): void {
   expect(report.undecided).toBe(0);
   expect(unseen(report)).toEqual([]);

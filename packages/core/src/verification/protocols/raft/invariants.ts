@@ -1,5 +1,5 @@
 /**
- * Checks Raft's invariants after every event, under the names of Figure 3 in the Raft paper. The checks see what
+ * Checks Raft's invariants after every event, using the names from Figure 3 of the Raft paper. The checks see what
  * replicas emit and apply, but not their internal state.
  */
 
@@ -65,7 +65,7 @@ export class Invariants extends StoreInvariants<RaftMessage> {
   #commitments: Commitments[];
   /** Entries that were written, by index * TERM_LIMIT + term. */
   #written = new Map<number, WrittenEntry>();
-  /** For whom each member voted, by member * TERM_LIMIT + term. */
+  /** The candidate for which each member voted, by member * TERM_LIMIT + term. */
   #votes = new Map<number, number>();
   /** For each term, the highest index that a member in that term knew to be committed. */
   #committed = new Map<number, number>();
@@ -78,17 +78,17 @@ export class Invariants extends StoreInvariants<RaftMessage> {
   }
 
   onStart(member: number, recovered: Recovered): void {
-    const seen = newObservedMember();
+    const observed = newObservedMember();
     const first = recovered.entries[0];
     const hasTrailingEntries = first !== undefined && first.index <= recovered.snapshotIndex;
-    seen.base = hasTrailingEntries ? first.index - 1 : recovered.snapshotIndex;
-    seen.baseTerm = hasTrailingEntries ? -1 : recovered.snapshotTerm;
-    seen.terms = recovered.entries.map((entry) => entry.term);
-    seen.term = recovered.term;
+    observed.base = hasTrailingEntries ? first.index - 1 : recovered.snapshotIndex;
+    observed.baseTerm = hasTrailingEntries ? -1 : recovered.snapshotTerm;
+    observed.terms = recovered.entries.map((entry) => entry.term);
+    observed.term = recovered.term;
     // A driver may load the state machine before it starts the replica.
-    seen.appliedIndex = this.#getMember(member).appliedIndex;
-    this.#observed[member] = seen;
-    this.#checkMemory(member, recovered);
+    observed.appliedIndex = this.#getMember(member).appliedIndex;
+    this.#observed[member] = observed;
+    this.#checkRecoveredState(member, recovered);
   }
 
   /** The member has a new disk. It has forgotten everything and must not act as if it remembered (R26). */
@@ -98,10 +98,10 @@ export class Invariants extends StoreInvariants<RaftMessage> {
 
   /** A leader's snapshot replaced the member's whole log. */
   onInstalled(member: number, index: number, term: number): void {
-    const seen = this.#getMember(member);
-    seen.base = index;
-    seen.baseTerm = term;
-    seen.terms = [];
+    const observed = this.#getMember(member);
+    observed.base = index;
+    observed.baseTerm = term;
+    observed.terms = [];
     this.installed++;
   }
 
@@ -127,20 +127,20 @@ export class Invariants extends StoreInvariants<RaftMessage> {
   }
 
   /**
-   * Counts votes once they are durable and may be sent. Checks that there is one per member and term, even across
+   * Records votes once they are durable and may be sent. Checks that each member votes once per term, even across
    * crashes and lost disks (Raft §5.2; R2, R26).
    */
   onPersisted(member: number, mark: number): void {
-    const seen = this.#getMember(member);
+    const observed = this.#getMember(member);
     const commitments = this.#getCommitments(member);
-    while (seen.acknowledgements.length > 0) {
-      const { term, index, after } = seen.acknowledgements[0] as Acknowledgement;
+    while (observed.acknowledgements.length > 0) {
+      const { term, index, after } = observed.acknowledgements[0] as Acknowledgement;
       if (after > mark) break;
-      seen.acknowledgements.shift();
+      observed.acknowledgements.shift();
       acknowledge(commitments, term, index);
     }
-    if (seen.votes.length === 0) return;
-    for (const { term, candidate, after } of seen.votes) {
+    if (observed.votes.length === 0) return;
+    for (const { term, candidate, after } of observed.votes) {
       if (after > mark) continue;
       if (term >= commitments.term) {
         commitments.term = term;
@@ -156,23 +156,23 @@ export class Invariants extends StoreInvariants<RaftMessage> {
       }
       this.#votes.set(key, candidate);
     }
-    seen.votes = seen.votes.filter((vote) => vote.after > mark);
+    observed.votes = observed.votes.filter((vote) => vote.after > mark);
   }
 
   onApplied(member: number, entry: Entry): void {
-    const seen = this.#getMember(member);
+    const observed = this.#getMember(member);
     const { index } = entry;
-    if (index !== seen.appliedIndex + 1) {
-      this.violated('Apply order', `member ${member} applied index ${index} after ${seen.appliedIndex}`);
+    if (index !== observed.appliedIndex + 1) {
+      this.violated('Apply order', `member ${member} applied index ${index} after ${observed.appliedIndex}`);
     }
-    seen.appliedIndex = index;
+    observed.appliedIndex = index;
     this.#getCommitments(member).appliedIndex = index;
     this.checkApplied(member, entry);
   }
 
   /**
-   * Voters change only through a joint configuration of the old and the new voters, and the next configuration has
-   * exactly the new ones (Raft §6).
+   * Checks that voters change only through a joint configuration of the old and the new voters, and that the next
+   * configuration has exactly the new voters (Raft §6).
    */
   #onConfiguration({ index, command }: Entry): void {
     if (index <= this.#configurationIndex) return;
@@ -205,18 +205,18 @@ export class Invariants extends StoreInvariants<RaftMessage> {
     );
   }
 
-  /** A snapshot, or the state found at the start, replaced the state machine's state. */
+  /** Called when the state machine is loaded from a snapshot or at startup. */
   onLoaded(member: number, appliedIndex: number): void {
     this.#getMember(member).appliedIndex = appliedIndex;
   }
 
   onStatus(member: number, status: ReplicaStatus): void {
-    const seen = this.#getMember(member);
-    if (status.commitIndex < seen.commitIndex) {
-      this.violated('Commit index', `member ${member} went back from ${seen.commitIndex} to ${status.commitIndex}`);
+    const observed = this.#getMember(member);
+    if (status.commitIndex < observed.commitIndex) {
+      this.violated('Commit index', `member ${member} went back from ${observed.commitIndex} to ${status.commitIndex}`);
     }
-    if (status.term < seen.term) {
-      this.violated('Current term', `member ${member} went back from term ${seen.term} to ${status.term}`);
+    if (status.term < observed.term) {
+      this.violated('Current term', `member ${member} went back from term ${observed.term} to ${status.term}`);
     }
     if (status.commitIndex > status.lastIndex) {
       this.violated(
@@ -224,21 +224,24 @@ export class Invariants extends StoreInvariants<RaftMessage> {
         `member ${member} commits ${status.commitIndex}, its log ends at ${status.lastIndex}`,
       );
     }
-    if (seen.appliedIndex > status.commitIndex) {
-      this.violated('Apply order', `member ${member} applied ${seen.appliedIndex}, committed ${status.commitIndex}`);
+    if (observed.appliedIndex > status.commitIndex) {
+      this.violated('Apply order', `member ${member} applied ${observed.appliedIndex}, committed ${status.commitIndex}`);
     }
-    if (status.role === 'leader' && (seen.role !== 'leader' || seen.term !== status.term))
+    if (status.role === 'leader' && (observed.role !== 'leader' || observed.term !== status.term))
       this.#onLeader(member, status);
-    if (status.commitIndex > seen.commitIndex) {
+    if (status.commitIndex > observed.commitIndex) {
       const committed = this.#committed.get(status.term) ?? 0;
       if (status.commitIndex > committed) this.#committed.set(status.term, status.commitIndex);
     }
-    seen.commitIndex = status.commitIndex;
-    seen.role = status.role;
-    seen.term = status.term;
+    observed.commitIndex = status.commitIndex;
+    observed.role = status.role;
+    observed.term = status.term;
   }
 
-  /** Requires the whole log to be applied, because an entry that a leader has left behind may still be committed. */
+  /**
+   * A member is idle only if its whole log is applied, because an entry left by an earlier leader may still be
+   * committed.
+   */
   restsAt(index: number, { lastIndex }: ReplicaStatus): boolean {
     return lastIndex === index;
   }
@@ -275,7 +278,7 @@ export class Invariants extends StoreInvariants<RaftMessage> {
    * Checks that a restarted member still has every term, vote and entry that it has acted on (Raft, Figure 2; R2, R20,
    * R28).
    */
-  #checkMemory(member: number, recovered: Recovered): void {
+  #checkRecoveredState(member: number, recovered: Recovered): void {
     const { term, votedFor, acknowledgedTerm, acknowledgedIndex, appliedIndex } = this.#getCommitments(member);
     const lastIndex = recovered.entries.at(-1)?.index ?? recovered.snapshotIndex;
     if (recovered.term < term) {
@@ -310,15 +313,15 @@ export class Invariants extends StoreInvariants<RaftMessage> {
     const commitments = this.#getCommitments(member);
     commitments.term = status.term;
     commitments.votedFor = member;
-    this.#checkComplete(member, status);
+    this.#checkLeaderCompleteness(member, status);
   }
 
   /**
-   * A new leader's log must contain everything that a member knew to be committed in an earlier term. The entry's own
-   * term is not enough: a late vote may elect a leader for a term that others have already left, and that leader may
-   * lack entries which they committed later.
+   * Checks that a new leader's log contains everything that any member knew to be committed in an earlier term. What
+   * matters is the term in which an entry was committed, not the entry's own term: a late vote may elect a leader for
+   * an outdated term, and that leader may lack entries that were committed in later terms.
    */
-  #checkComplete(member: number, { term, lastIndex }: ReplicaStatus): void {
+  #checkLeaderCompleteness(member: number, { term, lastIndex }: ReplicaStatus): void {
     let through = 0;
     for (const [committedIn, index] of this.#committed) {
       if (committedIn >= term) continue;
@@ -346,27 +349,30 @@ export class Invariants extends StoreInvariants<RaftMessage> {
     }
   }
 
-  /** Log Matching and Leader Append-Only (Raft §5.3), by induction over single entries. */
+  /**
+   * Checks Log Matching and Leader Append-Only (Raft §5.3) for each written entry. By induction, they then hold for
+   * whole logs.
+   */
   #onWritten(member: number, entry: Entry): void {
-    const seen = this.#getMember(member);
+    const observed = this.#getMember(member);
     const { index, term } = entry;
-    const last = seen.base + seen.terms.length;
-    if (seen.role === 'leader' && seen.term === term && index <= last) {
+    const last = observed.base + observed.terms.length;
+    if (observed.role === 'leader' && observed.term === term && index <= last) {
       this.violated('Leader Append-Only', `member ${member} leads term ${term} and rewrote its index ${index}`);
     }
-    if (index <= seen.appliedIndex) {
+    if (index <= observed.appliedIndex) {
       this.violated('State Machine Safety', `member ${member} rewrote index ${index}, which it had applied`);
     }
-    if (index > last + 1 || index <= seen.base) {
+    if (index > last + 1 || index <= observed.base) {
       // A snapshot was installed, so the entry's predecessor is not known here.
-      seen.base = index - 1;
-      seen.baseTerm = -1;
-      seen.terms = [term];
+      observed.base = index - 1;
+      observed.baseTerm = -1;
+      observed.terms = [term];
       return;
     }
-    const previousTerm = index - 1 === seen.base ? seen.baseTerm : (seen.terms[index - 2 - seen.base] as number);
-    seen.terms.length = index - 1 - seen.base;
-    seen.terms.push(term);
+    const previousTerm = index - 1 === observed.base ? observed.baseTerm : (observed.terms[index - 2 - observed.base] as number);
+    observed.terms.length = index - 1 - observed.base;
+    observed.terms.push(term);
     if (previousTerm === -1) return;
     const fingerprint = fingerprintOf(entry);
     const key = index * TERM_LIMIT + term;

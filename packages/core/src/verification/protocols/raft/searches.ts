@@ -21,8 +21,8 @@ const protocolFactory =
     raft(members, { ...SMALL, ...randomOptions, ...options });
 
 /**
- * Returns Raft's general campaign, which `polder hunt` runs. Change `settings` to have fewer or slower clients, whose
- * histories are easier to check.
+ * Returns Raft's general campaign, a mix of all fault types, which `polder hunt` runs. Use `settings` to get fewer or
+ * slower clients, whose histories are easier to check.
  */
 export function generalRaft(
   options: RaftSimulationOptions = {},
@@ -75,7 +75,7 @@ export function raftRestarts(options: RaftSimulationOptions = {}): Scenario<Raft
   return restarts('raft-restarts', protocolFactory(options));
 }
 
-/** Returns a campaign in which disks hang, rot and get lost, and the members repair themselves. */
+/** Returns a campaign in which disks hang, are corrupted or are lost, and the members repair themselves. */
 export function raftBadDisks(options: RaftSimulationOptions = {}): Scenario<RaftTypes> {
   return badDisks('raft-bad-disks', protocolFactory(options));
 }

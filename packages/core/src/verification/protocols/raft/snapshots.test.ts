@@ -79,8 +79,8 @@ function createLaggingCluster(options: Omit<ClusterOptions, 'members'>, entries 
   return cluster;
 }
 
-it('nothing acknowledged is lost in a power loss at any operation of writing a snapshot (R17, DS1)', () => {
-  let points = 0;
+it('no acknowledged write is lost if power fails at any step of writing a snapshot (R17, DS1)', () => {
+  let crashPoints = 0;
   for (let point = 1; ; point++) {
     let seen = 0;
     const sabotage = observeDisk((_, operation) => {
@@ -95,7 +95,7 @@ it('nothing acknowledged is lost in a power loss at any operation of writing a s
       last = i;
     }
     if (seen < point) break;
-    points++;
+    crashPoints++;
     cluster.crash(1);
     cluster.restart(1);
     write(cluster, last + 1, last + 3);
@@ -105,12 +105,12 @@ it('nothing acknowledged is lost in a power loss at any operation of writing a s
     const found = outcome.type === 'answer' && outcome.answer.type === 'ok' ? outcome.answer.response : null;
     expect(found?.type === 'range' && text(found.kvs[0]?.value ?? utf8('')).trim()).toBe(`${last}`);
   }
-  expect(points).toBeGreaterThan(20);
+  expect(crashPoints).toBeGreaterThan(20);
 });
 
 describe.each(STORAGES)('a member with its state %s', (_, durable) => {
   it('catches up after a power loss at each operation of receiving and installing a snapshot (R17, DS2)', () => {
-    let points = 0;
+    let crashPoints = 0;
     for (let point = 1; ; point++) {
       let seen = 0;
       let behind: World | null = null;
@@ -125,15 +125,15 @@ describe.each(STORAGES)('a member with its state %s', (_, durable) => {
       const reached = cluster.runUntil(() => seen >= point || cluster.invariants.snapshotsInstalled > 0, 5_000_000);
       expect(reached).toBe(true);
       if (seen < point) break;
-      points++;
+      crashPoints++;
       cluster.crash(3);
       cluster.restart(3);
       expectEqualStates(cluster, `crash at operation ${point}`);
     }
-    expect(points).toBeGreaterThan(20);
+    expect(crashPoints).toBeGreaterThan(20);
   });
 
-  it('catches up although the leader loses power at each chunk that it reads (R18, DS4)', () => {
+  it('catches up if the leader loses power while reading any of the first chunks (R18, DS4)', () => {
     for (let point = 1; point <= 8; point++) {
       let reads = 0;
       const sabotage = observeDisk((_world, operation) => {
@@ -219,17 +219,17 @@ it('writes are applied while a snapshot is written, one chunk per disk operation
   write(cluster, 0, 98, 1_000);
   expect(appends).toBe(0);
   expect(cluster.runUntil(() => cluster.leader() !== 0, 1_000_000)).toBe(true);
-  let during = 0;
+  let writesDuringSnapshot = 0;
   for (let i = 98; i < 140 && syncs === 0; i++) {
     write(cluster, i, i + 1);
-    if (appends > 0 && syncs === 0) during++;
+    if (appends > 0 && syncs === 0) writesDuringSnapshot++;
   }
-  expect(during).toBeGreaterThan(5);
+  expect(writesDuringSnapshot).toBeGreaterThan(5);
   expect(appends).toBeGreaterThan(30);
   expect(largest).toBe(512);
 });
 
-it('a leader does not send a corrupt snapshot: it stops and names the remedy (R20, DS5)', () => {
+it('a leader does not send a corrupt snapshot: it stops and explains how to recover (R20, DS5)', () => {
   const cluster = createLaggingCluster({ seed: 1, mayStop: true });
   const leader = cluster.leader();
   const { files } = cluster.member(leader).world;
@@ -246,17 +246,17 @@ it('a leader does not send a corrupt snapshot: it stops and names the remedy (R2
 });
 
 it("a member's own unfinished snapshot does not replace a newer one that has arrived (R17, DS2)", () => {
-  let own = 0;
+  let ownSnapshotAppends = 0;
   let target: World | null = null;
   const sabotage = observeDisk((world, operation) => {
-    if (world === target && operation.type === 'append' && operation.file === 'snapshot.part') own++;
+    if (world === target && operation.type === 'append' && operation.file === 'snapshot.part') ownSnapshotAppends++;
   });
   const cluster = new SimulatedCluster({ seed: 1, members: 3, ...SMALL, sabotage });
   cluster.runUntil(() => cluster.status().every((status) => status?.registered === true), 3_000_000);
   write(cluster, 0, 8);
   const behind = cluster.ids.find((id) => id !== cluster.leader()) as number;
   target = cluster.member(behind).world;
-  for (let i = 8; own < 3; i++) write(cluster, i, i + 1, 10_000);
+  for (let i = 8; ownSnapshotAppends < 3; i++) write(cluster, i, i + 1, 10_000);
   cluster.member(behind).world.setDiskSlowness(50);
   cluster.partition(
     [behind],

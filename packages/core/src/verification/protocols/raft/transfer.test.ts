@@ -44,14 +44,14 @@ describe('leadership transfer', () => {
       cluster.run(20_000);
       expect(cluster.outcome(before).type, `seed ${seed}`).toBe('applied');
       cluster.transferLeadership(leader, other);
-      const waits = cluster.propose(leader, put('waits'));
+      const waitingWrite = cluster.propose(leader, put('waits'));
       cluster.run(400_000);
       expect(cluster.leader(), `seed ${seed}`).toBe(leader);
-      expect(cluster.outcome(waits).type, `seed ${seed}`).toBe('applied');
+      expect(cluster.outcome(waitingWrite).type, `seed ${seed}`).toBe('applied');
     }
   });
 
-  it('to a member that lags happens only after it has caught up (R22)', () => {
+  it('waits until a lagging target has caught up (R22)', () => {
     const { cluster, leader, other } = startCluster(5);
     cluster.partition(
       [other],
@@ -61,14 +61,14 @@ describe('leadership transfer', () => {
     cluster.run(50_000);
     const last = cluster.member(leader).status()?.lastIndex ?? 0;
     cluster.heal();
-    let early = false;
+    let wasEarly = false;
     cluster.filter = (_, to, message) => {
-      if (message.type === 'timeoutNow' && (cluster.member(to).status()?.lastIndex ?? 0) < last) early = true;
+      if (message.type === 'timeoutNow' && (cluster.member(to).status()?.lastIndex ?? 0) < last) wasEarly = true;
       return 'deliver';
     };
     cluster.transferLeadership(leader, other);
     cluster.run(1_000_000);
-    expect(early).toBe(false);
+    expect(wasEarly).toBe(false);
     expect(cluster.leader()).toBe(other);
   });
 });

@@ -10,7 +10,7 @@ function startCluster(seed: number): { cluster: SimulatedCluster; leader: number
 }
 
 describe('a hint that the leader has died', () => {
-  it('leads to an election long before the timeout if it is right and votes are not split', () => {
+  it('triggers an election long before the timeout if the hint is correct and votes are not split', () => {
     const elected = Array.from({ length: 20 }, (_, i) => i + 1).filter((seed) => {
       const { cluster, leader, followers } = startCluster(seed);
       cluster.crash(leader);
@@ -22,7 +22,7 @@ describe('a hint that the leader has died', () => {
     expect(elected.length).toBeGreaterThan(14);
   });
 
-  it('changes neither leader nor term if it is wrong and only one member receives it (R12)', () => {
+  it('changes neither leader nor term if the hint is wrong and only one member receives it (R12)', () => {
     for (const seed of [1, 2, 3, 4, 5, 6]) {
       const { cluster, leader, followers } = startCluster(seed);
       const termBefore = cluster.status().find((status) => status?.role === 'leader')?.term;

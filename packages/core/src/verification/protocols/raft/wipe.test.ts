@@ -43,8 +43,8 @@ describe('a member whose directory was wiped', () => {
   });
 
   /**
-   * Before the wipe only `old` receive the last member's messages, afterwards only `fresh`. Returns the incarnations
-   * that got past registration.
+   * Wipes the last member. Its messages reach only the members in `old` before the wipe, and only those in `fresh`
+   * after it. Returns which of its incarnations completed registration.
    */
   function findVotingIncarnations(members: number, old: readonly number[], fresh: readonly number[]): string[] {
     const cluster = new SimulatedCluster({ seed: 3, members, mayStop: true });
@@ -80,7 +80,7 @@ describe('a member whose directory was wiped', () => {
   );
 
   /**
-   * Members 3 and 4 have never heard from 5 and 6, which lose their disks. Together they are a majority of four, but
+   * Members 5 and 6 lose their disks, and members 3 and 4 have never heard from them. These four are a majority, but
    * may lack acknowledged writes.
    */
   it('never votes, even if the maximum tolerated number of members is wiped simultaneously (R26)', () => {

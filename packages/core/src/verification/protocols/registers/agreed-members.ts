@@ -1,5 +1,5 @@
 /**
- * Simulates the cluster's log, which decides the membership. Each member learns of a change after a delay. A removed
+ * Simulates the consensus log that decides the membership. Each member learns of a change after a delay, so a removed
  * member may serve clients a little longer.
  */
 import { utf8 } from '../../../base/bytes.ts';
@@ -47,7 +47,7 @@ export class AgreedMembers extends Archived {
   constructor(options: AgreedMembersOptions) {
     super();
     this.#options = options;
-    this.#decisions = [{ atUs: 0, membership: initialMembership(upTo(options.first)) }];
+    this.#decisions = [{ atUs: 0, membership: initialMembership(firstIds(options.first)) }];
   }
 
   get latest(): Membership {
@@ -69,10 +69,10 @@ export class AgreedMembers extends Archived {
 
   /** Whether a member was removed and knows it. */
   hasLeft(member: number): boolean {
-    const left = this.#decisions.find(({ membership: { members } }, i) => {
+    const removal = this.#decisions.find(({ membership: { members } }, i) => {
       return !members.includes(member) && this.#decisions[i - 1]?.membership.members.includes(member) === true;
     });
-    return left !== undefined && left.atUs + this.#delayUs(member, left.membership.epoch) <= this.#options.nowUs();
+    return removal !== undefined && removal.atUs + this.#delayUs(member, removal.membership.epoch) <= this.#options.nowUs();
   }
 
   #delayUs(member: number, epoch: number): number {
@@ -100,7 +100,7 @@ export class AgreedMembers extends Archived {
     const { epoch, first, members, voters } = this.latest;
     const learners = members.filter((id) => !voters.includes(id));
     const used = new Set(this.#decisions.flatMap(({ membership }) => membership.members));
-    const spare = upTo(this.#options.first + this.#options.spares).find((id) => !used.has(id));
+    const spare = firstIds(this.#options.first + this.#options.spares).find((id) => !used.has(id));
     const [voter, learner] = [this.#pick('voter', voters), this.#pick('learner', learners)];
     const others = voters.filter((id) => id !== voter);
     const next: (readonly [readonly number[], readonly number[]])[] = [];
@@ -124,8 +124,8 @@ export class AgreedMembers extends Archived {
     return list[this.#draw(`${what} ${this.latest.epoch}`, Math.max(1, list.length))];
   }
 
-  #draw(what: string, below: number): number {
-    return crc32c(utf8(`${this.#options.seed} ${what}`)) % below;
+  #draw(what: string, bound: number): number {
+    return crc32c(utf8(`${this.#options.seed} ${what}`)) % bound;
   }
 
   archive(field: Archive): void {
@@ -133,7 +133,7 @@ export class AgreedMembers extends Archived {
   }
 }
 
-function upTo(count: number): number[] {
+function firstIds(count: number): number[] {
   return Array.from({ length: count }, (_, i) => i + 1);
 }
 

@@ -1,4 +1,4 @@
-/** Injected bugs in how members cope with disks that hang, rot or get lost. */
+/** Injected bugs in how members cope with disks that hang, are corrupted or are lost. */
 import { STALL_RULES } from '../../../../driver/stall-detector.ts';
 import { disk } from '../../../simulation/faults/index.ts';
 import type { RaftSabotage } from '../protocol.ts';

@@ -44,7 +44,8 @@ class WallClockLessor extends Lessor {
 }
 
 /**
- * Rules under which a revocation does not name its proposer, so it takes effect even if another member leads by then.
+ * Rules without fencing: a revocation does not identify the leader that proposed it, so it takes effect even after a
+ * leader change.
  */
 const unfencedRules = {
   ...LESSOR_RULES,
@@ -111,8 +112,8 @@ export const lateRevocation: Schedule = (sabotage, seed, recording) => {
 };
 
 /**
- * The leader starts a leadership transfer and is cut off before it learns of the election. Then it receives a
- * keep-alive.
+ * The leader starts a leadership transfer and is cut off before it learns of the election. It then receives a
+ * keep-alive for the lease.
  */
 export const keepAliveAtDeposedLeader: Schedule = (sabotage, seed, recording) => {
   const { cluster, old, others } = createLeasedCluster(sabotage, seed, recording);

@@ -171,8 +171,8 @@ export const REPLICATION_BUGS = defineRaftBugs({
 });
 
 /**
- * Holds client writes back until the next heartbeat. Appends that were sent immediately would arrive even if the leader
- * then stopped.
+ * Delays the replication of client writes until the next heartbeat. Otherwise the appends would already be in flight
+ * when the leader stops, and the bug would lose nothing.
  */
 function replicateOnHeartbeat(replica: Replica<RaftMessage>, outbox: Outbox<RaftMessage>): Replica<RaftMessage> {
   const codec = map(varint, raftCodec);
@@ -186,7 +186,7 @@ function replicateOnHeartbeat(replica: Replica<RaftMessage>, outbox: Outbox<Raft
     if (isHeartbeat || message.entries.every(({ origin }) => origin === null)) put({ ...effect, message });
     else held.set(effect.to, message);
   };
-  // The lab seeks backwards in time, so the held messages must be part of the saved state.
+  // The browser lab can rewind a run, so the delayed messages must be part of the saved state.
   const [save, load] = [replica.save.bind(replica), replica.load.bind(replica)];
   replica.save = (writer) => {
     save(writer);

@@ -4,11 +4,11 @@ import { keepAliveAtDeposedLeader, lateRevocation } from './leases.ts';
 import { leases } from './schedules.ts';
 
 it.each([
-  ['a late answer lets no old leader answer a read after a new one’s write', leases.lateAnswer],
-  ['a restart lets no old leader answer a read after a new one’s write', leases.restart],
-  ['a transfer lets no old leader answer a read after a new one’s write', leases.handOver],
-  ['a revocation that comes late takes no time from a lease', lateRevocation],
-  ['a keep-alive at a leader that is none any more takes no time from a lease', keepAliveAtDeposedLeader],
+  ['an old leader serves no stale read after a late response', leases.lateAnswer],
+  ['an old leader serves no stale read after a follower restarts', leases.restart],
+  ['an old leader serves no stale read after a leadership transfer', leases.handOver],
+  ['a late revocation does not shorten a lease', lateRevocation],
+  ['a keep-alive sent to a deposed leader does not cause an early expiry', keepAliveAtDeposedLeader],
 ])('%s (R10, R25, LE9)', (_, schedule) => {
   for (let seed = 1; seed <= 10; seed++) expect(() => schedule(noSabotage(), seed)).not.toThrow();
 });

@@ -10,7 +10,7 @@ import type { Recording } from '../../zoo/recording.ts';
 import { recorded } from '../../zoo/store-recording.ts';
 import { type RaftSabotage, SimulatedCluster } from '../protocol.ts';
 
-/** Runs a cluster with the bug switched on. */
+/** Runs a fixed sequence of events on a cluster whose members have the injected bug `sabotage`. */
 export type Schedule = (sabotage: RaftSabotage, seed: number, recording?: Recording) => void;
 
 const put = (value: string) => ({ type: 'put', key: utf8('k'), value: utf8(value) }) as const;
@@ -27,10 +27,10 @@ function newCluster(
   return cluster;
 }
 
-/** Lets only `electable` become leader, and only `followers` receive its entries. */
-function restrictMessages(cluster: SimulatedCluster, electable: number, followers: readonly number[]): void {
+/** Lets only `candidate` become leader, and only `followers` receive its entries. */
+function restrictMessages(cluster: SimulatedCluster, candidate: number, followers: readonly number[]): void {
   cluster.filter = (from, to, message: RaftMessage) => {
-    if (message.type === 'requestVote' && from !== electable) return 'drop';
+    if (message.type === 'requestVote' && from !== candidate) return 'drop';
     const appends = message.type === 'append' && message.entries.length > 0;
     return appends && !followers.includes(to) ? 'drop' : 'deliver';
   };
@@ -47,7 +47,7 @@ export const figure8: Schedule = (sabotage, seed, recording) => {
   const cluster = newCluster(5, sabotage, seed, recording);
   elect(cluster, 1, [2, 3, 4, 5]);
   cluster.run(100_000);
-  // (a) Only member 2 receives X. The entry fills a message, so nothing travels with it in (c).
+  // (a) Only member 2 receives X. The entry fills a whole message, so no other entry is sent with it in (c).
   restrictMessages(cluster, 1, [2]);
   cluster.propose(1, put('x'.repeat(1 << 20)));
   cluster.run(20_000);
@@ -198,8 +198,8 @@ export const deafLeader: Schedule = (sabotage, seed, recording) => {
 };
 
 /**
- * Two of three old voters are cut off together, while the third replaces both by two learners. The other three are a
- * majority of all five members, but not of the old three.
+ * Two of the three voters are cut off together, while the third replaces them with two learners. The connected side is
+ * a majority of all five members, but not of the three old voters.
  */
 export const replaceVotersDuringPartition: Schedule = (sabotage, seed, recording) => {
   const cluster = newCluster(5, sabotage, seed, recording, 3);
@@ -216,7 +216,10 @@ export const replaceVotersDuringPartition: Schedule = (sabotage, seed, recording
   cluster.run(1_000_000);
 };
 
-/** The leader of two members removes itself. It dies when only it has the entry that leaves the joint configuration. */
+/**
+ * The leader of a two-member cluster removes itself. It dies while it is the only member that has the entry which ends
+ * the joint configuration.
+ */
 export const lastVoterDies: Schedule = (sabotage, seed, recording) => {
   const cluster = newCluster(2, sabotage, seed, recording, 2);
   elect(cluster, 1, [2]);
@@ -246,7 +249,7 @@ export const powerLossAfterFailedSync: Schedule = (sabotage, seed, recording) =>
   cluster.run(100_000);
   const before = cluster.member(2).status()?.lastIndex ?? 0;
   cluster.member(2).world.files.failNext('sync', 'EIO');
-  // The member may stop after the failed sync, as it should.
+  // Allow the member to stop after the failed sync, which is the correct behaviour.
   cluster.excuse(2);
   cluster.propose(1, put('x'));
   cluster.runUntil(() => (cluster.member(2).status()?.lastIndex ?? 0) > before, 100_000);
@@ -256,7 +259,7 @@ export const powerLossAfterFailedSync: Schedule = (sabotage, seed, recording) =>
   cluster.run(100_000);
 };
 
-/** Schedules against read leases. */
+/** Schedules that expose bugs in read leases. */
 export const leases = leaseSchedules<RaftMessage, RaftSabotage>({
   newCluster: (sabotage, seed) => new SimulatedCluster({ seed, members: 3, leaseReads: true, sabotage }),
   request: 'requestVote',

@@ -9,7 +9,7 @@ import { type ClusterOptions, SimulatedCluster } from '../protocol.ts';
 import { defineRaftBugs } from './in-raft.ts';
 import type { Schedule } from './schedules.ts';
 
-const REFUSED =
+const WHY_SCHEDULE_NEEDED =
   'the checksum of the snapshot notices the damage, and the snapshot is sent again; this schedule counts that as a failure';
 
 const put = (key: number, bytes: number) =>
@@ -51,9 +51,8 @@ function isBehind(cluster: SimulatedCluster): boolean {
 }
 
 /**
- * Disturbs the transfer of a snapshot with lost and repeated messages and a change of leader. The disks are sound, so a
- * complete snapshot is what was sent. If the member asks for it again from the start, the pieces were put together
- * wrongly.
+ * Disturbs a snapshot transfer with lost and duplicated messages and a leader change. The disks are healthy, so if the
+ * member requests a completely received snapshot again from offset 0, it must have assembled the chunks wrongly.
  */
 export const snapshotOverLossyNetwork: Schedule = (sabotage, seed, recording) => {
   const cluster = createLaggingCluster(
@@ -70,8 +69,8 @@ export const snapshotOverLossyNetwork: Schedule = (sabotage, seed, recording) =>
     spikeUs: 5_000,
   });
   const sizes = new Set<number>();
-  let whole = false;
-  let refused = 0;
+  let isComplete = false;
+  let rejectedIndex = 0;
   let chunks = 0;
   let chunksMax = 6;
   cluster.filter = (from, to, message) => {
@@ -80,15 +79,15 @@ export const snapshotOverLossyNetwork: Schedule = (sabotage, seed, recording) =>
       if (message.done) sizes.add(message.offset + message.data.length);
     }
     if (message.type === 'snapshotReply' && from === 3 && !message.installed) {
-      if (whole && message.nextOffset === 0) refused = message.index;
-      whole = sizes.has(message.nextOffset);
+      if (isComplete && message.nextOffset === 0) rejectedIndex = message.index;
+      isComplete = sizes.has(message.nextOffset);
     }
     return 'deliver';
   };
   cluster.runUntil(() => chunks >= chunksMax, 3_000_000);
   const leader = cluster.leader();
   if (leader === 1 || leader === 2) {
-    // The next leader's latest snapshot is a different one.
+    // Write more, so that the next leader has a different snapshot.
     for (let i = 0; i < 25; i++) cluster.propose(leader, put(i, 200));
     cluster.run(50_000);
     cluster.crash(leader);
@@ -96,15 +95,15 @@ export const snapshotOverLossyNetwork: Schedule = (sabotage, seed, recording) =>
     cluster.restart(leader);
   }
   chunksMax = Number.POSITIVE_INFINITY;
-  cluster.runUntil(() => refused > 0 || !isBehind(cluster), 10_000_000);
-  if (refused === 0) return;
-  const sentence = `member 3 received the snapshot at index ${refused} completely, on a healthy disk, but it failed verification`;
+  cluster.runUntil(() => rejectedIndex > 0 || !isBehind(cluster), 10_000_000);
+  if (rejectedIndex === 0) return;
+  const sentence = `member 3 received the snapshot at index ${rejectedIndex} completely, on a healthy disk, but it failed verification`;
   throw new Violation('Snapshot transfer', sentence, cluster.nowUs);
 };
 
 /**
- * The link to member 3 is slower than snapshots are created, but faster than entries are written. The member must catch
- * up.
+ * Sending a snapshot to member 3 takes longer than creating the next one, but the link is fast enough for the log
+ * entries. The member must catch up.
  */
 export const snapshotsUnderLoad: Schedule = (sabotage, seed, recording) => {
   const cluster = createLaggingCluster({ seed, sabotage, snapshotChunkBytes: 4_096 }, 20, 4_000, recording);
@@ -125,13 +124,13 @@ export const SNAPSHOT_BUGS = defineRaftBugs({
     breaks: "a snapshot's chunk is appended regardless of its offset, so a duplicate is stored twice",
     source: 'Raft paper, Figure 13: "write data into snapshot file at given offset"',
     change: { snapshotRules: { fits: () => true } },
-    needs: { why: REFUSED, schedule: snapshotOverLossyNetwork },
+    needs: { why: WHY_SCHEDULE_NEEDED, schedule: snapshotOverLossyNetwork },
   },
   'r17-goes-on-with-another-snapshot': {
     breaks: 'a new leader continues a transfer with its own, different snapshot',
     source: 'Raft paper, Figure 13: "if existing snapshot with a smaller index, discard it"',
     change: { snapshotRules: { continues: () => true } },
-    needs: { why: REFUSED, schedule: snapshotOverLossyNetwork },
+    needs: { why: WHY_SCHEDULE_NEEDED, schedule: snapshotOverLossyNetwork },
   },
   'r17-named-before-it-is-synced': {
     also: ['R24'],
