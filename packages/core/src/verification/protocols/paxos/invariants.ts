@@ -10,7 +10,7 @@ import type { PaxosMessage } from '../../../consensus/paxos/index.ts';
 import type { Accepted, Configuration, Effect, Entry, Recovered, ReplicaStatus } from '../../../consensus/replica.ts';
 import { json, jsonMap, jsonSet } from '../../simulation/json-codecs.ts';
 import type { RunContext } from '../../simulation/protocol.ts';
-import { fingerprintOf, StoreInvariants } from '../store/invariants.ts';
+import { hashEntry, StoreInvariants } from '../store/invariants.ts';
 
 /** An upper bound on ballots, used to pack an index and a ballot into one key. */
 const BALLOT_LIMIT = 2 ** 30;
@@ -213,7 +213,7 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
       const sentence = `member ${member} accepted ballot ${ballot} at ${index}, after it had promised ${saidBallot}`;
       this.violated('Promise', sentence);
     }
-    const fingerprint = fingerprintOf(entry);
+    const fingerprint = hashEntry(entry);
     const chosen = this.#chosen.get(index);
     if (chosen !== undefined && ballot > chosen.ballot && fingerprint !== chosen.fingerprint) {
       const sentence = `ballot ${ballot} proposes another entry for index ${index} than ballot ${chosen.ballot} chose`;

@@ -14,7 +14,7 @@ import { type Scenario, scenario } from '../../simulation/search/scenario.ts';
 import { counted, type ScenarioOptions, seconds } from '../../simulation/search/spec.ts';
 import {
   badDisks,
-  type Create,
+  type ProtocolFactory,
   generalSearch,
   leadershipTransfer,
   membershipReplaced,
@@ -26,7 +26,7 @@ import { kv } from '../store/workloads/kv.ts';
 import { type PaxosSimulationOptions, paxos } from './protocol.ts';
 
 const protocolFactory =
-  (options: PaxosSimulationOptions): Create =>
+  (options: PaxosSimulationOptions): ProtocolFactory =>
   (members, randomOptions) =>
     paxos(members, { ...SMALL, ...randomOptions, ...options });
 

@@ -10,7 +10,7 @@ import type { RaftMessage } from '../../../consensus/raft/message.ts';
 import type { Effect, Entry, Recovered, ReplicaStatus } from '../../../consensus/replica.ts';
 import { json, jsonMap } from '../../simulation/json-codecs.ts';
 import type { RunContext } from '../../simulation/protocol.ts';
-import { fingerprintOf, StoreInvariants } from '../store/invariants.ts';
+import { hashEntry, StoreInvariants } from '../store/invariants.ts';
 
 interface Acknowledgement {
   readonly term: number;
@@ -374,7 +374,7 @@ export class Invariants extends StoreInvariants<RaftMessage> {
     observed.terms.length = index - 1 - observed.base;
     observed.terms.push(term);
     if (previousTerm === -1) return;
-    const fingerprint = fingerprintOf(entry);
+    const fingerprint = hashEntry(entry);
     const key = index * TERM_LIMIT + term;
     const earlier = this.#written.get(key);
     if (earlier === undefined) {

@@ -4,7 +4,7 @@ import { type Scenario, scenario } from '../../simulation/search/scenario.ts';
 import { counted, type ScenarioOptions, seconds } from '../../simulation/search/spec.ts';
 import {
   badDisks,
-  type Create,
+  type ProtocolFactory,
   generalSearch,
   membershipReplaced,
   membershipStorm,
@@ -16,7 +16,7 @@ import { withLeases } from '../store/workloads/leases.ts';
 import { type RaftSimulationOptions, type RaftTypes, raft } from './protocol.ts';
 
 const protocolFactory =
-  (options: RaftSimulationOptions): Create =>
+  (options: RaftSimulationOptions): ProtocolFactory =>
   (members, randomOptions) =>
     raft(members, { ...SMALL, ...randomOptions, ...options });
 

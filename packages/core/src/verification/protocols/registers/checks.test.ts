@@ -45,7 +45,7 @@ function checkSteps(steps: readonly Step[], check: Check = honestAnswers(new Map
 
 const WRITE = { f: 'write', asked: 'eventual', level: 'eventual', v: 1 } as const;
 
-describe('honest answers', () => {
+describe('responses that pass the honestAnswers check', () => {
   it('have the requested level or one that the client accepts, and return written values', () => {
     const reads = [
       { f: 'read', asked: 'weak', level: 'weak', v: 1 },
@@ -63,7 +63,7 @@ describe('honest answers', () => {
   });
 
   it.each([
-    ['is of another key', [WRITE, { f: 'read', key: 'other', asked: 'weak', level: 'weak', v: 1 }]],
+    ['belongs to another key', [WRITE, { f: 'read', key: 'other', asked: 'weak', level: 'weak', v: 1 }]],
     [
       'was certainly not written',
       [

@@ -1,4 +1,4 @@
-/** Checks each consistency level by its own rules, from one history in which all levels are mixed. */
+/** Checks a history that mixes all consistency levels. Each level is checked against its own guarantees. */
 
 import { LEVELS, type Level } from '../../../registers/index.ts';
 import {
@@ -14,7 +14,10 @@ import { DELETED_PREFIX, type InvocationValue, SIBLINGS } from './workload.ts';
 
 const VALID: Judgement = { result: 'valid', sentence: '' };
 
-/** First process number of the synthetic clients that write the initial values. It is above all real ones. */
+/**
+ * First process number of the synthetic clients that write the initial values. It is higher than that of any real
+ * client.
+ */
 const INITIAL_WRITER = 10_000_000;
 
 /** The store's initial values, by key. */
@@ -31,10 +34,10 @@ interface ServedOperation {
 
 function extractOperations(history: readonly HistoryEvent[]): ServedOperation[] {
   const asked = new Map(history.map((event) => [event.index, event]));
-  // Siblings have invariants of their own.
-  const ofRegisters = pairOperations(history).filter(({ key }) => !key.startsWith(SIBLINGS));
-  const keys = [...new Set(ofRegisters.filter(({ f }) => f !== 'range').map(({ key }) => key))].sort();
-  return ofRegisters.flatMap((operation) => {
+  // Keys with siblings are checked by `SiblingInvariants` instead.
+  const registerOperations = pairOperations(history).filter(({ key }) => !key.startsWith(SIBLINGS));
+  const keys = [...new Set(registerOperations.filter(({ f }) => f !== 'range').map(({ key }) => key))].sort();
+  return registerOperations.flatMap((operation) => {
     const request = asked.get(operation.invokeIndex)?.value as InvocationValue;
     const answer = operation.outcome === 'ok' ? (operation.value as { level: Level; v: unknown }) : null;
     const level = answer?.level ?? null;
@@ -62,7 +65,7 @@ function expandRange(prefix: string, keys: readonly string[], { v, more }: Range
 
 /**
  * Checks that strong operations are linearizable among themselves. Weaker writes, and strong writes that were served at
- * a lower level, count as operations that begin and never return. So a strong read may see them or not.
+ * a lower level, are treated as having an unknown outcome, so a strong read may or may not see them.
  */
 export function strongLinearizable(initial: InitialValues = new Map()): Check {
   return checkAtEnd('Linearizability of strong operations', (history) => {
@@ -82,12 +85,12 @@ export function strongLinearizable(initial: InitialValues = new Map()): Check {
     for (const [process, { operation, level, v }] of operations.entries()) {
       const { f, key, invokedAt, completedAt, outcome } = operation;
       if (outcome === 'fail' || (f === 'read' && level !== 'strong')) continue;
-      const returns = level === 'strong';
-      // A write that never returns and was never read may not have happened.
-      if (!returns && !seen.has(keyValueId(key, v))) continue;
+      const isStrong = level === 'strong';
+      // Omit a write of unknown outcome that was never read, because it may not have happened.
+      if (!isStrong && !seen.has(keyValueId(key, v))) continue;
       const event = { index: 0, process, f, key, value: f === 'read' ? null : v, time: 0 } as const;
       events.push({ ...event, type: 'invoke', at: invokedAt });
-      if (returns) events.push({ ...event, type: 'ok', value: v, at: completedAt });
+      if (isStrong) events.push({ ...event, type: 'ok', value: v, at: completedAt });
     }
     events.sort((a, b) => a.at - b.at);
     if (events.length === 2 * initial.size) return { result: 'unknown', sentence: 'no strong operation succeeded' };
@@ -106,8 +109,8 @@ export function strongLinearizable(initial: InitialValues = new Map()): Check {
 }
 
 /**
- * Checks causal consistency of sessions. Each client's causal and strong operations that carry its session's token
- * happen in their order. All other writes may happen at any time after they begin.
+ * Checks the causal consistency of sessions. A client's causal and strong operations that carry its session token must
+ * take effect in program order. All other writes may take effect at any time after they begin.
  */
 export function causalSessions(initial: InitialValues = new Map()): Check {
   return checkAtEnd('Causal consistency', (history) => {
@@ -144,8 +147,8 @@ export function causalSessions(initial: InitialValues = new Map()): Check {
   });
 }
 
-/** Checks that keys from the initial data which nobody deletes always have a value, at every level. */
-export function beginsWith(initial: InitialValues): Check {
+/** Checks that every read, at any level, finds a value for the initial keys that are never deleted. */
+export function keepsInitialData(initial: InitialValues): Check {
   return checkAtEnd('Initial data', (history) => {
     const isPermanent = (key: string) => initial.has(key) && !key.startsWith(DELETED_PREFIX);
     const missed = extractOperations(history).find(

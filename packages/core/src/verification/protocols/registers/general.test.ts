@@ -17,7 +17,7 @@ describe('the registers under random faults', () => {
     if (onlySeed === undefined) expectExercised(report);
   });
 
-  it('stop a member whose log lost writes that others have seen, instead of reissuing its dots (REG21)', () => {
+  it('stop a member whose log lost writes that others have seen, instead of reusing version numbers (REG21)', () => {
     const report = generalRegisters().run({ seeds: 1, from: 5 });
     expect(report).toMatchObject({ violations: [], stopped: 1, faults: { truncate: 1 } });
   });
@@ -44,7 +44,10 @@ describe('the registers under random faults', () => {
   });
 });
 
-/** D5: a campaign in which nothing happened proves nothing. */
+/**
+ * Checks that the campaign exercised the protocol, because a run in which nothing happened proves nothing (zoo rule
+ * D5).
+ */
 function expectExercised(report: CampaignReport): void {
   expect(report.undecided).toBe(0);
   expect(unseen(report)).toEqual([]);

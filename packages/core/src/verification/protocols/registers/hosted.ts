@@ -2,7 +2,7 @@ import { type Archive, Archived, archivePart } from '../../../consensus/codecs.t
 import type { RegistersHost } from '../../../registers/index.ts';
 import type { DiskResult } from '../../../world/world.ts';
 
-/** Passes the events of a member to the production host. */
+/** Base class of simulated members. It forwards their events to the production host. */
 export abstract class HostedProcess extends Archived {
   abstract readonly host: RegistersHost;
 

@@ -13,7 +13,7 @@ import { includes, laterTag } from '../../../registers/version.ts';
 import { json, jsonMap, jsonSet } from '../../simulation/json-codecs.ts';
 import { toHex } from './hexadecimal.ts';
 
-const COUNTED = [
+const COUNTERS = [
   'unknown',
   'contended',
   'degraded',
@@ -34,7 +34,7 @@ const COUNTED = [
   'weak',
 ] as const;
 
-export type CounterName = (typeof COUNTED)[number];
+export type CounterName = (typeof COUNTERS)[number];
 
 interface AcknowledgedTag {
   readonly key: string;
@@ -53,14 +53,14 @@ const MEMORY = record<Memory>({
 export class RegistersInvariants extends Archived {
   readonly #violated: (rule: string, sentence: string) => void;
   readonly #siblings: SiblingInvariants;
-  #counts = new Map<CounterName, number>(COUNTED.map((name) => [name, 0]));
+  #counts = new Map<CounterName, number>(COUNTERS.map((name) => [name, 0]));
   /** The highest acknowledged tag of each key, separately for each member and for majorities. */
   #acknowledgedTags = new Map<string, AcknowledgedTag>();
   /** The last counter values of each member's current incarnation. */
   #incarnationCounts = new Map<number, Partial<Record<CounterName, number>>>();
 
   /** Each member's state when it crashed. It must still have that state after the restart. */
-  #memories = new Map<number, Memory>();
+  #statesAtCrash = new Map<number, Memory>();
 
   constructor(violated: (rule: string, sentence: string) => void) {
     super();
@@ -131,16 +131,16 @@ export class RegistersInvariants extends Archived {
     this.#incarnationCounts.set(member, counted);
   }
 
-  /** `memory` is null if the member was still reading its log. */
+  /** Called when a member crashes. `memory` is its state at that moment, or null if it was still reading its log. */
   onDied(member: number, memory: Memory | null): void {
     this.#incarnationCounts.delete(member);
-    if (memory !== null) this.#memories.set(member, memory);
+    if (memory !== null) this.#statesAtCrash.set(member, memory);
   }
 
   /** Called when a member has read its log after a start. */
   onStarted(member: number, after: Memory): void {
-    const beforeCrash = this.#memories.get(member);
-    this.#memories.delete(member);
+    const beforeCrash = this.#statesAtCrash.get(member);
+    this.#statesAtCrash.delete(member);
     if (beforeCrash === undefined) return;
     const reportForgotten = (what: string) =>
       this.#violated('Memory', `member ${member} starts again, and has forgotten ${what}`);
@@ -153,12 +153,12 @@ export class RegistersInvariants extends Archived {
     }
   }
 
-  /** A disk was damaged. Everything that only this member certainly held is lost. */
+  /** Called when a member's disk is damaged. Writes that only this member was known to hold may be lost. */
   onDamaged(member: number): void {
-    this.#memories.delete(member);
+    this.#statesAtCrash.delete(member);
     this.#siblings.onDamaged(member);
-    for (const [name, promise] of this.#acknowledgedTags)
-      if (promise.member === member) this.#acknowledgedTags.delete(name);
+    for (const [name, acknowledged] of this.#acknowledgedTags)
+      if (acknowledged.member === member) this.#acknowledgedTags.delete(name);
   }
 
   /** Checks the acknowledged writes. Called when every running member is idle. */
@@ -173,27 +173,27 @@ export class RegistersInvariants extends Archived {
     }
   }
 
-  #count(name: CounterName, more: number): void {
-    this.#counts.set(name, (this.#counts.get(name) ?? 0) + Math.max(0, more));
+  #count(name: CounterName, delta: number): void {
+    this.#counts.set(name, (this.#counts.get(name) ?? 0) + Math.max(0, delta));
   }
 
   archive(field: Archive): void {
     this.#siblings.archive(field);
     this.#counts = field(jsonMap(), this.#counts);
     this.#incarnationCounts = field(jsonMap(), this.#incarnationCounts);
-    this.#memories = field(map(varint, MEMORY), this.#memories);
+    this.#statesAtCrash = field(map(varint, MEMORY), this.#statesAtCrash);
     this.#acknowledgedTags = field(jsonMap(), this.#acknowledgedTags);
   }
 }
 
 /**
- * Checks keys that keep siblings: an acknowledged value stays until a client that has seen it replaces it, and then it
- * never returns.
+ * An acknowledged write to a key that keeps siblings (concurrent values). The value must stay until a client that has
+ * seen it replaces it, and must never reappear after that.
  */
 
 interface AcknowledgedSibling {
   readonly key: string;
-  /** The value's name, or null for a deletion. */
+  /** The value's tag as a string, or null for a deletion. */
   readonly value: string | null;
   /** The values that the writer had seen and therefore replaced. */
   readonly replaced: readonly string[];
@@ -210,11 +210,12 @@ export class SiblingInvariants extends Archived {
   readonly #violated: (rule: string, sentence: string) => void;
   /** The sibling values that responses returned, by the context returned with them. */
   #valuesByContext = new Map<string, string[]>();
-  /** Values that some write meant to replace, even if it was not acknowledged. */
+  /** Values that some write tried to replace, even if that write was not acknowledged. */
   #maybeReplaced = new Set<string>();
   #acknowledged: AcknowledgedSibling[] = [];
   /**
-   * Keys written with a context that no response contained, which happens when a trace is shrunk. They are not checked.
+   * Keys that were written with a context that no response contained, which happens when a trace is shrunk. They are
+   * not checked.
    */
   #uncheckedKeys = new Set<string>();
 
@@ -244,7 +245,7 @@ export class SiblingInvariants extends Archived {
     }
   }
 
-  /** A disk was damaged. Everything that only this member certainly held is lost. */
+  /** Called when a member's disk is damaged. Writes that only this member was known to hold may be lost. */
   onDamaged(member: number): void {
     this.#acknowledged = this.#acknowledged.filter((each) => each.member !== member);
   }

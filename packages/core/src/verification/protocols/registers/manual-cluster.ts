@@ -22,9 +22,12 @@ interface InFlightMessage {
   readonly sentUs: number;
 }
 
-/** Observes a cluster. It must have no side effects on it. */
+/** Observes a cluster, without changing it. */
 export interface RegistersTracer {
-  /** Must call `step`, which lets the member handle the event. `sentUs`: when a received message was sent. */
+  /**
+   * Must call `step`, which lets the member handle the event. For a received message, `sentUs` is the time at which it
+   * was sent.
+   */
   onStep(member: number, event: Parameters<Registers['step']>[1], sentUs: number, step: () => void): void;
   onLost(from: number, to: number, message: RegisterMessage): void;
   onFault(member: number, fault: Fault): void;
@@ -163,9 +166,9 @@ export class RegistersCluster {
   }
 
   ask(id: number, request: RegisterRequest): number {
-    const number = ++this.#lastId;
-    this.step(id, { type: 'request', id: number, request });
-    return number;
+    const requestId = ++this.#lastId;
+    this.step(id, { type: 'request', id: requestId, request });
+    return requestId;
   }
 
   cancel(id: number, request: number): void {
@@ -237,16 +240,16 @@ export class RegistersCluster {
   /** Delivers every message in flight, and those that follow from them. Disks complete their writes. */
   deliver(): void {
     while (this.#inFlight.length > 0 || this.#sync()) {
-      const flights = this.#inFlight;
+      const envelopes = this.#inFlight;
       this.#inFlight = [];
-      for (const flight of flights) this.#arrive(flight, false);
+      for (const envelope of envelopes) this.#arrive(envelope, false);
     }
   }
 
   release(): void {
     const kept = this.kept;
     this.kept = [];
-    for (const flight of kept) this.#arrive(flight, true);
+    for (const envelope of kept) this.#arrive(envelope, true);
     this.deliver();
   }
 
@@ -304,12 +307,12 @@ export class RegistersCluster {
   }
 
   #sync(): boolean {
-    let any = false;
+    let didSync = false;
     for (const id of this.#alive()) {
       const member = this.member(id);
       const last = member.unsynced.at(-1);
       if (last === undefined || this.slow.has(id)) continue;
-      any = true;
+      didSync = true;
       member.log.push(...member.unsynced.map(({ record }) => record));
       member.unsynced = [];
       member.persisted = last.mark;
@@ -318,18 +321,18 @@ export class RegistersCluster {
       member.held = [];
       this.step(id, { type: 'persisted', mark: last.mark });
     }
-    return any;
+    return didSync;
   }
 
-  #arrive(flight: InFlightMessage, released: boolean): void {
-    const { from, directory, send } = flight;
+  #arrive(envelope: InFlightMessage, released: boolean): void {
+    const { from, directory, send } = envelope;
     const { to, addressee, epoch } = send;
     const writer = new ByteWriter();
     writeRegisterMessage(writer, send.message);
     const message = readRegisterMessage(new ByteReader(writer.finish()));
-    if (!released && this.keep(from, to, message)) this.kept.push(flight);
+    if (!released && this.keep(from, to, message)) this.kept.push(envelope);
     else if (this.member(to).alive && !this.cut(from, to, message)) {
-      this.step(to, { type: 'receive', from, epoch, directory, addressee, message }, flight.sentUs);
+      this.step(to, { type: 'receive', from, epoch, directory, addressee, message }, envelope.sentUs);
     } else this.tracer?.onLost(from, to, message);
   }
 }
@@ -339,8 +342,8 @@ function requestDefaults(level: Level) {
 }
 
 /**
- * Member 1 writes something that member 3 does not receive from anyone. Returns the token of a session that has seen
- * it.
+ * Makes member 1 write the key `cause`, and keeps that write from reaching member 3. Returns the token of a session
+ * that has seen the write.
  */
 export function causeBeyondReach(cluster: RegistersCluster): Uint8Array | null {
   cluster.cut = (from, to, message) => {

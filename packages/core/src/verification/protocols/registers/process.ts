@@ -39,15 +39,15 @@ const POLL_US = 20_000;
 export class RegistersProcess extends HostedProcess implements Process<RegistersMemberStatus> {
   readonly #environment: Environment<RegisterOutcome>;
   readonly #invariants: RegistersInvariants;
-  readonly #agreed: AgreedMembers;
-  /** Called when a membership change is due, with the members that this one believes to be voting. */
-  readonly #onDue: (voting: readonly number[]) => void;
+  readonly #agreedMembers: AgreedMembers;
+  /** Called when a membership change is due, with the members that this member believes to be voting. */
+  readonly #onChangeDue: (voting: readonly number[]) => void;
   readonly host: RegistersHost;
   /** Pending client requests, by the host's request ID. */
   #pending = new Map<number, PendingRequest>();
   #lastId = 0;
   #started = false;
-  /** Whether the host runs. A process that is not a member yet only waits. */
+  /** Whether the host has been started. A spare process waits until it is added to the membership. */
   #isMember = false;
 
   constructor(
@@ -62,8 +62,8 @@ export class RegistersProcess extends HostedProcess implements Process<Registers
     const { timing = QUICK_REGISTERS, rules, limits, buckets, initial, checkpoint = SMALL_CHECKPOINTS } = options;
     this.#environment = environment;
     this.#invariants = invariants;
-    this.#agreed = agreed;
-    this.#onDue = onDue;
+    this.#agreedMembers = agreed;
+    this.#onChangeDue = onDue;
     this.host = new RegistersHost({
       member,
       members: agreed.latest.first,
@@ -85,7 +85,7 @@ export class RegistersProcess extends HostedProcess implements Process<Registers
 
   /** Starts the host once this process is a member, and passes it membership changes. */
   #syncMembership(): void {
-    const known = this.#agreed.knownTo(this.#environment.member);
+    const known = this.#agreedMembers.knownTo(this.#environment.member);
     if (known === null) {
       const { clock } = this.#environment.world;
       return clock.wakeAt(clock.monotonicUs() + POLL_US);
@@ -96,7 +96,7 @@ export class RegistersProcess extends HostedProcess implements Process<Registers
   }
 
   get #hasLeft(): boolean {
-    return this.#agreed.hasLeft(this.#environment.member);
+    return this.#agreedMembers.hasLeft(this.#environment.member);
   }
 
   override onFrame(from: number, frame: Uint8Array): void {
@@ -117,7 +117,7 @@ export class RegistersProcess extends HostedProcess implements Process<Registers
     this.#syncMembership();
     if (!this.#isMember) return;
     this.host.turn();
-    // A response may have triggered a retry, which belongs to the same instant.
+    // A response may have triggered a retry, which must be handled at the same simulated time.
     if (this.host.waiting) this.host.turn();
     this.#changeMembers();
     if (this.#started || !this.host.running) return;
@@ -126,14 +126,14 @@ export class RegistersProcess extends HostedProcess implements Process<Registers
   }
 
   #changeMembers(): void {
-    if (this.#agreed.isDue && this.host.epoch === this.#agreed.latest.epoch) this.#onDue(this.host.status().voting);
+    if (this.#agreedMembers.isDue && this.host.epoch === this.#agreedMembers.latest.epoch) this.#onChangeDue(this.host.status().voting);
   }
 
   status(): RegistersMemberStatus {
     const status = this.host.status();
     const { member } = this.#environment;
-    const isMember = this.#agreed.latest.members.includes(member);
-    const isUpToDate = status.membership.epoch === this.#agreed.latest.epoch;
+    const isMember = this.#agreedMembers.latest.members.includes(member);
+    const isUpToDate = status.membership.epoch === this.#agreedMembers.latest.epoch;
     return { ...status, member, ready: !isMember || (isUpToDate && status.joined && status.bound) };
   }
 
@@ -162,7 +162,7 @@ export class RegistersProcess extends HostedProcess implements Process<Registers
     const { member } = this.#environment;
     this.#invariants.onAnswer(member, request, outcome);
     // Data held only by a removed member is lost.
-    if (!this.#agreed.latest.members.includes(member)) this.#invariants.onDamaged(member);
+    if (!this.#agreedMembers.latest.members.includes(member)) this.#invariants.onDamaged(member);
     this.#environment.answer(id, outcome);
   }
 }

@@ -33,7 +33,7 @@ export function registers(members: number, options: RegistersSimulationOptions =
   return {
     name: 'registers',
     members: members + (options.changes?.spares ?? 0),
-    // Membership changes may leave only three voters.
+    // Membership changes may leave only three voters, which tolerate one damaged disk.
     ...(options.changes === undefined ? {} : { damagedMembers: 1 }),
     frameKinds: REGISTER_MESSAGE_TYPES,
     kindOf: (frame) => skipFrameHeader(frame).u8(),
@@ -53,20 +53,20 @@ export function lostWith(request: RegisterRequest): RegisterOutcome {
 class RegistersRun implements ProtocolRun<RegistersTypes> {
   readonly #invariants: RegistersInvariants;
   readonly #options: RegistersSimulationOptions;
-  readonly #agreed: AgreedMembers;
+  readonly #agreedMembers: AgreedMembers;
   readonly #processes = new Map<number, RegistersProcess>();
   /** Members whose disk was wiped and that have not yet been seen to rejoin. */
   #recovering = new Set<number>();
 
   constructor(members: number, options: RegistersSimulationOptions, context: RunContext) {
     const { changes = { spares: 0, seed: 0 } } = options;
-    this.#agreed = new AgreedMembers({ ...changes, first: members, nowUs: context.nowUs });
+    this.#agreedMembers = new AgreedMembers({ ...changes, first: members, nowUs: context.nowUs });
     this.#options = options;
     this.#invariants = new RegistersInvariants(context.violated);
   }
 
   createProcess(environment: Environment<RegisterOutcome>): Process<RegistersMemberStatus> {
-    const process = new RegistersProcess(environment, this.#options, this.#invariants, this.#agreed, (voting) =>
+    const process = new RegistersProcess(environment, this.#options, this.#invariants, this.#agreedMembers, (voting) =>
       this.#changeMembers(voting),
     );
     this.#processes.set(environment.member, process);
@@ -75,14 +75,14 @@ class RegistersRun implements ProtocolRun<RegistersTypes> {
 
   /** Changes the membership. A voter that is still recovering from a lost disk does not count towards quorums. */
   #changeMembers(voting: readonly number[]): void {
-    const { epoch, members } = this.#agreed.latest;
+    const { epoch, members } = this.#agreedMembers.latest;
     for (const [id, { host }] of this.#processes) {
       const { joined, membership } = host.status();
       if (joined && membership.epoch === epoch) this.#recovering.delete(id);
     }
-    this.#agreed.change(voting.filter((id) => !this.#recovering.has(id)));
+    this.#agreedMembers.change(voting.filter((id) => !this.#recovering.has(id)));
     // Data held only by a removed member is lost.
-    for (const id of members) if (!this.#agreed.latest.members.includes(id)) this.#invariants.onDamaged(id);
+    for (const id of members) if (!this.#agreedMembers.latest.members.includes(id)) this.#invariants.onDamaged(id);
   }
 
   lost(request: Uint8Array): RegisterOutcome {
@@ -105,7 +105,7 @@ class RegistersRun implements ProtocolRun<RegistersTypes> {
     this.#invariants.onDamaged(member);
   }
 
-  /** A member with a failed disk has lost the data that only it held. */
+  /** Called when a member's disk fails. The data that only this member held is lost. */
   mayStop(member: number): boolean {
     this.#invariants.onDamaged(member);
     return false;
@@ -113,23 +113,23 @@ class RegistersRun implements ProtocolRun<RegistersTypes> {
 
   counts(): Readonly<Record<string, number>> {
     for (const [member, { host }] of this.#processes) this.#invariants.onStatus(member, host.status());
-    return { ...this.#invariants.counts(), moves: this.#agreed.latest.epoch };
+    return { ...this.#invariants.counts(), moves: this.#agreedMembers.latest.epoch };
   }
 
   suffices(running: readonly RegistersMemberStatus[]): string | null {
-    const { voters } = this.#agreed.latest;
+    const { voters } = this.#agreedMembers.latest;
     const votes = running.filter(({ member }) => voters.includes(member)).length;
     return votes * 2 > voters.length ? null : `only ${votes} of ${voters.length} voters run`;
   }
 
   settled(processes: readonly RegistersMemberStatus[], stateOf: (id: number) => Uint8Array | null): string | null {
-    const { epoch, members } = this.#agreed.latest;
+    const { epoch, members } = this.#agreedMembers.latest;
     const running = processes.filter(({ member }) => members.includes(member));
     for (const { member, membership, joined, bound, hintBacklog, underway } of running) {
       if (membership.epoch !== epoch) return `member ${member} does not know the newest members yet`;
       if (!joined || !bound) return `member ${member} does not take part in majorities yet`;
       if (underway > 0) return `member ${member} still serves a request`;
-      // Hints for a member that is down remain.
+      // Hints for a member that is down cannot be delivered, so they are expected to remain.
       if (hintBacklog > 0 && running.length === members.length) return `member ${member} still has hints`;
     }
     const [first, ...others] = running;
@@ -137,13 +137,13 @@ class RegistersRun implements ProtocolRun<RegistersTypes> {
     for (const other of others) {
       if (first.vector.compare(other.vector) !== 'equal')
         return `members ${first.member} and ${other.member} have not seen the same`;
-      if (!same(stateOf(first.member), stateOf(other.member)))
+      if (!areEqual(stateOf(first.member), stateOf(other.member)))
         return `members ${first.member} and ${other.member} differ`;
     }
     this.#invariants.judge(
       running.map(({ member }) => ({
         member,
-        tagOf: (key) => this.#tagOf(member, key),
+        tagOf: (key) => this.#getHighestTag(member, key),
         siblingsOf: (key) =>
           this.#processes
             .get(member)
@@ -154,7 +154,7 @@ class RegistersRun implements ProtocolRun<RegistersTypes> {
     return null;
   }
 
-  #tagOf(member: number, key: string) {
+  #getHighestTag(member: number, key: string) {
     return this.#processes.get(member)?.host.highestTag(key) ?? null;
   }
 
@@ -167,18 +167,18 @@ class RegistersRun implements ProtocolRun<RegistersTypes> {
 
   save(writer: ByteWriter): void {
     this.#invariants.save(writer);
-    this.#agreed.save(writer);
+    this.#agreedMembers.save(writer);
     writer.string(JSON.stringify([...this.#recovering]));
   }
 
   load(reader: ByteReader): void {
     this.#invariants.load(reader);
-    this.#agreed.load(reader);
+    this.#agreedMembers.load(reader);
     this.#recovering = new Set(JSON.parse(reader.string()));
   }
 }
 
-function same(a: Uint8Array | null, b: Uint8Array | null): boolean {
+function areEqual(a: Uint8Array | null, b: Uint8Array | null): boolean {
   return a !== null && b !== null && equalBytes(a, b);
 }
 
@@ -217,7 +217,7 @@ function encodeToken(token: Uint8Array | null): string | null {
 }
 
 export const readableRegisters: Readable<RegistersMemberStatus> = {
-  message: (frame) => contentOf(readRegisterMessage(skipFrameHeader(frame))),
+  message: (frame) => summarizeContent(readRegisterMessage(skipFrameHeader(frame))),
   state: stateOf,
 };
 
@@ -243,7 +243,7 @@ export function skipFrameHeader(frame: Uint8Array): ByteReader {
   return reader;
 }
 
-export function contentOf(message: RegisterMessage): Json {
+export function summarizeContent(message: RegisterMessage): Json {
   switch (message.type) {
     case 'query':
       return { key: message.key };

@@ -1,11 +1,14 @@
-/** The general campaign of the registers, with all faults. It is the same for every injected bug. */
+/**
+ * The general campaign of the registers, which uses all fault types. Every injected bug is tested with the same
+ * campaign.
+ */
 
 import { utf8 } from '../../../base/bytes.ts';
 import { blackout, clock, crash, disk, freeze, network, partition, pause } from '../../simulation/faults/index.ts';
 import { resolveAliases } from '../../simulation/option-aliases.ts';
 import { type Scenario, scenario, swarm } from '../../simulation/search/scenario.ts';
 import { counted, type ScenarioOptions, seconds } from '../../simulation/search/spec.ts';
-import { beginsWith, causalSessions, honestAnswers, strongLinearizable } from './checks.ts';
+import { keepsInitialData, causalSessions, honestAnswers, strongLinearizable } from './checks.ts';
 import { registers } from './protocol.ts';
 import { QUICK_REGISTERS, type RegistersSimulationOptions, type RegistersTypes } from './types.ts';
 import { INITIAL, levels, SIBLINGS } from './workload.ts';
@@ -29,7 +32,7 @@ export function generalRegisters(
     name: 'registers',
     replicas: (seed, members) => {
       const first = seed % 2 === 0 ? 3 : 5;
-      // A trace's member count includes the spares. Any other member count means a cluster without spares.
+      // When a trace is replayed, `members` includes the spares. Any other member count means a cluster without spares.
       const hasSpares = seed % 4 < 2 && (members === undefined || members === first + SPARES);
       if (hasSpares) return registers(first, { ...SMALL, changes: { spares: SPARES, seed }, ...options });
       return registers(members ?? first, { ...SMALL, ...options });
@@ -72,7 +75,7 @@ export function generalRegisters(
     .sometimes('the members change', counted('moves'))
     .afterwards(disk.truncated())
     .eventually('all members come to rest and are equal', { withinUs: seconds(10) })
-    .check(strongLinearizable(INITIAL), causalSessions(INITIAL), beginsWith(INITIAL), honestAnswers(INITIAL));
+    .check(strongLinearizable(INITIAL), causalSessions(INITIAL), keepsInitialData(INITIAL), honestAnswers(INITIAL));
 }
 
 /**
@@ -96,7 +99,7 @@ export function registersRaces(
     .workload(levels({ weights: { strong: 70, causal: 0, eventual: 30, weak: 0 }, keys: 1 }))
     .faults(partition(), network.lossy(), network.slow(), clock.jump(400))
     .eventually('all members come to rest and are equal', { withinUs: seconds(20) })
-    .check(strongLinearizable(INITIAL), beginsWith(INITIAL), honestAnswers(INITIAL));
+    .check(strongLinearizable(INITIAL), keepsInitialData(INITIAL), honestAnswers(INITIAL));
 }
 
 /** The scenarios of `polder hunt`, by name. */

@@ -44,7 +44,7 @@ export const DELETED_PREFIX = 'deleted/';
 export const SIBLINGS = 'siblings/';
 /** A key that clients only delete and read. Its only value is an initial one. */
 const DELETE_ONLY_KEY = `${DELETED_PREFIX}once`;
-/** The initial data: a key that is never deleted, one that is, and one with siblings. */
+/** The initial data: a key that is never deleted, a key that clients delete, and a key with siblings. */
 export const INITIAL: ReadonlyMap<string, number> = new Map([
   ['k0', -1],
   [DELETE_ONLY_KEY, -2],
@@ -87,7 +87,7 @@ function begin({ draw, fresh, last }: Choice, weights: Readonly<Record<Level, nu
   const value = write && !deletes ? fresh() : null;
   const session = level === 'causal' || draw(3) === 0;
   const degradeTo = level === 'strong' && draw(8) === 0 ? (draw(2) === 0 ? 'eventual' : 'causal') : null;
-  const token = tokenOf(last()?.value ?? null);
+  const token = getToken(last()?.value ?? null);
   const asked = { level, v: value, token, session, degradeTo };
   return { f: write ? 'write' : 'read', key, value: asked };
 }
@@ -96,13 +96,13 @@ function beginRange({ draw, last }: Choice): Intent {
   const key = draw(2) === 0 ? 'k' : DELETED_PREFIX;
   const level = draw(4) === 0 ? 'eventual' : 'strong';
   const degradeTo = level === 'strong' && draw(8) === 0 ? 'eventual' : null;
-  const token = tokenOf(last()?.value ?? null);
+  const token = getToken(last()?.value ?? null);
   return { f: 'range', key, value: { level, v: null, token, session: draw(3) === 0, degradeTo, limit: 1 + draw(4) } };
 }
 
 /**
- * Uses a key with siblings. A client that has read the key usually replaces what it saw, but sometimes writes as if it
- * had not.
+ * Starts an operation on a key with siblings. A client that has read the key usually replaces the values that it saw,
+ * but sometimes writes blindly.
  */
 function beginSibling({ draw, fresh, last, known }: Choice): Intent {
   const key = `${SIBLINGS}${draw(2)}`;
@@ -110,10 +110,10 @@ function beginSibling({ draw, fresh, last, known }: Choice): Intent {
   const v = write && draw(4) > 0 ? fresh() : null;
   const level = draw(2) === 0 ? 'causal' : 'eventual';
   const before = known(key);
-  const sees = before?.f === 'read' && draw(4) > 0;
-  const context = sees ? (before.value as unknown as { context: string }).context : '';
+  const usesContext = before?.f === 'read' && draw(4) > 0;
+  const context = usesContext ? (before.value as unknown as { context: string }).context : '';
   const session = level === 'causal' || draw(3) === 0;
-  const asked = { level, v, token: tokenOf(last()?.value ?? null), session, degradeTo: null, context };
+  const asked = { level, v, token: getToken(last()?.value ?? null), session, degradeTo: null, context };
   return { f: write ? 'write' : 'read', key, value: asked };
 }
 
@@ -124,7 +124,7 @@ function pickLevel(drawn: number, weights: Readonly<Record<Level, number>>): Lev
 }
 
 /** Returns the session token in a response. An empty token starts a new session. */
-function tokenOf(answer: Json): string {
+function getToken(answer: Json): string {
   const token = (answer as { token?: string | null } | null)?.token;
   return token ?? '';
 }
@@ -137,7 +137,7 @@ function withSessionToken({ value }: Intent, answer: Json): Json {
 
 function buildRequest({ f, key, value }: Intent, timeoutUs: number): AskedOfRegisters {
   const { level, v, token, session, degradeTo, context, limit = 1 } = value as unknown as InvocationValue;
-  const terms = {
+  const common = {
     level,
     degradeTo: degradeTo === 'strong' ? null : degradeTo,
     timeoutUs,
@@ -145,15 +145,15 @@ function buildRequest({ f, key, value }: Intent, timeoutUs: number): AskedOfRegi
   };
   const bytes = v === null ? null : utf8(JSON.stringify(v));
   if (key.startsWith(SIBLINGS)) {
-    const sibling = { ...terms, degradeTo: null, level: level === 'causal' ? 'causal' : 'eventual', key } as const;
+    const sibling = { ...common, degradeTo: null, level: level === 'causal' ? 'causal' : 'eventual', key } as const;
     const request: RegisterRequest =
       f === 'read'
         ? { type: 'readSiblings', ...sibling }
         : { type: 'writeSibling', ...sibling, value: bytes, context: fromHex(context ?? '') };
     return { request, repeats: false };
   }
-  if (f === 'range') return { request: { type: 'range', ...terms, prefix: key, limit }, repeats: false };
+  if (f === 'range') return { request: { type: 'range', ...common, prefix: key, limit }, repeats: false };
   const request: RegisterRequest =
-    f === 'write' ? { type: 'write', ...terms, key, value: bytes, tag: null } : { type: 'read', ...terms, key };
+    f === 'write' ? { type: 'write', ...common, key, value: bytes, tag: null } : { type: 'read', ...common, key };
   return { request, repeats: level === 'strong' && degradeTo === null };
 }

@@ -12,8 +12,8 @@ import { noSabotage } from './sabotage.ts';
 describe.each([
   ['Raft', raftBadDisks],
   ['Multi-Paxos', paxosBadDisks],
-])('%s on disks that hang, rot and get lost', (_, search) => {
-  it('keeps every guarantee, and returns to full strength without an operator', () => {
+])('%s on disks that hang, are corrupted or are lost', (_, search) => {
+  it('keeps every guarantee, and restores all its members without an operator', () => {
     const report = search().run({ seeds: 8 });
     expect(report.violations).toEqual([]);
     expect(unseen(report)).toEqual([]);
@@ -21,11 +21,11 @@ describe.each([
 
   it('resumes a run identically from any saved state', () => {
     const { spec } = search();
-    const hasBoth = (each: number): boolean => {
+    const hasRepairAndReplacement = (each: number): boolean => {
       const { replacements = 0, repairs = 0 } = new Run(spec, each).play().counts;
       return replacements > 0 && repairs > 0;
     };
-    const seed = [1, 2, 3, 4, 5, 6, 7].find(hasBoth) ?? expect.fail('No seed has a repair and a replacement.');
+    const seed = [1, 2, 3, 4, 5, 6, 7].find(hasRepairAndReplacement) ?? expect.fail('No seed has a repair and a replacement.');
     const whole = new Run(spec, seed).play();
     let run = new Run(spec, seed);
     for (let steps = 1; run.step(); steps++) {
@@ -43,9 +43,9 @@ describe('the invariants for bad disks', () => {
   it.each([
     ['stalled-leader-revokes-leases', 'Lease Liveness', 'kept renewing'],
     ['replacement-keeps-its-number', 'Liveness', 'not back at full strength'],
-  ])('catch %s', (id, rule, words) => {
+  ])('catch %s', (id, rule, messagePart) => {
     const { violation } = detect(BUGS.find((bug) => bug.id === id) ?? expect.fail(id), { seeds: 20 });
-    expect(violation).toMatchObject({ rule, sentence: expect.stringContaining(words) });
+    expect(violation).toMatchObject({ rule, sentence: expect.stringContaining(messagePart) });
   });
 
   it('catch a store that serves damaged data', () => {
@@ -57,11 +57,11 @@ describe('the invariants for bad disks', () => {
   });
 });
 
-describe('a trace of the general search', () => {
-  /** Since edition 2, this seed's cluster uses the newest rules. */
+describe('a trace of the general campaign', () => {
+  /** In edition 2 of the general campaign, this seed's cluster uses the newest rules. */
   const SEED = 12;
 
-  it.each([1, 2])('keeps the cluster of edition %i', (edition) => {
+  it.each([1, 2])('replays with the cluster options of the edition that recorded it (edition %i)', (edition) => {
     const recorded = generalRaft({}, { edition }).record(SEED);
     const replayed = generalRaft().replay(parseTrace(formatTrace(recorded.trace ?? expect.fail())));
     expect(replayed.faults).toEqual(recorded.faults);

@@ -22,7 +22,7 @@ import { Simulation, type SimulationOptions } from '../../simulation/simulation.
 import type { DiskSpeed } from '../../simulation/world/member-world.ts';
 import type { FrameVerdict } from '../../simulation/world/network.ts';
 import type { StoreInvariants } from './invariants.ts';
-import { exactly, voters } from './membership.ts';
+import { exactChanges, voters } from './membership.ts';
 import { type StoreProtocolDefinition, type StoreRun, storeProtocol } from './protocol.ts';
 import type { StoreOptions, StoreOutcome, StoreTypes } from './types.ts';
 
@@ -67,7 +67,7 @@ const PENDING: Outcome = { type: 'pending' };
 /** A simulated store for tests that control each step. */
 export class StoreCluster<Message> extends Simulation<StoreTypes> {
   readonly #codec: Codec<Message>;
-  /** Outcomes that this process received. Not part of the saved state. */
+  /** The outcomes received so far, by request ID. Not part of the saved state. */
   readonly #outcomes = new Map<number, Outcome>();
   #lastRejectedId = 0;
 
@@ -82,15 +82,18 @@ export class StoreCluster<Message> extends Simulation<StoreTypes> {
     });
   }
 
-  /** Decides each message's fate when it is sent; null delivers all. Not part of the saved state. */
+  /**
+   * Decides whether each message is delivered, dropped or held when it is sent. Null delivers all messages. Not part of
+   * the saved state.
+   */
   set filter(filter: ((from: number, to: number, message: Message) => FrameVerdict) | null) {
     this.network.filter =
       filter === null ? null : (from, to, frame) => filter(from, to, decodeFrame(this.#codec, frame).message);
   }
 
   /**
-   * Returns the running leader with the highest term, or 0. It may be partitioned away; if that matters, use `runUntil`
-   * until others agree.
+   * Returns the running leader with the highest term, or 0. That leader may be partitioned away. If that matters, use
+   * `runUntil` to wait until the others agree.
    */
   leader(): number {
     let leader = { id: 0, term: -1 };
@@ -127,7 +130,7 @@ export class StoreCluster<Message> extends Simulation<StoreTypes> {
    */
   changeMembership(leader: number, ...changes: readonly string[]): void {
     checkArgument(listOf(STRING), changes, 'changes', "cluster.changeMembership(1, 'promote 4', 'remove 2')");
-    this.control(leader, exactly(...changes));
+    this.control(leader, exactChanges(...changes));
   }
 
   /** Returns the voters that the member knows of. */
@@ -157,7 +160,7 @@ export interface ClusterOptions<Message, Rules> extends StoreOptions<Message, Ru
   /** Number of members. Their IDs are 1 to n. */
   readonly members: number;
   readonly diskSpeed?: DiskSpeed;
-  /** Whether members may stop by themselves. Otherwise, a member that stops is a violation. */
+  /** Whether members may stop because of an error. By default, a member that stops is a violation. */
   readonly mayStop?: boolean;
 }
 

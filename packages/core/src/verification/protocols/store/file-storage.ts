@@ -24,12 +24,12 @@ import { DiskQueue } from '../../../log/disk-queue.ts';
 import type { DiskOperation, DiskResult } from '../../../world/world.ts';
 import { RottingEngine, StoreRot } from './store-rot.ts';
 
-/** Disk tokens from this value up belong to this storage. A driver's tokens never get this high. */
+/** Disk tokens from this value up belong to this storage. The driver's tokens never get this high. */
 const FIRST_TOKEN = 2 ** 40;
 /** A transaction's header: magic number, checksum, offset and length. */
 const HEADER_BYTES = 16;
 const MAGIC = 0x504f5354;
-const GOALS = ['idle', 'list', 'size', 'read', 'repair', 'make', 'commit', 'setAside'] as const;
+const TASKS = ['idle', 'list', 'size', 'read', 'repair', 'make', 'commit', 'setAside'] as const;
 
 interface OpenFile {
   readonly engine: MemoryEngine;
@@ -46,24 +46,24 @@ const SIZES = record<Pick<OpenFile, 'sizeBytes' | 'isNew' | 'dirty'>>({ sizeByte
 export interface FileStorageOptions {
   readonly submit: (token: number, operation: DiskOperation) => void;
   readonly deliver: (token: number, result: DiskResult) => void;
-  /** For the zoo: replaces a transaction by several, each synced before the next. */
+  /** For injected bugs: splits a transaction into several, each synced before the next. */
   readonly transactionsOf?: (transaction: Transaction) => readonly Transaction[];
 }
 
 export class FileStorage extends Archived implements Storage {
   readonly rot = new StoreRot();
   readonly #options: FileStorageOptions;
-  readonly #main: DiskQueue;
-  readonly #removal: DiskQueue;
+  readonly #mainQueue: DiskQueue;
+  readonly #removalQueue: DiskQueue;
   readonly #openFiles = new Map<string, OpenFile>();
-  #goal: (typeof GOALS)[number] = 'idle';
+  #task: (typeof TASKS)[number] = 'idle';
   /** The file that the main queue works on, and the token of the request that started the work. */
   #name = '';
   #token = 0;
   #addedBytes = 0;
   #nextToken = FIRST_TOKEN;
-  /** Files that exist but are not open. */
-  #strays: string[] = [];
+  /** Store files that exist but are not open, and should be removed. */
+  #staleFiles: string[] = [];
 
   constructor(options: FileStorageOptions) {
     super();
@@ -72,8 +72,8 @@ export class FileStorage extends Archived implements Storage {
       options.submit(this.#nextToken, operation);
       return this.#nextToken++;
     };
-    this.#main = new DiskQueue(submit);
-    this.#removal = new DiskQueue(submit);
+    this.#mainQueue = new DiskQueue(submit);
+    this.#removalQueue = new DiskQueue(submit);
   }
 
   engine(name: string): Engine {
@@ -85,7 +85,7 @@ export class FileStorage extends Archived implements Storage {
   }
 
   create(token: number, name: string): void {
-    this.#strays = this.#strays.filter((stray) => stray !== name);
+    this.#staleFiles = this.#staleFiles.filter((stray) => stray !== name);
     this.#add(name, true);
     // An append creates the file if it does not exist. The truncation empties it if it does.
     const bytes = EMPTY_BYTES;
@@ -95,9 +95,9 @@ export class FileStorage extends Archived implements Storage {
     ]);
   }
 
-  setAside(token: number, name: string, keeps: boolean): void {
+  setAside(token: number, name: string, keepCopy: boolean): void {
     this.#openFiles.delete(name);
-    const move: DiskOperation = keeps
+    const move: DiskOperation = keepCopy
       ? { type: 'rename', file: name, to: 'damaged-store' }
       : { type: 'remove', file: name };
     this.#begin('setAside', token, name, [move, { type: 'syncDirectory' }]);
@@ -106,38 +106,38 @@ export class FileStorage extends Archived implements Storage {
   keepOnly(name: string): void {
     for (const other of [...this.#openFiles.keys()].filter((open) => open !== name)) {
       this.#openFiles.delete(other);
-      this.#strays.push(other);
+      this.#staleFiles.push(other);
     }
-    this.#removeStrays();
+    this.#removeStaleFiles();
   }
 
   /** Returns false if the token belongs to another component. */
   onDisk(token: number, result: DiskResult): boolean {
     if (token < FIRST_TOKEN) return false;
-    if (this.#removal.owns(token)) {
-      // A file that cannot be removed only takes up space.
-      if (this.#removal.advance()) this.#removeStrays();
+    if (this.#removalQueue.owns(token)) {
+      // Errors are ignored, because a file that cannot be removed only wastes space.
+      if (this.#removalQueue.advance()) this.#removeStaleFiles();
       return true;
     }
-    assert(this.#main.owns(token), 'a completion is of something that was begun');
+    assert(this.#mainQueue.owns(token), 'a completion is of something that was begun');
     if (result.type === 'error') {
-      this.#main.stop();
-      this.#main.advance();
+      this.#mainQueue.stop();
+      this.#mainQueue.advance();
       this.#onFailed(result);
-    } else if (this.#main.advance()) {
+    } else if (this.#mainQueue.advance()) {
       this.#onDone(result);
     }
     return true;
   }
 
   #onFailed(error: Extract<DiskResult, { type: 'error' }>): void {
-    if (this.#goal === 'commit') this.#openFile(this.#name).dirty = true;
-    this.#end(this.#goal === 'setAside' && error.code === 'ENOENT' ? { type: 'done' } : error);
+    if (this.#task === 'commit') this.#openFile(this.#name).dirty = true;
+    this.#end(this.#task === 'setAside' && error.code === 'ENOENT' ? { type: 'done' } : error);
   }
 
   #onDone(result: DiskResult): void {
-    const goal = this.#goal;
-    switch (goal) {
+    const task = this.#task;
+    switch (task) {
       case 'list':
         assert(result.type === 'names', 'a list gives names');
         return this.#onListed(result.names);
@@ -163,12 +163,12 @@ export class FileStorage extends Archived implements Storage {
       case 'idle':
         return;
       default:
-        return unreachable(goal);
+        return unreachable(task);
     }
   }
 
   #onListed(names: readonly string[]): void {
-    this.#strays = names.filter((name) => name.startsWith('store-') && name !== this.#name);
+    this.#staleFiles = names.filter((name) => name.startsWith('store-') && name !== this.#name);
     if (names.includes(this.#name)) {
       return this.#begin('size', this.#token, this.#name, [{ type: 'size', file: this.#name }]);
     }
@@ -190,7 +190,7 @@ export class FileStorage extends Archived implements Storage {
       const message = `${this.#name} is damaged at byte ${opened.sizeBytes}, before what was written at ${at}`;
       return this.#end({ type: 'error', code: 'CorruptStore', message });
     }
-    // Bytes that were visible but not synced when the process died must not count as durable before this sync.
+    // Sync the file, because bytes that were written but not synced before the crash are visible without being durable.
     this.#begin('repair', this.#token, this.#name, [
       { type: 'truncate', file: this.#name, length: opened.sizeBytes },
       { type: 'sync', file: this.#name },
@@ -228,21 +228,21 @@ export class FileStorage extends Archived implements Storage {
     ]);
   }
 
-  #begin(goal: (typeof GOALS)[number], token: number, name: string, operations: readonly DiskOperation[]): void {
-    this.#goal = goal;
+  #begin(task: (typeof TASKS)[number], token: number, name: string, operations: readonly DiskOperation[]): void {
+    this.#task = task;
     this.#token = token;
     this.#name = name;
-    this.#main.start(operations);
+    this.#mainQueue.start(operations);
   }
 
   #end(result: DiskResult): void {
-    this.#goal = 'idle';
+    this.#task = 'idle';
     this.#options.deliver(this.#token, result);
   }
 
-  #removeStrays(): void {
-    const name = this.#removal.busy ? undefined : this.#strays.shift();
-    if (name !== undefined) this.#removal.start([{ type: 'remove', file: name }]);
+  #removeStaleFiles(): void {
+    const name = this.#removalQueue.busy ? undefined : this.#staleFiles.shift();
+    if (name !== undefined) this.#removalQueue.start([{ type: 'remove', file: name }]);
   }
 
   #openFile(name: string): OpenFile {
@@ -250,15 +250,15 @@ export class FileStorage extends Archived implements Storage {
   }
 
   archive(field: Archive): void {
-    archivePart(field, this.#main);
-    archivePart(field, this.#removal);
+    archivePart(field, this.#mainQueue);
+    archivePart(field, this.#removalQueue);
     this.rot.archive(field);
-    this.#goal = field(oneOf(GOALS), this.#goal);
+    this.#task = field(oneOf(TASKS), this.#task);
     this.#name = field(string, this.#name);
     this.#token = field(varint, this.#token);
     this.#addedBytes = field(varint, this.#addedBytes);
     this.#nextToken = field(varint, this.#nextToken);
-    this.#strays = field(list(string), this.#strays);
+    this.#staleFiles = field(list(string), this.#staleFiles);
     for (const name of field(list(string), [...this.#openFiles.keys()])) {
       const opened = this.#openFiles.get(name) ?? this.#add(name, true);
       Object.assign(opened, field(SIZES, opened));

@@ -7,10 +7,10 @@ import { encodeKvRequest, type KvRequest, type KvResult, type Lessor } from '../
 import { FAULTS, type Fault, isRepair } from '../../simulation/faults/fault.ts';
 import { jsonMap, jsonSet } from '../../simulation/json-codecs.ts';
 import type { RunContext } from '../../simulation/protocol.ts';
-import { addressOf } from './identities.ts';
+import { getAddress } from './identities.ts';
 import type { StoreOutcome } from './types.ts';
 
-/** No workload uses this ID. */
+/** The ID of the lease that is renewed throughout a run. No workload uses this ID. */
 export const HELD_LEASE = 7n;
 const TTL_SECONDS = 1;
 const RENEW_EVERY_US = 200_000;
@@ -22,8 +22,8 @@ const ALL_MEMBERS = 0;
 type Requests = Pick<Driver<unknown, KvResult, KvRequest, KvResult>, 'read' | 'propose' | 'status'>;
 
 /**
- * The lease's holder, as one incarnation of a member sees it. Real followers forward renewals to the leader, so only a
- * leader gets any.
+ * Simulates the client that holds the lease, within one incarnation of a member. Real followers forward renewals to the
+ * leader, so renewals are only sent if this member leads.
  */
 export class LeaseHolder extends Archived {
   readonly #lessor: Lessor;
@@ -36,14 +36,14 @@ export class LeaseHolder extends Archived {
     this.#lessor = lessor;
   }
 
-  /** Called before each driver iteration. */
+  /** Called before each iteration of the driver. */
   onTurn(nowUs: number, driver: Requests): void {
     if (nowUs < this.#dueUs) return;
     this.#dueUs = nowUs + RENEW_EVERY_US;
     if (driver.status().role === 'leader') this.#renewals.add(driver.read({ type: 'leaseGet', id: HELD_LEASE }));
   }
 
-  /** Called with the outcome of every read. Renews the lease, or requests it if it does not exist. */
+  /** Called with the outcome of every read. Renews the lease, or grants it if it does not exist. */
   onRead(nowUs: number, id: number, outcome: StoreOutcome, driver: Requests): void {
     if (!this.#renewals.delete(id) || outcome.type !== 'answer') return;
     if (outcome.answer.type === 'ok') this.#lessor.renew(nowUs, HELD_LEASE);
@@ -62,7 +62,7 @@ export class LeaseLiveness extends Archived {
   /** For each member, the repair types that would end its ongoing faults. Permanent damage is listed as `never`. */
   #ongoing = new Map<number, readonly string[]>();
   /** When a fault of each member last began or ended. */
-  #disturbedUs = new Map<number, number>();
+  #lastFaultUs = new Map<number, number>();
   /** The log index of the newest grant whose expiry was checked, so that each expiry is checked only once. */
   #checkedGrant = 0;
 
@@ -74,15 +74,15 @@ export class LeaseLiveness extends Archived {
   onFault(fault: Fault): void {
     if (fault.type === 'clock' || (fault.type === 'control' && fault.command.type !== 'changeMembership')) return;
     if (fault.type === 'heal' && fault.all === true) {
-      for (const member of this.#ongoing.keys()) this.#end(member, (awaited) => awaited !== 'never');
+      for (const member of this.#ongoing.keys()) this.#end(member, (repairType) => repairType !== 'never');
       return;
     }
     const member = 'member' in fault && fault.type !== 'control' ? fault.member : ALL_MEMBERS;
-    if (isRepair(fault)) return this.#end(member, (awaited) => awaited === fault.type);
+    if (isRepair(fault)) return this.#end(member, (repairType) => repairType === fault.type);
     const { costs, until } = FAULTS[fault.type];
-    const awaited = costs === 'damage' ? 'never' : until;
-    if (awaited !== undefined) this.#ongoing.set(member, [...(this.#ongoing.get(member) ?? []), awaited]);
-    this.#disturbedUs.set(member, this.#context.nowUs());
+    const repairType = costs === 'damage' ? 'never' : until;
+    if (repairType !== undefined) this.#ongoing.set(member, [...(this.#ongoing.get(member) ?? []), repairType]);
+    this.#lastFaultUs.set(member, this.#context.nowUs());
   }
 
   /** Called for every entry that any member applies. */
@@ -92,7 +92,7 @@ export class LeaseLiveness extends Archived {
     if (id !== HELD_LEASE || grantedAt <= this.#checkedGrant) return;
     this.#checkedGrant = grantedAt;
     const isHealthy = (voter: number): boolean =>
-      configuration.members.some((each) => each.id === voter && this.#isHealthy(addressOf(each)));
+      configuration.members.some((each) => each.id === voter && this.#isHealthy(getAddress(each)));
     const hasMajority = (voters: readonly number[]): boolean => voters.filter(isHealthy).length * 2 > voters.length;
     if (!this.#isHealthy(ALL_MEMBERS) || !votingSets(configuration).every(hasMajority)) return;
     this.#context.violated(
@@ -103,22 +103,22 @@ export class LeaseLiveness extends Archived {
 
   archive(field: Archive): void {
     this.#ongoing = field(jsonMap(), this.#ongoing);
-    this.#disturbedUs = field(jsonMap(), this.#disturbedUs);
+    this.#lastFaultUs = field(jsonMap(), this.#lastFaultUs);
     this.#checkedGrant = field(varint, this.#checkedGrant);
   }
 
-  #end(member: number, isOver: (awaited: string) => boolean): void {
+  #end(member: number, isOver: (repairType: string) => boolean): void {
     const ongoing = this.#ongoing.get(member) ?? [];
     if (!ongoing.some(isOver)) return;
     this.#ongoing.set(
       member,
-      ongoing.filter((awaited) => !isOver(awaited)),
+      ongoing.filter((repairType) => !isOver(repairType)),
     );
-    this.#disturbedUs.set(member, this.#context.nowUs());
+    this.#lastFaultUs.set(member, this.#context.nowUs());
   }
 
   #isHealthy(member: number): boolean {
-    const calmUs = this.#context.nowUs() - (this.#disturbedUs.get(member) ?? Number.NEGATIVE_INFINITY);
-    return (this.#ongoing.get(member) ?? []).length === 0 && calmUs >= HEALTHY_US;
+    const healthyForUs = this.#context.nowUs() - (this.#lastFaultUs.get(member) ?? Number.NEGATIVE_INFINITY);
+    return (this.#ongoing.get(member) ?? []).length === 0 && healthyForUs >= HEALTHY_US;
   }
 }

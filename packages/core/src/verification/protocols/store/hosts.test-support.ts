@@ -9,7 +9,7 @@ import { RAFT_DEFINITION } from '../raft/definition.ts';
 import { StoreCluster } from './cluster.ts';
 import type { StoreInvariants } from './invariants.ts';
 import { LeaseSafety } from './lease-invariants.ts';
-import { exactly } from './membership.ts';
+import { exactChanges } from './membership.ts';
 import type { Observer } from './observed.ts';
 import { StoreProcess } from './process.ts';
 import { type StoreProtocolDefinition, storeProtocol } from './protocol.ts';
@@ -19,7 +19,7 @@ import { WatchHistory } from './watched.ts';
 
 export const SECOND_US = 1_000_000;
 
-export type Name = 'raft' | 'paxos';
+export type ProtocolName = 'raft' | 'paxos';
 
 interface HostsOptions extends Pick<StoreOptions<never, never>, 'durable' | 'snapshotEntries'> {
   readonly seed: number;
@@ -33,13 +33,13 @@ interface HostsOptions extends Pick<StoreOptions<never, never>, 'durable' | 'sna
 export class Hosts {
   readonly made: StoreCluster<RaftMessage> | StoreCluster<PaxosMessage>;
   readonly ids: readonly number[];
-  /** What each member has reported to its operator: warning codes, or `waits`. */
+  /** The events that each member has reported to its operator: warning codes, or `waits` if it waits to be added. */
   readonly said = new Map<number, string[]>();
   /** The member list for each member's next start. */
   readonly #lists = new Map<number, readonly number[]>();
   #writes = 0;
 
-  constructor(name: Name, { seed, hosts = 5, ...others }: HostsOptions) {
+  constructor(name: ProtocolName, { seed, hosts = 5, ...others }: HostsOptions) {
     const startedWith = (member: number): readonly number[] => this.#lists.get(member) ?? [member];
     const options = { ...others, initial: hosts, trailingEntries: 5, startedWith };
     const clusters = {
@@ -48,7 +48,7 @@ export class Hosts {
     };
     this.made = clusters[name]();
     this.ids = this.made.ids;
-    // The simulation has auto-started all members, so reset them.
+    // The simulation starts all members automatically, so stop and wipe them.
     for (const id of this.ids) this.made.wipe(id);
   }
 
@@ -86,23 +86,23 @@ export class Hosts {
   }
 
   #observer<Message>(): Observer<Message> {
-    const nothing = (): void => {};
+    const noop = (): void => {};
     return {
-      watches: new WatchHistory(nothing),
-      onStart: nothing,
+      watches: new WatchHistory(noop),
+      onStart: noop,
       onEffect: (member, effect) => {
         const report = effect.type === 'warning' ? effect.code : effect.type;
         if (report === effect.type && report !== 'waits') return;
         this.said.set(member, [...(this.said.get(member) ?? []), report]);
       },
-      onPersisted: nothing,
-      onStatus: nothing,
-      onMembers: nothing,
-      onMembershipChanged: nothing,
-      onRepair: nothing,
-      onApplied: nothing,
-      onInstalled: nothing,
-      onLoaded: nothing,
+      onPersisted: noop,
+      onStatus: noop,
+      onMembers: noop,
+      onMembershipChanged: noop,
+      onRepair: noop,
+      onApplied: noop,
+      onInstalled: noop,
+      onLoaded: noop,
     };
   }
 
@@ -157,7 +157,7 @@ export class Hosts {
   add(cluster: number, member: number): void {
     for (let i = 0; i < 20 && !this.made.voters(member).includes(member); i++) {
       const change = this.made.voters(cluster).includes(member) || this.#isMember(cluster, member) ? 'promote' : 'add';
-      this.made.control(this.status(cluster).leader, exactly(`${change} ${member}`));
+      this.made.control(this.status(cluster).leader, exactChanges(`${change} ${member}`));
       this.run(1);
     }
     expect(this.made.voters(member)).toContain(member);

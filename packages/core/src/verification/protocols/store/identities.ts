@@ -10,9 +10,12 @@ import { jsonMap } from '../../simulation/json-codecs.ts';
 /** What a host's data directory records about its member. */
 export interface Identity {
   readonly directory: number;
-  /** The member's ID. An applicant still has its former ID, but does not use it. */
+  /** The member's ID. An applicant (see `role`) still has its former ID, but does not use it. */
   readonly member: number;
-  /** `founder`: configured by the command line. `applicant`: waits for a new ID. `newcomer`: has received one. */
+  /**
+   * A `founder` was configured on the command line. An `applicant` waits for a new ID. A `newcomer` has received a new
+   * ID.
+   */
   readonly role: 'founder' | 'applicant' | 'newcomer';
 }
 
@@ -21,7 +24,10 @@ const NEXT_DIRECTORY = 0;
 
 export class Identities extends Archived {
   #byHost = new Map<number, Identity>();
-  /** The member ID under which each directory last ran, for frames that outlive their sender. */
+  /**
+   * The member ID under which each directory last ran. It identifies the sender of frames that are still in flight
+   * after a replacement.
+   */
   #byDirectory = new Map<number, number>();
   /** Each host's latest unread replacement notice, from any leader. */
   #notices = new Map<number, ReplacementNotice>();
@@ -51,7 +57,7 @@ export class Identities extends Archived {
     return this.#byDirectory.get(directory);
   }
 
-  /** The host has set its files aside, and will apply for a new ID with its next directory. */
+  /** Called when the host has moved its damaged files aside. It will apply for a new ID with its next directory. */
   onSetAside(host: number): void {
     this.#byHost.set(host, { ...this.of(host), directory: NEXT_DIRECTORY, role: 'applicant' });
   }
@@ -60,7 +66,9 @@ export class Identities extends Archived {
     this.#byHost.set(host, { ...this.of(host), member, role: 'newcomer' });
   }
 
-  /** Notices bypass the simulated network, so even a leader that is cut off delivers them. */
+  /**
+   * Delivers a notice to a host. Notices bypass the simulated network, so even a leader that is cut off delivers them.
+   */
   post(host: number, notice: ReplacementNotice): void {
     this.#notices.set(host, notice);
   }
@@ -78,7 +86,7 @@ export class Identities extends Archived {
   }
 }
 
-/** Returns a member's address. An added member stores it in its context. */
-export function addressOf({ id, context }: ConfiguredMember): number {
+/** Returns the host on which a member runs. An added member stores the host in its context. */
+export function getAddress({ id, context }: ConfiguredMember): number {
   return withReplacementStage(context, null)[0] ?? id;
 }

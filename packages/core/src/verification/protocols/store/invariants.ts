@@ -44,7 +44,10 @@ export abstract class StoreInvariants<Message> extends Archived implements Obser
   /** Rechecks all retained state. What held at each step must also hold for the whole run. */
   abstract sweep(): void;
 
-  /** Whether a member that has applied everything up to `index` has no further log entry that could still commit. */
+  /**
+   * Whether a member that has applied everything up to `index` is idle: its log has no further entry that could still
+   * commit.
+   */
   abstract restsAt(index: number, status: ReplicaStatus): boolean;
 
   /** Returns protocol-specific counters. */
@@ -129,10 +132,12 @@ export abstract class StoreInvariants<Message> extends Archived implements Obser
     this.#repairs = field(varint, this.#repairs);
   }
 
-  /** State Machine Safety (Raft §5.4.3): all members apply the same entry at each index, in every incarnation. */
+  /**
+   * Checks State Machine Safety (Raft §5.4.3): all members apply the same entry at each index, in every incarnation.
+   */
   protected checkApplied(member: number, entry: Entry): void {
     const { index, term } = entry;
-    const fingerprint = fingerprintOf(entry);
+    const fingerprint = hashEntry(entry);
     const earlier = this.applied[index - 1];
     if (earlier === undefined) {
       this.onFirstApplied(entry, fingerprint);
@@ -148,7 +153,7 @@ export abstract class StoreInvariants<Message> extends Archived implements Obser
 }
 
 /** Returns a hash of an entry. Collisions are negligible. */
-export function fingerprintOf(entry: Entry): number {
+export function hashEntry(entry: Entry): number {
   const hash = new RollingHash();
   hash.add(entry.index);
   hash.add(entry.term);

@@ -3,15 +3,17 @@ import { text, utf8 } from '../../../base/bytes.ts';
 import { LARGE_VALUE_BYTES } from '../../../kv/large-values.ts';
 import { done, type Workload } from '../../simulation/workloads/index.ts';
 import type { StoreRequest } from './types.ts';
-import { ask, askRead, found, get } from './workloads/kv-requests.ts';
+import { ask, askRead, findValue, get } from './workloads/kv-requests.ts';
 
-/** One in this many values is large. More would spend the run on snapshot transfers. */
+/** One in this many values is large. With more, a run would consist mostly of snapshot transfers. */
 const LARGE_ONE_IN = 8;
 const COMPACT_ONE_IN = 60;
 /** Revisions that a compaction keeps, so that slow watches still have a history to search. */
 const KEPT_REVISIONS = 45;
 
-/** Pads some numbers in a request's puts and comparisons with spaces, which JSON ignores. */
+/**
+ * Makes some values large: pads numbers in a request's puts and comparisons with spaces, which JSON parsing ignores.
+ */
 export function withLargeValues<Part>(part: Part): Part {
   if (Array.isArray(part)) return part.map(withLargeValues) as Part;
   if (typeof part !== 'object' || part === null || part instanceof Uint8Array) return part;
@@ -32,7 +34,7 @@ export function withCompactions(workload: Workload<StoreRequest>): Workload<Stor
     next(intent, answers) {
       if (intent.f !== 'compact') return workload.next(intent, answers);
       if (answers.length === 0) return askRead(get('key-0'));
-      const revision = found(answers[0], 'key-0').mod - KEPT_REVISIONS;
+      const revision = findValue(answers[0], 'key-0').mod - KEPT_REVISIONS;
       return answers.length === 1 && revision > 0 ? ask({ type: 'compact', revision }) : done(null);
     },
   };

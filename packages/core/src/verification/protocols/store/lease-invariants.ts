@@ -1,5 +1,5 @@
 /**
- * Checks lease safety against the simulation's true time, which no member knows: a lease lasts at least its TTL,
+ * Checks lease safety against the simulation's true time, which no member knows. A lease must last at least its TTL,
  * counted from when its holder sent the last acknowledged grant or keep-alive.
  */
 import { type Archive, Archived, varint } from '../../../consensus/codecs.ts';
@@ -14,7 +14,7 @@ const DRIFT = 0.001;
 interface LeaseRecord {
   /** The earliest time at which the lease may expire, as promised to its holder; 0 before the first response. */
   untilUs: number;
-  /** When the lease expired; 0 while it has not. */
+  /** When the lease expired, or 0 if it has not. */
   ranOutUs: number;
   /** Whether the holder has asked to revoke the lease. */
   isGivenUp: boolean;
@@ -53,15 +53,15 @@ export class LeaseSafety extends Archived {
     if (request.type === 'leaseRevoke') this.#recordFor(request.id).isGivenUp = true;
   }
 
-  /** Called when the holder receives the response to the request that it sent at `askedUs`. */
-  onAnswered(result: KvResult, askedUs: number): void {
+  /** Called when the holder receives the response to the request that it sent at `requestedUs`. */
+  onAnswered(result: KvResult, requestedUs: number): void {
     if (result.type === 'error') return;
     const { response } = result;
     if (response.type !== 'leaseGrant' && response.type !== 'leaseGet') return;
     const { id, ttlSeconds } = response.lease;
     if (response.type === 'leaseGet') this.#keepAliveCount++;
     const record = this.#recordFor(id);
-    record.untilUs = Math.max(record.untilUs, askedUs + ttlSeconds * 1_000_000 * (1 - DRIFT));
+    record.untilUs = Math.max(record.untilUs, requestedUs + ttlSeconds * 1_000_000 * (1 - DRIFT));
     this.#check(id, record);
   }
 

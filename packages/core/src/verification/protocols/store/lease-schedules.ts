@@ -44,7 +44,10 @@ export function leaseSchedules<Message extends { readonly type: string }, Sabota
     return cluster;
   };
 
-  /** Member 3 restarts just after hearing leader 1. Member 2, which is cut off from the leader, asks for its vote. */
+  /**
+   * Member 3 restarts just after a heartbeat from leader 1. Member 2, which is cut off from the leader, requests its
+   * vote.
+   */
   const restart: Schedule<Sabotage> = (sabotage, seed, recording) => {
     const cluster = startWithLease(sabotage, seed, recording);
     cluster.partition([1], [2]);

@@ -4,7 +4,7 @@ import { Hosts } from './hosts.test-support.ts';
 
 const PROTOCOLS = ['raft', 'paxos'] as const;
 const SEEDS = 20;
-const upTo = (last: number): readonly number[] => Array.from({ length: last }, (_, i) => i + 1);
+const firstIds = (last: number): readonly number[] => Array.from({ length: last }, (_, i) => i + 1);
 
 describe.each(PROTOCOLS)('%s members restarted with a different member list', (name) => {
   it.each([
@@ -14,7 +14,7 @@ describe.each(PROTOCOLS)('%s members restarted with a different member list', (n
     [3, 5],
   ])('keep their data if the list grows from %i to %i members, and the new ones wait to be added', (before, after) => {
     const hosts = new Hosts(name, { seed: 7 });
-    const [old, listed] = [upTo(before), upTo(after)];
+    const [old, listed] = [firstIds(before), firstIds(after)];
     const added = listed.slice(before);
     hosts.start(old, old);
     hosts.run();
@@ -46,10 +46,10 @@ describe.each(PROTOCOLS)('%s members restarted with a different member list', (n
     hosts.run();
     let keys = hosts.writeAll(1);
     hosts.stop([1]);
-    hosts.start([2, 3, 4, 5], upTo(5));
+    hosts.start([2, 3, 4, 5], firstIds(5));
     hosts.run();
     const others = hosts.writeAll(2);
-    for (const list of [[1], upTo(5)]) {
+    for (const list of [[1], firstIds(5)]) {
       hosts.start([1], list);
       hosts.run();
       expect(hosts.keys(1)).toEqual(keys);
@@ -63,24 +63,24 @@ describe.each(PROTOCOLS)('%s members restarted with a different member list', (n
 
   it('keep their data if each first ran as a single-member cluster', () => {
     const hosts = new Hosts(name, { seed: 7 });
-    const keys = upTo(3).map((member) => {
+    const keys = firstIds(3).map((member) => {
       hosts.start([member], [member]);
       hosts.run();
       return hosts.writeAll(member);
     });
-    hosts.stop(upTo(3));
-    hosts.start(upTo(3), upTo(3));
+    hosts.stop(firstIds(3));
+    hosts.start(firstIds(3), firstIds(3));
     hosts.run();
-    expect(upTo(3).map((member) => hosts.keys(member))).toEqual(keys);
-    for (const member of upTo(3)) expect(hosts.write(member)).not.toBeNull();
+    expect(firstIds(3).map((member) => hosts.keys(member))).toEqual(keys);
+    for (const member of firstIds(3)) expect(hosts.write(member)).not.toBeNull();
   });
 
   it('keep their data if the list shrinks, and still need a quorum of the original members', () => {
     const hosts = new Hosts(name, { seed: 7 });
-    hosts.start(upTo(3), upTo(3));
+    hosts.start(firstIds(3), firstIds(3));
     hosts.run();
     const keys = hosts.writeAll(1);
-    hosts.stop(upTo(3));
+    hosts.stop(firstIds(3));
     hosts.start([1], [1]);
     hosts.run();
     expect(hosts.write(1)).toBeNull();
@@ -92,49 +92,49 @@ describe.each(PROTOCOLS)('%s members restarted with a different member list', (n
 
   it('keep their data if all others are wiped and bootstrap a new cluster with the same list', () => {
     const hosts = new Hosts(name, { seed: 7 });
-    hosts.start(upTo(3), upTo(3));
+    hosts.start(firstIds(3), firstIds(3));
     hosts.run();
     hosts.start([4], []);
     hosts.add(1, 4);
     hosts.writeAll(1);
     hosts.run();
     const { lastIndex, cluster } = hosts.status(4);
-    hosts.stop(upTo(4));
-    for (const member of upTo(3)) hosts.made.wipe(member);
-    hosts.start(upTo(3), upTo(4));
+    hosts.stop(firstIds(4));
+    for (const member of firstIds(3)) hosts.made.wipe(member);
+    hosts.start(firstIds(3), firstIds(4));
     hosts.run();
     const others = hosts.writeAll(1);
-    hosts.start([4], upTo(4));
+    hosts.start([4], firstIds(4));
     hosts.run();
     expect(hosts.status(4)).toMatchObject({ lastIndex, cluster });
-    for (const member of upTo(3)) expect(hosts.keys(member)).toEqual(others);
+    for (const member of firstIds(3)) expect(hosts.keys(member)).toEqual(others);
   });
 
-  it.each(upTo(SEEDS))('keep their data under random lists and crashes (seed %i)', (seed) => {
+  it.each(firstIds(SEEDS))('keep their data under random lists and crashes (seed %i)', (seed) => {
     const hosts = new Hosts(name, { seed, snapshotEntries: seed % 2 === 0 ? 5 : 1_000 });
     const random = new RandomStreams(seed);
-    const below = (bound: number): number => random.below(0, 0, bound);
+    const randomBelow = (bound: number): number => random.below(0, 0, bound);
     const acknowledged: { readonly key: string; readonly cluster: number | undefined }[] = [];
     for (let step = 0; step < 40; step++) {
-      const member = 1 + below(5);
+      const member = 1 + randomBelow(5);
       const isUp = hosts.made.member(member).alive;
       if (!isUp)
         hosts.start(
           [member],
-          upTo(5).filter((id) => id === member || below(3) > 0),
+          firstIds(5).filter((id) => id === member || randomBelow(3) > 0),
         );
-      else if (below(3) === 0) hosts.stop([member]);
+      else if (randomBelow(3) === 0) hosts.stop([member]);
       else {
         const key = hosts.write(member);
         if (key !== null) acknowledged.push({ key, cluster: hosts.status(member).cluster });
       }
-      hosts.made.run(below(400_000));
+      hosts.made.run(randomBelow(400_000));
     }
-    hosts.start(upTo(5), upTo(5));
+    hosts.start(firstIds(5), firstIds(5));
     hosts.run(5);
     // Every cluster that acknowledged a write still exists, and all its members have that write.
     for (const { key, cluster } of acknowledged) {
-      const members = upTo(5).filter((id) => hosts.status(id).cluster === cluster);
+      const members = firstIds(5).filter((id) => hosts.status(id).cluster === cluster);
       expect(members.length, `members of ${cluster}`).toBeGreaterThan(0);
       for (const member of members) expect(hosts.keys(member), `keys of member ${member}`).toContain(key);
     }

@@ -16,12 +16,12 @@ const PROTOCOLS = [
 
 /** Runs until there is a leader that all running voters follow, and returns it. */
 function awaitLeader(cluster: Cluster): number {
-  const agreed = () => {
+  const allFollowLeader = () => {
     const leader = cluster.leader();
     const voters = leader === 0 ? [] : cluster.voters(leader);
     return voters.length > 0 && voters.every((id) => [leader, undefined].includes(cluster.member(id).status()?.leader));
   };
-  expect(cluster.runUntil(agreed, 10 * SECOND_US)).toBe(true);
+  expect(cluster.runUntil(allFollowLeader, 10 * SECOND_US)).toBe(true);
   return cluster.leader();
 }
 
@@ -40,14 +40,14 @@ function change(cluster: Cluster, done: () => boolean, ...changes: readonly stri
   expect(done()).toBe(true);
 }
 
-const knowsItself = (cluster: Cluster, member: number): boolean =>
+const knowsOwnMembership = (cluster: Cluster, member: number): boolean =>
   cluster
     .member(member)
     .status()
     ?.configuration.members.some(({ id }) => id === member) === true;
 
 function grow(cluster: Cluster, id: number): void {
-  change(cluster, () => knowsItself(cluster, id), `add ${id}`);
+  change(cluster, () => knowsOwnMembership(cluster, id), `add ${id}`);
   change(cluster, () => cluster.voters(cluster.leader()).includes(id), `promote ${id}`);
 }
 
@@ -62,7 +62,7 @@ describe.each(PROTOCOLS)('a $name cluster with membership changes', ({ Cluster, 
     return cluster;
   }
 
-  it('is unavailable after growing from one member to two and losing its leader, until it returns (R15)', () => {
+  it('is unavailable after growing from one member to two and losing its leader, until that member returns (R15)', () => {
     const cluster = startCluster(1, 2);
     grow(cluster, 2);
     cluster.crash(1);
@@ -92,7 +92,7 @@ describe.each(PROTOCOLS)('a $name cluster with membership changes', ({ Cluster, 
     expect(cluster.voters(4)).toEqual([1, 2, 3, 4]);
   });
 
-  it('stops removed members, even those that were down, and again if they are restarted (R12)', () => {
+  it('stops a removed member at every restart, even if it was down during its removal (R12)', () => {
     const cluster = startCluster(3, 3);
     const victim = [1, 2, 3].find((id) => id !== awaitLeader(cluster)) as number;
     // Let the first entries replicate: a member with an empty log does not know that it ever was a member.
@@ -127,7 +127,7 @@ describe.each(PROTOCOLS)('a $name cluster with membership changes', ({ Cluster, 
     put(cluster, 'after');
   });
 
-  it('goes from one member to five, to five others, to one, while the network and processes fail', () => {
+  it('grows from one member to five, replaces all five and shrinks to one, despite faults', () => {
     const report = walk().run({ seeds: 30 });
     expect(report.violations).toEqual([]);
     expect(report.counts['walked']).toBeGreaterThan(5);

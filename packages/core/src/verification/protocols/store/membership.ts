@@ -1,6 +1,6 @@
 /**
- * Membership changes of a simulated cluster. A fault source asks for a simple step, and the leader turns it into
- * changes that fit its current configuration.
+ * Membership changes of a simulated cluster. A fault source requests an abstract step, such as `grow`, and the leader
+ * turns it into concrete changes to its current configuration.
  */
 
 import { AssertionError, assert, unreachable } from '../../../base/assert.ts';
@@ -14,11 +14,17 @@ const STEPS = ['grow', 'learn', 'learn', 'exchange', 'exchange', 'shrink', 'demo
 
 export type MembershipStep = (typeof STEPS)[number] | 'join' | 'walk' | 'exactly';
 
-/** The walk grows to this number of voters, replaces all of them, and shrinks to one. */
+/**
+ * The "membership walk" is a fixed sequence of changes: it grows to this number of voters, replaces all of them, and
+ * shrinks to one.
+ */
 const WALK_VOTERS = 5;
 
 export interface Spares {
-  /** The highest ID of any member. Members from the cluster's `nextMember` up to this one wait to be added. */
+  /**
+   * The highest ID of any member. The members from the cluster's `nextMember` up to this ID are spares that wait to be
+   * added.
+   */
   readonly lastId: number;
   readonly directoryOf: (member: number) => number;
 }
@@ -33,7 +39,10 @@ export function membershipChange(): FaultSource {
   });
 }
 
-/** Asks the leader for the next step of a walk: from one member to five, to five others, to one. */
+/**
+ * Asks the leader for the next step of the membership walk: grow from one member to five, replace all five, and shrink
+ * to one.
+ */
 export function membershipWalk(): FaultSource {
   return source('membership walk', 12, (scene) => {
     const leader = scene.leader();
@@ -46,7 +55,7 @@ function control(step: MembershipStep, pick: number): Control {
 }
 
 /** Returns the changes for a step, or none if the step does not apply to this configuration. */
-export function changesFor(configuration: Configuration, command: Control, spares: Spares): MembershipChange[] {
+export function planChanges(configuration: Configuration, command: Control, spares: Spares): MembershipChange[] {
   const step = command['step'] as MembershipStep;
   const pick = Number(command['pick']);
   switch (step) {
@@ -73,8 +82,11 @@ export function changesFor(configuration: Configuration, command: Control, spare
   }
 }
 
-/** Returns a command for these changes in one step: `add 4`, `promote 4`, `demote 1`, `remove 2`. */
-export function exactly(...changes: readonly string[]): Control {
+/**
+ * Returns a command that makes exactly these changes in one step. Examples of changes: `add 4`, `promote 4`, `demote
+ * 1`, `remove 2`.
+ */
+export function exactChanges(...changes: readonly string[]): Control {
   return { type: 'changeMembership', step: 'exactly', changes: changes.join(', ') };
 }
 
@@ -93,8 +105,11 @@ function parseChange(change: string, { directoryOf }: Spares): MembershipChange 
   }
 }
 
-/** Whether the member has claimed its slot. Nobody sends the log to a process whose slot is only reserved. */
-export function takesPart(configuration: Configuration, id: number): boolean {
+/**
+ * Whether the member has claimed its slot in the configuration. The log is not sent to a process whose slot is only
+ * reserved.
+ */
+export function hasClaimedSlot(configuration: Configuration, id: number): boolean {
   const member = memberOf(configuration, id);
   return member !== undefined && !isUnclaimed(member);
 }
@@ -118,7 +133,7 @@ function planAdd({ nextMember: id }: Configuration, { lastId, directoryOf }: Spa
   return [{ type: 'addLearner', id, directory: directoryOf(id), context: Uint8Array.of(id) }];
 }
 
-/** Advances a joining member by one step: reserves its slot, gives it the slot, or makes it a voter. */
+/** Advances a joining member by one step: reserves a slot for it, lets it claim the slot, or promotes it to voter. */
 function planJoin(configuration: Configuration, { lastId, directoryOf }: Spares): MembershipChange[] {
   const { members, nextMember } = configuration;
   const joiner = members.find(({ votes }) => !votes);
@@ -171,8 +186,8 @@ function planWalk(configuration: Configuration, spares: Spares): MembershipChang
   return planShrink(configuration, 0);
 }
 
-/** Whether the walk is complete: one member is left, and it is not one of the first five. */
-export function hasWalked(configuration: Configuration): boolean {
+/** Whether the membership walk is complete: one member is left, and it is not one of the first five. */
+export function isWalkComplete(configuration: Configuration): boolean {
   const ids = voters(configuration);
   return ids.length === 1 && configuration.members.length === 1 && (ids[0] ?? 0) > WALK_VOTERS;
 }

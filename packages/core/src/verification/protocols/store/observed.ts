@@ -1,4 +1,4 @@
-/** Wrappers around the parts of a member. They report to the invariants, or let a subclass change something. */
+/** Wrappers around the components of a member. They report to the invariants, or let a subclass change behaviour. */
 import type { ByteReader, ByteWriter } from '../../../base/bytes.ts';
 import type { Effect, Entry, Recovered, Replica, ReplicaEvent, ReplicaStatus } from '../../../consensus/replica.ts';
 import type { SnapshotSource, SnapshotStage, StateMachine } from '../../../consensus/state-machine.ts';
@@ -10,10 +10,10 @@ export function intercept<Message>(
   replica: Replica<Message>,
   step: (event: ReplicaEvent<Message>, pass: (event: ReplicaEvent<Message>) => void) => void,
 ): Replica<Message> {
-  const before = replica.step.bind(replica);
-  // Every event of a search comes through here, so one `pass` closure is reused. It must be called within `step`.
+  const originalStep = replica.step.bind(replica);
+  // This is a hot path, so a single `pass` closure is reused. It must be called synchronously within `step`.
   let stepUs = 0;
-  const pass = (event: ReplicaEvent<Message>): void => before(stepUs, event);
+  const pass = (event: ReplicaEvent<Message>): void => originalStep(stepUs, event);
   replica.step = (nowUs, event) => {
     stepUs = nowUs;
     step(event, pass);
@@ -66,12 +66,12 @@ export class WrappedStateMachine<Result, Query, Answer> implements StateMachine<
   }
 }
 
-/** Receives what happens at each member, to check it. */
+/** Receives the events of every member, to check invariants. */
 export interface Observer<Message> {
   readonly watches: WatchHistory;
   onStart(member: number, recovered: Recovered): void;
   onEffect(member: number, effect: Effect<Message>): void;
-  /** Called when records are durable, even if a bug of the zoo hides this from the replica. */
+  /** Called when records are durable, even if an injected bug hides this from the replica. */
   onPersisted(member: number, mark: number): void;
   onStatus(member: number, status: ReplicaStatus): void;
   /** Called after a start, and after a snapshot replaced the state. */
@@ -82,12 +82,12 @@ export interface Observer<Message> {
   onApplied(member: number, entry: Entry): void;
   /** Called when a leader's snapshot replaced the log. */
   onInstalled(member: number, index: number, term: number): void;
-  /** Called when the state machine's state was replaced by another or a stored one. */
+  /** Called when the state machine's state was replaced from a snapshot or loaded from disk. */
   onLoaded(member: number, appliedIndex: number): void;
 }
 
-/** Reports each event that a replica receives, and the replica's status after it. */
-export function observed<Message>(member: number, observer: Observer<Message>, replica: Replica<Message>) {
+/** Wraps a replica so that `observer` sees each event that it receives, and its status after the event. */
+export function observeReplica<Message>(member: number, observer: Observer<Message>, replica: Replica<Message>) {
   return intercept(replica, (event, pass) => {
     if (event.type === 'start') observer.onStart(member, event.recovered);
     if (event.type === 'snapshotInstalled') observer.onInstalled(member, event.index, event.term);
@@ -95,7 +95,7 @@ export function observed<Message>(member: number, observer: Observer<Message>, r
     pass(event);
     const status = replica.status();
     observer.onStatus(member, status);
-    // A member that starts without its state does not know the members until it is repaired.
+    // A member that starts without its state does not know the membership until it is repaired.
     const isLoaded = event.type === 'start' ? event.isStateLost !== true : event.type === 'snapshotInstalled';
     if (isLoaded) observer.onMembers(member, status);
   });
@@ -161,9 +161,9 @@ export class ObservedDurableKv extends DurableKvStateMachine {
 
   /** The applied index changes here only when a store is opened. */
   override settle(outcome: 'done' | 'error'): void {
-    const before = this.appliedIndex();
+    const originalStep = this.appliedIndex();
     super.settle(outcome);
-    if (this.appliedIndex() !== before) this.#observer.onLoaded(this.#member, this.appliedIndex());
+    if (this.appliedIndex() !== originalStep) this.#observer.onLoaded(this.#member, this.appliedIndex());
   }
 
   override adopt(): void {

@@ -26,8 +26,8 @@ import type { Control, Environment, Process } from '../../simulation/protocol.ts
 import { FileStorage } from './file-storage.ts';
 import { LeaseHolder } from './held-lease.ts';
 import type { LeaseSafety } from './lease-invariants.ts';
-import { changesFor } from './membership.ts';
-import { intercept, ObservedDurableKv, ObservedStateMachine, type Observer, observed } from './observed.ts';
+import { planChanges } from './membership.ts';
+import { intercept, ObservedDurableKv, ObservedStateMachine, type Observer, observeReplica } from './observed.ts';
 import { StoreRequests } from './requests.ts';
 import { type DiskPath, noSabotage, type Sabotage } from './sabotage.ts';
 import { QUICK, type StoreOptions, type StoreOutcome, type StoreStatus } from './types.ts';
@@ -53,7 +53,7 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
   readonly #sabotage: Sabotage<Message, Rules>;
   readonly #invariants: Observer<Message>;
   readonly #checkers: Checkers<Message>;
-  readonly #holder: LeaseHolder | null;
+  readonly #leaseHolder: LeaseHolder | null;
   readonly #lessor: Lessor;
   readonly #machine: StateMachine<KvResult, KvRequest, KvResult>;
   readonly #disk: DiskPath;
@@ -64,8 +64,8 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
   readonly #watchReaders: WatchReaders;
   readonly #requests: StoreRequests;
   /** The last proposal, for the injected bug that proposes it again later. */
-  #previous: Uint8Array | null = null;
-  #maintainUs = 0;
+  #previousProposal: Uint8Array | null = null;
+  #nextMaintenanceUs = 0;
 
   /** `directoryOf` returns the data directory of a member that may be added. */
   constructor(
@@ -85,7 +85,7 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
     this.#invariants = invariants;
     this.#checkers = checkers;
     this.#lessor = this.#sabotage.lessor(environment.world.clock);
-    this.#holder = options.holdsLease === true ? new LeaseHolder(this.#lessor) : null;
+    this.#leaseHolder = options.holdsLease === true ? new LeaseHolder(this.#lessor) : null;
     const { lessor, sabotage } = { lessor: this.#lessor, sabotage: this.#sabotage };
     this.#requests = new StoreRequests({ environment, promises, lessor, outcome: (each) => sabotage.outcome(each) });
     this.#disk = this.#sabotage.disk({ world: environment.world, onResult: (_, result) => result });
@@ -118,32 +118,33 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
 
   onRequest(id: number, request: Uint8Array): void {
     const reader = new ByteReader(request);
-    const reads = reader.bool();
+    const isRead = reader.bool();
     const bytes = reader.bytes();
     const decoded = decodeKvRequest(bytes);
-    this.#requests.ask(id, decoded, () => (reads ? this.#driver.read(decoded) : this.#driver.propose(bytes)));
-    if (!reads) this.#proposeAgain(bytes);
+    this.#requests.ask(id, decoded, () => (isRead ? this.#driver.read(decoded) : this.#driver.propose(bytes)));
+    if (!isRead) this.#proposeAgain(bytes);
   }
 
   #proposeAgain(command: Uint8Array): void {
     const { proposesAgain } = this.#sabotage;
     if (proposesAgain === 'at once') this.#driver.propose(command);
     if (proposesAgain !== 'later') return;
-    if (this.#previous !== null) this.#driver.propose(this.#previous);
-    this.#previous = command;
+    if (this.#previousProposal !== null) this.#driver.propose(this.#previousProposal);
+    this.#previousProposal = command;
   }
 
   onControl(command: Control): void {
     if (command.type === 'transferLeadership') this.#driver.transferLeadership(Number(command['to']));
     if (command.type === 'unreachable') this.#driver.onUnreachable(Number(command['peer']));
     if (command.type === 'changeMembership') this.#changeMembership(command);
-    if (command.type === 'storeRot') this.#rot(Number(command['pick']));
+    if (command.type === 'storeRot') this.#injectRot(Number(command['pick']));
     if (command.type === 'reportDamage')
       this.#durable?.reportDamage(new PolderError('CorruptStore', 'A checksum has failed.'));
   }
 
-  #rot(pick: number): void {
-    // Data written by an older binary has no checksums until the backfill reaches it, so rot there is undetectable.
+  #injectRot(pick: number): void {
+    // Data written by an older version has no checksums until the backfill reaches it, so corruption there is
+    // undetectable.
     if (this.#durable?.openStore?.checksums.state !== 'complete') return;
     this.#storage?.rot.plan(pick);
     this.#invariants.watches.rotten.add(this.#environment.member);
@@ -152,7 +153,7 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
   #changeMembership(command: Control): void {
     if (this.#options.initial === undefined) return;
     const spares = { lastId: this.#environment.members.length, directoryOf: this.#directoryOf };
-    const changes = changesFor(this.#driver.status().configuration, command, spares);
+    const changes = planChanges(this.#driver.status().configuration, command, spares);
     if (changes.length > 0) this.changeMembership(changes);
   }
 
@@ -162,7 +163,7 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
 
   turn(): void {
     const nowUs = this.#environment.world.clock.monotonicUs();
-    this.#holder?.onTurn(nowUs, this.#driver);
+    this.#leaseHolder?.onTurn(nowUs, this.#driver);
     this.#driver.turn();
     const wasRead = this.#readState(() => {
       this.#watchReaders.readNews();
@@ -172,7 +173,10 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
     if (wasRead === null) this.#watchReaders.reconnect();
   }
 
-  /** Reads the state outside the driver. Returns null if the state is corrupt; the store reports that to the driver. */
+  /**
+   * Reads the state outside the driver. Returns null if the state is corrupt, which the store also reports to the
+   * driver.
+   */
   #readState<Value>(read: () => Value): Value | null {
     if (this.#options.repairs !== true) return read();
     if (this.#driver.status().isRepairing || (this.#durable?.damage ?? null) !== null) return null;
@@ -187,8 +191,8 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
   /** Scrubs the store and adds checksums to old data, as a real host does in the background. */
   #maintain(nowUs: number): void {
     const store = this.#options.repairs === true ? (this.#durable?.openStore ?? null) : null;
-    if (store === null || nowUs < this.#maintainUs) return;
-    this.#maintainUs = nowUs + MAINTAIN_EVERY_US;
+    if (store === null || nowUs < this.#nextMaintenanceUs) return;
+    this.#nextMaintenanceUs = nowUs + MAINTAIN_EVERY_US;
     store.checksums.scrub(MAINTAINED_BYTES);
     store.addChecksums(MAINTAINED_BYTES);
   }
@@ -206,9 +210,9 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
 
   archive(field: Archive): void {
     this.#requests.archive(field);
-    this.#previous = field(orNull(bytes), this.#previous);
-    this.#maintainUs = field(varint, this.#maintainUs);
-    this.#holder?.archive(field);
+    this.#previousProposal = field(orNull(bytes), this.#previousProposal);
+    this.#nextMaintenanceUs = field(varint, this.#nextMaintenanceUs);
+    this.#leaseHolder?.archive(field);
     this.#storage?.archive(field);
     archivePart(field, this.#driver);
   }
@@ -251,7 +255,7 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
     const clients: ClientPort<KvResult, KvResult> = {
       onProposed: (driverId, outcome) => this.#requests.answer(driverId, outcome),
       onRead: (driverId, outcome) => {
-        this.#holder?.onRead(clock.monotonicUs(), driverId, outcome, this.#driver);
+        this.#leaseHolder?.onRead(clock.monotonicUs(), driverId, outcome, this.#driver);
         this.#requests.answer(driverId, outcome);
       },
       onChanged: (_, outcome) => {
@@ -306,7 +310,7 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
         outbox.put(effect);
       },
     });
-    const made = this.#protocol.newReplica(
+    const replica = this.#protocol.newReplica(
       {
         ...omitUndefined({
           snapshots: snapshotChunkBytes === undefined ? undefined : { chunkBytes: snapshotChunkBytes },
@@ -322,8 +326,8 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
       },
       seen,
     );
-    const wrapped = wrapReplica(observed(member, invariants, made), seen, { member, members });
-    // This wraps the zoo's sabotage, so that it also sees what an injected bug hides.
+    const wrapped = wrapReplica(observeReplica(member, invariants, replica), seen, { member, members });
+    // This is the outermost wrapper, so that it also sees events which an injected bug hides from the replica.
     return intercept(wrapped, (event, pass) => {
       if (event.type === 'persisted') invariants.onPersisted(member, event.mark);
       pass(event);

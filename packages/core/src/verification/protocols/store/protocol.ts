@@ -30,9 +30,9 @@ import { Identities } from './identities.ts';
 import type { StoreInvariants } from './invariants.ts';
 import { withLargeValues } from './large-values.ts';
 import { LeaseSafety } from './lease-invariants.ts';
-import { hasWalked, takesPart, voters } from './membership.ts';
+import { isWalkComplete, hasClaimedSlot, voters } from './membership.ts';
 import { StoreProcess } from './process.ts';
-import { MAX_MEMBER, ReplacingProcess, recoveryAfter } from './replacing-process.ts';
+import { MAX_MEMBER, ReplacingProcess, chooseRecovery } from './replacing-process.ts';
 import { answerOf, encodeStoreRequest, lost } from './requests.ts';
 import type { StoreOptions, StoreOutcome, StoreStatus, StoreTypes } from './types.ts';
 
@@ -40,7 +40,7 @@ import type { StoreOptions, StoreOutcome, StoreStatus, StoreTypes } from './type
 export interface StoreProtocolDefinition<Message extends object, Rules, Invariants extends StoreInvariants<Message>> {
   readonly name: string;
   readonly protocol: LogProtocol<Message, Rules>;
-  /** The fields of messages that reports show, besides the entries. */
+  /** The message fields that reports show, in addition to the entries. */
   readonly fields: readonly string[];
   /** The first `founders` members bootstrap the cluster. The others may be added later. */
   readonly newInvariants: (members: number, violated: RunContext['violated'], founders: number) => Invariants;
@@ -160,7 +160,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
   }
 
   recover(host: number, error: Error): 'restart' | 'wipe' | null {
-    const recovery = this.#options.autoReplace === true ? recoveryAfter(error) : null;
+    const recovery = this.#options.autoReplace === true ? chooseRecovery(error) : null;
     if (recovery === 'wipe') this.#identities.onSetAside(host);
     return recovery;
   }
@@ -168,7 +168,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
   counts(): Readonly<Record<string, number>> {
     const { elections, appliedIndex, acknowledgedIndex, snapshotsInstalled, membershipChanges } = this.invariants;
     const { keptAlive: leasesKeptAlive, ranOut: leasesRanOut } = this.promises;
-    const walked = hasWalked(this.#configuration) ? 1 : 0;
+    const walked = isWalkComplete(this.#configuration) ? 1 : 0;
     return {
       elections,
       applied: appliedIndex,
@@ -199,9 +199,9 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
   }
 
   /**
-   * Whether the member may lose the tail of its log. Excludes two cases that no protocol survives. A former sole voter
-   * that forgets that others have joined elects itself. And replaced voters unaware of their removal elect a leader
-   * together with a member that forgets the removal.
+   * Whether the simulator may truncate this member's log. It excludes two cases that no protocol survives. First, a
+   * former sole voter could forget that others have joined, and elect itself. Second, a member could forget a removal,
+   * and elect a leader together with removed voters that do not know of it.
    */
   mayLoseEnd(member: number): boolean {
     const { members, nextMember } = this.#configuration;
@@ -215,20 +215,20 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
     if (configuration.joint) return 'the membership is still changing';
     const missingVoters = this.#options.autoReplace === true ? this.#describeMissingVoters(running) : null;
     if (missingVoters !== null) return missingVoters;
-    const members = running.filter(({ member }) => takesPart(configuration, member));
+    const members = running.filter(({ member }) => hasClaimedSlot(configuration, member));
     const behind = members.find((status) => status.appliedIndex !== last || !invariants.restsAt(last, status));
     if (behind !== undefined) {
       const { member, appliedIndex, lastIndex } = behind;
       return `member ${member} has applied ${appliedIndex} of ${last} and its log ends at ${lastIndex}`;
     }
-    // Nobody keeps leases alive any more, so they expire.
+    // Clients have stopped renewing their leases, so wait until all have expired.
     if (promises.living > 0) return `${promises.living} leases have not run out`;
     const first = defined(members[0], 'some member runs').member;
     const hostOf = (member: number): number => this.#identities.hostOf(member) || member;
     const states = members.map(({ member }) => stateOf(hostOf(member)));
     if (states.includes(null)) return `member ${members[states.indexOf(null)]?.member} has a damaged store`;
     for (const [i, { member }] of members.entries()) {
-      if (same(states[0] ?? null, states[i] ?? null)) continue;
+      if (areEqual(states[0] ?? null, states[i] ?? null)) continue;
       this.#violated('Convergence', `members ${first} and ${member} applied the same, yet their states differ`);
     }
     for (const { member } of members) invariants.watches.onSettled(member);
@@ -238,9 +238,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
     return null;
   }
 
-  /**
-   * Describes why the cluster has fewer running voters than at the start, or returns null if it is at full strength.
-   */
+  /** Describes how many voters are missing compared to the initial configuration, or returns null if none are. */
   #describeMissingVoters(running: readonly StoreStatus[]): string | null {
     const wanted = this.#initialConfiguration.members.length;
     const up = voters(this.#configuration).filter((id) => running.some(({ member, ready }) => member === id && ready));
@@ -273,7 +271,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
   }
 }
 
-function same(a: Uint8Array | null, b: Uint8Array | null): boolean {
+function areEqual(a: Uint8Array | null, b: Uint8Array | null): boolean {
   return a !== null && b !== null && equalBytes(a, b);
 }
 

@@ -1,5 +1,6 @@
 /**
- * A member that may replace itself. Simulates what a real host does around its driver, with the same decision logic.
+ * A member that can replace itself under a new ID. This simulates what a real host does around its driver, with the
+ * same decision logic.
  */
 import { ByteReader, type ByteWriter } from '../../../base/bytes.ts';
 import { LOG_DAMAGE } from '../../../base/damage-codes.ts';
@@ -9,30 +10,31 @@ import { interpretNotice, type ReplacementRules, Replacements } from '../../../c
 import type { MembershipChange } from '../../../consensus/replica.ts';
 import type { DiskResult, World } from '../../../world/world.ts';
 import type { Control, Environment, Process } from '../../simulation/protocol.ts';
-import { addressOf, type Identities, type Identity } from './identities.ts';
+import { getAddress, type Identities, type Identity } from './identities.ts';
 import type { StoreOutcome, StoreStatus } from './types.ts';
 
 /** Member IDs stay below this limit, because the Paxos invariants use one bit per member. */
 export const MAX_MEMBER = 30;
 /**
- * Replaces the real one-hour interval between two replacements of a member. A run is too short to reach `MAX_MEMBER`.
+ * Minimum interval between two replacements of a member, instead of the real one hour. At this rate, a run is too short
+ * to reach `MAX_MEMBER`.
  */
 const INTERVAL_US = 500_000;
 const CHECK_EVERY_US = 25_000;
 
 /**
- * Errors that make a directory permanently unusable. An empty directory starts under the host's original member ID,
- * which may have been removed.
+ * Errors that make a directory permanently unusable. `Removed` is one of them, because an empty directory starts under
+ * the host's original member ID, which may have been removed.
  */
-const UNUSABLE = [...LOG_DAMAGE, 'DirectoryReplaced', 'Removed'];
-/** Errors after which the host, or its service manager, starts the member again on its directory. */
-const RESTARTS = ['Admitted', 'CorruptSnapshot', 'ReusedBoot'];
+const WIPE_ERRORS = [...LOG_DAMAGE, 'DirectoryReplaced', 'Removed'];
+/** Errors after which the host, or its service manager, restarts the member with the same directory. */
+const RESTART_ERRORS = ['Admitted', 'CorruptSnapshot', 'ReusedBoot'];
 
 /** Returns how a host recovers after its member has stopped with this error, or null if it stays down. */
-export function recoveryAfter(error: Error): 'restart' | 'wipe' | null {
+export function chooseRecovery(error: Error): 'restart' | 'wipe' | null {
   if (!(error instanceof PolderError)) return null;
-  if (RESTARTS.includes(error.code)) return 'restart';
-  return UNUSABLE.includes(error.code) ? 'wipe' : null;
+  if (RESTART_ERRORS.includes(error.code)) return 'restart';
+  return WIPE_ERRORS.includes(error.code) ? 'wipe' : null;
 }
 
 /** The member's driver and clients. */
@@ -56,7 +58,7 @@ export class ReplacingProcess implements Process<StoreStatus> {
   readonly #replacements: Replacements;
   #identity: Identity;
   #member: Replaceable;
-  #checkUs = 0;
+  #nextCheckUs = 0;
 
   constructor({ environment, identities, rules, create }: ReplacingOptions) {
     this.#environment = environment;
@@ -97,7 +99,7 @@ export class ReplacingProcess implements Process<StoreStatus> {
 
   turn(): void {
     const nowUs = this.#environment.world.clock.monotonicUs();
-    if (nowUs >= this.#checkUs) this.#check(nowUs);
+    if (nowUs >= this.#nextCheckUs) this.#check(nowUs);
     this.#member.turn();
   }
 
@@ -112,16 +114,16 @@ export class ReplacingProcess implements Process<StoreStatus> {
 
   save(writer: ByteWriter): void {
     writer.string(JSON.stringify(this.#identity));
-    writer.varint(this.#checkUs);
+    writer.varint(this.#nextCheckUs);
     this.#replacements.archive(savingTo(writer));
     this.#member.save(writer);
   }
 
   load(reader: ByteReader): void {
-    // The run's identities are loaded after its members, so the constructor could not know this one.
+    // The run's identities are loaded after its members, so the constructor did not have the right identity yet.
     this.#identity = JSON.parse(reader.string());
     this.#member = this.#newMember();
-    this.#checkUs = reader.varint();
+    this.#nextCheckUs = reader.varint();
     this.#replacements.archive(loadingFrom(reader));
     this.#member.load(reader);
   }
@@ -142,24 +144,27 @@ export class ReplacingProcess implements Process<StoreStatus> {
       if (host !== 0 && host !== this.#environment.member) network.send(host, frame);
     };
     // An applicant receives no frames, so only its own timer makes it poll for a notice.
-    const wakeAt = (atUs: number): void => clock.wakeAt(this.#isApplicant ? Math.min(atUs, this.#checkUs) : atUs);
+    const wakeAt = (atUs: number): void => clock.wakeAt(this.#isApplicant ? Math.min(atUs, this.#nextCheckUs) : atUs);
     return { clock: { ...clock, wakeAt }, disk, network: { send }, random };
   }
 
   #check(nowUs: number): void {
-    this.#checkUs = nowUs + CHECK_EVERY_US;
+    this.#nextCheckUs = nowUs + CHECK_EVERY_US;
     const status = this.#member.status();
     if (status.phase !== 'running') return;
     this.#replacements.observe(nowUs, status);
-    if (status.role === 'leader') this.#lead(nowUs, status);
+    if (status.role === 'leader') this.#checkAsLeader(nowUs, status);
     else this.#readNotice(status);
   }
 
-  /** Makes at most one change, because each is derived from the current configuration. */
-  #lead(nowUs: number, status: StoreStatus): void {
+  /**
+   * Handles replacements as the leader. Makes at most one change, because each change is derived from the current
+   * configuration.
+   */
+  #checkAsLeader(nowUs: number, status: StoreStatus): void {
     let changes = this.#replacements.nextSteps(nowUs, status).slice(0, 1);
     for (const former of status.configuration.members) {
-      const host = addressOf(former);
+      const host = getAddress(former);
       const notice = this.#replacements.noticeFor(status, former.id);
       if (notice === null || former.id === status.member) continue;
       this.#identities.post(host, notice);

@@ -63,7 +63,7 @@ export interface StoreRequestsOptions {
   readonly environment: Environment<StoreOutcome>;
   readonly promises: LeaseSafety;
   readonly lessor: Lessor;
-  /** For the zoo: changes the outcomes that clients receive. */
+  /** For injected bugs: changes the outcomes that clients receive. */
   readonly outcome?: (outcome: StoreOutcome) => StoreOutcome;
 }
 
@@ -77,7 +77,7 @@ export class StoreRequests extends Archived {
     this.#options = options;
   }
 
-  /** Sends the request to the driver, which returns its own ID for it. */
+  /** Registers a request. `send` passes it to the driver and returns the driver's ID for it. */
   ask(id: number, request: KvRequest, send: () => number): void {
     const { promises } = this.#options;
     promises.onAsked(request);
@@ -87,7 +87,7 @@ export class StoreRequests extends Archived {
   answer(driverId: number, outcome: StoreOutcome): void {
     const { environment, promises, outcome: changed = (same) => same } = this.#options;
     const pending = this.#pending.get(driverId);
-    // A proposal whose outcome was reported as unknown may still be applied.
+    // The client may already have been told that the outcome is unknown.
     if (pending === undefined) return;
     this.#pending.delete(driverId);
     const answer = changed(this.#renewIfKeepAlive(outcome));

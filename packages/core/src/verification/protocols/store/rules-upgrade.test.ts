@@ -41,7 +41,7 @@ function start(protocol: keyof typeof PROTOCOLS, seed: number, members = 3) {
     supported.set(member, version);
     cluster.restart(member);
   };
-  const agreed = (): (number | undefined)[] => cluster.status().map((status) => status?.rules);
+  const agreedVersions = (): (number | undefined)[] => cluster.status().map((status) => status?.rules);
   /** Waits until all members have applied the same entries, and asserts that their states are equal. */
   const settle = (): void => {
     const applied = () => cluster.status().map((status) => status?.appliedIndex);
@@ -49,22 +49,22 @@ function start(protocol: keyof typeof PROTOCOLS, seed: number, members = 3) {
     const [first, ...others] = cluster.ids.map((id) => cluster.member(id).stateBytes() as Uint8Array);
     expect(others.every((state) => equalBytes(state, first as Uint8Array))).toBe(true);
   };
-  return { cluster, write, replace, agreed, settle };
+  return { cluster, write, replace, agreed: agreedVersions, settle };
 }
 
-describe.each(['raft', 'paxos'] as const)('with %s, an upgrade of the rules', (protocol) => {
+describe.each(['raft', 'paxos'] as const)('with %s, an upgrade of the state machine’s rules version', (protocol) => {
   it('takes effect once every member supports it, at the same log index on all members (K20)', () => {
     for (const seed of SEEDS) {
-      const { cluster, write, replace, agreed, settle } = start(protocol, seed);
+      const { cluster, write, replace, agreed: agreedVersions, settle } = start(protocol, seed);
       write(5);
       for (const member of [1, 2, 3]) {
-        expect(agreed(), `seed ${seed}`).toEqual([0, 0, 0]);
+        expect(agreedVersions(), `seed ${seed}`).toEqual([0, 0, 0]);
         // Except with seed 1, the member is down long enough to need a snapshot.
         replace(member, 1, seed === 1 ? 10 : 80);
         write(5);
       }
-      const isRaised = () => agreed().every((version) => version === 1);
-      expect(cluster.runUntil(isRaised, 10_000_000), `seed ${seed}`).toBe(true);
+      const isUpgraded = () => agreedVersions().every((version) => version === 1);
+      expect(cluster.runUntil(isUpgraded, 10_000_000), `seed ${seed}`).toBe(true);
       write(5);
       settle();
       expect([...cluster.stopped.values()], `seed ${seed}`).toEqual([]);
@@ -73,14 +73,14 @@ describe.each(['raft', 'paxos'] as const)('with %s, an upgrade of the rules', (p
 
   it('stops only a member that is downgraded to the old binary (K21)', () => {
     for (const seed of SEEDS) {
-      const { cluster, write, replace, agreed, settle } = start(protocol, seed);
+      const { cluster, write, replace, agreed: agreedVersions, settle } = start(protocol, seed);
       for (const member of [1, 2, 3]) {
         write(5);
         settle();
         replace(member, 1);
       }
       expect(
-        cluster.runUntil(() => agreed().every((version) => version === 1), 10_000_000),
+        cluster.runUntil(() => agreedVersions().every((version) => version === 1), 10_000_000),
         `seed ${seed}`,
       ).toBe(true);
       write(5);
@@ -95,10 +95,10 @@ describe.each(['raft', 'paxos'] as const)('with %s, an upgrade of the rules', (p
   });
 
   it('needs no other member in a cluster of one (K20)', () => {
-    const { cluster, write, replace, agreed } = start(protocol, 1, 1);
+    const { cluster, write, replace, agreed: agreedVersions } = start(protocol, 1, 1);
     write(5);
     replace(1, 1);
-    expect(cluster.runUntil(() => agreed()[0] === 1, 10_000_000)).toBe(true);
+    expect(cluster.runUntil(() => agreedVersions()[0] === 1, 10_000_000)).toBe(true);
     write(5);
   });
 });

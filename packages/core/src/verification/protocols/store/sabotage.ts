@@ -25,15 +25,15 @@ export interface SabotagedMember {
 }
 
 /**
- * The hooks by which the zoo injects a bug into a simulated member: each replaces a rule or wraps a component.
- * Production members are built without this file.
+ * The hooks that inject a bug into a simulated member. Each replaces a rule or wraps a component. Production code does
+ * not import this file.
  */
 export interface Sabotage<Message, Rules> {
   readonly rules: Partial<Rules>;
   readonly logRules: Partial<LogRules>;
   readonly directory: (directory: number) => number;
   readonly outbox: (outbox: Outbox<Message>) => Outbox<Message>;
-  /** `outbox` is the one that the replica uses. */
+  /** Wraps the replica. `outbox` is the outbox that the replica uses. */
   readonly replica: (replica: Replica<Message>, outbox: Outbox<Message>, self: SabotagedMember) => Replica<Message>;
   readonly stateMachine: (
     machine: StateMachine<KvResult, KvRequest, KvResult>,
@@ -44,7 +44,7 @@ export interface Sabotage<Message, Rules> {
   readonly repairRules: Partial<RepairRules>;
   readonly integrityRules: Partial<IntegrityRules>;
   readonly replacementRules: Partial<ReplacementRules>;
-  /** Decides when leases expire. It may read another clock than the driver. */
+  /** Creates the lessor, which decides when leases expire. It may read a different clock than the driver. */
   readonly lessor: (clock: Clock) => Lessor;
   /** Replaces a transaction of the durable store. */
   readonly transactionsOf: (transaction: Transaction) => readonly Transaction[];
@@ -53,7 +53,7 @@ export interface Sabotage<Message, Rules> {
   readonly servesAtOnce: boolean;
   readonly disk: (path: DiskPath) => DiskPath;
   readonly outcome: (outcome: StoreOutcome) => StoreOutcome;
-  /** Whether each proposal is made again under a new ID: immediately, or together with the next one. */
+  /** Whether each proposal is repeated under a new ID: immediately, or together with the next proposal. */
   readonly proposesAgain: 'never' | 'at once' | 'later';
   /** Whether members accept damaged frames. */
   readonly readsDamagedFrames: boolean;

@@ -28,15 +28,15 @@ import type { StoreOptions, StoreTypes } from './types.ts';
 import { kv } from './workloads/kv.ts';
 import { withLeases } from './workloads/leases.ts';
 
-/** Number of members that wait to be added. */
+/** Number of spare members, which wait to be added. */
 const SPARES = 6;
 
 /**
- * Version of the general search. Edition 2 added the newest rules, large values, compactions, a held lease, stalled
- * disks, rot in the store and self-replacement.
+ * Version ("edition") of the general campaign. Edition 2 added the newest rules, large values, compactions, a
+ * continuously renewed lease, stalled disks, store corruption and self-replacement.
  */
 const EDITION = 2;
-/** The zoo's detection statistics were measured with this edition. */
+/** The edition with which the detection statistics in zoo/README.md were measured. */
 export const ZOO_SEARCH = { edition: 1 } as const;
 
 type SeededOptions = Pick<
@@ -47,13 +47,13 @@ type SeededOptions = Pick<
 /** Options that match the newest release. */
 const NEWEST: SeededOptions = { supportedRules: () => KV_RULES, largeValues: true, repairs: true };
 
-/** Creates members of one protocol. */
-export type Create = (members: number, drawn: SeededOptions) => Protocol<StoreTypes>;
+/** Creates the protocol for a cluster of the given size. */
+export type ProtocolFactory = (members: number, seededOptions: SeededOptions) => Protocol<StoreTypes>;
 
-/** Returns the general search of a protocol, with all faults. */
+/** Returns the general campaign of a protocol, which uses all fault types. */
 export function generalSearch(
   name: string,
-  create: Create,
+  create: ProtocolFactory,
   settings: Partial<ScenarioOptions<StoreTypes>> = {},
 ): Scenario<StoreTypes> {
   const { edition = EDITION } = settings;
@@ -66,7 +66,7 @@ export function generalSearch(
     edition,
   })
     .workload(edition === 1 ? workload : withCompactions(workload))
-    .faults(everyFault(edition))
+    .faults(allFaults(edition))
     .sometimes('the leader changes', (view) => (view.counts['elections'] ?? 0) > 1)
     .sometimes('the membership changes', counted('membershipChanges'))
     .sometimes('a snapshot is installed', counted('snapshotsInstalled'))
@@ -83,35 +83,34 @@ export function generalSearch(
 
 /**
  * Chooses the cluster for a seed. Half of the seeds have a fixed membership of three or five; the others start with one
- * to five members and may add more. A third use lease reads. Half use a durable store, the rest an in-memory one. Half
- * upgrade to the newest rules, write large values and, with a fixed membership, enable self-replacement; the rest keep
- * the original rules.
+ * to five members and may add more. A third use lease reads, and half use a durable store. Half upgrade to the newest
+ * rules, write large values and, if their membership is fixed, enable self-replacement.
  */
 function clusterForSeed(
-  create: Create,
+  create: ProtocolFactory,
   seed: number,
   members: number | undefined,
   edition: number,
 ): Protocol<StoreTypes> {
   const kind = seed % 4;
   const isNewest = edition > 1 && (seed >> 3) % 2 === 1;
-  const drawn: SeededOptions = {
+  const seededOptions: SeededOptions = {
     leaseReads: (seed >> 2) % 3 === 0,
     durable: Math.floor(seed / 3) % 2 === 1,
     holdsLease: edition > 1,
     ...(isNewest ? NEWEST : {}),
   };
-  if (kind < 2) return create(members ?? (kind === 0 ? 3 : 5), { ...drawn, autoReplace: isNewest });
+  if (kind < 2) return create(members ?? (kind === 0 ? 3 : 5), { ...seededOptions, autoReplace: isNewest });
   const initial = 1 + ((seed >> 2) % 5);
   const size = members ?? initial + SPARES;
-  return create(size, { initial: Math.min(initial, size), ...drawn });
+  return create(size, { initial: Math.min(initial, size), ...seededOptions });
 }
 
 /**
  * Returns a campaign in which members constantly join and leave, several at a time, while leaders crash and are
  * partitioned away.
  */
-export function membershipStorm(name: string, create: Create): Scenario<StoreTypes> {
+export function membershipStorm(name: string, create: ProtocolFactory): Scenario<StoreTypes> {
   const replicas = (_: number, members = 11): Protocol<StoreTypes> => create(members, { initial: 3 });
   return scenario<StoreTypes>({ name, replicas, clients: 3 })
     .workload(kv.registers({ keys: 3 }))
@@ -125,7 +124,7 @@ export function membershipStorm(name: string, create: Create): Scenario<StoreTyp
  * Returns a campaign that grows a cluster from one member to five, replaces all five, and shrinks it to one, while the
  * network and processes fail. The leader decides each step by the current membership.
  */
-export function membershipReplaced(name: string, create: Create): Scenario<StoreTypes> {
+export function membershipReplaced(name: string, create: ProtocolFactory): Scenario<StoreTypes> {
   const replicas = (_: number, members = 10): Protocol<StoreTypes> => create(members, { initial: 1 });
   return scenario<StoreTypes>({ name, replicas, clients: 3, faultPhaseUs: seconds(6) })
     .workload(kv.registers({ keys: 3 }))
@@ -140,7 +139,7 @@ export function membershipReplaced(name: string, create: Create): Scenario<Store
  * Returns a campaign in which all members stop simultaneously and restart while new members join. Clients must never
  * see the state go backwards.
  */
-export function restarts(name: string, create: Create): Scenario<StoreTypes> {
+export function restarts(name: string, create: ProtocolFactory): Scenario<StoreTypes> {
   const replicas = (seed: number, members = 6): Protocol<StoreTypes> =>
     create(members, { initial: 3, durable: seed % 2 === 1 });
   return scenario<StoreTypes>({ name, replicas, clients: 4 })
@@ -153,10 +152,10 @@ export function restarts(name: string, create: Create): Scenario<StoreTypes> {
 }
 
 /**
- * Returns a campaign in which disks hang, rot and get lost, while processes and links fail. No operator helps, and the
- * cluster must return to full strength.
+ * Returns a campaign in which disks hang, are corrupted or are lost, while processes and links fail. The cluster must
+ * restore all its members without an operator.
  */
-export function badDisks(name: string, create: Create): Scenario<StoreTypes> {
+export function badDisks(name: string, create: ProtocolFactory): Scenario<StoreTypes> {
   const replicas = (seed: number, members = seed % 3 === 0 ? 5 : 3): Protocol<StoreTypes> =>
     create(members, { ...NEWEST, durable: seed % 8 !== 0, holdsLease: true, autoReplace: true });
   const disks = [disk.stall(), disk.storeRot(), disk.lost(), disk.rot()].map((each) => ({ ...each, weight: 4 }));
@@ -173,7 +172,7 @@ export function badDisks(name: string, create: Create): Scenario<StoreTypes> {
 /**
  * Returns all faults for a protocol that replicates the store. Each seed uses a random subset, chosen in this order.
  */
-function everyFault(edition: number): Swarm {
+function allFaults(edition: number): Swarm {
   return swarm(
     partition(),
     network.any(),
@@ -199,7 +198,7 @@ function everyFault(edition: number): Swarm {
   );
 }
 
-/** The leader is asked to hand over to a random member. */
+/** Returns a fault source that asks the leader to transfer leadership to a random member. */
 export function leadershipTransfer(): FaultSource {
   return operator('leadership transfer', (to) => ({ type: 'transferLeadership', to }));
 }

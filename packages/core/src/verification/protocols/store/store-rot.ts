@@ -1,4 +1,7 @@
-/** Bit rot below the store's checksums: the engine and its file keep a record that differs from the one written. */
+/**
+ * Simulates bit rot that only the store's checksums can detect: the engine and its file keep a record that differs from
+ * the one written.
+ */
 import { EMPTY_BYTES, equalBytes } from '../../../base/bytes.ts';
 import { type Archive, Archived, orNull, varint } from '../../../consensus/codecs.ts';
 import type { Change, Engine, NewTransaction, Transaction } from '../../../kv/engine.ts';
@@ -7,14 +10,14 @@ import { flipBit } from '../../simulation/world/flip-bit.ts';
 
 /** Corrupts the next transaction, so that the damage is durable, as on a real disk. */
 export class StoreRot extends Archived {
-  /** Random value that selects the record and the bit, or null if no rot is planned. */
+  /** A random value that selects the record and the bit to flip, or null if no corruption is planned. */
   #pick: number | null = null;
 
   plan(pick: number): void {
     this.#pick = pick;
   }
 
-  /** Returns the transaction to commit, which is unchanged unless rot is planned. */
+  /** Returns the transaction to commit, which is unchanged unless a corruption is planned. */
   damage(engine: Pick<Engine, 'tree'>, transaction: NewTransaction): NewTransaction {
     const pick = this.#pick;
     if (pick === null) return transaction;

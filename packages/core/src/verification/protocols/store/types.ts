@@ -9,7 +9,7 @@ export type StoreStatus = DriverStatus & {
   readonly member: number;
   readonly leads: boolean;
   readonly ready: boolean;
-  /** The version of the store's rules by which entries are executed. */
+  /** The version of the store's rules under which entries are executed. */
   readonly rules: number;
 };
 
@@ -50,11 +50,11 @@ export interface StoreOptions<Message, Rules> {
   readonly trailingBytes?: number;
   /** Size of a snapshot's chunks in bytes. Small chunks split even a small state into several. */
   readonly snapshotChunkBytes?: number;
-  /** Size of the write-ahead log's segments in bytes. Small ones are often replaced and removed. */
+  /** Size of the write-ahead log's segments in bytes. Small segments exercise rotation and removal. */
   readonly segmentBytes?: number;
   /** Whether the store is durable, on the simulated disk. Default: it is in memory. */
   readonly durable?: boolean;
-  /** Whether members replace a damaged state by the leader's. Default: they stop. */
+  /** Whether members replace a damaged state with the leader's. Default: they stop. */
   readonly repairs?: boolean;
   readonly checkpoints?: CheckpointOptions;
   readonly maxOverlayBytes?: number;
@@ -65,20 +65,20 @@ export interface StoreOptions<Message, Rules> {
   readonly supportedRules?: (member: number) => number;
   /** Whether some of the numbers that clients write are padded to large values. Default: no. */
   readonly largeValues?: boolean;
-  /** Whether a client renews one lease all the time, which must then survive the faults of a minority. Default: no. */
+  /** Whether a client renews one lease continuously. The lease must then survive faults of a minority. Default: no. */
   readonly holdsLease?: boolean;
   /**
    * Whether a member that has lost its log replaces itself, under a new ID on the same simulated host. The cluster must
-   * then return to full strength. Mutually exclusive with `initial`. Default: no.
+   * then return to its initial number of voters. Mutually exclusive with `initial`. Default: no.
    */
   readonly autoReplace?: boolean;
   /** Creates an observer for each incarnation of a member. It may read that member's clock. */
   readonly observer?: (member: number, nowUs: () => number) => DriverObserver<Message>;
-  /** For the zoo: injects a bug into every member. */
+  /** Injects a bug into every member. */
   readonly sabotage?: Sabotage<Message, Rules>;
 }
 
-/** Timeouts that are ten times shorter than the defaults, so that a few seconds hold many elections. */
+/** Timeouts that are ten times shorter than the defaults, so that many elections fit into a few seconds. */
 export const QUICK: Partial<Timing> = {
   electionTimeoutUs: 100_000,
   heartbeatUs: 10_000,

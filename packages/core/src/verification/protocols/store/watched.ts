@@ -23,7 +23,7 @@ import { type ToldChange, ToldRevisions, type ToldState } from '../../checkers/i
 import { json, jsonMap, jsonSet } from '../../simulation/json-codecs.ts';
 
 /**
- * The `keen` client reads immediately. The `slow` one lags, so that its missed changes must be looked up in the
+ * The `keen` client reads its watch immediately. The `slow` client lags, so the store must look up its changes in the
  * history.
  */
 const READERS = ['keen', 'slow'] as const;
@@ -32,7 +32,7 @@ type Reader = (typeof READERS)[number] | 'new';
 const SLOW_REVISIONS = 40;
 /** Interval, in revisions, at which the `new` client reopens its watch. */
 const NEW_WATCH_REVISIONS = 16;
-/** Interval and maximum age, in revisions, of historical reads. */
+/** Every `PAST_EVERY` revisions, a client reads a revision that is up to `PAST_REVISIONS` old. */
 const PAST_EVERY = 4;
 const PAST_REVISIONS = 50;
 
@@ -63,8 +63,8 @@ export class WatchHistory extends Archived {
   #revisionAtStart = new Map<number, number>();
   #events = 0;
   /**
-   * Members whose store may have undetected rot. Their watch clients pause: they are not part of a saved run, so they
-   * must not affect when the rot is detected.
+   * Members whose store may be corrupt without knowing it yet. Their watch clients pause, because these clients are not
+   * part of a saved run and so must not affect when the corruption is detected.
    */
   rotten = new Set<number>();
 
@@ -101,8 +101,8 @@ export class WatchHistory extends Archived {
   }
 
   /**
-   * Whether the member may serve clients at this revision: it must first catch up with what was committed when it
-   * started. Real members learn that from a quorum.
+   * Whether the member may serve clients at this revision. It must first catch up with what was committed when it
+   * started, which real members learn from a quorum.
    */
   serves(member: number, revision: number): boolean {
     return revision >= (this.#revisionAtStart.get(member) ?? 0);
@@ -126,7 +126,7 @@ export class WatchHistory extends Archived {
         `member ${member} tells a watch of revision ${nonexistent.revision}, which does not exist`,
       );
     // Not counted for `new` watches, which start at different moments after a run is saved and loaded.
-    if (watch !== namesOf(member).new) this.#events += changes.length;
+    if (watch !== getNames(member).new) this.#events += changes.length;
     this.#reported.add({ type: 'changes', watch, changes, through: news.through });
   }
 
@@ -147,7 +147,7 @@ export class WatchHistory extends Archived {
 
   /** Called when all members are idle. */
   onSettled(member: number): void {
-    const notified = this.notifiedThrough(namesOf(member).keen);
+    const notified = this.notifiedThrough(getNames(member).keen);
     if (notified >= this.#reported.known || this.rotten.has(member)) return;
     this.#violated('Watch', `member ${member} is silent after revision ${notified} of ${this.#reported.known}`);
   }
@@ -191,14 +191,14 @@ function changesBetween(before: readonly Version[], after: readonly Version[], r
   return changes;
 }
 
-/** The watch clients of one incarnation of a member. They read when the store wakes them. */
+/** The watch clients of one incarnation of a member. They read when the store notifies them. */
 export class WatchReaders {
   readonly #member: number;
   readonly #machine: Watchable;
   readonly #history: WatchHistory;
   readonly #watches: Watches;
   readonly #open = new Map<Reader, Watch>();
-  readonly #woken = new Set<Reader>();
+  readonly #notified = new Set<Reader>();
   /** The store and revision up to which the readers are caught up, or null if one of them must connect. */
   #seen: { readonly store: VersionedStore; readonly revision: number } | null = null;
 
@@ -225,10 +225,10 @@ export class WatchReaders {
     this.#seen = { store, revision };
     this.#watches.observe();
     for (const reader of READERS) {
-      const next = this.#history.told.next(namesOf(this.#member)[reader]);
+      const next = this.#history.told.next(getNames(this.#member)[reader]);
       const watch = this.#open.get(reader) ?? this.#connect(reader, next);
       const shouldRead = reader === 'keen' || next + SLOW_REVISIONS <= revision;
-      if (shouldRead && this.#woken.delete(reader)) this.#read(reader, watch);
+      if (shouldRead && this.#notified.delete(reader)) this.#read(reader, watch);
     }
     if (this.#history.serves(this.#member, revision)) this.#issueReads(store);
   }
@@ -237,26 +237,26 @@ export class WatchReaders {
   reconnect(): void {
     for (const watch of this.#open.values()) watch.close();
     this.#open.clear();
-    this.#woken.clear();
+    this.#notified.clear();
     this.#seen = null;
   }
 
   #connect(reader: Reader, from: number | null): Watch {
     const { told } = this.#history;
     const { revision } = this.#machine.versions;
-    const { member } = namesOf(this.#member);
+    const { member } = getNames(this.#member);
     const atLeast = told.newest(member);
-    told.add({ type: 'watch', watch: namesOf(this.#member)[reader], member, atLeast, from, revision });
-    const watch = this.#watches.open({ keys: ALL_KEYS, fromRevision: from ?? 0 }, () => this.#woken.add(reader));
+    told.add({ type: 'watch', watch: getNames(this.#member)[reader], member, atLeast, from, revision });
+    const watch = this.#watches.open({ keys: ALL_KEYS, fromRevision: from ?? 0 }, () => this.#notified.add(reader));
     this.#open.set(reader, watch);
-    this.#woken.add(reader);
+    this.#notified.add(reader);
     return watch;
   }
 
   #read(reader: Reader, watch: Watch): void {
     for (let more = true; more; ) {
       const news = watch.read();
-      this.#history.onTold(this.#member, namesOf(this.#member)[reader], news);
+      this.#history.onTold(this.#member, getNames(this.#member)[reader], news);
       more = news.type === 'events' && news.more;
       if (news.type !== 'compacted') continue;
       this.#open.delete(reader);
@@ -272,7 +272,7 @@ export class WatchReaders {
       this.#open.delete('new');
     }
     const watch = this.#open.get('new') ?? this.#connect('new', null);
-    if (this.#woken.delete('new')) this.#read('new', watch);
+    if (this.#notified.delete('new')) this.#read('new', watch);
     this.#readKey(store, revision);
     if (revision % PAST_EVERY === 0) this.#readKey(store, revision - ((revision * 7) % PAST_REVISIONS));
   }
@@ -283,7 +283,7 @@ export class WatchReaders {
     if (key === null || revision < store.compacted) return;
     const { versions } = store.range(stringToKey(key, 0), stringToKey(key, 1), revision, 0);
     const kvs = versions.map(({ modRevision, value }) => ({ key, value: hashValue(value), modRevision }));
-    const { member } = namesOf(this.#member);
+    const { member } = getNames(this.#member);
     const answer = { revision: store.revision, kvs };
     told.add({ type: 'read', member, atLeast: told.newest(member), asked: { key, revision }, answer });
   }
@@ -295,7 +295,7 @@ export class WatchReaders {
  */
 const NAMES: Readonly<Record<Reader | 'member', string>>[] = [];
 
-function namesOf(member: number): (typeof NAMES)[number] {
+function getNames(member: number): (typeof NAMES)[number] {
   NAMES[member] ??= {
     member: `member ${member}`,
     keen: `${member} keen`,
@@ -305,7 +305,9 @@ function namesOf(member: number): (typeof NAMES)[number] {
   return NAMES[member];
 }
 
-/** Returns the key with one character for each byte, because keys in accepted but damaged frames need not be text. */
+/**
+ * Converts a key to a string with one character per byte, because a key from a damaged frame need not be valid UTF-8.
+ */
 function keyToString(key: Uint8Array): string {
   let name = '';
   for (let i = 0; i < key.length; i++) name += String.fromCharCode(key[i] as number);

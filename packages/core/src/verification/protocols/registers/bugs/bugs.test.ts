@@ -5,19 +5,19 @@ import {
   blindWriter,
   clockAhead,
   effectBeforeCause,
-  lateAnswerOfALostDisk,
+  lateAckFromLostDisk,
   lateCopyOfADeletedValue,
   lostDiskThenMajority,
   oldContextAfterCollection,
-  readAmongEarlierMembers,
-  retryAfterASuccessor,
+  readWithOldMembership,
+  retryAfterOverwrite,
   siblingBeforeCause,
   tagFromTheFuture,
-  weakerWriteUnderARead,
+  weakerWriteDuringRead,
 } from './schedules.ts';
 
 /** Bugs that the general campaign catches within a few seeds. */
-const QUICK = [
+const QUICKLY_CAUGHT_BUGS = [
   'g1-counts-only-the-reached',
   'g1-half-is-a-majority',
   'g11-sessions-do-not-wait',
@@ -26,8 +26,8 @@ const QUICK = [
   'r29-forgets-before-the-checkpoint',
 ];
 
-describe('the zoo of the registers', () => {
-  it.each(REGISTER_BUGS.filter(({ id }) => QUICK.includes(id)))(
+describe('injected bugs in the registers', () => {
+  it.each(REGISTER_BUGS.filter(({ id }) => QUICKLY_CAUGHT_BUGS.includes(id)))(
     '$id is caught by the general campaign (G1, G9, G11, R29, S1, S4)',
     (bug) => {
       expect(detect(bug, { seeds: 20 })).toMatchObject({ caught: true });
@@ -41,7 +41,7 @@ describe('the zoo of the registers', () => {
     },
   );
 
-  it('has schedules that find nothing if no rule is broken (G4, G5, G6, G9, G10, G11, G13, G14, G16)', () => {
+  it('the hand-written schedules pass without an injected bug (G4, G5, G6, G9, G10, G11, G13, G14, G16)', () => {
     const schedules = [
       blindWriter,
       oldContextAfterCollection,
@@ -49,12 +49,12 @@ describe('the zoo of the registers', () => {
       clockAhead,
       effectBeforeCause,
       lateCopyOfADeletedValue,
-      lateAnswerOfALostDisk,
+      lateAckFromLostDisk,
       lostDiskThenMajority,
-      readAmongEarlierMembers,
-      retryAfterASuccessor,
+      readWithOldMembership,
+      retryAfterOverwrite,
       tagFromTheFuture,
-      weakerWriteUnderARead,
+      weakerWriteDuringRead,
     ];
     expect(schedules.map((schedule) => schedule({}))).toEqual(schedules.map(() => null));
   });

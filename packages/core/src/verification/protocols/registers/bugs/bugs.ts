@@ -8,14 +8,14 @@ import {
   blindWriter,
   clockAhead,
   effectBeforeCause,
-  lateAnswerOfALostDisk,
+  lateAckFromLostDisk,
   lateCopyOfADeletedValue,
   lostDiskThenMajority,
   oldContextAfterCollection,
-  readAmongEarlierMembers,
-  retryAfterASuccessor,
+  readWithOldMembership,
+  retryAfterOverwrite,
   tagFromTheFuture,
-  weakerWriteUnderARead,
+  weakerWriteDuringRead,
 } from './schedules.ts';
 
 const DVVS = 'Almeida and others, "Scalable and accurate causality tracking for eventually consistent stores" (2014)';
@@ -64,7 +64,7 @@ export const REGISTER_BUGS = defineBugs<Partial<RegisterRules>, Partial<Register
       },
       needs: {
         why: 'a read, a strong and a weaker write must interleave in one way',
-        schedule: throwingSchedule('Registers', weakerWriteUnderARead),
+        schedule: throwingSchedule('Registers', weakerWriteDuringRead),
       },
     },
     'g5-unknown-reported-as-failed': {
@@ -81,7 +81,7 @@ export const REGISTER_BUGS = defineBugs<Partial<RegisterRules>, Partial<Register
       },
       needs: {
         why: 'an unknown write must be seen, overwritten and then retried',
-        schedule: throwingSchedule('Registers', retryAfterASuccessor),
+        schedule: throwingSchedule('Registers', retryAfterOverwrite),
       },
     },
     'g6-votes-after-a-lost-disk': {
@@ -103,7 +103,7 @@ export const REGISTER_BUGS = defineBugs<Partial<RegisterRules>, Partial<Register
       },
       needs: {
         why: 'an answer must be under way while its disk is lost and replaced',
-        schedule: throwingSchedule('Registers', lateAnswerOfALostDisk),
+        schedule: throwingSchedule('Registers', lateAckFromLostDisk),
       },
     },
     'g7-sends-before-it-is-durable': {
@@ -233,7 +233,7 @@ export const REGISTER_BUGS = defineBugs<Partial<RegisterRules>, Partial<Register
       },
       needs: {
         why: 'a member must lag behind a change and ask one that missed a write',
-        schedule: throwingSchedule('Registers', readAmongEarlierMembers),
+        schedule: throwingSchedule('Registers', readWithOldMembership),
       },
     },
     'r29-forgets-before-the-checkpoint': {

@@ -7,7 +7,7 @@ import type { StoryMessage } from '../../../simulation/story/step.ts';
 import type { Intent } from '../../../simulation/workloads/index.ts';
 import type { Recording } from '../../zoo/recording.ts';
 import { type ClusterSettings, MS, RegistersCluster, type RegistersTracer } from '../manual-cluster.ts';
-import { contentOf, stateOf } from '../protocol.ts';
+import { summarizeContent, stateOf } from '../protocol.ts';
 
 type Event = Parameters<Registers['step']>[1];
 
@@ -23,7 +23,10 @@ class RecordingTracer implements RegistersTracer {
   readonly #recording: Recording;
   /** Pending requests by ID, which also serves as the client number. */
   readonly #pending = new Map<number, Intent>();
-  /** The step in which each member last received a version. Its state changes only once that is durable. */
+  /**
+   * For each member, the recorded step in which it last received a version. The member's state changes only once that
+   * version is durable.
+   */
   readonly #lastVersions = new Map<number, number>();
   /** Each member's wall clock minus the virtual time. */
   readonly #offsetsMs = new Map<number, number>();
@@ -42,8 +45,8 @@ class RecordingTracer implements RegistersTracer {
   }
 
   onLost(from: number, to: number, message: RegisterMessage): void {
-    // Heartbeats and digests are lost on every cut link, and say nothing about a key.
-    if (contentOf(message) === null) return;
+    // Skip heartbeats and digests: they are lost on every cut link, and say nothing about any key.
+    if (summarizeContent(message) === null) return;
     const sent = { type: 'sent', to, message: toStoryMessage(message), arrivesUs: [], cut: false } as const;
     this.#recording.add(this.#cluster.nowUs, from, sent);
   }
@@ -63,7 +66,7 @@ class RecordingTracer implements RegistersTracer {
     }
   }
 
-  /** Returns the ID of the event's step, or -1 if it has none. */
+  /** Records an event. Returns the ID of the recorded step that causes the next state change, or -1. */
   #noteEvent(member: number, event: Event, sentUs: number): number {
     const { nowUs } = this.#cluster;
     if (event.type === 'start') this.onFault(member, { type: 'restart', member });
@@ -102,7 +105,7 @@ export function carriesVersions({ type }: RegisterMessage): boolean {
 }
 
 function toStoryMessage(message: RegisterMessage): StoryMessage {
-  return { kind: message.type, content: contentOf(message) };
+  return { kind: message.type, content: summarizeContent(message) };
 }
 
 function toIntent(request: RegisterRequest): Intent {

@@ -9,15 +9,15 @@ import { carriesVersions, newCluster } from './recorded-cluster.ts';
 
 const SECOND = 1_000 * MS;
 
-function describeMismatch(what: string, found: string | null, wanted: string): string | null {
-  return found === wanted ? null : `${what}: ${found ?? 'no answer'}, where ${wanted} was owed`;
+function describeMismatch(what: string, found: string | null, expected: string): string | null {
+  return found === expected ? null : `${what}: ${found ?? 'no answer'}, where ${expected} was owed`;
 }
 
 /**
- * A strong read queries its peers. Meanwhile a strong write completes, and a weaker write starts with a lower tag. Then
- * the responses to the read arrive.
+ * A strong read queries its peers. Meanwhile a strong write completes, and an eventual write starts with a lower tag.
+ * Only then do the responses to the read arrive.
  */
-export function weakerWriteUnderARead(rules: Partial<RegisterRules>, recording?: Recording): string | null {
+export function weakerWriteDuringRead(rules: Partial<RegisterRules>, recording?: Recording): string | null {
   const cluster = newCluster({ rules }, recording);
   cluster.later(cluster.write(2, 'x', 'old', 'strong'));
   cluster.member(1).wallMs -= 450;
@@ -40,10 +40,10 @@ export function weakerWriteUnderARead(rules: Partial<RegisterRules>, recording?:
 }
 
 /**
- * A write with unknown outcome eventually reaches everyone. Another write follows. Then the client retries the first
- * one.
+ * A write with unknown outcome eventually reaches all members. Another write follows. Then the client retries the first
+ * write.
  */
-export function retryAfterASuccessor(rules: Partial<RegisterRules>, recording?: Recording): string | null {
+export function retryAfterOverwrite(rules: Partial<RegisterRules>, recording?: Recording): string | null {
   const cluster = newCluster({ rules }, recording);
   cluster.cut = (from, _, message) => from === 1 && carriesVersions(message);
   const write = cluster.write(1, 'x', 'a', 'strong');
@@ -73,7 +73,7 @@ export function lostDiskThenMajority(rules: Partial<RegisterRules>, recording?: 
 }
 
 /** A member responds and then loses its disk. The late response completes a quorum. */
-export function lateAnswerOfALostDisk(rules: Partial<RegisterRules>, recording?: Recording): string | null {
+export function lateAckFromLostDisk(rules: Partial<RegisterRules>, recording?: Recording): string | null {
   const cluster = newCluster({ rules }, recording);
   cluster.keep = (from, to, message) => from === 2 && to === 1 && message.type === 'stored';
   cluster.cut = (from, to) => (from === 1 && to === 3) || (from === 3 && to === 1);
@@ -92,10 +92,10 @@ export function lateAnswerOfALostDisk(rules: Partial<RegisterRules>, recording?:
 }
 
 /**
- * The cluster grows from three to five members, one at a time. An original member that does not know this yet reads
- * from a member that missed the newest write.
+ * The cluster grows from three to five members, one at a time. An original member that has not learned of the changes
+ * reads from a member that missed the newest write.
  */
-export function readAmongEarlierMembers(rules: Partial<RegisterRules>, recording?: Recording): string | null {
+export function readWithOldMembership(rules: Partial<RegisterRules>, recording?: Recording): string | null {
   const cluster = newCluster({ rules }, recording);
   cluster.later(cluster.write(1, 'x', 'old', 'strong'));
   cluster.move([1, 2, 3, 4], { told: [1, 2, 4] });
@@ -126,7 +126,8 @@ export function clockAhead(rules: Partial<RegisterRules>, recording?: Recording)
 export function tagFromTheFuture(rules: Partial<RegisterRules>, recording?: Recording): string | null {
   const cluster = newCluster({ rules }, recording);
   const time = { physicalMs: 9_000_000_000, logical: 0 };
-  // The tag comes from a lost directory, because the current one knows what it has written.
+  // Use the ID of a lost data directory in the tag, because member 2 would know that its current directory never wrote
+  // it.
   const tag = { time, member: 2, incarnation: 200, boot: 1 };
   const dot = { origin: '2#200', sequence: 1 };
   const version = { key: 'x', tag, dot, dependencies: VectorClock.empty, value: utf8('future'), siblings: null };
@@ -184,8 +185,8 @@ export function blindWriter(rules: Partial<RegisterRules>, recording?: Recording
 }
 
 /**
- * A session that saw a cause writes a sibling. A member without the cause receives that sibling as part of another
- * member's version.
+ * A session that has seen a write (the cause) writes a sibling. A member that lacks the cause receives that sibling as
+ * part of another member's version.
  */
 export function siblingBeforeCause(rules: Partial<RegisterRules>, recording?: Recording): string | null {
   const cluster = newCluster({ rules, buckets: SIBLING_BUCKETS }, recording);

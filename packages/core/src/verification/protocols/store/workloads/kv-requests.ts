@@ -19,7 +19,7 @@ export function get(key: string): RequestOp {
   return { type: 'range', key: utf8(key) };
 }
 
-/** Returns the keys with this prefix, oldest first. */
+/** Returns a request for the keys with this prefix, oldest first. */
 export function list(prefix: string, limit = 0): RequestOp {
   const rangeEnd = utf8(prefix);
   rangeEnd[rangeEnd.length - 1] = (rangeEnd[rangeEnd.length - 1] as number) + 1;
@@ -34,12 +34,15 @@ export function remove(key: string): RequestOp {
   return { type: 'deleteRange', key: utf8(key) };
 }
 
-/** Holds if the key was last changed at this revision. Revision 0 means that the key is absent. */
+/**
+ * Returns a comparison that holds if the key was last changed at this revision. Revision 0 means that the key is
+ * absent.
+ */
 export function unchanged(key: string, mod: number): Compare {
   return { key: utf8(key), target: 'mod', result: 'equal', modRevision: mod };
 }
 
-export function holds(key: string, value: Json): Compare {
+export function hasValue(key: string, value: Json): Compare {
   return { key: utf8(key), target: 'value', result: 'equal', value: utf8(JSON.stringify(value)) };
 }
 
@@ -52,7 +55,7 @@ export function kvs(answer: Json | undefined): KvAnswer['kvs'] {
 }
 
 /** Returns a key's value and mod revision from a response, or null and 0 if the key is absent. */
-export function found(answer: Json | undefined, key: string): { value: Json; mod: number } {
+export function findValue(answer: Json | undefined, key: string): { value: Json; mod: number } {
   const kv = kvs(answer).find((candidate) => candidate.key === key);
   return kv === undefined ? { value: null, mod: 0 } : { value: JSON.parse(kv.value), mod: kv.mod };
 }

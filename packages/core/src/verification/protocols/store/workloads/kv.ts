@@ -1,10 +1,10 @@
-/** Workloads for the key-value store. Each uses the operations of the checker's model that it names. */
+/** Workloads for the key-value store. Each names a checker model and uses that model's operations. */
 
 import { COUNT, checkArgument, FLAG, fields, NON_NEGATIVE, POSITIVE } from '../../../../base/argument-checks.ts';
 import type { Json } from '../../../simulation/protocol.ts';
 import { type Choice, done, type Intent, type Step, type Workload } from '../../../simulation/workloads/workload.ts';
 import type { StoreRequest } from '../types.ts';
-import { ask, askRead, found, get, holds, kvs, list, put, remove, succeeded, unchanged, when } from './kv-requests.ts';
+import { ask, askRead, findValue, get, hasValue, kvs, list, put, remove, succeeded, unchanged, when } from './kv-requests.ts';
 
 const KEYS = { keys: POSITIVE, hot: FLAG };
 const KEY_OPTIONS = fields<KeyOptions>(KEYS);
@@ -57,11 +57,11 @@ export const kv = {
         return { f: 'cas', key, value: [seen, choice.fresh()] };
       },
       next({ f, key, value }, answers) {
-        if (f === 'read') return answers.length === 0 ? askRead(get(key)) : done(found(answers[0], key).value);
+        if (f === 'read') return answers.length === 0 ? askRead(get(key)) : done(findValue(answers[0], key).value);
         if (answers.length > 0) return succeeded(answers[0]) ? done(value) : done(value, 'fail');
         if (f === 'write') return ask(put(key, value));
         const [old, next] = value as readonly [Json, Json];
-        return ask(when([holds(key, old)], [put(key, next)]));
+        return ask(when([hasValue(key, old)], [put(key, next)]));
       },
     };
   },
@@ -72,9 +72,9 @@ export const kv = {
     return {
       name: 'appends',
       model: 'append-log',
-      begin: (choice) => readOr('append', chooseKey(options, choice), choice),
+      begin: (choice) => chooseReadOr('append', chooseKey(options, choice), choice),
       next({ f, key, value }, answers) {
-        if (f === 'read') return answers.length === 0 ? askRead(get(key)) : done(found(answers[0], key).value ?? []);
+        if (f === 'read') return answers.length === 0 ? askRead(get(key)) : done(findValue(answers[0], key).value ?? []);
         return readThenChange(key, answers, (log) => [...((log ?? []) as readonly Json[]), value], value);
       },
     };
@@ -91,7 +91,7 @@ export const kv = {
         return choice.draw(2) === 0 ? { f: 'read', key, value: null } : { f: 'add', key, value: 1 + choice.draw(9) };
       },
       next({ f, key, value }, answers) {
-        if (f === 'read') return answers.length === 0 ? askRead(get(key)) : done(found(answers[0], key).value ?? 0);
+        if (f === 'read') return answers.length === 0 ? askRead(get(key)) : done(findValue(answers[0], key).value ?? 0);
         return readThenChange(key, answers, (sum) => Number(sum ?? 0) + Number(value), value);
       },
     };
@@ -102,7 +102,7 @@ export const kv = {
     return {
       name: 'sets',
       model: 'set',
-      begin: (choice) => readOr('add', 'set', choice),
+      begin: (choice) => chooseReadOr('add', 'set', choice),
       next({ f, value }, answers) {
         if (f === 'add') return answers.length === 0 ? ask(put(`set/${JSON.stringify(value)}`, value)) : done(value);
         if (answers.length === 0) return askRead(list('set/'));
@@ -146,8 +146,8 @@ export const kv = {
       model: 'lock',
       begin: (choice) => {
         const last = choice.last();
-        // Each acquisition has its own value, so a release with unknown outcome never frees a later one. That release
-        // may have taken effect, in which case every retry fails, so a client sometimes moves on to another lock.
+        // Each acquisition has its own value, so a release with unknown outcome never frees a later acquisition. If
+        // that release did take effect, every retry fails, so a client sometimes moves on to another lock.
         if (last?.f === 'acquire' && choice.draw(4) > 0) return { f: 'release', key: last.key, value: last.value };
         const key = chooseKey(options, choice);
         // A lock stays locked if its holder never learns that it acquired it, so new lock keys appear periodically.
@@ -157,7 +157,7 @@ export const kv = {
       next({ f, key, value }, answers) {
         if (answers.length > 0) return succeeded(answers[0]) ? done(value) : done(value, 'fail');
         if (f === 'acquire') return ask(when([unchanged(key, 0)], [put(key, value)]));
-        return ask(when([holds(key, value)], [remove(key)]));
+        return ask(when([hasValue(key, value)], [remove(key)]));
       },
     };
   },
@@ -206,34 +206,34 @@ export const kv = {
   },
 };
 
-function readOr(change: string, key: string, { draw, fresh }: Choice): Intent {
+function chooseReadOr(change: string, key: string, { draw, fresh }: Choice): Intent {
   return draw(3) === 0 ? { f: 'read', key, value: null } : { f: change, key, value: fresh() };
 }
 
 /**
- * Reads the value, then writes it if nobody has changed it in between. Otherwise the operation definitely did not
- * happen.
+ * Reads the value, then writes the changed value if nobody has modified the key in between. Otherwise the operation
+ * fails without effect.
  */
 function readThenChange(key: string, answers: readonly Json[], change: (old: Json) => Json, value: Json): KvStep {
   if (answers.length === 0) return askRead(get(key));
-  const { value: old, mod } = found(answers[0], key);
+  const { value: old, mod } = findValue(answers[0], key);
   if (answers.length === 1) return ask(when([unchanged(key, mod)], [put(key, change(old))]));
   return succeeded(answers[1]) ? done(value) : done(value, 'fail');
 }
 
 function nextBankStep({ f, value }: Intent, answers: readonly Json[], accounts: number, total: number): KvStep {
-  const opening = total / accounts;
+  const openingBalance = total / accounts;
   const names = Array.from({ length: accounts }, (_, i) => `bank/${i}`);
   if (answers.length === 0) return askRead(list('bank/'));
-  const balances = names.map((name) => found(answers[0], name));
-  if (f === 'read') return done(balances.map((balance) => Number(balance.value ?? opening)));
+  const balances = names.map((name) => findValue(answers[0], name));
+  if (f === 'read') return done(balances.map((balance) => Number(balance.value ?? openingBalance)));
   if (answers.length > 1) return succeeded(answers[1]) ? done(value) : done(value, 'fail');
   const { from, to, amount } = value as { from: number; to: number; amount: number };
   const [source, target] = [balances[from], balances[to]];
   if (source === undefined || target === undefined) return done(value, 'fail');
-  const left = Number(source.value ?? opening) - amount;
+  const left = Number(source.value ?? openingBalance) - amount;
   if (left < 0) return done(value, 'fail');
-  const changes = [put(`bank/${from}`, left), put(`bank/${to}`, Number(target.value ?? opening) + amount)];
+  const changes = [put(`bank/${from}`, left), put(`bank/${to}`, Number(target.value ?? openingBalance) + amount)];
   return ask(when([unchanged(`bank/${from}`, source.mod), unchanged(`bank/${to}`, target.mod)], changes));
 }
 
@@ -245,7 +245,7 @@ function nextTransactionStep({ value }: Intent, answers: readonly Json[]): KvSte
   const operations = value as readonly (readonly [string, string, Json])[];
   if (answers.length === 0) return askRead(list('list-'));
   const used = [...new Set(operations.map(([, key]) => key))];
-  const lists = new Map(used.map((key) => [key, (found(answers[0], key).value ?? []) as readonly Json[]]));
+  const lists = new Map(used.map((key) => [key, (findValue(answers[0], key).value ?? []) as readonly Json[]]));
   const written = new Set<string>();
   const results = operations.map(([kind, key, element]): Json => {
     if (kind === 'r') return ['r', key, lists.get(key) ?? []];
@@ -255,7 +255,7 @@ function nextTransactionStep({ value }: Intent, answers: readonly Json[]): KvSte
   });
   if (written.size === 0) return done(results);
   if (answers.length > 1) return succeeded(answers[1]) ? done(results) : done(value, 'fail');
-  const compare = used.map((key) => unchanged(key, found(answers[0], key).mod));
+  const compare = used.map((key) => unchanged(key, findValue(answers[0], key).mod));
   return ask(
     when(
       compare,

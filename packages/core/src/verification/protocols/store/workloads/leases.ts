@@ -15,9 +15,9 @@ const TTL_SECONDS = 1;
 const FIRST_ID = 2n ** 62n;
 
 /**
- * Makes `share` percent of the operations use leases: `grant`, `attach` a key, `keepAlive` and `revoke`. Keys on a
- * lease disappear by themselves, which no model of a history covers. So these operations are left out of the history,
- * and the protocol's own invariants check leases.
+ * Makes `share` percent of the operations use leases: `grant`, `attach` a key, `keepAlive` and `revoke`. Keys attached
+ * to a lease disappear when it expires, which no checker model covers. So these operations are left out of the history,
+ * and the protocol's own invariants check the leases.
  */
 export function withLeases(workload: Workload<StoreRequest>, share = 15): Workload<StoreRequest> {
   const usage = 'withLeases(kv.registers(), 15)';
@@ -34,10 +34,10 @@ export function withLeases(workload: Workload<StoreRequest>, share = 15): Worklo
 
 function beginWithLease({ draw, fresh, known }: Choice): Intent {
   const held = known(LEASE);
-  const dice = draw(100);
-  // A lease that its client replaces by a new one expires.
-  if (held === null || held.f === 'revoke' || dice < 10) return { f: 'grant', key: LEASE, value: fresh() };
-  const f = dice < 40 || held.f === 'grant' ? 'attach' : dice < 90 ? 'keepAlive' : 'revoke';
+  const roll = draw(100);
+  // Sometimes grant a new lease without revoking the old one, which then expires.
+  if (held === null || held.f === 'revoke' || roll < 10) return { f: 'grant', key: LEASE, value: fresh() };
+  const f = roll < 40 || held.f === 'grant' ? 'attach' : roll < 90 ? 'keepAlive' : 'revoke';
   return { f, key: LEASE, value: held.value };
 }
 

@@ -66,12 +66,12 @@ class Clients {
   }
 
   intent(client: number): Intent {
-    const mine = this.#known.filter((done) => done.client === client);
+    const ownOperations = this.#known.filter((done) => done.client === client);
     const choice = {
       draw: (bound: number) => scaled(draw(this.#seed, 1, client, this.#draws++), bound),
       fresh: () => ++this.#fresh,
-      known: (key: string) => mine.findLast((done) => done.key === key) ?? null,
-      last: () => mine.at(-1) ?? null,
+      known: (key: string) => ownOperations.findLast((done) => done.key === key) ?? null,
+      last: () => ownOperations.at(-1) ?? null,
     };
     return this.#workload.begin(choice);
   }
@@ -95,7 +95,7 @@ function sequential(workload: Workload<StoreRequest>, seed = 1): readonly Comple
 /**
  * Returns the successful operations of one function. Tests count them, because a history without any proves nothing.
  */
-const ok = (history: readonly CompletedOperation[], f: string): CompletedOperation[] =>
+const filterSuccessful = (history: readonly CompletedOperation[], f: string): CompletedOperation[] =>
   history.filter((done) => done.f === f && done.completion === 'ok');
 
 describe('sequential operations', () => {
@@ -107,15 +107,15 @@ describe('sequential operations', () => {
     const history = sequential(workload);
     const registers = new Map<string, Json>();
     for (const { f, key, asked, completion, value } of history) {
-      const holds = registers.get(key) ?? null;
-      if (f === 'read') expect(value).toEqual(holds);
+      const current = registers.get(key) ?? null;
+      if (f === 'read') expect(value).toEqual(current);
       if (f === 'write') registers.set(key, asked);
       if (f !== 'cas') continue;
       const [old, next] = asked as readonly [Json, Json];
-      expect(completion).toBe(old === holds ? 'ok' : 'fail');
+      expect(completion).toBe(old === current ? 'ok' : 'fail');
       if (completion === 'ok') registers.set(key, next);
     }
-    expect(ok(history, 'cas').length).toBeGreaterThan(2);
+    expect(filterSuccessful(history, 'cas').length).toBeGreaterThan(2);
     expect(history.filter(({ completion }) => completion === 'fail').length).toBeGreaterThan(2);
   });
 
@@ -128,7 +128,7 @@ describe('sequential operations', () => {
       if (f === 'read') expect(value).toEqual(log);
       else logs.set(key, [...log, asked]);
     }
-    expect(ok(history, 'read').length).toBeGreaterThan(50);
+    expect(filterSuccessful(history, 'read').length).toBeGreaterThan(50);
   });
 
   it('counters return the sum of what was added', () => {
@@ -139,7 +139,7 @@ describe('sequential operations', () => {
       if (f === 'read') expect(value).toBe(sum);
       else sums.set(key, sum + Number(asked));
     }
-    expect(ok(history, 'add').length).toBeGreaterThan(100);
+    expect(filterSuccessful(history, 'add').length).toBeGreaterThan(100);
   });
 
   it('sets return each added element once, in ascending order', () => {
@@ -163,7 +163,7 @@ describe('sequential operations', () => {
       else empty += value === null ? 1 : Number.NaN;
     }
     expect(empty).toBeGreaterThan(0);
-    expect(ok(history, 'dequeue').length).toBeGreaterThan(100);
+    expect(filterSuccessful(history, 'dequeue').length).toBeGreaterThan(100);
   });
 
   it('locks have one holder at a time, and only the holder can release them', () => {
@@ -181,8 +181,8 @@ describe('sequential operations', () => {
         holders.delete(key);
       }
     }
-    expect(ok(history, 'acquire').length).toBeGreaterThan(50);
-    expect(ok(history, 'release').length).toBeGreaterThan(50);
+    expect(filterSuccessful(history, 'acquire').length).toBeGreaterThan(50);
+    expect(filterSuccessful(history, 'release').length).toBeGreaterThan(50);
     expect(history.filter(({ completion }) => completion === 'fail').length).toBeGreaterThan(10);
   });
 
@@ -212,7 +212,7 @@ describe('sequential operations', () => {
       balances[to] = (balances[to] ?? 0) + amount;
     }
     expect(balances.reduce((sum, balance) => sum + balance, 0)).toBe(40);
-    expect(ok(history, 'transfer').length).toBeGreaterThan(50);
+    expect(filterSuccessful(history, 'transfer').length).toBeGreaterThan(50);
   });
 
   it('transactions read earlier appends and their own', () => {
@@ -240,7 +240,7 @@ describe('an operation interleaved with another', () => {
     ['transactions', kv.transactions({ keys: 1 })],
   ];
 
-  it.each(WORKLOADS)('on %s either fails without effect or is atomic', (_, workload) => {
+  it.each(WORKLOADS)('either fails without effect or is atomic in the %s workload', (_, workload) => {
     let failed = 0;
     for (let seed = 1; seed <= 60; seed++) {
       const clients = new Clients(workload, seed);
