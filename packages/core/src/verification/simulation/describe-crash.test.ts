@@ -56,7 +56,7 @@ describe('an exception in a callback', () => {
     );
   });
 
-  it('in onStored is not treated as a disk failure, which a damaged disk would excuse', () => {
+  it('is reported from onStored even if the member may stop because of a damaged disk', () => {
     const message = runAndGetErrorMessage('store', (simulation) => simulation.excuse(1));
     expect(message).toMatch(/^No crash: member 1: TypeError: nothing stored at .*, in onStored\("x"\)$/);
   });

@@ -50,9 +50,9 @@ describe('the first divergence of two runs', () => {
     expect(firstDivergence(generalRaft().timeline(SEED), generalRaft().timeline(SEED))).toBeNull();
   });
 
-  it.each([1, 2, 3])('is found if a process uses unseeded randomness (variant %i)', (dice) => {
+  it.each([1, 2, 3])('is found if a process uses unseeded randomness (variant %i)', (variant) => {
     let n = 0;
-    vi.spyOn(Math, 'random').mockImplementation(() => draw(dice, 0, 0, n++) / 2 ** 32);
+    vi.spyOn(Math, 'random').mockImplementation(() => draw(variant, 0, 0, n++) / 2 ** 32);
     const [a, b] = [nondeterministicRaft(1_000).timeline(SEED), nondeterministicRaft(1_000).timeline(SEED)];
     for (const timeline of [a, b]) timeline.end();
     const found = firstDivergence(a, b);
@@ -72,7 +72,7 @@ describe('the first divergence of two runs', () => {
     expect(firstDivergence(fakeRun(10_000, 10_001), fakeRun(10_000, Infinity))).toBeNull();
   });
 
-  it('is after the end of the shorter run if only that one ends', () => {
+  it('is right after the end of the shorter run if the runs agree until then', () => {
     const found = firstDivergence(fakeRun(3_000, Infinity), fakeRun(2_500, Infinity));
     expect(found).toMatchObject({ event: 2_501, a: { events: 2_501 }, b: null });
     expect(found?.sentence).toContain('the second run is over');

@@ -4,7 +4,7 @@ import type { Step } from './step-log.ts';
 
 /** A run with random access to its events, such as a `Timeline` or a run in another JavaScript engine. */
 export interface Strand {
-  /** Returns the rolling hash after this event, or the last hash if the run is shorter. 0 at event 0. */
+  /** Returns the rolling hash after this event, or the last hash if the run is shorter. Returns 0 for event 0. */
   hashAt(event: number): number;
   /** Returns the steps after the previous event, up to this one. Past the last event, returns the remaining steps. */
   stepsAt(event: number): readonly Step[];
@@ -15,7 +15,7 @@ export interface Strand {
 export interface Divergence {
   /** The first event at which the hashes differ. */
   readonly event: number;
-  /** The first step that differs, or null if that run had ended. */
+  /** The first step that differs in each run, or null if that run had already ended. */
   readonly a: Step | null;
   readonly b: Step | null;
   /** Describes both steps and how they differ. */

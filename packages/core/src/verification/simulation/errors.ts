@@ -23,13 +23,18 @@ export class Violation extends Error {
 /** The name under which `simulate(body)` reports an error of the test body. Traces store it. */
 export const TEST_BODY_RULE = 'The test';
 
-/** Returns a headline such as `Seed 4 violates the invariant "No crash"`. Without a seed, its subject is "This". */
+/**
+ * Returns a headline such as `Seed 4 violates the invariant "No crash"`. Without a seed, the headline starts with
+ * "This".
+ */
 export function describeViolation(rule: string, seed?: number): string {
   if (rule === TEST_BODY_RULE) return seed === undefined ? 'The test fails' : `The test fails with seed ${seed}`;
   return `${seed === undefined ? 'This' : `Seed ${seed}`} violates the invariant "${rule}"`;
 }
 
-/** A function of the scenario misbehaved. That says nothing about the protocol, so it ends the whole campaign. */
+/**
+ * Thrown if a function of the scenario misbehaves. This is not a bug in the protocol, so it ends the whole campaign.
+ */
 export class ScenarioError extends PolderError {}
 
 /** Throws because a function of the scenario returned an invalid value. `wanted` describes a valid one. */
@@ -105,7 +110,7 @@ function findNonJsonInObject(value: object, depth: number): NonJsonPart | null {
     return null;
   }
   const prototype: unknown = Object.getPrototypeOf(value);
-  // Not compared with `Object.prototype`, because test runners use several realms.
+  // Avoid comparing with `Object.prototype`, because test runners use several realms.
   if (prototype !== null && Object.getPrototypeOf(prototype) !== null) {
     const name = value.constructor?.name || 'class instance';
     return nonJson(/^[AEIOU]/.test(name) ? `an ${name}` : `a ${name}`, REPLACEMENTS[name] ?? 'a plain object');
@@ -155,9 +160,9 @@ export function describeCallback({ name, args }: Extract<Activity, { type: 'call
 }
 
 /**
- * Returns the first stack frame outside this package, because users call functions of this package that throw. Bugs in
- * Polder's own protocols have no such frame, so it falls back to the top one. Directories are left out, because traces
- * store the message and must not depend on the machine.
+ * Returns the first stack frame outside this package, because an error thrown here is usually caused by the user's
+ * call. Bugs in Polder's own protocols have no such frame, so this falls back to the top frame. Directories are
+ * omitted, because traces store the message and must not depend on the machine.
  */
 function findUserLocation(stack: string, ownStack: string): string | null {
   const locations = parseStack(stack);

@@ -32,11 +32,11 @@ export function jsonSet<T>(): Codec<Set<T>> {
  */
 export function summarizeMessage(message: object, fields: readonly string[]): Json {
   const values = message as { readonly [name: string]: unknown };
-  const short: { [name: string]: Json } = {};
+  const summary: { [name: string]: Json } = {};
   for (const field of fields) {
     const value = values[field];
     if (Array.isArray(value) ? value.length === 0 : !value) continue;
-    short[field] = Array.isArray(value) ? value.length : (value as Json);
+    summary[field] = Array.isArray(value) ? value.length : (value as Json);
   }
-  return short;
+  return summary;
 }

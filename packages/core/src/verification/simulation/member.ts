@@ -30,7 +30,10 @@ export class SimulatedMember<Types extends ProtocolTypes> extends Archived {
   #directory: number;
   #paused = false;
   #turnQueued = false;
-  /** Events queued for the next turn, in which the process handles them as one batch. */
+  /**
+   * Events queued for the next turn. A turn is one iteration of the process's event loop, which handles them as a
+   * batch.
+   */
   #inbox: ProcessEvent[] = [];
   /** Events that reached the member while it was paused, in order. */
   #backlog: (ProcessEvent | TurnEvent)[] = [];
@@ -89,7 +92,7 @@ export class SimulatedMember<Types extends ProtocolTypes> extends Archived {
     this.#options.run.onWiped(this.id);
   }
 
-  /** Returns false if the file does not exist. */
+  /** Removes the last `bytes` bytes of a file. Returns false if the file does not exist. */
   truncate(file: string, bytes: number): boolean {
     if (!this.world.files.loseEnd(file, bytes)) return false;
     this.#options.run.onWiped(this.id);
@@ -100,7 +103,7 @@ export class SimulatedMember<Types extends ProtocolTypes> extends Archived {
     this.#paused = true;
   }
 
-  /** Delivers what arrived during the pause, in order. */
+  /** Resumes the member, and delivers the events that arrived during the pause, in order. */
   resume(): void {
     this.#paused = false;
     const backlog = this.#backlog;
@@ -115,7 +118,7 @@ export class SimulatedMember<Types extends ProtocolTypes> extends Archived {
     this.#runTurn(this.#process);
   }
 
-  /** Returns false if the event was stale for the member's current incarnation. */
+  /** Handles an event. Returns false if it was dropped, because the member is down or the event is stale. */
   handle(event: Exclude<WorldEvent, { type: 'timer' }>): boolean {
     // A frame is addressed to the member; all other events belong to the incarnation that requested them.
     if (event.type !== 'frame' && event.epoch !== this.world.epoch) return false;
@@ -146,7 +149,10 @@ export class SimulatedMember<Types extends ProtocolTypes> extends Archived {
     this.#process = field(orNull(part(() => this.#newProcess())), this.#process);
   }
 
-  /** Hands all waiting events to the process in one batch, so that the process can be saved between two events. */
+  /**
+   * Passes all waiting events to the process in one batch, so that the process can be saved between two simulation
+   * events.
+   */
   #runTurn(process: Process<Types['status']>): void {
     const arrived = this.#inbox;
     this.#inbox = [];

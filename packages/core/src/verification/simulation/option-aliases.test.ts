@@ -7,7 +7,7 @@ const ALIAS_CONFLICT = expect.objectContaining({
   message: expect.stringContaining('deprecated alias'),
 });
 
-test('troubleUs is an alias of faultPhaseUs, also where a scenario has a default of its own', () => {
+test('troubleUs is an alias of faultPhaseUs, even if the scenario has its own default', () => {
   for (const options of [{ faultPhaseUs: 50_000 }, { troubleUs: 50_000 }]) {
     for (const built of [scenario({ replicas: raft(3), ...options }), generalPbft({}, options)]) {
       expect(built.record(1).trace?.troubleUs).toBe(50_000);

@@ -1,4 +1,7 @@
-/** What a program does, in its own terms. Stories show these actions instead of frames and disk operations. */
+/**
+ * What a program does, in its own terms, such as HTTP requests and file writes. Stories (failure reports) show these
+ * actions instead of frames and disk operations.
+ */
 
 /** A line of the user's own program. */
 export interface SourceLine {
@@ -9,19 +12,22 @@ export interface SourceLine {
   readonly code: string;
 }
 
-/** An action as a process reports it. The actions of a run have sequential IDs (`number`); -1 means no action. */
+/**
+ * An action as a process reports it. The actions of a run have sequential IDs, in `number`. In fields that refer to an
+ * action, -1 means none.
+ */
 export interface ActionReport {
-  /** What stories call the member, such as `member 4 (redis)`. */
+  /** The member's display name in stories, such as `member 4 (redis)`. */
   readonly name: string;
   readonly deed: ProgramAction<string | Uint8Array>;
-  /** The line that caused the action, and its callers. Empty if only packages were on the stack. */
+  /** The line that caused the action, and its callers. Empty if the stack contained only library code. */
   readonly lines: readonly SourceLine[];
   readonly number: number;
   /** The ID of the previous action of the same task. */
   readonly after: number;
   /** The ID of the action that sent the data which this action receives. */
   readonly sent: number;
-  /** Whether it sends a message whose arrival will be reported. */
+  /** Whether the action sends a message whose arrival will also be reported. */
   readonly isFollowed: boolean;
   /** The ID of the client request that this action serves. */
   readonly operation: number;
@@ -34,7 +40,7 @@ export interface ActionReport {
  * strings.
  */
 export type ProgramAction<Data = string> =
-  /** A call on a file has taken effect, or has failed with the code `error`. The path of a directory ends in `/`. */
+  /** A file operation has taken effect, or has failed with the code `error`. The path of a directory ends in `/`. */
   | {
       readonly type: 'file';
       readonly action: 'read' | 'write' | 'append' | 'truncate' | 'begin to sync' | 'sync' | 'rename' | 'remove';
@@ -44,7 +50,9 @@ export type ProgramAction<Data = string> =
       readonly offset?: number;
       /** The new path after `rename`. */
       readonly to?: string;
-      /** Whether a database accesses one of its own files. Stories show only what a crash does to such a file. */
+      /**
+       * Whether a database is accessing one of its own files. For such files, stories show only the effects of crashes.
+       */
       readonly isInternal?: boolean;
       readonly error?: string;
     }
@@ -57,7 +65,7 @@ export type ProgramAction<Data = string> =
       readonly line: string;
       readonly data: Data;
     }
-  /** The response to the HTTP request `line`. With `error` there is none, and `status` is 0. */
+  /** The response to the HTTP request `line`. If `error` is set, there was no response and `status` is 0. */
   | {
       readonly type: 'response';
       readonly action: 'send' | 'receive';
@@ -67,12 +75,12 @@ export type ProgramAction<Data = string> =
       readonly data: Data;
       readonly error?: string;
     }
-  /** The program uses a socket or a channel itself. `peer` is the other side, such as `member-2:7000`. */
+  /** The program uses a socket or a channel directly. `peer` is the other side, such as `member-2:7000`. */
   | {
       readonly type: 'socket';
       readonly action: 'send' | 'receive' | 'close';
       readonly peer: string;
-      /** A name for one direction of a connection, the same on both sides. Datagrams have none. */
+      /** Identifies one direction of a connection, and is the same on both sides. Datagrams have no route. */
       readonly route?: string;
       /** The byte offset of the data within the route, including bytes that were reported as HTTP. */
       readonly offset?: number;
@@ -87,7 +95,10 @@ export type ProgramAction<Data = string> =
       readonly isLimit?: boolean;
     }
   | { readonly type: 'print'; readonly data: Data }
-  /** A process ends, with a code or by a signal. `child` is its number if it is not the member's first process. */
+  /**
+   * A process ends, with an exit code or by a signal. `child` is the number of a child process, or null for the
+   * member's main process.
+   */
   | {
       readonly type: 'exit';
       readonly child: number | null;

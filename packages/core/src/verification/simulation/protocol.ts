@@ -1,6 +1,6 @@
 /**
- * The interface between the simulated world and what its members run. A protocol provides the processes; the world
- * gives them time, a network, disks, clients and faults, and knows nothing else about the protocol.
+ * The interface between the simulated world and the code that its members run. A protocol provides the processes. The
+ * world provides time, a network, disks, clients and faults, and knows nothing else about the protocol.
  */
 import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import type { DiskResult, World } from '../../world/world.ts';
@@ -25,7 +25,8 @@ export interface Process<Status> {
   /** Called with an operator's command. The process ignores commands that its protocol does not know. */
   onControl(command: Control): void;
   /**
-   * Ends a batch of events: the process finishes handling them and emits its effects. It can be saved between turns.
+   * Ends a batch of events (a "turn"): the process finishes handling them and emits its effects. It can be saved
+   * between turns.
    */
   turn(): void;
   status(): Status;
@@ -47,7 +48,10 @@ export type Activity =
   | { readonly type: 'storing'; readonly name: string; readonly value: Json }
   /** The process's program has performed an action. */
   | ({ readonly type: 'did' } & ActionReport)
-  /** Reattributes an earlier action to this operation and these lines, such as a statement that waited in a pool. */
+  /**
+   * Reattributes an earlier action to this operation and these lines. This is needed for a statement that waited in a
+   * connection pool, for example.
+   */
   | ({ readonly type: 'attributed' } & Pick<ActionReport, 'number' | 'operation' | 'lines'>);
 
 /** What the world gives to a process. */
@@ -64,7 +68,7 @@ export interface Environment<Outcome> {
   readonly stop: (error: Error) => void;
   /** Called before each activity, and with null when a callback has returned. */
   readonly onActivity?: (activity: Activity | null) => void;
-  /** Whether a story of this run is being recorded. Only then is it worth reporting actions. */
+  /** Whether a story of this run is being recorded. Otherwise there is no need to report actions. */
   readonly isTold?: () => boolean;
 }
 
@@ -98,8 +102,8 @@ export interface ProtocolTypes {
 export interface MemberStatus {
   readonly leads?: boolean;
   /**
-   * Whether the member already takes part in the protocol; default: yes. Faults spare the disk of a member that does
-   * not, because some protocols cannot tolerate its loss that early.
+   * Whether the member already takes part in the protocol; default: yes. Faults do not damage the disk of a member that
+   * is not ready, because some protocols cannot tolerate that so early.
    */
   readonly ready?: boolean;
 }
@@ -122,11 +126,11 @@ export interface Protocol<Types extends ProtocolTypes> {
   readonly askedMembers?: number;
   /** Members that random faults never stop, pause or damage. Their links can still break. Default: none. */
   readonly reliable?: readonly number[];
-  /** Notes for the search summary about bugs that no search with this protocol can find. Default: none. */
+  /** Notes for the summary of a campaign, about bugs that no campaign with this protocol can find. Default: none. */
   readonly blindSpots?: readonly string[];
   /** How many members may have their disks damaged in one run; default: a minority. */
   readonly damagedMembers?: number;
-  /** The names of the kinds of frames in traces and pictures. `kindOf` returns an index into this list. At most 63. */
+  /** The names of the frame kinds, at most 63, for traces and diagrams. `kindOf` returns an index into this list. */
   readonly frameKinds: readonly string[];
   readonly kindOf: (frame: Uint8Array) => number;
   readonly encodeRequest: (request: Types['request']) => Uint8Array;
@@ -141,7 +145,7 @@ export interface Protocol<Types extends ProtocolTypes> {
    * `crash` and `blackout` also aim at critical moments, and no delay outlasts the fault that caused it.
    */
   readonly faultRules?: 1 | 2;
-  /** Lets reports show messages and states. Without it they only name the kinds of messages, and who leads. */
+  /** Lets reports show messages and states. Without it, they show only the kinds of messages and which member leads. */
   readonly readable?: Readable<Types['status']>;
   /** Invariants over all members, checked after every event in addition to those of the `ProtocolRun`. */
   readonly always?: readonly {
@@ -217,11 +221,14 @@ export interface ProtocolRun<Types extends ProtocolTypes> {
   onFault?(fault: Fault): void;
   /** Called when a fault damages a member's disk, or may do so soon. */
   onDamaged?(member: number): void;
-  /** Counts what happened in the run. A run in which nothing happened proves nothing (zoo rule D5). */
+  /** Returns counters of what happened in the run. They reveal runs that pass only because nothing happened. */
   counts(): Readonly<Record<string, number>>;
-  /** Counts the HTTP responses that clients got, by route and status. */
+  /** Counts the HTTP responses that clients received, by route and status. */
   responses?(): ResponseCounts | undefined;
-  /** Returns null if the running members are idle and agree, else what is missing. Called after the fault phase. */
+  /**
+   * Returns null if the running members are idle and agree, or else a description of what is missing. Called after the
+   * fault phase.
+   */
   settled(members: readonly Types['status'][], stateOf: (id: number) => Uint8Array | null): string | null;
   /** Returns a member's replicated state as bytes, or null if there is nothing to compare. */
   stateOf(process: Process<Types['status']>): Uint8Array | null;

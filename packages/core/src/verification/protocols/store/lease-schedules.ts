@@ -6,7 +6,7 @@
 import { text, utf8 } from '../../../base/bytes.ts';
 import { Violation } from '../../simulation/errors.ts';
 import type { Recording } from '../zoo/recording.ts';
-import { recorded } from '../zoo/store-recording.ts';
+import { withRecording } from '../zoo/store-recording.ts';
 import type { StoreCluster } from './cluster.ts';
 
 /** The minimum election timeout; see QUICK. */
@@ -34,7 +34,7 @@ export function leaseSchedules<Message extends { readonly type: string }, Sabota
 }: LeaseScheduleOptions<Message, Sabotage>) {
   /** Returns a cluster in which member 1 leads, holds a read lease and has written "old". */
   const startWithLease = (sabotage: Sabotage, seed: number, recording?: Recording): StoreCluster<Message> => {
-    const cluster = recorded(newCluster(sabotage, seed), recording);
+    const cluster = withRecording(newCluster(sabotage, seed), recording);
     cluster.runUntil(() => cluster.status().every((status) => status?.registered === true), 3_000_000);
     cluster.filter = (from, _, { type }) => (type === request && from !== 1 ? 'drop' : 'deliver');
     cluster.runUntil(() => cluster.member(1).status()?.role === 'leader', 3_000_000);

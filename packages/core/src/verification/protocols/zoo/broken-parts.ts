@@ -9,14 +9,14 @@ import type { RaftSabotage } from '../raft/protocol.ts';
 import { intercept, WrappedStateMachine } from '../store/observed.ts';
 import type { DiskPath, SabotagedMember, Sabotage as StoreSabotage } from '../store/sabotage.ts';
 
-/** Returns rules that accept half of the members as a majority, for one purpose. */
+/** Returns rules under which half of the members count as a majority for the given purpose. */
 export function halfIsEnough<Purpose>(
   { majority }: { readonly majority: (members: number, purpose: Purpose) => number },
   purpose: NoInfer<Purpose>,
 ) {
   const half = (members: number): number => Math.max(1, Math.floor(members / 2));
   return {
-    majority: (members: number, asked: Purpose) => (asked === purpose ? half(members) : majority(members, asked)),
+    majority: (members: number, requestedPurpose: Purpose) => (requestedPurpose === purpose ? half(members) : majority(members, requestedPurpose)),
   };
 }
 
@@ -31,7 +31,7 @@ export function createWrappers<Message extends { readonly type: string }>() {
     self: SabotagedMember,
   ) => readonly ReplicaEvent<Message>[];
 
-  /** Changes each effect of the replica. The function returns null to drop it. */
+  /** Transforms each effect of the replica. `change` returns null to drop an effect. */
   const effects =
     (change: (effect: Effect<Message>) => Effect<Message> | null): Parts['outbox'] =>
     (outbox) => ({
@@ -41,7 +41,7 @@ export function createWrappers<Message extends { readonly type: string }>() {
       },
     });
 
-  /** Changes messages of one type when they leave. The function returns null to drop one. */
+  /** Transforms outgoing messages of one type. `change` returns null to drop a message. */
   const sent = <T extends Message['type']>(
     type: T,
     change: (message: OneOf<T>, effect: Send) => Effect<Message> | null,
@@ -50,7 +50,7 @@ export function createWrappers<Message extends { readonly type: string }>() {
       effect.type === 'send' && effect.message.type === type ? change(effect.message as OneOf<T>, effect) : effect,
     );
 
-  /** Sends messages of one type immediately, although they should wait for the disk. */
+  /** Sends messages of one type immediately, instead of waiting until the preceding writes are durable. */
   const withoutMark = (type: Message['type']): Parts['outbox'] => sent(type, (_, effect) => ({ ...effect, after: 0 }));
 
   const events =
@@ -60,7 +60,7 @@ export function createWrappers<Message extends { readonly type: string }>() {
       return intercept(replica, (event, pass) => rewrite(event, replica.status(), self).forEach(pass));
     };
 
-  /** Changes messages of one type when they arrive. The function returns null to drop one. */
+  /** Transforms incoming messages of one type. `change` returns null to drop a message. */
   const received = <T extends Message['type']>(
     type: T,
     change: (message: OneOf<T>, status: ReplicaStatus) => Message | null,
@@ -83,15 +83,15 @@ export type Rewrite = (
 ) => readonly ReplicaEvent<RaftMessage>[];
 
 /** Skips some disk operations and reports that they succeeded. */
-export function skipping(isSkipped: (operation: DiskOperation) => boolean): RaftSabotage['disk'] {
+export function skipDiskOperations(isSkipped: (operation: DiskOperation) => boolean): RaftSabotage['disk'] {
   return ({ world, onResult }) => {
     const skipped = new Set<number>();
     return {
       world: withDisk(world, (token, operation) => {
-        const skips = isSkipped(operation);
-        if (skips) skipped.add(token);
-        // A `list` has no effect and takes just as long.
-        world.disk.submit(token, skips ? { type: 'list' } : operation);
+        const shouldSkip = isSkipped(operation);
+        if (shouldSkip) skipped.add(token);
+        // Submit a `list` instead, which has no effect but takes just as long.
+        world.disk.submit(token, shouldSkip ? { type: 'list' } : operation);
       }),
       onResult: (token, result) => (skipped.delete(token) ? { type: 'done' } : onResult(token, result)),
     };
@@ -99,7 +99,7 @@ export function skipping(isSkipped: (operation: DiskOperation) => boolean): Raft
 }
 
 /** Reports success for failed disk operations of these types. */
-export function ignoringErrors(types: readonly DiskOperation['type'][]): RaftSabotage['disk'] {
+export function ignoreDiskErrors(types: readonly DiskOperation['type'][]): RaftSabotage['disk'] {
   return ({ world, onResult }: DiskPath): DiskPath => {
     const watched = new Set<number>();
     return {
@@ -133,19 +133,19 @@ export class RewrittenStateMachine extends WrappedStateMachine<KvResult, KvReque
   }
 }
 
-/** Makes a replica treat each write as durable immediately. The outbox records what was written. */
+/** Makes a replica treat each write as durable immediately. The outbox wrapper tracks the latest write. */
 export function assumeDurable(): Pick<RaftSabotage, 'outbox' | 'replica'> {
   const written = new WeakMap<Outbox<RaftMessage>, { mark: number }>();
   return {
     outbox: (inner) => {
-      const seen = { mark: 0 };
+      const latest = { mark: 0 };
       const outbox: Outbox<RaftMessage> = {
         put: (effect) => {
-          if (effect.type === 'persist') seen.mark = effect.mark;
+          if (effect.type === 'persist') latest.mark = effect.mark;
           inner.put(effect);
         },
       };
-      written.set(outbox, seen);
+      written.set(outbox, latest);
       return outbox;
     },
     replica: (replica, outbox) =>

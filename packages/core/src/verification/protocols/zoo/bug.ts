@@ -1,4 +1,4 @@
-/** Injected bugs (mutants), and the runs that catch them. Each protocol has its own table of bugs. */
+/** The "zoo": injected bugs (mutants), and the runs that catch them. Each protocol has its own table of bugs. */
 
 import { Violation } from '../../simulation/errors.ts';
 import type { ProtocolTypes } from '../../simulation/protocol.ts';
@@ -11,15 +11,19 @@ import { Recording } from './recording.ts';
 
 /** A known bug that tests can inject. */
 export interface Bug {
-  /** Stable ID: the number of the rule in the zoo's README and a few words, such as `r1-commits-by-counting`. */
+  /**
+   * A stable ID: the number of the violated rule in zoo/README.md and a few words, such as `r1-commits-by-counting`.
+   */
   readonly id: string;
-  /** The rules of the zoo's README that the bug violates. Empty if none covers it; then `source` states the rule. */
+  /**
+   * The rules in zoo/README.md that the bug violates. If none covers it, this is empty and `source` states the rule.
+   */
   readonly pitfalls: readonly string[];
   /** What the broken code does, in one sentence. */
   readonly breaks: string;
   /** Where the rule or the bug is described, if possible in the protocol's paper. */
   readonly source: string;
-  /** What catches the bug. `general`: the protocol's general campaign of random faults. */
+  /** How the bug is caught. `general` means by the protocol's general campaign of random faults. */
   readonly caughtBy:
     | {
         readonly type: 'general';
@@ -36,38 +40,38 @@ export interface Bug {
         readonly raft?: Partial<RaftSabotage>;
       }
     /**
-     * The bug is in a small system of its own (`zoo/seed/`), not in the production code, so the general
-     * campaign cannot find it.
+     * The bug is in a separate, naive system (`zoo/seed/`) rather than in the production code, so the general campaign
+     * cannot find it.
      */
     | { readonly type: 'seed'; readonly seeds: SeedRunner };
-  /** What `caughtBy.seeds` runs, used to produce the story of a failing seed. */
+  /** The scenario or schedule behind `caughtBy.seeds`. It is used to produce the story (failure report) of a seed. */
   readonly reproduction?: Reproduction;
 }
 
 export type Reproduction =
-  /** A search with the bug switched on. Its runs can be recorded and shrunk like any other. */
+  /** A scenario with the bug injected. Its runs can be recorded and shrunk like any other. */
   | { readonly type: 'search'; readonly scenario: Scenario<ProtocolTypes> }
   /** A hand-written schedule. `tell` runs a seed and returns its story, which is empty if there is no violation. */
   | { readonly type: 'schedule'; readonly tell: (seed: number) => readonly StoryStep[] };
 
-/** Runs one seed with the bug switched on. Returns the violation that it causes, or null. */
+/** Runs one seed with the bug injected. Returns the violation that the bug causes, or null. */
 export type SeedRunner = (seed: number) => TracedViolation | null;
 
 /** How the bugs of a protocol are injected and searched for. */
 export interface BugInjector<Change, Broken, Types extends ProtocolTypes> {
-  /** Returns the complete set of a member's hooks, with this change applied. */
+  /** Returns the complete configuration of a member with this change applied. */
   readonly breakWith: (change: Change) => Broken;
-  /** The general search. Its faults are the same for all bugs. */
+  /** Returns the general campaign for such members. Its faults are the same for all bugs. */
   readonly search: (broken: Broken) => Scenario<Types>;
 }
 
-/** The definition of an injected bug. Its ID begins with the rule that it violates; `also` names further ones. */
+/** The definition of an injected bug. Its ID begins with the rule that it violates, and `also` lists further rules. */
 export interface BugDefinition<Change, Broken, Types extends ProtocolTypes> extends Pick<Bug, 'breaks' | 'source'> {
   readonly also?: readonly string[];
   /** What the bug changes in every member. */
   readonly change: Change;
   /**
-   * The schedule or search that exposes the bug, if random faults seldom do, and the reason. A schedule throws a
+   * For a bug that random faults seldom expose: the reason, and the schedule or scenario that does. A schedule throws a
    * `Violation`.
    */
   readonly needs?: { readonly why: string } & (
@@ -89,11 +93,11 @@ export function defineBugs<Change, Broken, Types extends ProtocolTypes>(
         : searchRunner((needs?.search ?? search)(broken));
     const caughtBy: Bug['caughtBy'] =
       needs === undefined ? { type: 'general', seeds } : { type: 'directed', why: needs.why, seeds };
-    return { id, pitfalls: pitfallsOf(id, also), breaks, source, change, caughtBy, reproduction };
+    return { id, pitfalls: parseRuleIds(id, also), breaks, source, change, caughtBy, reproduction };
   });
 }
 
-export function pitfallsOf(id: string, also: readonly string[]): readonly string[] {
+export function parseRuleIds(id: string, also: readonly string[]): readonly string[] {
   const [rule] = /^[a-z]\d+(?=-)/.exec(id) ?? [];
   return rule === undefined ? also : [rule.toUpperCase(), ...also];
 }
@@ -111,7 +115,7 @@ function searchRunner<Types extends ProtocolTypes>(scenario: Scenario<Types>): R
 }
 
 function scheduleRunner(play: (seed: number, recording?: Recording) => void): Runner {
-  const violationOf = (seed: number, recording?: Recording): TracedViolation | null => {
+  const findViolation = (seed: number, recording?: Recording): TracedViolation | null => {
     try {
       play(seed, recording);
     } catch (error) {
@@ -122,10 +126,10 @@ function scheduleRunner(play: (seed: number, recording?: Recording) => void): Ru
   };
   const tell = (seed: number): readonly StoryStep[] => {
     const recording = new Recording();
-    const violation = violationOf(seed, recording);
+    const violation = findViolation(seed, recording);
     return violation === null ? [] : recording.finish(violation);
   };
-  return { seeds: (seed) => violationOf(seed), reproduction: { type: 'schedule', tell } };
+  return { seeds: (seed) => findViolation(seed), reproduction: { type: 'schedule', tell } };
 }
 
 /** Turns a schedule that returns a description of a violation, or null, into one that throws. */

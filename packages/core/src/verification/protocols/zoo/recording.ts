@@ -1,10 +1,10 @@
-/** Records a hand-written schedule as story steps, so that it is reported like a search. */
+/** Records a hand-written schedule as story steps, so that its failure is reported like that of a random run. */
 
 import type { Json } from '../../simulation/protocol.ts';
 import type { TracedViolation } from '../../simulation/search/trace.ts';
 import { diffStates, type StoryEvent, type StoryMessage, type StoryStep } from '../../simulation/story/step.ts';
 
-/** The steps of one run of a schedule. Clusters without a `Simulation` add them one by one. */
+/** The steps of one run of a schedule. Clusters that do not use a `Simulation` add the steps manually. */
 export class Recording {
   steps: StoryStep[] = [];
   /** Records the effects of the event that a violation interrupted. */
@@ -12,7 +12,7 @@ export class Recording {
   /** The last state of each member, in its readable form. */
   readonly #states = new Map<number, Json>();
 
-  /** Returns the ID of the new step. `cause`: the ID of the step that led to it, or -1. */
+  /** Adds a step and returns its ID. `cause` is the ID of the step that led to it, or -1. */
   add(atUs: number, member: number, event: StoryEvent, cause = -1): number {
     const id = this.steps.length;
     const asked = event.type === 'asked' ? id : (this.steps[cause]?.asked ?? -1);
@@ -20,7 +20,7 @@ export class Recording {
     return id;
   }
 
-  /** Adds a step if the member's state differs from the one of the previous call. */
+  /** Adds a step if the member's state has changed since the previous call. */
   addState(atUs: number, member: number, state: Json, cause: number): void {
     const before = this.#states.get(member);
     this.#states.set(member, state);
@@ -28,7 +28,7 @@ export class Recording {
     if (changes.length > 0) this.add(atUs, member, { type: 'changed', changes }, cause);
   }
 
-  /** Ends the recording, and returns the steps that its story consists of. */
+  /** Ends the recording, and returns the steps that belong in the story. */
   finish({ rule, sentence, atUs }: TracedViolation): readonly StoryStep[] {
     this.flush();
     this.add(Math.max(atUs, this.steps.at(-1)?.atUs ?? 0), 0, { type: 'violation', rule, sentence });
@@ -36,15 +36,17 @@ export class Recording {
   }
 }
 
-/** A message that takes longer was held back or queued. The normal latency is below a millisecond. */
+/** A message that takes longer than this was held back or queued. The normal latency is below a millisecond. */
 const LATE_US = 5_000;
-/** Number of final deliveries to keep before a violation, because a schedule may detect it from messages alone. */
+/**
+ * Number of final deliveries to keep before a violation, because a schedule may detect a violation from messages alone.
+ */
 const LAST_DELIVERIES = 2;
 
 /**
- * A schedule cannot be shrunk, and each of its faults and requests is deliberate. So this keeps all of those and every
- * change of state, and drops the routine messages instead. A message stays if it changes a state or completes a
- * request, or if it is the first of its shape to be lost or late since the last fault, request or election.
+ * Selects the steps worth showing. Every fault and request of a schedule is deliberate, so all of them are kept, along
+ * with every state change. Routine messages are dropped. A message is kept if it changes a state or completes a
+ * request, or if it is the first of its kind to be lost or late since the last fault, request or election.
  */
 function selectMilestones(steps: readonly StoryStep[]): readonly StoryStep[] {
   const kept = new Set<number>();

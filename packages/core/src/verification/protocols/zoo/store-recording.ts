@@ -12,8 +12,11 @@ import type { Recording } from './recording.ts';
 
 type Cluster = Simulation<StoreTypes>;
 
-/** Returns the cluster, which must not have run yet. If `recording` is given, it records everything that happens. */
-export function recorded<C extends Cluster>(cluster: C, recording: Recording | undefined): C {
+/**
+ * Records everything that happens in the cluster, if `recording` is given. The cluster must not have run yet. Returns
+ * the cluster.
+ */
+export function withRecording<C extends Cluster>(cluster: C, recording: Recording | undefined): C {
   if (recording === undefined) return cluster;
   const faultTimes: { atUs: number; fault: Fault }[] = [];
   const clients = new ScheduleClients(cluster);
@@ -22,7 +25,7 @@ export function recorded<C extends Cluster>(cluster: C, recording: Recording | u
   const flush = (): void => recorder.observe();
   recording.steps = recorder.steps;
   recording.flush = flush;
-  // The clock may move on after an event, so the event's effects are noted immediately.
+  // Record an event's effects immediately, because the clock may advance afterwards.
   cluster.trace = flush;
   const ask = cluster.ask.bind(cluster);
   cluster.ask = (member, request) => {
@@ -40,18 +43,18 @@ function interceptFaults(cluster: Cluster, before: (fault: Fault) => void, after
   function intercept<Name extends string, Target extends Record<Name, (...args: never[]) => void>>(
     target: Target,
     name: Name,
-    faultOf: (...args: Parameters<Target[Name]>) => Fault | null,
+    toFault: (...args: Parameters<Target[Name]>) => Fault | null,
   ): void {
     const method = target[name];
     const intercepted = (...args: Parameters<Target[Name]>): void => {
-      const fault = faultOf(...args);
+      const fault = toFault(...args);
       if (fault !== null) before(fault);
       method.apply(target, args);
       after();
     };
     Object.assign(target, { [name]: intercepted });
   }
-  // The simulation also crashes a member that has stopped by itself, which is no fault.
+  // The simulation also calls `crash` for a member that has stopped by itself, which is not a fault.
   const isRunning = (member: number): boolean => cluster.member(member).alive && !cluster.stopped.has(member);
   intercept(cluster, 'crash', (member, power = true) => (isRunning(member) ? { type: 'crash', member, power } : null));
   intercept(cluster, 'restart', (member) => (isRunning(member) ? null : { type: 'restart', member }));
@@ -119,7 +122,7 @@ class ScheduleClients {
   }
 }
 
-/** Longer values only serve to fill messages and snapshots. */
+/** Longer values are shown only by their size, because they are just filler for messages and snapshots. */
 const MAX_VALUE_BYTES = 16;
 
 function toIntent({ request }: StoreRequest): Intent {

@@ -3,10 +3,10 @@ import { BUGS } from '../catalog.ts';
 import { detect } from './bug.ts';
 
 /**
- * Bugs that the general campaign catches quickly, one per sabotaged component, each with a starting seed that skips
- * seeds known to find nothing. The zoo's README counts from seed 1.
+ * Bugs that the general campaign catches quickly, one per sabotaged component. Each has a starting seed, to skip seeds
+ * that are known to find nothing. The statistics in zoo/README.md count from seed 1.
  */
-const QUICK: ReadonlyMap<string, number> = new Map([
+const FIRST_SEEDS: ReadonlyMap<string, number> = new Map([
   ['s1-half-commits', 20],
   ['r2-forgets-its-vote', 2],
   ['r3-compares-terms-only', 13],
@@ -26,7 +26,7 @@ const QUICK: ReadonlyMap<string, number> = new Map([
 ]);
 
 /** Starting seeds for bugs that need a rare coincidence even in their own schedule. */
-const RARE: ReadonlyMap<string, number> = new Map([['r13-paxos-changes-on-a-guess', 140]]);
+const RARE_FIRST_SEEDS: ReadonlyMap<string, number> = new Map([['r13-paxos-changes-on-a-guess', 140]]);
 
 describe('the zoo', () => {
   it('contains at least 35 bugs, each with its own ID, a description and a source', () => {
@@ -39,24 +39,24 @@ describe('the zoo', () => {
     }
   });
 
-  it.each(BUGS.filter(({ id }) => QUICK.has(id)))(
+  it.each(BUGS.filter(({ id }) => FIRST_SEEDS.has(id)))(
     '$id is caught by the general campaign (S1, R2, R3, R4, R5, R6, R7, R8, R9, R20, R23, R24, R29)',
     (bug) => {
-      expect(detect(bug, { from: QUICK.get(bug.id) ?? 1, seeds: 150 })).toMatchObject({ caught: true });
+      expect(detect(bug, { from: FIRST_SEEDS.get(bug.id) ?? 1, seeds: 150 })).toMatchObject({ caught: true });
     },
   );
 
   it.each(BUGS.filter(({ caughtBy }) => caughtBy.type === 'directed'))(
     '$id is caught by its own schedule (R1, R3, R4, R11, R12, R17, R18, M2, M4, M6, M7, M8, M9)',
     (bug) => {
-      expect(detect(bug, { from: RARE.get(bug.id) ?? 1, seeds: 40 })).toMatchObject({ caught: true });
+      expect(detect(bug, { from: RARE_FIRST_SEEDS.get(bug.id) ?? 1, seeds: 40 })).toMatchObject({ caught: true });
     },
   );
 
   it.each(BUGS.filter(({ reproduction }) => reproduction?.type === 'schedule'))(
-    '$id has a story that ends in the violation of the unobserved run',
+    '$id has a story that ends in the same violation as the unrecorded run',
     (bug) => {
-      const { seed, violation } = detect(bug, { from: RARE.get(bug.id) ?? 1, seeds: 40 });
+      const { seed, violation } = detect(bug, { from: RARE_FIRST_SEEDS.get(bug.id) ?? 1, seeds: 40 });
       const story = bug.reproduction?.type === 'schedule' ? bug.reproduction.tell(seed) : [];
       expect(story.at(-1)?.event).toEqual({ type: 'violation', rule: violation?.rule, sentence: violation?.sentence });
       expect(story.map(({ event }) => event.type)).toContain('changed');
@@ -69,7 +69,7 @@ describe('the zoo', () => {
     expect(BUGS.filter(({ reproduction }) => reproduction === undefined)).toEqual([]);
   });
 
-  it('has every bug that this test names', () => {
-    expect([...QUICK.keys()].filter((id) => !BUGS.some((bug) => bug.id === id))).toEqual([]);
+  it('contains every bug that is named in this file', () => {
+    expect([...FIRST_SEEDS.keys()].filter((id) => !BUGS.some((bug) => bug.id === id))).toEqual([]);
   });
 });

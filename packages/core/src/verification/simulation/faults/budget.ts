@@ -12,7 +12,7 @@ export interface FaultBudget {
   readonly driftPpm: number;
 }
 
-/** Returns the usual budget for a cluster of this size. */
+/** Returns the default budget for a cluster of this size. */
 export function budgetFor(members: number, damagedMembers = Math.floor((members - 1) / 2)): FaultBudget {
   return { damagedMembers, driftPpm: 500 };
 }
@@ -20,7 +20,9 @@ export function budgetFor(members: number, damagedMembers = Math.floor((members 
 /** The damage that a run has done so far. */
 export interface DamageSoFar {
   readonly damaged: ReadonlySet<number>;
-  /** Whether every member has been ready once. Until then, no disk may be damaged (see `MemberStatus.ready`). */
+  /**
+   * Whether every member has been ready at least once. Until then, no disk may be damaged (see `MemberStatus.ready`).
+   */
   readonly complete: boolean;
 }
 

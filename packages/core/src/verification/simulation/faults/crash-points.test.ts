@@ -69,13 +69,13 @@ describe('a fault that waits for a crash point', () => {
     ['stored', ({ unsaved }) => unsaved > 0],
     ['answered', ({ unsaved }) => unsaved > 0],
     ['elected', ({ leads }) => leads],
-  ])('strikes at the crash point "%s"', (moment, isExpected) => {
+  ])('is injected at the crash point "%s"', (moment, isExpected) => {
     const crashes = collectCrashes(crashAtEach(moment));
     expect(crashes.length).toBeGreaterThan(10);
     expect(crashes.every(isExpected)).toBe(true);
   });
 
-  it('strikes when a member has just restarted', () => {
+  it('is injected right after a member has restarted', () => {
     let earlyCrashes = 0;
     for (let seed = 1; seed <= 10; seed++) {
       const { faultTimes } = busyScenario(crash({ aimed: false }), crashAtEach('restarted')).record(seed);
@@ -108,7 +108,7 @@ describe('a fault that waits for a crash point', () => {
 });
 
 describe('crashes and blackouts of participants', () => {
-  it('often strike while data is not durable, unless `aimed` is false', () => {
+  it('often happen while data is not durable, unless `aimed` is false', () => {
     const share = (faults: FaultSource): number => {
       const crashes = collectCrashes(faults);
       return crashes.filter(({ unsaved }) => unsaved > 0).length / crashes.length;
@@ -118,7 +118,7 @@ describe('crashes and blackouts of participants', () => {
     expect(share(blackout())).toBeGreaterThan(0.2);
   });
 
-  it('are reproduced by a trace, and by a run that continues from its saved bytes', () => {
+  it('are reproduced by a trace, and by a run that resumes from its saved state', () => {
     for (let seed = 1; seed <= 5; seed++) {
       const underTest = busyScenario(crash(), blackout());
       const { trace, hashes, hash } = underTest.record(seed);

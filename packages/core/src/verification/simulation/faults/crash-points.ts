@@ -13,12 +13,12 @@ const NON_SEND_POINTS = ['stored', 'answered', 'elected', 'restarted'] as const 
 
 interface PendingPlan {
   readonly moment: CrashPoint;
-  /** With `sent`: the kind of message. */
+  /** The kind of message, if `moment` is `sent`. */
   readonly kind: number;
   readonly steps: readonly PlannedStep[];
 }
 
-/** A snapshot of a member after its last turn. */
+/** A snapshot of a member after its last turn (batch of events). */
 interface MemberSnapshot {
   /** Number of the member's crashes, or -1 while it is down. */
   readonly incarnation: number;
@@ -29,7 +29,7 @@ interface MemberSnapshot {
 /** Planned steps that wait for a crash point. */
 export class CrashPoints<Types extends ProtocolTypes> extends Archived {
   readonly #simulation: Simulation<Types>;
-  readonly #begin: (steps: readonly PlannedStep[]) => void;
+  readonly #onReached: (steps: readonly PlannedStep[]) => void;
   #pending: PendingPlan[] = [];
   #snapshots: MemberSnapshot[];
   /** The last receiver of each kind of message that was sent in this turn. */
@@ -40,23 +40,24 @@ export class CrashPoints<Types extends ProtocolTypes> extends Archived {
   constructor(simulation: Simulation<Types>, begin: (steps: readonly PlannedStep[]) => void) {
     super();
     this.#simulation = simulation;
-    this.#begin = begin;
+    this.#onReached = begin;
     this.#snapshots = simulation.ids.map((id) => this.#takeSnapshot(id));
   }
 
   /**
-   * Starts the steps at the next crash point of this kind. With `any`, it picks a kind that nothing else waits for, so
-   * rare kinds are hit as often as frequent ones. Half of the picks are sent messages, which may acknowledge something.
+   * Starts the steps at the next crash point of this kind. With `any`, picks a kind that no other plan waits for, so
+   * rare kinds are hit as often as frequent ones. At least half of the picks wait for a sent message, because a message
+   * may acknowledge data that is not durable yet.
    */
-  await(wanted: CrashPoint | 'any', steps: readonly PlannedStep[], draw: (bound: number) => number): void {
+  await(requested: CrashPoint | 'any', steps: readonly PlannedStep[], draw: (bound: number) => number): void {
     const kinds = this.#simulation.protocol.frameKinds.map((_, kind) => ({ moment: 'sent' as const, kind }));
-    const others = wanted === 'any' && draw(2) === 0 ? [] : NON_SEND_POINTS.map((moment) => ({ moment, kind: 0 }));
-    const free = [...kinds, ...others].filter(
+    const others = requested === 'any' && draw(2) === 0 ? [] : NON_SEND_POINTS.map((moment) => ({ moment, kind: 0 }));
+    const available = [...kinds, ...others].filter(
       ({ moment, kind }) =>
-        (wanted === 'any' || wanted === moment) &&
+        (requested === 'any' || requested === moment) &&
         !this.#pending.some((each) => each.moment === moment && each.kind === kind),
     );
-    const chosen = free[draw(Math.max(1, free.length))];
+    const chosen = available[draw(Math.max(1, available.length))];
     if (chosen === undefined) return;
     if (this.#pending.length === 0) this.#snapshots = this.#simulation.ids.map((id) => this.#takeSnapshot(id));
     this.#pending.push({ ...chosen, steps });
@@ -105,11 +106,11 @@ export class CrashPoints<Types extends ProtocolTypes> extends Archived {
     if (triggered === undefined) return;
     this.#pending = this.#pending.filter((each) => each !== triggered);
     this.#updateHooks();
-    this.#begin(triggered.steps.map((step) => ({ ...step, ...this.#resolveStep(step, member, peer) })));
+    this.#onReached(triggered.steps.map((step) => ({ ...step, ...this.#resolveStep(step, member, peer) })));
   }
 
   #resolveStep({ afterUs, act }: PlannedStep, member: number, peer: number): PlannedStep {
-    // A replay performs a fault before all other events of its microsecond.
+    // Wait at least 1 µs, because a replay injects a fault before all other events of the same microsecond.
     const later = Math.max(1, afterUs);
     if ('member' in act && act.member === 0) return { afterUs: later, act: { ...act, member } };
     if (act.type !== 'isolatePeer') return { afterUs: later, act };

@@ -4,8 +4,8 @@ import type { DiskOperation } from '../../../world/world.ts';
 import { type Draw, type FaultSource, now, pickRandom, type Scene, source } from './source.ts';
 
 /**
- * Only files of at least this size rot, and only in their first quarter. A member can tell rot from a torn write only
- * if intact batches follow.
+ * Bit rot affects only files of at least this size, and only their first quarter, because a member can distinguish it
+ * from a torn write only if intact records follow.
  */
 const ROT_MIN_BYTES = 8_192;
 const STORE_PREFIX = 'store-';
@@ -53,8 +53,8 @@ export const disk = {
   },
 
   /**
-   * A disk, in half of the cases the leader's, hangs for a while: its process runs, but no operation completes. In a
-   * third of the cases only the file of Polder's store hangs, if there is one.
+   * A disk hangs for a while: the process runs, but no disk operation completes. In half of the cases it is the
+   * leader's disk. In a third of the cases only the file of Polder's store hangs, if there is one.
    */
   stall(): FaultSource {
     return source('disk stall', 1, (scene, draw) => {
@@ -80,8 +80,8 @@ export const disk = {
   },
 
   /**
-   * A member loses its disk and restarts with an empty one, under its old name (zoo rule R26). This happens only while
-   * all members are ready, because a new cluster needs more of its members than a running one.
+   * A member loses its disk and restarts with an empty one, under its old ID (zoo rule R26). This happens only while
+   * all members are ready, because a cluster that is still forming tolerates fewer losses.
    */
   lost(): FaultSource {
     return source('disk lost', 1, (scene, draw) => {

@@ -1,7 +1,7 @@
 /**
- * All faults, as the plain records that traces store. Each kind is one row of `FAULTS`, from which its type, its script
- * parser and its drawing are derived. A fault that does not apply, such as crashing a member that is down, is a no-op,
- * so a trace stays playable when shrinking removes other faults.
+ * All faults, as the plain records that traces store. Each kind is one entry of `FAULTS`, from which its type, its
+ * script parser and its rendering are derived. A fault that does not apply, such as crashing a member that is down, is
+ * a no-op, so a trace stays playable when shrinking removes other faults.
  */
 import { checkArgument, objectWith, oneOf } from '../../../base/argument-checks.ts';
 import type { DiskOperation } from '../../../world/world.ts';
@@ -10,7 +10,10 @@ import type { Control, ProtocolTypes } from '../protocol.ts';
 import type { Simulation } from '../simulation.ts';
 import { type NetworkConditions, NORMAL_NETWORK } from '../world/network.ts';
 
-/** How a process ends. With `stop`, everything that it wrote reaches the disk; otherwise see `crash`. */
+/**
+ * How a process ends. With `stop`, everything that it wrote reaches the disk. For `kill` and `power`, see the `crash`
+ * fault.
+ */
 export type Ending = 'stop' | 'kill' | 'power';
 /** The shape of a partition; see `partition`. */
 export type Shape = 'split' | 'isolate' | 'one-way' | 'bridge' | 'ring';
@@ -35,23 +38,23 @@ type Values<F extends Fields> = {
 } & { readonly [Name in keyof F as F[Name] extends Optional ? Name : never]?: Value<F[Name]> };
 
 /** The definition of a kind of fault, apart from its fields. */
-interface FaultDefinition<Own> {
+interface FaultDefinition<Payload> {
   /** The assumption that the fault tests. */
   readonly strains: string;
   /** Whether the fault counts against the damage budget (see budget.ts). */
   readonly costs: 'nothing' | 'damage';
-  /** The category under which drawings show the fault. */
+  /** The category under which diagrams show the fault. */
   readonly kind: FaultKind;
   /** The kind of fault that ends this one. Default: none, it is instantaneous. */
   readonly until?: string;
-  /** Other kinds of faults that it ends, on all members. */
+  /** Other kinds of faults that this one ends, on all members. */
   readonly ends?: readonly string[];
-  /** Whether the fault only repairs something. Default: never. */
-  readonly repairs?: (fault: Own) => boolean;
+  /** Whether the fault is a repair rather than a failure. Default: never. */
+  readonly repairs?: (fault: Payload) => boolean;
   /** Applies the fault now. */
-  readonly happens: <Types extends ProtocolTypes>(simulation: Simulation<Types>, fault: Own) => void;
+  readonly happens: <Types extends ProtocolTypes>(simulation: Simulation<Types>, fault: Payload) => void;
   /** Returns a short description. */
-  readonly sentence: (fault: Own) => string;
+  readonly sentence: (fault: Payload) => string;
 }
 
 function defineFault<const F extends Fields>(
@@ -158,8 +161,8 @@ export const FAULTS = {
     },
   ),
   /**
-   * With `power` the machine is lost: unsynced bytes may be lost or torn, and nothing answers. Otherwise only the
-   * process dies, as with `kill -9`, and the kernel of a Node program closes its connections.
+   * With `power`, the whole machine goes down: unsynced bytes may be lost or torn, and connections go silent. Otherwise
+   * only the process dies, as with `kill -9`, and the kernel closes a Node program's connections.
    */
   crash: defineFault(
     { member, power: { ...flag, default: false } },
@@ -173,9 +176,9 @@ export const FAULTS = {
     },
   ),
   /**
-   * Arms a `crash` inside a synchronous SQLite call. Each write, sync and delete is a step, and so is the return after
-   * them. The crash strikes just before the step with this number, in the next event that has that many steps. It
-   * therefore stays at its statement when shrinking removes other operations.
+   * Arms a `crash` inside a synchronous SQLite call. Each write, sync and delete is a step, and so is the return from
+   * the call. The crash happens just before the step with this number, in the next event that has that many steps. So
+   * it still hits the same statement when shrinking removes other operations.
    */
   crashInCall: defineFault(
     { member, step: integer(1, 1_000_000), power: { ...flag, default: false } },
@@ -214,7 +217,7 @@ export const FAULTS = {
         `member ${fault.member} gets SIGTERM, and has ${fault.graceMs} ms to stop before its next start`,
     },
   ),
-  /** All members exit simultaneously and restart: gracefully, killed, or by power loss. */
+  /** All members exit simultaneously and restart. They stop gracefully, are killed, or lose power. */
   restartAll: defineFault(
     { how },
     {
@@ -295,7 +298,8 @@ export const FAULTS = {
         `member ${id}'s clock drifts by ${driftPpm} ppm and jumps by ${stepMs} ms`,
     },
   ),
-  // A member with a damaged disk may fail-stop, which is safe (zoo rule R24). So these faults allow it to stop.
+  // A member with a damaged disk may stop, which is safe (zoo rule R24). So the disk faults allow it to stop without a
+  // violation.
   diskError: defineFault(
     {
       member,
@@ -355,7 +359,10 @@ export const FAULTS = {
         `member ${id}'s disk ${stalled ? `hangs${prefix === '' ? '' : ` on ${prefix}*`}` : 'answers again'}`,
     },
   ),
-  /** A bit flips in a record of a running member's store. `pick` chooses both. The member must repair it, not stop. */
+  /**
+   * A bit flips in a record of a running member's store. `pick` selects the record and the bit. The member must repair
+   * the store rather than stop.
+   */
   storeRot: defineFault(
     { member, pick: integer(0, 2 ** 32 - 1, 0) },
     {
@@ -452,13 +459,13 @@ export function describeFault(fault: Fault): string {
   return getDefinition(fault).sentence(fault);
 }
 
-/** Returns the members that a fault names. Empty if it concerns the whole cluster. */
+/** Returns the members that a fault affects. Empty if it concerns the whole cluster. */
 export function membersOf(fault: Fault): readonly number[] {
   if ('member' in fault) return [fault.member];
   return 'links' in fault ? [...new Set(fault.links.flat())] : [];
 }
 
-/** Whether a fault only repairs something. */
+/** Whether a fault is a repair rather than a failure. */
 export function isRepair(fault: Fault): boolean {
   return getDefinition(fault).repairs?.(fault) === true;
 }

@@ -33,7 +33,7 @@ const location = { member, file: fc.constantFrom('values', 'nothing'), offset: f
 /**
  * A generator for each kind of fault. It ignores member state, so it may pause a crashed member or start a live one.
  */
-const BY_TYPE: { readonly [type in FaultType]: fc.Arbitrary<Fault> } = {
+const ARBITRARY_BY_TYPE: { readonly [type in FaultType]: fc.Arbitrary<Fault> } = {
   partition: fc.record({
     type: fc.constant('partition' as const),
     shape: fc.constantFrom('split' as const, 'ring' as const),
@@ -93,7 +93,7 @@ const BY_TYPE: { readonly [type in FaultType]: fc.Arbitrary<Fault> } = {
     command: fc.constant({ type: 'unheard of', to: 1 }),
   }),
 };
-const fault: fc.Arbitrary<Fault> = fc.oneof(...Object.values(BY_TYPE));
+const fault: fc.Arbitrary<Fault> = fc.oneof(...Object.values(ARBITRARY_BY_TYPE));
 
 function submitWork(world: RecorderWorld, round: number): void {
   for (const id of world.simulation.ids) {
@@ -124,7 +124,7 @@ const SLOW_START: { fault: Fault; afterUs: number }[] = [
 
 describe('faults', () => {
   it('can be applied at any time, even twice, to running, paused and crashed members', () => {
-    for (const [type, arbitrary] of Object.entries(BY_TYPE)) {
+    for (const [type, arbitrary] of Object.entries(ARBITRARY_BY_TYPE)) {
       fc.assert(
         fc.property(arbitrary, fc.constantFrom('up', 'paused', 'down', 'starting'), (each, how) => {
           const world = new RecorderWorld(MEMBERS, 1, { mayStop: true });
@@ -145,7 +145,7 @@ describe('faults', () => {
     }
   });
 
-  it('in any sequence leave every member recoverable and the run reproducible (S14)', () => {
+  it('leave every member recoverable and the run reproducible, in any sequence (S14)', () => {
     const list = fc.array(fc.record({ fault, afterUs: fc.nat(20 * MS) }), { maxLength: 25 });
     const play = (faults: readonly { readonly fault: Fault; readonly afterUs: number }[], seed: number) => {
       const world = new RecorderWorld(MEMBERS, seed, { mayStop: true });
@@ -209,7 +209,7 @@ describe('faults', () => {
     }
   });
 
-  it('stop all members simultaneously, and keep their writes after a graceful stop', () => {
+  it('of type restartAll keep in-flight writes after a graceful stop, but not after a power loss', () => {
     const kept = (how: 'stop' | 'power', seed: number): boolean => {
       const world = new RecorderWorld(MEMBERS, seed);
       const { simulation } = world;
@@ -226,7 +226,7 @@ describe('faults', () => {
     expect(seeds.filter((seed) => !kept('power', seed))).not.toEqual([]);
   });
 
-  it('restart a member immediately on SIGTERM, and keep its writes', () => {
+  it('of type terminate restart the member immediately and keep its writes', () => {
     const world = new RecorderWorld(MEMBERS, 1);
     const { simulation } = world;
     simulation.run(10 * MS);
@@ -238,7 +238,7 @@ describe('faults', () => {
   });
 
   it('are all defined, and exactly those that damage a disk count against the budget', () => {
-    expect(Object.keys(FAULTS).sort()).toEqual(Object.keys(BY_TYPE).sort());
+    expect(Object.keys(FAULTS).sort()).toEqual(Object.keys(ARBITRARY_BY_TYPE).sort());
     const costly = Object.entries(FAULTS).filter(([, { costs }]) => costs === 'damage');
     expect(costly.map(([type]) => type).sort()).toEqual([
       'diskError',
@@ -252,7 +252,7 @@ describe('faults', () => {
   });
 });
 
-it('a command is described in words, not as JSON', () => {
+it('an operator’s command is described in words, not as JSON', () => {
   const fault: Fault = { type: 'control', member: 1, command: { type: 'transferLeadership', to: 2 } };
   expect(describeFault(fault)).toBe('member 1 is told: transfer leadership, to 2');
 });

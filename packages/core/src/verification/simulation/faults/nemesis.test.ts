@@ -14,7 +14,10 @@ import type { FaultSource } from './source.ts';
 const MS = 1_000;
 const PACE_US = 50 * MS;
 
-/** Bit rot and misdirected writes need larger files than these members have. The general campaign covers them. */
+/**
+ * Bit rot and misdirected writes have no effect here, because these members' files are too small. The general campaign
+ * covers them.
+ */
 const ALL_SOURCES: readonly FaultSource[] = [
   ...[partition(), partition('flapping'), network.any(), network.slow(), network.narrow(), network.reordering()],
   ...[crash(), blackout(), pause(), leaderChurn(), leaderReturns()],

@@ -1,6 +1,6 @@
 /**
- * Decides what breaks, and when. With swarm testing (Groce and others, 2012), each seed has only some of the scenario's
- * fault sources, because some bugs hide when all faults are enabled.
+ * Decides what breaks, and when. With swarm testing (Groce and others, 2012), each seed uses only some of the
+ * scenario's fault sources, because some bugs stay hidden when all faults are enabled.
  */
 
 import { assert, defined } from '../../../base/assert.ts';
@@ -29,7 +29,7 @@ export interface NemesisOptions {
 
 const ROUND_TOKEN = 0;
 
-/** Injects random faults from the scenario's sources, within the budget. The name is Jepsen's. */
+/** Injects random faults from the scenario's sources, within the budget. The name comes from Jepsen. */
 export class Nemesis<Types extends ProtocolTypes> extends Archived implements Actor<Types['outcome']> {
   readonly #simulation: Simulation<Types>;
   readonly #options: NemesisOptions;
@@ -38,8 +38,8 @@ export class Nemesis<Types extends ProtocolTypes> extends Archived implements Ac
   readonly #scene: Scene;
   readonly #draw: Draw;
   /**
-   * How quickly incidents follow each other. Some seeds are quiet enough for long histories. In others, the next fault
-   * comes before the last one has taken effect.
+   * A per-seed factor for how quickly incidents follow each other. Some seeds are quiet enough for long histories. In
+   * others, the next fault comes before the previous one has taken effect.
    */
   readonly #tempo: number;
   /** Planned faults that have not happened yet, by the token of their timer. */
@@ -48,7 +48,7 @@ export class Nemesis<Types extends ProtocolTypes> extends Archived implements Ac
   #lastToken = ROUND_TOKEN;
   #damaged = new Set<number>();
   /** Members that have taken part in the protocol at least once. */
-  #readyOnce = new Set<number>();
+  #everReady = new Set<number>();
   #isActive = true;
   readonly #crashPoints: CrashPoints<Types>;
 
@@ -103,7 +103,7 @@ export class Nemesis<Types extends ProtocolTypes> extends Archived implements Ac
     this.#pending = field(jsonMap(), this.#pending);
     this.#usedSources = field(jsonSet(), this.#usedSources);
     this.#damaged = field(jsonSet(), this.#damaged);
-    this.#readyOnce = field(jsonSet(), this.#readyOnce);
+    this.#everReady = field(jsonSet(), this.#everReady);
     this.#lastToken = field(varint, this.#lastToken);
     this.#isActive = field(bool, this.#isActive);
     this.#crashPoints.archive(field);
@@ -167,7 +167,7 @@ export class Nemesis<Types extends ProtocolTypes> extends Archived implements Ac
         return leader === 0 ? [] : [{ type: 'partition', shape: 'isolate', links: linksBetween([leader], others) }];
       }
       case 'recoverAll':
-        return recoverAll(this.#simulation).filter((fault) => !this.#staysDown(fault));
+        return recoverAll(this.#simulation).filter((fault) => !this.#shouldStayDown(fault));
       case 'await':
         this.#crashPoints.await(
           act.moment,
@@ -180,8 +180,8 @@ export class Nemesis<Types extends ProtocolTypes> extends Archived implements Ac
     }
   }
 
-  /** Without faults, a program that has finished its work is not restarted over and over. */
-  #staysDown(fault: Fault): boolean {
+  /** Whether to skip this restart. In a run without faults, a program that has finished its work is not restarted. */
+  #shouldStayDown(fault: Fault): boolean {
     if (this.#sources.length > 0 || fault.type !== 'restart') return false;
     return this.#simulation.stopped.get(fault.member)?.name === 'Finished';
   }
@@ -197,8 +197,8 @@ export class Nemesis<Types extends ProtocolTypes> extends Archived implements Ac
 
   #inject(fault: Fault, source: string): void {
     if ('member' in fault && this.#simulation.protocol.reliable?.includes(fault.member)) return;
-    for (const id of this.#scene.ids) if (!this.#readyOnce.has(id) && this.#scene.isReady(id)) this.#readyOnce.add(id);
-    const complete = this.#readyOnce.size === this.#scene.ids.length;
+    for (const id of this.#scene.ids) if (!this.#everReady.has(id) && this.#scene.isReady(id)) this.#everReady.add(id);
+    const complete = this.#everReady.size === this.#scene.ids.length;
     if (!isWithinBudget(this.#options.budget, { damaged: this.#damaged, complete }, fault)) return;
     if (FAULTS[fault.type].costs === 'damage' && 'member' in fault) this.#damaged.add(fault.member);
     if (source !== '' && !isRepair(fault)) this.#usedSources.add(source);

@@ -40,19 +40,19 @@ function networkFault(
 }
 
 function randomConditions(scene: Scene, draw: Draw): Partial<NetworkConditions> {
-  const sometimes = (bound: number): number => (draw(3) === 0 ? draw(bound) : 0);
+  const drawOccasionally = (bound: number): number => (draw(3) === 0 ? draw(bound) : 0);
   return {
     latency: randomLatency(scene, draw),
-    lossPerMillion: sometimes(200_000),
-    duplicatePerMillion: sometimes(200_000),
-    corruptPerMillion: sometimes(20_000),
-    spikePerMillion: sometimes(100_000),
+    lossPerMillion: drawOccasionally(200_000),
+    duplicatePerMillion: drawOccasionally(200_000),
+    corruptPerMillion: drawOccasionally(20_000),
+    spikePerMillion: drawOccasionally(100_000),
     spikeUs: draw(draw(3) === 0 ? scene.paceUs * 20 : scene.paceUs * 2),
     bytesPerSecond: draw(12) === 0 ? 50_000 + draw(500_000) : 0,
   };
 }
 
-/** Draws latencies up to about `paceUs`, so that elections collide. */
+/** Draws a latency distribution of up to about `paceUs`, which is slow enough for elections to collide. */
 function randomLatency(scene: Scene, draw: Draw): Latency | null {
   switch (draw(4)) {
     case 0:

@@ -68,14 +68,14 @@ describe('a partition', () => {
 
   it('of shape isolate cuts off the leader, or a random member if there is no leader', () => {
     fc.assert(
-      fc.property(fc.integer({ min: 2, max: 9 }), fc.nat(9), seeds, (members, who, seed) => {
-        const leader = who % (members + 1);
+      fc.property(fc.integer({ min: 2, max: 9 }), fc.nat(9), seeds, (members, leaderPick, seed) => {
+        const leader = leaderPick % (members + 1);
         const cut = getCutLinks('isolate', members, seed, leader);
-        const alone = memberIds(members).filter((id) => getReachable(cut, members, id).length === 0);
+        const isolated = memberIds(members).filter((id) => getReachable(cut, members, id).length === 0);
         expect(cut.size).toBe(2 * (members - 1));
         expect(isSymmetric(cut)).toBe(true);
-        if (leader !== 0) expect(alone).toContain(leader);
-        if (members > 2) expect(alone).toHaveLength(1);
+        if (leader !== 0) expect(isolated).toContain(leader);
+        if (members > 2) expect(isolated).toHaveLength(1);
       }),
     );
   });
@@ -127,7 +127,7 @@ describe('a partition', () => {
     );
   });
 
-  it('cuts nothing as a ring of three or a bridge of two', () => {
+  it('cuts no links if it is a ring of three members or a bridge of two', () => {
     expect(getCutLinks('ring', 3, 1).size).toBe(0);
     expect(getCutLinks('bridge', 2, 1).size).toBe(0);
   });

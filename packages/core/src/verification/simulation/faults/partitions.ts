@@ -27,20 +27,20 @@ export function randomSplit(ids: readonly number[], draw: Draw): [number[], numb
  *
  * - `split`: two groups cannot reach each other;
  * - `isolate`: the leader is alone, or a random member if there is no leader;
- * - `one-way`: another member, or all others, cannot hear one member;
+ * - `one-way`: one member's messages do not reach another member, or any other;
  * - `bridge`: two groups are connected by one member that reaches both;
  * - `ring`: each member reaches only its two neighbours;
- * - `planFlapping`: a random one of these partitions comes and goes.
+ * - `flapping`: a random one of these partitions comes and goes.
  */
 export function partition(shape?: Shape | 'flapping'): FaultSource {
   const shapes: readonly Shape[] = ['split', 'isolate', 'one-way', 'bridge', 'ring'];
   checkArgument(optional(oneOf(...shapes, 'flapping')), shape, 'shape', "partition(), or partition('split')");
   return source(shape === undefined ? 'partition' : `partition ${shape}`, 3, (scene, draw) => {
     if (scene.ids.length < 2) return [];
-    const flaps = shape === 'flapping' || (shape === undefined && draw(8) === 0);
+    const shouldFlap = shape === 'flapping' || (shape === undefined && draw(8) === 0);
     const chosen = shape === undefined || shape === 'flapping' ? (shapes[draw(shapes.length)] as Shape) : shape;
     const cut: Fault = { type: 'partition', shape: chosen, links: pickLinks(chosen, scene, draw) };
-    return flaps ? planFlapping(cut, scene, draw) : now(cut);
+    return shouldFlap ? planFlapping(cut, scene, draw) : now(cut);
   });
 }
 
@@ -63,10 +63,10 @@ function pickLinks(shape: Shape, scene: Scene, draw: Draw): Links {
       return linksBetween(order.slice(0, cut), order.slice(cut));
     }
     case 'isolate': {
-      const alone = scene.leader() || (order[0] as number);
+      const isolated = scene.leader() || (order[0] as number);
       return linksBetween(
-        [alone],
-        order.filter((id) => id !== alone),
+        [isolated],
+        order.filter((id) => id !== isolated),
       );
     }
     case 'one-way': {
@@ -85,6 +85,6 @@ function pickLinks(shape: Shape, scene: Scene, draw: Draw): Links {
 }
 
 function areNeighbours(i: number, j: number, size: number): boolean {
-  const apart = Math.abs(i - j);
-  return apart === 1 || apart === size - 1;
+  const distance = Math.abs(i - j);
+  return distance === 1 || distance === size - 1;
 }

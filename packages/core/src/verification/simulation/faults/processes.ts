@@ -22,10 +22,14 @@ function randomDelay(maxUs: number, draw: Draw): number {
 }
 
 /**
- * A member crashes. With `loseUnsynced`, it also loses power, so unsynced writes may be lost or torn; by default, two
- * of three crashes do. With `aimed`, two of three crashes wait for a critical moment, such as a message that is sent
- * before a value is durable, and the member restarts soon; this is the default for participants. Unless `aimed` is
- * false, half of the crashes of a program that uses SQLite strike inside an SQLite call.
+ * A member crashes.
+ *
+ * With `loseUnsynced`, it also loses power, so unsynced writes may be lost or torn. By default, two of three crashes
+ * are power losses.
+ *
+ * With `aimed`, two of three crashes wait for a critical moment, such as a message that is sent before a value is
+ * durable, and the member restarts soon. This is the default for participants. Unless `aimed` is false, half of the
+ * crashes of a program that uses SQLite happen inside an SQLite call.
  */
 export function crash(options: { readonly loseUnsynced?: boolean; readonly aimed?: boolean } = {}): FaultSource {
   checkArgument(
@@ -44,7 +48,7 @@ export function crash(options: { readonly loseUnsynced?: boolean; readonly aimed
       const steps: PlannedStep[] = [
         { afterUs, act: { type: 'crash', member: 0, power: options.loseUnsynced ?? true } },
       ];
-      // A forgotten vote or acknowledgement does harm only if the peer that relies on it is absent afterwards.
+      // A forgotten vote or acknowledgement causes harm only if the peer that relied on it is cut off afterwards.
       if (draw(2) === 0) steps.push({ afterUs, act: { type: 'isolatePeer' } });
       const recoverAfterUs = afterUs + 1 + randomDelay(scene.paceUs, draw);
       if (draw(4) > 0) steps.push({ afterUs: recoverAfterUs, act: { type: 'restart', member: 0 } });
@@ -55,10 +59,14 @@ export function crash(options: { readonly loseUnsynced?: boolean; readonly aimed
   });
 }
 
-/** One time in four, a second crash follows soon after the restart, while SQLite recovers from the first. */
+/**
+ * Plans a crash inside an SQLite call. One time in four, a second crash follows soon after the restart, while SQLite
+ * recovers from the first.
+ */
 function crashInCall(member: number, power: boolean, scene: Scene, draw: Draw): PlannedStep[] {
   const { latest = 1, most = 1 } = scene.steps?.(member) ?? {};
-  // Long events, such as those with a checkpoint, are rare. A crash that waits for one may never come.
+  // Events with many steps, such as those with a checkpoint, are rare. So usually pick a step that the latest event
+  // also had; otherwise the crash might never happen.
   const interrupt = (): Act => ({ type: 'crashInCall', member, step: 1 + draw(draw(4) === 0 ? most : latest), power });
   const afterUs = 1 + draw(scene.paceUs);
   const later: Act[] = [{ type: 'restart', member }, ...(draw(4) === 0 ? [interrupt()] : [])];
@@ -68,16 +76,16 @@ function crashInCall(member: number, power: boolean, scene: Scene, draw: Draw): 
 /** All members lose power at almost the same time, and come back soon. */
 export function blackout(): FaultSource {
   return source('blackout', 1, (scene, draw) => {
-    const aims = scene.aims === true && draw(3) > 0;
+    const isAimed = scene.aims === true && draw(3) > 0;
     const crashes: PlannedStep[] = scene.ids.map((member) => ({
-      afterUs: draw(aims ? NEAR_ZERO_US : scene.paceUs / 100),
+      afterUs: draw(isAimed ? NEAR_ZERO_US : scene.paceUs / 100),
       act: { type: 'crash', member, power: true },
     }));
     const steps = [
       ...crashes,
       { afterUs: scene.paceUs / 100 + draw(scene.paceUs / 2), act: { type: 'recoverAll' } },
     ] as const;
-    return aims ? now({ type: 'await', moment: 'any', steps }) : steps;
+    return isAimed ? now({ type: 'await', moment: 'any', steps }) : steps;
   });
 }
 
@@ -139,8 +147,8 @@ export function freeze(): FaultSource {
 }
 
 /**
- * Leaders die one after the other in the middle of replication, and come back. This is the schedule of Figure 8 in the
- * Raft paper.
+ * Leaders die one after the other in the middle of replication, and restart. This provokes the situation of Figure 8 in
+ * the Raft paper.
  */
 export function leaderChurn(): FaultSource {
   return source('leader churn', 1, (scene, draw) => {
@@ -180,8 +188,8 @@ export function rumour(): FaultSource {
 }
 
 /**
- * An operator sends a command to the leader. `command` gets a random other member, which may lag, be partitioned or be
- * down.
+ * An operator sends a command to the leader. `command` is called with a random other member, which may lag, be
+ * partitioned or be down.
  */
 export function operator(name: string, command: (to: number) => Control): FaultSource {
   const usage = "operator('transfer', (to) => ({ type: 'transferLeadership', to }))";

@@ -7,12 +7,12 @@ export interface Scene {
   readonly paceUs: number;
   /** Returns a running member that considers itself the leader, or 0. */
   leader(): number;
-  /** Whether `crash` and `blackout` should aim at critical moments; default: no. */
+  /** Whether `crash` and `blackout` should be timed to hit critical moments (see `CrashPoint`); default: no. */
   readonly aims?: boolean;
   /** Whether the member runs and takes part in the protocol. */
   isReady(id: number): boolean;
   /**
-   * Returns the number of `crashInCall` points in the member's latest event that had any, and the maximum over its
+   * Returns the number of `crashInCall` steps in the member's latest event that had any, and the maximum over all its
    * events.
    */
   steps?(id: number): { readonly latest: number; readonly most: number };
@@ -39,9 +39,15 @@ export type Act =
   | { readonly type: 'crashLeader' }
   | { readonly type: 'isolateLeader' }
   | { readonly type: 'recoverAll' }
-  /** Only after `await`: cuts off the member to which the message was sent, or the leader if there was no message. */
+  /**
+   * Only valid inside `await`. Cuts off the member to which the message was sent, or the leader if there was no
+   * message.
+   */
   | { readonly type: 'isolatePeer' }
-  /** Starts the steps at the next crash point of this kind. In them, member 0 means the member that reached it. */
+  /**
+   * Starts the steps at the next crash point of this kind. In these steps, member 0 stands for the member that reached
+   * the crash point.
+   */
   | { readonly type: 'await'; readonly moment: CrashPoint | 'any'; readonly steps: readonly PlannedStep[] };
 
 /** A crash point: a moment at which a crash exposes bugs that otherwise stay hidden. */
@@ -67,7 +73,7 @@ export interface FaultSource {
   readonly name: string;
   /** How often the source is chosen, relative to the others. */
   readonly weight: number;
-  /** Returns the faults of one incident. */
+  /** Returns the faults of one incident, such as a crash and the restart that follows it. */
   readonly plan: (scene: Scene, draw: Draw) => readonly PlannedStep[];
 }
 
@@ -82,12 +88,12 @@ export function pickRandom(ids: readonly number[], draw: Draw): number {
 
 /** Returns the members in random order. */
 export function shuffle(ids: readonly number[], draw: Draw): number[] {
-  const mixed = [...ids];
-  for (let i = mixed.length - 1; i > 0; i--) {
+  const shuffled = [...ids];
+  for (let i = shuffled.length - 1; i > 0; i--) {
     const j = draw(i + 1);
-    [mixed[i], mixed[j]] = [mixed[j] as number, mixed[i] as number];
+    [shuffled[i], shuffled[j]] = [shuffled[j] as number, shuffled[i] as number];
   }
-  return mixed;
+  return shuffled;
 }
 
 /** Plans these faults without delay. */

@@ -37,12 +37,12 @@ function explore(
 
 describe('the random numbers of an exploration', () => {
   it('are tried with one value if they only set timers, however large their bound', () => {
-    const waits = (self: Self<Message>): number[] => {
+    const setRandomTimers = (self: Self<Message>): number[] => {
       self.setTimer('again', 1 + self.draw(250_000));
       self.setTimer('other', self.draw(1_000) + self.draw(1_000));
       return [];
     };
-    expect(explore(waits)).toMatchObject({ states: 3, transitions: 3, complete: true, leftOut: [] });
+    expect(explore(setRandomTimers)).toMatchObject({ states: 3, transitions: 3, complete: true, leftOut: [] });
   });
 
   it('are tried with all values if they affect the state', () => {
@@ -68,7 +68,7 @@ describe('the random numbers of an exploration', () => {
 });
 
 describe('an exploration', () => {
-  it('ends at its limits, and says what was left out', () => {
+  it('stops at its limits, and reports what was left out', () => {
     const draws = (self: Self<Message>): number[] => [self.draw(900)];
     expect(explore(draws, { maxStates: 100 })).toMatchObject({
       states: 100,

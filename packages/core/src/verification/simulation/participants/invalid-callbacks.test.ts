@@ -51,7 +51,7 @@ const invalid: readonly (readonly [unknown, string])[] = [
 ];
 
 describe('a participant’s state, messages, stored values and responses', () => {
-  it.each(invalid)('must be plain JSON: %o has "%s"', (value, problem) => {
+  it.each(invalid)('must be plain JSON: %o is rejected with "%s"', (value, problem) => {
     const inState = scenarioWith((recorder, self, id) => {
       Object.assign(recorder.state, { value });
       self.ok(id, null);
@@ -97,7 +97,7 @@ describe('a response', () => {
     expect(new Set(lengths).size).toBeGreaterThan(5);
   });
 
-  it('without a value is recorded as null', () => {
+  it('is recorded as null if it has no value', () => {
     const { history } = scenarioWith((_, self, id) => self.ok(id, undefined as never)).record(1);
     expect(history.find(({ type }) => type === 'ok')?.value).toBeNull();
   });
@@ -135,7 +135,7 @@ describe('a callback that returns a promise', () => {
     expect(() => underTest.run({ seeds: 1 })).toThrow(new RegExp(`^${callback} of member \\d returned a promise`));
   });
 
-  it('is rejected as `create`, too', () => {
+  it('is also rejected if it is `create`', () => {
     const create = (): never => Promise.resolve({}) as never;
     expect(() => scenario({ replicas: recorders(1, { create }) }).run({ seeds: 1 })).toThrow(
       '`create` returned a promise: it cannot be asynchronous',

@@ -1,7 +1,7 @@
 /** Converts between JSON values and bytes. */
 import { text, utf8 } from '../../../base/bytes.ts';
 
-/** Shorter byte arrays are faster to decode than to cache. */
+/** Byte arrays shorter than this are faster to decode than to cache. */
 const MIN_CACHED_LENGTH = 1_024;
 /** Caches the strings behind long byte arrays. This works because sender and receiver share one process. */
 const decodedStrings = new WeakMap<Uint8Array, string>();
@@ -9,9 +9,9 @@ const decodedStrings = new WeakMap<Uint8Array, string>();
 /** Encodes a value as UTF-8 JSON. If `kind` is given, it becomes the first byte and must be below 128. */
 export function encodeJson(value: unknown, kind: number | null = null): Uint8Array {
   const json = JSON.stringify(value);
-  const whole = kind === null ? json : String.fromCharCode(kind) + json;
-  const bytes = utf8(whole);
-  if (whole.length >= MIN_CACHED_LENGTH) decodedStrings.set(bytes, whole);
+  const encoded = kind === null ? json : String.fromCharCode(kind) + json;
+  const bytes = utf8(encoded);
+  if (encoded.length >= MIN_CACHED_LENGTH) decodedStrings.set(bytes, encoded);
   return bytes;
 }
 

@@ -6,7 +6,7 @@ import { direct } from '../workloads/index.ts';
 import type { Participant, ParticipantsOptions, Self } from './participant.ts';
 import { type ParticipantTypes, participants } from './protocol.ts';
 
-/** Each voter votes once in each term. */
+/** The messages of a toy protocol in which each member votes once per term and issues ticket numbers to clients. */
 type Message =
   | { readonly type: 'ask'; readonly term: number }
   | { readonly type: 'vote'; readonly term: number }
@@ -90,7 +90,7 @@ const findMemoryViolations = (underTest: Scenario<ParticipantTypes>, seeds: numb
   underTest.run({ seeds }).violations.filter(({ rule }) => rule === 'Memory');
 
 describe('a member that has crashed', () => {
-  it('must remember its votes, and does if it stores them first', () => {
+  it('must remember its votes, which works only if it stores them before sending', () => {
     expect(findMemoryViolations(voters('none', remembersVotes), 20)).toEqual([]);
     const [found] = findMemoryViolations(voters('votes early', remembersVotes), 10);
     expect(found?.sentence).toMatch(

@@ -1,6 +1,6 @@
 /**
- * Checks durability: after a crash, a member's state must still back the messages and responses it sent. See
- * `remembers`.
+ * Checks durability: after a crash, a member's state must still be consistent with the messages and responses that it
+ * sent. See `remembers`.
  */
 import { type Archive, Archived } from '../../../consensus/codecs.ts';
 import { requireBoolean } from '../errors.ts';
@@ -12,7 +12,7 @@ import type { Message, Participant, ParticipantsOptions, Self, Told } from './pa
 export class DurabilityChecker<M extends Message, State> extends Archived {
   readonly #options: ParticipantsOptions<M, State>;
   readonly #context: RunContext;
-  /** The present or last incarnation of each member. */
+  /** The current or most recent incarnation of each member. */
   readonly #incarnations = new Map<number, Participant<M>>();
   /** The messages and responses that each member must still remember after a crash. */
   #obligations = new Map<number, Told<M>[]>();
@@ -20,7 +20,7 @@ export class DurabilityChecker<M extends Message, State> extends Archived {
   #pending = new Map<number, Intent>();
   /** Members that have read their disk since their last crash. */
   #started: number[] = [];
-  /** Members with a damaged disk, which may forget. */
+  /** Members with a damaged disk, which are allowed to forget. */
   #damaged: number[] = [];
 
   constructor(options: ParticipantsOptions<M, State>, context: RunContext) {
@@ -100,7 +100,7 @@ export class DurabilityChecker<M extends Message, State> extends Archived {
   }
 
   #onOutput(member: number, output: Told<M>, initialState: State): void {
-    // An output that even the initial state satisfies needs no persistence.
+    // An output that is consistent even with the initial state needs no persistence.
     if (this.#remembers(initialState, output)) return;
     const obligations = this.#obligations.get(member) ?? [];
     obligations.push(deepCopy(output));

@@ -15,17 +15,23 @@ export interface Message {
 export interface Participant<M extends Message> {
   /** The participant's entire in-memory state. Loading a saved run replaces it, so keep no state elsewhere. */
   state: unknown;
-  /** Called at each start with the stored values: all for which `onStored` was called, and perhaps later ones. */
+  /**
+   * Called at each start with the stored values. They include every value for which `onStored` was called, and perhaps
+   * later ones.
+   */
   onStart(stored: Readonly<Record<string, Json>>): void;
   onMessage(from: number, message: M): void;
-  /** Called when a client sends an operation. Respond through `self.answer`, now, later or never. */
+  /** Called when a client sends an operation. Respond through `self.answer`, either now or later, or not at all. */
   onOperation(id: number, operation: Intent): void;
   onTimer?(name: string): void;
   /** Called when the value stored under this name is durable. */
   onStored?(name: string): void;
 }
 
-/** A participant's only access to the outside. It must not read other clocks or use other sources of randomness. */
+/**
+ * A participant's only access to the outside world. A participant must not read other clocks or use other sources of
+ * randomness.
+ */
 export interface Self<M extends Message> {
   readonly member: number;
   readonly members: readonly number[];
@@ -41,8 +47,8 @@ export interface Self<M extends Message> {
   /** Responds that the operation succeeded, with its result. */
   ok(id: number, value: Json): void;
   /**
-   * Responds that the operation definitely did not happen. If `ask` names another member, the client is redirected to
-   * it; 0 means none.
+   * Responds that the operation definitely did not happen. If `ask` is the ID of another member, the client is
+   * redirected to that member. 0 means no redirect.
    */
   fail(id: number, reason: Json, ask?: number): void;
   /** Stores a value. `onStored(name)` is called when it is durable. */
@@ -73,18 +79,19 @@ export type Told<M extends Message> =
 export interface ParticipantsOptions<M extends Message, State> {
   readonly name: string;
   readonly members: number;
-  /** All types of messages. Traces use them as names of frames. */
+  /** All message types. Traces use them to label frames. */
   readonly messages: readonly M['type'][];
   /** Creates a member, at each start and whenever a saved world is loaded. */
   readonly create: (self: Self<M>) => Participant<M>;
   /** Invariants, checked after every event and in explorations. Each returns true or describes the violation. */
   readonly always?: readonly StateInvariant<State>[];
   /**
-   * Whether a member in this state still remembers an output that it has sent. Return true for outputs that it may
-   * forget. Whatever it remembered at a crash, it must remember again after `onStart`, or it violates `Memory`.
+   * Whether a member in this state still remembers an output that it has sent. Return true for outputs that it is
+   * allowed to forget. A member that remembered an output when it crashed must remember it again after `onStart`.
+   * Otherwise it violates the invariant `Memory`.
    */
   readonly remembers?: (told: Told<M>, state: State) => boolean;
-  /** For `eventually`: returns null if the members are idle and agree, else what is missing. */
+  /** Used by `eventually`. Returns null if the members are idle and agree, or else a description of what is missing. */
   readonly settled?: (states: States<State>) => string | null;
   /** Whether a member in this state is the leader. Faults and reports use it. */
   readonly leads?: (state: State) => boolean;

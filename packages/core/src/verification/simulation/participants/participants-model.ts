@@ -45,12 +45,15 @@ type Action = { readonly draws: readonly number[] } & (
   | { readonly type: 'crash' | 'start'; readonly member: number }
 );
 
-/** For bounds above this, so many values are sampled first, to see whether the random value only sets a timer. */
+/**
+ * If a draw has more possible values than this, this many are sampled first, to see whether the value only sets a
+ * timer.
+ */
 const SAMPLES = 16;
-/** For bounds above this, only the samples are tried. */
+/** If a draw has more possible values than this, only the samples are tried. */
 const MAX_VALUES = 1_000;
 const TOO_MANY_DRAWS = 'some combinations of random numbers, because a step draws too many';
-/** Without a limit, a large scope would end only when the memory is full. */
+/** Default state limit. Without one, a large exploration would end only when memory runs out. */
 const MAX_STATES = 1_000_000;
 
 export function exploreParticipants<M extends Message, State>(
@@ -148,17 +151,17 @@ class ParticipantsModel<M extends Message, State> implements Model<WorldState, A
   /** Returns one action for each combination of random numbers that the participant may draw. */
   #expandDraws(world: WorldState, action: Action): Action[] {
     const complete: Action[] = [];
-    const open = [action];
-    for (let each = open.pop(); each !== undefined; each = open.pop()) {
+    const incomplete = [action];
+    for (let each = incomplete.pop(); each !== undefined; each = incomplete.pop()) {
       const draws = new PlannedDraws(each.draws);
       this.#perform(world, each, draws);
       if (draws.missing === 0) {
         complete.push(each);
-      } else if (each.draws.length === MAX_DRAWS || complete.length + open.length > this.#bounds.maxStates) {
+      } else if (each.draws.length === MAX_DRAWS || complete.length + incomplete.length > this.#bounds.maxStates) {
         this.leftOut.add(TOO_MANY_DRAWS);
       } else {
         const values = this.#pickValues(world, each, draws.missing);
-        for (const value of values) open.push({ ...each, draws: [...each.draws, value] });
+        for (const value of values) incomplete.push({ ...each, draws: [...each.draws, value] });
       }
     }
     return complete;
@@ -166,11 +169,11 @@ class ParticipantsModel<M extends Message, State> implements Model<WorldState, A
 
   /** Returns the values to try for the next draw of a step, the largest first. */
   #pickValues(world: WorldState, action: Action, bound: number): number[] {
-    const all = (count: number): number[] => Array.from({ length: count }, (_, i) => count - 1 - i);
-    if (bound <= SAMPLES) return all(bound);
-    const samples = all(SAMPLES).map((i) => Math.floor((i * (bound - 1)) / (SAMPLES - 1)));
+    const descending = (count: number): number[] => Array.from({ length: count }, (_, i) => count - 1 - i);
+    if (bound <= SAMPLES) return descending(bound);
+    const samples = descending(SAMPLES).map((i) => Math.floor((i * (bound - 1)) / (SAMPLES - 1)));
     if (this.#onlySetsTimers(world, action, samples)) return [0];
-    if (bound <= MAX_VALUES) return all(bound);
+    if (bound <= MAX_VALUES) return descending(bound);
     this.leftOut.add(`draw(${bound}): ${SAMPLES} of its values were tried, because it decides more than a timer`);
     return samples;
   }
@@ -285,7 +288,7 @@ class ParticipantsModel<M extends Message, State> implements Model<WorldState, A
       fail: () => {},
       store: (name, value) => effects.storing.push([name, value]),
       draw: (bound) => effects.draws.next(bound),
-      // Any timer may fire at any moment, so clocks stand still. A protocol that depends on clocks is not fully
+      // Any timer may fire at any moment, so clocks do not advance. A protocol that depends on clocks is not fully
       // explored.
       nowUs: () => 0,
       wallMs: () => 0,

@@ -65,7 +65,7 @@ describe("a participant's timers", () => {
     expect(world.heard(1)).toEqual([]);
   });
 
-  it('that are overdue expire in order, and each may cancel later ones', () => {
+  it('expire in order when overdue, and each may cancel later ones', () => {
     const world = startWorld();
     world.ask(1, 'timer', ['second', 5 * MS + 1]);
     world.ask(1, 'timer', ['first', 5 * MS]);
@@ -78,7 +78,7 @@ describe("a participant's timers", () => {
     expect(world.heard(1)).toEqual(['timer first']);
   });
 
-  it('end with the incarnation that set them', () => {
+  it('are discarded when the member restarts', () => {
     const world = startWorld();
     world.ask(1, 'timer', ['a', 5 * MS]);
     world.simulation.run(MS);
@@ -107,7 +107,7 @@ describe("a participant's stored values", () => {
     return world.state(1).found ?? {};
   };
 
-  it('survive a power loss once onStored was called; the last value of each name counts', () => {
+  it('survive a power loss once onStored was called; the last value of each name wins', () => {
     for (let seed = 1; seed <= 20; seed++) {
       const world = startWorld(seed);
       for (const [name, value] of [
@@ -168,7 +168,7 @@ describe('a participant', () => {
     expect(world.state(1)).toEqual({ heard: [], found: null });
   });
 
-  it('receives requests only while it runs, and leaves them in doubt when it dies', () => {
+  it('receives requests only while it runs, and their outcome is unknown if it dies', () => {
     const world = startWorld();
     const open = world.ask(1, 'stay');
     world.simulation.run(MS);

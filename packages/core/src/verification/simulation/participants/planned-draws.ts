@@ -3,9 +3,9 @@ import { assert } from '../../../base/assert.ts';
 /** The maximum number of random values per step. Without a limit, rejection sampling could loop forever. */
 export const MAX_DRAWS = 32;
 
-/** The random numbers of one step of an exploration. */
+/** Supplies predetermined random numbers to one step of an exploration. */
 export class PlannedDraws {
-  /** The bound of the first draw for which no number is planned, or 0. The step ends there. */
+  /** The bound of the first draw that had no planned number, or 0. The step is aborted at that draw. */
   missing = 0;
   /** The delays of the timers that the step has set. */
   readonly delays: number[] = [];

@@ -71,7 +71,7 @@ export class ParticipantProcess<M extends Message, State> extends Archived imple
     try {
       this.#storage.onDisk(result);
     } catch (error) {
-      // Anything else is a bug in a callback.
+      // Any other error is a bug in a callback.
       if (!(error instanceof PolderError) || error.code !== 'DiskError') throw error;
       this.#environment.stop(error);
     }
@@ -100,11 +100,15 @@ export class ParticipantProcess<M extends Message, State> extends Archived imple
     const next = Math.min(Number.POSITIVE_INFINITY, ...this.#timers.values());
     this.#environment.world.clock.wakeAt(next);
     this.#turns++;
-    // Checked at exponentially growing intervals, because a large state is slow to scan. `sweep` checks the final one.
+    // Check the state at exponentially growing intervals, because a large state is slow to scan. `sweep` checks the
+    // final state.
     if ((this.#turns & (this.#turns - 1)) === 0) this.requirePlainState();
   }
 
-  /** Throws if the state would not survive a JSON round trip, because a saved run would then continue differently. */
+  /**
+   * Throws if the state would not survive a JSON round trip, because a saved and restored run would then behave
+   * differently.
+   */
   requirePlainState(): void {
     const { state } = this.#participant;
     if (state !== undefined) requirePlainJson(state, 'state', `Member ${this.#environment.member} keeps`);

@@ -11,7 +11,7 @@ export interface Told {
 }
 
 export interface RecorderState {
-  /** What happened, in order: `timer a`, `stored b`, `heard 2: 5`. */
+  /** A log of the callbacks, in order. For example: `timer a`, `stored b`, `heard 2: 5`. */
   readonly heard: string[];
   /** The stored values passed to `onStart`, or null before that call. */
   found: Readonly<Record<string, Json>> | null;

@@ -1,6 +1,6 @@
 /**
- * Stores a participant's values in a file of records: length, CRC-32C, name and value. The last record of a name
- * counts.
+ * Stores a participant's values in a file of records: length, CRC-32C, name and value. The last record of each name
+ * wins.
  */
 
 import { assert } from '../../../base/assert.ts';
@@ -15,7 +15,7 @@ import type { Json } from '../protocol.ts';
 const FILE = 'values';
 const HEADER_BYTES = 8;
 const NO_HEADER = new Uint8Array(HEADER_BYTES);
-/** Enough for the lengths of two strings, and for some characters of more than one byte. */
+/** Extra buffer space for two string lengths and some multi-byte characters. */
 const SPARE_BYTES = 64;
 
 type Phase = 'listing' | 'reading' | 'cutting' | 'open';
@@ -35,7 +35,7 @@ export class Storage extends Archived {
   #phase: Phase = 'listing';
   #recovered: [string, Json][] = [];
   #fileExists = false;
-  /** For each operation in progress: the name that is durable once it completes, or null. */
+  /** For each disk operation in progress, the name of the value that becomes durable when it completes, or null. */
   #inProgress: (string | null)[] = [];
 
   constructor(hooks: StorageHooks) {

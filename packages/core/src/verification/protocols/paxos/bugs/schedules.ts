@@ -5,7 +5,7 @@ import type { PaxosMessage } from '../../../../consensus/paxos/index.ts';
 import { Violation } from '../../../simulation/errors.ts';
 import { leaseSchedules } from '../../store/lease-schedules.ts';
 import type { Recording } from '../../zoo/recording.ts';
-import { recorded } from '../../zoo/store-recording.ts';
+import { withRecording } from '../../zoo/store-recording.ts';
 import { PaxosCluster, type PaxosClusterOptions, type PaxosSabotage } from '../protocol.ts';
 
 export type PaxosSchedule = (sabotage: PaxosSabotage, seed: number, recording?: Recording) => void;
@@ -13,7 +13,7 @@ export type PaxosSchedule = (sabotage: PaxosSabotage, seed: number, recording?: 
 const put = (value: string) => ({ type: 'put', key: utf8('k'), value: utf8(value) }) as const;
 
 export function newCluster(options: PaxosClusterOptions, recording?: Recording): PaxosCluster {
-  const cluster = recorded(new PaxosCluster(options), recording);
+  const cluster = withRecording(new PaxosCluster(options), recording);
   cluster.runUntil(() => cluster.status().every((status) => status?.registered === true), 3_000_000);
   return cluster;
 }

@@ -3,7 +3,7 @@
  * members is Byzantine.
  */
 
-import { skipping } from '../../zoo/broken-parts.ts';
+import { skipDiskOperations } from '../../zoo/broken-parts.ts';
 import { defineBugs, throwingSchedule } from '../../zoo/bug.ts';
 import { generalPbft, pbftFarApart } from '../searches.ts';
 import type { PbftSimulationOptions, PbftTypes } from '../types.ts';
@@ -107,7 +107,7 @@ export const PBFT_BUGS = defineBugs<PbftSimulationOptions, PbftSimulationOptions
       breaks: 'fsync does nothing, so after a loss of power a member has forgotten what it signed',
       source: 'zoo rule R2; consensus/pbft/SPEC.md lists what must be durable',
       change: {
-        disk: skipping(({ type }) => type === 'sync'),
+        disk: skipDiskOperations(({ type }) => type === 'sync'),
       },
     },
   },

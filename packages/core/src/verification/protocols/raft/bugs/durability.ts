@@ -1,6 +1,6 @@
 /** Injected bugs in disk handling, recovery, deduplication and outcomes. */
 
-import { events, ignoringErrors, RewrittenStateMachine, skipping } from '../../zoo/broken-parts.ts';
+import { events, ignoreDiskErrors, RewrittenStateMachine, skipDiskOperations } from '../../zoo/broken-parts.ts';
 import { defineRaftBugs } from './in-raft.ts';
 import { powerLossAfterFailedSync } from './schedules.ts';
 
@@ -37,7 +37,7 @@ export const DURABILITY_BUGS = defineRaftBugs({
   'r24-sync-error-ignored': {
     breaks: 'a failed fsync counts as a success',
     source: 'Rebello and others, "Can Applications Recover from fsync Failures?", ATC 2020',
-    change: { disk: ignoringErrors(['sync', 'syncDirectory']) },
+    change: { disk: ignoreDiskErrors(['sync', 'syncDirectory']) },
     needs: {
       why: 'a failed sync must be followed by a crash before anything else of the same file is synced',
       schedule: powerLossAfterFailedSync,
@@ -46,21 +46,21 @@ export const DURABILITY_BUGS = defineRaftBugs({
   'r24-append-error-ignored': {
     breaks: 'a failed or short write counts as a success',
     source: 'POSIX, write(): it may write fewer bytes than requested',
-    change: { disk: ignoringErrors(['append']) },
+    change: { disk: ignoreDiskErrors(['append']) },
   },
   'r24-never-syncs': {
     also: ['R2'],
     breaks: 'fsync does nothing',
     source: 'a disk that lies, or a log opened without O_DSYNC',
     change: {
-      disk: skipping(({ type }) => type === 'sync'),
+      disk: skipDiskOperations(({ type }) => type === 'sync'),
     },
   },
   'r20-directory-never-synced': {
     breaks: 'the names of new files are never made durable',
     source: 'Pillai and others, "All File Systems Are Not Created Equal", OSDI 2014',
     change: {
-      disk: skipping(({ type }) => type === 'syncDirectory'),
+      disk: skipDiskOperations(({ type }) => type === 'syncDirectory'),
     },
   },
   'r21-retries-under-a-new-number': {
@@ -106,7 +106,7 @@ export const DURABILITY_BUGS = defineRaftBugs({
     breaks: 'writes to the store count as durable without a sync',
     source: 'LMDB’s own MDB_NOSYNC: a system crash can then undo transactions',
     change: {
-      disk: skipping((operation) => operation.type === 'sync' && operation.file.startsWith('store-')),
+      disk: skipDiskOperations((operation) => operation.type === 'sync' && operation.file.startsWith('store-')),
     },
   },
   'r29-index-apart-from-data': {

@@ -7,7 +7,7 @@ import { type KvResult, type LeaseId, Lessor } from '../../../../kv/index.ts';
 import { LESSOR_RULES } from '../../../../kv/lease/lessor.ts';
 import type { Clock } from '../../../../world/world.ts';
 import type { Recording } from '../../zoo/recording.ts';
-import { recorded } from '../../zoo/store-recording.ts';
+import { withRecording } from '../../zoo/store-recording.ts';
 import { type RaftSabotage, SimulatedCluster } from '../protocol.ts';
 import { defineRaftBugs } from './in-raft.ts';
 import type { Schedule } from './schedules.ts';
@@ -86,7 +86,7 @@ interface LeasedCluster {
 
 /** Returns a cluster that has just granted a lease of one second and attached a key to it. */
 function createLeasedCluster(sabotage: RaftSabotage, seed: number, recording?: Recording): LeasedCluster {
-  const cluster = recorded(new SimulatedCluster({ seed, members: 3, sabotage }), recording);
+  const cluster = withRecording(new SimulatedCluster({ seed, members: 3, sabotage }), recording);
   cluster.runUntil(() => cluster.leader() !== 0, 3 * TTL_US);
   const old = cluster.leader();
   cluster.run(ELECTION_US);

@@ -7,7 +7,7 @@ import type { RaftMessage } from '../../../../consensus/raft/message.ts';
 import { Violation } from '../../../simulation/errors.ts';
 import { leaseSchedules } from '../../store/lease-schedules.ts';
 import type { Recording } from '../../zoo/recording.ts';
-import { recorded } from '../../zoo/store-recording.ts';
+import { withRecording } from '../../zoo/store-recording.ts';
 import { type RaftSabotage, SimulatedCluster } from '../protocol.ts';
 
 /** Runs a fixed sequence of events on a cluster whose members have the injected bug `sabotage`. */
@@ -22,7 +22,7 @@ function newCluster(
   recording?: Recording,
   initial = members,
 ): SimulatedCluster {
-  const cluster = recorded(new SimulatedCluster({ seed, members, sabotage, initial }), recording);
+  const cluster = withRecording(new SimulatedCluster({ seed, members, sabotage, initial }), recording);
   cluster.runUntil(() => cluster.status().every((status) => status?.registered === true), 3_000_000);
   return cluster;
 }

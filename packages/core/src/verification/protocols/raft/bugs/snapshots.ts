@@ -4,7 +4,7 @@ import { utf8 } from '../../../../base/bytes.ts';
 import { Violation } from '../../../simulation/errors.ts';
 import { NORMAL_NETWORK } from '../../../simulation/world/network.ts';
 import type { Recording } from '../../zoo/recording.ts';
-import { recorded } from '../../zoo/store-recording.ts';
+import { withRecording } from '../../zoo/store-recording.ts';
 import { type ClusterOptions, SimulatedCluster } from '../protocol.ts';
 import { defineRaftBugs } from './in-raft.ts';
 import type { Schedule } from './schedules.ts';
@@ -32,7 +32,7 @@ function createLaggingCluster(
     checkpoints: { checkpointUs: 50_000 },
     ...options,
   });
-  recorded(cluster, recording);
+  withRecording(cluster, recording);
   cluster.runUntil(() => cluster.status().every((status) => status?.registered === true), 3_000_000);
   cluster.run(300_000);
   cluster.crash(3);

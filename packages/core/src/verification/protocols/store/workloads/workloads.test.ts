@@ -7,8 +7,8 @@ import type { StoreRequest } from '../types.ts';
 import { kv, READ_HEAVY, WRITE_HEAVY } from './kv.ts';
 
 const SEEDS = 3;
-/** About one seed in five shows a stale read. */
-const STALE = { seeds: 60 };
+/** Enough seeds to catch a stale read, which about one seed in five shows. */
+const STALE_READ_SEARCH = { seeds: 60 };
 
 const WORKLOADS: readonly (readonly [string, Workload<StoreRequest>])[] = [
   ['registers, read-heavy', kv.registers({ mix: READ_HEAVY })],
@@ -24,31 +24,31 @@ const WORKLOADS: readonly (readonly [string, Workload<StoreRequest>])[] = [
 ];
 
 /**
- * The order of enqueues is unknown until they are dequeued, and that of appends until a read. Few clients keep these
- * histories checkable.
+ * Returns the scenario settings for a workload. The checker cannot know the order of enqueues or appends until they are
+ * read, so those workloads use fewer clients to keep their histories checkable.
  */
-const settingsOf = ({ name }: Workload<StoreRequest>): { clients?: number; thinkUs?: number; edition?: number } => {
-  // In one seed of the second edition, the checker cannot decide a queue's history.
+const getSettings = ({ name }: Workload<StoreRequest>): { clients?: number; thinkUs?: number; edition?: number } => {
+  // In edition 2 of the campaign, one seed produces a queue history that the checker cannot decide.
   if (name === 'queue') return { clients: 2, thinkUs: 120_000, edition: 1 };
   return name === 'appends' ? { clients: 3 } : {};
 };
 
 describe('Raft under random faults', () => {
   it.each(WORKLOADS)('produces consistent histories with %s', (_, workload) => {
-    const report = generalRaft({}, settingsOf(workload)).workload(workload).run({ seeds: SEEDS });
+    const report = generalRaft({}, getSettings(workload)).workload(workload).run({ seeds: SEEDS });
     expect(report.violations).toEqual([]);
     expect(report.undecided).toBe(0);
     expect(report.operations.ok).toBeGreaterThan(20 * SEEDS);
   });
 
-  const reading = ['registers, read-heavy', 'appends', 'counters', 'sets', 'transactions'];
-  const readers = WORKLOADS.filter(([title]) => reading.includes(title));
-  it.each(readers)('with stale reads is caught by %s (R9)', (_, workload) => {
-    const unconfirmed = (members: number, purpose: string): number => (purpose === 'read' ? 1 : (members >> 1) + 1);
-    const broken = raftSteady({ rules: { ...RAFT_RULES, majority: unconfirmed } })
+  const readingTitles = ['registers, read-heavy', 'appends', 'counters', 'sets', 'transactions'];
+  const readingWorkloads = WORKLOADS.filter(([title]) => readingTitles.includes(title));
+  it.each(readingWorkloads)('fails the check for %s if leaders serve unconfirmed reads (R9)', (_, workload) => {
+    const majorityWithoutReadQuorum = (members: number, purpose: string): number => (purpose === 'read' ? 1 : (members >> 1) + 1);
+    const broken = raftSteady({ rules: { ...RAFT_RULES, majority: majorityWithoutReadQuorum } })
       .workload(workload)
       .faults(partition());
-    const { violations } = broken.run({ ...STALE, onSeed: ({ violation }) => violation === null });
+    const { violations } = broken.run({ ...STALE_READ_SEARCH, onSeed: ({ violation }) => violation === null });
     expect(violations[0]?.rule).toMatch(/Linearizability|Strict serializability/);
   });
 });

@@ -1,6 +1,6 @@
 /**
- * The bugs of a naive store and a naive Raft. Each entry injects one bug, and the last entry of each system injects
- * them all.
+ * The bugs of a naive store and a naive Raft (the "seed" systems). Each entry injects one bug, and the last entry of
+ * each system injects them all.
  */
 import type { ParticipantTypes } from '../../../simulation/participants/index.ts';
 import type { Scenario } from '../../../simulation/search/scenario.ts';
@@ -13,9 +13,10 @@ type Change = Partial<SeedBugSwitches>;
 const ALL_BUGS = Object.fromEntries(Object.keys(NO_BUGS).map((name) => [name, true])) as Change;
 
 /**
- * Returns the bugs of a system. Its search cannot find bugs in the production code, so it does not count as general.
+ * Defines the bugs of one naive system. They are marked `seed` rather than `general`, because their scenario does not
+ * run the production code.
  */
-function inSystem(
+function defineSeedBugs(
   search: (change: Change) => Scenario<ParticipantTypes>,
   table: Readonly<Record<string, BugDefinition<Change, Change, ParticipantTypes>>>,
 ): readonly Bug[] {
@@ -25,7 +26,7 @@ function inSystem(
   }));
 }
 
-const STORE_BUGS = inSystem(seedStore, {
+const STORE_BUGS = defineSeedBugs(seedStore, {
   's1-seed-counts-only-the-reachable': {
     breaks: 'a majority is taken of the reachable members, so a node alone is a majority',
     source: 'Gifford, "Weighted voting for replicated data" (1979)',
@@ -70,7 +71,7 @@ const STORE_BUGS = inSystem(seedStore, {
   },
 });
 
-const RAFT_BUGS = inSystem(seedRaft, {
+const RAFT_BUGS = defineSeedBugs(seedRaft, {
   's8-seed-keeps-nothing': {
     breaks: 'term, vote and log are lost at a restart',
     source: 'Raft paper, Figure 2: currentTerm, votedFor and log[] are persistent',

@@ -1,6 +1,6 @@
 /**
- * A simple Raft, as one might write it first, with switches for its bugs. Without them, it is the core of Raft
- * (Ongaro and Ousterhout, 2014, Figure 2). Reads go through the log.
+ * A naive Raft with switches for typical first-attempt bugs. With all switches off, it is the core of Raft (Ongaro and
+ * Ousterhout, 2014, Figure 2). Reads go through the log.
  */
 import type { Participant, Self, StateInvariant } from '../../../simulation/participants/index.ts';
 import type { Json } from '../../../simulation/protocol.ts';
@@ -13,7 +13,7 @@ interface Entry extends Intent {
   readonly id: number;
 }
 
-/** Positions in the log are counts: `after` is the number of entries that come before. */
+/** Log positions are counts. For example, `after` is the number of entries that precede the appended ones. */
 export type RaftMessage = { readonly term: number } & (
   | { readonly type: 'requestVote'; readonly lastTerm: number; readonly length: number }
   | { readonly type: 'vote'; readonly granted: boolean }
@@ -41,7 +41,8 @@ export interface RaftState {
   /** IDs of the requests that wait for their entry to commit. */
   waiting: number[];
   /**
-   * Numbers of writes started and of writes made durable. A message is sent only after all earlier writes are durable.
+   * `writes` counts the disk writes started and `durable` those completed. A message is sent only after all earlier
+   * writes are durable.
    */
   writes: number;
   durable: number;
@@ -91,7 +92,8 @@ export class SeedRaft implements Participant<RaftMessage> {
     if (state.role !== 'leader') return this.#self.fail(id, 'not the leader');
     state.log.push({ term: state.term, id, f, key, value });
     state.waiting.push(id);
-    // An entry that counts as committed from the start is answered immediately.
+    // With the bug `skipsFirstEntry`, the first entry already counts as committed, so its client gets a response
+    // immediately.
     if (state.log.length <= state.committed) this.#self.ok(id, value);
     this.#persist();
     this.#replicate();
@@ -124,8 +126,8 @@ export class SeedRaft implements Participant<RaftMessage> {
     const lastTerm = state.log.at(-1)?.term ?? 0;
     const upToDate =
       message.lastTerm > lastTerm || (message.lastTerm === lastTerm && message.length >= state.log.length);
-    const isFree = state.role === 'follower' && (state.votedFor === 0 || state.votedFor === from);
-    const granted = this.#bugs.votesRandomly ? this.#self.draw(10) < 7 : isFree && upToDate;
+    const canVote = state.role === 'follower' && (state.votedFor === 0 || state.votedFor === from);
+    const granted = this.#bugs.votesRandomly ? this.#self.draw(10) < 7 : canVote && upToDate;
     if (isCurrent && granted) {
       state.votedFor = from;
       this.#persist();
@@ -161,14 +163,17 @@ export class SeedRaft implements Participant<RaftMessage> {
     if (this.#bugs.sendsNoEntries && from !== this.#self.member) return;
     const known = state.matched[from] ?? 0;
     state.next[from] = Math.max(known, matched);
-    // The next heartbeat continues from there.
+    // The next heartbeat retries from the new position.
     if (!success) return;
     state.matched[from] = Math.max(known, matched);
-    this.#countCopies();
+    this.#advanceCommit();
   }
 
-  /** A leader counts copies only of entries of its own term. Earlier entries commit with them (section 5.4.2). */
-  #countCopies(): void {
+  /**
+   * Advances the commit index. A leader counts replicas only for entries of its own term. Earlier entries commit with
+   * them (section 5.4.2).
+   */
+  #advanceCommit(): void {
     const { log, matched, term } = this.state;
     const { members } = this.#self;
     const counts = members.map((member) => matched[member] ?? 0).sort((a, b) => b - a);
@@ -269,14 +274,14 @@ export const electionSafety: StateInvariant<RaftState> = {
   name: 'Election Safety',
   holds: (states) => {
     const leaders = states.filter((state) => state?.role === 'leader').map((state) => state?.term);
-    const twice = leaders.find((term, i) => leaders.indexOf(term) !== i);
-    return twice === undefined ? true : `two members lead in term ${twice}`;
+    const duplicateTerm = leaders.find((term, i) => leaders.indexOf(term) !== i);
+    return duplicateTerm === undefined ? true : `two members lead in term ${duplicateTerm}`;
   },
 };
 
 /**
- * Committed entries agree (section 5.4.3). Comparing the last entry of the shorter log is enough; earlier ones then
- * agree, too.
+ * Committed entries agree (section 5.4.3). It is enough to compare the last committed entry of the shorter log, because
+ * all earlier entries then agree, too.
  */
 export const stateMachineSafety: StateInvariant<RaftState> = {
   name: 'State Machine Safety',
@@ -293,7 +298,7 @@ export const stateMachineSafety: StateInvariant<RaftState> = {
 };
 
 /**
- * Describes why a healed cluster has not settled, or returns null: it needs one leader and identical logs. The log need
+ * Describes why a healed cluster has not settled, or returns null if it has one leader and identical logs. The log need
  * not be fully committed: a new leader appends no no-op entry (section 8), so old entries wait for the next write.
  */
 export function describeLag(states: readonly RaftState[]): string | null {

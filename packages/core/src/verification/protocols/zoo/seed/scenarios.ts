@@ -1,4 +1,4 @@
-/** Scenarios for two naive implementations: a simple store and a simple Raft. */
+/** Scenarios for two naive implementations: a store and a Raft. */
 import { checkLinearizable } from '../../../checkers/index.ts';
 import { blackout, clock, crash, network, partition, pause } from '../../../simulation/faults/index.ts';
 import { type ParticipantTypes, participants } from '../../../simulation/participants/index.ts';
@@ -22,11 +22,11 @@ const MEMBERS = 3;
 const LEVELS = ['strong', 'strong', 'eventual', 'weak'] as const;
 
 /**
- * The store under faults. Each consistency level promises something else and therefore has its own keys. Only `strong`
- * keys are checked for linearizability.
+ * The naive store under faults. Each consistency level has different guarantees and therefore its own keys. Only
+ * `strong` keys are checked for linearizability.
  */
 export function seedStore(bugs: Partial<SeedBugSwitches> = {}): Scenario<ParticipantTypes> {
-  const all = { ...NO_BUGS, ...bugs };
+  const switches = { ...NO_BUGS, ...bugs };
   const strong = check('Linearizability', (history) => {
     const { result, violation, reason } = checkLinearizable(history.filter(({ key }) => key.startsWith('strong')));
     return { result, sentence: violation?.sentence ?? reason ?? '' };
@@ -36,7 +36,7 @@ export function seedStore(bugs: Partial<SeedBugSwitches> = {}): Scenario<Partici
       name: 'seed-store',
       members: MEMBERS,
       messages: ['ping', 'ask', 'answer', 'write', 'written'],
-      create: (self) => new SeedStore(self, all),
+      create: (self) => new SeedStore(self, switches),
       settled: (states) => describeDivergence(states.filter((state) => state !== null)),
     }),
     clients: 8,
@@ -54,15 +54,15 @@ export function seedStore(bugs: Partial<SeedBugSwitches> = {}): Scenario<Partici
     .check(strong);
 }
 
-/** The simple Raft under faults. */
+/** The naive Raft under faults. */
 export function seedRaft(bugs: Partial<SeedBugSwitches> = {}): Scenario<ParticipantTypes> {
-  const all = { ...NO_BUGS, ...bugs };
+  const switches = { ...NO_BUGS, ...bugs };
   return scenario({
     replicas: participants<RaftMessage, RaftState>({
       name: 'seed-raft',
       members: MEMBERS,
       messages: ['requestVote', 'vote', 'append', 'appended'],
-      create: (self) => new SeedRaft(self, all),
+      create: (self) => new SeedRaft(self, switches),
       always: [electionSafety, stateMachineSafety],
       settled: (states) => describeLag(states.filter((state) => state !== null)),
       leads: ({ role }) => role === 'leader',

@@ -10,7 +10,7 @@ const SEEDS = 25;
 const SAFETY = ['Election Safety', 'State Machine Safety', 'Linearizability'];
 
 /** Returns the invariant that the bug violates, or '' if none of 300 seeds finds a violation. */
-function ruleBrokenBy(id: string): string {
+function findViolatedRule(id: string): string {
   const bug = SEED_BUGS.find((candidate) => candidate.id === id);
   if (bug === undefined) throw new Error(`no bug ${id}`);
   return detect(bug, { seeds: 300 }).violation?.rule ?? '';
@@ -25,64 +25,64 @@ describe('the naive store and the naive Raft', () => {
   });
 
   it('break if a majority is counted over the reachable members (S1)', () => {
-    expect(['Linearizability']).toContain(ruleBrokenBy('s1-seed-counts-only-the-reachable'));
+    expect(['Linearizability']).toContain(findViolatedRule('s1-seed-counts-only-the-reachable'));
   });
 
   it('break if healing exchanges no data (S2)', () => {
-    expect(['Liveness']).toContain(ruleBrokenBy('s2-seed-heals-without-exchange'));
+    expect(['Liveness']).toContain(findViolatedRule('s2-seed-heals-without-exchange'));
   });
 
   it('break if a failed write is undone by deleting its key (S3)', () => {
-    expect(['Linearizability', 'Liveness']).toContain(ruleBrokenBy('s3-seed-rolls-back-by-deleting'));
+    expect(['Linearizability', 'Liveness']).toContain(findViolatedRule('s3-seed-rolls-back-by-deleting'));
   });
 
   it('break if wall clocks order the writes (S4)', () => {
-    expect(['Linearizability']).toContain(ruleBrokenBy('s4-seed-orders-by-wall-clock'));
+    expect(['Linearizability']).toContain(findViolatedRule('s4-seed-orders-by-wall-clock'));
   });
 
   it('break if reads count only holders of the key and write nothing back (S5)', () => {
-    expect(['Linearizability']).toContain(ruleBrokenBy('s5-seed-reads-count-only-holders'));
+    expect(['Linearizability']).toContain(findViolatedRule('s5-seed-reads-count-only-holders'));
   });
 
   it('break if a lock is held while waiting (S6)', () => {
-    expect(['Liveness']).toContain(ruleBrokenBy('s6-seed-locks-while-waiting'));
+    expect(['Liveness']).toContain(findViolatedRule('s6-seed-locks-while-waiting'));
   });
 
   it('break if writes are sent only once (S7)', () => {
-    expect(['Liveness']).toContain(ruleBrokenBy('s7-seed-sends-once'));
+    expect(['Liveness']).toContain(findViolatedRule('s7-seed-sends-once'));
   });
 
   it('break if term, vote and log are kept only in memory (S8)', () => {
-    expect([...SAFETY, 'Liveness']).toContain(ruleBrokenBy('s8-seed-keeps-nothing'));
+    expect([...SAFETY, 'Liveness']).toContain(findViolatedRule('s8-seed-keeps-nothing'));
   });
 
   it('break if votes are random (S8)', () => {
-    expect([...SAFETY, 'Liveness']).toContain(ruleBrokenBy('s8-seed-votes-by-chance'));
+    expect([...SAFETY, 'Liveness']).toContain(findViolatedRule('s8-seed-votes-by-chance'));
   });
 
   it('break if a candidate raises its term in a loop (S8)', () => {
-    expect(['Terms take time']).toContain(ruleBrokenBy('s8-seed-races-through-terms'));
+    expect(['Terms take time']).toContain(findViolatedRule('s8-seed-races-through-terms'));
   });
 
   it('break if a leader never steps down (S9)', () => {
-    expect(['Liveness']).toContain(ruleBrokenBy('s9-seed-never-steps-down'));
+    expect(['Liveness']).toContain(findViolatedRule('s9-seed-never-steps-down'));
   });
 
   it('break if followers receive no entries (S9)', () => {
-    expect([...SAFETY, 'Liveness']).toContain(ruleBrokenBy('s9-seed-sends-no-entries'));
+    expect([...SAFETY, 'Liveness']).toContain(findViolatedRule('s9-seed-sends-no-entries'));
   });
 
   it('break if the first entry is never applied (S9)', () => {
-    expect(['Linearizability']).toContain(ruleBrokenBy('s9-seed-skips-the-first-entry'));
+    expect(['Linearizability']).toContain(findViolatedRule('s9-seed-skips-the-first-entry'));
   });
 
   it('break with all bugs together', () => {
     for (const id of ['s1-seed-store-as-written', 's8-seed-raft-as-written']) {
-      expect(ruleBrokenBy(id)).not.toBe('');
+      expect(findViolatedRule(id)).not.toBe('');
     }
   });
 
-  it('have each bug in the zoo, alone and together', () => {
+  it('have one zoo entry per bug, plus one per system for all bugs together', () => {
     expect(SEED_BUGS).toHaveLength(Object.keys(NO_BUGS).length + 2);
   });
 

@@ -1,8 +1,8 @@
 /**
- * A simple replicated store, as one might write it first, with switches for its bugs. Keys begin with their
- * consistency level: `weak` keys stay on the node, `eventual` keys spread by themselves, and `strong` operations ask a
- * majority. Without bugs, strong operations follow Attiya, Bar-Noy and Dolev (1995). Nodes keep their memory when
- * they fail, so faults pause them instead of crashing them, and nothing is stored.
+ * A naive replicated store with switches for typical first-attempt bugs. Each key begins with its consistency level:
+ * `weak` keys stay on one node, `eventual` keys are replicated in the background, and `strong` operations wait for a
+ * majority. Without bugs, strong operations follow Attiya, Bar-Noy and Dolev (1995). Nothing is stored on disk, so
+ * faults pause nodes instead of crashing them.
  */
 import type { Participant, Self } from '../../../simulation/participants/index.ts';
 import type { Json } from '../../../simulation/protocol.ts';
@@ -42,7 +42,7 @@ export interface StoreState {
   /** For each peer, the keys whose newest local version it may not have. */
   owed: { [peer: number]: string[] };
   reached: number[];
-  /** Operations (with an ID) and requests of peers that wait for the lock. */
+  /** Client operations and peer requests that wait for the lock. */
   queue: ({ from: number; message: StoreMessage } | { id: number; intent: Intent })[];
 }
 
@@ -102,7 +102,7 @@ export class SeedStore implements Participant<StoreMessage> {
       }
       case 'written': {
         const { key, record } = message;
-        if (!this.#isNewer(this.#get(key), record)) this.#clearOwed(from, key);
+        if (!this.#isNewer(this.#get(key), record)) this.#markDelivered(from, key);
         for (const operation of [...this.state.operations]) {
           const { writes, intent } = operation;
           const covers = writes !== null && intent.key === key && !this.#isNewer(writes, record);
@@ -144,7 +144,10 @@ export class SeedStore implements Participant<StoreMessage> {
     this.#finish(operation);
   }
 
-  /** Starts to write: a write gets a version above all that were reported, and a read writes back what it found. */
+  /**
+   * Starts the write phase. A write gets a version above all reported versions, and a read writes back the value it
+   * found.
+   */
   #write(operation: Operation): void {
     const { f, key, value } = operation.intent;
     const own = this.#get(key);
@@ -194,7 +197,7 @@ export class SeedStore implements Participant<StoreMessage> {
 
   #propagate(key: string): void {
     for (const peer of this.#peers()) {
-      this.#clearOwed(peer, key);
+      this.#markDelivered(peer, key);
       this.state.owed[peer]?.push(key);
       this.#sendRecord(peer, key);
     }
@@ -205,7 +208,7 @@ export class SeedStore implements Participant<StoreMessage> {
     if (record !== null) this.#self.send(peer, { type: 'write', key, record });
   }
 
-  #clearOwed(peer: number, key: string): void {
+  #markDelivered(peer: number, key: string): void {
     this.state.owed[peer] = (this.state.owed[peer] ?? []).filter((owed) => owed !== key);
   }
 
@@ -228,10 +231,10 @@ export class SeedStore implements Participant<StoreMessage> {
     return { value, version: (before?.version ?? 0) + 1, member, wallMs: this.#self.wallMs() };
   }
 
-  #isNewer(record: DataRecord | null, than: DataRecord | null): boolean {
-    if (record === null || than === null) return record !== null;
-    if (this.#bugs.ordersByWallClock) return record.wallMs > than.wallMs;
-    return record.version !== than.version ? record.version > than.version : record.member > than.member;
+  #isNewer(record: DataRecord | null, other: DataRecord | null): boolean {
+    if (record === null || other === null) return record !== null;
+    if (this.#bugs.ordersByWallClock) return record.wallMs > other.wallMs;
+    return record.version !== other.version ? record.version > other.version : record.member > other.member;
   }
 
   #get(key: string): DataRecord | null {

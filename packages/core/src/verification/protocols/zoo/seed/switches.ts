@@ -10,13 +10,13 @@ export interface SeedBugSwitches {
   readonly ordersByWallClock: boolean;
   /** S5: a strong read counts only members that have the key, and does not write back what it returns. */
   readonly readsOnlyHolders: boolean;
-  /** S6: a node serves nobody while one of its strong operations waits. */
+  /** S6: a node serves no other request while one of its strong operations is waiting. */
   readonly locksWhileWaiting: boolean;
   /** S7: each message is sent once. */
   readonly sendsOnce: boolean;
   /** S8: term, vote and log are kept in memory only. */
   readonly keepsNothing: boolean;
-  /** S8: seven of ten votes are granted, whatever the member voted before and whatever the logs contain. */
+  /** S8: votes are granted with a probability of 70 %, regardless of earlier votes and of the logs. */
   readonly votesRandomly: boolean;
   /** S8: a candidate starts a new term on each iteration of its loop. */
   readonly racesThroughTerms: boolean;
