@@ -1,7 +1,7 @@
 /** `node:diagnostics_channel` and `node:async_hooks`, whose subscribers see only their own process. */
 import asyncHooks from 'node:async_hooks';
 import channels from 'node:diagnostics_channel';
-import { wrongType } from '../errors.ts';
+import { invalidTypeError } from '../errors.ts';
 import type { Exports } from '../not-simulated.ts';
 import { currentRealm, type Realm } from './realm.ts';
 
@@ -11,25 +11,25 @@ type Store = asyncHooks.AsyncLocalStorage<unknown>;
 
 const TRACE_EVENTS = ['start', 'end', 'asyncStart', 'asyncEnd', 'error'];
 
-export function diagnosticsChannelOf(realm: Realm): Exports {
-  const known = new Map<Name, ReturnType<typeof createChannel>>();
+export function createDiagnosticsChannelModule(realm: Realm): Exports {
+  const channelsByName = new Map<Name, ReturnType<typeof createChannel>>();
   const channel = (name: Name) => {
     if (typeof name !== 'string' && typeof name !== 'symbol')
-      throw wrongType('channel', 'of type string or symbol', name);
-    const found = known.get(name) ?? createChannel(realm, name);
-    known.set(name, found);
+      throw invalidTypeError('channel', 'of type string or symbol', name);
+    const found = channelsByName.get(name) ?? createChannel(realm, name);
+    channelsByName.set(name, found);
     return found;
   };
-  const channelsOf = (name: string) =>
+  const getTracingChannels = (name: string) =>
     Object.fromEntries(TRACE_EVENTS.map((event) => [event, channel(`tracing:${name}:${event}`)]));
   return {
     Channel: channels.Channel,
     channel,
-    hasSubscribers: (name: Name) => known.get(name)?.hasSubscribers ?? false,
+    hasSubscribers: (name: Name) => channelsByName.get(name)?.hasSubscribers ?? false,
     subscribe: (name: Name, subscriber: Subscriber) => channel(name).subscribe(subscriber),
     unsubscribe: (name: Name, subscriber: Subscriber) => channel(name).unsubscribe(subscriber),
     tracingChannel: (given: unknown) =>
-      channels.tracingChannel((typeof given === 'string' ? channelsOf(given) : given) as never),
+      channels.tracingChannel((typeof given === 'string' ? getTracingChannels(given) : given) as never),
   };
 }
 
@@ -50,14 +50,14 @@ function createChannel(realm: Realm, name: Name) {
   // Node's own HTTP publishes on the real channel.
   const forward = (message: unknown): void => void (currentRealm() === realm && publish(message));
   const disconnect = (): void => void channels.unsubscribe(name, forward);
-  const own = {
+  const simulated = {
     name,
     publish,
     get hasSubscribers() {
       return subscribers.length + stores.size > 0;
     },
     subscribe: (subscriber: Subscriber): void => {
-      if (typeof subscriber !== 'function') throw wrongType('subscription', 'of type function', subscriber);
+      if (typeof subscriber !== 'function') throw invalidTypeError('subscription', 'of type function', subscriber);
       subscribers = [...subscribers, subscriber];
       disconnect();
       channels.subscribe(name, forward);
@@ -83,10 +83,10 @@ function createChannel(realm: Realm, name: Name) {
       )();
     },
   };
-  return Object.setPrototypeOf(own, channels.Channel.prototype) as typeof own;
+  return Object.setPrototypeOf(simulated, channels.Channel.prototype) as typeof simulated;
 }
 
-export function asyncHooksOf(realm: Realm): Exports {
+export function createAsyncHooksModule(realm: Realm): Exports {
   const createHook = (callbacks: Readonly<Record<string, unknown>>): asyncHooks.AsyncHook => {
     const filtered = ['init', 'before', 'after', 'destroy', 'promiseResolve'].map((name) => {
       const callback = callbacks[name];
@@ -97,7 +97,7 @@ export function asyncHooksOf(realm: Realm): Exports {
     realm.onEnd(() => hook.disable());
     return hook;
   };
-  // Node 22 keeps each storage in a list until it is disabled.
+  // Node 22 retains each storage in a global list until it is disabled.
   class AsyncLocalStorage extends asyncHooks.AsyncLocalStorage<unknown> {
     constructor(...args: []) {
       super(...args);

@@ -1,7 +1,7 @@
 import { createRequire } from 'node:module';
 import { expect, it } from 'vitest';
 import { compare } from '../comparison/compare.test-support.ts';
-import { linesOf } from '../lines.test-support.ts';
+import { runProgram } from '../lines.test-support.ts';
 
 const { resolve } = createRequire(import.meta.url);
 const prelude = `import bcrypt from ${JSON.stringify(resolve('bcrypt'))}; import argon2 from ${JSON.stringify(resolve('argon2'))};
@@ -15,9 +15,9 @@ compare(
       await show(...['secret', 'Secret', '', Buffer.from('secret')].map((given) => () => bcrypt.compare(given, hash)));
       console.log(bcrypt.compareSync('secret', hash.replace('2b', '2a')), bcrypt.compareSync('a'.repeat(72), long), bcrypt.compareSync('a'.repeat(71), long));
       bcrypt.genSalt(1, 'a', (error, salt) => console.log(error, salt.slice(0, 7), salt.length));`,
-    'bcrypt rejects what is no salt or hash': `
+    'bcrypt rejects invalid salts and hashes': `
       await show(() => bcrypt.hash('a', 'salt'), () => bcrypt.hashSync('a', 'salt'), () => bcrypt.compare('a', 'hash'), () => bcrypt.getRounds('hash'), () => bcrypt.hash());`,
-    'a given salt has the real hash': `
+    'a salt from outside the simulator produces the real hash': `
       const hash = await bcrypt.hash('secret', '$2b$04$abcdefghijklmnopqrstuu');
       const other = await argon2.hash('secret', { salt: Buffer.alloc(16), memoryCost: 1024, secret: Buffer.from('pepper') });
       console.log(hash, await bcrypt.compare('secret', hash), await bcrypt.compare('wrong', hash), other, await argon2.verify(other, 'secret'));`,
@@ -31,8 +31,8 @@ compare(
   { prelude, processes: 1 },
 );
 
-it('lets other events in during a hash, and computes none of the real cost', async () => {
-  const { lines } = await linesOf(`${prelude}
+it('runs other events during a hash, and skips the real computation', async () => {
+  const { lines } = await runProgram(`${prelude}
     setTimeout(() => console.log('timer'), 0);
     const hashes = [bcrypt.hash('a', bcrypt.genSaltSync(31)), argon2.hash('a', { timeCost: 2 ** 31 })];
     await Promise.all(hashes.map((hash) => hash.then(() => console.log('hashed'))));`);

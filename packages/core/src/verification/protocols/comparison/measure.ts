@@ -4,7 +4,7 @@ import type { ProtocolTypes } from '../../simulation/protocol.ts';
 import { Simulation } from '../../simulation/simulation.ts';
 import type { Latency, Region } from '../../simulation/world/latency.ts';
 import { LOCAL_LATENCY, NORMAL_NETWORK } from '../../simulation/world/network.ts';
-import { quantileOf } from '../plan/quantile.ts';
+import { sortedQuantile } from '../plan/quantile.ts';
 import type { Contestant } from './contestant.ts';
 import { Meter, type Traffic } from './meter.ts';
 import { type Write, Writers } from './writers.ts';
@@ -63,8 +63,8 @@ export function measureLatency(contestant: Contestant, members: number, where: '
   });
   writers.begin([leader]);
   simulation.runUntil(() => writers.done.length >= 10 * WRITES, 100 * OBSERVED_US);
-  const took = writers.done.map(latencyUs);
-  return { p50Us: quantile(took, 0.5), p99Us: quantile(took, 0.99) };
+  const latenciesUs = writers.done.map(latencyUs);
+  return { p50Us: quantile(latenciesUs, 0.5), p99Us: quantile(latenciesUs, 0.99) };
 }
 
 /** Returns the longest time without any response, while clients at all running members write continuously. */
@@ -90,10 +90,10 @@ export function measureOutage(contestant: Contestant, members: number, fault: Tr
 /** Adds latency to all links to and from the member. */
 function slowDown(simulation: Simulation<ProtocolTypes>, victim: number): void {
   const zoneOf = simulation.ids.map((id) => (id === victim ? 1 : 0));
-  const late: Latency = { type: 'uniform', minUs: SLOW_US, maxUs: SLOW_US };
+  const slowLatency: Latency = { type: 'uniform', minUs: SLOW_US, maxUs: SLOW_US };
   const between = [
-    [LOCAL_LATENCY, late],
-    [late, late],
+    [LOCAL_LATENCY, slowLatency],
+    [slowLatency, slowLatency],
   ];
   simulation.setWeather({ ...NORMAL_NETWORK, latency: { type: 'links', placeOf: zoneOf, between } });
 }
@@ -134,7 +134,7 @@ function startCluster(contestant: Contestant, members: number, options: ClusterO
 
 function quantile(values: readonly number[], fraction: number): number {
   assert(values.length > 0, 'a client had an answer');
-  return quantileOf(
+  return sortedQuantile(
     values.toSorted((a, b) => a - b),
     fraction,
   );

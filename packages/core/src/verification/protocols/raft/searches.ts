@@ -4,7 +4,7 @@ import { type Scenario, scenario } from '../../simulation/search/scenario.ts';
 import { counted, type ScenarioOptions, seconds } from '../../simulation/search/spec.ts';
 import {
   badDisks,
-  type Create,
+  type ProtocolFactory,
   generalSearch,
   membershipReplaced,
   membershipStorm,
@@ -16,13 +16,13 @@ import { withLeases } from '../store/workloads/leases.ts';
 import { type RaftSimulationOptions, type RaftTypes, raft } from './protocol.ts';
 
 const protocolFactory =
-  (options: RaftSimulationOptions): Create =>
+  (options: RaftSimulationOptions): ProtocolFactory =>
   (members, randomOptions) =>
     raft(members, { ...SMALL, ...randomOptions, ...options });
 
 /**
- * Returns Raft's general campaign, which `polder hunt` runs. Change `settings` to have fewer or slower clients, whose
- * histories are easier to check.
+ * Returns Raft's general campaign, a mix of all fault types, which `polder hunt` runs. Use `settings` to get fewer or
+ * slower clients, whose histories are easier to check.
  */
 export function generalRaft(
   options: RaftSimulationOptions = {},
@@ -75,7 +75,7 @@ export function raftRestarts(options: RaftSimulationOptions = {}): Scenario<Raft
   return restarts('raft-restarts', protocolFactory(options));
 }
 
-/** Returns a campaign in which disks hang, rot and get lost, and the members repair themselves. */
+/** Returns a campaign in which disks hang, are corrupted or are lost, and the members repair themselves. */
 export function raftBadDisks(options: RaftSimulationOptions = {}): Scenario<RaftTypes> {
   return badDisks('raft-bad-disks', protocolFactory(options));
 }

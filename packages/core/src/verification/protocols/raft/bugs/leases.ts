@@ -7,7 +7,7 @@ import { type KvResult, type LeaseId, Lessor } from '../../../../kv/index.ts';
 import { LESSOR_RULES } from '../../../../kv/lease/lessor.ts';
 import type { Clock } from '../../../../world/world.ts';
 import type { Recording } from '../../zoo/recording.ts';
-import { recorded } from '../../zoo/store-recording.ts';
+import { withRecording } from '../../zoo/store-recording.ts';
 import { type RaftSabotage, SimulatedCluster } from '../protocol.ts';
 import { defineRaftBugs } from './in-raft.ts';
 import type { Schedule } from './schedules.ts';
@@ -44,7 +44,8 @@ class WallClockLessor extends Lessor {
 }
 
 /**
- * Rules under which a revocation does not name its proposer, so it takes effect even if another member leads by then.
+ * Rules without fencing: a revocation does not identify the leader that proposed it, so it takes effect even after a
+ * leader change.
  */
 const unfencedRules = {
   ...LESSOR_RULES,
@@ -85,7 +86,7 @@ interface LeasedCluster {
 
 /** Returns a cluster that has just granted a lease of one second and attached a key to it. */
 function createLeasedCluster(sabotage: RaftSabotage, seed: number, recording?: Recording): LeasedCluster {
-  const cluster = recorded(new SimulatedCluster({ seed, members: 3, sabotage }), recording);
+  const cluster = withRecording(new SimulatedCluster({ seed, members: 3, sabotage }), recording);
   cluster.runUntil(() => cluster.leader() !== 0, 3 * TTL_US);
   const old = cluster.leader();
   cluster.run(ELECTION_US);
@@ -111,8 +112,8 @@ export const lateRevocation: Schedule = (sabotage, seed, recording) => {
 };
 
 /**
- * The leader starts a leadership transfer and is cut off before it learns of the election. Then it receives a
- * keep-alive.
+ * The leader starts a leadership transfer and is cut off before it learns of the election. It then receives a
+ * keep-alive for the lease.
  */
 export const keepAliveAtDeposedLeader: Schedule = (sabotage, seed, recording) => {
   const { cluster, old, others } = createLeasedCluster(sabotage, seed, recording);
