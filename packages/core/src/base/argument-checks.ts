@@ -7,7 +7,7 @@ import { PolderError } from './error.ts';
 /** A validator: returns an error message that begins with the argument's name, or null if the value is valid. */
 export type Kind = (value: unknown, name: string) => string | null;
 
-/** One entry for each field of `Given`, so that a new field does not compile until it is added. */
+/** A validator for each field of `Given`, so that adding a field without a validator fails to compile. */
 export type KindsOf<Given> = { readonly [Name in keyof Given]-?: Kind };
 
 export function kind(isValid: (value: unknown) => boolean, what: string): Kind {

@@ -4,7 +4,7 @@ import { ByteReader, ByteWriter, compareBytes, equalBytes, text, utf8 } from './
 import { PolderError } from './error.ts';
 
 const bytes = fc.uint8Array({ maxLength: 300 });
-// The decoder drops a byte order mark at the very start, so such text is left out here.
+// Well-formed strings without a leading byte order mark, which a decoder may strip.
 const wellFormed = fc.string({ unit: 'binary', maxLength: 100 }).filter((value) => !value.startsWith('\ufeff'));
 
 /** A value of any type, with the name of the method that writes and reads it. */
@@ -55,7 +55,7 @@ test('bytes returned by take() do not change while the next message is written a
   );
 });
 
-/** Anything but a result or `MalformedBytes` is a bug. */
+/** Returns whether `read` throws `MalformedBytes`. Any other error fails the test. */
 function isRejected(read: () => unknown): boolean {
   try {
     read();
@@ -102,7 +102,7 @@ test('a length beyond the end is rejected before memory is allocated', () => {
   expect(isRejected(() => new ByteReader(writer.finish()).bytes())).toBe(true);
 });
 
-test('an integer above 2^53 is rejected, in eight bytes or in more', () => {
+test('a varint above 2^53 is rejected, whether it has eight bytes or more', () => {
   expect(isRejected(() => new ByteReader(new Uint8Array(8).fill(0xff).fill(0x7f, 7)).varint())).toBe(true);
   expect(isRejected(() => new ByteReader(new Uint8Array(20).fill(0xff)).varint())).toBe(true);
 });
@@ -132,7 +132,7 @@ test('results do not change when the reader’s buffer or the writer is reused',
   expect([...finished]).toEqual([1]);
 });
 
-test('bytes are ordered as unsigned numbers, a prefix first', () => {
+test('compareBytes orders by unsigned bytes and sorts a prefix first', () => {
   fc.assert(
     fc.property(bytes, bytes, (a, b) => {
       const hex = (value: Uint8Array): string => [...value].map((byte) => byte.toString(16).padStart(2, '0')).join('');
@@ -144,7 +144,7 @@ test('bytes are ordered as unsigned numbers, a prefix first', () => {
   );
 });
 
-test('text survives UTF-8', () => {
+test('strings round-trip through UTF-8', () => {
   fc.assert(
     fc.property(wellFormed, (value) => {
       expect(text(utf8(value))).toBe(value);
@@ -152,7 +152,7 @@ test('text survives UTF-8', () => {
   );
 });
 
-test('finds one different byte anywhere in a long array', () => {
+test('equalBytes finds one differing byte anywhere in a long array', () => {
   const bytes = Uint8Array.from({ length: 1_003 }, (_, i) => (i * 31) & 0xff);
   // A different byte offset, to test unaligned access.
   const copy = new Uint8Array(1_010).subarray(5, 1_008);

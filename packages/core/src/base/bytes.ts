@@ -37,7 +37,7 @@ function isAscii(bytes: Uint8Array): boolean {
   return true;
 }
 
-/** Compares as unsigned bytes, a prefix first. This is the order of keys everywhere. */
+/** Compares lexicographically as unsigned bytes; a prefix sorts first. Keys are ordered this way everywhere. */
 export function compareBytes(a: Uint8Array, b: Uint8Array): number {
   const length = a.length < b.length ? a.length : b.length;
   for (let i = 0; i < length; i++) {
@@ -53,7 +53,7 @@ export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
   return a.length < MIN_DATA_VIEW_BYTES ? compareBytes(a, b) === 0 : equalWords(a, b);
 }
 
-/** For shorter arrays, creating views takes longer than it saves. */
+/** Minimum length for comparing through a `DataView`. Below it, creating the views costs more than it saves. */
 const MIN_DATA_VIEW_BYTES = 256;
 
 /** Compares eight bytes at a time, which is five times as fast for large values. */
@@ -178,7 +178,7 @@ export class ByteWriter {
 
   /**
    * Returns the current message without copying it, and starts the next one after it. Useful for many small messages
-   * with about the same lifetime, because they share memory, which is released only when all of them are.
+   * with similar lifetimes: they share one buffer, which is freed only when all of them are unreachable.
    */
   take(): Uint8Array {
     const taken = this.#bytes.subarray(this.#start, this.#end);

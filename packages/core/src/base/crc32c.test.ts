@@ -11,7 +11,7 @@ describe('crc32c', () => {
     expect(crc32c(Uint8Array.from({ length: 32 }, (_, i) => 31 - i))).toBe(0x113fdb5c);
   });
 
-  it.each([45, 600])('is the same for the whole and for two parts, wherever they are divided: %i bytes', (length) => {
+  it.each([45, 600])('gives the same checksum for %i bytes split in two at any offset', (length) => {
     const bytes = Uint8Array.from({ length }, (_, i) => (i * 131) & 0xff);
     const whole = crc32c(bytes);
     for (let cut = 0; cut <= bytes.length; cut++) {
@@ -19,16 +19,16 @@ describe('crc32c', () => {
     }
   });
 
-  it('is the same for a long array and for its bytes one by one', () => {
+  it('gives the same checksum for a long array fed whole or byte by byte', () => {
     const bytes = Uint8Array.from({ length: 1_003 }, (_, i) => (i * i * 7) & 0xff);
     let crc = 0;
     for (let i = 0; i < bytes.length; i++) crc = crc32c(bytes, i, i + 1, crc);
     expect(crc32c(bytes)).toBe(crc);
   });
 
-  it('is the same for a large array and for its small pieces, at any offset, length and initial value', () => {
+  it('gives the same checksum for a large array whole or in chunks, at any offset, length and initial value', () => {
     const bytes = Uint8Array.from({ length: 70_000 }, (_, i) => Math.imul(i * i, 0x9e3779b1) >>> 24).subarray(3);
-    // Around the shortest folded length, and around the end of a block.
+    // Tests lengths near the threshold for folding and near block boundaries.
     for (const around of [8_192, 16_384 + 1_672, 2 * 16_384 + 1_672, 65_536]) {
       for (let length = around - 9; length <= around + 17; length++) {
         const [start, previous] = [length % 11, length % 2 === 0 ? 0 : Math.imul(length, 0x85ebca6b) >>> 0];

@@ -3,22 +3,22 @@
  * wrong bits. It handles sixteen bytes at a time, which is many times faster than single bytes.
  */
 const SLICES = 16;
-/** The reflected polynomials of CRC-32C and CRC-32, followed by the offsets of their lookup tables. */
+/** The reflected polynomials of CRC-32C and CRC-32. The next two constants are the offsets of their lookup tables. */
 const POLYNOMIALS = [0x82f63b78, 0xedb88320];
 const CASTAGNOLI = 0;
 const IEEE = SLICES * 256;
-/** For shorter arrays, creating a view takes longer than it saves. */
+/** Minimum length for reading through a `DataView`. Below it, creating the view costs more than it saves. */
 const MIN_DATA_VIEW_BYTES = 256;
 const tables = new Int32Array(POLYNOMIALS.flatMap((polynomial) => [...makeTables(polynomial)]));
 
 /** Minimum length at which `fold` is faster than table lookups alone. */
 const MIN_FOLD_BYTES = 8 * 1024;
 const WORD_BYTES = 8;
-/** The degree of the divisor in `fold`, and how far below it the other terms are. */
+/** The degree of the divisor polynomial in `fold`. `LAGS` holds the distance from that degree to each other term. */
 const DEGREE = 209;
 const LAGS = [65, 155, 170, 195, DEGREE];
 const REMAINDER_BYTES = DEGREE * WORD_BYTES;
-/** Fits the processor's first-level cache. */
+/** Block size for `fold`, chosen to fit in the L1 cache. */
 const BLOCK_BYTES = 16 * 1024;
 /** The last `DEGREE` words of the quotient, followed by the block that is being divided. */
 const words = new BigInt64Array(DEGREE + BLOCK_BYTES / WORD_BYTES);
@@ -40,7 +40,7 @@ function makeTables(polynomial: number): Int32Array {
 }
 
 /**
- * Returns the unsigned checksum of `bytes[start, end)`. `previous` is the checksum of the bytes before, to continue it.
+ * Returns the unsigned checksum of `bytes[start, end)`. To continue a checksum, pass its value so far as `previous`.
  */
 export function crc32c(bytes: Uint8Array, start = 0, end: number = bytes.length, previous = 0): number {
   if (end - start < MIN_FOLD_BYTES) return checksum(CASTAGNOLI, bytes, start, end, previous);

@@ -17,13 +17,13 @@ describe('decodes every supported encoding', () => {
   test.each([
     ['UTF-8', utf8(TEXT)],
     ['UTF-8 with a byte-order mark', utf8(`\ufeff${TEXT}`)],
-    ['UTF-16, little-endian, with a mark', utf16(`\ufeff${TEXT}`, 'little')],
-    ['UTF-16, big-endian, with a mark', utf16(`\ufeff${TEXT}`, 'big')],
+    ['UTF-16, little-endian, with a BOM', utf16(`\ufeff${TEXT}`, 'little')],
+    ['UTF-16, big-endian, with a BOM', utf16(`\ufeff${TEXT}`, 'big')],
     ['UTF-16, little-endian', utf16(TEXT, 'little')],
     ['UTF-16, big-endian', utf16(TEXT, 'big')],
-    ['lines that end as on Windows', utf8(TEXT.replaceAll('\n', '\r\n'))],
-    ['lines that end as on an old Mac', utf8(TEXT.replaceAll('\n', '\r'))],
-    ['a string with a mark', `\ufeff${TEXT}`],
+    ['CRLF line endings', utf8(TEXT.replaceAll('\n', '\r\n'))],
+    ['CR line endings', utf8(TEXT.replaceAll('\n', '\r'))],
+    ['a string with a BOM', `\ufeff${TEXT}`],
   ])('%s', (_, source) => {
     expect(decodeText(source)).toBe(TEXT);
   });

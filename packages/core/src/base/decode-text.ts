@@ -25,7 +25,7 @@ export function decodeText(source: Uint8Array | string): string {
   const text = typeof source === 'string' ? source : decodeBytes(source);
   const start = text.startsWith('\ufeff') ? text.slice(1) : text;
   if (!start.includes('\r')) return start;
-  // A file from before Mac OS X has no \n at all. In any other file a single \r is part of a line.
+  // Classic Mac OS files end lines with \r and contain no \n. In any other file, a lone \r is not a line ending.
   return start.includes('\n') ? start.replaceAll('\r\n', '\n') : start.replaceAll('\r', '\n');
 }
 

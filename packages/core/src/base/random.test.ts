@@ -4,7 +4,7 @@ import { draw, scaled } from './random.ts';
 
 const u32 = fc.nat(0xffffffff);
 
-test('a draw depends only on its arguments, not on earlier draws (D1)', () => {
+test('draw() depends only on its arguments, not on earlier calls (D1)', () => {
   fc.assert(
     fc.property(u32, u32, u32, fc.maxSafeNat(), fc.array(u32, { maxLength: 10 }), (seed, concern, key, n, others) => {
       const before = draw(seed, concern, key, n);
@@ -15,7 +15,7 @@ test('a draw depends only on its arguments, not on earlier draws (D1)', () => {
   );
 });
 
-test('the draws of a seed never change from version to version (D1)', () => {
+test('the random values for a seed are stable across versions (D1)', () => {
   expect([draw(0, 0, 0, 0), draw(1, 2, 3, 4), draw(0xffffffff, 1, 1, 2 ** 40)]).toMatchInlineSnapshot(`
     [
       547014495,
@@ -53,7 +53,7 @@ test('neighbouring streams are independent (D1)', () => {
   expect(Math.abs(equal - 5000)).toBeLessThan(250);
 });
 
-test('draws of one stream are uniformly distributed', () => {
+test('the values of one stream are uniformly distributed', () => {
   const buckets = new Array<number>(16).fill(0);
   for (let n = 0; n < 16_000; n++) {
     const bucket = scaled(draw(42, 1, 0, n), 16);
@@ -62,7 +62,7 @@ test('draws of one stream are uniformly distributed', () => {
   for (const size of buckets) expect(Math.abs(size - 1000)).toBeLessThan(150);
 });
 
-test('a scaled draw is an integer below the bound, and reaches both ends of the range', () => {
+test('scaled() returns an integer below the bound, and reaches both ends of the range', () => {
   fc.assert(
     fc.property(u32, fc.integer({ min: 1, max: 2 ** 21 }), (value, bound) => {
       const result = scaled(value, bound);

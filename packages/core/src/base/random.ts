@@ -1,7 +1,7 @@
 /**
- * A counter-based PRNG: the result depends only on (seed, concern, key, n), where `concern` is a stream ID. An extra
- * draw from one stream therefore does not shift any other (zoo rule D1). The mixing function is the finalizer of
- * MurmurHash3.
+ * A counter-based PRNG: the result depends only on (seed, concern, key, n), where `concern` is a stream ID. Taking an
+ * extra value from one stream therefore does not shift any other stream (zoo rule D1). The mixing function is the
+ * finalizer of MurmurHash3.
  */
 export function draw(seed: number, concern: number, key: number, n: number): number {
   let hash = mix(seed >>> 0, 0x9e3779b9);
@@ -19,7 +19,7 @@ export function mix(hash: number, value: number): number {
   return (h ^ (h >>> 16)) >>> 0;
 }
 
-/** Converts a 32-bit draw to an integer in [0, bound). Exact for bounds up to 2^21. */
+/** Scales a random 32-bit value to an integer in [0, bound). Exact for bounds up to 2^21. */
 export function scaled(value: number, bound: number): number {
   return Math.floor((value / 0x100000000) * bound);
 }

@@ -80,7 +80,10 @@ const MIN_LANE_PX = 56;
 const CHARACTER_PX = 7.3;
 const MAX_LABEL_LENGTH = 120;
 
-/** The lab's colours. The rules apply only inside the picture, because it may be part of a page. */
+/**
+ * Styles in the colours of Polder's browser lab. They are scoped to `.chart`, because the SVG may be embedded in a
+ * page.
+ */
 const STYLE = `.chart{--paper:#fff;--ink:#16242e;--soft:#566773;--line:#c3cdd3;--lead:#0067a3;--ask:#a85f00;--bad:#b84300;--water:#5b9ab8}
 @media (prefers-color-scheme:dark){.chart{--paper:#0f171d;--ink:#e7edf0;--soft:#9aabb6;--line:#3d4d58;--lead:#5cb6ea;--ask:#f2b548;--bad:#ff9259}}
 .chart .paper{fill:var(--paper)}.chart text{font:12px ui-monospace,Menlo,Consolas,'DejaVu Sans Mono',monospace;fill:var(--soft);white-space:pre}

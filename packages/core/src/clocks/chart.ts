@@ -15,7 +15,7 @@ export interface ChartLane {
 
 /** An event on a lane. A chart's marks are sorted by `x`. */
 export interface ChartMark {
-  /** Identifies the event in the whole source file, whichever part is drawn; -1 if nothing refers to it. */
+  /** The event's ID in the source file, which does not depend on the part being drawn. -1 if the mark has no ID. */
   readonly id: number;
   readonly lane: number;
   readonly x: number;
@@ -52,7 +52,8 @@ export interface ChartArrow {
 }
 
 /**
- * A period in which a process is in some state. `cut`: it cannot reach a majority. `alone`: it is a partitioned leader.
+ * A period during which a process is in one state. `cut` means that it cannot reach a majority, and `alone` that it is
+ * a leader cut off by a partition.
  */
 export interface ChartSpan {
   readonly lane: number;
@@ -67,7 +68,7 @@ export interface ChartClock {
   readonly timesUs: readonly number[];
 }
 
-/** Plain data, because saved pages embed it. `x` is a position on the time axis, from 0 to `length`. */
+/** A chart is plain data so that saved pages can embed it. `x` is a position on the time axis, from 0 to `length`. */
 export interface Chart {
   readonly lanes: readonly ChartLane[];
   readonly marks: readonly ChartMark[];

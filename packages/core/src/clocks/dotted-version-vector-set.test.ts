@@ -74,7 +74,7 @@ function run(steps: readonly { type: string; at: number; from: number; client: n
 }
 
 describe('dotted version vector sets', () => {
-  test('keep exactly the values that no later write has superseded, like explicit causal histories (DV1)', () => {
+  test('a set keeps exactly the values that are not superseded, like explicit causal histories (DV1)', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
         const { sets, models } = run(steps);
@@ -99,7 +99,7 @@ describe('dotted version vector sets', () => {
     );
   });
 
-  test('sync is idempotent, commutative and associative, equal states give equal bytes, and includes gives its order (DV2)', () => {
+  test('sync() is idempotent, commutative and associative on encoded sets, and agrees with includes() (DV2)', () => {
     const bytes = (set: Set_): string => {
       const writer = new ByteWriter();
       set.write(writer, (value) => writer.varint(value));
@@ -116,7 +116,7 @@ describe('dotted version vector sets', () => {
     );
   });
 
-  test('can be written and read (DV3)', () => {
+  test('a set round-trips through its binary encoding (DV3)', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
         for (const set of run(steps).sets) {
@@ -132,7 +132,7 @@ describe('dotted version vector sets', () => {
     );
   });
 
-  test('match the paper’s example: two clients write concurrently at one member, and a third resolves the conflict (DV4)', () => {
+  test('the paper’s example: two clients write concurrently at one member, and a third resolves the conflict (DV4)', () => {
     const first = DottedVersionVectorSet.new(VectorClock.empty, 'a', 'v1');
     const both = first.update(VectorClock.empty, 'a', 'v2');
     expect(both.values()).toEqual(['v2', 'v1']);
@@ -142,7 +142,7 @@ describe('dotted version vector sets', () => {
     expect(both.update(both.join(), 'b', 'v4').values()).toEqual(['v4']);
   });
 
-  test('reject malformed bytes, too many values and too many ids with a code (DV5)', () => {
+  test('malformed bytes, too many values and too many ids are rejected with an error code (DV5)', () => {
     const read = (...numbers: (number | string)[]): (() => unknown) => {
       const writer = new ByteWriter();
       for (const each of numbers) {

@@ -73,7 +73,7 @@ export class DottedVersionVectorSet<Value> {
     return new DottedVersionVectorSet(join(this.#entries, other.#entries, syncEntries));
   }
 
-  /** Returns the set without the values that `context` covers. It then also knows everything in `context`. */
+  /** Returns the set without the values that `context` covers. The result's version vector includes `context`. */
   discard(context: VectorClock): DottedVersionVectorSet<Value> {
     checkArgument(CLOCK, context, 'context', 'set.discard(other.join())');
     const covered = context.entries().map(([id, count]): Entry<Value> => ({ id, count, values: [] }));

@@ -123,7 +123,7 @@ describe('the clock', () => {
     expect(new HybridClock({ maxDriftMs: 10 }).receive(last, MAX_PHYSICAL_MS).type).toBe('drift');
   });
 
-  test('continues after it was saved and loaded (HC4)', () => {
+  test('save and load preserve the last time and the rejection counters (HC4)', () => {
     const clock = new HybridClock({ maxDriftMs: 5 });
     clock.send(100);
     clock.send(10);
@@ -137,7 +137,7 @@ describe('the clock', () => {
 });
 
 describe('the 64-bit form', () => {
-  test('can be converted back, and is ordered like the times, as an integer and as bytes (HC5)', () => {
+  test('packed times round-trip and preserve their order, both as integers and as bytes (HC5)', () => {
     fc.assert(
       fc.property(time, time, (a, b) => {
         expect(unpackHybridTime(packHybridTime(a))).toEqual(a);
@@ -152,7 +152,7 @@ describe('the 64-bit form', () => {
     expect(packHybridTime({ physicalMs: MAX_PHYSICAL_MS, logical: MAX_LOGICAL })).toBe(2n ** 64n - 1n);
   });
 
-  test('rejects more than 64 bits (HC5)', () => {
+  test('unpacking rejects values outside the unsigned 64-bit range (HC5)', () => {
     for (const packed of [-1n, 2n ** 64n]) {
       expect(() => unpackHybridTime(packed)).toThrow(expect.objectContaining({ code: 'MalformedHybridTime' }));
     }

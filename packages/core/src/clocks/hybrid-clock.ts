@@ -15,7 +15,7 @@ const TIME = kind((value) => isHybridTime(value as HybridTime), 'a hybrid time, 
 const PHYSICAL_MS = kind((value) => isPhysicalMs(value as number), 'a whole number of milliseconds below 2^48');
 const PACKED = kind((value) => typeof value === 'bigint', 'a bigint');
 
-/** Milliseconds in 48 bits (until the year 10889), then a counter in 16 bits. */
+/** A hybrid timestamp: 48 bits of milliseconds (enough until the year 10889) and a 16-bit logical counter. */
 export interface HybridTime {
   readonly physicalMs: number;
   readonly logical: number;
@@ -31,7 +31,10 @@ export interface HybridClockOptions {
   readonly maxDriftMs: number;
 }
 
-/** The clock rejected a time and has not changed. `aheadMs`: how far ahead of physical time it would have been. */
+/**
+ * The result when the clock rejects a time and stays unchanged. `aheadMs` is how far ahead of physical time it would
+ * have been.
+ */
 export interface DriftRefusal {
   readonly type: 'drift';
   readonly aheadMs: number;
@@ -132,7 +135,7 @@ export function compareHybridTimes(a: HybridTime, b: HybridTime): number {
   return a.physicalMs - b.physicalMs || a.logical - b.logical;
 }
 
-/** Returns 64 bits that are ordered like the times. */
+/** Packs a time into a 64-bit integer that sorts in the same order as the times. */
 export function packHybridTime(time: HybridTime): bigint {
   checkArgument(TIME, time, 'time', 'packHybridTime(reading.time)');
   return (BigInt(time.physicalMs) << 16n) | BigInt(time.logical);
@@ -147,7 +150,7 @@ export function unpackHybridTime(packed: bigint): HybridTime {
   return { physicalMs: Number(packed >> 16n), logical: Number(packed & 0xffffn) };
 }
 
-/** Writes eight bytes, most significant first, which are ordered like the times. */
+/** Writes a time as eight big-endian bytes, so that byte order matches time order. */
 export function writeHybridTime(writer: ByteWriter, time: HybridTime): void {
   assert(isHybridTime(time), 'a hybrid time is 48 and 16 bits');
   const high = Math.floor(time.physicalMs / 0x10000);

@@ -31,7 +31,7 @@ test('a cause has a smaller time than its effects in every run (LC1)', () => {
   );
 });
 
-test('a time without a successor, or an invalid one, is rejected and changes nothing (LC2)', () => {
+test('an invalid or maximal time is rejected and leaves the clock unchanged (LC2)', () => {
   const clock = new LamportClock(5);
   for (const hostile of [Number.MAX_SAFE_INTEGER, -1, 1.5, Number.NaN, 1e300]) {
     expect(() => clock.receive(hostile)).toThrow(expect.objectContaining({ code: 'ClockOverflow' }));

@@ -26,8 +26,8 @@ export class LamportClock {
   }
 
   /**
-   * Returns the time at which a message from time `sentAt` is received. Throws `ClockOverflow` and then does not
-   * change.
+   * Returns the time of the event that receives a message sent at `sentAt`. Throws `ClockOverflow`, leaving the clock
+   * unchanged.
    */
   receive(sentAt: number): number {
     const latest = Math.max(this.#time, checkTime(sentAt));

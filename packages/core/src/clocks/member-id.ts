@@ -8,7 +8,7 @@ export const MAX_MEMBER_ID_BYTES = 255;
 /** Half of a surrogate pair has no UTF-8 form, so two such ids would become equal when they are encoded. */
 const LONE_SURROGATE = /\p{Surrogate}/u;
 
-/** Whether a clock may contain the id: 1 to 255 bytes of well-formed text, even `__proto__`. */
+/** Whether the id is valid in a clock: any well-formed string of 1 to 255 bytes, including `__proto__`. */
 export function isMemberId(id: string): boolean {
   if (typeof id !== 'string' || id.length === 0 || id.length > MAX_MEMBER_ID_BYTES || LONE_SURROGATE.test(id))
     return false;

@@ -1,6 +1,6 @@
 /**
- * Vector clocks as bytes and as JSON text. Each clock has exactly one form. Both have limits, because anybody can send
- * them.
+ * Encodes vector clocks as bytes and as JSON. Each clock has one canonical encoding. Both decoders enforce size limits,
+ * because their input is untrusted.
  */
 import { BYTES, checkArgument, STRING } from '../base/argument-checks.ts';
 import { ByteReader, ByteWriter } from '../base/bytes.ts';
@@ -24,8 +24,7 @@ export function writeVectorClock(writer: ByteWriter, clock: VectorClock): void {
 }
 
 /**
- * Throws `MalformedBytes`, `MalformedClock`, `InvalidMemberId` or `ClockLimit`; a clock in another form is malformed
- * too.
+ * Reads a clock in canonical encoding. Throws `MalformedBytes`, `MalformedClock`, `InvalidMemberId` or `ClockLimit`.
  */
 export function readVectorClock(reader: ByteReader): VectorClock {
   const size = reader.varint();

@@ -29,7 +29,7 @@ const similarModel = fc.array(fc.integer({ min: 1, max: 3 }), { minLength: 3, ma
 const model = fc.oneof(anyModel, similarModel).map((pairs) => new Map(pairs));
 type Model = Map<string, number>;
 
-/** Creates half of the clocks event by event, so that pairs with and without a shared membership occur. */
+/** Builds half of the clocks by ticks, so that pairs with and without a shared membership occur. */
 const clock = fc
   .tuple(model, fc.boolean())
   .map(([counts, ticked]) => [counts, ticked ? buildByTicks(counts) : VectorClock.from(counts)] as const);
@@ -40,7 +40,7 @@ function buildByTicks(counts: Model): VectorClock {
   return built;
 }
 
-/** The definition: component by component, absent = 0. */
+/** Reference implementation: compares component by component, treating a missing member as 0. */
 function modelCompare(a: Model, b: Model): Causality {
   const keys = [...new Set([...a.keys(), ...b.keys()])];
   const less = keys.some((key) => (a.get(key) ?? 0) < (b.get(key) ?? 0));
@@ -69,7 +69,8 @@ describe('compare', () => {
       fc.property(clock, clock, ([a, x], [b, y]) => {
         const expected = modelCompare(a, b);
         expect(x.compare(y)).toBe(expected);
-        // Compares again, because the clocks may share their membership since the first comparison.
+        // Compare again: the first comparison may have made the clocks share their membership, which enables the fast
+        // path.
         expect(x.compare(y)).toBe(expected);
       }),
       { numRuns: 2000 },
@@ -83,7 +84,7 @@ describe('compare', () => {
     expect(a.tick('a').compare(b.tick('b'))).toBe('concurrent');
   });
 
-  test('{a: 0} is the empty clock in every form (C2)', () => {
+  test('{a: 0} equals the empty clock in every encoding (C2)', () => {
     const zero = VectorClock.from([['a', 0]]);
     expect(zero.compare(VectorClock.empty)).toBe('equal');
     expect(zero.size).toBe(0);
@@ -105,7 +106,7 @@ describe('compare', () => {
 });
 
 describe('merge and tick', () => {
-  test('merge is the least upper bound: idempotent, commutative, associative, above both and no higher (VC3)', () => {
+  test('merge is the least upper bound: idempotent, commutative, associative and minimal (VC3)', () => {
     fc.assert(
       fc.property(clockTriple, ([x, y, z]) => {
         const text = (value: VectorClock): string => value.toString();
@@ -154,7 +155,7 @@ describe('merge and tick', () => {
 });
 
 describe('hostile and impossible input', () => {
-  test('ids such as __proto__ are ordinary ids in every form, and do no harm (C3)', () => {
+  test('ids such as __proto__ are ordinary ids in every encoding, and pollute no prototype (C3)', () => {
     const built = buildByTicks(new Map(HOSTILE.map((key, i) => [key, i + 1])));
     HOSTILE.forEach((key, i) => expect(built.get(key)).toBe(i + 1));
     expect(built.size).toBe(HOSTILE.length);
@@ -211,7 +212,7 @@ describe('hostile and impossible input', () => {
     );
   });
 
-  test('a similar known clock makes decoding faster without changing its result, even for hostile bytes (VC7)', () => {
+  test('passing a known clock as a hint never changes the decoded result, even for hostile bytes (VC7)', () => {
     const outcome = (bytes: Uint8Array, known?: VectorClock): string => {
       try {
         return decodeVectorClock(bytes, known).toString();
@@ -260,7 +261,7 @@ describe('hostile and impossible input', () => {
     expect(VectorClock.fromJson(Object.create({ a: 1 })).size).toBe(0);
   });
 
-  test('too many members, an invalid id and a count that cannot grow are rejected with a code (VC8)', () => {
+  test('too many members, an invalid id and a count overflow are rejected with an error code (VC8)', () => {
     const full = VectorClock.from(Array.from({ length: MAX_CLOCK_MEMBERS }, (_, i) => [`m${i}`, 1] as const));
     expect(catchCode(() => full.tick('one more'))).toBe('ClockLimit');
     expect(catchCode(() => full.merge(VectorClock.empty.tick('one more')))).toBe('ClockLimit');

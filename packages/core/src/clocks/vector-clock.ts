@@ -19,7 +19,7 @@ const FROM_USAGE = "VectorClock.from([['alice', 2]]), or VectorClock.fromJson({ 
 const NO_MEMBERS = new Membership([]);
 
 export class VectorClock {
-  /** Can be replaced by an equal one that another clock uses, so that the next comparison is fast. */
+  /** May be swapped for another clock's equal membership, so that the next comparison takes the fast path. */
   #membership: Membership;
   /** The members in ascending order. This and `slotCounts` are own properties, so that deep equality tells clocks apart. */
   readonly ids: readonly string[];
@@ -146,7 +146,7 @@ export class VectorClock {
     return new VectorClock(this.#membership, counts);
   }
 
-  /** `before`: the other clock knows everything that this one knows, and more. */
+  /** Returns the causal order. `before` means that no count is higher than in `other` and at least one is lower. */
   compare(other: VectorClock): Causality {
     if (!this.#sharesMembership(other)) return this.#compareSlow(other);
     return compareCounts(this.slotCounts, other.slotCounts);

@@ -7,11 +7,11 @@ import { removedMember } from './stopped-members.ts';
 /** The membership status of a message's sender, as this member sees it. */
 export type SenderStatus =
   | 'heard'
-  /** A committed configuration has removed it. */
+  /** A committed configuration has removed the sender. */
   | 'removed'
-  /** Its member ID is bound to another data directory. */
+  /** The sender's member ID is bound to another data directory. */
   | 'replaced'
-  /** Its member ID is reserved, and no process has claimed it yet. */
+  /** The sender's member ID is reserved, and no process has claimed it yet. */
   | 'unclaimed';
 
 /** The replies to a sender that is not admitted. */

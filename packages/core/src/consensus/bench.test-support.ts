@@ -2,7 +2,10 @@
 import { ByteReader, ByteWriter, utf8 } from '../base/bytes.ts';
 import type { Effect, Entry, LogRecord, Outbox, Recovered, Replica, ReplicaEvent, ReplicaStatus } from './replica.ts';
 
-/** The defaults of both protocols. The bench's random draws are all 0, so an election is due after exactly one timeout. */
+/**
+ * The default timing of both protocols. Random values in the bench are always 0, so an election starts after exactly
+ * one timeout.
+ */
 export const ELECTION_US = 1_000_000;
 export const HEARTBEAT_US = 100_000;
 export const PROPOSAL_US = 5_000_000;
@@ -117,7 +120,7 @@ export abstract class Bench<Message extends Typed> {
     return this.status().lastIndex;
   }
 
-  /** Returns all messages of this type that the replica ever sent, to everybody or to one member. */
+  /** Returns all messages of this type that the replica has sent, optionally only those sent to member `to`. */
   sent<T extends Message['type']>(type: T, to?: number): Extract<Message, { type: T }>[] {
     return sends(this.effects, type, to).map((send) => send.message);
   }

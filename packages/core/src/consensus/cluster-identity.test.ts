@@ -19,7 +19,7 @@ interface Start {
   readonly registered?: boolean;
 }
 
-/** Member 1 of either protocol, started with a list of 3 members. */
+/** The replica under test: member 1 of a three-member cluster, running either protocol. */
 interface Subject {
   readonly bench: { pass(us: number): unknown; persisted(): unknown; status(): ReplicaStatus };
   readonly effects: Effects;
@@ -118,7 +118,7 @@ describe.each([
     const named = records.findIndex(({ type }) => type === 'directory');
     expect(records[named]).toEqual({ type: 'directory', member: 0, directory: ours });
     expect(records.findIndex(({ type }) => type === 'entry' || type === 'accepted')).toBeGreaterThan(named);
-    // Another first leader may still prevail.
+    // A competing bootstrap leader may still win.
     subject.claim(3, 8, [bootstrapEntry([1, 2, 3], 8)], another);
     expect(subject.bench.status()).toMatchObject({ leader: 3, cluster: another });
   });
@@ -165,7 +165,7 @@ describe.each([
     expect(of(effects, 'waits')).toEqual([]);
   });
 
-  it('tells a blank non-member how to be added, but only once the cluster id is final (RI37, PI23)', () => {
+  it('tells an empty non-member which ID to join under, but only once the cluster id is final (RI37, PI23)', () => {
     const answers = (subject: Subject): Effects => subject.claim(5, 1, [], 0);
     expect(sends(answers(member(7)), 'stranger', 5)).toMatchObject([
       { message: { directory: directoryOf(5), number: 4 } },

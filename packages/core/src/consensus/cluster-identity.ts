@@ -26,9 +26,9 @@ const DIRECTORY_RANGE = 2 ** 32;
 const LEGACY_ID = ID_RANGE - 1;
 /** Flags an id as tentative: no entry is known to be committed, so a competing bootstrap may still win. */
 const TENTATIVE = ID_RANGE;
-/** Stands for the cluster id of a member that has not read its log yet. */
+/** Placeholder for the cluster id of a member that has not read its log yet. */
 export const CLUSTER_ID_UNREAD = TENTATIVE;
-/** Flags the id of an existing cluster to which this member waits to be added. */
+/** Flag for the id of an existing cluster that this member is waiting to join. */
 const AWAITED = 2 * ID_RANGE;
 /**
  * The log stores the cluster id as the directory binding of member 0. Earlier releases read that record and ignore it.
@@ -44,7 +44,7 @@ export interface ClusterIdentityOptions {
   readonly bootstrapState: () => BootstrapState;
   /** Whether this member has no data. A member restored from a backup has data before it belongs to a cluster. */
   readonly isBlank: () => boolean;
-  /** Whether this member and the peer are both initial members, as far as this one knows. */
+  /** Whether this member and the peer are both initial members, according to the local configuration. */
   readonly isInitialPeer: (peer: number) => boolean;
   /** Called when this member must wait to be added to a cluster. */
   readonly onWaits: () => void;
@@ -64,11 +64,11 @@ export interface ClusterIdentityOptions {
 export class ClusterIdentity extends Archived {
   readonly #context: ReplicaContext<NotAMemberMessage>;
   readonly #options: ClusterIdentityOptions;
-  /** The cluster id, or 0 if there is none yet or a leader of an earlier release did not send it. */
+  /** The cluster id. 0 if there is none yet, or if the leader runs an earlier release and did not send it. */
   #cluster = 0;
   /** The cluster id in the log, with its flags. */
   #persistedId = 0;
-  /** Members of other clusters that have already been warned about. */
+  /** Peers from other clusters that this member has already warned about. */
   #warnedPeers = new Set<number>();
 
   constructor(context: ReplicaContext<NotAMemberMessage>, options: ClusterIdentityOptions) {
@@ -232,8 +232,8 @@ function memberListChecksum(members: readonly number[]): number {
 }
 
 /**
- * Returns the id of a cluster with fixed membership. The members' public keys distinguish it from clusters with the
- * same numbers.
+ * Returns the id of a cluster with fixed membership. Clusters with the same member IDs get the same id, and are told
+ * apart by their members' public keys.
  */
 export function fixedClusterId(members: readonly number[]): number {
   return 1 + memberListChecksum(members);

@@ -105,7 +105,10 @@ export function record<T extends object>(fields: Fields<T>): Codec<T> {
   };
 }
 
-/** Uses an index loop, because an iterator would cost more than encoding a short field. */
+/**
+ * Encodes the named fields of `value`. Uses an index loop, because an iterator would cost more than encoding a short
+ * field.
+ */
 function encodeFields<T>(
   writer: ByteWriter,
   value: T,
@@ -230,7 +233,7 @@ export interface MessageCodec<Message extends { readonly type: string }> extends
   decodeRest(number: number, reader: ByteReader): Message;
 }
 
-/** Encodes a tagged union. A message's tag is `firstTag` plus the index of its type in `types`. */
+/** Returns a codec for a tagged union. A message's tag is `firstTag` plus the index of its type in `types`. */
 export function messages<Message extends { readonly type: string }>(
   types: readonly string[],
   fields: MessageFields<Message>,

@@ -31,7 +31,7 @@ describe('a change of membership', () => {
     expect(memberOf(next, 4)).toMatchObject({ directory: 104, context: CONTEXT, votes: false });
   });
 
-  it('of voters needs a majority of the old and of the new voters (R14)', () => {
+  it('needs a majority of both the old and the new voters if it changes the voters (R14)', () => {
     const learner = applyChanges(initialConfiguration([1, 2, 3]), [add(4)]);
     const joint = applyChanges(learner, [promote(4), remove(1)]);
     expect(votingSets(joint)).toEqual([
@@ -57,7 +57,7 @@ describe('a change of membership', () => {
     expect(() => applyChanges(gone, [add(7)])).toThrow('at least 8');
   });
 
-  it('of an address changes only the context of that member', () => {
+  it('changes only the member’s context if it updates an address', () => {
     const first = initialConfiguration([1, 2, 3], (id) => Uint8Array.of(id));
     const next = applyChanges(first, [readdress(2, CONTEXT)]);
     expect(next.joint).toBe(false);
@@ -67,16 +67,16 @@ describe('a change of membership', () => {
   });
 
   it.each<[string, readonly MembershipChange[], string]>([
-    ['nothing', [], '1 to 31 changes'],
-    ['one member twice', [promote(1), remove(1)], 'changed twice'],
-    ['a stranger', [promote(9)], 'not in this cluster'],
-    ['a voter that votes already', [promote(1)], 'votes already'],
-    ['every voter', [remove(1), demote(2), remove(3)], 'no voter would be left'],
-    ['a newcomer without a directory', [{ ...add(4), directory: 0 } as MembershipChange], 'data directory'],
-    ['a newcomer with too long a context', [{ ...add(4), context: new Uint8Array(5000) } as MembershipChange], '4096'],
+    ['an empty list of changes', [], '1 to 31 changes'],
+    ['two changes to one member', [promote(1), remove(1)], 'changed twice'],
+    ['an unknown member', [promote(9)], 'not in this cluster'],
+    ['promoting a voter', [promote(1)], 'votes already'],
+    ['removing every voter', [remove(1), demote(2), remove(3)], 'no voter would be left'],
+    ['a new member without a directory', [{ ...add(4), directory: 0 } as MembershipChange], 'data directory'],
+    ['an oversized member context', [{ ...add(4), context: new Uint8Array(5000) } as MembershipChange], '4096'],
     ['too long an address', [readdress(1, new Uint8Array(5000))], '4096'],
-    ['a newcomer with an old number', [add(2)], 'at least 4'],
-    ['a newcomer after whom there is no number', [{ ...add(5), id: Number.MAX_SAFE_INTEGER }], 'at least 4'],
+    ['a new member with a used ID', [add(2)], 'at least 4'],
+    ['a new member with the maximum ID', [{ ...add(5), id: Number.MAX_SAFE_INTEGER }], 'at least 4'],
   ])('rejects %s, with the reason', (_, changes, why) => {
     const configuration = initialConfiguration([1, 2, 3]);
     expect(() => applyChanges(configuration, changes)).toThrow(why);
@@ -109,7 +109,7 @@ describe('a change of membership', () => {
   });
 
   it.each([
-    ['cut short', encodeConfiguration(initialConfiguration([1, 2])).slice(0, -1)],
+    ['that is truncated', encodeConfiguration(initialConfiguration([1, 2])).slice(0, -1)],
     [
       'with ids that do not ascend',
       encodeConfiguration({
@@ -117,7 +117,7 @@ describe('a change of membership', () => {
         members: [...initialConfiguration([1, 2]).members].reverse(),
       }),
     ],
-    ['with an id that is yet to come', encodeConfiguration({ ...initialConfiguration([1, 2]), nextMember: 2 })],
+    ['with an id that is not assigned yet', encodeConfiguration({ ...initialConfiguration([1, 2]), nextMember: 2 })],
   ])('rejects an encoding %s', (_, bytes) => {
     expect(() => decodeConfiguration(bytes)).toThrow(expect.objectContaining({ code: 'MalformedBytes' }));
   });

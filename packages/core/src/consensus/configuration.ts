@@ -22,7 +22,7 @@ const NO_CONTEXT = new Uint8Array(0);
  * first release treats this value as a directory that never sends anything.
  */
 export const RESERVED_FOR_VOTER = 2 ** 48;
-/** The same placeholder, for a member that is to remain a learner. */
+/** Like `RESERVED_FOR_VOTER`, but for a member that will remain a learner. */
 export const RESERVED_FOR_LEARNER = 2 ** 48 + 1;
 
 /** Returns the initial configuration of a cluster. It is empty on a member that joins a running cluster. */
@@ -170,7 +170,7 @@ export function encodeConfiguration(configuration: Configuration): Uint8Array {
   return encoded((writer) => CONFIGURATION.encode(writer, configuration));
 }
 
-/** Throws `MalformedBytes`. */
+/** Decodes and validates a configuration. Throws `MalformedBytes`. */
 export function decodeConfiguration(bytes: Uint8Array): Configuration {
   const reader = new ByteReader(bytes);
   const configuration = CONFIGURATION.decode(reader);

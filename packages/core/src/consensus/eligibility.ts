@@ -13,16 +13,17 @@ const MAX_BACKOFF_TIMEOUTS = 16;
 export const FITNESS = oneOf<Fitness>(['sound', 'impaired', 'unable']);
 
 /**
- * Keeps leadership away from a member that cannot serve. Safety depends only on `knowsMembers`.
+ * Keeps leadership away from a member that cannot serve. Only `knowsMembers` affects safety; the rest is for
+ * availability.
  *
- * An unhealthy leader transfers leadership and never merely steps down. An impaired successor declines, so the leader
- * stays if all members are impaired.
+ * An unhealthy leader always transfers leadership instead of just stepping down. An impaired successor declines the
+ * transfer, so the leader stays in place if all members are impaired.
  */
 export class Eligibility extends Archived {
   readonly #context: ReplicaContext<never>;
   /**
-   * False if the member started without its state, and so without the configuration. It could count votes among the
-   * wrong members.
+   * False if the member started without its state and therefore without the configuration. It must not campaign then,
+   * because it could count votes among the wrong members.
    */
   knowsMembers = true;
   #fitness: Fitness = 'sound';
@@ -59,8 +60,8 @@ export class Eligibility extends Archived {
 
   /**
    * Called at each leader heartbeat. Returns the peer to transfer leadership to now, or 0. `successors` returns the
-   * voting peers, best first. The backoff doubles after each pass over them, because Raft appends nothing during an
-   * attempt.
+   * voting peers, best first. The backoff doubles after each round through all peers, because a Raft leader cannot
+   * append entries during a transfer.
    */
   nextSuccessor(successors: () => readonly number[]): number {
     if (this.#fitness === 'sound') return 0;

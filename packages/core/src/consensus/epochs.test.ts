@@ -49,7 +49,7 @@ describe('a store that follows the cluster’s members', () => {
     expect(applyEpochChange(null, command, encodeConfiguration(configurationOf([1, 2])))).toBeNull();
   });
 
-  it('waits while the voters change, and while nothing has changed (K23)', () => {
+  it('keeps the epoch while the configuration is joint or unchanged (K23)', () => {
     expect(advance(null, { ...configurationOf([2, 3]), joint: true })).toBeNull();
     expect(advance(null, configurationOf([1, 2, 3]))).toBeNull();
   });

@@ -25,14 +25,14 @@ export interface Membership {
 
 /** The log command that advances the membership to the next epoch. */
 export interface EpochChange {
-  /** The proposer's current epoch. If the epoch has advanced since, the command has no effect. */
+  /** The proposer's current epoch. If the epoch has advanced in the meantime, the command has no effect. */
   readonly epoch: number;
   readonly first: readonly number[];
   /** The voters that have caught up, and so count in the current epoch's quorums. */
   readonly voting: readonly number[];
 }
 
-/** First byte of the command. No command of a state machine begins with it. */
+/** The tag byte of an `EpochChange` command. No state machine command starts with it. */
 const EPOCH_CHANGE = 0xfe;
 
 const ids = list(varint, CONFIGURED_MEMBERS_MAX) as Codec<readonly number[]>;

@@ -10,7 +10,10 @@ const LAG_BYTES_MAX = 1024 * 1024;
 /** The entries that a leader has in memory. */
 export interface LeaderLog {
   readonly firstIndex: number;
-  /** Returns entries within both limits, but at least one however large. */
+  /**
+   * Returns the entries from `fromIndex` that fit both limits. The first entry is always included, even if it is too
+   * large.
+   */
   slice(fromIndex: number, countMax: number, bytesMax: number): readonly Entry[];
 }
 

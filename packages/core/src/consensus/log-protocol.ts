@@ -19,8 +19,8 @@ export interface ReplicaOptions<Rules> {
   readonly contextOf?: (member: number) => Uint8Array;
   readonly directory: number;
   /**
-   * Forces a new single-member cluster with this id from this member's data, after a permanent loss of quorum. It does
-   * nothing if the cluster has no other member. Only Raft supports it. Default: no.
+   * If set, forces a new single-member cluster with this cluster id from this member's data, to recover from a
+   * permanent loss of quorum. Ignored if the cluster has no other member. Only Raft supports it. Default: no.
    */
   readonly goesOnAs?: number;
   /**
@@ -32,14 +32,15 @@ export interface ReplicaOptions<Rules> {
   readonly timing?: Partial<Timing>;
   readonly snapshots?: Partial<SnapshotTransferOptions>;
   /**
-   * Lets a leader answer reads without asking a majority each time, as long as no other leader can have been elected
-   * (Raft dissertation §6.4.1). This assumes that the clocks of two members drift apart by at most a tenth of an election timeout
-   * in that time. All members need the same value and the same `electionTimeoutUs`, because voters must respect the lease. Default: off.
+   * Lets a leader serve reads without a quorum round trip, as long as no other leader can have been elected (Raft
+   * dissertation §6.4.1). This assumes that the clocks of any two members drift apart by at most a tenth of an election
+   * timeout during a lease. All members need the same value and the same `electionTimeoutUs`, because voters must
+   * respect the lease. Default: off.
    */
   readonly leaseReads?: boolean;
   /**
-   * From 0, the default, to 8. Each step makes the member wait half an election timeout longer before it campaigns, so that
-   * other members lead first. It affects only timing.
+   * Lowers this member's election priority: an integer from 0 (the default) to 8. Each step delays its campaigns by
+   * half an election timeout, so that other members win first. It affects only timing.
    */
   readonly reluctance?: number;
   readonly rules?: Rules;

@@ -4,8 +4,9 @@ import { type EventId, type EventReference } from './event.ts';
 import { type EventLog, LOG } from './event-log.ts';
 
 /**
- * Returns the event's immediate predecessors on other processes: events that its clock newly covers, minus those that
- * another of them covers. A message that does not advance the receiver's clock cannot be detected.
+ * Returns the event's immediate predecessors on other processes: the events that its clock covers for the first time,
+ * excluding any that happened before another such event. A message that does not advance the receiver's clock cannot be
+ * detected.
  */
 export function directCauses(log: EventLog, reference: EventReference): EventId[] {
   checkArgument(LOG, log, 'log', 'directCauses(log, event)');

@@ -17,7 +17,7 @@ function findProblem(events: readonly LoggedEvent[]): ClockProblem | null {
   return built.type === 'malformed' ? built.problem : null;
 }
 
-/** Checks the rules directly, for each pair of events. */
+/** Reference implementation: checks the clock rules by brute force, for each pair of events. */
 function isValid(events: readonly LoggedEvent[]): boolean {
   const own = (e: LoggedEvent): number => e.clock.get(e.process);
   const at = (process: string, count: number): LoggedEvent | undefined =>
@@ -37,8 +37,8 @@ function isValid(events: readonly LoggedEvent[]): boolean {
   });
 }
 
-describe('clock validation accepts', () => {
-  test('the log of every real run, with its lines in any order (CL1)', () => {
+describe('clock validation', () => {
+  test('accepts the log of every real run, with its lines in any order (CL1)', () => {
     fc.assert(
       fc.property(randomRun, fc.infiniteStream(fc.nat()), ({ events }, numbers) => {
         const shuffled = events
@@ -49,7 +49,7 @@ describe('clock validation accepts', () => {
     );
   });
 
-  test('a log with one or two mutated clocks if and only if it breaks no rule (CL2, C4)', () => {
+  test('accepts a log with one or two mutated clocks if and only if it breaks no rule (CL2, C4)', () => {
     const change = fc.record({
       where: fc.nat(),
       process: fc.constantFrom('a', '__proto__', '10', 'z'),
@@ -76,7 +76,7 @@ describe('clock validation accepts', () => {
 });
 
 describe('diagnosis of the first bad line and its expected clock', () => {
-  test('an event that does not count itself is reported, with its clock (CL3, C4)', () => {
+  test('an event missing from its own clock is reported, with the expected clock (CL3, C4)', () => {
     fc.assert(
       fc.property(randomRun, fc.nat(), (run, where) => {
         const events = [...run.events];
@@ -91,7 +91,7 @@ describe('diagnosis of the first bad line and its expected clock', () => {
     );
   });
 
-  test('an event that counts too few events of another process is reported, not the later events that copied the error (CL3, C4)', () => {
+  test('a too-low clock entry is blamed on its own event, not on later events that copied it (CL3, C4)', () => {
     fc.assert(
       fc.property(randomRun, fc.nat(), fc.nat(), (run, where, which) => {
         const events = [...run.events];
@@ -111,7 +111,7 @@ describe('diagnosis of the first bad line and its expected clock', () => {
 
   const cases: { title: string; events: [string, Counts][]; at: number; says: string; expected: string }[] = [
     {
-      title: 'C4: a first event that does not count 1',
+      title: 'C4: a first event whose count is not 1',
       events: [
         ['a', { a: 2 }],
         ['a', { a: 3 }],
@@ -121,7 +121,7 @@ describe('diagnosis of the first bad line and its expected clock', () => {
       expected: '{"a":1}',
     },
     {
-      title: 'C4: a count that is skipped; those who count what comes later are not blamed',
+      title: 'C4: a skipped count, without blaming the events that refer past the gap',
       events: [
         ['b', { b: 1, a: 4 }],
         ['a', { a: 1 }],
@@ -133,7 +133,7 @@ describe('diagnosis of the first bad line and its expected clock', () => {
       expected: '{"a":3}',
     },
     {
-      title: 'C4: a count that is there twice',
+      title: 'C4: a duplicate count',
       events: [
         ['a', { a: 1 }],
         ['a', { a: 1 }],
@@ -153,7 +153,7 @@ describe('diagnosis of the first bad line and its expected clock', () => {
       expected: '{"a":2}',
     },
     {
-      title: 'C4: more events than a process has',
+      title: 'C4: a count higher than the number of events of that process',
       events: [
         ['b', { b: 1 }],
         ['a', { a: 1, b: 1 }],
@@ -164,7 +164,7 @@ describe('diagnosis of the first bad line and its expected clock', () => {
       expected: '{"a":2,"b":1}',
     },
     {
-      title: 'C4: knowledge that is lost from one event of a process to the next',
+      title: 'C4: a clock entry that decreases between consecutive events of a process',
       events: [
         ['b', { b: 1 }],
         ['a', { a: 1, b: 1 }],
@@ -176,7 +176,7 @@ describe('diagnosis of the first bad line and its expected clock', () => {
       expected: '{"a":2,"b":1}',
     },
     {
-      title: 'C4: knowledge of an event without what that event knew',
+      title: 'C4: a clock that covers an event but not that event’s causes',
       events: [
         ['c', { c: 1 }],
         ['b', { b: 1, c: 1 }],
@@ -187,7 +187,7 @@ describe('diagnosis of the first bad line and its expected clock', () => {
       expected: '{"a":1,"b":1,"c":1}',
     },
     {
-      title: 'C4: two events that each count the other',
+      title: 'C4: two events whose clocks cover each other',
       events: [
         ['a', { a: 1, b: 1 }],
         ['b', { b: 1, a: 1 }],
@@ -197,7 +197,7 @@ describe('diagnosis of the first bad line and its expected clock', () => {
       expected: '{"a":1}',
     },
     {
-      title: 'C4: an error early in the run, not its later consequences, which stand above it',
+      title: 'C4: the root cause is blamed even if its consequences come first in the file',
       events: [
         ['b', { b: 1, a: 2, z: 3 }],
         ['a', { a: 1 }],

@@ -61,7 +61,7 @@ function eventsBySequence(table: EventTable): Uint32Array[] | null {
     events[sequence - 1] = event;
     seen[event] = 1;
   }
-  // There are as many different counts as events, so none is missing.
+  // The number of distinct counts equals the number of events, so no count is missing.
   return bySequence;
 }
 
@@ -76,8 +76,8 @@ function allAreClosed(table: EventTable, bySequence: readonly Uint32Array[]): bo
 }
 
 /**
- * Whether an event's clock includes the clocks of all events that it counts. Only the newest event of each process
- * needs a check, and only if no event that was already checked counts it too.
+ * Returns whether an event's clock is transitively closed, that is, includes the clock of every event that it covers.
+ * Only the newest covered event of each process is checked, and it is skipped if an already checked event covers it.
  */
 function isClosed(
   table: EventTable,

@@ -6,9 +6,9 @@ import type { EventTable } from './event-table.ts';
 
 interface Finding {
   readonly reason: string;
-  /** As in `ClockProblem`. */
+  /** See `ClockProblem.absent`. */
   readonly absent: string | null;
-  /** The events that this one was compared with. If one of them is itself wrong, that one is blamed instead. */
+  /** The events that this event was compared with. If any of them is itself wrong, it is blamed instead. */
   readonly against: readonly EventId[];
   readonly expected: readonly number[];
 }
@@ -83,7 +83,7 @@ function examine(
     if (cause === undefined) {
       if (reason === null && orders[slot]?.length === 0) absent = table.processes[slot] as string;
       reason ??= danglingReason(table, slot, known, orders[slot]?.length ?? 0);
-      // If a process skipped or repeated a count, events that count its later events are not the cause.
+      // If the other process skipped or duplicated a count, blame that event rather than the events that refer past it.
       const firstMiscount = firstMiscounts[slot];
       if (firstMiscount !== undefined) against.push(firstMiscount);
       continue;

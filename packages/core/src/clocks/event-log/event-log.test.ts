@@ -67,7 +67,7 @@ describe('queries, compared with a brute-force causal order', () => {
     );
   });
 
-  test('the chain between two events has the fewest steps, all of them real (EL4)', () => {
+  test('shortestChain returns a shortest path of real causal edges (EL4)', () => {
     fc.assert(
       fc.property(randomRun, (run) => {
         for (const from of all(run)) {
@@ -134,7 +134,7 @@ test('a log returns its events, and finds them by process and sequence (EL6)', (
 /** Returns the length of the shortest chain to each event. */
 function stepsFrom({ steps }: RandomRun, from: EventId): Map<EventId, number> {
   const distances = new Map([[from, 1]]);
-  // A step always leads to a later event of the run, so one pass is enough for the minimum.
+  // Every edge leads to a later event of the run, so a single pass finds the minimum.
   for (let event = from + 1; event < steps.length; event++) {
     const known = (steps[event] as EventId[]).map((cause) => distances.get(cause)).filter((each) => each !== undefined);
     if (known.length > 0) distances.set(event, 1 + Math.min(...known));

@@ -148,7 +148,7 @@ export class EventLog {
     return this.#ranges((slot) => [1, this.#table.count(event, slot) - (slot === own ? 1 : 0)]);
   }
 
-  /** Returns all events after this one. O(processes · log events). */
+  /** Returns all events that happened after this one. O(processes · log events). */
   future(reference: EventReference): EventRanges {
     const event = this.idOf(reference);
     const own = this.processSlotOf(event);
@@ -167,7 +167,10 @@ export class EventLog {
     );
   }
 
-  /** Returns the sequence of a process's first event after this one, or one past its last event if there is none. */
+  /**
+   * Returns the sequence number of the first event of process `slot` that happened after `event`. If there is none,
+   * returns that process's last sequence number plus one.
+   */
   firstAfter(event: EventId, slot: number): number {
     const own = this.processSlotOf(event);
     const sequence = this.#table.count(event, own);
@@ -185,8 +188,8 @@ export class EventLog {
   }
 
   /**
-   * Number of processes. This and the following methods return numbers instead of objects, for code that reads many
-   * events.
+   * Number of processes. A slot is a process's index in `processes`. This getter and the methods below return numbers
+   * instead of objects, for code that reads many events.
    */
   get slots(): number {
     return this.#bySequence.length;

@@ -15,8 +15,7 @@ export interface EventRecorderOptions {
    */
   readonly process: string;
   /**
-   * Receives each event before the clock can be sent, because a message must not mention an event that is missing in
-   * the log.
+   * Called with each event before its clock can be sent, so that no message refers to an event missing from the log.
    */
   readonly sink: (event: LoggedEvent) => void;
 }
@@ -61,8 +60,8 @@ export class EventRecorder {
 
   /**
    * Records a receive event. `sent` is the result of `extractClock`, or null if the message has no clock. Throws
-   * `ClockLimit`, or `ForgottenPast` if the sender knows events that this process has not recorded. Then nothing is
-   * recorded.
+   * `ClockLimit`, or `ForgottenPast` if `sent` covers events of this process that it has not recorded. Nothing is
+   * recorded if it throws.
    */
   receive(sent: VectorClock | null, text: string, details: EventDetails = {}): LoggedEvent {
     checkArgument(SENT, sent, 'the received clock', "recorder.receive(sent.clock, 'gets the order')");

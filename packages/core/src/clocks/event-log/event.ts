@@ -1,10 +1,10 @@
 import { kind } from '../../base/argument-checks.ts';
 import { CLOCK, type VectorClock } from '../vector-clock.ts';
 
-/** What a process did; null in logs of other tools, which do not record it. */
+/** The kind of an event. Logs from other tools do not record it, so their events have the kind null. */
 export type EventKind = 'local' | 'send' | 'receive';
 
-/** An event of a process. `clock` counts the event itself. `key`: the data that it used, if known. */
+/** An event of a process. `clock` includes the event itself. `key` names the data that the event accessed, if known. */
 export interface LoggedEvent {
   readonly process: string;
   readonly clock: VectorClock;

@@ -35,7 +35,7 @@ test('an injected clock can be extracted, from a header and from baggage (PR1)',
       const headers: Record<string, string> = {};
       injectClock(sent, headers, how);
       expect(extractClock(headers)?.toString()).toBe(sent.toString());
-      // RFC 9110 §5.5 and W3C Baggage §3.3.1: these characters, and no others, are safe in both.
+      // Only these characters are safe in both HTTP headers (RFC 9110 §5.5) and W3C Baggage (§3.3.1).
       for (const value of Object.values(headers))
         expect(value).toMatch(/^[\x21\x23-\x2b\x2d-\x3a\x3c-\x5b\x5d-\x7e]*$/);
     }),
@@ -53,7 +53,7 @@ test('the compact form is short enough to read (PR2)', () => {
   expect(headers).toEqual({ 'polder-clock': 'a%20b:3|b:12' });
 });
 
-test('other members of a baggage stay, and an older clock is replaced (PR3)', () => {
+test('other baggage entries are preserved, and an older clock is replaced (PR3)', () => {
   const headers = { baggage: 'userId=alice;ttl=3, polder-clock=a:1 ,serverNode=DF%2028' };
   injectClock(VectorClock.from([['a', 2]]), headers, 'baggage');
   expect(headers.baggage).toBe('userId=alice;ttl=3,serverNode=DF%2028,polder-clock=a:2');
@@ -72,7 +72,7 @@ test('a relay may decode and encode the baggage, and add properties (PR4)', () =
   );
 });
 
-test('without a clock the result is null, an empty clock is a clock, and several headers count as one (PR5)', () => {
+test('extractClock returns null without a clock, accepts an empty clock, and joins repeated headers (PR5)', () => {
   expect(extractClock({})).toBeNull();
   expect(extractClock({ baggage: 'a=b', 'content-length': 5 })).toBeNull();
   expect(extractClock({ 'polder-clock': '' })?.size).toBe(0);
@@ -122,7 +122,7 @@ test('a hostile header is rejected with a code, and never read as another clock 
   );
 });
 
-test('a clock that is too large for a header is rejected, not cut (PR7)', () => {
+test('a clock that is too large for a header is rejected, not truncated (PR7)', () => {
   const large = VectorClock.from(Array.from({ length: 900 }, (_, i) => [`member-${i}`, 1] as const));
   expect(catchCode(() => injectClock(large, {}))).toBe('ClockLimit');
   const full = { baggage: 'x='.padEnd(MAX_CLOCK_HEADER_LENGTH - 5, 'y') };

@@ -20,7 +20,7 @@ export const MAX_CLOCK_HEADER_LENGTH = 8192;
 export type ClockHeaders = Readonly<Record<string, string | readonly string[] | number | undefined>>;
 export type Propagation = 'header' | 'baggage';
 
-/** Adds the clock to `headers` and keeps other members of a baggage. Throws `ClockLimit` if the clock is too large. */
+/** Adds the clock to `headers`, preserving other baggage entries. Throws `ClockLimit` if the clock is too large. */
 export function injectClock(clock: VectorClock, headers: Record<string, unknown>, how: Propagation = 'header'): void {
   const usage = "injectClock(clock, headers), or injectClock(clock, headers, 'baggage')";
   checkArgument(CLOCK, clock, 'clock', usage);
@@ -41,7 +41,8 @@ export function injectClock(clock: VectorClock, headers: Record<string, unknown>
 }
 
 /**
- * Returns null if there is no clock. Throws `MalformedClock`, `ClockLimit` or `InvalidMemberId` if it cannot be read.
+ * Reads the clock from `headers`, or returns null if there is none. Throws `MalformedClock`, `ClockLimit` or
+ * `InvalidMemberId` if the clock is invalid.
  */
 export function extractClock(headers: ClockHeaders): VectorClock | null {
   checkArgument(

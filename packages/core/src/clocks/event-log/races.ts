@@ -9,7 +9,7 @@ export interface Race {
   readonly second: EventId;
 }
 
-/** The events with one key: for each process its events in order. */
+/** The events that share a key, grouped by process and in sequence order. */
 type KeyEvents = readonly EventId[][];
 
 /** Returns the number of races for each key that has any, without listing them. */
@@ -54,7 +54,10 @@ function eventsByKey(log: EventLog): EventId[][][] {
   return byKey;
 }
 
-/** For each event and each later process, calls `visit` with the range of that process's concurrent events. */
+/**
+ * For each event and each process with a higher slot, calls `visit` with the range of that process's events that are
+ * concurrent with the event.
+ */
 function forEachRacingRange(
   log: EventLog,
   events: KeyEvents,

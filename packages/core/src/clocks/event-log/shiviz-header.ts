@@ -16,7 +16,7 @@ const LOOKS_LIKE_PATTERN = /^\^|\(\?<|^\W+$/;
 export function parseHeader(text: string, given: Partial<ShiVizPatterns>): ShiVizHeader {
   const [first = '', second = ''] = text.split('\n', 2);
   const hasParser = ['host', 'clock', 'event'].every((group) => first.includes(`(?<${group}>`));
-  // For ShiViz an empty first line means its default pattern. But people also leave empty lines above a log.
+  // ShiViz treats an empty first line as "use the default pattern", but a log may also just start with blank lines.
   const isEmpty = first.trim() === '' && (second.trim() === '' || LOOKS_LIKE_PATTERN.test(second.trim()));
   const bodyStart = hasParser || isEmpty ? Math.min(text.length, first.length + second.length + 2) : 0;
   const delimiter = bodyStart === 0 || second.trim() === '' ? null : second.trim();

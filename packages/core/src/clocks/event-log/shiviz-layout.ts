@@ -19,7 +19,7 @@ type Line = 'clock' | 'text' | 'blank' | 'none';
 /** Counts the clock lines that contradict each candidate layout. */
 interface Mismatches {
   clocks: number;
-  /** Clocks without text in the line above, or below. */
+  /** Number of clock lines that have no text line above them, and below them. */
   above: number;
   below: number;
   /** Like `above` and `below`, but tolerating events without text. */

@@ -11,7 +11,7 @@ export const DEFAULT_PARSER = '(?<event>.*)\\n(?<host>\\S*) (?<clock>{.*})';
 export const HOST_FIRST_PARSER = '(?<host>\\S*) (?<clock>{.*})\\n(?<event>.*)';
 /** The format of GoVector with the option `UseTimestamps`: the time is before the process. */
 export const TIMED_PARSER = '(?<date>\\d+) (?<host>\\S*) (?<clock>{.*})\\n(?<event>.*)';
-/** The trace delimiter of that format, which is preceded by a line with only the timestamp. */
+/** The trace delimiter of GoVector's timestamped format. A line with only a timestamp precedes it. */
 export const TIMED_DELIMITER = '^(?:\\d+ *\\n)?=== (?<trace>.*) ===$';
 /** Polder's format, which also has the kind of the event, and its percent-encoded key or `-`. */
 export const POLDER_PARSER = '(?<host>\\S*) (?<clock>{.*}) (?<kind>\\S*) (?<key>\\S*)\\n(?<event>.*)';

@@ -35,7 +35,7 @@ export function readShiViz(source: string | Uint8Array, given: Partial<ShiVizPat
   checkArgument(PATTERNS, given, 'patterns', usage);
   const decoded = decodeText(source);
   const { parser, delimiter, bodyStart } = parseHeader(decoded, given);
-  // These patterns require that a line ends after its clock or title.
+  // The built-in patterns do not allow trailing blanks after a clock or a trace title, so strip them.
   const normalized = KNOWN_PARSERS.includes(parser) ? decoded.replace(TRAILING_BLANKS, '$1') : decoded;
   const traces: Trace[] = [];
   let line = 1 + countNewlines(normalized, 0, bodyStart);

@@ -21,7 +21,7 @@ export function unescapeText(text: string): string {
   return text.includes('\\') ? text.replace(ESCAPED, (found) => unescaped.get(found) ?? found) : text;
 }
 
-/** Replaces these characters by spaces, for programs that do not know the escapes. */
+/** Replaces line breaks with spaces and pads a leading `=`, for programs that do not understand Polder's escapes. */
 export function plainText(text: string): string {
   const line = text.replace(/[\n\r\u2028\u2029]+/g, ' ');
   return line.startsWith('=') ? ` ${line}` : line;

@@ -7,16 +7,19 @@ import { escapeText, plainText } from './shiviz-text.ts';
 const FORMAT = oneOf('polder', 'default');
 const TRACE = openFields({ label: STRING, events: ITERABLE }, 'label', 'events');
 
-/** `polder` also has the kind and key of events. `default` is the format that ShiViz assumes without a pattern. */
+/**
+ * The `polder` format includes each event's kind and key. `default` is the format that ShiViz assumes without a
+ * pattern.
+ */
 export type ShiVizFormat = 'polder' | 'default';
 
-/** Returns the first two lines of a file. */
+/** Returns the two header lines of a log file: the event pattern and the trace delimiter pattern. */
 export function shiVizHeader(format: ShiVizFormat = 'polder'): string {
   checkArgument(FORMAT, format, 'format', "shiVizHeader('polder')");
   return `${format === 'polder' ? POLDER_PARSER : DEFAULT_PARSER}\n${POLDER_DELIMITER}\n`;
 }
 
-/** Returns the line before each trace in a file with several. */
+/** Returns the delimiter line that precedes each trace in a multi-trace file. */
 export function shiVizDelimiter(label: string): string {
   checkArgument(STRING, label, 'label', "shiVizDelimiter('run 1')");
   return `=== ${plainText(label)} ===\n`;
@@ -37,7 +40,7 @@ export function formatShiViz(event: LoggedEvent, format: ShiVizFormat = 'polder'
   }
 }
 
-/** Returns a whole file. */
+/** Formats the traces as a complete ShiViz log file. */
 export function writeShiViz(
   traces: Iterable<{ readonly label: string; readonly events: Iterable<LoggedEvent> }>,
   format: ShiVizFormat = 'polder',

@@ -38,7 +38,7 @@ function catchCode(action: () => unknown): string {
 }
 
 describe('Polder’s output', () => {
-  test('can be read again with kinds, keys and any text, in several traces (SV1)', () => {
+  test('several traces round-trip with their kinds, keys and arbitrary text (SV1)', () => {
     const nasty = fc.constantFrom(
       '',
       '=== b ===',
@@ -75,7 +75,7 @@ describe('Polder’s output', () => {
     );
   });
 
-  test('in the default format keeps processes and clocks, and each text as one line (SV2)', () => {
+  test('the default format preserves processes and clocks, and flattens each text to one line (SV2)', () => {
     fc.assert(
       fc.property(randomRun, ({ events }) => {
         const written = events.map((event, i) => ({ ...event, text: i % 3 === 0 ? 'two\nlines' : event.text }));
@@ -92,7 +92,7 @@ describe('Polder’s output', () => {
     );
   });
 
-  test('starts with the patterns, where ShiViz expects them in a file (SV3)', () => {
+  test('a file starts with the patterns, as ShiViz expects (SV3)', () => {
     const event: LoggedEvent = { process: 'a', clock: [] as never, kind: 'send', key: 'k 1', text: 'asks\nb' };
     const clock = VectorClock.empty.tick('a');
     expect(formatShiViz({ ...event, clock }, 'polder')).toBe('a {"a":1} send k%201\nasks\\nb\n');
@@ -112,9 +112,9 @@ describe('logs of other tools', () => {
     ['the default pattern, without a header', DEFAULT_BODY],
     ['the process first, as GoVector does', `${HOST_FIRST_PARSER}\n\n${HOST_FIRST_BODY}`],
     ['the process first, without a header', HOST_FIRST_BODY],
-    ['lines that end as on Windows', DEFAULT_BODY.replaceAll('\n', '\r\n')],
+    ['CRLF line endings', DEFAULT_BODY.replaceAll('\n', '\r\n')],
     ['blank lines between events', DEFAULT_BODY.replace('hears', '\n\nhears')],
-    ['zero counts for those that are not known yet', DEFAULT_BODY.replace('"a":1}', '"a":1, "b":0}')],
+    ['zero counts for processes that are not known yet', DEFAULT_BODY.replace('"a":1}', '"a":1, "b":0}')],
   ])('%s (SV4)', (_, text) => {
     const [read] = readLogs(text);
     expect(comparable(listEvents(read?.log as EventLog))).toEqual([
@@ -127,7 +127,7 @@ describe('logs of other tools', () => {
     ['an empty line above', `\n${HOST_FIRST_BODY}`],
     ['two empty lines above', `\n\n${HOST_FIRST_BODY}`],
     ['a title and an empty line above', `Run 7\n\n${HOST_FIRST_BODY}`],
-    ['a line after the events, which stand above', `\n\n${DEFAULT_BODY}end\n`],
+    ['a trailing line, when texts are above their clocks', `\n\n${DEFAULT_BODY}end\n`],
     ['blanks after the clocks', HOST_FIRST_BODY.replaceAll('}\n', '} \t\n')],
     ['a clock as TLA+ prints it', DEFAULT_BODY.replace('{"a":1}', '{\\"a\\":1}')],
     ['a byte-order mark, in bytes', utf8(`\ufeff${HOST_FIRST_BODY}`)],
@@ -141,7 +141,7 @@ describe('logs of other tools', () => {
     expect(log && listEvents(log).map(({ process, text }) => `${process} ${text}`)).toEqual(['a asks', 'b hears']);
   });
 
-  test('a log is rejected, with the patterns, if its events could be above or below their clocks (SV14)', () => {
+  test('a log with an ambiguous layout is rejected, and the error suggests patterns (SV14)', () => {
     for (const text of [`Run 7\n${HOST_FIRST_BODY}`, `${DEFAULT_BODY}end\n`]) {
       expect(catchCode(() => readShiViz(text))).toBe('UnknownPattern');
       expect(() => readShiViz(text)).toThrow(HOST_FIRST_PARSER);
@@ -227,7 +227,7 @@ describe('malformed logs', () => {
     ['{"b":1, "a":"1"}', 'it counts "1" events of "a"'],
     ['{"b":1, "a":1e99}', 'it counts 1e+99 events of "a"'],
     ['{"b":1, "a":{}}', 'it counts {} events of "a"'],
-  ])('an error names the line of a clock %s (SV8, C4)', (clock, says) => {
+  ])('the error for the invalid clock %s names its line (SV8, C4)', (clock, says) => {
     const [line, reason] = findProblem(`asks\na {"a":1}\nhears\nb ${clock}\n`);
     expect(line).toBe(4);
     expect(reason).toContain(says);

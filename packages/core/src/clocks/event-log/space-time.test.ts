@@ -14,13 +14,13 @@ function example(text = 'asks'): EventLog {
   const sent = orders.send(text);
   stock.local('starts');
   stock.receive(sent.clock, 'hears');
-  // The file has the effect before its cause.
+  // Put the receive event before the send event that caused it.
   const built = buildEventLog([events[2], events[0], events[1]] as LoggedEvent[]);
   if (built.type === 'malformed') throw new Error(built.problem.reason);
   return built.log;
 }
 
-test('causes are above effects, messages start at the rows that sent them, and no cause of a shown event is missing (ST1)', () => {
+test('every cause of a shown event is shown above it, and arrows start at the sender’s row (ST1)', () => {
   fc.assert(
     fc.property(randomRun, fc.nat(50), ({ log, events, past, steps }, limit) => {
       const { rows, leftOut, processes } = layOut(log, limit);
@@ -38,7 +38,7 @@ test('causes are above effects, messages start at the rows that sent them, and n
   );
 });
 
-test('text has a column for each process and a line for each event (ST2)', () => {
+test('the text diagram has a column for each process and a line for each event (ST2)', () => {
   // The log starts with stock:2, so its causes come first: those of its own process, then the others.
   expect(spaceTimeText(example(), 10).split('\n')).toEqual([
     'stock  orders',

@@ -16,7 +16,7 @@ describe('a promise', () => {
     expect(persists(again.accept(3, 3, [entry(1, 3, 'x')]), 'accepted')).toEqual([]);
   });
 
-  it('holds even if nothing, or only a lower ballot, was accepted since (M5, PI2)', () => {
+  it('binds the acceptor even if its last accepted ballot is lower (M5, PI2)', () => {
     const member = new PaxosBench();
     member.accept(1 + 1, 2, [entry(1, 2, 'a')]);
     member.pass(ELECTION_US);
@@ -75,7 +75,7 @@ describe('a promise', () => {
   });
 });
 
-describe('accepting', () => {
+describe('an acceptor', () => {
   it('does not replace a chosen entry, but acknowledges it (M9, PI7)', () => {
     const member = new PaxosBench();
     member.accept(2, 2, [entry(1, 2, 'a')], 1);
@@ -84,7 +84,7 @@ describe('accepting', () => {
     expect(sends(again, 'accepted')[0]?.message).toMatchObject({ firstIndex: 1, lastIndex: 2, throughIndex: 2 });
   });
 
-  it('takes entries in any order, and reports them and the index of the first gap (PI9)', () => {
+  it('accepts entries in any order, and reports their range and its gap-free prefix (PI9)', () => {
     const member = new PaxosBench();
     const [late] = sends(member.accept(2, 2, [entry(3, 2, 'c')], 3), 'accepted');
     expect(late?.message).toMatchObject({ firstIndex: 3, lastIndex: 3, throughIndex: 0 });
@@ -98,7 +98,7 @@ describe('accepting', () => {
     ]);
   });
 
-  it('lets a member apply an entry only once its latest acceptance is durable (R28, PI9)', () => {
+  it('applies an entry only once its latest acceptance is durable (R28, PI9)', () => {
     const member = new PaxosBench();
     member.accept(2, 2, [entry(1, 2, 'a')]);
     const effects = member.accept(3, 3, [entry(1, 2, 'a')], 1);
@@ -106,7 +106,7 @@ describe('accepting', () => {
     expect(of(effects, 'apply').map(({ after }) => after)).toEqual([written?.mark]);
   });
 
-  it('does not treat an entry as durable because the one that it replaced became so (R19, PI6)', () => {
+  it('does not count a re-accepted entry as durable when only the old entry was synced (R19, PI6)', () => {
     const recovered = { term: 3, accepted: [accepted(1, 2, 'a')] };
     const leader = new PaxosBench({ recovered }).lead([accepted(1, 3, 'b')]);
     const [again] = persists(leader.effects, 'accepted');
@@ -126,7 +126,7 @@ describe('accepting', () => {
     expect(again.commitIndex).toBe(4);
   });
 
-  it('takes an entry as chosen only if it was accepted in that ballot (PI8)', () => {
+  it('treats an entry as chosen only if it was accepted in the announcing leader’s ballot (PI8)', () => {
     const member = new PaxosBench();
     member.accept(2, 2, [entry(1, 2, 'mine')]);
     // Another entry was chosen at index 1, but the message with it was lost.
@@ -152,8 +152,8 @@ describe('accepting', () => {
   });
 });
 
-describe('a data directory', () => {
-  it('that is not registered promises nothing, accepts nothing and does not campaign (M6, PI13)', () => {
+describe('a member', () => {
+  it('does not promise, accept or campaign until its data directory is registered (M6, PI13)', () => {
     const fresh = new PaxosBench({ recovered: { registered: false, directories: new Map() } });
     expect(sends(fresh.prepare(2, 5), 'promise')).toEqual([]);
     expect(persists(fresh.accept(2, 5, [entry(1, 5, 'a')]), 'accepted')).toEqual([]);
@@ -174,8 +174,8 @@ describe('a data directory', () => {
   });
 });
 
-describe('the members', () => {
-  it('come from the initial configuration, whatever list a member is restarted with (PI15)', () => {
+describe('membership', () => {
+  it('the members come from the initial configuration, whatever list a member is restarted with (PI15)', () => {
     const configuration = encodeConfiguration(initialConfiguration([1, 2, 3, 4, 5]));
     const initialEntry = { ballot: 2, entry: { index: 1, term: 2, origin: null, command: configuration } };
     for (const edited of [

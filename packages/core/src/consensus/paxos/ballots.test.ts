@@ -3,7 +3,7 @@ import { ballotAbove, FIRST_STABLE_BALLOT, MEMBER_MAX, ownerOf } from './ballots
 
 describe('ballots', () => {
   it.each([1, 2, 3, 5, 7])(
-    'belong to one member each, and every member can outbid any ballot (%i members) (PI1)',
+    'each ballot has one owner, and every member can outbid any ballot (%i members) (PI1)',
     (size) => {
       const members = Array.from({ length: size }, (_, i) => 2 * i + 1);
       for (let ballot = 0; ballot < 4 * size; ballot++) {
@@ -14,7 +14,7 @@ describe('ballots', () => {
     },
   );
 
-  it('from FIRST_STABLE_BALLOT on keep their owner, whatever the membership (PI1)', () => {
+  it('the owner of a ballot at or above FIRST_STABLE_BALLOT does not depend on the membership (PI1)', () => {
     for (const ballot of [
       FIRST_STABLE_BALLOT,
       FIRST_STABLE_BALLOT + 7,

@@ -14,7 +14,10 @@ export const FIRST_STABLE_BALLOT = 2 ** 24;
 const PERIOD = 2 ** 16;
 export const MEMBER_MAX = PERIOD - 1;
 
-/** Returns `member`'s lowest ballot above `ballot`. `members` are the initial members, which share the lower ballots. */
+/**
+ * Returns `member`'s lowest ballot above `ballot`. `members` are the initial members, which divide the ballots below
+ * `FIRST_STABLE_BALLOT` among themselves.
+ */
 export function ballotAbove(ballot: number, member: number, members: readonly number[]): number {
   if (ballot >= FIRST_STABLE_BALLOT)
     return FIRST_STABLE_BALLOT + nextInSeries(ballot - FIRST_STABLE_BALLOT, member, PERIOD);

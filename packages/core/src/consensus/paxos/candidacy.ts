@@ -6,13 +6,16 @@ import type { PaxosRules } from './rules.ts';
 
 const DONE = 0;
 
-/** Phase 1 of one ballot (PMS §2.2): which members have promised, and what they had accepted at each index. */
+/**
+ * Phase 1 of one ballot ("Paxos Made Simple" §2.2): which members have promised, and what they had accepted at each
+ * index.
+ */
 export class Candidacy extends Archived {
   ballot: number;
   fromIndex: number;
-  /** As in `prepare`. */
+  /** Above 0 if this campaign is part of a leadership transfer. See `handover` in the `prepare` message. */
   handover: number;
-  /** Write sequence number of the candidate's own promise, which it makes last. 0 before that. */
+  /** Write sequence number of the candidate's own promise, which it makes after all the others. 0 until then. */
   ownMark: Mark = 0;
   /** For each peer that was sent a prepare, the index at which the next page of its promise begins. */
   #nextPageIndex = new Map<number, number>();
@@ -38,7 +41,7 @@ export class Candidacy extends Archived {
     return [currentVoters, ...(rules.asksToldVoters() ? this.configurations.map(votersOf) : [])];
   }
 
-  /** The configurations that may be chosen after `fromIndex`. */
+  /** The configurations in the reported proposals. Any of them may have been chosen. */
   get configurations(): readonly Configuration[] {
     return configurationsIn([...this.#reported.values()].map(({ entry }) => entry));
   }

@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { ELECTION_US, entry, sends } from '../bench.test-support.ts';
 import { PaxosBench } from './paxos-bench.test-support.ts';
 
-describe('of two candidates', () => {
-  it('the one with the lower ballot waits for an election time-out (M7, PI12)', () => {
+describe('duelling candidates', () => {
+  it('the candidate with the lower ballot backs off for an election timeout (M7, PI12)', () => {
     const candidate = new PaxosBench();
     candidate.pass(ELECTION_US);
     const effects = candidate.receive(2, { type: 'preempted', ballot: 2, leader: 0 });
@@ -18,7 +18,7 @@ describe('of two candidates', () => {
     expect(sends(mutant.pass(0), 'prepare')).toHaveLength(2);
   });
 
-  it('the one with the higher ballot rejects the other, although it has not promised its own ballot yet (M7, PI12)', () => {
+  it('the candidate with the higher ballot rejects the other even before promising its own ballot (M7, PI12)', () => {
     const candidate = new PaxosBench({ member: 2 });
     candidate.pass(ELECTION_US);
     expect(sends(candidate.prepare(1, 1), 'preempted')[0]?.message).toEqual({
@@ -33,7 +33,7 @@ describe('of two candidates', () => {
 });
 
 describe('a member with a live leader', () => {
-  it('does not answer other candidates, unless the leader itself asked them to campaign (M7, R12, PI12)', () => {
+  it('ignores other candidates, unless the leader itself asked them to campaign (M7, R12, PI12)', () => {
     const member = new PaxosBench();
     member.accept(2, 2, []);
     expect(member.prepare(3, 6)).toEqual([]);
@@ -41,7 +41,7 @@ describe('a member with a live leader', () => {
     expect(sends(member.prepare(3, 6, 1, 1), 'promise')).toHaveLength(1);
   });
 
-  it('answers that leader if it needs a higher ballot (M7, PI12)', () => {
+  it('promises a higher ballot to its current leader (M7, PI12)', () => {
     const member = new PaxosBench();
     member.accept(2, 2, []);
     expect(sends(member.prepare(2, 5), 'promise')).toHaveLength(1);
@@ -94,7 +94,7 @@ describe('a leadership transfer', () => {
     expect(target.role).toBe('leader');
   });
 
-  it('is given up after an election time-out, and the member follows the old leader again (R22)', () => {
+  it('is abandoned after an election timeout, and the target follows the old leader again (R22)', () => {
     const target = startTransfer();
     target.pass(ELECTION_US);
     expect(target.role).toBe('follower');

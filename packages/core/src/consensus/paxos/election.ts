@@ -82,7 +82,7 @@ export class Election extends Archived {
     return this.#promised;
   }
 
-  /** 0 if this member knows no leader. */
+  /** The current leader, or 0 if this member knows none. */
   get leader(): number {
     return this.#leader;
   }
@@ -147,7 +147,7 @@ export class Election extends Archived {
     assert(from !== this.#context.member, 'nobody else has this member’s ballots');
     const isNew = ballot > this.#promised;
     if (this.#role !== 'follower' || this.#leader !== from) this.#becomeFollower(from);
-    // The leader did not accept proposals between its two ballots, so they must be sent again.
+    // The same leader has a new ballot. It dropped proposals while it campaigned, so they must be resent.
     else if (isNew) this.#callbacks.onLeaderChanged();
     if (isNew) this.#promise(ballot);
     this.#heardLeaderUs = this.#context.nowUs;
@@ -180,14 +180,14 @@ export class Election extends Archived {
     else this.#backOff();
   }
 
-  /** This member may take part from now on. If nobody has ever led, it need not wait for a leader. */
+  /** Called when this member's registration completes. If there has never been a leader, it campaigns early. */
   onRegistered(): void {
     if (this.#promised === 0) this.#campaignSoon();
   }
 
   /**
-   * The leader's process seems to have died, so campaigns early. With leases the full timeout must pass, because
-   * leaders rely on it.
+   * Campaigns early if the leader's process seems to have died. With leases the full timeout must pass, because leaders
+   * rely on it.
    */
   onUnreachable(peer: number): void {
     if (this.#role !== 'follower' || this.#leader === 0 || this.#leader !== peer || this.#leaseReads) return;
@@ -201,7 +201,7 @@ export class Election extends Archived {
     this.#deadlineUs = Math.min(this.#deadlineUs, nowUs + drawHintDelayUs(timing, random, reluctance));
   }
 
-  /** The leader asks this member to take over. */
+  /** Handles the leader's request that this member take over leadership. */
   onTakeOver(from: number, { ballot }: MessageOf<'takeOver'>): void {
     if (from === this.#leader && ballot === this.#promised) this.#campaign(this.#leaseReads ? ballot : 1);
   }
@@ -215,7 +215,8 @@ export class Election extends Archived {
     if (!mayCampaign(configurations, member)) return this.#askWhetherRemoved();
     this.#becomeFollower(0);
     this.#role = 'candidate';
-    // Unlike in §2.5, this ballot need not be recorded: nothing is proposed in it before this member has durably promised it.
+    // Unlike in §2.5, this ballot need not be persisted yet: nothing is proposed in it before this member has durably
+    // promised it.
     this.#highestSeenBallot = ballotAbove(this.#highestSeenBallot, member, this.#membership.ids);
     this.#candidacy = new Candidacy(this.#highestSeenBallot, commitIndex + 1, handover, own);
     // The candidate retransmits its prepare in the same ballot, and needs a higher one only if it is pre-empted. In a
@@ -261,8 +262,8 @@ export class Election extends Archived {
   }
 
   /**
-   * Whether others are bootstrapping a cluster with a different member list. If the list includes this member, adopts
-   * it.
+   * Returns whether other members are bootstrapping a cluster with a different member list. Adopts that list if it
+   * includes this member.
    */
   #adoptOtherList(candidacy: Candidacy): boolean {
     const firstEntry = candidacy.reportedAt(candidacy.fromIndex)?.entry;
@@ -315,14 +316,14 @@ export class Election extends Archived {
   }
 
   /**
-   * The peer has compacted entries that this candidate needs. Others may still have them; if not, a more up-to-date
-   * member will lead.
+   * Handles a reply that the peer has compacted entries that this candidate needs. Other peers may still have them; if
+   * not, a more up-to-date member will lead.
    */
   onBehind({ ballot }: MessageOf<'behind'>): void {
     if (this.#candidacy?.ballot === ballot && this.#deadlineUs === NEVER) this.#resetDeadline();
   }
 
-  /** Lets another candidate win. */
+  /** Reverts to follower and waits a random timeout, so that another candidate can win. */
   #backOff(): void {
     this.#becomeFollower(0);
     this.#deadlineUs = this.#context.nowUs + this.#rules.backOffUs(this.#randomTimeoutUs());

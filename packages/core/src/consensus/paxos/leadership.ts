@@ -38,8 +38,9 @@ export interface LeadershipOptions {
 const PROGRESS = part(() => new Progress(0, 0));
 
 /**
- * Phase 2 of one ballot (PMS §2.2, §3), for every index from the first one that was not known to be chosen. An instance exists from
- * when a majority has promised until this member stops leading.
+ * The leader's state for phase 2 of one ballot ("Paxos Made Simple" §2.2, §3). It covers every index from the first one
+ * not known to be chosen. An instance is created when a majority has promised, and dropped when this member stops
+ * leading.
  */
 export class Leadership extends Archived implements ReadLeader {
   readonly #context: ReplicaContext<PaxosMessage>;
@@ -53,7 +54,7 @@ export class Leadership extends Archived implements ReadLeader {
   /** Up to this index, this member's own accepts are durable and counted. */
   #ownIndex: number;
   #pendingBytes = 0;
-  /** Index of this ballot's first own entry. Everything before it was proposed by earlier leaders. */
+  /** Index of the first new entry of this ballot. All entries before it were proposed by earlier leaders. */
   openedAt = 0;
   /** The current heartbeat round. Replies from a majority confirm that this member led when the round began. */
   round = NO_REPLY + 1;
@@ -62,7 +63,7 @@ export class Leadership extends Archived implements ReadLeader {
   #configurationIndex = 0;
   /** A member that replies to this round or a later one has learned that the current configuration is chosen. */
   #configurationRound = NO_REPLY + 1;
-  /** The membership change in progress, whose client waits for its outcome. 0 if there is none. */
+  /** Request ID of the membership change in progress, or 0 if there is none. */
   #changeId = 0;
   #cachedAccept: {
     readonly message: MessageOf<'accept'>;
@@ -106,7 +107,7 @@ export class Leadership extends Archived implements ReadLeader {
 
   // ── proposing ─────────────────────────────────────────────────────────────────────────────────────────────
 
-  /** Returns false if too many proposals are pending. The originating member then retransmits later. */
+  /** Returns false if too many proposals are pending. The member that originated the proposal retransmits it later. */
   hasRoomFor({ command }: Proposal): boolean {
     return this.#acceptedBy.size < MAX_PENDING_ENTRIES && this.#pendingBytes + command.length <= MAX_PENDING_BYTES;
   }
@@ -146,7 +147,9 @@ export class Leadership extends Archived implements ReadLeader {
     }
   }
 
-  /** Returns false if the peer needs compacted entries. It then gets a snapshot. */
+  /**
+   * Sends the next batch of entries. Returns false if the peer needs compacted entries, and so gets a snapshot instead.
+   */
   #sendAccept(progress: Progress): boolean {
     const { peer, nextIndex } = progress;
     if (this.#sender.sendsTo(peer)) return false;
@@ -217,7 +220,10 @@ export class Leadership extends Archived implements ReadLeader {
     if (accepted !== undefined) this.#acceptedBy.set(index, accepted | (this.#bits.get(member) ?? 0));
   }
 
-  /** A member that may have lost its accepts counts only once it has accepted again (raft/SPEC.md, "Lost confirmations"). */
+  /**
+   * Discards a member's accepts above `throughIndex`, because it may have lost them (raft/SPEC.md, "Lost
+   * confirmations").
+   */
   #discountAccepts(member: number, throughIndex: number): void {
     const others = ~(this.#bits.get(member) ?? 0);
     for (const [index, accepted] of this.#acceptedBy) {
@@ -286,7 +292,7 @@ export class Leadership extends Archived implements ReadLeader {
     return member === this.#context.member;
   }
 
-  /** Whether a majority of the voters has answered since the last call. */
+  /** Whether a majority of the voters has responded since the last call. */
   hearsMajority(): boolean {
     const { voters } = this.#options.membership;
     const heard = voters.filter((voter) => this.#isSelf(voter) || this.#progress.get(voter)?.active === true);
@@ -389,7 +395,7 @@ export class Leadership extends Archived implements ReadLeader {
   /** Called when this member stops leading. */
   close(): void {
     this.#sender.endAll();
-    // This member does not know whether the next leader has the change.
+    // The outcome is unknown, because the next leader may or may not complete the change.
     if (this.#changeId !== 0) this.#context.reject(this.#changeId, 'Unknown');
   }
 

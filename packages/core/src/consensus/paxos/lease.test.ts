@@ -25,7 +25,7 @@ describe('lease reads', () => {
     expect(sends(effects, 'accept')).toEqual([]);
   });
 
-  it('a lease ends nine tenths of an election time-out after its round was sent, however late the replies came (R10, PI17)', () => {
+  it('a lease expires 0.9 election timeouts after its round was sent, however late the replies are (R10, PI17)', () => {
     const leader = new PaxosBench({ leaseReads: true }).leadChosen();
     leader.pass(HEARTBEAT_US);
     leader.nowUs += ELECTION_US * 0.9 - 1;
@@ -35,7 +35,7 @@ describe('lease reads', () => {
     expect(of(leader.read(2), 'readReady')).toEqual([]);
   });
 
-  it('a leader that asked another member to take over has no lease in this ballot any more (R25, PI17)', () => {
+  it('a leader that starts a leadership transfer gives up its lease for the rest of the ballot (R25, PI17)', () => {
     const leader = leaderWithLease();
     leader.step({ type: 'control', command: { type: 'transferLeadership', to: 2 } });
     expect(of(leader.read(1), 'readReady')).toEqual([]);

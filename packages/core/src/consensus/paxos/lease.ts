@@ -10,8 +10,9 @@ interface Round {
 const ROUND = record<Round>({ round: varint, sentUs: varint });
 
 /**
- * A leader's lease ("Paxos Made Live" §5.2; Raft dissertation §6.4.1). Members that answered a round promise nothing to other candidates
- * for an election timeout after they received it. Until then nobody else can lead, so the leader answers reads by itself.
+ * A leader's lease ("Paxos Made Live" §5.2; Raft dissertation §6.4.1). A member that acknowledges a heartbeat round
+ * makes no promise to other candidates for one election timeout after receiving it. No other leader can be elected in
+ * that time, so the leader serves reads locally.
  */
 export class Lease extends Archived {
   readonly isOn: boolean;

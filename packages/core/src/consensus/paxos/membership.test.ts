@@ -60,7 +60,7 @@ describe('a membership change', () => {
     expect(sends(effects, 'prepare')).toEqual([]);
   });
 
-  it('lets the new voters choose the entries after it, even if these were proposed before it was chosen (R14, PI18)', () => {
+  it('applies to all later entries, including those proposed before the change was chosen (R14, PI18)', () => {
     const leader = stableLeader();
     change(leader, REPLACE_VOTERS);
     const changedAt = leader.lastIndex;
@@ -73,7 +73,7 @@ describe('a membership change', () => {
     expect(leader.commitIndex).toBeGreaterThan(changedAt);
   });
 
-  it('is complete, and the old voters leave, once a majority of the new ones know that they vote (R16, PI20)', () => {
+  it('completes and removes the old voters once a majority of the new voters has learned it (R16, PI20)', () => {
     const leader = stableLeader();
     change(leader, REPLACE_VOTERS);
     const changedAt = leader.lastIndex;
@@ -93,7 +93,7 @@ describe('a membership change', () => {
     expect(mutant.lastIndex).toBe(mutant.commitIndex + 1);
   });
 
-  it('waits for the change before it, and for a learner that lags (R13, PI18)', () => {
+  it('is rejected while another change is in progress, or if the promoted learner lags (R13, PI18)', () => {
     const leader = stableLeader();
     change(leader, REPLACE_VOTERS);
     const reasonOf = (effects: ReturnType<typeof change>) => of(effects, 'rejected')[0]?.reason;
@@ -105,7 +105,7 @@ describe('a membership change', () => {
     expect(reasonOf(change(lagging.leadChosen(), [{ type: 'promote', id: 4 }]))).toBe('LearnerBehind');
   });
 
-  it('waits for a learner that lacks a few large entries (PI18)', () => {
+  it('is rejected if the promoted learner lacks a few large entries (PI18)', () => {
     const leader = stableLeader();
     for (let id = 1; id <= 3; id++) leader.propose(id, 'x'.repeat(700_000));
     leader.persisted();
@@ -171,7 +171,7 @@ describe('a candidate that has accepted a change', () => {
 });
 
 describe('a member that joins without a log', () => {
-  it('promises nothing and accepts only from the beginning, because it may be a wiped initial member (R26, PI13)', () => {
+  it('makes no promises and accepts only from index 1, because it may be a wiped initial member (R26, PI13)', () => {
     const blank = new PaxosBench({ members: 0 });
     expect(blank.prepare(2, 5)).toEqual([]);
     const gap = sends(blank.accept(2, 5, [entry(7, 5, 'late')]), 'accepted', 2);
@@ -184,14 +184,14 @@ describe('a member that joins without a log', () => {
 });
 
 describe('members during additions and removals', () => {
-  it('follow a leader even if they missed its claim of a reserved ID (PI21)', () => {
+  it('a member follows a leader even if it missed the leader’s claim of a reserved ID (PI21)', () => {
     const reserved = applyChanges(initialConfiguration([1, 2, 3]), [{ ...ADD_4, directory: RESERVED_FOR_VOTER }]);
     const bench = new PaxosBench({ configuration: encodeConfiguration(reserved) });
     bench.accept(4, FIRST_STABLE_BALLOT, []);
     expect(bench.status()).toMatchObject({ leader: 4, term: FIRST_STABLE_BALLOT });
   });
 
-  it('ignore a member that a chosen configuration removed, and tell it so (R12, PI21)', () => {
+  it('a removed member is ignored and notified of its removal (R12, PI21)', () => {
     const after = encodeConfiguration(leaveJoint(applyChanges(LEARNER_4, REPLACE_VOTERS)));
     const member = new PaxosBench({ configuration: after, recovered: { snapshotIndex: 2 } });
     expect(sends(member.prepare(2, FIRST_STABLE_BALLOT + 2), 'removed', 2)).toHaveLength(1);
@@ -199,7 +199,7 @@ describe('members during additions and removals', () => {
     expect(of(member.receive(4, { type: 'removed' }), 'stop')).toMatchObject([{ code: 'Removed' }]);
   });
 
-  it('ignore a removal notice from a process of another cluster (R26, PI21)', () => {
+  it('a removal notice from a process of another cluster is ignored (R26, PI21)', () => {
     const effects = new PaxosBench().step({ type: 'receive', from: 2, directory: 999, message: { type: 'removed' } });
     expect(effects).toEqual([]);
   });

@@ -53,7 +53,7 @@ export class Membership extends Archived {
     this.#initialPeers = initialPeers(configuration, this.#context.member);
   }
 
-  /** Whether this member joins a running cluster. */
+  /** Whether this member is joining a running cluster rather than bootstrapping one. */
   get joins(): boolean {
     return this.#isJoining;
   }
@@ -76,7 +76,7 @@ export class Membership extends Archived {
     return this.#voters;
   }
 
-  /** The other initial members, if this is one of them. */
+  /** The other initial members. Empty unless this member is an initial member itself. */
   get initialPeers(): readonly number[] {
     return this.#initialPeers;
   }
@@ -138,7 +138,7 @@ export class Membership extends Archived {
     this.#context.put(replacedMember(this.#context.member, this.#directory));
   }
 
-  // ── whose messages count (zoo rule R12, R26) ─────────────────────────────────────────────────────────────────
+  // ── message admission (zoo rules R12, R26) ───────────────────────────────────────────────────────────────────
 
   /**
    * Classifies a sender. A removed member may not know of its removal yet, and at most one directory may use a member
@@ -170,7 +170,7 @@ export class Membership extends Archived {
 
   // ── changes, at the leader ────────────────────────────────────────────────────────────────────────────────────
 
-  /** Whether all member IDs are at most `MEMBER_MAX`. Above it, two members could share ballots. */
+  /** Whether all member IDs are at most `MEMBER_MAX`. With higher IDs, two members could own the same ballot. */
   get hasStableBallots(): boolean {
     return this.ids.every((id) => id <= MEMBER_MAX);
   }
@@ -186,7 +186,7 @@ export class Membership extends Archived {
     }
   }
 
-  /** Returns the configuration without the members that leave. */
+  /** Returns the configuration that follows the joint one, without the departing members. */
   left(): Configuration {
     return leaveJoint(this.#configuration);
   }

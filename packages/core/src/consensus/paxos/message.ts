@@ -27,7 +27,7 @@ export type ElectorateMessage =
       readonly ballot: number;
       readonly fromIndex: number;
       readonly accepted: readonly Accepted[];
-      /** The index at which the next page begins, which the candidate must request. 0 if this is the last page. */
+      /** The index at which the next page begins; the candidate must request that page. 0 if this is the last page. */
       readonly nextIndex: number;
     }
   /** Phase 2a for consecutive entries. Without entries it is a heartbeat. */
@@ -43,7 +43,10 @@ export type ElectorateMessage =
        */
       readonly round: number;
     }
-  /** Phase 2b: the sender has accepted `firstIndex` to `lastIndex` of one message, and everything up to `throughIndex`. */
+  /**
+   * Phase 2b: the sender has accepted the entries `firstIndex` to `lastIndex` of one `accept` message. It also has
+   * every entry up to `throughIndex`.
+   */
   | {
       readonly type: 'accepted';
       readonly ballot: number;
@@ -56,7 +59,7 @@ export type ElectorateMessage =
   | { readonly type: 'preempted'; readonly ballot: number; readonly leader: number }
   /** The sender has compacted entries that the candidate of this ballot needs. The candidate must learn them before it can lead. */
   | { readonly type: 'behind'; readonly ballot: number }
-  /** The leader asks the receiver to lead. */
+  /** The leader asks the receiver to take over leadership. */
   | { readonly type: 'takeOver'; readonly ballot: number }
   | {
       readonly type: 'snapshotChunk';

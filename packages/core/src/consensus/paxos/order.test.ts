@@ -5,8 +5,8 @@ import { accepted, PaxosBench } from './paxos-bench.test-support.ts';
 /** Ballot 5 begins at index 1. Index 2 holds an entry from ballot 1, which only one member had accepted. */
 const LATE = [accepted(1, 5, '', 5), accepted(2, 6, 'late', 1), accepted(3, 6, 'later', 5)];
 
-describe("an older leader's entry after one of a newer leader", () => {
-  it('is applied as a no-op, and terms never fall (PI10)', () => {
+describe("a late entry (from an older leader, but after an entry of a newer leader)", () => {
+  it('is applied as a no-op, so that applied terms never decrease (PI10)', () => {
     const recovered = { term: 6, accepted: LATE, chosenIndex: 3 };
     const appliedEntries = of(new PaxosBench({ recovered }).effects, 'apply').map((effect) => effect.entry);
     expect(appliedEntries.map(({ term }) => term)).toEqual([5, 5, 5]);
@@ -24,7 +24,7 @@ describe("an older leader's entry after one of a newer leader", () => {
     });
   });
 
-  it('does not settle its proposal, which its member sends again (PI10)', () => {
+  it('does not settle its proposal, so the proposing member retransmits it (PI10)', () => {
     const member = new PaxosBench();
     member.accept(2, 2, []);
     member.propose(1, 'x');
@@ -37,7 +37,7 @@ describe("an older leader's entry after one of a newer leader", () => {
     expect(member.sent('forward', 2)).toHaveLength(2);
   });
 
-  it('is not late because of a no-op that fills a gap (PI5, PI10)', () => {
+  it('a gap-filling no-op does not make the entries after it late (PI5, PI10)', () => {
     const leader = new PaxosBench({ recovered: { term: 2 } }).lead([accepted(2, 2, 'b')]);
     leader.persisted();
     const appliedEntries = of(leader.acceptedBy(2), 'apply').map((effect) => effect.entry);

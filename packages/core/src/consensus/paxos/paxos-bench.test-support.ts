@@ -9,7 +9,7 @@ export interface PaxosBenchOptions extends BenchOptions {
   readonly leaseReads?: boolean;
   /** The log contents that the replica recovers at start. */
   readonly recovered?: Partial<Recovered>;
-  /** The configuration in its state machine. */
+  /** The encoded configuration that the state machine holds at start. */
   readonly configuration?: Uint8Array;
 }
 
@@ -72,7 +72,9 @@ export class PaxosBench extends Bench<PaxosMessage> {
   }
 }
 
-/** Returns what the state machine receives, as text. A no-op or a configuration is empty. */
+/**
+ * Returns the index and command of each applied entry. The command of a no-op or a configuration is an empty string.
+ */
 export function applied(effects: readonly PaxosEffect[]): [index: number, command: string][] {
   return of(effects, 'apply').map(({ entry: { index, origin, command } }) => [
     index,

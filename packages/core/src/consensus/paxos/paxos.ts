@@ -343,7 +343,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     else this.#clusterIdentity.follow(candidacy.cluster);
     const last = Math.max(candidacy.lastIndex, this.#context.commitIndex);
     for (let index = this.#context.commitIndex + 1; index <= last; index++) {
-      // A no-op that fills a gap has term 0, so that it makes no later entry count as late.
+      // A no-op that fills a gap has term 0, so that `#noOpIfLate` does not discard the entries after it.
       this.#proposeAt(candidacy.reportedAt(index)?.entry ?? { term: 0, index, origin: null, command: EMPTY_BYTES });
     }
     this.#leadership.openedAt = last + 1;
@@ -380,14 +380,14 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     this.#context.send(to, { type: 'takeOver', ballot: this.#election.promised });
   }
 
-  /** Returns false if this member does not lead, or is too busy. */
+  /** Proposes a command. Returns false if this member is not the leader, or has too many pending proposals. */
   #propose(proposal: Proposal): boolean {
     if (this.#leadership?.hasRoomFor(proposal) !== true) return false;
     this.#proposeNext(proposal);
     return true;
   }
 
-  /** Returns the index of the proposal. */
+  /** Proposes an entry at the next free index, and returns that index. */
   #proposeNext({ origin, command }: Pick<Entry, 'origin' | 'command'>): number {
     const index = this.#slots.lastIndex + 1;
     this.#proposeAt({ term: this.#election.promised, index, origin, command });
@@ -412,7 +412,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
       this.#clusterIdentity.onLed();
       this.#learn(chosen);
     }
-    // The leader may have learned that it has no vote any more.
+    // A newly chosen configuration may have removed the leader's vote, in which case it has stepped down.
     if (this.#leadership === null) return;
     leadership.completeChange();
     if (leadership.lease.isOn) leadership.lease.renew(leadership.confirmedRound);
@@ -420,7 +420,10 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     leadership.replicate();
   }
 
-  /** Only a stable ballot allows a membership change. A leader without one first campaigns again. */
+  /**
+   * Starts a membership change. That requires a stable ballot (see ballots.ts), so a leader without one campaigns again
+   * first.
+   */
   #changeMembership(id: number, changes: readonly MembershipChange[]): void {
     if (this.#leadership === null) return this.#context.reject(id, 'NotLeader');
     if (!this.#membership.hasStableBallots) return this.#context.reject(id, 'InvalidChange');
@@ -444,8 +447,8 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     this.#learn(this.#rules.learns(this.#announcedIndex, this.#throughIndex));
     if (round === NO_REPLY && entries.length === 0) return;
     const [firstIndex, lastIndex] = [entries[0]?.index ?? 1, entries.at(-1)?.index ?? 0];
-    // Leaders infer from the round that this member has learned the announced entries, which is not so while it
-    // installs a snapshot.
+    // Acknowledging a round tells the leader that this member has learned the announced entries. That is not true while
+    // it installs a snapshot.
     const ackedRound = this.#snapshots.isInstalling ? NO_REPLY : round;
     const reply = { ballot, round: ackedRound, firstIndex, lastIndex, throughIndex: this.#throughIndex };
     this.#context.sendOnceDurable(from, { type: 'accepted', ...reply });
@@ -458,7 +461,8 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
   }
 
   #accept(entry: Entry, ballot: number): void {
-    // This record shares the sync of the accepted entry. After a restart this member need not ask the others what was chosen.
+    // Piggyback the chosen index on this entry's fsync, so that after a restart this member need not ask its peers what
+    // was chosen.
     if (this.#context.commitIndex > this.#recordedIndex) this.#recordChosen();
     this.#clusterIdentity.record();
     this.#membership.adoptInitial(entry);
@@ -481,7 +485,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
 
   // ── learning (PMS §2.3) ───────────────────────────────────────────────────────────────────────────────────
 
-  /** Applies everything up to `chosenIndex`. This member must have all of it. */
+  /** Applies all entries up to `chosenIndex`. This member must already have them. */
   #learn(chosenIndex: number): void {
     if (this.#snapshots.isInstalling) return;
     for (let index = this.#context.commitIndex + 1; index <= chosenIndex; index++) {
@@ -493,11 +497,11 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     }
   }
 
-  /** The voters of this configuration choose all later entries. */
+  /** Adopts a chosen configuration, whose voters choose all later entries. */
   #onConfiguration({ index, command }: Entry): void {
     const before = this.#membership.configuration;
     this.#membership.learn(index, command);
-    // Old voters leave once enough of the new ones have this record.
+    // Persist that the configuration is chosen: old voters leave only once enough new voters have this record.
     if (index > this.#recordedIndex) this.#recordChosen();
     this.#leadership?.onConfiguration(before);
     this.#leaveIfRemoved();

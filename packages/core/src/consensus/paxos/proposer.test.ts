@@ -4,7 +4,7 @@ import { accepted, applied, PaxosBench, type PaxosBenchOptions } from './paxos-b
 
 const text = (command: Uint8Array): string => new TextDecoder().decode(command);
 
-/** Returns what a new leader proposes again, by index, without the ballot's first own entry. */
+/** Returns the entries that a new leader re-proposes, excluding the new entry that opens its ballot. */
 function proposedBy(leader: PaxosBench): [index: number, command: string][] {
   const entries = persists(leader.effects, 'accepted').map(({ record }) => record.accepted.entry);
   return entries.slice(0, -1).map(({ index, command }) => [index, text(command)]);
@@ -31,7 +31,7 @@ describe('a new leader', () => {
     expect(proposedBy(lead(new PaxosBench({ ...options, rules: { binds: () => true } })))).not.toEqual(right);
   });
 
-  it('that is the only voter campaigns immediately after a restart, unless leases are on', () => {
+  it('campaigns immediately after a restart if it is the only voter and leases are off', () => {
     const restarted = (options: PaxosBenchOptions): string => {
       const member = new PaxosBench({ recovered: { term: 1, accepted: [accepted(1, 1, 'a')] }, ...options });
       member.pass(0);
@@ -93,8 +93,8 @@ describe('a new leader', () => {
   });
 });
 
-describe('choosing', () => {
-  it('needs a majority that has durably accepted the entry, and the leader counts only once it has (PI6)', () => {
+describe('the leader in phase 2', () => {
+  it('needs durable accepts from a majority, and counts its own accept only once it is durable (PI6)', () => {
     const leader = new PaxosBench({ members: 5 }).leadChosen();
     const before = leader.commitIndex;
     leader.propose(1);
@@ -126,7 +126,7 @@ describe('choosing', () => {
     expect(leader.commitIndex).toBe(before + 1);
   });
 
-  it('counts an index before earlier ones are chosen, and applies it after them (PI6)', () => {
+  it('counts accepts out of order, but applies entries in order (PI6)', () => {
     const leader = new PaxosBench().leadChosen();
     const next = leader.commitIndex + 1;
     for (const id of [1, 2]) leader.propose(id, `${id}`);
@@ -200,7 +200,7 @@ describe('a read', () => {
     expect(countReadyReads(mutant)).toBe(1);
   });
 
-  it('is answered only after a majority has answered a round that began after it (M8, R9, PI11)', () => {
+  it('is served only after a majority has acknowledged a round that began after the read (M8, R9, PI11)', () => {
     const leader = new PaxosBench({ members: 5 }).leadChosen();
     leader.read(9);
     const ready = (): number => of(leader.effects, 'readReady').length;
@@ -234,7 +234,7 @@ describe('a proposal', () => {
     expect([member, alone].map((bench) => of(bench.effects, 'rejected')[0]?.reason)).toEqual(['Unknown', 'NoLeader']);
   });
 
-  it('is retransmitted by its member whenever the leading ballot changes (R27)', () => {
+  it('is retransmitted by the proposing member whenever the leader’s ballot changes (R27)', () => {
     const member = new PaxosBench();
     member.accept(2, 2, []);
     member.propose(1);

@@ -3,9 +3,9 @@ import type { ReplicaOptions } from '../log-protocol.ts';
 import type { Accepted } from '../replica.ts';
 
 /**
- * Multi-Paxos's decisions in one place, each with its source: PMS is Lamport's "Paxos Made Simple", and PMMC is van Renesse and
- * Altinbuken's "Paxos Made Moderately Complex". Only tests replace them: the zoo breaks one rule at a time and checks that the simulator
- * notices.
+ * Multi-Paxos's protocol rules in one place, each with its source: PMS is Lamport's "Paxos Made Simple", and PMMC is
+ * van Renesse and Altinbuken's "Paxos Made Moderately Complex". Only tests replace them: the zoo (a collection of
+ * injected bugs) breaks one rule at a time and checks that the simulator notices.
  */
 
 /** What the leader or candidate needs a majority for. */
@@ -28,7 +28,10 @@ export interface PaxosRules {
    * Returns the index to learn up to: entries that the leader announced as chosen and that were accepted in its ballot.
    */
   readonly learns: (chosenIndex: number, acceptedThrough: number) => number;
-  /** A leader answers reads once the first own entry of its ballot is chosen, because everything before it is then chosen too. */
+  /**
+   * A leader serves reads once the first new entry of its ballot is chosen, because all earlier entries are then chosen
+   * too.
+   */
   readonly mayServeReads: (commitIndex: number, openedAt: number) => boolean;
   /** An older leader's entry is late if it follows an entry of a newer leader. It is then applied as a no-op (SPEC.md, "Order"). */
   readonly isLate: (term: number, appliedTerm: number) => boolean;
@@ -55,11 +58,11 @@ export interface PaxosRules {
    */
   readonly asksToldVoters: () => boolean;
   /**
-   * A leader changes the membership only after its ballot's first own entry and the previous change are chosen (zoo
+   * A leader changes the membership only after its ballot's first new entry and the previous change are chosen (zoo
    * rule R13).
    */
   readonly mayChangeMembership: (commitIndex: number, openedAt: number, configurationIndex: number) => boolean;
-  /** A learner becomes a voter only once it has caught up. Otherwise nothing might be chosen until it has. */
+  /** A learner becomes a voter only once it has caught up. Otherwise the cluster could stall while waiting for it. */
   readonly isCaughtUp: (throughIndex: number, commitIndex: number, log: LeaderLog) => boolean;
   /**
    * Old voters leave only once a majority of the new voters has durably learned the change. Until then they may be

@@ -8,7 +8,7 @@ const ENTRY_BYTES = 128;
 
 interface Slot {
   readonly accepted: Accepted;
-  /** The write sequence number that makes it durable. */
+  /** The write sequence number at which the accepted proposal is durable. */
   readonly mark: Mark;
 }
 
@@ -42,7 +42,7 @@ export class Slots extends Archived {
     for (const each of accepted) if (each.entry.index > baseIndex) this.put(each, 0);
   }
 
-  /** Returns undefined if nothing was accepted there, or if it is compacted. */
+  /** Returns the proposal accepted at `index`, or undefined if there is none or it was compacted. */
   at(index: number): Accepted | undefined {
     return this.#slots.get(index)?.accepted;
   }
@@ -89,8 +89,8 @@ export class Slots extends Archived {
   }
 
   /**
-   * Returns the end of the contiguous run after `index`, at most `lastIndex`. A gap below a chosen entry occurs only if
-   * the disk lost the log's tail, including a snapshot record that older entries were compacted for.
+   * Returns the last index of the gap-free run after `index`, at most `lastIndex`. A gap below a chosen entry occurs
+   * only if the disk lost the log's tail, including the record of the snapshot that had replaced the older entries.
    */
   through(index: number, lastIndex: number): number {
     let through = index;
@@ -98,7 +98,10 @@ export class Slots extends Archived {
     return through;
   }
 
-  /** Returns the entries from `fromIndex` on, within both limits, but at least one however large. */
+  /**
+   * Returns the entries from `fromIndex` that fit both limits. The first entry is always included, even if it is too
+   * large.
+   */
   slice(fromIndex: number, countMax: number, bytesMax: number): Entry[] {
     const entries: Entry[] = [];
     let bytes = 0;
@@ -117,7 +120,7 @@ export class Slots extends Archived {
     this.#lastIndex = Math.max(this.#lastIndex, through);
   }
 
-  /** Returns the lowest index whose successors take at most `bytesMax` bytes together. */
+  /** Returns the lowest index such that the entries after it take at most `bytesMax` bytes. */
   indexBefore(bytesMax: number): number {
     let bytes = 0;
     for (let index = this.#lastIndex; index > this.#baseIndex; index--) {

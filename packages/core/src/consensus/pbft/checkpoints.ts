@@ -47,7 +47,7 @@ export class Checkpoints extends Archived {
     return this.#count(vote);
   }
 
-  /** Returns whether this made a checkpoint stable. */
+  /** Counts another member's checkpoint message. Returns whether it made a checkpoint stable. */
   onVote(vote: Checkpoint): boolean {
     const { rules, window, proofs } = this.#context;
     if (!this.isDue(vote.sequence) || !rules.isWithin(vote.sequence, this.stable, window)) return false;

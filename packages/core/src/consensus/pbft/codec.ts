@@ -103,7 +103,10 @@ export const pbftCodec: MessageCodec<PbftMessage | Reply> = messages<PbftMessage
   suspected: { proof: suspicionsCodec },
 });
 
-/** Returns the bytes to sign: everything but the signature. They begin with the type, so that no statement can pass for another one. */
+/**
+ * Returns the bytes to sign: the message without its signature. They start with the type tag, so that a signature for
+ * one message type is never valid for another.
+ */
 export function contentOf(signed: Unsigned<Signed>): Uint8Array {
   return encodeShortLived((writer) => unsignedCodec.encode(writer, signed));
 }

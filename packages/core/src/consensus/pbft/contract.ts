@@ -6,19 +6,22 @@ import type { Mark } from '../replica.ts';
 import type { PbftMessage, Reply } from './message.ts';
 import type { PbftRecord } from './record.ts';
 
-/** Hashes, signs and verifies. A member has its own private key and the public keys of all members and clients of this cluster only. */
+/**
+ * Hashes, signs and verifies. A member has its own private key, and public keys only for this cluster's members and
+ * clients.
+ */
 export interface Signer {
   /** Returns a collision-resistant hash of at most 64 characters. */
   digest(bytes: Uint8Array): string;
   /** Returns a signature of at most 128 bytes. */
   sign(bytes: Uint8Array): Uint8Array;
-  /** Returns false also if the signer has no known key. */
+  /** Returns whether the signature is valid. Returns false if the signer's key is unknown. */
   verify(signer: number, bytes: Uint8Array, signature: Uint8Array): boolean;
 }
 
 /** The replicated service. It must be deterministic, and equal states must give equal snapshots. */
 export interface Service {
-  /** Must not throw, whatever a client sends. `client` has signed the operation. */
+  /** Executes an operation signed by `client`. Must not throw, whatever the client sends. */
   execute(operation: Uint8Array, client: number): Uint8Array;
   snapshot(): Uint8Array;
   /** Replaces the state by a `snapshot` of a correct member. */
@@ -33,7 +36,7 @@ export interface Executed {
 }
 
 export type PbftEvent =
-  /** `records` are those in the log, oldest first. */
+  /** `records` are the records recovered from the log, oldest first. */
   | { readonly type: 'start'; readonly records: readonly PbftRecord[] }
   /** `from` is the sender according to the connection. Only signatures prove who wrote a message. */
   | { readonly type: 'receive'; readonly from: number; readonly message: PbftMessage }
@@ -47,7 +50,7 @@ export type PbftEvent =
 
 export type PbftEffect =
   | { readonly type: 'send'; readonly to: number; readonly message: PbftMessage; readonly after: Mark }
-  /** Sends a reply to the client that it names. */
+  /** Sends a reply to the client `reply.client`. */
   | { readonly type: 'reply'; readonly reply: Reply; readonly after: Mark }
   /** An `image` record is a snapshot of the log: earlier records may be deleted once it is durable. */
   | { readonly type: 'persist'; readonly mark: Mark; readonly record: PbftRecord }
@@ -75,7 +78,7 @@ export interface PbftStatus {
   readonly stable: number;
   /** The highest sequence number for which this member stores anything. */
   readonly highest: number;
-  /** Number of requests that this member knows and has not executed. */
+  /** Number of known requests that this member has not executed yet. */
   readonly waiting: number;
   /** Number of state transfers that this member has received. */
   readonly transfers: number;

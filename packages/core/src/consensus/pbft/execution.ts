@@ -1,4 +1,4 @@
-/** Executes batches. Owns the service, the last reply to each client, and snapshots of both (§4.1, §4.3). */
+/** The timestamp and result of a client's last executed request (§4.1). */
 import { ByteReader, type ByteWriter, encoded } from '../../base/bytes.ts';
 import { bytes, list, record, sortedMap, varint } from '../codecs.ts';
 import type { Executed, Service, Signer } from './contract.ts';

@@ -71,7 +71,10 @@ export interface Reply extends Signed {
   readonly result: Uint8Array;
 }
 
-/** Says that the member's connection to the primary has closed, and that the primary has been silent since. Not in the paper. */
+/**
+ * Reports that the sender's connection to the primary has closed, and that the primary has been silent ever since. This
+ * message is not in the paper.
+ */
 export interface Suspicion extends Signed {
   readonly type: 'suspicion';
   readonly view: number;

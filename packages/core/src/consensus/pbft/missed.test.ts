@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { CLIENT, MS, PbftCluster } from '../../verification/protocols/pbft/manual-cluster.ts';
 
-/** More requests than a member can catch up on within one view timeout. */
+/** More requests than a member can replay within one view timeout. */
 const REQUESTS = 120;
 const TIMING = { viewTimeoutUs: 150 * MS };
 
@@ -34,7 +34,7 @@ describe('a member that has fallen behind', () => {
     expect(cluster.status(4)).toMatchObject({ view: 0, active: true, executed: 1 });
   });
 
-  it('still knows the others’ primary after it alone started a view change', () => {
+  it('still learns which primary the others follow after starting a view change alone', () => {
     const cluster = new PbftCluster(4, { timing: TIMING });
     cluster.cut = involvesMember4;
     cluster.tell(cluster.request(CLIENT, 1, 'x', 1), [4]);

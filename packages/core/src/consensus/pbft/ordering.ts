@@ -22,9 +22,9 @@ interface Slot {
   readonly commits: Map<number, Vote>;
   /** The certificate of the newest view in which a batch prepared here. */
   prepared: Certificate | null;
-  /** The commits of a quorum. They never change. */
+  /** A quorum of commit votes, or null until there is one. Once set, it never changes. */
   committed: readonly Vote[] | null;
-  /** Batches by digest. Those of earlier views stay, because a view change may propose them again. */
+  /** Batches by digest. Batches from earlier views are kept, because a view change may propose them again. */
   readonly batches: Map<string, readonly Request[]>;
 }
 
@@ -89,7 +89,7 @@ export class Ordering extends Archived {
     broadcast({ type: 'proposal', prePrepare, batch });
   }
 
-  // ── as anybody ────────────────────────────────────────────────────────────────────────────────────────────
+  // ── as any member ─────────────────────────────────────────────────────────────────────────────────────────
 
   onProposal(prePrepare: Vote, batch: readonly Request[]): void {
     const { proofs, rules } = this.#context;
@@ -106,7 +106,8 @@ export class Ordering extends Archived {
   onVote(vote: Vote): void {
     if (vote.type === 'prePrepare' || !this.#isInWindow(vote.sequence)) return;
     const slot = this.#slots.get(vote.sequence);
-    // A new view repeats the commits of all batches since the last checkpoint, and their signatures are slow to check.
+    // Skip commits for a committed batch: a new view resends them for all batches since the last checkpoint, and
+    // checking signatures is slow.
     if (vote.type === 'commit' && slot?.committed?.length) return;
     const before = (vote.type === 'prepare' ? slot?.prepares : slot?.commits)?.get(vote.member);
     if ((before !== undefined && before.view >= vote.view) || !this.#context.proofs.isSigned(vote)) return;
@@ -215,7 +216,7 @@ export class Ordering extends Archived {
     }
   }
 
-  /** Accepts the new view's proposals whose batches this member has already, which are most of them. */
+  /** Accepts each proposal of the new view whose batch this member already has. That is usually most of them. */
   #acceptKnown(): void {
     for (const slot of this.#slots.values()) {
       const { proposed, accepted } = slot;
@@ -235,7 +236,7 @@ export class Ordering extends Archived {
 
   // ── checkpoints (§4.3) ────────────────────────────────────────────────────────────────────────────────────
 
-  /** Raises the low watermark. Batches that this member has not executed stay until it has, or until it has received a later state. */
+  /** Raises the low watermark. An unexecuted batch is kept until this member executes it or installs a later state. */
   release(stable: number, executed: number): void {
     this.#stable = stable;
     this.#nextSequence = Math.max(this.#nextSequence, stable + 1);
@@ -244,7 +245,7 @@ export class Ordering extends Archived {
     }
   }
 
-  // ── what the log says ─────────────────────────────────────────────────────────────────────────────────────
+  // ── persistence and recovery ──────────────────────────────────────────────────────────────────────────────
 
   kept(): [number, StoredSlot][] {
     return [...this.#slots].map(([sequence, { proposed, accepted, prepared, batches }]) => {
@@ -263,7 +264,7 @@ export class Ordering extends Archived {
       const slot = this.#slot(sequence);
       for (const batch of batches) slot.batches.set(this.#context.proofs.digestOf(batch), batch);
       slot.prepared = prepared;
-      // The current view may have another proposal here, whose batch had not arrived.
+      // The current view may have a newer proposal for this slot, whose batch had not arrived yet.
       if (accepted === null || accepted.view < (slot.proposed?.view ?? 0)) continue;
       slot.proposed = accepted;
       slot.accepted = true;
@@ -287,8 +288,8 @@ export class Ordering extends Archived {
   }
 
   /**
-   * Retransmits this member's votes in its view after a restart. They are unchanged, because the log has the records
-   * that they depend on.
+   * Recreates this member's votes in the current view after a restart. They equal the earlier votes, because the log
+   * has the records that they depend on.
    */
   resume(): void {
     this.#acceptKnown();
@@ -350,8 +351,8 @@ export class Ordering extends Archived {
 
   #advance(slot: Slot): void {
     const { proofs, persist } = this.#context;
-    // In §4.2 a member also waits for its own certificate. The commits suffice: f + 1 of their senders are correct and
-    // have one.
+    // In §4.2 a member also waits for its own prepared certificate. A quorum of commits is enough, because at least f +
+    // 1 of the senders are correct and hold a certificate.
     if (slot.commits.size >= proofs.quorum) slot.committed ??= proofs.committed([...slot.commits.values()]);
     const { proposed, accepted, prepared } = slot;
     if (proposed === null || !accepted || proposed.view !== this.#view || prepared?.prePrepare.view === this.#view)

@@ -12,12 +12,12 @@ export interface RequestTimes {
   readonly proposedAtUs: number;
 }
 
-/** The primary is slow after this many late requests within twice as many view timeouts. */
+/** The primary counts as slow after `LATE_MAX` late requests within 2 × `LATE_MAX` view timeouts. */
 const LATE_MAX = 5;
 
 export class SlowPrimaryDetector extends Archived {
   readonly #isLate: PbftRules['isLate'];
-  /** When the last late requests were executed. */
+  /** Execution times of the most recent late requests. */
   #lateAtUs: number[] = [];
   #slow = false;
 

@@ -38,8 +38,8 @@ import { PendingRequests } from './waiting.ts';
 /** Maximum number of sequence numbers for which this member retransmits in reply to one status message. */
 const RETRANSMIT_MAX = 16;
 /**
- * Records per sequence number before the log is compacted to an image. A batch that commits in its first view needs
- * two.
+ * Log records allowed per sequence number before the log is compacted to an image (a snapshot record). A batch that
+ * commits in its first view needs two records.
  */
 const RECORDS_PER_NUMBER = 8;
 
