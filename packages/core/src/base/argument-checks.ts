@@ -33,8 +33,8 @@ export const ITERABLE = kind(
 );
 
 /** Throws `InvalidArgument` if the value is invalid. `usage` is an example call for the error message. */
-export function checkArgument(of: Kind, value: unknown, name: string, usage: string): void {
-  const problem = of(value, name);
+export function checkArgument(validator: Kind, value: unknown, name: string, usage: string): void {
+  const problem = validator(value, name);
   if (problem !== null) throw invalidArgument(problem, usage);
 }
 

@@ -5,7 +5,7 @@ import { PolderError } from './error.ts';
 
 const bytes = fc.uint8Array({ maxLength: 300 });
 // Well-formed strings without a leading byte order mark, which a decoder may strip.
-const wellFormed = fc.string({ unit: 'binary', maxLength: 100 }).filter((value) => !value.startsWith('\ufeff'));
+const wellFormedString = fc.string({ unit: 'binary', maxLength: 100 }).filter((value) => !value.startsWith('\ufeff'));
 
 /** A value of any type, with the name of the method that writes and reads it. */
 const field = fc.oneof(
@@ -14,7 +14,7 @@ const field = fc.oneof(
   fc.record({ type: fc.constant('u32' as const), value: fc.nat(0xffffffff) }),
   fc.record({ type: fc.constant('varint' as const), value: fc.maxSafeNat() }),
   fc.record({ type: fc.constant('bytes' as const), value: bytes }),
-  fc.record({ type: fc.constant('string' as const), value: wellFormed }),
+  fc.record({ type: fc.constant('string' as const), value: wellFormedString }),
 );
 type Field = typeof field extends fc.Arbitrary<infer T> ? T : never;
 
@@ -80,8 +80,8 @@ test('a message that is incomplete, or a byte too long, is rejected', () => {
   fc.assert(
     fc.property(fc.array(field, { minLength: 1, maxLength: 5 }), fc.nat(), (fields, where) => {
       const written = write(fields);
-      const cut = written.slice(0, where % written.length);
-      expect(isRejected(() => readAll(new ByteReader(cut), fields))).toBe(true);
+      const truncated = written.slice(0, where % written.length);
+      expect(isRejected(() => readAll(new ByteReader(truncated), fields))).toBe(true);
       expect(isRejected(() => readAll(new ByteReader(new Uint8Array([...written, 0])), fields))).toBe(true);
     }),
   );
@@ -146,7 +146,7 @@ test('compareBytes orders by unsigned bytes and sorts a prefix first', () => {
 
 test('strings round-trip through UTF-8', () => {
   fc.assert(
-    fc.property(wellFormed, (value) => {
+    fc.property(wellFormedString, (value) => {
       expect(text(utf8(value))).toBe(value);
     }),
   );

@@ -45,7 +45,7 @@ function decodeBytes(bytes: Uint8Array): string {
     return new TextDecoder(encoding, { fatal: true, ignoreBOM: true }).decode(bytes);
   } catch {
     if (encoding !== 'utf-8') throw unreadableError('is damaged UTF-16: save it as UTF-8');
-    throw unreadableError(whyNotUtf8(bytes));
+    throw unreadableError(describeUtf8Error(bytes));
   }
 }
 
@@ -62,7 +62,7 @@ function detectEncoding(bytes: Uint8Array, start: string): 'utf-8' | 'utf-16le' 
   return odd > 0 ? 'utf-16le' : 'utf-16be';
 }
 
-function whyNotUtf8(bytes: Uint8Array): string {
+function describeUtf8Error(bytes: Uint8Array): string {
   return (
     `is not UTF-8 from line ${firstBadLine(bytes)} on, but perhaps Latin-1 or Windows-1252. ` +
     'Save it as UTF-8, or convert it: iconv -f WINDOWS-1252 -t UTF-8 OLD > NEW'

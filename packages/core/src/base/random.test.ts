@@ -27,15 +27,15 @@ test('the random values for a seed are stable across versions (D1)', () => {
 
 test('changing any argument, or the high bits of the counter, flips about half of the output bits (D1)', () => {
   const base = [7, 11, 13, 17] as const;
-  const neighbours = (i: number): [number, number, number, number] => [7 + i, 11, 13, 17];
-  const moves: [string, (i: number) => readonly [number, number, number, number]][] = [
-    ['seed', neighbours],
+  const varySeed = (i: number): [number, number, number, number] => [7 + i, 11, 13, 17];
+  const variations: [string, (i: number) => readonly [number, number, number, number]][] = [
+    ['seed', varySeed],
     ['concern', (i) => [7, 11 + i, 13, 17]],
     ['key', (i) => [7, 11, 13 + i, 17]],
     ['n', (i) => [7, 11, 13, 17 + i]],
     ['n above 2^32', (i) => [7, 11, 13, 17 + i * 0x100000000]],
   ];
-  for (const [name, move] of moves) {
+  for (const [name, move] of variations) {
     let changed = 0;
     for (let i = 1; i <= 1000; i++) {
       for (let x = (draw(...base) ^ draw(...move(i))) >>> 0; x !== 0; x >>>= 1) changed += x & 1;

@@ -5,9 +5,9 @@ import * as clocks from './index.ts';
 const { DottedVersionVectorSet, EventLog, EventRecorder, HybridClock, LamportClock, VectorClock } = clocks;
 
 /** Casts an argument that only untyped JavaScript could pass. */
-const wrong = (value?: unknown) => value as never;
+const untyped = (value?: unknown) => value as never;
 
-function conversation() {
+function recordConversation() {
   const events: clocks.LoggedEvent[] = [];
   const sink = (event: clocks.LoggedEvent) => events.push(event);
   const alice = new EventRecorder({ process: 'alice', sink });
@@ -19,51 +19,51 @@ function conversation() {
 }
 
 describe('an invalid argument is rejected with a usage example', () => {
-  const { alice, bob, events, sent, log } = conversation();
+  const { alice, bob, events, sent, log } = recordConversation();
   const { clock } = sent;
   const hybrid = new HybridClock({ maxDriftMs: 5 });
   const set = DottedVersionVectorSet.empty<number>();
   const calls: [problem: string, call: () => unknown][] = [
-    ['new VectorClock() takes no arguments', () => new VectorClock(wrong('a'), wrong(['a', 'b']))],
-    ['entries must be a list, and is an object', () => VectorClock.from(wrong({ a: 1 }))],
-    ['An entry must be [id, count], and is "a"', () => VectorClock.from(wrong(['a', 'b']))],
-    ['The member id must be a well-formed string', () => clock.tick(wrong())],
-    ['bytes, and is 1.', () => clock.tick(wrong(1))],
-    ['id must be a string', () => clock.get(wrong(1))],
+    ['new VectorClock() takes no arguments', () => new VectorClock(untyped('a'), untyped(['a', 'b']))],
+    ['entries must be a list, and is an object', () => VectorClock.from(untyped({ a: 1 }))],
+    ['An entry must be [id, count], and is "a"', () => VectorClock.from(untyped(['a', 'b']))],
+    ['The member id must be a well-formed string', () => clock.tick(untyped())],
+    ['bytes, and is 1.', () => clock.tick(untyped(1))],
+    ['id must be a string', () => clock.get(untyped(1))],
     ['value must be a plain object', () => VectorClock.fromJson(new Map([['a', 1]]))],
     ['value must be a plain object', () => VectorClock.fromJson(Promise.resolve({ a: 1 }))],
     ['merge takes one clock', () => Reflect.apply(clock.merge.bind(clock), null, [clock, clock])],
-    ['other must be a VectorClock, and is an object', () => clock.merge(wrong({ a: 1 }))],
-    ['other must be a VectorClock, and is missing', () => clock.compare(wrong())],
-    ['json must be a string', () => clocks.parseVectorClock(wrong({ a: 1 }))],
-    ['bytes must be a Uint8Array', () => clocks.decodeVectorClock(wrong('a'))],
-    ['time must be a whole number', () => new LamportClock(wrong('a'))],
-    ['options must be an object with maxDriftMs', () => new HybridClock(wrong())],
-    ['physicalMs must be a whole number', () => hybrid.send(wrong())],
-    ['remote must be a hybrid time', () => hybrid.receive(wrong(hybrid.send(1)), 1)],
-    ['each time must be a hybrid time', () => clocks.compareHybridTimes(wrong(1), wrong(2))],
-    ['context must be a VectorClock', () => set.update(wrong('a'), 'a', 1)],
-    ['other must be a DottedVersionVectorSet', () => set.sync(wrong(clock))],
-    ['options must be an object with process and sink', () => new EventRecorder(wrong('alice'))],
-    ['options lacks sink', () => new EventRecorder(wrong({ process: 'alice' }))],
-    ['text must be a string', () => alice.local(wrong())],
-    ['details must be an object with key', () => alice.send('greets', wrong('bob'))],
-    ['the received clock must be a VectorClock', () => bob.receive(wrong(sent), 'hears')],
-    ['An EventLog is not created with new', () => new EventLog(wrong(events), wrong())],
-    ['each event must be an event', () => clocks.buildEventLog(wrong([clock]))],
+    ['other must be a VectorClock, and is an object', () => clock.merge(untyped({ a: 1 }))],
+    ['other must be a VectorClock, and is missing', () => clock.compare(untyped())],
+    ['json must be a string', () => clocks.parseVectorClock(untyped({ a: 1 }))],
+    ['bytes must be a Uint8Array', () => clocks.decodeVectorClock(untyped('a'))],
+    ['time must be a whole number', () => new LamportClock(untyped('a'))],
+    ['options must be an object with maxDriftMs', () => new HybridClock(untyped())],
+    ['physicalMs must be a whole number', () => hybrid.send(untyped())],
+    ['remote must be a hybrid time', () => hybrid.receive(untyped(hybrid.send(1)), 1)],
+    ['each time must be a hybrid time', () => clocks.compareHybridTimes(untyped(1), untyped(2))],
+    ['context must be a VectorClock', () => set.update(untyped('a'), 'a', 1)],
+    ['other must be a DottedVersionVectorSet', () => set.sync(untyped(clock))],
+    ['options must be an object with process and sink', () => new EventRecorder(untyped('alice'))],
+    ['options lacks sink', () => new EventRecorder(untyped({ process: 'alice' }))],
+    ['text must be a string', () => alice.local(untyped())],
+    ['details must be an object with key', () => alice.send('greets', untyped('bob'))],
+    ['the received clock must be a VectorClock', () => bob.receive(untyped(sent), 'hears')],
+    ['An EventLog is not created with new', () => new EventLog(untyped(events), untyped())],
+    ['each event must be an event', () => clocks.buildEventLog(untyped([clock]))],
     ['an id below 3, and is 3', () => log.past(3)],
-    ['an id below 3, and is null', () => log.future(wrong(log.find('carol', 1)))],
-    ['an id below 3, and is "alice:1"', () => log.compare(0, wrong('alice:1'))],
+    ['an id below 3, and is null', () => log.future(untyped(log.find('carol', 1)))],
+    ['an id below 3, and is "alice:1"', () => log.compare(0, untyped('alice:1'))],
     ['no event of alice with the clock {"alice":2}', () => log.past({ ...sent, clock: clock.tick('alice') })],
     ['no event of alice with the clock {"alice":1,"bob":1}', () => log.past({ ...sent, clock: clock.tick('bob') })],
-    ['sequence must be a whole number', () => log.find('alice', wrong())],
-    ['log must be an EventLog', () => clocks.countRaces(wrong(clocks.buildEventLog(events)))],
-    ['headers must be a plain object', () => clocks.injectClock(clock, wrong(new Map()))],
-    ['clock must be a VectorClock', () => clocks.injectClock(wrong({}), wrong(clock))],
-    ['headers must be a plain object, and is missing', () => clocks.extractClock(wrong())],
-    ['each trace lacks label', () => clocks.writeShiViz(wrong(events))],
-    ['bytes must be a Uint8Array, and is null', () => text(wrong(null))],
-    ['text must be a string, and is 5', () => utf8(wrong(5))],
+    ['sequence must be a whole number', () => log.find('alice', untyped())],
+    ['log must be an EventLog', () => clocks.countRaces(untyped(clocks.buildEventLog(events)))],
+    ['headers must be a plain object', () => clocks.injectClock(clock, untyped(new Map()))],
+    ['clock must be a VectorClock', () => clocks.injectClock(untyped({}), untyped(clock))],
+    ['headers must be a plain object, and is missing', () => clocks.extractClock(untyped())],
+    ['each trace lacks label', () => clocks.writeShiViz(untyped(events))],
+    ['bytes must be a Uint8Array, and is null', () => text(untyped(null))],
+    ['text must be a string, and is 5', () => utf8(untyped(5))],
   ];
 
   it.each(calls)('%s', (problem, call) => {
@@ -81,7 +81,7 @@ it('a vector clock is empty without arguments, and shows its counts in the conso
 });
 
 it('log queries accept a recorded event as well as its id', () => {
-  const { log, sent, alone, received } = conversation();
+  const { log, sent, alone, received } = recordConversation();
   expect([sent, alone, received].map((event) => log.idOf(event))).toEqual([0, 1, 2]);
   expect([...log.past(received).events()]).toEqual([0, 1]);
   expect([...log.future(log.event(0)).events()]).toEqual([2]);
@@ -92,6 +92,6 @@ it('log queries accept a recorded event as well as its id', () => {
 });
 
 it('EventLog.from throws if an event is missing', () => {
-  const { events } = conversation();
+  const { events } = recordConversation();
   expect(() => EventLog.from(events.slice(1))).toThrow(/^The clock of the event "hears" of bob is wrong: /);
 });

@@ -41,12 +41,12 @@ export function chartText(chart: Chart, columns: readonly number[], strokes: Str
     const lanes = cells.map(pad).join('');
     const arrow = arrows.get(mark.x);
     if (arrow === undefined || strokes.arrows === null) return { mark, lanes };
-    return { mark, lanes: withArrow(Array.from(lanes), arrow, columns, strokes.arrows) };
+    return { mark, lanes: drawArrow(Array.from(lanes), arrow, columns, strokes.arrows) };
   });
   return { header: names.join('').trimEnd(), rows };
 }
 
-function withArrow(
+function drawArrow(
   row: string[],
   { lane, toLane, type }: ChartArrow,
   columns: readonly number[],
@@ -102,11 +102,11 @@ export function chartSvg(chart: Chart, { title, times = [], notes = [], anchor }
   const { lanes, marks, length } = chart;
   const names = lanes.map(({ name }) => truncate(name, MAX_NAME_LENGTH));
   const labels = marks.map(({ label }) => truncate(label, MAX_LABEL_LENGTH));
-  const lanePx = Math.max(MIN_LANE_PX, widestPx(names) + 16);
+  const lanePx = Math.max(MIN_LANE_PX, estimateMaxWidthPx(names) + 16);
   const leftPx = times.length === 0 ? 8 : TIMES_PX;
   const laneX = (lane: number): number => leftPx + lane * lanePx + (lanePx >> 1);
   const labelPx = leftPx + lanes.length * lanePx + 8;
-  const width = Math.max(labelPx + widestPx(labels), widestPx(notes) + 16) + 16;
+  const width = Math.max(labelPx + estimateMaxWidthPx(labels), estimateMaxWidthPx(notes) + 16) + 16;
   const height = rowY(length + notes.length) + 12;
   const parts = [
     ...names.map((name, lane) => text('name', laneX(lane), 20, name)),
@@ -158,7 +158,7 @@ function rowY(row: number): number {
 }
 
 /** Estimates the width. East Asian scripts and pictographs take two columns. */
-function widestPx(texts: readonly string[]): number {
+function estimateMaxWidthPx(texts: readonly string[]): number {
   const countColumns = (each: string): number => each.replace(/[\u2e80-\ud7ff\uf900-\uffef]/g, '  ').length;
   return Math.ceil(texts.reduce((max, each) => Math.max(max, countColumns(each)), 0) * CHARACTER_PX);
 }

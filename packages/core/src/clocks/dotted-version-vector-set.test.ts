@@ -4,15 +4,15 @@ import { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { DottedVersionVectorSet, MAX_SIBLINGS_PER_ID } from './dotted-version-vector-set.ts';
 import { VectorClock } from './vector-clock.ts';
 
-type Set_ = DottedVersionVectorSet<number>;
+type NumberSet = DottedVersionVectorSet<number>;
 
 /** The reference model: every dot seen so far, and the values that are still live. */
-class Histories {
+class CausalHistoryModel {
   seen = new Set<string>();
   live = new Map<string, number>();
 
-  copy(): Histories {
-    const copy = new Histories();
+  copy(): CausalHistoryModel {
+    const copy = new CausalHistoryModel();
     copy.seen = new Set(this.seen);
     copy.live = new Map(this.live);
     return copy;
@@ -30,7 +30,7 @@ class Histories {
     this.live.set(`${id}:${count}`, value);
   }
 
-  sync(other: Histories): void {
+  sync(other: CausalHistoryModel): void {
     const kept = new Map<string, number>();
     for (const [dot, value] of this.live) if (other.live.has(dot) || !other.seen.has(dot)) kept.set(dot, value);
     for (const [dot, value] of other.live) if (!this.seen.has(dot)) kept.set(dot, value);
@@ -50,15 +50,15 @@ const step = fc.record({
 const sorted = (values: Iterable<number>): number[] => [...values].sort((x, y) => x - y);
 
 function run(steps: readonly { type: string; at: number; from: number; client: number }[]): {
-  sets: Set_[];
-  models: Histories[];
+  sets: NumberSet[];
+  models: CausalHistoryModel[];
 } {
   const sets = IDS.map(() => DottedVersionVectorSet.empty<number>());
-  const models = IDS.map(() => new Histories());
+  const models = IDS.map(() => new CausalHistoryModel());
   const contexts = IDS.map(() => ({ clock: VectorClock.empty, dots: new Set<string>() as ReadonlySet<string> }));
   let value = 0;
   for (const { type, at, from, client } of steps) {
-    const [set, model, context] = [sets[at] as Set_, models[at] as Histories, contexts[client]];
+    const [set, model, context] = [sets[at] as NumberSet, models[at] as CausalHistoryModel, contexts[client]];
     if (context === undefined) throw new Error('a client has a context');
     if (type === 'write') {
       value++;
@@ -66,8 +66,8 @@ function run(steps: readonly { type: string; at: number; from: number; client: n
       model.write(context.dots, IDS[at] as string, value);
     } else if (type === 'read') contexts[client] = { clock: set.join(), dots: new Set(model.seen) };
     else {
-      sets[at] = set.sync(sets[from] as Set_);
-      model.sync((models[from] as Histories).copy());
+      sets[at] = set.sync(sets[from] as NumberSet);
+      model.sync((models[from] as CausalHistoryModel).copy());
     }
   }
   return { sets, models };
@@ -79,7 +79,7 @@ describe('dotted version vector sets', () => {
       fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
         const { sets, models } = run(steps);
         sets.forEach((set, i) => {
-          const model = models[i] as Histories;
+          const model = models[i] as CausalHistoryModel;
           expect(sorted(set.values())).toEqual(sorted(model.live.values()));
           expect(
             set
@@ -100,14 +100,14 @@ describe('dotted version vector sets', () => {
   });
 
   test('sync() is idempotent, commutative and associative on encoded sets, and agrees with includes() (DV2)', () => {
-    const bytes = (set: Set_): string => {
+    const bytes = (set: NumberSet): string => {
       const writer = new ByteWriter();
       set.write(writer, (value) => writer.varint(value));
       return writer.finish().join();
     };
     fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
-        const [a, b, c] = run(steps).sets as [Set_, Set_, Set_];
+        const [a, b, c] = run(steps).sets as [NumberSet, NumberSet, NumberSet];
         expect(bytes(a.sync(a))).toBe(bytes(a));
         expect(bytes(a.sync(b))).toBe(bytes(b.sync(a)));
         for (const other of [a, b, c]) expect(a.includes(other)).toBe(bytes(a.sync(other)) === bytes(a));

@@ -155,11 +155,11 @@ export function writeHybridTime(writer: ByteWriter, time: HybridTime): void {
   assert(isHybridTime(time), 'a hybrid time is 48 and 16 bits');
   const high = Math.floor(time.physicalMs / 0x10000);
   const low = (time.physicalMs % 0x10000) * 0x10000 + time.logical;
-  writeHalf(writer, high);
-  writeHalf(writer, low);
+  writeU32BigEndian(writer, high);
+  writeU32BigEndian(writer, low);
 }
 
-function writeHalf(writer: ByteWriter, half: number): void {
+function writeU32BigEndian(writer: ByteWriter, half: number): void {
   writer.u8(half >>> 24);
   writer.u8((half >>> 16) & 0xff);
   writer.u8((half >>> 8) & 0xff);

@@ -31,17 +31,17 @@ export function readVectorClock(reader: ByteReader): VectorClock {
   if (size > MAX_CLOCK_MEMBERS) {
     throw new PolderError('ClockLimit', `a clock of ${size} members came, above ${MAX_CLOCK_MEMBERS}: it is not read`);
   }
-  const last = recent[size % recent.length];
+  const last = recentMemberships[size % recentMemberships.length];
   const cached = last?.ids.length === size ? last : EMPTY_MEMBERSHIP;
   /** Stays null while all ids match those of a recently read clock. */
   let ids: string[] | null = null;
   const counts: number[] = [];
-  let before = '';
+  let previousId = '';
   for (let i = 0; i < size; i++) {
     const id = reader.string();
     const count = reader.varint();
     if (ids === null && id !== cached.ids[i]) ids = cached.ids.slice(0, i);
-    if ((ids !== null && id <= before) || count === 0) {
+    if ((ids !== null && id <= previousId) || count === 0) {
       throw new PolderError(
         'MalformedClock',
         'a clock came with ids that do not ascend or a count of 0: do not trust it',
@@ -49,7 +49,7 @@ export function readVectorClock(reader: ByteReader): VectorClock {
     }
     ids?.push(id);
     counts.push(count);
-    before = id;
+    previousId = id;
   }
   return VectorClock.ofMembership(ids === null ? cached : internMembership(ids), counts);
 }
@@ -58,17 +58,17 @@ export function readVectorClock(reader: ByteReader): VectorClock {
  * Recently read memberships, by their size. Clocks that are read one after another mostly have the same members and can
  * share a membership.
  */
-const recent: (Membership | undefined)[] = Array.from({ length: 16 });
+const recentMemberships: (Membership | undefined)[] = Array.from({ length: 16 });
 const EMPTY_MEMBERSHIP = new Membership([]);
 
 /** `ids` must be sorted. Throws `InvalidMemberId`. */
 function internMembership(ids: readonly string[]): Membership {
   const read = new Membership(ids);
-  const slot = ids.length % recent.length;
-  const known = recent[slot];
+  const slot = ids.length % recentMemberships.length;
+  const known = recentMemberships[slot];
   if (known?.equals(read) === true) return known;
   for (const id of ids) checkMemberId(id);
-  recent[slot] = read;
+  recentMemberships[slot] = read;
   return read;
 }
 

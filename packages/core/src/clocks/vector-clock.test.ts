@@ -58,7 +58,7 @@ function catchCode(action: () => unknown): string {
   }
 }
 
-const leq = (a: VectorClock, b: VectorClock): boolean => ['before', 'equal'].includes(a.compare(b));
+const isBeforeOrEqual = (a: VectorClock, b: VectorClock): boolean => ['before', 'equal'].includes(a.compare(b));
 const clockTriple = fc
   .tuple(clock, clock, clock)
   .map((clocks) => clocks.map(([, built]) => built) as [VectorClock, VectorClock, VectorClock]);
@@ -98,8 +98,8 @@ describe('compare', () => {
       fc.property(clockTriple, ([x, y, z]) => {
         expect(x.compare(x)).toBe('equal');
         expect(y.compare(x)).toBe(mirror[x.compare(y)]);
-        if (leq(x, y) && leq(y, z)) expect(leq(x, z)).toBe(true);
-        if (leq(x, y) && leq(y, x)) expect(x.toString()).toBe(y.toString());
+        if (isBeforeOrEqual(x, y) && isBeforeOrEqual(y, z)) expect(isBeforeOrEqual(x, z)).toBe(true);
+        if (isBeforeOrEqual(x, y) && isBeforeOrEqual(y, x)) expect(x.toString()).toBe(y.toString());
       }),
     );
   });
@@ -113,9 +113,9 @@ describe('merge and tick', () => {
         expect(text(x.merge(x))).toBe(text(x));
         expect(text(x.merge(y))).toBe(text(y.merge(x)));
         expect(text(x.merge(y).merge(z))).toBe(text(x.merge(y.merge(z))));
-        expect(leq(x, x.merge(y)) && leq(y, x.merge(y))).toBe(true);
-        if (leq(x, z) && leq(y, z)) expect(leq(x.merge(y), z)).toBe(true);
-        if (leq(x, y)) expect(leq(x.merge(z), y.merge(z))).toBe(true);
+        expect(isBeforeOrEqual(x, x.merge(y)) && isBeforeOrEqual(y, x.merge(y))).toBe(true);
+        if (isBeforeOrEqual(x, z) && isBeforeOrEqual(y, z)) expect(isBeforeOrEqual(x.merge(y), z)).toBe(true);
+        if (isBeforeOrEqual(x, y)) expect(isBeforeOrEqual(x.merge(z), y.merge(z))).toBe(true);
       }),
       { numRuns: 500 },
     );
@@ -228,8 +228,8 @@ describe('hostile and impossible input', () => {
         const other = bytes.slice();
         other[where % other.length] = byte;
         expect(outcome(other, x)).toBe(outcome(other));
-        const cut = bytes.slice(0, where % bytes.length);
-        expect(outcome(cut, x)).toBe(outcome(cut));
+        const truncated = bytes.slice(0, where % bytes.length);
+        expect(outcome(truncated, x)).toBe(outcome(truncated));
         expect(outcome(new Uint8Array([...bytes, byte]), x)).toBe('MalformedBytes');
       }),
       { numRuns: 1000 },

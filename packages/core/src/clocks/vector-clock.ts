@@ -56,12 +56,12 @@ export class VectorClock {
       checkCount(entry[0], entry[1]);
       checkMemberId(entry[0]);
       if (entry[1] > 0) nonZero.push(entry);
-      checkMembers(nonZero.length);
+      checkMemberCount(nonZero.length);
     }
     nonZero.sort((a, b) => (a[0] < b[0] ? -1 : a[0] > b[0] ? 1 : 0));
     const ids = nonZero.map((entry) => entry[0]);
     const duplicate = ids.find((id, i) => id === ids[i + 1]);
-    if (duplicate !== undefined) throw malformed(`names ${JSON.stringify(duplicate)} twice`);
+    if (duplicate !== undefined) throw malformedClockError(`names ${JSON.stringify(duplicate)} twice`);
     const counts = nonZero.map((entry) => entry[1]);
     return new VectorClock(new Membership(ids), counts);
   }
@@ -73,7 +73,7 @@ export class VectorClock {
 
   /** Creates a clock from a parsed `{"id": count, …}`, of which only own properties count. Throws like `from`. */
   static fromJson(value: unknown): VectorClock {
-    if (typeof value !== 'object' || value === null || Array.isArray(value)) throw malformed('is not a JSON object');
+    if (typeof value !== 'object' || value === null || Array.isArray(value)) throw malformedClockError('is not a JSON object');
     if (value instanceof VectorClock) return value;
     // A Map or a promise has no own properties, and would pass for the empty clock.
     if (Object.prototype.toString.call(value) !== '[object Object]')
@@ -112,7 +112,7 @@ export class VectorClock {
     const slot = this.#membership.slotOf(id);
     if (slot < 0) {
       checkMemberId(id);
-      checkMembers(this.size + 1);
+      checkMemberCount(this.size + 1);
       return new VectorClock(this.#membership.with(id, ~slot), this.slotCounts.toSpliced(~slot, 0, 1));
     }
     const counts = this.slotCounts.slice();
@@ -132,12 +132,12 @@ export class VectorClock {
     const mine = this.slotCounts;
     const theirs = other.slotCounts;
     // If one clock includes the other, it is the result. It can be shared, because clocks are immutable.
-    let slot = firstDifferent(mine, theirs);
+    let slot = findFirstDifferentSlot(mine, theirs);
     if (slot === mine.length) return this;
     if ((mine[slot] as number) > (theirs[slot] as number)) {
-      slot = firstLess(mine, theirs, slot);
+      slot = findFirstLowerSlot(mine, theirs, slot);
       if (slot === mine.length) return this;
-    } else if (firstLess(theirs, mine, slot) === mine.length) return other;
+    } else if (findFirstLowerSlot(theirs, mine, slot) === mine.length) return other;
     const counts = mine.slice();
     for (; slot < counts.length; slot++) {
       const count = theirs[slot] as number;
@@ -208,7 +208,7 @@ export class VectorClock {
       }
       if (less && greater) return 'concurrent';
     }
-    return order(less || j < theirs.length, greater || i < mine.length);
+    return toCausality(less || j < theirs.length, greater || i < mine.length);
   }
 
   #mergeSlow(other: VectorClock): VectorClock {
@@ -240,34 +240,34 @@ export class VectorClock {
 const EMPTY = VectorClock.from([]);
 
 /** Returns the first slot in which two clocks with the same membership differ, or one past the last slot. */
-function firstDifferent(mine: readonly number[], theirs: readonly number[]): number {
+function findFirstDifferentSlot(mine: readonly number[], theirs: readonly number[]): number {
   let slot = 0;
   while (slot < mine.length && mine[slot] === theirs[slot]) slot++;
   return slot;
 }
 
 /** Returns the first slot from `from` on in which `mine` is less, or one past the last slot. */
-function firstLess(mine: readonly number[], theirs: readonly number[], from: number): number {
+function findFirstLowerSlot(mine: readonly number[], theirs: readonly number[], from: number): number {
   let slot = from;
   while (slot < mine.length && (mine[slot] as number) >= (theirs[slot] as number)) slot++;
   return slot;
 }
 
 function compareCounts(mine: readonly number[], theirs: readonly number[]): Causality {
-  const slot = firstDifferent(mine, theirs);
+  const slot = findFirstDifferentSlot(mine, theirs);
   if (slot === mine.length) return 'equal';
   if ((mine[slot] as number) < (theirs[slot] as number)) {
-    return firstLess(theirs, mine, slot) === mine.length ? 'before' : 'concurrent';
+    return findFirstLowerSlot(theirs, mine, slot) === mine.length ? 'before' : 'concurrent';
   }
-  return firstLess(mine, theirs, slot) === mine.length ? 'after' : 'concurrent';
+  return findFirstLowerSlot(mine, theirs, slot) === mine.length ? 'after' : 'concurrent';
 }
 
-function order(less: boolean, greater: boolean): Causality {
+function toCausality(less: boolean, greater: boolean): Causality {
   if (less) return greater ? 'concurrent' : 'before';
   return greater ? 'after' : 'equal';
 }
 
-function checkMembers(count: number): void {
+function checkMemberCount(count: number): void {
   if (count <= MAX_CLOCK_MEMBERS) return;
   throw new PolderError(
     'ClockLimit',
@@ -277,9 +277,9 @@ function checkMembers(count: number): void {
 
 function checkCount(id: string, count: unknown): void {
   if (Number.isSafeInteger(count) && (count as number) >= 0) return;
-  throw malformed(`gives ${JSON.stringify(id)} a count that is no integer from 0 to 2^53 − 1`);
+  throw malformedClockError(`gives ${JSON.stringify(id)} a count that is no integer from 0 to 2^53 − 1`);
 }
 
-function malformed(what: string): PolderError {
+function malformedClockError(what: string): PolderError {
   return new PolderError('MalformedClock', `the vector clock ${what}: ask its sender for {"id": count, …}`);
 }

@@ -122,7 +122,7 @@ export abstract class Bench<Message extends Typed> {
 
   /** Returns all messages of this type that the replica has sent, optionally only those sent to member `to`. */
   sent<T extends Message['type']>(type: T, to?: number): Extract<Message, { type: T }>[] {
-    return sends(this.effects, type, to).map((send) => send.message);
+    return sendEffects(this.effects, type, to).map((send) => send.message);
   }
 
   protected expectLeader(): void {
@@ -144,28 +144,28 @@ export abstract class Bench<Message extends Typed> {
   }
 }
 
-export function of<Message, T extends Effect<Message>['type']>(
+export function effectsOfType<Message, T extends Effect<Message>['type']>(
   effects: readonly Effect<Message>[],
   type: T,
 ): OfType<Effect<Message>, T>[] {
   return effects.filter((effect): effect is OfType<Effect<Message>, T> => effect.type === type);
 }
 
-export function sends<Message extends Typed, T extends Message['type']>(
+export function sendEffects<Message extends Typed, T extends Message['type']>(
   effects: readonly Effect<Message>[],
   type: T,
   to?: number,
 ): Send<Message, T>[] {
-  return of(effects, 'send').filter(
+  return effectsOfType(effects, 'send').filter(
     (send): send is Send<Message, T> => send.message.type === type && (to === undefined || send.to === to),
   );
 }
 
-export function persists<T extends LogRecord['type']>(
+export function persistEffects<T extends LogRecord['type']>(
   effects: readonly Effect<unknown>[],
   type: T,
 ): { readonly mark: number; readonly record: OfType<LogRecord, T> }[] {
-  return of(effects, 'persist').filter(
+  return effectsOfType(effects, 'persist').filter(
     (persist): persist is typeof persist & { readonly record: OfType<LogRecord, T> } => persist.record.type === type,
   );
 }

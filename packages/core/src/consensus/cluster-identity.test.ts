@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { directoryOf, ELECTION_US, HEARTBEAT_US, of, persists, sends } from './bench.test-support.ts';
+import { directoryOf, ELECTION_US, HEARTBEAT_US, effectsOfType, persistEffects, sendEffects } from './bench.test-support.ts';
 import { encodeConfiguration, initialConfiguration } from './configuration.ts';
 import type { PaxosMessage } from './paxos/index.ts';
 import { PaxosBench } from './paxos/paxos-bench.test-support.ts';
@@ -10,7 +10,7 @@ import type { SharedMessage } from './shared-message.ts';
 
 type Effects = readonly Effect<RaftMessage | PaxosMessage>[];
 
-interface Start {
+interface StartOptions {
   /** Index of the last entry in the member's state. */
   readonly snapshotIndex?: number;
   /** Directory bindings. The one for member 0 holds the cluster id. */
@@ -28,7 +28,7 @@ interface Subject {
   hear(from: number, message: SharedMessage, cluster?: number): Effects;
 }
 
-function raft({ directories, entries = [], registered = true, snapshotIndex = 0 }: Start): Subject {
+function startRaft({ directories, entries = [], registered = true, snapshotIndex = 0 }: StartOptions): Subject {
   const bench = new RaftBench({ directories, entries, registered, snapshotIndex });
   const claim = { type: 'append', previousIndex: 0, previousTerm: 0, commitIndex: 0, round: 1 } as const;
   return {
@@ -39,7 +39,7 @@ function raft({ directories, entries = [], registered = true, snapshotIndex = 0 
   };
 }
 
-function paxos({ directories, entries = [], registered = true, snapshotIndex = 0 }: Start): Subject {
+function startPaxos({ directories, entries = [], registered = true, snapshotIndex = 0 }: StartOptions): Subject {
   const accepted = entries.map((entry) => ({ ballot: entry.term, entry }));
   const term = entries.at(-1)?.term ?? 0;
   const bench = new PaxosBench({ recovered: { directories, accepted, term, registered, snapshotIndex } });
@@ -68,12 +68,12 @@ const tentativeIds = (members: readonly number[]): { readonly ours: number; read
 };
 
 describe.each([
-  ['Raft', raft],
-  ['Multi-Paxos', paxos],
+  ['Raft', startRaft],
+  ['Multi-Paxos', startPaxos],
 ])('a member of %s', (_, start) => {
-  const member = (cluster: number): Subject =>
+  const startMember = (cluster: number): Subject =>
     start({ directories: bindingsWith(cluster), entries: [bootstrapEntry([1, 2, 3], 2)] });
-  const blank = (directories: ReadonlyMap<number, number> = new Map()): Subject =>
+  const startBlank = (directories: ReadonlyMap<number, number> = new Map()): Subject =>
     start({ directories, registered: false });
   const registered = (): Subject => start({ directories: new Map(BINDINGS) });
 
@@ -81,20 +81,20 @@ describe.each([
     const { ours, another } = tentativeIds([1, 2, 3]);
     const [own, foreign] = [ours, another].map((tentative) => tentative % 2 ** 48) as [number, number];
     for (const cluster of [foreign, 7]) {
-      const subject = member(own);
+      const subject = startMember(own);
       const effects = subject.claim(2, 9, [bootstrapEntry([1, 2, 3], 9)], cluster);
       expect(subject.bench.status()).toMatchObject({ term: 2, leader: 0, cluster: own });
-      expect(of(effects, 'warning')).toMatchObject([{ code: 'OtherCluster', member: 2 }]);
-      expect(sends(effects, 'stranger', 2)).toMatchObject([{ message: { directory: directoryOf(2), number: 4 } }]);
-      expect(of(subject.claim(2, 9, [], cluster), 'warning'), 'once').toEqual([]);
+      expect(effectsOfType(effects, 'warning')).toMatchObject([{ code: 'OtherCluster', member: 2 }]);
+      expect(sendEffects(effects, 'stranger', 2)).toMatchObject([{ message: { directory: directoryOf(2), number: 4 } }]);
+      expect(effectsOfType(subject.claim(2, 9, [], cluster), 'warning'), 'once').toEqual([]);
     }
-    const subject = member(own);
+    const subject = startMember(own);
     subject.claim(2, 9, [], own);
     expect(subject.bench.status().leader).toBe(2);
   });
 
   it('follows a leader without a cluster id only if it is in the configuration (RI36, PI22)', () => {
-    const subject = member(7);
+    const subject = startMember(7);
     expect(subject.claim(4, 9, [])).toEqual([]);
     expect(subject.bench.status()).toMatchObject({ term: 2, leader: 0 });
     subject.claim(2, 9, []);
@@ -114,10 +114,10 @@ describe.each([
     const { ours, another } = tentativeIds([1, 2, 3]);
     const subject = registered();
     subject.claim(2, 1, [bootstrapEntry([1, 2, 3], 1)], ours);
-    const records = of(subject.effects, 'persist').map(({ record }) => record);
-    const named = records.findIndex(({ type }) => type === 'directory');
-    expect(records[named]).toEqual({ type: 'directory', member: 0, directory: ours });
-    expect(records.findIndex(({ type }) => type === 'entry' || type === 'accepted')).toBeGreaterThan(named);
+    const records = effectsOfType(subject.effects, 'persist').map(({ record }) => record);
+    const identityRecordIndex = records.findIndex(({ type }) => type === 'directory');
+    expect(records[identityRecordIndex]).toEqual({ type: 'directory', member: 0, directory: ours });
+    expect(records.findIndex(({ type }) => type === 'entry' || type === 'accepted')).toBeGreaterThan(identityRecordIndex);
     // A competing bootstrap leader may still win.
     subject.claim(3, 8, [bootstrapEntry([1, 2, 3], 8)], another);
     expect(subject.bench.status()).toMatchObject({ leader: 3, cluster: another });
@@ -131,16 +131,16 @@ describe.each([
   });
 
   it('waits to be added if a listed peer already has a cluster, even after a restart (RI37, PI23)', () => {
-    const subject = blank();
+    const subject = startBlank();
     const effects = subject.hear(2, notAMember, 7);
-    expect(of(effects, 'waits')).toEqual([{ type: 'waits', told: 2, number: 4 }]);
-    const records = persists(effects, 'directory').map(({ record }): [number, number] => [0, record.directory]);
-    for (const waiting of [subject, blank(new Map(records))]) {
-      expect(of(waiting.effects, 'waits')).toHaveLength(1);
+    expect(effectsOfType(effects, 'waits')).toEqual([{ type: 'waits', told: 2, number: 4 }]);
+    const records = persistEffects(effects, 'directory').map(({ record }): [number, number] => [0, record.directory]);
+    for (const waiting of [subject, startBlank(new Map(records))]) {
+      expect(effectsOfType(waiting.effects, 'waits')).toHaveLength(1);
       const before = waiting.effects.length;
       for (let i = 0; i < 50; i++) waiting.bench.pass(HEARTBEAT_US);
       waiting.bench.persisted();
-      expect(of(waiting.effects.slice(before), 'send'), 'it asks nobody').toEqual([]);
+      expect(effectsOfType(waiting.effects.slice(before), 'send'), 'it asks nobody').toEqual([]);
       expect(waiting.bench.status()).toMatchObject({ role: 'follower', term: 0, configuration: { members: [] } });
       waiting.claim(2, 3, [], 8);
       expect(waiting.bench.status().leader, 'the leader of a third cluster').toBe(0);
@@ -150,10 +150,10 @@ describe.each([
   });
 
   it('does not wait for another cluster if it has data, or if the reply was for an earlier directory (RI37, PI23)', () => {
-    const late = blank();
+    const late = startBlank();
     expect(late.hear(2, { ...notAMember, directory: 999 }, 7)).toEqual([]);
-    const subject = member(8);
-    expect(of(subject.hear(2, notAMember, 7), 'waits')).toEqual([]);
+    const subject = startMember(8);
+    expect(effectsOfType(subject.hear(2, notAMember, 7), 'waits')).toEqual([]);
     subject.bench.pass(ELECTION_US);
     expect(subject.bench.status().role).not.toBe('follower');
   });
@@ -161,15 +161,15 @@ describe.each([
   it('warns if it was restored from a backup to bootstrap a cluster, and a listed peer has one (RI37, PI23)', () => {
     const restored = start({ directories: new Map(), registered: false, snapshotIndex: 9 });
     const effects = restored.hear(2, notAMember, 7);
-    expect(of(effects, 'warning')).toMatchObject([{ code: 'OtherCluster', member: 2 }]);
-    expect(of(effects, 'waits')).toEqual([]);
+    expect(effectsOfType(effects, 'warning')).toMatchObject([{ code: 'OtherCluster', member: 2 }]);
+    expect(effectsOfType(effects, 'waits')).toEqual([]);
   });
 
   it('tells an empty non-member which ID to join under, but only once the cluster id is final (RI37, PI23)', () => {
-    const answers = (subject: Subject): Effects => subject.claim(5, 1, [], 0);
-    expect(sends(answers(member(7)), 'stranger', 5)).toMatchObject([
+    const repliesFrom = (subject: Subject): Effects => subject.claim(5, 1, [], 0);
+    expect(sendEffects(repliesFrom(startMember(7)), 'stranger', 5)).toMatchObject([
       { message: { directory: directoryOf(5), number: 4 } },
     ]);
-    expect(answers(member(tentativeIds([1, 2, 3]).ours)), 'another cluster may still prevail').toEqual([]);
+    expect(repliesFrom(startMember(tentativeIds([1, 2, 3]).ours)), 'another cluster may still prevail').toEqual([]);
   });
 });

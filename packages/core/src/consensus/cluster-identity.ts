@@ -157,9 +157,9 @@ export class ClusterIdentity extends Archived {
     if (this.#cluster !== 0 && this.#flaggedId !== this.#persistedId) this.#write(this.#flaggedId);
   }
 
-  #write(name: number): void {
-    this.#persistedId = name;
-    this.#context.persist({ type: 'directory', member: CLUSTER_RECORD, directory: name });
+  #write(clusterId: number): void {
+    this.#persistedId = clusterId;
+    this.#context.persist({ type: 'directory', member: CLUSTER_RECORD, directory: clusterId });
   }
 
   /**
@@ -239,13 +239,13 @@ export function fixedClusterId(members: readonly number[]): number {
   return 1 + memberListChecksum(members);
 }
 
-function checksumBits(name: number): number {
-  return Math.floor((name % ID_RANGE) / DIRECTORY_RANGE);
+function checksumBits(clusterId: number): number {
+  return Math.floor((clusterId % ID_RANGE) / DIRECTORY_RANGE);
 }
 
 /** Whether both cluster ids are final and differ. */
 export function areDifferentClusters(one: number, other: number): boolean {
-  const areFinal = [one, other].every((name) => name !== 0 && name < TENTATIVE);
+  const areFinal = [one, other].every((clusterId) => clusterId !== 0 && clusterId < TENTATIVE);
   return areFinal && one !== other;
 }
 

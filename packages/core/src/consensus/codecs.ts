@@ -56,7 +56,7 @@ export function bounded<T extends string | Uint8Array>(codec: Codec<T>, maxLengt
     decode: (reader) => {
       const value = codec.decode(reader);
       if (value.length > maxLength)
-        throw malformed(`something has a length of ${value.length}, where ${maxLength} is the most`);
+        throw malformedError(`something has a length of ${value.length}, where ${maxLength} is the most`);
       return value;
     },
   };
@@ -69,7 +69,7 @@ export function oneOf<const T extends string | null>(names: readonly (T | undefi
     decode: (reader) => {
       const index = reader.u8();
       const name = names[index];
-      if (name === undefined) throw malformed(`${index} is not the place of a name`);
+      if (name === undefined) throw malformedError(`${index} is not the place of a name`);
       return name;
     },
   };
@@ -137,7 +137,7 @@ export function list<T>(item: Codec<T>, maxLength: number = Number.POSITIVE_INFI
     },
     decode: (reader) => {
       const length = reader.varint();
-      if (length > maxLength) throw malformed(`a list has ${length} items, where ${maxLength} are the most`);
+      if (length > maxLength) throw malformedError(`a list has ${length} items, where ${maxLength} are the most`);
       const items: T[] = [];
       for (let i = 0; i < length; i++) items.push(item.decode(reader));
       return items;
@@ -147,23 +147,23 @@ export function list<T>(item: Codec<T>, maxLength: number = Number.POSITIVE_INFI
 
 /** Encodes a value by converting it to and from another type. */
 export function converted<Value, Encoded>(
-  written: Codec<Encoded>,
+  codec: Codec<Encoded>,
   write: (value: Value) => Encoded,
-  read: (written: Encoded) => Value,
+  read: (codec: Encoded) => Value,
 ): Codec<Value> {
   return {
-    encode: (writer, value) => written.encode(writer, write(value)),
-    decode: (reader) => read(written.decode(reader)),
+    encode: (writer, value) => codec.encode(writer, write(value)),
+    decode: (reader) => read(codec.decode(reader)),
   };
 }
 
-export function pair<First, Second>(first: Codec<First>, second: Codec<Second>): Codec<[First, Second]> {
+export function pair<First, Second>(firstTag: Codec<First>, second: Codec<Second>): Codec<[First, Second]> {
   return {
     encode: (writer, [one, other]) => {
-      first.encode(writer, one);
+      firstTag.encode(writer, one);
       second.encode(writer, other);
     },
-    decode: (reader) => [first.decode(reader), second.decode(reader)],
+    decode: (reader) => [firstTag.decode(reader), second.decode(reader)],
   };
 }
 
@@ -237,7 +237,7 @@ export interface MessageCodec<Message extends { readonly type: string }> extends
 export function messages<Message extends { readonly type: string }>(
   types: readonly string[],
   fields: MessageFields<Message>,
-  first = 0,
+  firstTag = 0,
 ): MessageCodec<Message> {
   const indexes = new Map(types.map((type, index) => [type, index]));
   const tables = types.map((type) => {
@@ -252,15 +252,15 @@ export function messages<Message extends { readonly type: string }>(
   const encode = (writer: ByteWriter, message: Message): void => {
     const index = indexes.get(message.type);
     assert(index !== undefined, 'every type of message has a number');
-    writer.u8(first + index);
+    writer.u8(firstTag + index);
     const table = tables[index];
     if (table) encodeFields(writer, message, table.names, table.codecs);
   };
-  const decode = (number: number, reader: ByteReader, only: string | null): Message => {
-    const table = tables[number - first] ?? null;
-    if (table === null) throw malformed('this version does not know its type');
+  const decode = (number: number, reader: ByteReader, expectedType: string | null): Message => {
+    const table = tables[number - firstTag] ?? null;
+    if (table === null) throw malformedError('this version does not know its type');
     const { type } = table;
-    if (only !== null && type !== only) throw malformed(`a ${type} stands where a ${only} belongs`);
+    if (expectedType !== null && type !== expectedType) throw malformedError(`a ${type} stands where a ${expectedType} belongs`);
     return decodeFields({ type } as Partial<Message>, reader, table.names, table.codecs) as Message;
   };
   return {
@@ -272,7 +272,7 @@ export function messages<Message extends { readonly type: string }>(
   };
 }
 
-function malformed(what: string): PolderError {
+function malformedError(what: string): PolderError {
   return new PolderError(
     'MalformedBytes',
     `Bytes are refused: ${what}. Another version of Polder may have written them.`,

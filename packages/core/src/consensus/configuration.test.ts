@@ -51,10 +51,10 @@ describe('a change of membership', () => {
 
   it('never reuses a member ID, even if its member was removed (R26)', () => {
     const grown = applyChanges(initialConfiguration([1, 2, 3]), [add(7)]);
-    const gone = applyChanges(grown, [remove(7)]);
-    expect(wasRemoved(gone, 7)).toBe(true);
-    expect(wasRemoved(gone, 8)).toBe(false);
-    expect(() => applyChanges(gone, [add(7)])).toThrow('at least 8');
+    const afterRemoval = applyChanges(grown, [remove(7)]);
+    expect(wasRemoved(afterRemoval, 7)).toBe(true);
+    expect(wasRemoved(afterRemoval, 8)).toBe(false);
+    expect(() => applyChanges(afterRemoval, [add(7)])).toThrow('at least 8');
   });
 
   it('changes only the member’s context if it updates an address', () => {

@@ -147,8 +147,8 @@ function withMember(configuration: Configuration, member: ConfiguredMember): Con
   return { ...configuration, members };
 }
 
-function invalidChangeError(why: string): PolderError {
-  return new PolderError('InvalidChange', `the membership was not changed: ${why}`);
+function invalidChangeError(reason: string): PolderError {
+  return new PolderError('InvalidChange', `the membership was not changed: ${reason}`);
 }
 
 /** Whether the entry is a configuration. The only other entries without an origin are empty no-ops. */

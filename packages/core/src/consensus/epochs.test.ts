@@ -5,10 +5,10 @@ import type { Configuration, ConfiguredMember } from './replica.ts';
 
 const first = [1, 2, 3];
 
-function configurationOf(voters: readonly number[], more: Partial<Record<number, Partial<ConfiguredMember>>> = {}) {
-  const all = initialConfiguration([...voters, ...Object.keys(more).map(Number)]);
+function makeConfiguration(voters: readonly number[], overrides: Partial<Record<number, Partial<ConfiguredMember>>> = {}) {
+  const all = initialConfiguration([...voters, ...Object.keys(overrides).map(Number)]);
   const members = all.members.map((member) => {
-    return { ...member, directory: first.includes(member.id) ? 0 : 7, ...more[member.id] };
+    return { ...member, directory: first.includes(member.id) ? 0 : 7, ...overrides[member.id] };
   });
   return { ...all, members };
 }
@@ -19,7 +19,7 @@ function advance(current: Membership | null, configuration: Configuration, votin
 
 describe('a store that follows the cluster’s members', () => {
   it('adopts the configuration’s members, including learners but not reserved IDs (K23)', () => {
-    const configuration = configurationOf([2, 3], {
+    const configuration = makeConfiguration([2, 3], {
       4: { votes: false },
       5: { votes: false, directory: RESERVED_FOR_VOTER },
     });
@@ -33,7 +33,7 @@ describe('a store that follows the cluster’s members', () => {
   });
 
   it('promotes one voter per epoch (K23)', () => {
-    const all = configurationOf([1, 2, 3, 4, 5]);
+    const all = makeConfiguration([1, 2, 3, 4, 5]);
     const next = advance(null, all);
     expect(next).toMatchObject({ epoch: 1, members: [1, 2, 3, 4, 5], voters: [1, 2, 3, 4] });
     expect(advance(next, all, [1, 2, 3], 1)).toMatchObject({ epoch: 2, voters: [1, 2, 3, 4, 5] });
@@ -41,22 +41,22 @@ describe('a store that follows the cluster’s members', () => {
 
   it('ignores a proposal from an earlier epoch (K23)', () => {
     const current = { ...initialMembership(first), epoch: 1 };
-    expect(advance(current, configurationOf([2, 3]))).toBe(current);
+    expect(advance(current, makeConfiguration([2, 3]))).toBe(current);
   });
 
   it('ignores a proposal with different initial members (K23)', () => {
     const command = encodeEpochChange({ epoch: 0, first: [1], voting: [1] });
-    expect(applyEpochChange(null, command, encodeConfiguration(configurationOf([1, 2])))).toBeNull();
+    expect(applyEpochChange(null, command, encodeConfiguration(makeConfiguration([1, 2])))).toBeNull();
   });
 
   it('keeps the epoch while the configuration is joint or unchanged (K23)', () => {
-    expect(advance(null, { ...configurationOf([2, 3]), joint: true })).toBeNull();
-    expect(advance(null, configurationOf([1, 2, 3]))).toBeNull();
+    expect(advance(null, { ...makeConfiguration([2, 3]), joint: true })).toBeNull();
+    expect(advance(null, makeConfiguration([1, 2, 3]))).toBeNull();
   });
 
   it('keeps the epoch if too few caught-up voters would remain (K23)', () => {
-    expect(advance(null, configurationOf([3, 4, 5]))).toBeNull();
-    expect(advance(null, configurationOf([2, 3, 4]), [1, 2])).toBeNull();
-    expect(advance(null, configurationOf([2, 3, 4]), [2, 3])).toMatchObject({ voters: [2, 3, 4] });
+    expect(advance(null, makeConfiguration([3, 4, 5]))).toBeNull();
+    expect(advance(null, makeConfiguration([2, 3, 4]), [1, 2])).toBeNull();
+    expect(advance(null, makeConfiguration([2, 3, 4]), [2, 3])).toMatchObject({ voters: [2, 3, 4] });
   });
 });

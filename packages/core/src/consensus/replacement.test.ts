@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { ByteReader, encoded, utf8 } from '../base/bytes.ts';
-import { directoryOf, ELECTION_US, persists } from './bench.test-support.ts';
+import { directoryOf, ELECTION_US, persistEffects } from './bench.test-support.ts';
 import { applyChanges, initialConfiguration, leaveJoint, memberOf, wasRemoved } from './configuration.ts';
 import { RaftBench } from './raft/raft-bench.test-support.ts';
 import {
@@ -153,7 +153,7 @@ it('an empty member that may replace itself waits for unreachable peers before r
   const fresh = new RaftBench({ members: 5, registered: false, directories: new Map(), reaches });
   for (const peer of [2, 3, 4]) fresh.receive(peer, { type: 'registered', directory: directoryOf(1) });
   for (let i = 0; i < 20; i++) fresh.pass(ELECTION_US);
-  expect(persists(fresh.effects, 'registered')).toEqual([]);
+  expect(persistEffects(fresh.effects, 'registered')).toEqual([]);
   fresh.receive(5, { type: 'registered', directory: directoryOf(1) });
-  expect(persists(fresh.effects, 'registered')).toHaveLength(1);
+  expect(persistEffects(fresh.effects, 'registered')).toHaveLength(1);
 });

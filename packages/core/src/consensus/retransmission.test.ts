@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { ELECTION_US, HEARTBEAT_US, of, sends } from './bench.test-support.ts';
+import { ELECTION_US, HEARTBEAT_US, effectsOfType, sendEffects } from './bench.test-support.ts';
 import { PaxosBench } from './paxos/paxos-bench.test-support.ts';
 import { RaftBench } from './raft/raft-bench.test-support.ts';
 
@@ -25,13 +25,13 @@ describe('large data that a peer has not acknowledged', () => {
       hintTerm: 0,
       hintIndex: 2,
     } as const;
-    expect(sends(leader.receive(3, conflict), 'append', 3)[0]?.message.entries).toHaveLength(2);
+    expect(sendEffects(leader.receive(3, conflict), 'append', 3)[0]?.message.entries).toHaveLength(2);
     const retransmitted = sumOverHeartbeats(() => {
       leader.appended(2);
-      return sends(leader.pass(HEARTBEAT_US), 'append', 3).flatMap(({ message }) => message.entries).length;
+      return sendEffects(leader.pass(HEARTBEAT_US), 'append', 3).flatMap(({ message }) => message.entries).length;
     });
     expect(retransmitted).toBe(0);
-    expect(sends(leader.appended(3, 1), 'append', 3)[0]?.message.entries).toHaveLength(2);
+    expect(sendEffects(leader.appended(3, 1), 'append', 3)[0]?.message.entries).toHaveLength(2);
   });
 
   it('is retransmitted by a Paxos leader only while the peer responds', () => {
@@ -41,7 +41,7 @@ describe('large data that a peer has not acknowledged', () => {
     leader.persisted();
     const heartbeat = (): number => {
       leader.acceptedBy(2);
-      return sends(leader.pass(HEARTBEAT_US), 'accept', 3).flatMap(({ message }) => message.entries).length;
+      return sendEffects(leader.pass(HEARTBEAT_US), 'accept', 3).flatMap(({ message }) => message.entries).length;
     };
     expect(sumOverHeartbeats(heartbeat)).toBe(0);
     const withResponse = (): number => {
@@ -60,7 +60,7 @@ describe('large data that a peer has not acknowledged', () => {
     leader.step({ type: 'snapshotRead', to: 3, index: 4, term: 1, offset: 0, data, sizeBytes: 10_000_000 });
     const heartbeat = (): number => {
       leader.appended(2);
-      return of(leader.pass(HEARTBEAT_US), 'readSnapshot').length;
+      return effectsOfType(leader.pass(HEARTBEAT_US), 'readSnapshot').length;
     };
     expect(sumOverHeartbeats(heartbeat)).toBe(0);
     const withResponse = (): number => {

@@ -19,20 +19,20 @@ function findProblem(events: readonly LoggedEvent[]): ClockProblem | null {
 
 /** Reference implementation: checks the clock rules by brute force, for each pair of events. */
 function isValid(events: readonly LoggedEvent[]): boolean {
-  const own = (e: LoggedEvent): number => e.clock.get(e.process);
+  const ownCount = (e: LoggedEvent): number => e.clock.get(e.process);
   const at = (process: string, count: number): LoggedEvent | undefined =>
-    events.find((e) => e.process === process && own(e) === count);
-  const leq = (a: LoggedEvent, b: LoggedEvent): boolean => ['before', 'equal'].includes(a.clock.compare(b.clock));
+    events.find((e) => e.process === process && ownCount(e) === count);
+  const isBeforeOrEqual = (a: LoggedEvent, b: LoggedEvent): boolean => ['before', 'equal'].includes(a.clock.compare(b.clock));
   return events.every((e) => {
     const siblings = events.filter((each) => each.process === e.process);
-    if (own(e) < 1 || own(e) > siblings.length || siblings.some((each) => each !== e && own(each) === own(e)))
+    if (ownCount(e) < 1 || ownCount(e) > siblings.length || siblings.some((each) => each !== e && ownCount(each) === ownCount(e)))
       return false;
-    const previous = at(e.process, own(e) - 1);
-    if (previous !== undefined && !leq(previous, e)) return false;
+    const previous = at(e.process, ownCount(e) - 1);
+    if (previous !== undefined && !isBeforeOrEqual(previous, e)) return false;
     return e.clock.entries().every(([process, count]) => {
       if (process === e.process) return true;
       const cause = at(process, count);
-      return cause !== undefined && leq(cause, e) && cause.clock.get(e.process) < own(e);
+      return cause !== undefined && isBeforeOrEqual(cause, e) && cause.clock.get(e.process) < ownCount(e);
     });
   });
 }

@@ -36,7 +36,7 @@ export type CheckedClocks =
 
 export function checkClocks(table: EventTable): CheckedClocks {
   const bySequence = table.defects.size === 0 ? eventsBySequence(table) : null;
-  if (bySequence === null || !allAreClosed(table, bySequence)) {
+  if (bySequence === null || !areAllClocksClosed(table, bySequence)) {
     return { type: 'malformed', problem: diagnose(table) };
   }
   return { type: 'valid', bySequence };
@@ -65,7 +65,7 @@ function eventsBySequence(table: EventTable): Uint32Array[] | null {
   return bySequence;
 }
 
-function allAreClosed(table: EventTable, bySequence: readonly Uint32Array[]): boolean {
+function areAllClocksClosed(table: EventTable, bySequence: readonly Uint32Array[]): boolean {
   for (let slot = 0; slot < bySequence.length; slot++) {
     const events = bySequence[slot] as Uint32Array;
     for (let i = 0; i < events.length; i++) {

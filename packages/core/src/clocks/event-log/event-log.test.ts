@@ -6,16 +6,16 @@ import type { EventRanges } from './event-ranges.ts';
 import { countRaces, findRaces } from './races.ts';
 import { type RandomRun, randomRun } from './random-run.test-support.ts';
 
-const ascending = (events: Iterable<EventId>): EventId[] => [...events].sort((a, b) => a - b);
+const sortAscending = (events: Iterable<EventId>): EventId[] => [...events].sort((a, b) => a - b);
 
-function all({ events }: RandomRun): EventId[] {
+function allEventIds({ events }: RandomRun): EventId[] {
   return events.map((_, event) => event);
 }
 
 function expectSet(run: RandomRun, ranges: EventRanges, expected: readonly EventId[]): void {
-  expect(ascending(ranges.events())).toEqual(expected);
+  expect(sortAscending(ranges.events())).toEqual(expected);
   expect(ranges.count).toBe(expected.length);
-  for (const event of all(run)) {
+  for (const event of allEventIds(run)) {
     const { process, sequence } = run.log.event(event);
     expect(ranges.has(process, sequence)).toBe(expected.includes(event));
   }
@@ -25,8 +25,8 @@ describe('queries, compared with a brute-force causal order', () => {
   test('one event happened before another exactly if it is in the other’s past (EL1, S11, C1)', () => {
     fc.assert(
       fc.property(randomRun, (run) => {
-        for (const a of all(run)) {
-          for (const b of all(run)) {
+        for (const a of allEventIds(run)) {
+          for (const b of allEventIds(run)) {
             expect(run.log.happensBefore(a, b)).toBe(run.past[b]?.has(a));
             const expected = run.past[b]?.has(a) ? 'before' : run.past[a]?.has(b) ? 'after' : 'concurrent';
             expect(run.log.compare(a, b)).toBe(a === b ? 'equal' : expected);
@@ -41,12 +41,12 @@ describe('queries, compared with a brute-force causal order', () => {
   test('past, future and concurrent events, and their counts, match the causal order (EL2, S11)', () => {
     fc.assert(
       fc.property(randomRun, (run) => {
-        for (const event of all(run)) {
-          const past = ascending(run.past[event] as ReadonlySet<EventId>);
-          const future = all(run).filter((other) => run.past[other]?.has(event));
+        for (const event of allEventIds(run)) {
+          const past = sortAscending(run.past[event] as ReadonlySet<EventId>);
+          const future = allEventIds(run).filter((other) => run.past[other]?.has(event));
           expectSet(run, run.log.past(event), past);
           expectSet(run, run.log.future(event), future);
-          const others = all(run).filter(
+          const others = allEventIds(run).filter(
             (other) => other !== event && !past.includes(other) && !future.includes(other),
           );
           expectSet(run, run.log.concurrent(event), others);
@@ -61,7 +61,7 @@ describe('queries, compared with a brute-force causal order', () => {
       fc.property(randomRun, ({ log, steps, events }) => {
         events.forEach(({ process }, event) => {
           const messages = (steps[event] as EventId[]).filter((cause) => events[cause]?.process !== process);
-          expect(ascending(directCauses(log, event))).toEqual(ascending(messages));
+          expect(sortAscending(directCauses(log, event))).toEqual(sortAscending(messages));
         });
       }),
     );
@@ -70,9 +70,9 @@ describe('queries, compared with a brute-force causal order', () => {
   test('shortestChain returns a shortest path of real causal edges (EL4)', () => {
     fc.assert(
       fc.property(randomRun, (run) => {
-        for (const from of all(run)) {
-          const distances = stepsFrom(run, from);
-          for (const to of all(run)) {
+        for (const from of allEventIds(run)) {
+          const distances = chainLengthsFrom(run, from);
+          for (const to of allEventIds(run)) {
             const chain = shortestChain(run.log, from, to);
             expect(chain?.length).toBe(distances.get(to));
             if (chain === null) continue;
@@ -89,15 +89,15 @@ describe('queries, compared with a brute-force causal order', () => {
     fc.assert(
       fc.property(randomRun, (run) => {
         const expected: string[] = [];
-        for (const a of all(run)) {
-          for (const b of all(run).slice(a + 1)) {
+        for (const a of allEventIds(run)) {
+          for (const b of allEventIds(run).slice(a + 1)) {
             const key = run.events[a]?.key;
             if (key == null || key !== run.events[b]?.key || run.past[b]?.has(a)) continue;
             expected.push(`${key} ${a} ${b}`);
           }
         }
         const found = [...findRaces(run.log)].map(
-          ({ key, first, second }) => `${key} ${ascending([first, second]).join(' ')}`,
+          ({ key, first, second }) => `${key} ${sortAscending([first, second]).join(' ')}`,
         );
         expect(found.sort()).toEqual(expected.sort());
         for (const { key, count } of countRaces(run.log)) {
@@ -132,7 +132,7 @@ test('a log returns its events, and finds them by process and sequence (EL6)', (
 });
 
 /** Returns the length of the shortest chain to each event. */
-function stepsFrom({ steps }: RandomRun, from: EventId): Map<EventId, number> {
+function chainLengthsFrom({ steps }: RandomRun, from: EventId): Map<EventId, number> {
   const distances = new Map([[from, 1]]);
   // Every edge leads to a later event of the run, so a single pass finds the minimum.
   for (let event = from + 1; event < steps.length; event++) {

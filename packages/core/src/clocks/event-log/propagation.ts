@@ -21,12 +21,12 @@ export type ClockHeaders = Readonly<Record<string, string | readonly string[] | 
 export type Propagation = 'header' | 'baggage';
 
 /** Adds the clock to `headers`, preserving other baggage entries. Throws `ClockLimit` if the clock is too large. */
-export function injectClock(clock: VectorClock, headers: Record<string, unknown>, how: Propagation = 'header'): void {
+export function injectClock(clock: VectorClock, headers: Record<string, unknown>, propagation: Propagation = 'header'): void {
   const usage = "injectClock(clock, headers), or injectClock(clock, headers, 'baggage')";
   checkArgument(CLOCK, clock, 'clock', usage);
   checkArgument(HEADERS, headers, 'headers', usage);
-  checkArgument(PROPAGATION, how, 'the third argument', usage);
-  if (how === 'header') {
+  checkArgument(PROPAGATION, propagation, 'the third argument', usage);
+  if (propagation === 'header') {
     headers[CLOCK_HEADER] = formatClockHeader(clock);
     return;
   }
@@ -36,7 +36,7 @@ export function injectClock(clock: VectorClock, headers: Record<string, unknown>
     ...others.map((member) => member.trim()),
     `${CLOCK_HEADER}=${encodeBaggage(formatClockHeader(clock))}`,
   ].join(',');
-  if (baggage.length > MAX_CLOCK_HEADER_LENGTH) throw tooLong(baggage.length);
+  if (baggage.length > MAX_CLOCK_HEADER_LENGTH) throw tooLongError(baggage.length);
   headers[BAGGAGE_HEADER] = baggage;
 }
 
@@ -55,7 +55,7 @@ export function extractClock(headers: ClockHeaders): VectorClock | null {
   if (header !== null) return parseClockHeader(header);
   const baggage = joinHeader(headers[BAGGAGE_HEADER]);
   if (baggage === null) return null;
-  if (baggage.length > MAX_CLOCK_HEADER_LENGTH) throw tooLong(baggage.length);
+  if (baggage.length > MAX_CLOCK_HEADER_LENGTH) throw tooLongError(baggage.length);
   for (const member of baggage.split(',')) {
     if (baggageKey(member) !== CLOCK_HEADER) continue;
     const value = (member.split(';')[0] as string).slice(member.indexOf('=') + 1).trim();
@@ -71,20 +71,20 @@ export function formatClockHeader(clock: VectorClock): string {
     .entries()
     .map(([id, count]) => `${encodeURIComponent(id)}:${count}`)
     .join('|');
-  if (text.length > MAX_CLOCK_HEADER_LENGTH) throw tooLong(text.length);
+  if (text.length > MAX_CLOCK_HEADER_LENGTH) throw tooLongError(text.length);
   return text;
 }
 
 /** Throws `MalformedClock`, `ClockLimit` or `InvalidMemberId`. */
 export function parseClockHeader(text: string): VectorClock {
   checkArgument(STRING, text, 'text', "parseClockHeader('alice:2|bob:1')");
-  if (text.length > MAX_CLOCK_HEADER_LENGTH) throw tooLong(text.length);
+  if (text.length > MAX_CLOCK_HEADER_LENGTH) throw tooLongError(text.length);
   if (text === '') return VectorClock.empty;
   const parts = text.split('|', MAX_CLOCK_MEMBERS + 1);
   return VectorClock.from(
     parts.map((part) => {
       const match = /^([^:]+):(\d{1,16})$/.exec(part);
-      if (match === null) throw malformed(part);
+      if (match === null) throw malformedError(part);
       return [decode(match[1] as string), Number(match[2])] as const;
     }),
   );
@@ -99,7 +99,7 @@ function decode(text: string): string {
   try {
     return decodeURIComponent(text);
   } catch {
-    throw malformed(text);
+    throw malformedError(text);
   }
 }
 
@@ -113,7 +113,7 @@ function joinHeader(value: unknown): string | null {
   return Array.isArray(value) && value.every((each) => typeof each === 'string') ? value.join(',') : null;
 }
 
-function malformed(part: string): PolderError {
+function malformedError(part: string): PolderError {
   const shown = JSON.stringify(part.slice(0, 40));
   return new PolderError(
     'MalformedClock',
@@ -121,7 +121,7 @@ function malformed(part: string): PolderError {
   );
 }
 
-function tooLong(length: number): PolderError {
+function tooLongError(length: number): PolderError {
   const message = `a clock of ${length} characters does not fit a header of ${MAX_CLOCK_HEADER_LENGTH}: retire old members`;
   return new PolderError('ClockLimit', message);
 }

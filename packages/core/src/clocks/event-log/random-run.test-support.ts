@@ -49,8 +49,8 @@ export const randomRun: fc.Arbitrary<RandomRun> = fc.array(step, { minLength: 1,
     last.set(at, event);
     const known =
       previous === undefined ? new Set<EventId>() : new Set([...(past[previous] as Set<EventId>), previous]);
-    const news = sources.filter((source) => !known.has(source));
-    const direct = news.filter((source) => !news.some((each) => (past[each] as Set<EventId>).has(source)));
+    const unseenSources = sources.filter((source) => !known.has(source));
+    const direct = unseenSources.filter((source) => !unseenSources.some((each) => (past[each] as Set<EventId>).has(source)));
     before.push([...(previous === undefined ? [] : [previous]), ...new Set(direct)]);
     for (const source of sources) for (const each of [source, ...(past[source] as Set<EventId>)]) known.add(each);
     past.push(known);

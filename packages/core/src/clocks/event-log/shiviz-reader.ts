@@ -46,7 +46,7 @@ export function readShiViz(source: string | Uint8Array, given: Partial<ShiVizPat
     const body = normalized.slice(section.start, section.end);
     if (body.trim() !== '') traces.push(new TraceReader(parser, delimiter, line).read(body, section.label));
   }
-  if (traces.length === 0) throw noEvents(parser, '');
+  if (traces.length === 0) throw noEventsError(parser, '');
   return traces;
 }
 
@@ -101,7 +101,7 @@ class TraceReader {
       else this.#add(body, match);
     }
     this.#skip(body, body.length);
-    if (this.#table.size === 0) throw noEvents(this.#parser, label);
+    if (this.#table.size === 0) throw noEventsError(this.#parser, label);
     const skipped = { count: this.#skippedCount, firstLine: this.#skippedLine };
     return { label, result: logFromTable(this.#table), skipped };
   }
@@ -195,7 +195,7 @@ function countNewlines(text: string, from: number, to: number): number {
   return count;
 }
 
-function noEvents(parser: string, label: string): PolderError {
+function noEventsError(parser: string, label: string): PolderError {
   const where = label === '' ? 'the log' : `the trace ${JSON.stringify(label)}`;
   return new PolderError(
     'NoEvents',

@@ -9,16 +9,16 @@ const ESCAPES: readonly (readonly [string, string])[] = [
 ];
 const TO_ESCAPE = /[\\\n\r\u2028\u2029]/g;
 const ESCAPED = /\\(?:\\|n|r|=|u2028|u2029)/g;
-const escapeOf = new Map(ESCAPES);
-const unescaped = new Map([...ESCAPES.map(([plain, escape]) => [escape, plain] as const), ['\\=', '='] as const]);
+const escapeByCharacter = new Map(ESCAPES);
+const characterByEscape = new Map([...ESCAPES.map(([plain, escape]) => [escape, plain] as const), ['\\=', '='] as const]);
 
 export function escapeText(text: string): string {
-  const escaped = text.replace(TO_ESCAPE, (found) => escapeOf.get(found) ?? found);
+  const escaped = text.replace(TO_ESCAPE, (found) => escapeByCharacter.get(found) ?? found);
   return escaped.startsWith('=') ? `\\${escaped}` : escaped;
 }
 
 export function unescapeText(text: string): string {
-  return text.includes('\\') ? text.replace(ESCAPED, (found) => unescaped.get(found) ?? found) : text;
+  return text.includes('\\') ? text.replace(ESCAPED, (found) => characterByEscape.get(found) ?? found) : text;
 }
 
 /** Replaces line breaks with spaces and pads a leading `=`, for programs that do not understand Polder's escapes. */

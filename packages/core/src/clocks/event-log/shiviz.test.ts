@@ -24,7 +24,7 @@ function listEvents(log: EventLog): LoggedEvent[] {
   });
 }
 
-const comparable = (events: readonly LoggedEvent[]): unknown =>
+const toComparable = (events: readonly LoggedEvent[]): unknown =>
   events.map((event) => ({ ...event, clock: event.clock.toString() }));
 
 function catchCode(action: () => unknown): string {
@@ -39,7 +39,7 @@ function catchCode(action: () => unknown): string {
 
 describe('Polder’s output', () => {
   test('several traces round-trip with their kinds, keys and arbitrary text (SV1)', () => {
-    const nasty = fc.constantFrom(
+    const trickyText = fc.constantFrom(
       '',
       '=== b ===',
       'x\ny',
@@ -58,7 +58,7 @@ describe('Polder’s output', () => {
     const trace = fc.record({
       label,
       run: randomRun,
-      texts: fc.array(nasty),
+      texts: fc.array(trickyText),
       keys: fc.array(fc.constantFrom(null, '-', '', 'a b', '%', '}', '\n')),
     });
     fc.assert(
@@ -69,7 +69,7 @@ describe('Polder’s output', () => {
         }));
         const read = readLogs(writeShiViz(written));
         expect(read.map((each) => each.label)).toEqual(written.map((each) => each.label.replace(/^=/, ' =')));
-        read.forEach(({ log }, i) => expect(comparable(listEvents(log))).toEqual(comparable(written[i]?.events ?? [])));
+        read.forEach(({ log }, i) => expect(toComparable(listEvents(log))).toEqual(toComparable(written[i]?.events ?? [])));
       }),
       { numRuns: 60 },
     );
@@ -86,7 +86,7 @@ describe('Polder’s output', () => {
           key: null,
           text: event.text.replace('\n', ' '),
         }));
-        expect(comparable(listEvents(read?.log as EventLog))).toEqual(comparable(expected));
+        expect(toComparable(listEvents(read?.log as EventLog))).toEqual(toComparable(expected));
       }),
       { numRuns: 60 },
     );
@@ -117,7 +117,7 @@ describe('logs of other tools', () => {
     ['zero counts for processes that are not known yet', DEFAULT_BODY.replace('"a":1}', '"a":1, "b":0}')],
   ])('%s (SV4)', (_, text) => {
     const [read] = readLogs(text);
-    expect(comparable(listEvents(read?.log as EventLog))).toEqual([
+    expect(toComparable(listEvents(read?.log as EventLog))).toEqual([
       { process: 'a', clock: '{"a":1}', kind: null, key: null, text: 'asks' },
       { process: 'b', clock: '{"a":1,"b":1}', kind: null, key: null, text: 'hears' },
     ]);

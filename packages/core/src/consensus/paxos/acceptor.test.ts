@@ -1,19 +1,19 @@
 import { describe, expect, it } from 'vitest';
-import { directoryOf, ELECTION_US, entry, of, persists, sends } from '../bench.test-support.ts';
+import { directoryOf, ELECTION_US, entry, effectsOfType, persistEffects, sendEffects } from '../bench.test-support.ts';
 import { encodeConfiguration, initialConfiguration } from '../configuration.ts';
 import { PAXOS_RULES } from './index.ts';
-import { accepted, applied, PaxosBench } from './paxos-bench.test-support.ts';
+import { accepted, appliedCommands, PaxosBench } from './paxos-bench.test-support.ts';
 
 describe('a promise', () => {
   it('is sent only once it is durable, and holds after a restart (M3, PI2)', () => {
     const member = new PaxosBench();
     const effects = member.prepare(2, 5);
-    const [written] = persists(effects, 'vote');
+    const [written] = persistEffects(effects, 'vote');
     expect(written?.record).toEqual({ type: 'vote', term: 5, votedFor: 2 });
-    expect(sends(effects, 'promise', 2).map(({ after }) => after)).toEqual([written?.mark]);
+    expect(sendEffects(effects, 'promise', 2).map(({ after }) => after)).toEqual([written?.mark]);
     const again = new PaxosBench({ recovered: { term: 5, votedFor: 2 } });
-    expect(sends(again.prepare(1 + 2, 3), 'preempted', 3)[0]?.message).toMatchObject({ ballot: 5 });
-    expect(persists(again.accept(3, 3, [entry(1, 3, 'x')]), 'accepted')).toEqual([]);
+    expect(sendEffects(again.prepare(1 + 2, 3), 'preempted', 3)[0]?.message).toMatchObject({ ballot: 5 });
+    expect(persistEffects(again.accept(3, 3, [entry(1, 3, 'x')]), 'accepted')).toEqual([]);
   });
 
   it('binds the acceptor even if its last accepted ballot is lower (M5, PI2)', () => {
@@ -22,13 +22,13 @@ describe('a promise', () => {
     member.pass(ELECTION_US);
     member.prepare(3, 9);
     // Ballot 5 is above the accepted ballot and below the promised one.
-    expect(persists(member.accept(2, 5, [entry(1, 5, 'b')]), 'accepted')).toEqual([]);
+    expect(persistEffects(member.accept(2, 5, [entry(1, 5, 'b')]), 'accepted')).toEqual([]);
     expect(member.ballot).toBe(9);
     const mutant = new PaxosBench({ rules: { mayAccept: (ballot, _, last) => ballot >= last } });
     mutant.accept(2, 2, [entry(1, 2, 'a')]);
     mutant.pass(ELECTION_US);
     mutant.prepare(3, 9);
-    expect(persists(mutant.accept(2, 5, [entry(1, 5, 'b')]), 'accepted')).toHaveLength(1);
+    expect(persistEffects(mutant.accept(2, 5, [entry(1, 5, 'b')]), 'accepted')).toHaveLength(1);
   });
 
   it('reports everything accepted from the requested index on, chosen or not, with its ballots (M1, PI3)', () => {
@@ -37,7 +37,7 @@ describe('a promise', () => {
     member.accept(2, 2, [entry(4, 2, 'd')], 2);
     expect(member.commitIndex).toBe(2);
     member.pass(ELECTION_US);
-    const promise = sends(member.prepare(3, 6, 2), 'promise')[0]?.message;
+    const promise = sendEffects(member.prepare(3, 6, 2), 'promise')[0]?.message;
     expect(promise).toMatchObject({ fromIndex: 2, nextIndex: 0 });
     expect(promise?.accepted).toEqual([accepted(2, 2, 'b'), accepted(4, 2, 'd')]);
   });
@@ -48,9 +48,9 @@ describe('a promise', () => {
     member.persisted();
     member.step({ type: 'compacted', index: 2, term: 2, through: 1 });
     member.pass(ELECTION_US);
-    expect(sends(member.prepare(3, 6, 1), 'behind', 3)[0]?.message).toEqual({ type: 'behind', ballot: 6 });
+    expect(sendEffects(member.prepare(3, 6, 1), 'behind', 3)[0]?.message).toEqual({ type: 'behind', ballot: 6 });
     expect(member.ballot).toBe(2);
-    expect(sends(member.prepare(3, 6, 2), 'promise', 3)).toHaveLength(1);
+    expect(sendEffects(member.prepare(3, 6, 2), 'promise', 3)).toHaveLength(1);
   });
 
   it('is paginated if it is large, and counts only once it is complete (M1, PI3)', () => {
@@ -58,10 +58,10 @@ describe('a promise', () => {
     const large = 'x'.repeat(700 * 1024);
     for (const index of [1, 2, 3]) member.accept(2, 2, [entry(index, 2, large)]);
     member.pass(ELECTION_US);
-    const first = sends(member.prepare(3, 6), 'promise')[0]?.message;
+    const first = sendEffects(member.prepare(3, 6), 'promise')[0]?.message;
     expect(first?.accepted.map((each) => each.entry.index)).toEqual([1]);
     expect(first?.nextIndex).toBe(2);
-    expect(sends(member.prepare(3, 6, 3), 'promise')[0]?.message).toMatchObject({ fromIndex: 3, nextIndex: 0 });
+    expect(sendEffects(member.prepare(3, 6, 3), 'promise')[0]?.message).toMatchObject({ fromIndex: 3, nextIndex: 0 });
 
     const candidate = new PaxosBench();
     candidate.pass(ELECTION_US);
@@ -80,18 +80,18 @@ describe('an acceptor', () => {
     const member = new PaxosBench();
     member.accept(2, 2, [entry(1, 2, 'a')], 1);
     const again = member.accept(3, 3, [entry(1, 2, 'a'), entry(2, 3, 'b')], 0);
-    expect(persists(again, 'accepted').map(({ record }) => record.accepted.entry.index)).toEqual([2]);
-    expect(sends(again, 'accepted')[0]?.message).toMatchObject({ firstIndex: 1, lastIndex: 2, throughIndex: 2 });
+    expect(persistEffects(again, 'accepted').map(({ record }) => record.accepted.entry.index)).toEqual([2]);
+    expect(sendEffects(again, 'accepted')[0]?.message).toMatchObject({ firstIndex: 1, lastIndex: 2, throughIndex: 2 });
   });
 
   it('accepts entries in any order, and reports their range and its gap-free prefix (PI9)', () => {
     const member = new PaxosBench();
-    const [late] = sends(member.accept(2, 2, [entry(3, 2, 'c')], 3), 'accepted');
+    const [late] = sendEffects(member.accept(2, 2, [entry(3, 2, 'c')], 3), 'accepted');
     expect(late?.message).toMatchObject({ firstIndex: 3, lastIndex: 3, throughIndex: 0 });
     expect(member.commitIndex).toBe(0);
     const rest = member.accept(2, 2, [entry(1, 2, 'a'), entry(2, 2, 'b')], 3);
-    expect(sends(rest, 'accepted')[0]?.message).toMatchObject({ throughIndex: 3 });
-    expect(applied(rest)).toEqual([
+    expect(sendEffects(rest, 'accepted')[0]?.message).toMatchObject({ throughIndex: 3 });
+    expect(appliedCommands(rest)).toEqual([
       [1, 'a'],
       [2, 'b'],
       [3, 'c'],
@@ -102,14 +102,14 @@ describe('an acceptor', () => {
     const member = new PaxosBench();
     member.accept(2, 2, [entry(1, 2, 'a')]);
     const effects = member.accept(3, 3, [entry(1, 2, 'a')], 1);
-    const [written] = persists(effects, 'accepted');
-    expect(of(effects, 'apply').map(({ after }) => after)).toEqual([written?.mark]);
+    const [written] = persistEffects(effects, 'accepted');
+    expect(effectsOfType(effects, 'apply').map(({ after }) => after)).toEqual([written?.mark]);
   });
 
   it('does not count a re-accepted entry as durable when only the old entry was synced (R19, PI6)', () => {
     const recovered = { term: 3, accepted: [accepted(1, 2, 'a')] };
     const leader = new PaxosBench({ recovered }).lead([accepted(1, 3, 'b')]);
-    const [again] = persists(leader.effects, 'accepted');
+    const [again] = persistEffects(leader.effects, 'accepted');
     leader.acceptedBy(2, 1);
     leader.persisted((again?.mark ?? 0) - 1);
     expect(leader.commitIndex).toBe(0);
@@ -121,7 +121,7 @@ describe('an acceptor', () => {
     const log = [1, 2, 4].map((index) => accepted(index, 2, `${index}`));
     const again = new PaxosBench({ recovered: { term: 2, accepted: log, chosenIndex: 4 } });
     expect(again.commitIndex).toBe(2);
-    expect(sends(again.accept(2, 2, [], 4), 'accepted')[0]?.message).toMatchObject({ throughIndex: 2 });
+    expect(sendEffects(again.accept(2, 2, [], 4), 'accepted')[0]?.message).toMatchObject({ throughIndex: 2 });
     again.accept(2, 2, [entry(3, 2, '3')], 4);
     expect(again.commitIndex).toBe(4);
   });
@@ -131,32 +131,32 @@ describe('an acceptor', () => {
     member.accept(2, 2, [entry(1, 2, 'mine')]);
     // Another entry was chosen at index 1, but the message with it was lost.
     const effects = member.accept(3, 3, [entry(2, 3, 'b')], 2);
-    expect(applied(effects)).toEqual([]);
-    expect(applied(member.accept(3, 3, [entry(1, 3, 'chosen')], 2))).toEqual([
+    expect(appliedCommands(effects)).toEqual([]);
+    expect(appliedCommands(member.accept(3, 3, [entry(1, 3, 'chosen')], 2))).toEqual([
       [1, 'chosen'],
       [2, 'b'],
     ]);
     const mutant = new PaxosBench({ rules: { learns: (chosenIndex) => chosenIndex } });
     mutant.accept(2, 2, [entry(1, 2, 'mine')]);
-    expect(applied(mutant.accept(3, 3, [entry(2, 3, 'b')], 1))).toEqual([[1, 'mine']]);
+    expect(appliedCommands(mutant.accept(3, 3, [entry(2, 3, 'b')], 1))).toEqual([[1, 'mine']]);
   });
 
   it('applies after a restart exactly what the log records as chosen (PI9)', () => {
     const member = new PaxosBench();
     member.accept(2, 2, [entry(1, 2, 'a')], 1);
-    const [chosen] = persists(member.accept(2, 2, [entry(2, 2, 'b')], 1), 'chosen');
+    const [chosen] = persistEffects(member.accept(2, 2, [entry(2, 2, 'b')], 1), 'chosen');
     expect(chosen?.record.index).toBe(1);
     const log = [accepted(1, 2, 'a'), accepted(2, 2, 'b')];
     const again = new PaxosBench({ recovered: { term: 2, accepted: log, chosenIndex: 1 } });
-    expect(applied(again.effects)).toEqual([[1, 'a']]);
+    expect(appliedCommands(again.effects)).toEqual([[1, 'a']]);
   });
 });
 
 describe('a member', () => {
   it('does not promise, accept or campaign until its data directory is registered (M6, PI13)', () => {
     const fresh = new PaxosBench({ recovered: { registered: false, directories: new Map() } });
-    expect(sends(fresh.prepare(2, 5), 'promise')).toEqual([]);
-    expect(persists(fresh.accept(2, 5, [entry(1, 5, 'a')]), 'accepted')).toEqual([]);
+    expect(sendEffects(fresh.prepare(2, 5), 'promise')).toEqual([]);
+    expect(persistEffects(fresh.accept(2, 5, [entry(1, 5, 'a')]), 'accepted')).toEqual([]);
     fresh.pass(ELECTION_US);
     expect(fresh.role).toBe('follower');
   });
@@ -166,10 +166,10 @@ describe('a member', () => {
     const message = { type: 'prepare', ballot: 5, fromIndex: 1, handover: 0 } as const;
     for (const each of [message, { type: 'register' } as const]) {
       const effects = member.step({ type: 'receive', from: 2, directory: 999, message: each });
-      expect(of(effects, 'send').map((send) => send.message)).toEqual([{ type: 'refused', directory: 999 }]);
+      expect(effectsOfType(effects, 'send').map((send) => send.message)).toEqual([{ type: 'refused', directory: 999 }]);
     }
     const wiped = new PaxosBench({ recovered: { registered: false, directories: new Map() } });
-    const [stop] = of(wiped.receive(2, { type: 'refused', directory: directoryOf(1) }), 'stop');
+    const [stop] = effectsOfType(wiped.receive(2, { type: 'refused', directory: directoryOf(1) }), 'stop');
     expect(stop?.code).toBe('DirectoryReplaced');
   });
 });
@@ -178,17 +178,17 @@ describe('membership', () => {
   it('the members come from the initial configuration, whatever list a member is restarted with (PI15)', () => {
     const configuration = encodeConfiguration(initialConfiguration([1, 2, 3, 4, 5]));
     const initialEntry = { ballot: 2, entry: { index: 1, term: 2, origin: null, command: configuration } };
-    for (const edited of [
+    for (const restarted of [
       new PaxosBench({ configuration }),
       new PaxosBench({ recovered: { term: 2, accepted: [initialEntry] } }),
     ]) {
-      edited.pass(ELECTION_US);
-      edited.promise(2);
-      edited.persisted();
-      expect(edited.role).toBe('candidate');
-      edited.promise(3);
-      edited.persisted();
-      expect(edited.role).toBe('leader');
+      restarted.pass(ELECTION_US);
+      restarted.promise(2);
+      restarted.persisted();
+      expect(restarted.role).toBe('candidate');
+      restarted.promise(3);
+      restarted.persisted();
+      expect(restarted.role).toBe('leader');
     }
   });
 

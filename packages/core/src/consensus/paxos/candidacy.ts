@@ -24,13 +24,13 @@ export class Candidacy extends Archived {
   /** The cluster id of the member that reported the proposal at `fromIndex`; undefined if that is this member. */
   cluster: number | undefined;
 
-  /** `own` is what the candidate itself has accepted from `fromIndex` on. */
-  constructor(ballot: number, fromIndex: number, handover: number, own: readonly Accepted[]) {
+  /** `ownAccepted` is what the candidate itself has accepted from `fromIndex` on. */
+  constructor(ballot: number, fromIndex: number, handover: number, ownAccepted: readonly Accepted[]) {
     super();
     this.ballot = ballot;
     this.fromIndex = fromIndex;
     this.handover = handover;
-    this.#reported = new Map(own.map((accepted) => [accepted.entry.index, accepted]));
+    this.#reported = new Map(ownAccepted.map((accepted) => [accepted.entry.index, accepted]));
   }
 
   /**

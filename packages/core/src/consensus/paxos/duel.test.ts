@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { ELECTION_US, entry, sends } from '../bench.test-support.ts';
+import { ELECTION_US, entry, sendEffects } from '../bench.test-support.ts';
 import { PaxosBench } from './paxos-bench.test-support.ts';
 
 describe('duelling candidates', () => {
@@ -7,7 +7,7 @@ describe('duelling candidates', () => {
     const candidate = new PaxosBench();
     candidate.pass(ELECTION_US);
     const effects = candidate.receive(2, { type: 'preempted', ballot: 2, leader: 0 });
-    expect([candidate.role, sends(effects, 'prepare').length]).toEqual(['follower', 0]);
+    expect([candidate.role, sendEffects(effects, 'prepare').length]).toEqual(['follower', 0]);
     candidate.pass(ELECTION_US - 1);
     expect(candidate.role).toBe('follower');
     candidate.pass(1);
@@ -15,19 +15,19 @@ describe('duelling candidates', () => {
     const mutant = new PaxosBench({ rules: { backOffUs: () => 0 } });
     mutant.pass(ELECTION_US);
     mutant.receive(2, { type: 'preempted', ballot: 2, leader: 0 });
-    expect(sends(mutant.pass(0), 'prepare')).toHaveLength(2);
+    expect(sendEffects(mutant.pass(0), 'prepare')).toHaveLength(2);
   });
 
   it('the candidate with the higher ballot rejects the other even before promising its own ballot (M7, PI12)', () => {
     const candidate = new PaxosBench({ member: 2 });
     candidate.pass(ELECTION_US);
-    expect(sends(candidate.prepare(1, 1), 'preempted')[0]?.message).toEqual({
+    expect(sendEffects(candidate.prepare(1, 1), 'preempted')[0]?.message).toEqual({
       type: 'preempted',
       ballot: 2,
       leader: 0,
     });
     expect(candidate.role).toBe('candidate');
-    expect(sends(candidate.prepare(3, 3), 'promise')).toHaveLength(1);
+    expect(sendEffects(candidate.prepare(3, 3), 'promise')).toHaveLength(1);
     expect(candidate.role).toBe('follower');
   });
 });
@@ -38,13 +38,13 @@ describe('a member with a live leader', () => {
     member.accept(2, 2, []);
     expect(member.prepare(3, 6)).toEqual([]);
     expect(member.ballot).toBe(2);
-    expect(sends(member.prepare(3, 6, 1, 1), 'promise')).toHaveLength(1);
+    expect(sendEffects(member.prepare(3, 6, 1, 1), 'promise')).toHaveLength(1);
   });
 
   it('promises a higher ballot to its current leader (M7, PI12)', () => {
     const member = new PaxosBench();
     member.accept(2, 2, []);
-    expect(sends(member.prepare(2, 5), 'promise')).toHaveLength(1);
+    expect(sendEffects(member.prepare(2, 5), 'promise')).toHaveLength(1);
   });
 });
 
@@ -52,9 +52,9 @@ describe('a leader that is pre-empted', () => {
   it('campaigns immediately with a higher ballot if nobody else leads, and otherwise backs off (M7, PI12)', () => {
     const leader = new PaxosBench().leadChosen();
     const effects = leader.receive(3, { type: 'preempted', ballot: 3, leader: 0 });
-    expect(sends(effects, 'prepare', 2)[0]?.message.ballot).toBe(4);
+    expect(sendEffects(effects, 'prepare', 2)[0]?.message.ballot).toBe(4);
     const older = new PaxosBench().leadChosen();
-    expect(sends(older.receive(3, { type: 'preempted', ballot: 3, leader: 3 }), 'prepare')).toEqual([]);
+    expect(sendEffects(older.receive(3, { type: 'preempted', ballot: 3, leader: 3 }), 'prepare')).toEqual([]);
     expect(older.role).toBe('follower');
   });
 
@@ -67,14 +67,14 @@ describe('a leader that is pre-empted', () => {
   it('leads until the member that it asked to take over prepares a higher ballot (R22)', () => {
     const leader = new PaxosBench().leadChosen();
     const effects = leader.step({ type: 'control', command: { type: 'transferLeadership', to: 2 } });
-    expect(sends(effects, 'takeOver', 2)).toHaveLength(1);
+    expect(sendEffects(effects, 'takeOver', 2)).toHaveLength(1);
     leader.propose(1);
     expect(leader.sent('accept', 3).at(-1)?.entries).toHaveLength(1);
-    expect(sends(leader.prepare(2, 5, 1, 1), 'promise')[0]?.message.accepted).toHaveLength(2);
+    expect(sendEffects(leader.prepare(2, 5, 1, 1), 'promise')[0]?.message.accepted).toHaveLength(2);
     expect(leader.role).toBe('follower');
     const target = new PaxosBench({ member: 2 });
     target.accept(1, 1, [entry(1, 1)]);
-    expect(sends(target.receive(1, { type: 'takeOver', ballot: 1 }), 'prepare', 3)[0]?.message.handover).toBe(1);
+    expect(sendEffects(target.receive(1, { type: 'takeOver', ballot: 1 }), 'prepare', 3)[0]?.message.handover).toBe(1);
   });
 });
 
@@ -98,13 +98,13 @@ describe('a leadership transfer', () => {
     const target = startTransfer();
     target.pass(ELECTION_US);
     expect(target.role).toBe('follower');
-    expect(sends(target.accept(1, 1, [entry(2, 1)]), 'accepted')).toHaveLength(1);
+    expect(sendEffects(target.accept(1, 1, [entry(2, 1)]), 'accepted')).toHaveLength(1);
   });
 
   it('is not undone if the old leader learns of the higher ballot before the prepare (R22, PI12)', () => {
     const leader = new PaxosBench().leadChosen();
     leader.step({ type: 'control', command: { type: 'transferLeadership', to: 2 } });
-    expect(sends(leader.receive(3, { type: 'preempted', ballot: 2, leader: 0 }), 'prepare')).toEqual([]);
-    expect(sends(leader.prepare(2, 2, 1, 1), 'promise')).toHaveLength(1);
+    expect(sendEffects(leader.receive(3, { type: 'preempted', ballot: 2, leader: 0 }), 'prepare')).toEqual([]);
+    expect(sendEffects(leader.prepare(2, 2, 1, 1), 'promise')).toHaveLength(1);
   });
 });

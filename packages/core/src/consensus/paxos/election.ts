@@ -115,7 +115,7 @@ export class Election extends Archived {
     if (ballot < minBallot)
       return context.send(from, { type: 'preempted', ballot: minBallot, leader: this.#liveLeader });
     const isNew = ballot > this.#promised;
-    if (isNew && this.#ignores(from, handover)) return;
+    if (isNew && this.#shouldIgnore(from, handover)) return;
     if (!this.#rules.canTell(fromIndex, this.#slots.firstIndex)) return context.send(from, { type: 'behind', ballot });
     if (isNew) {
       this.#backOff();
@@ -127,7 +127,7 @@ export class Election extends Archived {
   }
 
   /** Whether to ignore the candidate because another leader is live. */
-  #ignores(candidate: number, handover: number): boolean {
+  #shouldIgnore(candidate: number, handover: number): boolean {
     if (!this.#rules.sticksToLeader()) return false;
     // Only the leader that requested the transfer has given up its lease. A leader with a higher ballot has not.
     if (handover > 0 && (!this.#leaseReads || handover >= this.#promised)) return false;

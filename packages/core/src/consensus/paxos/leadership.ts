@@ -50,7 +50,7 @@ export class Leadership extends Archived implements ReadLeader {
   #progress = new Map<number, Progress>();
   /** For each index that is not chosen yet, a bitmask of the members that have accepted the proposal. */
   #acceptedBy = new Map<number, number>();
-  #bits = new Map<number, number>();
+  #memberBits = new Map<number, number>();
   /** Up to this index, this member's own accepts are durable and counted. */
   #ownIndex: number;
   #pendingBytes = 0;
@@ -85,23 +85,23 @@ export class Leadership extends Archived implements ReadLeader {
   /** Stops sending to removed members, and begins to send to new ones. */
   #trackPeers(): void {
     const { membership } = this.#options;
-    for (const member of this.#bits.keys()) if (!membership.has(member)) this.#forget(member);
+    for (const member of this.#memberBits.keys()) if (!membership.has(member)) this.#forget(member);
     for (const peer of membership.others) {
       if (!this.#progress.has(peer)) this.#progress.set(peer, new Progress(peer, this.#context.commitIndex));
     }
-    for (const member of membership.ids) if (!this.#bits.has(member)) this.#bits.set(member, this.#freeBit());
+    for (const member of membership.ids) if (!this.#memberBits.has(member)) this.#memberBits.set(member, this.#findFreeBit());
   }
 
   #forget(member: number): void {
     this.#discountAccepts(member, 0);
-    this.#bits.delete(member);
+    this.#memberBits.delete(member);
     this.#progress.delete(member);
     this.#sender.end(member);
   }
 
-  #freeBit(): number {
+  #findFreeBit(): number {
     let bit = 1;
-    for (const taken = new Set(this.#bits.values()); taken.has(bit); ) bit <<= 1;
+    for (const taken = new Set(this.#memberBits.values()); taken.has(bit); ) bit <<= 1;
     return bit;
   }
 
@@ -157,14 +157,14 @@ export class Leadership extends Archived implements ReadLeader {
       this.#sender.start(peer);
       return false;
     }
-    const message = this.#acceptFrom(nextIndex);
+    const message = this.#buildAccept(nextIndex);
     progress.onSent(nextIndex + message.entries.length - 1, commandBytes(message.entries), this.#context.nowUs);
     this.#sendTo(progress, message);
     return true;
   }
 
   /** Returns the same object for all peers that need the same message, so that it is encoded once. */
-  #acceptFrom(fromIndex: number): MessageOf<'accept'> {
+  #buildAccept(fromIndex: number): MessageOf<'accept'> {
     const chosenIndex = this.#context.commitIndex;
     const { slots, ballot } = this.#options;
     const { lastIndex } = slots;
@@ -217,7 +217,7 @@ export class Leadership extends Archived implements ReadLeader {
 
   #count(member: number, index: number): void {
     const accepted = this.#acceptedBy.get(index);
-    if (accepted !== undefined) this.#acceptedBy.set(index, accepted | (this.#bits.get(member) ?? 0));
+    if (accepted !== undefined) this.#acceptedBy.set(index, accepted | (this.#memberBits.get(member) ?? 0));
   }
 
   /**
@@ -225,7 +225,7 @@ export class Leadership extends Archived implements ReadLeader {
    * confirmations").
    */
   #discountAccepts(member: number, throughIndex: number): void {
-    const others = ~(this.#bits.get(member) ?? 0);
+    const others = ~(this.#memberBits.get(member) ?? 0);
     for (const [index, accepted] of this.#acceptedBy) {
       if (index > throughIndex) this.#acceptedBy.set(index, accepted & others);
     }
@@ -237,7 +237,7 @@ export class Leadership extends Archived implements ReadLeader {
    */
   chosenIndex(): number {
     const { slots, membership } = this.#options;
-    const voters = membership.voters.reduce((bits, voter) => bits | (this.#bits.get(voter) ?? 0), 0);
+    const voters = membership.voters.reduce((bits, voter) => bits | (this.#memberBits.get(voter) ?? 0), 0);
     const majority = this.#majority('choose');
     let chosen = this.#context.commitIndex;
     for (let accepted = this.#acceptedBy.get(chosen + 1); accepted !== undefined; ) {
@@ -308,8 +308,8 @@ export class Leadership extends Archived implements ReadLeader {
     if (!this.#isSettled || membership.configuration.joint || this.#changeId !== 0) {
       return this.#context.reject(id, 'ChangeUnderWay');
     }
-    const throughOf = (member: number): number => this.#progress.get(member)?.throughIndex ?? 0;
-    const next = membership.next(changes, (learner) => rules.isCaughtUp(throughOf(learner), commitIndex, slots));
+    const throughIndexOf = (member: number): number => this.#progress.get(member)?.throughIndex ?? 0;
+    const next = membership.next(changes, (learner) => rules.isCaughtUp(throughIndexOf(learner), commitIndex, slots));
     if (typeof next === 'string') return this.#context.reject(id, next);
     this.#changeId = id;
     this.#configurationIndex = this.#options.propose(next);
@@ -408,7 +408,7 @@ export class Leadership extends Archived implements ReadLeader {
     this.#configurationIndex = field(varint, this.#configurationIndex);
     this.#configurationRound = field(varint, this.#configurationRound);
     this.#changeId = field(varint, this.#changeId);
-    this.#bits = field(map(varint, varint), this.#bits);
+    this.#memberBits = field(map(varint, varint), this.#memberBits);
     this.#acceptedBy = field(map(varint, varint), this.#acceptedBy);
     this.#progress = field(map(varint, PROGRESS), this.#progress);
     this.#sender.archive(field);

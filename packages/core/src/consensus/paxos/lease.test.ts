@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { ELECTION_US, entry, HEARTBEAT_US, of, sends } from '../bench.test-support.ts';
+import { ELECTION_US, entry, HEARTBEAT_US, effectsOfType, sendEffects } from '../bench.test-support.ts';
 import { PaxosBench } from './paxos-bench.test-support.ts';
 
 /** Returns the leader of a three-member cluster whose newest round member 2 has acknowledged. */
@@ -15,14 +15,14 @@ describe('lease reads', () => {
     const leader = new PaxosBench().leadChosen();
     leader.pass(HEARTBEAT_US);
     leader.acceptedBy(2);
-    expect(of(leader.read(1), 'readReady')).toEqual([]);
+    expect(effectsOfType(leader.read(1), 'readReady')).toEqual([]);
   });
 
   it('a leader serves reads immediately if a majority has just acknowledged a round (PI17)', () => {
     const leader = leaderWithLease();
     const effects = leader.read(1);
-    expect(of(effects, 'readReady')).toMatchObject([{ id: 1, index: leader.commitIndex }]);
-    expect(sends(effects, 'accept')).toEqual([]);
+    expect(effectsOfType(effects, 'readReady')).toMatchObject([{ id: 1, index: leader.commitIndex }]);
+    expect(sendEffects(effects, 'accept')).toEqual([]);
   });
 
   it('a lease expires 0.9 election timeouts after its round was sent, however late the replies are (R10, PI17)', () => {
@@ -30,25 +30,25 @@ describe('lease reads', () => {
     leader.pass(HEARTBEAT_US);
     leader.nowUs += ELECTION_US * 0.9 - 1;
     leader.acceptedBy(2);
-    expect(of(leader.read(1), 'readReady')).toHaveLength(1);
+    expect(effectsOfType(leader.read(1), 'readReady')).toHaveLength(1);
     leader.nowUs += 1;
-    expect(of(leader.read(2), 'readReady')).toEqual([]);
+    expect(effectsOfType(leader.read(2), 'readReady')).toEqual([]);
   });
 
   it('a leader that starts a leadership transfer gives up its lease for the rest of the ballot (R25, PI17)', () => {
     const leader = leaderWithLease();
     leader.step({ type: 'control', command: { type: 'transferLeadership', to: 2 } });
-    expect(of(leader.read(1), 'readReady')).toEqual([]);
+    expect(effectsOfType(leader.read(1), 'readReady')).toEqual([]);
     leader.pass(HEARTBEAT_US);
     leader.acceptedBy(2);
     leader.acceptedBy(2);
-    expect(of(leader.read(2), 'readReady')).toEqual([]);
+    expect(effectsOfType(leader.read(2), 'readReady')).toEqual([]);
   });
 });
 
 describe('a member that granted a lease', () => {
   const grantsPromise = (member: PaxosBench, ballot: number, handover = 0) =>
-    sends(member.prepare(3, ballot, 1, handover), 'promise').length > 0;
+    sendEffects(member.prepare(3, ballot, 1, handover), 'promise').length > 0;
 
   it('promises nothing to others for an election time-out, also after a restart (R25, PI17)', () => {
     const restarted = new PaxosBench({ leaseReads: true, recovered: { term: 2 } });
@@ -63,7 +63,7 @@ describe('a member that granted a lease', () => {
     member.accept(2, 2, [entry(1, 2)]);
     member.step({ type: 'unreachable', peer: 2 });
     expect(grantsPromise(member, 6)).toBe(false);
-    expect(sends(member.pass(ELECTION_US - 1), 'prepare')).toEqual([]);
+    expect(sendEffects(member.pass(ELECTION_US - 1), 'prepare')).toEqual([]);
   });
 
   it('promises to a transfer target only if the current leader requested the transfer (R25, PI17)', () => {

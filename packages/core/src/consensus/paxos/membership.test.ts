@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { directoryOf, ELECTION_US, entry, HEARTBEAT_US, of, sends } from '../bench.test-support.ts';
+import { directoryOf, ELECTION_US, entry, HEARTBEAT_US, effectsOfType, sendEffects } from '../bench.test-support.ts';
 import {
   applyChanges,
   encodeConfiguration,
@@ -48,16 +48,16 @@ describe('a membership change', () => {
   it('requires a stable ballot, so the leader campaigns for one first (PI1, PI18)', () => {
     const leader = new PaxosBench().leadChosen();
     const effects = leader.step({ type: 'change', id: 50, changes: [ADD_4] });
-    expect(of(effects, 'rejected')).toEqual([{ type: 'rejected', id: 50, reason: 'ChangeUnderWay' }]);
-    expect(sends(effects, 'prepare', 2)[0]?.message.ballot).toBe(FIRST_STABLE_BALLOT + 1);
+    expect(effectsOfType(effects, 'rejected')).toEqual([{ type: 'rejected', id: 50, reason: 'ChangeUnderWay' }]);
+    expect(sendEffects(effects, 'prepare', 2)[0]?.message.ballot).toBe(FIRST_STABLE_BALLOT + 1);
   });
 
   it('is rejected if a member ID is too high for stable ballots (PI1)', () => {
     const configuration = encodeConfiguration(initialConfiguration([1, 2, 65_537]));
     const leader = new PaxosBench({ configuration }).lead();
     const effects = leader.step({ type: 'change', id: 50, changes: [{ type: 'demote', id: 2 }] });
-    expect(of(effects, 'rejected')).toEqual([{ type: 'rejected', id: 50, reason: 'InvalidChange' }]);
-    expect(sends(effects, 'prepare')).toEqual([]);
+    expect(effectsOfType(effects, 'rejected')).toEqual([{ type: 'rejected', id: 50, reason: 'InvalidChange' }]);
+    expect(sendEffects(effects, 'prepare')).toEqual([]);
   });
 
   it('applies to all later entries, including those proposed before the change was chosen (R14, PI18)', () => {
@@ -84,8 +84,8 @@ describe('a membership change', () => {
     expect(leader.lastIndex).toBe(changedAt + 1);
     leader.persisted();
     const effects = leader.acceptedBy(4);
-    expect(of(effects, 'changed')).toEqual([{ type: 'changed', id: 50, index: changedAt + 1 }]);
-    expect(sends(effects, 'removed').map(({ to }) => to)).toEqual([2, 3]);
+    expect(effectsOfType(effects, 'changed')).toEqual([{ type: 'changed', id: 50, index: changedAt + 1 }]);
+    expect(sendEffects(effects, 'removed').map(({ to }) => to)).toEqual([2, 3]);
     expect(leader.status().configuration.members.map(({ id }) => id)).toEqual([1, 4]);
     const mutant = stableLeader({ rules: { mayLeave: () => true } });
     change(mutant, REPLACE_VOTERS);
@@ -96,7 +96,7 @@ describe('a membership change', () => {
   it('is rejected while another change is in progress, or if the promoted learner lags (R13, PI18)', () => {
     const leader = stableLeader();
     change(leader, REPLACE_VOTERS);
-    const reasonOf = (effects: ReturnType<typeof change>) => of(effects, 'rejected')[0]?.reason;
+    const reasonOf = (effects: ReturnType<typeof change>) => effectsOfType(effects, 'rejected')[0]?.reason;
     expect(reasonOf(change(leader, [{ type: 'remove', id: 4 }], 51))).toBe('ChangeUnderWay');
     const lagging = new PaxosBench({
       recovered: { term: FIRST_STABLE_BALLOT },
@@ -110,7 +110,7 @@ describe('a membership change', () => {
     for (let id = 1; id <= 3; id++) leader.propose(id, 'x'.repeat(700_000));
     leader.persisted();
     leader.acceptedBy(2);
-    const promote = (id: number) => of(change(leader, [{ type: 'promote', id: 4 }], id), 'rejected');
+    const promote = (id: number) => effectsOfType(change(leader, [{ type: 'promote', id: 4 }], id), 'rejected');
     expect(promote(50)).toMatchObject([{ reason: 'LearnerBehind' }]);
     leader.acceptedBy(4, leader.lastIndex - 1);
     expect(promote(51)).toEqual([]);
@@ -127,7 +127,7 @@ describe('a membership change', () => {
       leader.persisted();
     }
     expect(leader.sent('takeOver')).toHaveLength(1);
-    expect(of(leader.effects, 'stop')).toMatchObject([{ code: 'Removed' }]);
+    expect(effectsOfType(leader.effects, 'stop')).toMatchObject([{ code: 'Removed' }]);
   });
 });
 
@@ -139,7 +139,7 @@ describe('the initial members', () => {
       recovered: { term: FIRST_STABLE_BALLOT, directories },
       configuration: encodeConfiguration(LEARNER_4),
     });
-    expect(sends(restarted.accept(4, FIRST_STABLE_BALLOT + 4, []), 'accepted', 4)).toHaveLength(1);
+    expect(sendEffects(restarted.accept(4, FIRST_STABLE_BALLOT + 4, []), 'accepted', 4)).toHaveLength(1);
   });
 });
 
@@ -174,11 +174,11 @@ describe('a member that joins without a log', () => {
   it('makes no promises and accepts only from index 1, because it may be a wiped initial member (R26, PI13)', () => {
     const blank = new PaxosBench({ members: 0 });
     expect(blank.prepare(2, 5)).toEqual([]);
-    const gap = sends(blank.accept(2, 5, [entry(7, 5, 'late')]), 'accepted', 2);
+    const gap = sendEffects(blank.accept(2, 5, [entry(7, 5, 'late')]), 'accepted', 2);
     expect(gap.map(({ message }) => [message.firstIndex, message.lastIndex, message.throughIndex])).toEqual([
       [1, 0, 0],
     ]);
-    const first = sends(blank.accept(2, 5, [entry(1, 5, 'first')]), 'accepted', 2);
+    const first = sendEffects(blank.accept(2, 5, [entry(1, 5, 'first')]), 'accepted', 2);
     expect(first[0]?.message.throughIndex).toBe(1);
   });
 });
@@ -194,9 +194,9 @@ describe('members during additions and removals', () => {
   it('a removed member is ignored and notified of its removal (R12, PI21)', () => {
     const after = encodeConfiguration(leaveJoint(applyChanges(LEARNER_4, REPLACE_VOTERS)));
     const member = new PaxosBench({ configuration: after, recovered: { snapshotIndex: 2 } });
-    expect(sends(member.prepare(2, FIRST_STABLE_BALLOT + 2), 'removed', 2)).toHaveLength(1);
-    expect(sends(member.effects, 'promise')).toEqual([]);
-    expect(of(member.receive(4, { type: 'removed' }), 'stop')).toMatchObject([{ code: 'Removed' }]);
+    expect(sendEffects(member.prepare(2, FIRST_STABLE_BALLOT + 2), 'removed', 2)).toHaveLength(1);
+    expect(sendEffects(member.effects, 'promise')).toEqual([]);
+    expect(effectsOfType(member.receive(4, { type: 'removed' }), 'stop')).toMatchObject([{ code: 'Removed' }]);
   });
 
   it('a removal notice from a process of another cluster is ignored (R26, PI21)', () => {
@@ -208,8 +208,8 @@ describe('members during additions and removals', () => {
     const demoted = applyChanges(initialConfiguration([1, 2, 3]), [{ type: 'demote', id: 1 }]);
     const learner = new PaxosBench({ configuration: encodeConfiguration(leaveJoint(demoted)) });
     const effects = learner.pass(ELECTION_US);
-    expect(sends(effects, 'prepare')).toEqual([]);
-    expect(sends(effects, 'register').map(({ to }) => to)).toContain(2);
+    expect(sendEffects(effects, 'prepare')).toEqual([]);
+    expect(sendEffects(effects, 'register').map(({ to }) => to)).toContain(2);
   });
 
   it('a restarted member does not adopt a configuration that is not chosen yet (R17, PI19)', () => {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { entry, of } from '../bench.test-support.ts';
+import { entry, effectsOfType } from '../bench.test-support.ts';
 import { accepted, PaxosBench } from './paxos-bench.test-support.ts';
 
 /** Ballot 5 begins at index 1. Index 2 holds an entry from ballot 1, which only one member had accepted. */
@@ -8,16 +8,16 @@ const LATE = [accepted(1, 5, '', 5), accepted(2, 6, 'late', 1), accepted(3, 6, '
 describe("a late entry (from an older leader, but after an entry of a newer leader)", () => {
   it('is applied as a no-op, so that applied terms never decrease (PI10)', () => {
     const recovered = { term: 6, accepted: LATE, chosenIndex: 3 };
-    const appliedEntries = of(new PaxosBench({ recovered }).effects, 'apply').map((effect) => effect.entry);
+    const appliedEntries = effectsOfType(new PaxosBench({ recovered }).effects, 'apply').map((effect) => effect.entry);
     expect(appliedEntries.map(({ term }) => term)).toEqual([5, 5, 5]);
     expect(appliedEntries.map(({ origin }) => origin === null)).toEqual([true, true, false]);
     const mutant = new PaxosBench({ recovered, rules: { isLate: () => false } });
-    expect(of(mutant.effects, 'apply').map((effect) => effect.entry.term)).toEqual([5, 1, 5]);
+    expect(effectsOfType(mutant.effects, 'apply').map((effect) => effect.entry.term)).toEqual([5, 1, 5]);
   });
 
   it('is applied as a no-op also if the newer entry is in a snapshot (PI10)', () => {
     const recovered = { term: 6, snapshotIndex: 1, snapshotTerm: 5, accepted: LATE.slice(1), chosenIndex: 2 };
-    expect(of(new PaxosBench({ recovered }).effects, 'apply')[0]?.entry).toMatchObject({
+    expect(effectsOfType(new PaxosBench({ recovered }).effects, 'apply')[0]?.entry).toMatchObject({
       index: 2,
       term: 5,
       origin: null,
@@ -40,7 +40,7 @@ describe("a late entry (from an older leader, but after an entry of a newer lead
   it('a gap-filling no-op does not make the entries after it late (PI5, PI10)', () => {
     const leader = new PaxosBench({ recovered: { term: 2 } }).lead([accepted(2, 2, 'b')]);
     leader.persisted();
-    const appliedEntries = of(leader.acceptedBy(2), 'apply').map((effect) => effect.entry);
+    const appliedEntries = effectsOfType(leader.acceptedBy(2), 'apply').map((effect) => effect.entry);
     expect(appliedEntries.map(({ term }) => term)).toEqual([0, 2, leader.ballot]);
   });
 });

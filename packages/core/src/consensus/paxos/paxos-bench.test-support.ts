@@ -1,4 +1,4 @@
-import { Bench, type BenchOptions, directoryOf, ELECTION_US, entry, of } from '../bench.test-support.ts';
+import { Bench, type BenchOptions, directoryOf, ELECTION_US, entry, effectsOfType } from '../bench.test-support.ts';
 import type { Accepted, Effect, Entry, Recovered } from '../replica.ts';
 import { PAXOS_RULES, Paxos, type PaxosMessage, type PaxosRules } from './index.ts';
 
@@ -75,8 +75,8 @@ export class PaxosBench extends Bench<PaxosMessage> {
 /**
  * Returns the index and command of each applied entry. The command of a no-op or a configuration is an empty string.
  */
-export function applied(effects: readonly PaxosEffect[]): [index: number, command: string][] {
-  return of(effects, 'apply').map(({ entry: { index, origin, command } }) => [
+export function appliedCommands(effects: readonly PaxosEffect[]): [index: number, command: string][] {
+  return effectsOfType(effects, 'apply').map(({ entry: { index, origin, command } }) => [
     index,
     origin === null ? '' : new TextDecoder().decode(command),
   ]);

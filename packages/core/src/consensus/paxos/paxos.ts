@@ -187,14 +187,14 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
 
   deadlineUs(): number {
     if (!this.#started) return Number.POSITIVE_INFINITY;
-    const follows = this.#election.leader !== 0 && this.#leadership === null;
-    const waiting = Math.min(this.#proposals.deadlineUs(follows), this.#reads.deadlineUs(follows));
+    const isFollower = this.#election.leader !== 0 && this.#leadership === null;
+    const requestDeadlineUs = Math.min(this.#proposals.deadlineUs(isFollower), this.#reads.deadlineUs(isFollower));
     if (this.#leadership !== null) {
-      return Math.min(waiting, this.#heartbeatDeadlineUs, this.#leadership.quorumDeadlineUs);
+      return Math.min(requestDeadlineUs, this.#heartbeatDeadlineUs, this.#leadership.quorumDeadlineUs);
     }
     const needsRetransmit = this.#election.role === 'candidate' || this.#registration.isAsking;
     return Math.min(
-      waiting,
+      requestDeadlineUs,
       this.#election.deadlineUs,
       needsRetransmit ? this.#heartbeatDeadlineUs : Number.POSITIVE_INFINITY,
     );

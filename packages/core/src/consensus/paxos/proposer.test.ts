@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { ELECTION_US, entry, HEARTBEAT_US, of, persists, sends } from '../bench.test-support.ts';
-import { accepted, applied, PaxosBench, type PaxosBenchOptions } from './paxos-bench.test-support.ts';
+import { ELECTION_US, entry, HEARTBEAT_US, effectsOfType, persistEffects, sendEffects } from '../bench.test-support.ts';
+import { accepted, appliedCommands, PaxosBench, type PaxosBenchOptions } from './paxos-bench.test-support.ts';
 
 const text = (command: Uint8Array): string => new TextDecoder().decode(command);
 
 /** Returns the entries that a new leader re-proposes, excluding the new entry that opens its ballot. */
 function proposedBy(leader: PaxosBench): [index: number, command: string][] {
-  const entries = persists(leader.effects, 'accepted').map(({ record }) => record.accepted.entry);
+  const entries = persistEffects(leader.effects, 'accepted').map(({ record }) => record.accepted.entry);
   return entries.slice(0, -1).map(({ index, command }) => [index, text(command)]);
 }
 
@@ -21,14 +21,14 @@ describe('a new leader', () => {
       bench.persisted();
       return bench;
     };
-    const right = [
+    const expected = [
       [1, 'newest'],
       [2, 'own'],
       [3, 'newer'],
     ];
-    expect(proposedBy(lead(new PaxosBench(options)))).toEqual(right);
+    expect(proposedBy(lead(new PaxosBench(options)))).toEqual(expected);
     // This mutant takes the value of the last promise received, a common misreading of the paper.
-    expect(proposedBy(lead(new PaxosBench({ ...options, rules: { binds: () => true } })))).not.toEqual(right);
+    expect(proposedBy(lead(new PaxosBench({ ...options, rules: { binds: () => true } })))).not.toEqual(expected);
   });
 
   it('campaigns immediately after a restart if it is the only voter and leases are off', () => {
@@ -52,7 +52,7 @@ describe('a new leader', () => {
     ]);
     leader.persisted();
     const effects = leader.acceptedBy(2);
-    expect(applied(effects)).toEqual([
+    expect(appliedCommands(effects)).toEqual([
       [1, ''],
       [2, ''],
       [3, 'c'],
@@ -112,7 +112,7 @@ describe('the leader in phase 2', () => {
     leader.propose(1);
     leader.persisted();
     leader.acceptedBy(2);
-    for (let beats = 0; beats < 3; beats++) {
+    for (let heartbeats = 0; heartbeats < 3; heartbeats++) {
       leader.acceptedBy(2, before);
       leader.pass(HEARTBEAT_US);
     }
@@ -131,12 +131,12 @@ describe('the leader in phase 2', () => {
     const next = leader.commitIndex + 1;
     for (const id of [1, 2]) leader.propose(id, `${id}`);
     leader.persisted();
-    const answer = { type: 'accepted', ballot: leader.ballot, round: 1 } as const;
+    const reply = { type: 'accepted', ballot: leader.ballot, round: 1 } as const;
     const second = { firstIndex: next + 1, lastIndex: next + 1, throughIndex: next - 1 };
-    expect(applied(leader.receive(2, { ...answer, ...second }))).toEqual([]);
+    expect(appliedCommands(leader.receive(2, { ...reply, ...second }))).toEqual([]);
     const first = { firstIndex: next, lastIndex: next, throughIndex: next };
     // Another member accepts this entry, so each entry has a different majority.
-    expect(applied(leader.receive(3, { ...answer, ...first }))).toEqual([
+    expect(appliedCommands(leader.receive(3, { ...reply, ...first }))).toEqual([
       [next, '1'],
       [next + 1, '2'],
     ]);
@@ -162,7 +162,7 @@ describe('the leader in phase 2', () => {
     leader.lead();
     expect(leader.sent('accept', 2)[0]?.entries.map(({ index }) => index)).toEqual([2]);
     const effects = leader.acceptedBy(2, 0);
-    expect(sends(effects, 'accept', 2)[0]?.message.entries.map(({ index }) => index)).toEqual([1, 2]);
+    expect(sendEffects(effects, 'accept', 2)[0]?.message.entries.map(({ index }) => index)).toEqual([1, 2]);
   });
 
   it('retransmits from the peer’s latest position, even if that has moved back', () => {
@@ -172,16 +172,16 @@ describe('the leader in phase 2', () => {
       .sent('accept', 3)
       .filter(({ entries }) => entries.length > 0)
       .slice(-1);
-    const again = (): unknown => {
+    const nextRetransmission = (): unknown => {
       const effects = [leader.pass(HEARTBEAT_US), leader.pass(HEARTBEAT_US), leader.pass(HEARTBEAT_US)].flat();
-      return sends(effects, 'accept', 3)
+      return sendEffects(effects, 'accept', 3)
         .map(({ message }) => message.entries)
         .filter((entries) => entries.length > 0)[0];
     };
-    expect(again()).toEqual(first?.entries);
+    expect(nextRetransmission()).toEqual(first?.entries);
     leader.acceptedBy(3);
     leader.acceptedBy(3, 0);
-    expect((again() as { index: number }[])[0]?.index).toBe(1);
+    expect((nextRetransmission() as { index: number }[])[0]?.index).toBe(1);
   });
 });
 
@@ -193,7 +193,7 @@ describe('a read', () => {
       leader.read(9);
       leader.acceptedBy(2, 0);
       leader.acceptedBy(2, 0);
-      return of(leader.effects, 'readReady').length;
+      return effectsOfType(leader.effects, 'readReady').length;
     };
     expect(countReadyReads(new PaxosBench())).toBe(0);
     // Otherwise the read could miss entries that were chosen before.
@@ -203,12 +203,12 @@ describe('a read', () => {
   it('is served only after a majority has acknowledged a round that began after the read (M8, R9, PI11)', () => {
     const leader = new PaxosBench({ members: 5 }).leadChosen();
     leader.read(9);
-    const ready = (): number => of(leader.effects, 'readReady').length;
+    const countReadyReads = (): number => effectsOfType(leader.effects, 'readReady').length;
     leader.acceptedBy(2);
     leader.acceptedBy(2);
-    expect(ready()).toBe(0);
+    expect(countReadyReads()).toBe(0);
     leader.acceptedBy(3);
-    expect(ready()).toBe(1);
+    expect(countReadyReads()).toBe(1);
   });
 
   it('is not answered by a leader that has lost its quorum and steps down (M8, PI11)', () => {
@@ -217,7 +217,7 @@ describe('a read', () => {
     leader.read(9);
     leader.pass(ELECTION_US);
     expect(leader.role).not.toBe('leader');
-    expect(of(leader.effects, 'readReady')).toEqual([]);
+    expect(effectsOfType(leader.effects, 'readReady')).toEqual([]);
   });
 });
 
@@ -231,7 +231,7 @@ describe('a proposal', () => {
     const alone = new PaxosBench();
     alone.propose(1);
     for (const bench of [member, alone]) bench.pass(5 * ELECTION_US);
-    expect([member, alone].map((bench) => of(bench.effects, 'rejected')[0]?.reason)).toEqual(['Unknown', 'NoLeader']);
+    expect([member, alone].map((bench) => effectsOfType(bench.effects, 'rejected')[0]?.reason)).toEqual(['Unknown', 'NoLeader']);
   });
 
   it('is retransmitted by the proposing member whenever the leader’s ballot changes (R27)', () => {
@@ -246,7 +246,7 @@ describe('a proposal', () => {
 });
 
 it('a member behaves the same after each save and load (PI14)', () => {
-  const [whole, reloaded] = [new PaxosBench(), new PaxosBench()];
+  const [original, reloaded] = [new PaxosBench(), new PaxosBench()];
   const steps: ((bench: PaxosBench) => unknown)[] = [
     (bench) => bench.accept(2, 2, [entry(1, 2, 'a'), entry(3, 2, 'c')], 1),
     (bench) => bench.propose(1),
@@ -264,9 +264,9 @@ it('a member behaves the same after each save and load (PI14)', () => {
     (bench) => bench.persisted(),
   ];
   for (const step of steps) {
-    for (const bench of [whole, reloaded]) step(bench);
+    for (const bench of [original, reloaded]) step(bench);
     reloaded.reload();
-    expect(reloaded.saved()).toEqual(whole.saved());
+    expect(reloaded.saved()).toEqual(original.saved());
   }
-  expect(reloaded.effects).toEqual(whole.effects);
+  expect(reloaded.effects).toEqual(original.effects);
 });

@@ -36,7 +36,7 @@ export class PbftClient extends Archived {
   /** The latest reply of each member to the current request. */
   #replies = new Map<number, Reply>();
   #view = 0;
-  #tries = 0;
+  #attempts = 0;
   #retryAtUs = Number.POSITIVE_INFINITY;
 
   constructor(options: PbftClientOptions) {
@@ -63,7 +63,7 @@ export class PbftClient extends Archived {
     const unsigned = { type: 'request', client, timestamp: this.#timestamp, operation } as const;
     this.#request = { ...unsigned, signature: signer.sign(contentOf(unsigned)) };
     this.#replies = new Map();
-    this.#tries = 0;
+    this.#attempts = 0;
     send(members[this.#view % members.length] as number, this.#request);
     this.#scheduleRetransmit(nowUs);
   }
@@ -98,7 +98,7 @@ export class PbftClient extends Archived {
   }
 
   #scheduleRetransmit(nowUs: number): void {
-    this.#retryAtUs = nowUs + this.#options.retryUs * 2 ** Math.min(this.#tries++, MAX_BACKOFF_DOUBLINGS);
+    this.#retryAtUs = nowUs + this.#options.retryUs * 2 ** Math.min(this.#attempts++, MAX_BACKOFF_DOUBLINGS);
   }
 
   archive(field: Archive): void {
@@ -106,7 +106,7 @@ export class PbftClient extends Archived {
     this.#replies = field(map(varint, signedCodec('reply')), this.#replies);
     this.#timestamp = field(varint, this.#timestamp);
     this.#view = field(varint, this.#view);
-    this.#tries = field(varint, this.#tries);
+    this.#attempts = field(varint, this.#attempts);
     this.#retryAtUs = field(varintOr(Number.POSITIVE_INFINITY), this.#retryAtUs);
   }
 }

@@ -68,7 +68,7 @@ export class Execution {
 
   /** Drops snapshots from before a stable checkpoint, once this member has reached it. */
   release(stable: number): void {
-    this.#snapshots = this.#snapshots.filter(({ sequence }) => sequence >= stable || sequence === this.#newest());
+    this.#snapshots = this.#snapshots.filter(({ sequence }) => sequence >= stable || sequence === this.#newestSnapshotSequence());
   }
 
   install(sequence: number, state: Uint8Array): void {
@@ -98,7 +98,7 @@ export class Execution {
     this.#snapshots = SNAPSHOTS.decode(reader).map(({ sequence, state }) => this.#toSnapshot(sequence, state));
   }
 
-  #newest(): number {
+  #newestSnapshotSequence(): number {
     return this.#snapshots.at(-1)?.sequence ?? 0;
   }
 

@@ -41,7 +41,7 @@ const RETRANSMIT_MAX = 16;
  * Log records allowed per sequence number before the log is compacted to an image (a snapshot record). A batch that
  * commits in its first view needs two records.
  */
-const RECORDS_PER_NUMBER = 8;
+const RECORDS_PER_SEQUENCE = 8;
 
 export class Pbft extends Archived {
   readonly #options: PbftOptions;
@@ -86,7 +86,7 @@ export class Pbft extends Archived {
     this.#limits = { ...DEFAULT_PBFT_LIMITS, ...options.limits };
     this.#rules = rules;
     this.#outbox = outbox;
-    this.#recordsMax = RECORDS_PER_NUMBER * window;
+    this.#recordsMax = RECORDS_PER_SEQUENCE * window;
     this.#others = members.filter((other) => other !== member);
     this.#proofs = new Proofs({ member, members, seals: signer, window, rules });
     const context: Context = {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { directoryOf, ELECTION_US, HEARTBEAT_US, sends } from '../bench.test-support.ts';
+import { directoryOf, ELECTION_US, HEARTBEAT_US, sendEffects } from '../bench.test-support.ts';
 import { Raft, type RaftTiming } from './index.ts';
 import { RaftBench } from './raft-bench.test-support.ts';
 
@@ -38,7 +38,7 @@ describe('an election timeout', () => {
 describe('a member whose election timeout has run out', () => {
   it('asks for pre-votes first, or raises its term immediately if the rule is off, as in §5.2', () => {
     const timeOut = (member: RaftBench): [boolean | undefined, string, number] => {
-      const [request] = sends(member.pass(ELECTION_US), 'requestVote', 2);
+      const [request] = sendEffects(member.pass(ELECTION_US), 'requestVote', 2);
       return [request?.message.preVote, member.role, member.term];
     };
     expect(timeOut(new RaftBench())).toEqual([true, 'precandidate', 0]);

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { ELECTION_US, of, persists, sends } from '../bench.test-support.ts';
+import { ELECTION_US, effectsOfType, persistEffects, sendEffects } from '../bench.test-support.ts';
 import type { RaftRules } from './index.ts';
 import type { MessageOf } from './message.ts';
 import { RaftBench, type RaftBenchOptions } from './raft-bench.test-support.ts';
@@ -12,8 +12,8 @@ describe('a vote', () => {
   it('is sent only once it is durable (R2, RI1)', () => {
     const member = new RaftBench({ term: 4 });
     const effects = member.receive(2, voteRequest());
-    const [reply] = sends(effects, 'voteReply', 2);
-    const vote = persists(effects, 'vote').at(-1);
+    const [reply] = sendEffects(effects, 'voteReply', 2);
+    const vote = persistEffects(effects, 'vote').at(-1);
     expect(vote?.record).toEqual({ type: 'vote', term: 5, votedFor: 2 });
     expect(reply?.message.granted).toBe(true);
     expect(reply?.after).toBe(vote?.mark);
@@ -21,7 +21,7 @@ describe('a vote', () => {
 
   it('for itself must be durable before a candidate counts it or requests others (R2, RI1)', () => {
     const member = new RaftBench();
-    const requests = sends(member.campaign([2]), 'requestVote').filter((send) => !send.message.preVote);
+    const requests = sendEffects(member.campaign([2]), 'requestVote').filter((send) => !send.message.preVote);
     expect(requests.map((send) => send.after)).toEqual([member.lastMark, member.lastMark]);
     member.vote(2);
     expect(member.role).toBe('candidate');
@@ -34,12 +34,12 @@ describe('a vote', () => {
   it('is given to one candidate per term, also after a restart (R2, RI1)', () => {
     const grantedToThird = (rules: Partial<RaftRules>): boolean | undefined => {
       const restarted = new RaftBench({ term: 5, votedFor: 2, rules });
-      return sends(restarted.receive(3, voteRequest()), 'voteReply')[0]?.message.granted;
+      return sendEffects(restarted.receive(3, voteRequest()), 'voteReply')[0]?.message.granted;
     };
     expect(grantedToThird({})).toBe(false);
     expect(grantedToThird({ mayGrantVote: () => true })).toBe(true);
     const again = new RaftBench({ term: 5, votedFor: 2 });
-    expect(sends(again.receive(2, voteRequest()), 'voteReply')[0]?.message.granted).toBe(true);
+    expect(sendEffects(again.receive(2, voteRequest()), 'voteReply')[0]?.message.granted).toBe(true);
   });
 
   it.each([
@@ -50,7 +50,7 @@ describe('a vote', () => {
   ])('goes by last term, then last index: $why (R3, RI2)', ({ lastLogTerm, lastLogIndex, granted }) => {
     const answer = (preVote: boolean, rules: Partial<RaftRules> = {}): boolean | undefined => {
       const voter = new RaftBench({ log: [1, 2, 2], rules });
-      return sends(voter.receive(2, voteRequest({ preVote, lastLogTerm, lastLogIndex })), 'voteReply')[0]?.message
+      return sendEffects(voter.receive(2, voteRequest({ preVote, lastLogTerm, lastLogIndex })), 'voteReply')[0]?.message
         .granted;
     };
     expect([answer(false), answer(true)]).toEqual([granted, granted]);
@@ -103,8 +103,8 @@ describe('a pre-vote', () => {
   it("changes neither the voter's term or vote nor the candidate's term (RI23)", () => {
     const voter = new RaftBench({ term: 4 });
     const effects = voter.receive(2, voteRequest({ preVote: true }));
-    expect(sends(effects, 'voteReply')[0]?.message).toMatchObject({ term: 5, granted: true });
-    expect(of(effects, 'persist')).toEqual([]);
+    expect(sendEffects(effects, 'voteReply')[0]?.message).toMatchObject({ term: 5, granted: true });
+    expect(effectsOfType(effects, 'persist')).toEqual([]);
     expect(voter.term).toBe(4);
     const alone = new RaftBench({ term: 4 });
     for (let i = 0; i < 10; i++) alone.campaign();
@@ -133,10 +133,10 @@ describe('disruption', () => {
     follower.nowUs += ELECTION_US - 1;
     expect(follower.receive(3, voteRequest({ term: 9 }))).toEqual([]);
     expect(follower.status()).toMatchObject({ term: 4, leader: 2 });
-    const preVote = sends(follower.receive(3, voteRequest({ term: 5, preVote: true })), 'voteReply')[0];
+    const preVote = sendEffects(follower.receive(3, voteRequest({ term: 5, preVote: true })), 'voteReply')[0];
     expect(preVote?.message).toMatchObject({ term: 4, granted: false });
     follower.nowUs += 1;
-    expect(sends(follower.receive(3, voteRequest({ term: 9 })), 'voteReply')[0]?.message.granted).toBe(true);
+    expect(sendEffects(follower.receive(3, voteRequest({ term: 9 })), 'voteReply')[0]?.message.granted).toBe(true);
   });
 
   it('a leader steps down for a RequestVote of a higher term only if it asked for that election (R12, RI4)', () => {
@@ -149,7 +149,7 @@ describe('disruption', () => {
 
   it('an older leader steps down when a member of a higher term answers it (R11, RI5)', () => {
     const cutOff = new RaftBench({ term: 7 });
-    const [reply] = sends(cutOff.append(2, { term: 3 }), 'conflict', 2);
+    const [reply] = sendEffects(cutOff.append(2, { term: 3 }), 'conflict', 2);
     expect(reply?.message.term).toBe(7);
     const leader = new RaftBench().leadCommitted();
     if (reply !== undefined) leader.receive(2, reply.message);
@@ -178,7 +178,7 @@ describe('disruption', () => {
     leader.propose(2);
     expect(leader.lastIndex).toBe(2);
     expect(leader.sent('timeoutNow')).toEqual([]);
-    expect(sends(leader.appended(2), 'timeoutNow').map((send) => send.to)).toEqual([2]);
+    expect(sendEffects(leader.appended(2), 'timeoutNow').map((send) => send.to)).toEqual([2]);
     // The target never campaigned, so the leader continues after a timeout.
     for (let i = 0; i < 2; i++) {
       leader.appended(2);

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { ELECTION_US, HEARTBEAT_US, of, sends } from '../bench.test-support.ts';
+import { ELECTION_US, HEARTBEAT_US, effectsOfType, sendEffects } from '../bench.test-support.ts';
 import { RaftBench } from './raft-bench.test-support.ts';
 
 /** Returns the leader of a three-member cluster whose newest round member 2 has acknowledged. */
@@ -15,14 +15,14 @@ describe('lease reads', () => {
     const leader = new RaftBench().leadCommitted();
     leader.pass(HEARTBEAT_US);
     leader.appended(2);
-    expect(of(leader.read(1), 'readReady')).toEqual([]);
+    expect(effectsOfType(leader.read(1), 'readReady')).toEqual([]);
   });
 
   it('a leader serves reads immediately if a majority has just acknowledged a round (RI30)', () => {
     const leader = leaderWithLease();
     const effects = leader.read(1);
-    expect(of(effects, 'readReady')).toMatchObject([{ id: 1, index: leader.commitIndex }]);
-    expect(sends(effects, 'append')).toEqual([]);
+    expect(effectsOfType(effects, 'readReady')).toMatchObject([{ id: 1, index: leader.commitIndex }]);
+    expect(sendEffects(effects, 'append')).toEqual([]);
   });
 
   it('a lease ends nine tenths of an election time-out after its round was sent, however late the replies came (R10, RI30)', () => {
@@ -30,9 +30,9 @@ describe('lease reads', () => {
     leader.pass(HEARTBEAT_US);
     leader.nowUs += ELECTION_US * 0.9 - 1;
     leader.appended(2);
-    expect(of(leader.read(1), 'readReady')).toHaveLength(1);
+    expect(effectsOfType(leader.read(1), 'readReady')).toHaveLength(1);
     leader.nowUs += 1;
-    expect(of(leader.read(2), 'readReady')).toEqual([]);
+    expect(effectsOfType(leader.read(2), 'readReady')).toEqual([]);
   });
 
   it('a leader that has asked another member to campaign has no lease for the rest of its term (R25, RI30)', () => {
@@ -40,12 +40,12 @@ describe('lease reads', () => {
     leader.appended(3);
     leader.step({ type: 'control', command: { type: 'transferLeadership', to: 2 } });
     expect(leader.sent('timeoutNow')).toHaveLength(1);
-    expect(of(leader.read(1), 'readReady')).toEqual([]);
+    expect(effectsOfType(leader.read(1), 'readReady')).toEqual([]);
     leader.pass(ELECTION_US - 1);
     leader.appended(2);
     leader.pass(HEARTBEAT_US);
     leader.appended(2);
-    expect(of(leader.read(2), 'readReady')).toEqual([]);
+    expect(effectsOfType(leader.read(2), 'readReady')).toEqual([]);
   });
 
   it('a member votes for nobody within an election time-out after it started (R25, RI30)', () => {
@@ -59,9 +59,9 @@ describe('lease reads', () => {
     } as const;
     const started = new RaftBench({ leaseReads: true });
     started.nowUs = ELECTION_US - 1;
-    expect(sends(started.receive(2, voteRequest), 'voteReply')[0]?.message.granted).toBe(false);
+    expect(sendEffects(started.receive(2, voteRequest), 'voteReply')[0]?.message.granted).toBe(false);
     started.nowUs = ELECTION_US;
-    expect(sends(started.receive(2, voteRequest), 'voteReply')[0]?.message.granted).toBe(true);
+    expect(sendEffects(started.receive(2, voteRequest), 'voteReply')[0]?.message.granted).toBe(true);
   });
 
   it('a member that answered a leader votes for nobody within an election time-out, even if its term has risen (R25, RI30)', () => {
@@ -73,7 +73,7 @@ describe('lease reads', () => {
     const asks = (preVote: boolean) => {
       const request = { type: 'requestVote', transfer: false, lastLogIndex: 9, lastLogTerm: 9 } as const;
       const effects = voter.receive(3, { ...request, preVote, term: preVote ? 8 : 7 });
-      return sends(effects, 'voteReply')[0]?.message.granted ?? false;
+      return sendEffects(effects, 'voteReply')[0]?.message.granted ?? false;
     };
     voter.nowUs += ELECTION_US - 1;
     expect([asks(true), asks(false)]).toEqual([false, false]);
@@ -86,7 +86,7 @@ describe('reluctance', () => {
   it('makes a member campaign later by half a time-out per step', () => {
     const [eager, reluctant] = [new RaftBench(), new RaftBench({ reluctance: 2 })];
     expect(eager.campaign()).not.toEqual([]);
-    expect(sends(reluctant.campaign(), 'requestVote')).toEqual([]);
-    expect(sends(reluctant.campaign(), 'requestVote')).not.toEqual([]);
+    expect(sendEffects(reluctant.campaign(), 'requestVote')).toEqual([]);
+    expect(sendEffects(reluctant.campaign(), 'requestVote')).not.toEqual([]);
   });
 });

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { directoryOf, of, persists, sends } from '../bench.test-support.ts';
+import { directoryOf, effectsOfType, persistEffects, sendEffects } from '../bench.test-support.ts';
 import {
   applyChanges,
   encodeConfiguration,
@@ -33,8 +33,8 @@ function change(bench: RaftBench, id: number, ...changes: readonly MembershipCha
 
 /** Returns the outcome of change `id`. */
 function outcome(bench: RaftBench, id: number): string {
-  const [done] = of(bench.effects, 'changed').filter((effect) => effect.id === id);
-  const [rejected] = of(bench.effects, 'rejected').filter((effect) => effect.id === id);
+  const [done] = effectsOfType(bench.effects, 'changed').filter((effect) => effect.id === id);
+  const [rejected] = effectsOfType(bench.effects, 'rejected').filter((effect) => effect.id === id);
   return rejected?.reason ?? (done === undefined ? 'under way' : 'changed');
 }
 
@@ -220,7 +220,7 @@ describe('a change of membership', () => {
 describe('the initial members of a cluster', () => {
   it("are written to the log by the first leader, so editing a member's list between two starts changes nothing (R14, RI33)", () => {
     const leader = new RaftBench().lead();
-    const [initialEntry] = persists(leader.effects, 'entry').map(
+    const [initialEntry] = persistEffects(leader.effects, 'entry').map(
       ({ record }) => record.type === 'entry' && record.entry,
     );
     if (initialEntry === undefined || initialEntry === false) throw new Error('a leader opens its term with an entry');
@@ -244,8 +244,8 @@ describe('the initial members of a cluster', () => {
     edited.step(0, { type: 'start', recovered, configuration: NOTHING });
     const claim = { term: 1, previousIndex: 0, previousTerm: 0, entries: [], commitIndex: 0, round: 1 };
     edited.step(0, { type: 'receive', from: 2, directory: 102, message: { type: 'append', ...claim } });
-    expect(sends(effects, 'removed')).toEqual([]);
-    expect(sends(effects, 'appended', 2)).toHaveLength(1);
+    expect(sendEffects(effects, 'removed')).toEqual([]);
+    expect(sendEffects(effects, 'appended', 2)).toHaveLength(1);
   });
 });
 
@@ -254,7 +254,7 @@ describe('an initial member that restarts with a list of all current members', (
     const entries = [configurationEntry(1, 1, applyChanges(initialConfiguration([1, 2, 3]), [add(4)]))];
     const bound = new Map([2, 3].map((id) => [id, directoryOf(id)]));
     const restarted = new RaftBench({ members: 4, entries, directories: bound });
-    expect(sends(restarted.append(4, { term: 2, round: 1 }), 'appended', 4)).toHaveLength(1);
+    expect(sendEffects(restarted.append(4, { term: 2, round: 1 }), 'appended', 4)).toHaveLength(1);
   });
 });
 
@@ -270,8 +270,8 @@ describe('a leader that removes itself', () => {
     expect(leader.role).toBe('leader');
     const effects = leader.appended(3);
     expect(outcome(leader, 1)).toBe('changed');
-    expect(sends(effects, 'timeoutNow')).toHaveLength(1);
-    expect(of(effects, 'stop')[0]?.code).toBe('Removed');
+    expect(sendEffects(effects, 'timeoutNow')).toHaveLength(1);
+    expect(effectsOfType(effects, 'stop')[0]?.code).toBe('Removed');
   });
 
   it('campaigns again if only it has the new configuration, and not once that is committed (R16, RI27)', () => {
@@ -282,7 +282,7 @@ describe('a leader that removes itself', () => {
     expect(bench.role).toBe('precandidate');
     const other = new RaftBench();
     const effects = other.append(2, { entries: [configurationEntry(1, other.term, last)], commitIndex: 1 });
-    expect(of(effects, 'stop')[0]?.code).toBe('Removed');
+    expect(effectsOfType(effects, 'stop')[0]?.code).toBe('Removed');
   });
 });
 
@@ -316,11 +316,11 @@ describe('a member that was removed', () => {
       lastLogIndex: 99,
       lastLogTerm: 99,
     });
-    expect(sends(effects, 'voteReply')[0]?.message.granted).toBe(true);
+    expect(sendEffects(effects, 'voteReply')[0]?.message.granted).toBe(true);
   });
 
   it('stops when it is told that it was removed (RI28)', () => {
-    expect(of(new RaftBench().receive(2, { type: 'removed' }), 'stop')[0]?.code).toBe('Removed');
+    expect(effectsOfType(new RaftBench().receive(2, { type: 'removed' }), 'stop')[0]?.code).toBe('Removed');
   });
 
   it('ignores a removal notice from a wiped process that bootstrapped another cluster (R26, RI28)', () => {
@@ -335,7 +335,7 @@ describe('a member that was removed', () => {
     const { term } = bench;
     const effects = bench.campaign();
     expect([bench.role, bench.term]).toEqual(['follower', term]);
-    expect(new Set(sends(effects, 'register').map(({ to }) => to))).toEqual(new Set([2, 3]));
+    expect(new Set(sendEffects(effects, 'register').map(({ to }) => to))).toEqual(new Set([2, 3]));
   });
 
   it('a reserved member ID has no vote, and belongs to the first directory that claims it (R26, RI29)', () => {
@@ -344,7 +344,7 @@ describe('a member that was removed', () => {
     persistAndAck(leader, 2);
     expect([outcome(leader, 1), ids(leader.status().configuration)]).toEqual(['changed', '1v 2v 3v 4']);
     // A process that has not claimed the ID yet is ignored, but not rejected.
-    expect(sends(leader.appended(4), 'refused')).toEqual([]);
+    expect(sendEffects(leader.appended(4), 'refused')).toEqual([]);
     change(leader, 2, { type: 'promote', id: 4 });
     expect(outcome(leader, 2)).toBe('InvalidChange');
     change(leader, 3, { type: 'claim', id: 4, directory: directoryOf(4), context: NOTHING });
@@ -378,7 +378,7 @@ describe('a member that was removed', () => {
       directory: 999,
       message: { type: 'appended', term: leader.term, round: 0, matchIndex: 1 },
     });
-    expect(sends(effects, 'refused')[0]).toMatchObject({ to: 4, message: { directory: 999 } });
+    expect(sendEffects(effects, 'refused')[0]).toMatchObject({ to: 4, message: { directory: 999 } });
   });
 });
 
@@ -404,7 +404,7 @@ describe('a member that joins a running cluster', () => {
     const bench = joiner();
     const configuration = initialConfiguration([1, 2, 4]);
     const effects = bench.append(1, { term: 1, entries: [configurationEntry(1, 1, configuration)] });
-    expect(of(effects, 'stop')[0]?.code).toBe('DirectoryReplaced');
+    expect(effectsOfType(effects, 'stop')[0]?.code).toBe('DirectoryReplaced');
   });
 
   it('accepts all peers even when it restarts with a list of all members (R26, RI35)', () => {
@@ -417,26 +417,26 @@ describe('a member that joins a running cluster', () => {
       directories: new Map(),
       entries: [configurationEntry(1, 1, configuration)],
     });
-    expect(sends(bench.append(1, { previousIndex: 1, previousTerm: 1, round: 1 }), 'appended')).toHaveLength(1);
+    expect(sendEffects(bench.append(1, { previousIndex: 1, previousTerm: 1, round: 1 }), 'appended')).toHaveLength(1);
     expect(bench.status().leader).toBe(1);
     bench.reload();
-    expect(sends(bench.append(1, { previousIndex: 1, previousTerm: 1, round: 2 }), 'appended')).toHaveLength(1);
+    expect(sendEffects(bench.append(1, { previousIndex: 1, previousTerm: 1, round: 2 }), 'appended')).toHaveLength(1);
   });
 
   it('waits while its ID is reserved, and stops if another directory claims it (R26, RI29)', () => {
     const bench = joiner();
     const reserved = applyChanges(initialConfiguration([1, 2, 3]), [reserve(4)]);
     const waits = bench.append(1, { term: 1, entries: [configurationEntry(1, 1, reserved)] });
-    expect(of(waits, 'stop')).toEqual([]);
+    expect(effectsOfType(waits, 'stop')).toEqual([]);
     const taken = applyChanges(reserved, [{ type: 'claim', id: 4, directory: 999, context: NOTHING }]);
     const entries = [configurationEntry(2, 1, taken)];
     const effects = bench.append(1, { term: 1, previousIndex: 1, previousTerm: 1, entries });
-    expect(of(effects, 'stop')[0]?.code).toBe('DirectoryReplaced');
+    expect(effectsOfType(effects, 'stop')[0]?.code).toBe('DirectoryReplaced');
   });
 
   it('stops when its directory is rejected (R26, RI29)', () => {
     const bench = joiner();
     const effects = bench.receive(1, { type: 'refused', directory: directoryOf(4) });
-    expect(of(effects, 'stop')[0]?.code).toBe('DirectoryReplaced');
+    expect(effectsOfType(effects, 'stop')[0]?.code).toBe('DirectoryReplaced');
   });
 });

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { ELECTION_US, entry, of, PROPOSAL_US, sends } from '../bench.test-support.ts';
+import { ELECTION_US, entry, effectsOfType, PROPOSAL_US, sendEffects } from '../bench.test-support.ts';
 import { RAFT_RULES, type RaftRules } from './index.ts';
 import { RaftBench } from './raft-bench.test-support.ts';
 
@@ -13,14 +13,14 @@ describe('a linearizable read', () => {
       return leader;
     };
     const leader = afterEcho({});
-    expect(of(leader.effects, 'readReady')).toEqual([]);
-    expect(of(afterEcho({ mayServeReads: () => true }).effects, 'readReady')).toEqual([
+    expect(effectsOfType(leader.effects, 'readReady')).toEqual([]);
+    expect(effectsOfType(afterEcho({ mayServeReads: () => true }).effects, 'readReady')).toEqual([
       { type: 'readReady', id: 1, index: 0 },
     ]);
     leader.persisted();
     leader.appended(2);
     leader.appended(2);
-    expect(of(leader.effects, 'readReady')).toEqual([{ type: 'readReady', id: 1, index: 3 }]);
+    expect(effectsOfType(leader.effects, 'readReady')).toEqual([{ type: 'readReady', id: 1, index: 3 }]);
   });
 
   it('is never answered by an isolated leader, and ends as NoLeader (R9, RI12)', () => {
@@ -31,9 +31,9 @@ describe('a linearizable read', () => {
       return leader;
     };
     const leader = isolated(RAFT_RULES.majority);
-    expect(of(leader.effects, 'readReady')).toEqual([]);
-    expect(of(leader.effects, 'rejected')).toEqual([{ type: 'rejected', id: 1, reason: 'NoLeader' }]);
-    expect(of(isolated(() => 1).effects, 'readReady')).toHaveLength(1);
+    expect(effectsOfType(leader.effects, 'readReady')).toEqual([]);
+    expect(effectsOfType(leader.effects, 'rejected')).toEqual([{ type: 'rejected', id: 1, reason: 'NoLeader' }]);
+    expect(effectsOfType(isolated(() => 1).effects, 'readReady')).toHaveLength(1);
   });
 
   it.each([
@@ -44,12 +44,12 @@ describe('a linearizable read', () => {
     const leader = new RaftBench({ members }).leadCommitted();
     leader.read(1);
     for (let peer = 2; peer <= echoes + 1; peer++) {
-      expect(of(leader.effects, 'readReady')).toEqual([]);
+      expect(effectsOfType(leader.effects, 'readReady')).toEqual([]);
       leader.appended(peer);
       // A second reply from the same peer does not count.
       if (peer <= echoes) leader.appended(peer);
     }
-    expect(of(leader.effects, 'readReady')).toHaveLength(1);
+    expect(effectsOfType(leader.effects, 'readReady')).toHaveLength(1);
   });
 
   it('is not confirmed by replies to a round that began before it (R9, RI12)', () => {
@@ -58,23 +58,23 @@ describe('a linearizable read', () => {
     leader.read(2);
     leader.appended(2);
     const { term, lastIndex: matchIndex } = leader.status();
-    expect(of(leader.effects, 'readReady').map((ready) => ready.id)).toEqual([1]);
+    expect(effectsOfType(leader.effects, 'readReady').map((ready) => ready.id)).toEqual([1]);
     leader.receive(3, { type: 'appended', term, round: 1, matchIndex });
-    expect(of(leader.effects, 'readReady').map((ready) => ready.id)).toEqual([1]);
+    expect(effectsOfType(leader.effects, 'readReady').map((ready) => ready.id)).toEqual([1]);
     leader.appended(3);
-    expect(of(leader.effects, 'readReady').map((ready) => ready.id)).toEqual([1, 2]);
+    expect(effectsOfType(leader.effects, 'readReady').map((ready) => ready.id)).toEqual([1, 2]);
   });
 
   it('at a follower waits for the index that the leader confirmed for this boot and batch (R8, RI11)', () => {
     const follower = new RaftBench({ term: 1 });
     follower.append(2);
-    const [request] = sends(follower.read(7), 'readIndex', 2);
+    const [request] = sendEffects(follower.read(7), 'readIndex', 2);
     expect(request?.message).toMatchObject({ boot: 1, batch: 1 });
     follower.receive(2, { type: 'readIndexReply', boot: 0, batch: 1, index: 4 });
     follower.receive(2, { type: 'readIndexReply', boot: 1, batch: 2, index: 4 });
-    expect(of(follower.effects, 'readReady')).toEqual([]);
+    expect(effectsOfType(follower.effects, 'readReady')).toEqual([]);
     follower.receive(2, { type: 'readIndexReply', boot: 1, batch: 1, index: 5 });
-    expect(of(follower.effects, 'readReady')).toEqual([{ type: 'readReady', id: 7, index: 5 }]);
+    expect(effectsOfType(follower.effects, 'readReady')).toEqual([{ type: 'readReady', id: 7, index: 5 }]);
   });
 
   it('needs the same quorum confirmation when a follower requests it (R9, RI12)', () => {
@@ -90,16 +90,16 @@ describe('a proposal', () => {
   it('ends as Unknown if the leader vanishes after receiving it (R21, R23, RI13)', () => {
     const follower = new RaftBench({ term: 1 });
     follower.append(2);
-    expect(sends(follower.propose(1), 'forward', 2)).toHaveLength(1);
-    expect(of(follower.pass(PROPOSAL_US - 1), 'rejected')).toEqual([]);
-    expect(of(follower.pass(1), 'rejected')).toEqual([{ type: 'rejected', id: 1, reason: 'Unknown' }]);
+    expect(sendEffects(follower.propose(1), 'forward', 2)).toHaveLength(1);
+    expect(effectsOfType(follower.pass(PROPOSAL_US - 1), 'rejected')).toEqual([]);
+    expect(effectsOfType(follower.pass(1), 'rejected')).toEqual([{ type: 'rejected', id: 1, reason: 'Unknown' }]);
   });
 
   it('ends as Unknown if it is in the log of a deposed leader (R21, R23, RI13)', () => {
     const leader = new RaftBench().leadCommitted();
     leader.propose(1);
     leader.append(2, { term: leader.term + 1 });
-    expect(of(leader.pass(PROPOSAL_US), 'rejected')).toEqual([{ type: 'rejected', id: 1, reason: 'Unknown' }]);
+    expect(effectsOfType(leader.pass(PROPOSAL_US), 'rejected')).toEqual([{ type: 'rejected', id: 1, reason: 'Unknown' }]);
   });
 
   it('ends as Unknown if it is committed but cannot be applied because the disk does not write (R23, RI13)', () => {
@@ -111,17 +111,17 @@ describe('a proposal', () => {
       follower.append(2, { entries: [{ ...entry(1, 1, 'command 1'), origin }], commitIndex: 1 });
       return follower;
     };
-    expect(of(committed().pass(PROPOSAL_US), 'rejected')).toEqual([{ type: 'rejected', id: 1, reason: 'Unknown' }]);
+    expect(effectsOfType(committed().pass(PROPOSAL_US), 'rejected')).toEqual([{ type: 'rejected', id: 1, reason: 'Unknown' }]);
     const healthyFollower = committed();
     healthyFollower.persisted();
     healthyFollower.step({ type: 'applied', index: 1 });
-    expect(of(healthyFollower.pass(PROPOSAL_US), 'rejected')).toEqual([]);
+    expect(effectsOfType(healthyFollower.pass(PROPOSAL_US), 'rejected')).toEqual([]);
   });
 
   it('ends as NoLeader if it was never sent, so that the client knows it did not happen (R23, RI13)', () => {
     const alone = new RaftBench();
     expect(alone.propose(1)).toEqual([]);
-    expect(of(alone.pass(PROPOSAL_US), 'rejected')).toEqual([{ type: 'rejected', id: 1, reason: 'NoLeader' }]);
+    expect(effectsOfType(alone.pass(PROPOSAL_US), 'rejected')).toEqual([{ type: 'rejected', id: 1, reason: 'NoLeader' }]);
     expect(alone.sent('forward')).toEqual([]);
   });
 
@@ -130,7 +130,7 @@ describe('a proposal', () => {
     follower.append(2);
     follower.propose(1);
     follower.append(3, { term: 2 });
-    const forwards = sends(follower.effects, 'forward');
+    const forwards = sendEffects(follower.effects, 'forward');
     expect(forwards.map((send) => send.to)).toEqual([2, 3]);
     expect(forwards.map((send) => send.message.proposals[0]?.origin.sequence)).toEqual([1, 1]);
   });

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { QUICK, SimulatedCluster } from '../../verification/index.ts';
-import { directoryOf, ELECTION_US, HEARTBEAT_US, of, persists, sends } from '../bench.test-support.ts';
+import { directoryOf, ELECTION_US, HEARTBEAT_US, effectsOfType, persistEffects, sendEffects } from '../bench.test-support.ts';
 import { RaftBench } from './raft-bench.test-support.ts';
 
 const UNKNOWN = new Map<number, number>();
@@ -9,17 +9,17 @@ describe('a data directory', () => {
   it('sends only registration requests until enough members have durably bound it (R26, RI20)', () => {
     const fresh = new RaftBench({ registered: false, directories: UNKNOWN });
     for (let i = 0; i < 50; i++) fresh.pass(HEARTBEAT_US);
-    expect(new Set(of(fresh.effects, 'send').map((send) => send.message.type))).toEqual(new Set(['register']));
+    expect(new Set(effectsOfType(fresh.effects, 'send').map((send) => send.message.type))).toEqual(new Set(['register']));
     expect(fresh.status()).toMatchObject({ role: 'follower', term: 0 });
     const request = { type: 'requestVote', term: 5, preVote: false, transfer: false } as const;
     expect(fresh.receive(2, { ...request, lastLogIndex: 9, lastLogTerm: 4 })).toEqual([]);
 
     fresh.receive(2, { type: 'registered', directory: directoryOf(1) });
     fresh.pass(HEARTBEAT_US);
-    expect(persists(fresh.effects, 'registered')).toEqual([]);
+    expect(persistEffects(fresh.effects, 'registered')).toEqual([]);
     fresh.receive(3, { type: 'registered', directory: directoryOf(1) });
     fresh.pass(HEARTBEAT_US);
-    expect(persists(fresh.effects, 'registered')).toHaveLength(1);
+    expect(persistEffects(fresh.effects, 'registered')).toHaveLength(1);
     fresh.campaign();
     expect(fresh.role).toBe('follower');
     fresh.persisted();
@@ -31,7 +31,7 @@ describe('a data directory', () => {
     const fresh = new RaftBench({ registered: false, directories: UNKNOWN });
     fresh.receive(2, { type: 'registered', directory: directoryOf(1) });
     const effects = fresh.receive(3, { type: 'registered', directory: directoryOf(1) });
-    expect(persists(effects, 'registered')).toHaveLength(1);
+    expect(persistEffects(effects, 'registered')).toHaveLength(1);
   });
 
   it('is registered without unreachable peers, but waits for all connected ones (RI37)', () => {
@@ -42,7 +42,7 @@ describe('a data directory', () => {
       directories: UNKNOWN,
       reaches: (peer) => reached.includes(peer),
     });
-    const count = (): number => persists(fresh.effects, 'registered').length;
+    const count = (): number => persistEffects(fresh.effects, 'registered').length;
     fresh.pass(HEARTBEAT_US);
     for (const peer of [2, 3, 4]) fresh.receive(peer, { type: 'registered', directory: directoryOf(1) });
     fresh.pass(10 * ELECTION_US);
@@ -54,14 +54,14 @@ describe('a data directory', () => {
     const brief = new RaftBench({ members: 5, registered: false, directories: UNKNOWN });
     for (const peer of [2, 3, 4]) brief.receive(peer, { type: 'registered', directory: directoryOf(1) });
     brief.pass(ELECTION_US);
-    expect(persists(brief.effects, 'registered'), 'member 5 may still start').toEqual([]);
-    expect(persists(brief.receive(5, { type: 'registered', directory: directoryOf(1) }), 'registered')).toHaveLength(1);
+    expect(persistEffects(brief.effects, 'registered'), 'member 5 may still start').toEqual([]);
+    expect(persistEffects(brief.receive(5, { type: 'registered', directory: directoryOf(1) }), 'registered')).toHaveLength(1);
   });
 
   it('registers immediately with a member that has just started, but only once', () => {
     const fresh = new RaftBench({ registered: false, directories: UNKNOWN });
-    expect(sends(fresh.receive(2, { type: 'register' }), 'register', 2)).toHaveLength(1);
-    expect(sends(fresh.receive(2, { type: 'register' }), 'register')).toEqual([]);
+    expect(sendEffects(fresh.receive(2, { type: 'register' }), 'register', 2)).toHaveLength(1);
+    expect(sendEffects(fresh.receive(2, { type: 'register' }), 'register')).toEqual([]);
   });
 
   it('is bound durably, and every other directory of that member is rejected (R26, RI20)', () => {
@@ -69,12 +69,12 @@ describe('a data directory', () => {
     const register = (directory: number) =>
       member.step({ type: 'receive', from: 2, directory, message: { type: 'register' } });
     const first = register(7);
-    const [bound] = persists(first, 'directory');
+    const [bound] = persistEffects(first, 'directory');
     expect(bound?.record).toEqual({ type: 'directory', member: 2, directory: 7 });
-    expect(sends(first, 'registered', 2).map((send) => send.after)).toEqual([bound?.mark]);
-    expect(sends(register(8), 'refused', 2)).toHaveLength(1);
-    expect(persists(register(7), 'directory')).toEqual([]);
-    expect(sends(register(7), 'registered', 2)).toHaveLength(1);
+    expect(sendEffects(first, 'registered', 2).map((send) => send.after)).toEqual([bound?.mark]);
+    expect(sendEffects(register(8), 'refused', 2)).toHaveLength(1);
+    expect(persistEffects(register(7), 'directory')).toEqual([]);
+    expect(sendEffects(register(7), 'registered', 2)).toHaveLength(1);
   });
 
   it('is rejected if another one is bound, even if it rejoins without registering (R26, RI20)', () => {
@@ -82,13 +82,13 @@ describe('a data directory', () => {
     const fields = { term: 5, preVote: false, transfer: false, lastLogIndex: 9, lastLogTerm: 4 };
     const request = { type: 'requestVote', ...fields } as const;
     const ask = (directory: number) => voter.step({ type: 'receive', from: 2, directory, message: request });
-    expect(of(ask(999), 'send').map((send) => send.message)).toEqual([{ type: 'refused', directory: 999 }]);
+    expect(effectsOfType(ask(999), 'send').map((send) => send.message)).toEqual([{ type: 'refused', directory: 999 }]);
     expect(voter.term).toBe(4);
     const answer = { type: 'refused', directory: directoryOf(1) } as const;
     expect(voter.step({ type: 'receive', from: 2, directory: 999, message: answer }), 'no endless replies').toEqual([]);
     const joining = new RaftBench({ members: 0 });
-    expect(of(joining.receive(2, answer), 'stop').map(({ code }) => code)).toEqual(['DirectoryReplaced']);
-    expect(sends(ask(directoryOf(2)), 'voteReply')[0]?.message.granted).toBe(true);
+    expect(effectsOfType(joining.receive(2, answer), 'stop').map(({ code }) => code)).toEqual(['DirectoryReplaced']);
+    expect(sendEffects(ask(directoryOf(2)), 'voteReply')[0]?.message.granted).toBe(true);
   });
 
   it('is ignored if it was never bound, because a wiped initial member may rejoin (R26, RI20)', () => {
@@ -96,7 +96,7 @@ describe('a data directory', () => {
     const request = { type: 'requestVote', term: 5, preVote: false, transfer: false } as const;
     expect(leader.receive(2, { ...request, lastLogIndex: 9, lastLogTerm: 4 })).toEqual([]);
     leader.receive(2, { type: 'register' });
-    expect(sends(leader.receive(2, { ...request, lastLogIndex: 9, lastLogTerm: 4 }), 'voteReply')).toHaveLength(1);
+    expect(sendEffects(leader.receive(2, { ...request, lastLogIndex: 9, lastLogTerm: 4 }), 'voteReply')).toHaveLength(1);
   });
 
   it('votes for nobody if it joins without a log, because it may be a wiped initial member (R26, RI20)', () => {
@@ -104,12 +104,12 @@ describe('a data directory', () => {
     const blank = new RaftBench({ members: 0 });
     for (const preVote of [true, false]) expect(blank.receive(2, { ...request, preVote })).toEqual([]);
     const added = new RaftBench({ members: 0, log: [1] });
-    expect(sends(added.receive(2, { ...request, preVote: false }), 'voteReply')[0]?.message.granted).toBe(true);
+    expect(sendEffects(added.receive(2, { ...request, preVote: false }), 'voteReply')[0]?.message.granted).toBe(true);
   });
 
   it('stops its member with DirectoryReplaced if it is rejected before it may vote (R26, RI20)', () => {
     const wiped = new RaftBench({ registered: false, directories: UNKNOWN });
-    const [stop] = of(wiped.receive(2, { type: 'refused', directory: directoryOf(1) }), 'stop');
+    const [stop] = effectsOfType(wiped.receive(2, { type: 'refused', directory: directoryOf(1) }), 'stop');
     expect(stop?.code).toBe('DirectoryReplaced');
     expect(stop?.message).toContain('Member 1');
     expect(new RaftBench().receive(2, { type: 'refused', directory: directoryOf(1) })).toEqual([]);
@@ -122,7 +122,7 @@ describe('a data directory', () => {
     fresh.receive(2, { type: 'registered', directory: 999 });
     fresh.receive(3, { type: 'registered', directory: 999 });
     fresh.pass(HEARTBEAT_US);
-    expect(persists(fresh.effects, 'registered')).toEqual([]);
+    expect(persistEffects(fresh.effects, 'registered')).toEqual([]);
   });
 
   it.each([1, 2, 3, 4, 5, 6, 7])(
@@ -131,7 +131,7 @@ describe('a data directory', () => {
       const fresh = new RaftBench({ members, registered: false, directories: UNKNOWN });
       let needed = 0;
       fresh.pass(HEARTBEAT_US);
-      while (persists(fresh.effects, 'registered').length === 0) {
+      while (persistEffects(fresh.effects, 'registered').length === 0) {
         fresh.receive(++needed + 1, { type: 'registered', directory: directoryOf(1) });
         fresh.pass(HEARTBEAT_US);
       }

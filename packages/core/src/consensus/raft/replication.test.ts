@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { entry, HEARTBEAT_US, of, persists, sends } from '../bench.test-support.ts';
+import { entry, HEARTBEAT_US, effectsOfType, persistEffects, sendEffects } from '../bench.test-support.ts';
 import { ReplicaContext } from '../replica-context.ts';
 import { DEFAULT_TIMING } from '../timing.ts';
 import { RAFT_RULES, type RaftRules } from './index.ts';
@@ -43,22 +43,22 @@ describe('commitment', () => {
     leader.propose(1);
     // Both followers have it before this member does.
     leader.appended(2);
-    const applied = of(leader.appended(3), 'apply');
-    const marks = persists(leader.effects, 'entry').map((persist) => persist.mark);
+    const applied = effectsOfType(leader.appended(3), 'apply');
+    const marks = persistEffects(leader.effects, 'entry').map((persist) => persist.mark);
     expect(applied.map((apply) => apply.after)).toEqual(marks);
     expect(applied.map((apply) => apply.entry.index)).toEqual([1, 2]);
 
     const follower = new RaftBench({ term: 1 });
     const effects = follower.append(2, { entries: [entry(1, 1), entry(2, 1)], commitIndex: 1 });
-    const [first, second] = persists(effects, 'entry');
-    expect(of(effects, 'apply').map((apply) => apply.after)).toEqual([first?.mark]);
+    const [first, second] = persistEffects(effects, 'entry');
+    expect(effectsOfType(effects, 'apply').map((apply) => apply.after)).toEqual([first?.mark]);
     expect(first?.mark).not.toBe(second?.mark);
   });
 });
 
 describe('a new commit index', () => {
   const sentCommitIndexes = (effects: readonly RaftEffect[], to: number): number[] =>
-    sends(effects, 'append', to).map(({ message }) => (message as MessageOf<'append'>).commitIndex);
+    sendEffects(effects, 'append', to).map(({ message }) => (message as MessageOf<'append'>).commitIndex);
 
   it('reaches a peer immediately if its client waits, and others with the next entry or after a while', () => {
     const leader = new RaftBench().leadCommitted();
@@ -96,10 +96,10 @@ describe('a follower', () => {
   it('acknowledges entries only once the last of them is durable (R2, RI7)', () => {
     const follower = new RaftBench({ term: 1 });
     const effects = follower.append(2, { entries: [entry(1, 1), entry(2, 1)] });
-    const [reply] = sends(effects, 'appended', 2);
-    expect(reply?.after).toBe(persists(effects, 'entry').at(-1)?.mark);
+    const [reply] = sendEffects(effects, 'appended', 2);
+    expect(reply?.after).toBe(persistEffects(effects, 'entry').at(-1)?.mark);
     // The second copy adds nothing, but its acknowledgement must also wait until the first copy is durable.
-    expect(sends(follower.append(2, { entries: [entry(1, 1)] }), 'appended')[0]?.after).toBe(follower.lastMark);
+    expect(sendEffects(follower.append(2, { entries: [entry(1, 1)] }), 'appended')[0]?.after).toBe(follower.lastMark);
   });
 
   it('truncates nothing for a stale or reordered append (R5, RI8)', () => {
@@ -111,7 +111,7 @@ describe('a follower', () => {
     expect(afterStale({})).toBe(3);
     expect(afterStale({ mayTruncate: (existing) => existing > 0 })).toBe(1);
     const follower = new RaftBench({ log: [1, 1, 1] });
-    expect(of(follower.append(2, { entries: [entry(1, 1), entry(2, 1)] }), 'persist')).toEqual([]);
+    expect(effectsOfType(follower.append(2, { entries: [entry(1, 1), entry(2, 1)] }), 'persist')).toEqual([]);
   });
 
   it('replaces an entry only if its term differs, together with all later entries (R5, RI8)', () => {
@@ -122,9 +122,9 @@ describe('a follower', () => {
     };
     const follower = afterConflict({});
     expect(follower.lastIndex).toBe(2);
-    expect(of(follower.effects, 'apply').map((apply) => apply.entry.term)).toEqual([1, 2]);
+    expect(effectsOfType(follower.effects, 'apply').map((apply) => apply.entry.term)).toEqual([1, 2]);
     const broken = afterConflict({ conflicts: () => false, mayTruncate: () => false });
-    expect(of(broken.effects, 'apply').map((apply) => apply.entry.term)).toEqual([1, 1]);
+    expect(effectsOfType(broken.effects, 'apply').map((apply) => apply.entry.term)).toEqual([1, 1]);
   });
 
   it('stops rather than truncate committed entries (R5, RI8)', () => {
@@ -151,7 +151,7 @@ describe('a follower', () => {
     const acknowledged = (rules: Partial<RaftRules>): number | undefined => {
       const follower = new RaftBench({ log: [1, 1, 1, 1], rules });
       const effects = follower.append(2, { previousIndex: 1, previousTerm: 1, entries: [entry(2, 1)] });
-      return sends(effects, 'appended')[0]?.message.matchIndex;
+      return sendEffects(effects, 'appended')[0]?.message.matchIndex;
     };
     expect(acknowledged({})).toBe(2);
     expect(acknowledged({ matchIndex: (previous, length) => previous + length + 2 })).toBe(4);
@@ -160,7 +160,7 @@ describe('a follower', () => {
   it('returns a conflict hint if the previous entry is missing or of another term (R7, RI10)', () => {
     const follower = new RaftBench({ log: [1, 2, 2], term: 4 });
     const hint = (previousIndex: number, previousTerm: number) =>
-      sends(follower.append(2, { previousIndex, previousTerm }), 'conflict')[0]?.message;
+      sendEffects(follower.append(2, { previousIndex, previousTerm }), 'conflict')[0]?.message;
     expect(hint(7, 4)).toMatchObject({ previousIndex: 7, hintTerm: 0, hintIndex: 4 });
     expect(hint(3, 3)).toMatchObject({ previousIndex: 3, hintTerm: 2, hintIndex: 2 });
     expect(follower.lastIndex).toBe(3);
@@ -172,8 +172,8 @@ describe('a follower', () => {
     follower.step({ type: 'applied', index: 3 });
     follower.step({ type: 'compacted', index: 3, term: 1, through: 3 });
     const effects = follower.append(2, { previousIndex: 1, previousTerm: 1, entries: [entry(2, 1), entry(3, 1)] });
-    expect(sends(effects, 'conflict')).toEqual([]);
-    expect(sends(effects, 'appended')[0]?.message.matchIndex).toBe(3);
+    expect(sendEffects(effects, 'conflict')).toEqual([]);
+    expect(sendEffects(effects, 'appended')[0]?.message.matchIndex).toBe(3);
     expect(follower.status()).toMatchObject({ firstIndex: 4, lastIndex: 4 });
   });
 });
@@ -181,11 +181,11 @@ describe('a follower', () => {
 describe('a leader', () => {
   it('ignores a late conflict (R7, RI10)', () => {
     const leader = new RaftBench({ log: [1, 1, 1] }).leadCommitted();
-    expect(sends(leader.propose(1), 'append', 2)[0]?.message).toMatchObject({ previousIndex: 4 });
+    expect(sendEffects(leader.propose(1), 'append', 2)[0]?.message).toMatchObject({ previousIndex: 4 });
     // The entry is in flight, so the leader does not retransmit it and pipelines the next one.
     const late = { round: 0, previousIndex: 3, hintTerm: 0, hintIndex: 1 };
     expect(leader.receive(2, { type: 'conflict', term: leader.term, ...late })).toEqual([]);
-    const [next] = sends(leader.propose(2), 'append', 2);
+    const [next] = sendEffects(leader.propose(2), 'append', 2);
     expect(next?.message).toMatchObject({ previousIndex: 5, entries: [{ index: 6 }] });
   });
 
@@ -210,10 +210,10 @@ describe('a leader', () => {
       hintTerm: 0,
       hintIndex: 2,
     });
-    const [probe] = sends(effects, 'append', 2);
+    const [probe] = sendEffects(effects, 'append', 2);
     expect(probe?.message).toMatchObject({ previousIndex: 1, previousTerm: 1 });
     leader.appended(2, 4);
-    const again = sends(leader.appended(2, 4), 'append', 2);
+    const again = sendEffects(leader.appended(2, 4), 'append', 2);
     expect(again.every((send) => send.message.previousIndex >= 4)).toBe(true);
   });
 
@@ -228,12 +228,12 @@ describe('a leader', () => {
     };
     for (let beats = 0; beats < 10; beats++) {
       leader.pass(HEARTBEAT_US);
-      expect(of(deliverRejection(), 'warning')).toEqual([]);
+      expect(effectsOfType(deliverRejection(), 'warning')).toEqual([]);
     }
     leader.pass(HEARTBEAT_US);
     const effects = deliverRejection();
-    expect(of(effects, 'warning')).toMatchObject([{ code: 'LostEntries', member: 2 }]);
-    expect(sends(effects, 'append', 2)[0]?.message).toMatchObject({ previousIndex: 3, previousTerm: 1 });
+    expect(effectsOfType(effects, 'warning')).toMatchObject([{ code: 'LostEntries', member: 2 }]);
+    expect(sendEffects(effects, 'append', 2)[0]?.message).toMatchObject({ previousIndex: 3, previousTerm: 1 });
     // The lost copy must not count towards the majority, even if the network duplicates its old acknowledgement.
     leader.appended(3, 6);
     leader.receive(2, { type: 'appended', term: 2, round: 1, matchIndex: 6 });
@@ -250,7 +250,7 @@ describe('a leader', () => {
       leader.receive(2, late);
       leader.pass(HEARTBEAT_US);
     }
-    expect(of(leader.effects, 'warning')).toEqual([]);
+    expect(effectsOfType(leader.effects, 'warning')).toEqual([]);
     expect(leader.sent('append', 2).at(-1)).toMatchObject({ previousIndex: 5 });
   });
 
@@ -262,8 +262,8 @@ describe('a leader', () => {
     behind.step({ type: 'compacted', index: 4, term: behind.term, through: 4 });
     const conflict = { round: 0, previousIndex: 3, hintTerm: 0, hintIndex: 1 };
     const effects = behind.receive(3, { type: 'conflict', term: behind.term, ...conflict });
-    expect(of(effects, 'readSnapshot')).toMatchObject([{ to: 3, index: 0, offset: 0 }]);
-    const heartbeats = sends(behind.pass(100_000), 'append', 3);
+    expect(effectsOfType(effects, 'readSnapshot')).toMatchObject([{ to: 3, index: 0, offset: 0 }]);
+    const heartbeats = sendEffects(behind.pass(100_000), 'append', 3);
     expect(heartbeats.map(({ message }) => [message.previousIndex, message.entries.length])).toEqual([[0, 0]]);
   });
 });
@@ -289,10 +289,10 @@ describe('a restart', () => {
     const follower = new RaftBench({ log: [1, 1] });
     const append = (index: number, commitIndex: number) =>
       follower.append(2, { previousIndex: index - 1, previousTerm: 1, entries: [entry(index, 1)], commitIndex });
-    expect(persists(append(3, 2), 'chosen')).toEqual([]);
-    expect(persists(append(4, 3), 'chosen').map(({ record }) => record.index)).toEqual([2]);
+    expect(persistEffects(append(3, 2), 'chosen')).toEqual([]);
+    expect(persistEffects(append(4, 3), 'chosen').map(({ record }) => record.index)).toEqual([2]);
     const again = new RaftBench({ log: [1, 1, 1, 1], chosenIndex: 2 });
-    expect(of(again.effects, 'apply').map((each) => each.entry.index)).toEqual([1, 2]);
+    expect(effectsOfType(again.effects, 'apply').map((each) => each.entry.index)).toEqual([1, 2]);
     expect([again.role, again.commitIndex]).toEqual(['follower', 2]);
   });
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { equalBytes, utf8 } from '../../base/bytes.ts';
 import { draw, scaled } from '../../base/random.ts';
-import { directoryOf, ELECTION_US, entry, HEARTBEAT_US, of, sends } from '../bench.test-support.ts';
+import { directoryOf, ELECTION_US, entry, HEARTBEAT_US, effectsOfType, sendEffects } from '../bench.test-support.ts';
 import type { SnapshotTransferOptions } from '../snapshot-transfer.ts';
 import { RaftBench, type RaftEffect } from './raft-bench.test-support.ts';
 
@@ -23,17 +23,17 @@ describe('a snapshot of the leader', () => {
   it('is stored in chunks, and acknowledged once it is installed (R17, RI18)', () => {
     const follower = new RaftBench({ log: [1, 1], term: 3 });
     const first = follower.receive(2, { ...chunk, offset: 0, data: utf8('ab'), done: false });
-    expect(of(first, 'storeSnapshot')).toMatchObject([{ index: 9, term: 2, offset: 0, done: false }]);
-    expect(sends(first, 'snapshotReply')).toEqual([]);
+    expect(effectsOfType(first, 'storeSnapshot')).toMatchObject([{ index: 9, term: 2, offset: 0, done: false }]);
+    expect(sendEffects(first, 'snapshotReply')).toEqual([]);
     const some = follower.step({ ...stored, nextOffset: 2 });
-    expect(sends(some, 'snapshotReply', 2)[0]?.message).toMatchObject({ nextOffset: 2, installed: false });
-    expect(of(some, 'installSnapshot')).toEqual([]);
+    expect(sendEffects(some, 'snapshotReply', 2)[0]?.message).toMatchObject({ nextOffset: 2, installed: false });
+    expect(effectsOfType(some, 'installSnapshot')).toEqual([]);
     follower.receive(2, { ...chunk, offset: 2, data: utf8('c'), done: true });
     const all = follower.step({ ...stored, nextOffset: 3, whole: true });
-    expect(of(all, 'installSnapshot')).toEqual([{ type: 'installSnapshot', index: 9, term: 2 }]);
+    expect(effectsOfType(all, 'installSnapshot')).toEqual([{ type: 'installSnapshot', index: 9, term: 2 }]);
     // During the installation this member changes nothing else, but answers its leader's heartbeats.
     expect(follower.append(2, { previousIndex: 2, previousTerm: 1, entries: [entry(3, 3)] })).toEqual([]);
-    expect(sends(follower.append(2, { round: 7 }), 'appended', 2)[0]?.message).toMatchObject({
+    expect(sendEffects(follower.append(2, { round: 7 }), 'appended', 2)[0]?.message).toMatchObject({
       round: 7,
       matchIndex: 0,
     });
@@ -41,9 +41,9 @@ describe('a snapshot of the leader', () => {
     expect(follower.status()).toMatchObject({ lastIndex: 2, commitIndex: 0 });
     const effects = follower.step({ ...installed, index: 9, term: 2 });
     expect(follower.status()).toMatchObject({ firstIndex: 10, lastIndex: 9, commitIndex: 9 });
-    expect(sends(effects, 'snapshotReply', 2)[0]?.message).toMatchObject({ index: 9, installed: true });
+    expect(sendEffects(effects, 'snapshotReply', 2)[0]?.message).toMatchObject({ index: 9, installed: true });
     follower.append(2, { previousIndex: 9, previousTerm: 2, entries: [entry(10, 3)], commitIndex: 10 });
-    expect(of(follower.effects, 'apply').map((apply) => apply.entry.index)).toEqual([10]);
+    expect(effectsOfType(follower.effects, 'apply').map((apply) => apply.entry.index)).toEqual([10]);
   });
 
   it('changes nothing if it is not ahead of the commit index, even if it was when the transfer began (R17, RI18)', () => {
@@ -51,11 +51,11 @@ describe('a snapshot of the leader', () => {
     follower.receive(2, { ...chunk, index: 3, snapshotTerm: 1, offset: 0, data: utf8('a'), done: true });
     follower.append(2, { previousIndex: 3, previousTerm: 1, commitIndex: 3 });
     const late = follower.step({ ...stored, index: 3, term: 1, nextOffset: 1, whole: true });
-    expect(of(late, 'installSnapshot')).toEqual([]);
-    expect(sends(late, 'snapshotReply', 2)[0]?.message).toMatchObject({ index: 3, installed: true });
+    expect(effectsOfType(late, 'installSnapshot')).toEqual([]);
+    expect(sendEffects(late, 'snapshotReply', 2)[0]?.message).toMatchObject({ index: 3, installed: true });
     const again = follower.receive(2, { ...chunk, index: 3, snapshotTerm: 1, offset: 0, data: utf8('a'), done: true });
-    expect(of(again, 'storeSnapshot')).toEqual([]);
-    expect(sends(again, 'snapshotReply', 2)[0]?.message).toMatchObject({ index: 3, installed: true });
+    expect(effectsOfType(again, 'storeSnapshot')).toEqual([]);
+    expect(sendEffects(again, 'snapshotReply', 2)[0]?.message).toMatchObject({ index: 3, installed: true });
     expect(follower.lastIndex).toBe(3);
   });
 
@@ -63,7 +63,7 @@ describe('a snapshot of the leader', () => {
     const follower = new RaftBench({ log: [1, 1], term: 3 });
     receiveWhole(follower);
     const refused = follower.step({ ...stored, nextOffset: 0 });
-    expect(sends(refused, 'snapshotReply', 2)[0]?.message).toMatchObject({ nextOffset: 0, installed: false });
+    expect(sendEffects(refused, 'snapshotReply', 2)[0]?.message).toMatchObject({ nextOffset: 0, installed: false });
     follower.append(2, { previousIndex: 2, previousTerm: 1, entries: [entry(3, 3)] });
     expect(follower.lastIndex).toBe(3);
   });
@@ -89,7 +89,7 @@ describe('a snapshot of the leader', () => {
     candidate.receive(2, { type: 'timeoutNow', term: 3 });
     expect(candidate.role).toBe('candidate');
     const late = candidate.step({ ...stored, index: 2, term: 1, nextOffset: 3, whole: true });
-    expect(of(late, 'installSnapshot')).toEqual([]);
+    expect(effectsOfType(late, 'installSnapshot')).toEqual([]);
   });
 
   it('ends a proposal that it contains as Unknown, because its result is not known here (R23, RI13)', () => {
@@ -99,7 +99,7 @@ describe('a snapshot of the leader', () => {
     follower.propose(2);
     receiveWhole(follower);
     const effects = follower.step({ ...installed, index: 9, term: 2, settled: (id) => id === 1 });
-    expect(of(effects, 'rejected')).toEqual([{ type: 'rejected', id: 1, reason: 'Unknown' }]);
+    expect(effectsOfType(effects, 'rejected')).toEqual([{ type: 'rejected', id: 1, reason: 'Unknown' }]);
   });
 });
 
@@ -107,7 +107,7 @@ describe('a leader that sends a snapshot', () => {
   const SIZE = 10;
   const STALLED_US = ELECTION_US;
   const requestedChunks = (effects: readonly RaftEffect[]) =>
-    of(effects, 'readSnapshot').map(({ index, offset }) => [index, offset]);
+    effectsOfType(effects, 'readSnapshot').map(({ index, offset }) => [index, offset]);
 
   /** Member 3 needs snapshot 4, which has ten bytes. A chunk has two, and three may be in flight. The first chunk was read. */
   function startSending(options: Partial<SnapshotTransferOptions> = {}) {
@@ -134,16 +134,16 @@ describe('a leader that sends a snapshot', () => {
       [4, 2],
       [4, 4],
     ]);
-    expect(sends(first, 'snapshotChunk', 3)[0]?.message).toMatchObject({ index: 4, offset: 0, done: false });
+    expect(sendEffects(first, 'snapshotChunk', 3)[0]?.message).toMatchObject({ index: 4, offset: 0, done: false });
     expect(requestedChunks(read(2))).toEqual([]);
     expect(requestedChunks(reply(2))).toEqual([[4, 6]]);
     expect(requestedChunks(reply(6))).toEqual([[4, 8]]);
-    expect(sends(read(8), 'snapshotChunk', 3)[0]?.message).toMatchObject({ offset: 8, done: true });
+    expect(sendEffects(read(8), 'snapshotChunk', 3)[0]?.message).toMatchObject({ offset: 8, done: true });
     expect(requestedChunks(reply(10))).toEqual([]);
     leader.propose(1);
     const installed = reply(0, true);
-    expect(of(installed, 'closeSnapshot')).toEqual([{ type: 'closeSnapshot', to: 3 }]);
-    expect(sends(installed, 'append', 3)[0]?.message).toMatchObject({ previousIndex: 4, entries: [{ index: 5 }] });
+    expect(effectsOfType(installed, 'closeSnapshot')).toEqual([{ type: 'closeSnapshot', to: 3 }]);
+    expect(sendEffects(installed, 'append', 3)[0]?.message).toMatchObject({ previousIndex: 4, entries: [{ index: 5 }] });
   });
 
   it("resends from the peer's offset once after a gap, and again when the transfer stalls (R18, RI31)", () => {
@@ -190,13 +190,13 @@ describe('a leader that sends a snapshot', () => {
     const { leader, read, reply } = startSending();
     reply(6);
     const later = read(0, 6);
-    expect(sends(later, 'snapshotChunk', 3)[0]?.message).toMatchObject({ index: 6, offset: 0 });
+    expect(sendEffects(later, 'snapshotChunk', 3)[0]?.message).toMatchObject({ index: 6, offset: 0 });
     expect(requestedChunks(later)).toEqual([
       [6, 2],
       [6, 4],
     ]);
     expect(requestedChunks(reply(8))).toEqual([]);
-    expect(sends(read(2, 4), 'snapshotChunk', 3)).toEqual([]);
+    expect(sendEffects(read(2, 4), 'snapshotChunk', 3)).toEqual([]);
     expect(requestedChunks(leader.pass(0))).toEqual([]);
   });
 
@@ -222,7 +222,7 @@ describe('a leader that sends a snapshot', () => {
     expect(leader.status().firstIndex).toBe(5);
     expect(requestedChunks(reply(2))).toEqual([[4, 6]]);
     const installed = reply(0, true);
-    expect(sends(installed, 'append', 3)[0]?.message).toMatchObject({ previousIndex: 4 });
+    expect(sendEffects(installed, 'append', 3)[0]?.message).toMatchObject({ previousIndex: 4 });
     leader.step({ type: 'compacted', index: 9, term: leader.term, through: 9 });
     expect(leader.status().firstIndex).toBe(5);
     leader.appended(3);
@@ -242,7 +242,7 @@ describe('a leader that sends a snapshot', () => {
   it('closes the snapshot when it stops leading (RI32)', () => {
     const { leader } = startSending();
     const deposed = leader.append(2, { term: leader.term + 1 });
-    expect(of(deposed, 'closeSnapshot')).toEqual([{ type: 'closeSnapshot', to: 3 }]);
+    expect(effectsOfType(deposed, 'closeSnapshot')).toEqual([{ type: 'closeSnapshot', to: 3 }]);
   });
 });
 
@@ -259,7 +259,7 @@ describe('a saved member', () => {
       const bench = benches[at] as RaftBench;
       act(bench, below, step);
       bench.persisted(Math.max(0, bench.lastMark - (below(4) === 0 ? 1 : 0)));
-      for (const send of of(bench.effects.slice(taken[at]), 'send')) {
+      for (const send of effectsOfType(bench.effects.slice(taken[at]), 'send')) {
         if (below(10) > 0) wire.push({ to: send.to, from: at + 1, message: send.message });
       }
       taken[at] = bench.effects.length;
@@ -301,6 +301,6 @@ it("stops if a batch of entries contradicts the snapshot's last one, as when onl
       entries: [entry(1, firstTerm), entry(2, 7)],
     });
   // The bench's snapshots end in term 0.
-  expect(of(receive(0), 'persist')).not.toEqual([]);
+  expect(effectsOfType(receive(0), 'persist')).not.toEqual([]);
   expect(() => receive(7)).toThrow(expect.objectContaining({ code: 'DataDiffers' }));
 });
