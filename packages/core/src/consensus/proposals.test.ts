@@ -20,7 +20,7 @@ function setUpProposals(...commands: string[]) {
   return commit;
 }
 
-it('a committed proposal answers the client that made it', () => {
+it('committing a pending proposal neither rejects it nor stops the member', () => {
   expect(setUpProposals('a', 'b')(2, 'b')).toEqual([]);
 });
 
@@ -28,12 +28,12 @@ it('entries from earlier boots resolve no proposal', () => {
   expect(setUpProposals('a')(1, 'of before', 1)).toEqual([]);
 });
 
-it('a member stops if a different entry has its proposal’s sequence, which reveals a reused boot number', () => {
+it('a member stops with ReusedBoot if an entry with its boot number is not one that it proposed', () => {
   expect(setUpProposals('a')(1, 'of before')).toEqual(['ReusedBoot']);
   expect(setUpProposals('a')(9, 'of before')).toEqual(['ReusedBoot']);
 });
 
-it('giving up rejects what was never sent as not applied, and what was sent as unknown', () => {
+it('expiry rejects an unsent proposal with NoLeader, and a sent one with Unknown', () => {
   const effects: Effect<SharedMessage>[] = [];
   const context = new ReplicaContext<SharedMessage>(1, DEFAULT_TIMING, { put: (effect) => effects.push(effect) });
   const proposals = new Proposals(context);
@@ -69,7 +69,7 @@ it('a follower forwards more as earlier commands commit, and never exceeds its i
   for (let sequence = 1; sequence <= 20; sequence++) proposals.add(sequence, command);
   proposals.send(2, null);
   expect(forwarded).toHaveLength(8);
-  // It needs no immediate wake-up.
+  // The throttled proposals must not cause an immediate wake-up.
   expect(proposals.deadlineUs(true)).toBeGreaterThan(context.nowUs);
   const origin = { member: 1, boot: 0, sequence: 1, acknowledgedThrough: 0 };
   proposals.onCommitted({ term: 1, index: 1, origin, command });

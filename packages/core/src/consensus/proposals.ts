@@ -9,10 +9,10 @@ const PENDING_MAX = 8192;
 /** Maximum total size of pending commands. A single larger command is accepted if nothing else is pending. */
 const PENDING_BYTES_MAX = 64 * 1024 * 1024;
 /** Maximum total size of commands in flight to the leader. The connection would drop frames beyond its buffer. */
-const FORWARDED_BYTES_MAX = 8 * 1024 * 1024;
-const FORWARD_PROPOSALS_MAX = 1024;
-const FORWARD_BYTES_MAX = 1024 * 1024;
-const REUSED_BOOT = {
+const IN_FLIGHT_BYTES_MAX = 8 * 1024 * 1024;
+const MESSAGE_PROPOSALS_MAX = 1024;
+const MESSAGE_BYTES_MAX = 1024 * 1024;
+const STOP_ON_REUSED_BOOT = {
   type: 'stop',
   code: 'ReusedBoot',
   message:
@@ -28,13 +28,13 @@ interface Pending {
   readonly sequence: number;
   readonly command: Uint8Array;
   readonly deadlineUs: number;
-  /** Whether it was forwarded or appended, in which case a timeout leaves its outcome unknown. */
+  /** Whether the proposal was forwarded or appended, in which case a timeout leaves its outcome unknown. */
   sent: boolean;
-  /** When to send or retransmit it. */
+  /** When to send or retransmit the proposal. */
   sendUs: number;
 }
 
-/** A committed proposal, which is answered once it is applied here. */
+/** A committed proposal. Its client gets a response once this member has applied it. */
 interface Committed {
   readonly sequence: number;
   readonly index: number;
@@ -74,8 +74,9 @@ export class Proposals extends Archived {
   }
 
   /**
-   * Appends the proposals that are due if this member leads, and otherwise forwards them to the leader. Forwarded ones are sent again
-   * after an election timeout, since the message or the leader may be lost. `append` returns false if the leader is too busy.
+   * If this member leads, appends the proposals that are due. Otherwise (`append` is null) forwards them to the leader,
+   * and retransmits them after an election timeout, since the message may be lost or the leader may fail. `append`
+   * returns false if the leader is too busy.
    */
   send(leader: number, append: ((proposal: Proposal) => boolean) | null): void {
     if (leader === 0 || this.#pending.size === 0) return;
@@ -89,20 +90,20 @@ export class Proposals extends Archived {
       return { origin, command };
     };
     if (append === null) {
-      let room = FORWARDED_BYTES_MAX - this.#inFlightBytes;
-      const firstExcess = due.findIndex(({ command }) => (room -= command.length) < 0);
+      let availableBytes = IN_FLIGHT_BYTES_MAX - this.#inFlightBytes;
+      const firstExcess = due.findIndex(({ command }) => (availableBytes -= command.length) < 0);
       // A command above the limit is sent alone.
       const isAlone = firstExcess === 0 && this.#inFlightBytes === 0;
       if (firstExcess !== -1) due.length = isAlone ? 1 : firstExcess;
       for (const proposals of splitIntoMessages(due.map(toProposal)))
         this.#context.send(leader, { type: 'forward', proposals });
-      for (const pending of due) onSent(pending, nowUs + timing.electionTimeoutUs);
+      for (const pending of due) markSent(pending, nowUs + timing.electionTimeoutUs);
       return;
     }
     for (const pending of due) {
       if (!append(toProposal(pending))) return;
-      // It is in this member's log, so only a change of leader can lose it.
-      onSent(pending, Number.MAX_SAFE_INTEGER);
+      // The proposal is in this member's log, so only a leader change can lose it.
+      markSent(pending, Number.MAX_SAFE_INTEGER);
     }
   }
 
@@ -119,7 +120,7 @@ export class Proposals extends Archived {
     this.#pendingBytes -= command.length;
   }
 
-  /** All sequences up to this one have their final outcome. */
+  /** The sequence number up to which all proposals have a final outcome. */
   get #acknowledgedThrough(): number {
     for (const sequence of this.#pending.keys()) return sequence - 1;
     return this.#highestSequence;
@@ -138,7 +139,7 @@ export class Proposals extends Archived {
     // If the disk lost the tail of the log, this boot may reuse an earlier boot number. That boot's entries must not
     // resolve current proposals.
     const isOwn = pending === undefined ? sequence <= this.#highestSequence : equalBytes(pending.command, command);
-    if (!isOwn) return this.#context.put(REUSED_BOOT);
+    if (!isOwn) return this.#context.put(STOP_ON_REUSED_BOOT);
     if (pending === undefined) return;
     this.#remove(pending);
     this.#committed.push({ sequence, index, deadlineUs: pending.deadlineUs });
@@ -146,13 +147,13 @@ export class Proposals extends Archived {
 
   onApplied(index: number): void {
     if (this.#committed.length === 0) return;
-    const waiting = this.#committed.findIndex((committed) => committed.index > index);
-    this.#committed.splice(0, waiting === -1 ? this.#committed.length : waiting);
+    const firstUnapplied = this.#committed.findIndex((committed) => committed.index > index);
+    this.#committed.splice(0, firstUnapplied === -1 ? this.#committed.length : firstUnapplied);
   }
 
   /**
-   * Rejects proposals that have timed out. One that was never sent certainly had no effect (zoo rule R23). `untilUs`
-   * moves the cutoff for uncommitted proposals only.
+   * Rejects proposals that have timed out. A proposal that was never sent is known to have had no effect (zoo rule
+   * R23). `untilUs` overrides the current time for uncommitted proposals only.
    */
   expire(untilUs = this.#context.nowUs): void {
     if (this.#pending.size === 0 && this.#committed.length === 0) return;
@@ -173,7 +174,10 @@ export class Proposals extends Archived {
     for (const { sequence } of this.#committed.splice(0)) this.#context.reject(sequence, 'Unknown');
   }
 
-  /** A snapshot replaced the state. The proposals that it contains have happened, but their results are not known here. */
+  /**
+   * Called when a snapshot has replaced the state. The proposals in it were applied, but this member does not know
+   * their results.
+   */
   onSnapshotInstalled(isContained: (sequence: number) => boolean): void {
     const unapplied = this.#committed.map(({ sequence }) => sequence);
     this.#committed = [];
@@ -183,11 +187,11 @@ export class Proposals extends Archived {
       this.#context.reject(sequence, 'Unknown');
   }
 
-  /** `canSend` says whether another member is known to lead. */
+  /** Returns when the next timer is due. `canSend` says whether another member is known to be the leader. */
   deadlineUs(canSend: boolean): number {
     let deadline = Number.POSITIVE_INFINITY;
     // Proposals held back by the in-flight limit are sent when an earlier one commits, not by a timer.
-    const isThrottled = canSend && this.#pendingBytes > FORWARDED_BYTES_MAX && this.#inFlightBytes > 0;
+    const isThrottled = canSend && this.#pendingBytes > IN_FLIGHT_BYTES_MAX && this.#inFlightBytes > 0;
     for (const pending of this.#pending.values()) {
       const isDue = canSend && !(isThrottled && pending.sendUs <= this.#context.nowUs);
       deadline = Math.min(deadline, pending.deadlineUs, isDue ? pending.sendUs : deadline);
@@ -204,7 +208,7 @@ export class Proposals extends Archived {
   }
 }
 
-function onSent(pending: Pending, retransmitUs: number): void {
+function markSent(pending: Pending, retransmitUs: number): void {
   pending.sent = true;
   pending.sendUs = retransmitUs;
 }
@@ -214,7 +218,7 @@ function splitIntoMessages(all: readonly Proposal[]): Proposal[][] {
   const messages: Proposal[][] = [];
   let bytes = Number.POSITIVE_INFINITY;
   for (const proposal of all) {
-    const isFull = bytes >= FORWARD_BYTES_MAX || (messages.at(-1)?.length ?? 0) >= FORWARD_PROPOSALS_MAX;
+    const isFull = bytes >= MESSAGE_BYTES_MAX || (messages.at(-1)?.length ?? 0) >= MESSAGE_PROPOSALS_MAX;
     if (isFull) {
       messages.push([]);
       bytes = 0;

@@ -1,7 +1,7 @@
 /**
- * Practical Byzantine Fault Tolerance (Castro and Liskov, OSDI 1999; § = its sections; "TOCS" = the longer paper of
- * 2002). Up to f of 3f + 1 members may be Byzantine. The others execute the same requests in the same order. SPEC.md
- * describes the details.
+ * Practical Byzantine Fault Tolerance (Castro and Liskov, OSDI 1999). Section numbers (§) refer to that paper, and
+ * "TOCS" to the longer version of 2002. Up to f of 3f + 1 members may be Byzantine. The others execute the same
+ * requests in the same order. SPEC.md describes the details.
  */
 
 import { assert, unreachable } from '../../base/assert.ts';
@@ -64,15 +64,15 @@ export class Pbft extends Archived {
   #lastMark: Mark = 0;
   readonly #recordsMax: number;
   #recordsSinceImage = 0;
-  #statusAtUs = 0;
+  #nextStatusAtUs = 0;
   /** When this member last executed a request. */
-  #progressUs = 0;
+  #lastExecutedAtUs = 0;
   /** For each member, when its status was last answered. */
-  #repliedAtUs = new Map<number, number>();
+  #statusRepliedAtUs = new Map<number, number>();
   /** Index of the member that was last asked for missing data. */
   #lastSourceIndex = 0;
   #transfer: Transfer | null = null;
-  #transfers = 0;
+  #transferCount = 0;
 
   constructor(options: PbftOptions, outbox: PbftOutbox) {
     super();
@@ -145,7 +145,7 @@ export class Pbft extends Archived {
       case 'flush':
         this.#propose();
         // Without this image the log would grow forever if views changed again and again without a checkpoint.
-        if (this.#recordsSinceImage > this.#recordsMax) this.#persist(this.#image());
+        if (this.#recordsSinceImage > this.#recordsMax) this.#persist(this.#buildImage());
         return;
       default:
         return unreachable(event);
@@ -155,7 +155,7 @@ export class Pbft extends Archived {
   deadlineUs(): number {
     if (!this.#started) return Number.POSITIVE_INFINITY;
     return Math.min(
-      this.#statusAtUs,
+      this.#nextStatusAtUs,
       this.#viewChangeDeadlineUs(),
       this.#views.deadlineUs,
       this.#suspicions.deadlineUs,
@@ -174,7 +174,7 @@ export class Pbft extends Archived {
       stable: this.#checkpoints.stable,
       highest: this.#ordering.highest,
       waiting: this.#pending.count,
-      transfers: this.#transfers,
+      transfers: this.#transferCount,
     };
   }
 
@@ -194,7 +194,7 @@ export class Pbft extends Archived {
       case 'commit':
         return this.#ordering.onVote(message);
       case 'committed':
-        // This batch is executed already. Storing it again would keep it longer than others need it.
+        // This batch is already executed. Storing it again would retain it after the other members stop needing it.
         if ((message.commits[0]?.sequence ?? 0) <= this.#execution.sequence) return;
         return this.#ordering.onCommitted(message.commits, message.batch);
       case 'checkpoint':
@@ -268,7 +268,7 @@ export class Pbft extends Archived {
     }
   }
 
-  /** Removes executed requests from the pending ones. */
+  /** Removes executed requests from the pending set. */
   #removeExecuted(): void {
     let waitedUs = -1;
     const { view, timeoutUs } = this.#views;
@@ -280,7 +280,7 @@ export class Pbft extends Archived {
         this.#slowPrimary.onExecuted(this.#nowUs, waited, timeoutUs);
     }
     if (waitedUs < 0) return;
-    this.#progressUs = this.#nowUs;
+    this.#lastExecutedAtUs = this.#nowUs;
     this.#views.onProgress(waitedUs);
   }
 
@@ -293,10 +293,13 @@ export class Pbft extends Archived {
 
   // ── checkpoints and the transfer of state (§4.3) ──────────────────────────────────────────────────────────
 
-  /** Takes a checkpoint. Its state is durable before it is announced, so a quorum can send a stable state to others even after crashes. */
+  /**
+   * Takes a checkpoint. Its state is persisted before it is announced, so a quorum can still serve the state of a
+   * stable checkpoint after crashes.
+   */
   #checkpoint(): void {
     const { sequence, digest } = this.#execution.takeSnapshot();
-    this.#persist(this.#image());
+    this.#persist(this.#buildImage());
     if (this.#checkpoints.reach(sequence, digest)) this.#onStable();
   }
 
@@ -314,7 +317,7 @@ export class Pbft extends Archived {
     return this.#checkpoints.stable > this.#execution.sequence && this.#rules.transfersState();
   }
 
-  #missing(): string[] {
+  #missingDigests(): string[] {
     if (!this.#isBehind()) {
       this.#transfer = null;
       return this.#ordering.missing();
@@ -342,10 +345,10 @@ export class Pbft extends Archived {
     this.#transfer = null;
     if (transfer.sequence <= this.#execution.sequence) return;
     this.#execution.install(transfer.sequence, transfer.state());
-    this.#transfers++;
+    this.#transferCount++;
     // A later checkpoint may be stable by now.
     this.#ordering.release(this.#checkpoints.stable, transfer.sequence);
-    this.#persist(this.#image());
+    this.#persist(this.#buildImage());
     this.#removeExecuted();
   }
 
@@ -359,15 +362,15 @@ export class Pbft extends Archived {
     if (!this.#views.active) return Number.POSITIVE_INFINITY;
     if (this.#slowPrimary.isSlow) return this.#nowUs;
     if (this.#pending.count === 0) return Number.POSITIVE_INFINITY;
-    return this.#rules.waitsFromUs(this.#pending.sinceUs, this.#progressUs) + this.#views.timeoutUs;
+    return this.#rules.waitsFromUs(this.#pending.sinceUs, this.#lastExecutedAtUs) + this.#views.timeoutUs;
   }
 
   /**
-   * Whether this member is far behind, as after a restart or a pause. Its requests then wait through no fault of the
-   * primary. If it started a view change for them, nobody would join it, and it could not return.
+   * Whether this member is far behind, as after a restart or a pause. Its requests are then delayed through no fault of
+   * the primary. If it started a view change, no other member would join, and it could not return to the old view.
    */
   #isFarBehind(): boolean {
-    const wasPaused = this.#nowUs > this.#statusAtUs + this.#timing.viewTimeoutUs / 2;
+    const wasPaused = this.#nowUs > this.#nextStatusAtUs + this.#timing.viewTimeoutUs / 2;
     return wasPaused || this.#isBehind() || this.#reports.executed > this.#execution.sequence + RETRANSMIT_MAX;
   }
 
@@ -378,7 +381,7 @@ export class Pbft extends Archived {
     }
     if (this.#nowUs >= this.#viewChangeDeadlineUs()) this.#views.leaveFor(this.#views.view + 1);
     this.#views.onTick();
-    if (this.#nowUs >= Math.min(this.#statusAtUs, this.#suspicions.deadlineUs)) this.#broadcastStatus();
+    if (this.#nowUs >= Math.min(this.#nextStatusAtUs, this.#suspicions.deadlineUs)) this.#broadcastStatus();
     this.#execute();
   }
 
@@ -418,7 +421,9 @@ export class Pbft extends Archived {
     if (this.#ordering.missing().length > 0) this.#broadcastStatus();
   }
 
-  /** Relays requests to the primary, which may not have received them (§4.1). Between views they go to everybody. */
+  /**
+   * Relays requests to the primary, which may not have received them (§4.1). During a view change they are broadcast.
+   */
   #relay(): void {
     const { view, active } = this.#views;
     if (this.#isPrimary()) return;
@@ -426,13 +431,13 @@ export class Pbft extends Archived {
     for (const request of this.#pending.unproposed(view)) for (const other of others) this.#send(other, request);
   }
 
-  // ── what was lost on the way (TOCS §5.2) ──────────────────────────────────────────────────────────────────
+  // ── retransmission (TOCS §5.2) ───────── ──────────────────────────────────────────────────────────────────
 
   /** Reports this member's progress to all others, and requests missing data from one of them, a different one each time. */
   #broadcastStatus(): void {
-    this.#statusAtUs = this.#nowUs + this.#timing.statusUs;
+    this.#nextStatusAtUs = this.#nowUs + this.#timing.statusUs;
     this.#lastSourceIndex = (this.#lastSourceIndex + 1) % Math.max(1, this.#others.length);
-    const missing = this.#missing();
+    const missing = this.#missingDigests();
     // If the state has not changed, this member already has all its parts from an earlier checkpoint.
     if (this.#transfer !== null && missing.length === 0) this.#install(this.#transfer);
     const { view, active } = this.#views;
@@ -452,11 +457,11 @@ export class Pbft extends Archived {
   /** Retransmits what a member lacks. This is rate-limited, because replies are larger than status messages. */
   #onStatus(from: number, status: Status): void {
     const nextReplyUs =
-      (this.#repliedAtUs.get(from) ?? Number.NEGATIVE_INFINITY) + Math.floor(this.#timing.statusUs / 2);
+      (this.#statusRepliedAtUs.get(from) ?? Number.NEGATIVE_INFINITY) + Math.floor(this.#timing.statusUs / 2);
     if (!this.#others.includes(from)) return;
     this.#reports.add(from, status);
     if (this.#nowUs < nextReplyUs) return;
-    this.#repliedAtUs.set(from, this.#nowUs);
+    this.#statusRepliedAtUs.set(from, this.#nowUs);
     const { stable, proof } = this.#checkpoints;
     if (status.stable < stable) this.#send(from, { type: 'stable', proof });
     for (const vote of this.#checkpoints.own()) if (vote.sequence > status.stable) this.#send(from, vote);
@@ -492,7 +497,7 @@ export class Pbft extends Archived {
     for (const record of records) this.#recover(record);
     this.#ordering.resume();
     this.#views.resume();
-    this.#statusAtUs = this.#nowUs;
+    this.#nextStatusAtUs = this.#nowUs;
     for (const { sequence, digest } of this.#execution.snapshots) {
       if (sequence > this.#checkpoints.stable && this.#checkpoints.reach(sequence, digest)) this.#onStable();
     }
@@ -528,7 +533,7 @@ export class Pbft extends Archived {
     this.#ordering.recoverImage(this.#views.active ? view : null, newView?.prePrepares ?? [], slots);
   }
 
-  #image(): Image {
+  #buildImage(): Image {
     const { view, newView } = this.#views;
     const snapshots = this.#execution.snapshots.map(({ sequence, state }) => ({ sequence, state }));
     return { type: 'image', view, newView, proof: this.#checkpoints.proof, snapshots, slots: this.#ordering.kept() };
@@ -552,7 +557,7 @@ export class Pbft extends Archived {
 
   /** Call `save` and `load` between two steps only. */
   archive(field: Archive): void {
-    const image = this.#image();
+    const image = this.#buildImage();
     const saved = field<PbftRecord>(recordCodec, image);
     if (saved !== image) this.#recover(saved);
     archivePart(field, this.#execution);
@@ -570,11 +575,11 @@ export class Pbft extends Archived {
     this.#nowUs = field(varint, this.#nowUs);
     this.#lastMark = field(varint, this.#lastMark);
     this.#recordsSinceImage = field(varint, this.#recordsSinceImage);
-    this.#statusAtUs = field(varint, this.#statusAtUs);
-    this.#progressUs = field(varint, this.#progressUs);
+    this.#nextStatusAtUs = field(varint, this.#nextStatusAtUs);
+    this.#lastExecutedAtUs = field(varint, this.#lastExecutedAtUs);
     this.#lastSourceIndex = field(varint, this.#lastSourceIndex);
-    this.#transfers = field(varint, this.#transfers);
-    this.#repliedAtUs = field(map(varint, varint), this.#repliedAtUs);
+    this.#transferCount = field(varint, this.#transferCount);
+    this.#statusRepliedAtUs = field(map(varint, varint), this.#statusRepliedAtUs);
     this.#transfer = field(orNull(part(() => new Transfer(0, '', new Map()))), this.#transfer);
   }
 }

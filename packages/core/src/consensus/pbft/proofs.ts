@@ -1,4 +1,7 @@
-/** Checks what other members claim. A claim counts only if enough members have signed it (§4.2 to §4.4). */
+/**
+ * Verifies the signed messages and certificates of other members. A certificate is valid only if enough members have
+ * signed it (§4.2 to §4.4).
+ */
 import { assert, defined } from '../../base/assert.ts';
 import { contentOf, encodeBatch } from './codec.ts';
 import type { Signer } from './contract.ts';
@@ -37,7 +40,8 @@ export class Proofs {
   readonly faults: number;
   readonly quorum: number;
   /**
-   * Digest of the empty batch (§4.4: the null request). It fills a new view's sequence numbers where nothing prepared.
+   * Digest of the empty batch (the null request of §4.4). A new view uses it for sequence numbers at which no batch
+   * prepared.
    */
   readonly nothing: string;
   readonly #options: ProofsOptions;
@@ -78,7 +82,7 @@ export class Proofs {
     return signer.verify(request.client, contentOf(request), request.signature);
   }
 
-  /** Whether these signed checkpoints make one stable. */
+  /** Whether these signed checkpoint messages prove that a checkpoint is stable. */
   isStable(proof: readonly Checkpoint[]): boolean {
     const [first] = proof;
     if (first === undefined) return false;
@@ -87,17 +91,17 @@ export class Proofs {
     return areEqual && this.#countVoters(proof) >= needed && proof.every((checkpoint) => this.isSigned(checkpoint));
   }
 
-  /** Whether a quorum has suspected the primary of one view, with nothing executed in between. */
+  /** Whether a quorum has suspected the primary of the same view at the same executed sequence number. */
   isSuspected(proof: readonly Suspicion[]): boolean {
     const [first] = proof;
     const areEqual = proof.every(({ view, executed }) => view === first?.view && executed === first.executed);
     return areEqual && this.#countVoters(proof) >= this.quorum && proof.every((suspicion) => this.isSigned(suspicion));
   }
 
-  /** Whether a quorum has committed one batch at one number in one view. */
+  /** Whether a quorum has committed the same batch at the same sequence number and view. */
   isCommitted(commits: readonly Vote[]): boolean {
     const [first] = commits;
-    if (first === undefined || !commits.every((vote) => agrees(vote, first))) return false;
+    if (first === undefined || !commits.every((vote) => votesMatch(vote, first))) return false;
     return this.#countVoters(commits) >= this.quorum && commits.every((vote) => this.isSigned(vote));
   }
 
@@ -105,7 +109,7 @@ export class Proofs {
   committed(commits: readonly Vote[]): readonly Vote[] | null {
     if (commits.length < this.quorum) return null;
     for (const vote of commits) {
-      const matching = commits.filter((other) => agrees(other, vote));
+      const matching = commits.filter((other) => votesMatch(other, vote));
       if (this.#countVoters(matching) >= this.quorum) return matching;
     }
     return null;
@@ -114,7 +118,7 @@ export class Proofs {
   /** Returns the certificate for prepared(m, v, n, i) in §4.2, or null. The caller has already checked the signatures. */
   prepared(prePrepare: Vote, prepares: readonly Vote[]): Certificate | null {
     if (prepares.length + 1 < this.quorum) return null;
-    const matching = prepares.filter((vote) => vote.member !== prePrepare.member && agrees(vote, prePrepare));
+    const matching = prepares.filter((vote) => vote.member !== prePrepare.member && votesMatch(vote, prePrepare));
     return this.#countVoters(matching) + 1 < this.quorum ? null : { prePrepare, prepares: matching };
   }
 
@@ -134,8 +138,8 @@ export class Proofs {
 
   #isPrepared({ prePrepare, prepares }: Certificate): boolean {
     if (prePrepare.member !== this.primaryOf(prePrepare.view)) return false;
-    const isWhole = this.prepared(prePrepare, prepares)?.prepares.length === prepares.length;
-    return isWhole && this.isSigned(prePrepare) && prepares.every((vote) => this.isSigned(vote));
+    const areAllMatching = this.prepared(prePrepare, prepares)?.prepares.length === prepares.length;
+    return areAllMatching && this.isSigned(prePrepare) && prepares.every((vote) => this.isSigned(vote));
   }
 
   /** Validates V and recomputes O, as every backup must (§4.4). */
@@ -184,6 +188,6 @@ export class Proofs {
 }
 
 /** Whether two votes match (§4.2). */
-function agrees(a: Vote, b: Vote): boolean {
+function votesMatch(a: Vote, b: Vote): boolean {
   return a.view === b.view && a.sequence === b.sequence && a.digest === b.digest;
 }

@@ -9,7 +9,7 @@ import type { Certificate, Checkpoint, NewView, Request, Vote } from './message.
 export interface StoredSlot {
   readonly accepted: Vote | null;
   readonly prepared: Certificate | null;
-  /** All batches that were accepted there, in any view. A later primary may need them. */
+  /** All batches accepted at this sequence number, in any view. A later primary may need them. */
   readonly batches: readonly (readonly Request[])[];
 }
 
@@ -28,11 +28,11 @@ export type PbftRecord =
   | { readonly type: 'left'; readonly view: number }
   /** The member has entered this view. */
   | { readonly type: 'entered'; readonly newView: NewView }
-  /** The member agrees to this batch, and to no other at this number in this view. */
+  /** The member has accepted this batch, and will accept no other for the same sequence number and view. */
   | { readonly type: 'accepted'; readonly prePrepare: Vote; readonly batch: readonly Request[] }
   /** A batch prepared. Every later view change must contain the certificate. */
   | { readonly type: 'prepared'; readonly certificate: Certificate }
-  /** A checkpoint became stable. Later records may be above the window of the previous one. */
+  /** A checkpoint became stable. Later records may lie above the previous checkpoint's high watermark. */
   | { readonly type: 'stable'; readonly proof: readonly Checkpoint[] }
   | Image;
 
@@ -59,14 +59,14 @@ export const recordCodec = messages<PbftRecord>(TYPES, {
   },
 });
 
-export function encodePbftRecord(saved: PbftRecord): Uint8Array {
-  return encodeShortLived((writer) => recordCodec.encode(writer, saved));
+export function encodePbftRecord(logRecord: PbftRecord): Uint8Array {
+  return encodeShortLived((writer) => recordCodec.encode(writer, logRecord));
 }
 
-/** Throws `MalformedBytes`. */
+/** Throws `MalformedBytes` if the record cannot be decoded. */
 export function decodePbftRecord(encodedRecord: Uint8Array): PbftRecord {
   const reader = new ByteReader(encodedRecord);
-  const saved = recordCodec.decode(reader);
+  const logRecord = recordCodec.decode(reader);
   reader.end();
-  return saved;
+  return logRecord;
 }

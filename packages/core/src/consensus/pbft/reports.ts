@@ -27,7 +27,7 @@ export class Reports extends Archived {
     this.#reports.set(from, { view, active, executed });
   }
 
-  /** Called when this member leaves its view. The others may have left it, too. */
+  /** Called when this member leaves its view. The reports are then stale, because the others may have left it too. */
   forget(): void {
     this.#reports.clear();
   }

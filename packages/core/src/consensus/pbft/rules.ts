@@ -1,6 +1,6 @@
 /**
- * PBFT's decisions in one place, each with its section of the paper (Castro and Liskov, OSDI 1999). Only tests replace them: the zoo breaks
- * one rule at a time and checks that the simulator notices.
+ * PBFT's decision rules, each with its section of the paper (Castro and Liskov, OSDI 1999). Only tests replace them:
+ * the zoo (the collection of injected bugs) breaks one rule at a time and checks that the simulator notices.
  */
 import type { Vote } from './message.ts';
 
@@ -13,7 +13,10 @@ export interface PbftRules {
   readonly voters: (members: readonly number[]) => number;
   /** §4.2: a member accepts only the first proposal for a sequence number in a view (zoo rule B1). */
   readonly mayAccept: (before: Vote | null, proposed: Vote) => boolean;
-  /** §4.2: a member accepts no sequence number above the high watermark, so that a faulty primary cannot use them up (zoo rule B5). */
+  /**
+   * §4.2: a member accepts no sequence number above the high watermark, so that a faulty primary cannot exhaust the
+   * sequence space (zoo rule B5).
+   */
   readonly isWithin: (sequence: number, stable: number, window: number) => boolean;
   /** §4.4: each member checks every proof itself (zoo rule B3). */
   readonly checksProofs: () => boolean;
@@ -27,7 +30,7 @@ export interface PbftRules {
   readonly isNew: (timestamp: number, last: number) => boolean;
   /** §4.3: the last reply to each client is part of the state (zoo rule B7). */
   readonly keepsReplies: () => boolean;
-  /** §4.5.2: the timeout after a number of views without progress (zoo rule B8). */
+  /** §4.5.2: the view timeout after `failures` views without progress (zoo rule B8). */
   readonly timeoutUs: (viewTimeoutUs: number, failures: number) => number;
   /** §4.5.2: whether to join a view change, which needs f + 1 members in later views (zoo rule B8). */
   readonly joins: (others: number, faults: number) => boolean;

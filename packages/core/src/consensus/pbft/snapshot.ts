@@ -1,6 +1,7 @@
 /**
- * A state at a checkpoint, split into parts. Its digest is that of the list of the parts' digests, which is a partition tree with one level
- * (TOCS §5.3.1). So a member can check each part when it arrives, and need not request parts that have not changed.
+ * The state at a checkpoint, split into parts. The snapshot's digest is the hash of the list of part digests, which
+ * makes a one-level partition tree (TOCS §5.3.1). A member can therefore verify each part on arrival, and need not
+ * request unchanged parts.
  */
 
 import { assert } from '../../base/assert.ts';
@@ -14,7 +15,7 @@ const PARTS = list(digestCodec);
 export class Snapshot {
   readonly sequence: number;
   readonly digest: string;
-  /** The list and the parts, by digest. */
+  /** The encoded list of part digests and the parts themselves, keyed by digest. */
   readonly contents: ReadonlyMap<string, Uint8Array>;
   readonly state: Uint8Array;
 
@@ -40,7 +41,7 @@ export class Transfer extends Archived {
   digest: string;
   #contents = new Map<string, Uint8Array>();
 
-  /** `known` are the parts of an earlier snapshot, which may have stayed the same. */
+  /** `known` holds the parts of an earlier snapshot, which are reused if they are unchanged. */
   constructor(sequence: number, digest: string, known: ReadonlyMap<string, Uint8Array>) {
     super();
     this.sequence = sequence;
@@ -54,30 +55,30 @@ export class Transfer extends Archived {
 
   /** The digests to request next. Empty once the snapshot is complete. */
   missing(): string[] {
-    const parts = this.#parts();
+    const parts = this.#partDigests();
     if (parts === null) return [this.digest];
     return [...new Set(parts)].filter((part) => !this.#contents.has(part)).slice(0, MISSING_MAX);
   }
 
-  /** Returns whether the content was needed. */
+  /** Stores a received part. Returns false if it was not needed. */
   take(digest: string, bytes: Uint8Array): boolean {
     if (!this.missing().includes(digest)) return false;
     this.#contents.set(digest, bytes);
     // Drops cached parts that do not belong to this snapshot.
-    const parts = new Set([this.digest, ...(this.#parts() ?? [])]);
+    const parts = new Set([this.digest, ...(this.#partDigests() ?? [])]);
     for (const known of this.#contents.keys()) if (!parts.has(known)) this.#contents.delete(known);
     return true;
   }
 
   state(): Uint8Array {
-    const parts = this.#parts();
+    const parts = this.#partDigests();
     assert(parts !== null && this.missing().length === 0, 'a state is read when all of it is here');
     return encoded((writer) => {
       for (const part of parts) writer.raw(this.#contents.get(part) as Uint8Array);
     });
   }
 
-  #parts(): string[] | null {
+  #partDigests(): string[] | null {
     const found = this.#contents.get(this.digest);
     // A quorum has signed the digest, so a correct member wrote this content.
     return found === undefined ? null : PARTS.decode(new ByteReader(found));

@@ -1,9 +1,10 @@
 /**
  * Replaces a primary whose process has died without waiting for the timeout (SPEC.md, "A primary that has died"):
  *
- *   connection closed ── the primary stays silent ──► suspicion ── those of a quorum ──► every member leaves the view
+ *   connection closed ── the primary stays silent ──► suspicion ── a quorum suspects ──► every member leaves the view
  *
- * A member cannot return to a view that it has left. A suspicion binds it to nothing, so a wrong one does no harm.
+ * A member cannot return to a view that it has left. Sending a suspicion does not leave the view, so a false
+ * suspicion is harmless.
  */
 import { type Archive, Archived, bool, map, orNull, record, varint } from '../codecs.ts';
 import { signedCodec, suspicionsCodec } from './codec.ts';
@@ -14,22 +15,28 @@ import type { Suspicion } from './message.ts';
 interface Disconnect {
   closedUs: number;
   silentSinceUs: number;
-  /** Whether the silence has lasted long enough. */
+  /** Whether the primary has been silent long enough to be suspected. */
   isConfirmed: boolean;
 }
 
 const DISCONNECT = record<Disconnect>({ closedUs: varint, silentSinceUs: varint, isConfirmed: bool });
-/** Status intervals for which the primary must be silent. One status may be lost while it reconnects. */
+/**
+ * Number of status intervals for which the primary must be silent. It exceeds 1 because a status message may be lost
+ * during a reconnect.
+ */
 const SILENT_INTERVALS = 1.5;
 
-/** The member calls `restart` whenever its view changes, and passes on only what concerns the primary of its view. */
+/**
+ * Collects suspicions of the current primary. The caller resets it on each view change, and reports only events that
+ * concern that primary.
+ */
 export class Suspicions extends Archived {
   readonly #context: Context;
   readonly #statusUs: number;
   #disconnect: Disconnect | null = null;
   /** The latest suspicion of each member in this view. */
   #latest = new Map<number, Suspicion>();
-  /** The proof that last made this member leave a view. */
+  /** The quorum of suspicions that most recently made this member leave a view. */
   #proof: readonly Suspicion[] = [];
 
   constructor(context: Context, statusUs: number) {
@@ -38,7 +45,7 @@ export class Suspicions extends Archived {
     this.#statusUs = statusUs;
   }
 
-  /** When this member starts to suspect the primary, unless it hears from it first. */
+  /** When this member will start to suspect the primary, unless a message from the primary arrives first. */
   get deadlineUs(): number {
     if (this.#disconnect === null || this.#disconnect.isConfirmed) return Number.POSITIVE_INFINITY;
     return this.#disconnect.silentSinceUs + Math.ceil(SILENT_INTERVALS * this.#statusUs);
@@ -53,7 +60,10 @@ export class Suspicions extends Archived {
     this.#disconnect = { silentSinceUs: nowUs, isConfirmed: false, ...this.#disconnect, closedUs: nowUs };
   }
 
-  /** Drops the hint, unless the primary may have sent this message before it died. */
+  /**
+   * Called for each message from the primary. Clears the disconnect, unless the message may have been sent before the
+   * primary died.
+   */
   onHeard(): void {
     if (this.#disconnect !== null && this.#context.nowUs() - this.#disconnect.closedUs >= this.#statusUs)
       this.#disconnect = null;
@@ -74,7 +84,7 @@ export class Suspicions extends Archived {
     return this.#disconnect.isConfirmed ? proofs.sign<Suspicion>({ type: 'suspicion', member, view, executed }) : null;
   }
 
-  /** Returns the suspicions that agree with this one, which may be a proof now. */
+  /** Records a suspicion. Returns all suspicions that match it, which may now form a quorum. */
   add(suspicion: Suspicion): readonly Suspicion[] {
     const { member, executed } = suspicion;
     if ((this.#latest.get(member)?.executed ?? -1) >= executed || !this.#context.proofs.isSigned(suspicion)) return [];
@@ -82,7 +92,7 @@ export class Suspicions extends Archived {
     return [...this.#latest.values()].filter((other) => other.executed === executed);
   }
 
-  /** Keeps the proof for members that have missed it. */
+  /** Stores the proof, to retransmit it to members that missed it. */
   keep(proof: readonly Suspicion[]): void {
     this.#proof = proof;
   }

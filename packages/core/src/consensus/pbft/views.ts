@@ -11,7 +11,7 @@ import type { Certificate, Checkpoint, NewView, ViewChange, Vote } from './messa
 import type { PbftTiming } from './options.ts';
 
 export interface ViewsHooks {
-  /** Returns this member's part of a view change (§4.4: n, C and P). */
+  /** Returns the contents of this member's VIEW-CHANGE message (§4.4: n, C and P). */
   readonly account: () => {
     readonly stable: number;
     readonly proof: readonly Checkpoint[];
@@ -30,10 +30,10 @@ export class Views extends Archived {
   /** The NEW-VIEW that started the current view. Null in the first view and during a view change. */
   #newView: NewView | null = null;
   /** The latest view change of each member. */
-  #changes = new Map<number, ViewChange>();
+  #viewChanges = new Map<number, ViewChange>();
   /** The exponent of the view timeout's backoff. */
   #failures = 0;
-  /** The deadline for the NEW-VIEW message. Infinity until a quorum has left. */
+  /** The deadline for the NEW-VIEW message. Infinity until a quorum has left the previous view. */
   #deadlineUs = Number.POSITIVE_INFINITY;
 
   constructor(context: Context, hooks: ViewsHooks, timing: PbftTiming) {
@@ -67,7 +67,7 @@ export class Views extends Archived {
 
   /** This member's own view change while it waits for a new view, otherwise null. */
   get own(): ViewChange | null {
-    return this.#active ? null : (this.#changes.get(this.#context.member) ?? null);
+    return this.#active ? null : (this.#viewChanges.get(this.#context.member) ?? null);
   }
 
   /** Halves the timeout if the executed request waited at most a quarter of it. */
@@ -89,7 +89,7 @@ export class Views extends Archived {
     persist({ type: 'left', view });
     this.#hooks.onLeft();
     const change = proofs.sign<ViewChange>({ type: 'viewChange', member, view, ...this.#hooks.account() });
-    this.#changes.set(member, change);
+    this.#viewChanges.set(member, change);
     broadcast(change);
     this.#maybeBeginView();
   }
@@ -97,9 +97,9 @@ export class Views extends Archived {
   onViewChange(change: ViewChange): void {
     const { member, view } = change;
     if (view < this.#view || (view === this.#view && this.#active)) return;
-    if ((this.#changes.get(member)?.view ?? -1) >= view || !this.#context.proofs.isViewChange(change)) return;
-    this.#changes.set(member, change);
-    this.#join();
+    if ((this.#viewChanges.get(member)?.view ?? -1) >= view || !this.#context.proofs.isViewChange(change)) return;
+    this.#viewChanges.set(member, change);
+    this.#maybeJoinViewChange();
     this.#maybeBeginView();
   }
 
@@ -121,26 +121,30 @@ export class Views extends Archived {
     const { member, proofs } = this.#context;
     if (this.#active) return;
     const ownState = this.#hooks.account();
-    this.#changes.set(member, proofs.sign<ViewChange>({ type: 'viewChange', member, view: this.#view, ...ownState }));
+    this.#viewChanges.set(member, proofs.sign<ViewChange>({ type: 'viewChange', member, view: this.#view, ...ownState }));
     this.#maybeBeginView();
   }
 
-  /** Follows if f + 1 others have left for later views, since at least one of them is correct (§4.5.2). */
-  #join(): void {
+  /**
+   * Joins a view change once f + 1 other members have moved to later views, since at least one of them is correct
+   * (§4.5.2).
+   */
+  #maybeJoinViewChange(): void {
     const { rules, proofs, member } = this.#context;
-    const later = [...this.#changes.values()].filter((change) => change.member !== member && change.view > this.#view);
+    const later = [...this.#viewChanges.values()].filter((change) => change.member !== member && change.view > this.#view);
     if (rules.joins(later.length, proofs.faults)) this.leaveFor(Math.min(...later.map(({ view }) => view)));
   }
 
   /**
-   * Starts the timeout of the next view once a quorum has left (§4.5.2). Members that left for later views count too. Otherwise members that
-   * left for different views could wait for each other forever. The primary builds the new view from the changes for exactly that view.
+   * Starts the timeout of the next view once a quorum has left the previous one (§4.5.2). Members that moved to even
+   * later views count too, or members in different views could wait for each other forever. The primary builds the
+   * NEW-VIEW only from VIEW-CHANGE messages for exactly that view.
    */
   #maybeBeginView(): void {
     if (this.#active) return;
     const { member, proofs, nowUs } = this.#context;
     const view = this.#view;
-    const left = [...this.#changes.values()].filter((change) => change.view >= view);
+    const left = [...this.#viewChanges.values()].filter((change) => change.view >= view);
     if (left.length < proofs.quorum) return;
     if (this.#deadlineUs === Number.POSITIVE_INFINITY) this.#deadlineUs = nowUs() + this.timeoutUs;
     const changes = left.filter((change) => change.view === view);
@@ -161,15 +165,15 @@ export class Views extends Archived {
     this.#active = true;
     this.#newView = newView;
     this.#deadlineUs = Number.POSITIVE_INFINITY;
-    for (const [member, { view }] of this.#changes) if (view <= this.#view) this.#changes.delete(member);
+    for (const [member, { view }] of this.#viewChanges) if (view <= this.#view) this.#viewChanges.delete(member);
     this.#context.persist({ type: 'entered', newView });
     this.#hooks.onEntered(newView);
   }
 
-  /** The view itself is in the log's image. */
+  /** The view number is not archived here, because the log's image record contains it. */
   archive(field: Archive): void {
     this.#failures = field(varint, this.#failures);
     this.#deadlineUs = field(varintOr(Number.POSITIVE_INFINITY), this.#deadlineUs);
-    this.#changes = field(map(varint, signedCodec('viewChange')), this.#changes);
+    this.#viewChanges = field(map(varint, signedCodec('viewChange')), this.#viewChanges);
   }
 }

@@ -5,7 +5,7 @@ import type { Request } from './message.ts';
 interface PendingRequest {
   readonly request: Request;
   sinceUs: number;
-  /** The view in which it was proposed last, or -1. */
+  /** The latest view in which the request was proposed, or -1. */
   proposedIn: number;
   /** When this member learned of that proposal. */
   proposedAtUs: number;
@@ -20,7 +20,7 @@ const PENDING_REQUEST = record<PendingRequest>({
 
 /** Size at which a batch is full. Its last request may exceed it. */
 const BATCH_BYTES = 512 * 1_024;
-/** With the proof that it committed, a batch of this size fits into one frame. */
+/** Maximum size of a batch. It fits into one frame together with its commit certificate. */
 export const BATCH_BYTES_MAX = BATCH_BYTES + OPERATION_BYTES_MAX;
 
 /** The requests that this member knows and has not executed, at most one per client, oldest first. */
@@ -56,7 +56,7 @@ export class PendingRequests extends Archived {
     return true;
   }
 
-  /** Removes the client's pending request if `timestamp` covers it. Returns that request, or null. */
+  /** Removes the client's pending request if its timestamp is at most `timestamp`. Returns that request, or null. */
   settle(client: number, timestamp: number): Readonly<PendingRequest> | null {
     const pending = this.#requests.get(client);
     if (pending === undefined || pending.request.timestamp > timestamp) return null;
@@ -64,7 +64,7 @@ export class PendingRequests extends Archived {
     return pending;
   }
 
-  /** Returns the next batch of a view. A request is in only one batch of a view. */
+  /** Returns the next batch to propose. A request is proposed at most once per view. */
   take(view: number, max: number): Request[] {
     const batch: Request[] = [];
     let bytes = 0;

@@ -23,7 +23,10 @@ export interface AppendEntriesOptions {
   readonly commit: (index: number) => void;
 }
 
-/** The box "AppendEntries RPC" of Figure 2, receiver implementation. The steps have the numbers of the paper. */
+/**
+ * The receiver implementation of "AppendEntries RPC" in Figure 2 of the Raft paper. The steps are numbered as in the
+ * paper.
+ */
 export class AppendEntries {
   readonly #options: AppendEntriesOptions;
 
@@ -44,7 +47,7 @@ export class AppendEntries {
     if (isInstalling() && (previousIndex > 0 || entries.length > 0)) return;
 
     // 2. Reply false if log doesn't contain an entry at prevLogIndex whose term matches prevLogTerm (§5.3).
-    const conflict = this.#conflictAt(previousIndex, previousTerm);
+    const conflict = this.#findConflict(previousIndex, previousTerm);
     if (conflict !== null) {
       const reply = { type: 'conflict', term: election.term, round, previousIndex, ...conflict } as const;
       return context.sendOnceDurable(from, reply);
@@ -74,8 +77,9 @@ export class AppendEntries {
   }
 
   /**
-   * Step 1, also of InstallSnapshot (Figure 13). Returns true after rejecting a message of an older term. The reply makes that older leader
-   * step down. With pre-vote and check-quorum, nothing else might (zoo rule R11).
+   * Step 1 of both AppendEntries and InstallSnapshot (Figure 13). Rejects a message from an older term, and returns
+   * whether it did. The reply makes the stale leader step down; with pre-vote and check-quorum, it might otherwise
+   * never learn of the newer term (zoo rule R11).
    */
   rejectsTerm(from: number, term: number): boolean {
     const { context, election } = this.#options;
@@ -88,7 +92,7 @@ export class AppendEntries {
   /**
    * Step 2. Returns null if the logs agree at `index`. Otherwise the hint lets the leader skip a whole term at a time (end of §5.3).
    */
-  #conflictAt(index: number, term: number): { readonly hintTerm: number; readonly hintIndex: number } | null {
+  #findConflict(index: number, term: number): { readonly hintTerm: number; readonly hintIndex: number } | null {
     const { log, rules } = this.#options;
     const compactedIndex = log.firstIndex - 1;
     if (index < compactedIndex) return null; // It was committed, so the leader has the same entry.
@@ -99,7 +103,7 @@ export class AppendEntries {
     return { hintTerm: existing, hintIndex: log.firstIndexOfTerm(index) };
   }
 
-  /** Step 3. Committed entries never conflict as long as all members work. */
+  /** Step 3. A committed entry can conflict only if a member has lost or replaced its data. */
   #truncateFrom(index: number): void {
     const { context, log, membership } = this.#options;
     if (index <= context.commitIndex) throw dataDiffersError();
@@ -108,7 +112,10 @@ export class AppendEntries {
   }
 }
 
-/** Reports that members hold different committed data. No member causes that by itself, so the checkers treat it as a bug. */
+/**
+ * Reports that members hold different committed data. A correct implementation never causes this, so the simulator's
+ * checkers treat it as a bug.
+ */
 function dataDiffersError(): AssertionError {
   const message =
     'The leader has another entry where this member has a committed one, so their data differ. Either the members were restored ' +

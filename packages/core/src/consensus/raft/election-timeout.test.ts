@@ -22,12 +22,12 @@ function campaignsAt(atUs: number, timing: Partial<RaftTiming>, fraction: number
 }
 
 describe('an election timeout', () => {
-  it('is drawn from one to two times the configured minimum by default', () => {
+  it('is random between one and two times the configured minimum by default', () => {
     expect(campaignsAt(1_000, { electionTimeoutUs: 1_000 }, 0)).toBe(true);
     expect(campaignsAt(1_999, { electionTimeoutUs: 1_000 }, 0.999)).toBe(true);
   });
 
-  it('is drawn from the configured spread, and is constant with a spread of 0', () => {
+  it('is random within the configured spread, and constant with a spread of 0', () => {
     const spread = { electionTimeoutUs: 150_000, electionSpreadUs: 5_000 };
     expect(campaignsAt(150_000, spread, 0)).toBe(true);
     expect(campaignsAt(152_500, spread, 0.5)).toBe(true);
@@ -36,7 +36,7 @@ describe('an election timeout', () => {
 });
 
 describe('a member whose election timeout has run out', () => {
-  it('asks for pre-votes first, or raises its term immediately if the rule is off, as in §5.2', () => {
+  it('requests pre-votes first, or increments its term immediately (§5.2) if pre-vote is off', () => {
     const timeOut = (member: RaftBench): [boolean | undefined, string, number] => {
       const [request] = sendEffects(member.pass(ELECTION_US), 'requestVote', 2);
       return [request?.message.preVote, member.role, member.term];
@@ -46,7 +46,7 @@ describe('a member whose election timeout has run out', () => {
   });
 });
 
-describe('a newly registered directory', () => {
+describe('a member that has just registered its data directory', () => {
   const register = (options: { readonly term?: number; readonly leaseReads?: boolean } = {}): RaftBench => {
     const member = new RaftBench({ registered: false, directories: new Map(), ...options });
     for (const peer of [2, 3]) member.receive(peer, { type: 'registered', directory: directoryOf(1) });
@@ -55,7 +55,7 @@ describe('a newly registered directory', () => {
     return member;
   };
 
-  it('lets its member campaign within a heartbeat if nobody has ever led, and otherwise wait for a leader', () => {
+  it('campaigns within a heartbeat interval if there has never been a leader, and otherwise waits for one', () => {
     const first = register();
     expect(first.role).toBe('follower');
     first.pass(HEARTBEAT_US);
@@ -65,7 +65,7 @@ describe('a newly registered directory', () => {
     expect(later.role).toBe('follower');
   });
 
-  it('waits a whole time-out if leases are on, because members that just started do not vote', () => {
+  it('waits a full election timeout if leases are on, because members that just started do not vote', () => {
     const member = register({ leaseReads: true });
     member.pass(HEARTBEAT_US);
     expect(member.role).toBe('follower');

@@ -19,7 +19,7 @@ describe('a vote', () => {
     expect(reply?.after).toBe(vote?.mark);
   });
 
-  it('for itself must be durable before a candidate counts it or requests others (R2, RI1)', () => {
+  it('is durable before a candidate counts it for itself or requests other votes (R2, RI1)', () => {
     const member = new RaftBench();
     const requests = sendEffects(member.campaign([2]), 'requestVote').filter((send) => !send.message.preVote);
     expect(requests.map((send) => send.after)).toEqual([member.lastMark, member.lastMark]);
@@ -32,14 +32,14 @@ describe('a vote', () => {
   });
 
   it('is given to one candidate per term, also after a restart (R2, RI1)', () => {
-    const grantedToThird = (rules: Partial<RaftRules>): boolean | undefined => {
-      const restarted = new RaftBench({ term: 5, votedFor: 2, rules });
-      return sendEffects(restarted.receive(3, voteRequest()), 'voteReply')[0]?.message.granted;
+    const isGrantedToMember3 = (rules: Partial<RaftRules>): boolean | undefined => {
+      const roleAfterRestart = new RaftBench({ term: 5, votedFor: 2, rules });
+      return sendEffects(roleAfterRestart.receive(3, voteRequest()), 'voteReply')[0]?.message.granted;
     };
-    expect(grantedToThird({})).toBe(false);
-    expect(grantedToThird({ mayGrantVote: () => true })).toBe(true);
-    const again = new RaftBench({ term: 5, votedFor: 2 });
-    expect(sendEffects(again.receive(2, voteRequest()), 'voteReply')[0]?.message.granted).toBe(true);
+    expect(isGrantedToMember3({})).toBe(false);
+    expect(isGrantedToMember3({ mayGrantVote: () => true })).toBe(true);
+    const sameVoter = new RaftBench({ term: 5, votedFor: 2 });
+    expect(sendEffects(sameVoter.receive(2, voteRequest()), 'voteReply')[0]?.message.granted).toBe(true);
   });
 
   it.each([
@@ -47,16 +47,16 @@ describe('a vote', () => {
     { lastLogTerm: 1, lastLogIndex: 9, granted: false, why: 'a longer log of a lower last term loses' },
     { lastLogTerm: 2, lastLogIndex: 2, granted: false, why: 'a shorter log of the same last term loses' },
     { lastLogTerm: 2, lastLogIndex: 3, granted: true, why: 'an equal log is enough' },
-  ])('goes by last term, then last index: $why (R3, RI2)', ({ lastLogTerm, lastLogIndex, granted }) => {
-    const answer = (preVote: boolean, rules: Partial<RaftRules> = {}): boolean | undefined => {
+  ])('is decided by last term, then last index: $why (R3, RI2)', ({ lastLogTerm, lastLogIndex, granted }) => {
+    const isGranted = (preVote: boolean, rules: Partial<RaftRules> = {}): boolean | undefined => {
       const voter = new RaftBench({ log: [1, 2, 2], rules });
       return sendEffects(voter.receive(2, voteRequest({ preVote, lastLogTerm, lastLogIndex })), 'voteReply')[0]?.message
         .granted;
     };
-    expect([answer(false), answer(true)]).toEqual([granted, granted]);
+    expect([isGranted(false), isGranted(true)]).toEqual([granted, granted]);
     // Voters that compared only the term or only the index would decide otherwise.
-    const byIndex = answer(false, { isUpToDate: (candidate, voter) => candidate.index >= voter.index });
-    const byTerm = answer(false, { isUpToDate: (candidate, voter) => candidate.term >= voter.term });
+    const byIndex = isGranted(false, { isUpToDate: (candidate, voter) => candidate.index >= voter.index });
+    const byTerm = isGranted(false, { isUpToDate: (candidate, voter) => candidate.term >= voter.term });
     expect(byIndex === granted && byTerm === granted).toBe(lastLogIndex === 3);
   });
 
@@ -86,7 +86,7 @@ describe('a vote', () => {
     expect(candidate.role).toBe('leader');
   });
 
-  it('of an earlier term does not count in this one (R4, RI3)', () => {
+  it('is not counted if it is from an earlier term (R4, RI3)', () => {
     const candidate = new RaftBench();
     candidate.campaign([2]);
     candidate.campaign([2]);
@@ -114,15 +114,15 @@ describe('a pre-vote', () => {
 
 describe('a restarted member', () => {
   it('leads without waiting if it is the only voter, unless another leader may hold a lease', () => {
-    const restarted = (options: RaftBenchOptions): string => {
+    const roleAfterRestart = (options: RaftBenchOptions): string => {
       const member = new RaftBench({ log: [1, 1], ...options });
       member.pass(0);
       member.persisted();
       return member.role;
     };
-    expect(restarted({ members: 1 })).toBe('leader');
-    expect(restarted({ members: 1, leaseReads: true })).toBe('follower');
-    expect(restarted({ members: 2 })).toBe('follower');
+    expect(roleAfterRestart({ members: 1 })).toBe('leader');
+    expect(roleAfterRestart({ members: 1, leaseReads: true })).toBe('follower');
+    expect(roleAfterRestart({ members: 2 })).toBe('follower');
   });
 });
 
@@ -139,7 +139,7 @@ describe('disruption', () => {
     expect(sendEffects(follower.receive(3, voteRequest({ term: 9 })), 'voteReply')[0]?.message.granted).toBe(true);
   });
 
-  it('a leader steps down for a RequestVote of a higher term only if it asked for that election (R12, RI4)', () => {
+  it('a RequestVote of a higher term deposes a leader only during a leadership transfer (R12, RI4)', () => {
     const leader = new RaftBench().leadCommitted();
     leader.receive(3, voteRequest({ term: 9 }));
     expect(leader.role).toBe('leader');
@@ -147,16 +147,16 @@ describe('disruption', () => {
     expect(leader.status()).toMatchObject({ role: 'follower', term: 9 });
   });
 
-  it('an older leader steps down when a member of a higher term answers it (R11, RI5)', () => {
-    const cutOff = new RaftBench({ term: 7 });
-    const [reply] = sendEffects(cutOff.append(2, { term: 3 }), 'conflict', 2);
+  it('a stale leader steps down on a response with a higher term (R11, RI5)', () => {
+    const newerMember = new RaftBench({ term: 7 });
+    const [reply] = sendEffects(newerMember.append(2, { term: 3 }), 'conflict', 2);
     expect(reply?.message.term).toBe(7);
     const leader = new RaftBench().leadCommitted();
     if (reply !== undefined) leader.receive(2, reply.message);
     expect(leader.status()).toMatchObject({ role: 'follower', term: 7 });
   });
 
-  it('a leader that hears from no majority for a whole time-out steps down (R11, RI5)', () => {
+  it('a leader that does not hear from a majority for an election timeout steps down (R11, RI5)', () => {
     const leader = new RaftBench({ members: 5 }).leadCommitted();
     leader.pass(ELECTION_US);
     leader.appended(2);
@@ -168,7 +168,7 @@ describe('disruption', () => {
     expect(leader.role).not.toBe('leader');
   });
 
-  it('a leader hands over only to a member that has every entry, and appends nothing meanwhile (R22, RI19)', () => {
+  it('leadership transfer waits until the target has every entry, and blocks appends (R22, RI19)', () => {
     const leader = new RaftBench().leadCommitted();
     leader.propose(1);
     leader.persisted();

@@ -45,7 +45,7 @@ export class Election extends Archived {
   /** 0 if this member has not voted in this term. */
   #votedFor = 0;
   #leader = 0;
-  #heardLeaderUs = Number.NEGATIVE_INFINITY;
+  #lastLeaderContactUs = Number.NEGATIVE_INFINITY;
   #startedUs = 0;
   #deadlineUs = 0;
 
@@ -74,7 +74,7 @@ export class Election extends Archived {
     return this.#term;
   }
 
-  /** 0 if this member knows no leader. */
+  /** The current leader's ID, or 0 if it is unknown. */
   get leader(): number {
     return this.#leader;
   }
@@ -88,7 +88,7 @@ export class Election extends Archived {
     this.#votedFor = votedFor;
     this.#startedUs = this.#context.nowUs;
     this.#resetDeadline();
-    // A member that is the only voter knows that there is no leader to wait for.
+    // The only voter need not wait, because there can be no other leader.
     const isOnlyVoter = this.#membership.electorate.agrees('elect', (member) => member === this.#context.member);
     if (isOnlyVoter && !this.#leaseReads) this.#deadlineUs = this.#startedUs;
   }
@@ -96,8 +96,9 @@ export class Election extends Archived {
   // ── terms (§5.1) ──────────────────────────────────────────────────────────────────────────────────────────
 
   /**
-   * "All servers: if RPC request or response contains term T > currentTerm: set currentTerm = T, convert to follower." Returns
-   * false if the message must be ignored. The receiver of a request with an older term answers it (step 1 of each RPC).
+   * "All servers: if RPC request or response contains term T > currentTerm: set currentTerm = T, convert to follower."
+   * Returns false if the message must be ignored. A request with an older term is not ignored, because its handler must
+   * reject it (step 1 of each RPC).
    */
   observeTerm(from: number, message: Extract<RaftMessage, { term: number }>): boolean {
     const { type, term } = message;
@@ -149,8 +150,8 @@ export class Election extends Archived {
       return this.#context.send(from, { type: 'voteReply', term: granted ? term : this.#term, preVote, granted });
     }
     // Unlike in Figure 2, a precandidate does not vote, even if it has not voted in this term.
-    const isFree = this.#role === 'follower' && !(this.#leaseReads && this.#disregardsVoteRequest(message));
-    const granted = isFree && isUpToDate && this.#rules.mayGrantVote(this.#votedFor, from);
+    const mayVoteNow = this.#role === 'follower' && !(this.#leaseReads && this.#disregardsVoteRequest(message));
+    const granted = mayVoteNow && isUpToDate && this.#rules.mayGrantVote(this.#votedFor, from);
     if (granted && this.#votedFor === 0) {
       this.#votedFor = from;
       this.#context.persist({ type: 'vote', term: this.#term, votedFor: from });
@@ -171,7 +172,7 @@ export class Election extends Archived {
     const hasJustStarted = nowUs - this.#startedUs < timing.electionTimeoutUs;
     if (this.#leaseReads && this.#rules.waitsOutLeases() && hasJustStarted) return true;
     // A leader's lease relies on this member's reply, even if this member has heard of a later term since (zoo rule R25).
-    return (this.#leaseReads || this.#leader !== 0) && nowUs - this.#heardLeaderUs < timing.electionTimeoutUs;
+    return (this.#leaseReads || this.#leader !== 0) && nowUs - this.#lastLeaderContactUs < timing.electionTimeoutUs;
   }
 
   // ── followers (§5.2) ──────────────────────────────────────────────────────────────────────────────────────
@@ -180,7 +181,7 @@ export class Election extends Archived {
   followLeader(from: number): void {
     assert(this.#role !== 'leader', 'at most one leader is elected in a term (§5.2)');
     if (this.#role !== 'follower' || this.#leader !== from) this.#becomeFollower(this.#term, from);
-    this.#heardLeaderUs = this.#context.nowUs;
+    this.#lastLeaderContactUs = this.#context.nowUs;
     this.#resetDeadline();
   }
 
@@ -189,21 +190,24 @@ export class Election extends Archived {
     if (this.#role !== 'leader' && this.#context.nowUs >= this.#deadlineUs) this.#campaign();
   }
 
-  /** This member may vote from now on. If nobody has ever led, it need not wait for a leader. */
+  /** Called once this member is registered and may vote. If there has never been a leader, it campaigns early. */
   onRegistered(): void {
     if (this.#term === 0) this.#campaignSoon();
   }
 
-  /** The leader's process seems to have died, so this member stops waiting for it. */
+  /**
+   * Called when the connection to a peer is lost. If the peer is the leader, its process has probably died, so this
+   * member campaigns early.
+   */
   onUnreachable(peer: number): void {
     if (this.#role !== 'follower' || this.#leader === 0 || this.#leader !== peer || this.#leaseReads) return;
-    this.#heardLeaderUs = Number.NEGATIVE_INFINITY;
+    this.#lastLeaderContactUs = Number.NEGATIVE_INFINITY;
     this.#campaignSoon();
   }
 
   /**
-   * A false alarm does no harm, because members with a live leader reject the pre-vote. With leases the full timeout
-   * must pass, because leaders rely on it.
+   * Shortens the election timeout. A false alarm is harmless, because members with a live leader reject the pre-vote.
+   * With leases the full timeout must elapse, because the leader's lease relies on it.
    */
   #campaignSoon(): void {
     if (this.#leaseReads) return;
@@ -309,7 +313,7 @@ export class Election extends Archived {
     this.#leader = field(varint, this.#leader);
     this.#startedUs = field(varint, this.#startedUs);
     this.#deadlineUs = field(varint, this.#deadlineUs);
-    this.#heardLeaderUs = field(varintOr(Number.NEGATIVE_INFINITY), this.#heardLeaderUs);
+    this.#lastLeaderContactUs = field(varintOr(Number.NEGATIVE_INFINITY), this.#lastLeaderContactUs);
     this.#votes.archive(field);
   }
 }
@@ -317,21 +321,24 @@ export class Election extends Archived {
 /** The replies in one election or pre-vote. A voter counts once, however often it replies (zoo rule R4). */
 class Votes extends Archived {
   #granted = new Map<number, boolean>();
-  /** The candidate's own vote counts only once this write is durable, like every other vote (zoo rule R2). */
-  #ownMark: Mark = 0;
+  /**
+   * Sequence number of the write that stores the candidate's own vote. Like any vote, it counts only once it is durable
+   * (zoo rule R2).
+   */
+  #ownVoteMark: Mark = 0;
 
   begin(): void {
     this.#granted = new Map();
-    this.#ownMark = 0;
+    this.#ownVoteMark = 0;
   }
 
   awaitOwn(mark: Mark): void {
-    this.#ownMark = mark;
+    this.#ownVoteMark = mark;
   }
 
   /** Returns whether the candidate's own vote became durable just now. */
   onPersisted(mark: Mark, self: number): boolean {
-    if (this.#ownMark === 0 || mark < this.#ownMark || this.#granted.has(self)) return false;
+    if (this.#ownVoteMark === 0 || mark < this.#ownVoteMark || this.#granted.has(self)) return false;
     this.#granted.set(self, true);
     return true;
   }
@@ -345,7 +352,7 @@ class Votes extends Archived {
   }
 
   archive(field: Archive): void {
-    this.#ownMark = field(varint, this.#ownMark);
+    this.#ownVoteMark = field(varint, this.#ownVoteMark);
     this.#granted = field(sortedMap(bool), this.#granted);
   }
 }

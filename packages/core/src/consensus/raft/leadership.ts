@@ -21,7 +21,7 @@ const APPEND_ENTRIES_MAX = 1024;
 const APPEND_BYTES_MAX = 1024 * 1024;
 const UNCOMMITTED_BYTES_MAX = 64 * 1024 * 1024;
 /** A new commit index is piggybacked on the next message, but waits at most a heartbeat interval divided by this. */
-const NOTICES_PER_HEARTBEAT = 20;
+const COMMIT_DELAY_DIVISOR = 20;
 
 export interface LeadershipOptions {
   readonly context: ReplicaContext<RaftMessage>;
@@ -42,7 +42,10 @@ interface Round {
 const ROUND = record<Round>({ round: varint, sentUs: varint });
 const PROGRESS = part(() => new Progress(0, 1));
 
-/** The box "Leaders" of Figure 2. An instance exists from an election that this member won until it stops leading. */
+/**
+ * The rules for "Leaders" in Figure 2 of the Raft paper. An instance lives from winning an election until stepping
+ * down.
+ */
 export class Leadership extends Archived implements ReadLeader {
   readonly #options: LeadershipOptions;
   readonly #context: ReplicaContext<RaftMessage>;
@@ -55,7 +58,9 @@ export class Leadership extends Archived implements ReadLeader {
   readonly #sender: SnapshotSender<RaftMessage>;
   #progress = new Map<number, Progress>();
   #uncommittedBytes = 0;
-  /** The newest append, which is sent to several peers as one object, so that it is encoded once. */
+  /**
+   * The most recent AppendEntries message. The same object is sent to several peers, so that it is encoded only once.
+   */
   #newestAppend: {
     readonly message: MessageOf<'append'>;
     readonly lastIndex: number;
@@ -64,13 +69,13 @@ export class Leadership extends Archived implements ReadLeader {
   /** The current heartbeat round. Replies from a majority confirm that this member led when the round began. */
   round = NO_REPLY + 1;
   #quorumDeadlineUs = 0;
-  /** When to announce the commit index to every peer. 0 if they all have it. */
-  #noticeDeadlineUs = 0;
+  /** When to send the commit index to peers that lack it. 0 if all peers have it. */
+  #commitBroadcastDeadlineUs = 0;
   /** No other leader can be elected before this time. 0 if this is not known, or leases are off. */
   #leaseUntilUs = 0;
   /** Rounds that no majority has acknowledged yet. Used for leases. */
   #rounds: Round[] = [];
-  /** The membership change in progress, whose client waits for its outcome. 0 if there is none. */
+  /** Request ID of the membership change in progress, or 0 if there is none. */
   #changeId = 0;
   /** The target of the leadership transfer, or 0 if none is in progress. */
   #transferTo = 0;
@@ -93,7 +98,7 @@ export class Leadership extends Archived implements ReadLeader {
     this.#rules = rules;
     this.#leaseUs = leaseReads ? electionTimeoutUs - Math.ceil(electionTimeoutUs / 10) : 0;
     const transfer = { ...DEFAULT_SNAPSHOT_TRANSFER, ...snapshots };
-    this.#sender = new SnapshotSender(context, transfer, (chunk, done) => this.#chunkMessage(chunk, done));
+    this.#sender = new SnapshotSender(context, transfer, (chunk, done) => this.#buildChunkMessage(chunk, done));
     this.#trackPeers();
   }
 
@@ -109,8 +114,8 @@ export class Leadership extends Archived implements ReadLeader {
   }
 
   /**
-   * Appends a no-op (§8). Once it is committed, so are the entries of earlier terms, and the leader may answer reads. The first entry of
-   * a cluster names its members instead.
+   * Appends a no-op (§8). Once it is committed, so are the entries of earlier terms, and the leader may serve reads. In
+   * a new cluster, the initial configuration takes the place of the no-op.
    */
   begin(): void {
     this.#quorumDeadlineUs = this.#context.nowUs + this.#context.timing.electionTimeoutUs;
@@ -129,9 +134,9 @@ export class Leadership extends Archived implements ReadLeader {
   }
 
   get deadlineUs(): number {
-    return this.#noticeDeadlineUs === 0
+    return this.#commitBroadcastDeadlineUs === 0
       ? this.#quorumDeadlineUs
-      : Math.min(this.#quorumDeadlineUs, this.#noticeDeadlineUs);
+      : Math.min(this.#quorumDeadlineUs, this.#commitBroadcastDeadlineUs);
   }
 
   onTick(): void {
@@ -169,9 +174,9 @@ export class Leadership extends Archived implements ReadLeader {
    */
   replicate(): void {
     const { nowUs, timing } = this.#context;
-    const maxDelayUs = Math.ceil(timing.heartbeatUs / NOTICES_PER_HEARTBEAT);
-    const isNoticeDue = maxDelayUs === 0 || (this.#noticeDeadlineUs !== 0 && nowUs >= this.#noticeDeadlineUs);
-    let isWaiting = false;
+    const maxDelayUs = Math.ceil(timing.heartbeatUs / COMMIT_DELAY_DIVISOR);
+    const isCommitBroadcastDue = maxDelayUs === 0 || (this.#commitBroadcastDeadlineUs !== 0 && nowUs >= this.#commitBroadcastDeadlineUs);
+    let isCommitDelayed = false;
     for (const progress of this.#progress.values()) {
       while (progress.state !== 'snapshot' && progress.nextIndex <= this.#log.lastIndex) {
         if (progress.state === 'probe' ? progress.probing : !progress.windowOpen) break;
@@ -180,11 +185,11 @@ export class Leadership extends Archived implements ReadLeader {
       const hasNewRound = progress.sentRound < this.round;
       const hasNewCommit = progress.state === 'replicate' && progress.sentCommit < this.#context.commitIndex;
       if (hasNewRound) this.#sendAppend(progress, false);
-      else if (hasNewCommit && (isNoticeDue || progress.awaitsCommit)) this.#sendAppend(progress, false, NO_REPLY);
-      else if (hasNewCommit) isWaiting = true;
+      else if (hasNewCommit && (isCommitBroadcastDue || progress.awaitsCommit)) this.#sendAppend(progress, false, NO_REPLY);
+      else if (hasNewCommit) isCommitDelayed = true;
     }
-    if (!isWaiting) this.#noticeDeadlineUs = 0;
-    else if (this.#noticeDeadlineUs === 0) this.#noticeDeadlineUs = nowUs + maxDelayUs;
+    if (!isCommitDelayed) this.#commitBroadcastDeadlineUs = 0;
+    else if (this.#commitBroadcastDeadlineUs === 0) this.#commitBroadcastDeadlineUs = nowUs + maxDelayUs;
     if (this.#transferTo !== 0) this.#sendTimeoutNow();
   }
 
@@ -203,7 +208,10 @@ export class Leadership extends Archived implements ReadLeader {
     }
   }
 
-  /** Copies of a large probe would congest a slow link. An empty probe finds the match point just as well. */
+  /**
+   * Whether the probe is small enough to retransmit with its entries. Large copies would congest a slow link, and an
+   * empty probe finds the match point just as well.
+   */
   #isCheapProbe({ nextIndex }: Progress): boolean {
     if (nextIndex < this.#log.firstIndex) return true;
     return commandBytes(this.#log.slice(nextIndex, APPEND_ENTRIES_MAX, APPEND_BYTES_MAX)) <= CHEAP_RETRANSMISSION_BYTES;
@@ -219,7 +227,7 @@ export class Leadership extends Archived implements ReadLeader {
     }
     const canReplicate = progress.state !== 'snapshot' && previousTerm !== undefined;
     if (!canReplicate || previousTerm === undefined) {
-      // This heartbeat claims nothing about the log.
+      // Send a plain heartbeat, which skips the log consistency check.
       previousIndex = 0;
       previousTerm = 0;
     }
@@ -263,7 +271,7 @@ export class Leadership extends Archived implements ReadLeader {
     if (progress === undefined || message.round < progress.trustedRound) return;
     assert(message.matchIndex <= this.#log.lastIndex, 'a follower acknowledges what it was sent');
     progress.onMatch(message.matchIndex);
-    // A peer that was getting a snapshot may have caught up by itself, so that the log has all that it still needs.
+    // A peer that was receiving a snapshot may have caught up far enough to continue from the log.
     const needsNoSnapshot = message.matchIndex > 0 && progress.matchIndex + 1 >= this.#log.firstIndex;
     const mayReplicate = progress.state === 'snapshot' ? needsNoSnapshot : progress.state === 'probe';
     if (mayReplicate) this.#become(progress, 'replicate');
@@ -280,10 +288,10 @@ export class Leadership extends Archived implements ReadLeader {
     if (progress === undefined) return;
     const { previousIndex, hintIndex, hintTerm } = message;
     if (progress.state === 'snapshot') return;
-    if (previousIndex <= progress.matchIndex && !this.#hasLost(progress, message)) return;
+    if (previousIndex <= progress.matchIndex && !this.#detectLostEntries(progress, message)) return;
     if (progress.state === 'probe' && previousIndex !== progress.nextIndex - 1) return;
-    const agreed = hintTerm > 0 ? this.#log.lastIndexOfTerm(hintTerm, previousIndex) + 1 : 0;
-    const next = agreed > 1 ? agreed : hintIndex;
+    const afterHintTerm = hintTerm > 0 ? this.#log.lastIndexOfTerm(hintTerm, previousIndex) + 1 : 0;
+    const next = afterHintTerm > 1 ? afterHintTerm : hintIndex;
     progress.become('probe', Math.max(progress.matchIndex + 1, Math.min(next, previousIndex)));
   }
 
@@ -291,7 +299,7 @@ export class Leadership extends Archived implements ReadLeader {
    * Whether the peer has lost entries that it had acknowledged. A stale rejection looks the same (zoo rule R7), so the
    * leader starts a new round: a rejection in that round must be newer than the acknowledgement.
    */
-  #hasLost(progress: Progress, { round, previousIndex, hintIndex }: MessageOf<'conflict'>): boolean {
+  #detectLostEntries(progress: Progress, { round, previousIndex, hintIndex }: MessageOf<'conflict'>): boolean {
     // This reply was about an older term, not about an entry.
     if (previousIndex === 0) return false;
     if (progress.isQuiet && progress.doubtRound === 0) progress.doubtRound = this.round + 1;
@@ -319,7 +327,7 @@ export class Leadership extends Archived implements ReadLeader {
    * = N."
    */
   advanceCommitIndex(): void {
-    const index = this.#membership.electorate.reached('commit', (member) => this.#matchIndexOf(member));
+    const index = this.#membership.electorate.reached('commit', (member) => this.#getMatchIndex(member));
     if (index <= this.#context.commitIndex) return;
     if (!this.#rules.mayCommit(this.#log.termAt(index) ?? 0, this.#term)) return;
     for (let committed = this.#context.commitIndex + 1; committed <= index; committed++) {
@@ -333,7 +341,7 @@ export class Leadership extends Archived implements ReadLeader {
   }
 
   /** The leader's own entries count only once they are durable, like everybody's. */
-  #matchIndexOf(member: number): number {
+  #getMatchIndex(member: number): number {
     if (member === this.#context.member) return this.#log.durableIndex;
     return this.#progress.get(member)?.matchIndex ?? 0;
   }
@@ -367,8 +375,9 @@ export class Leadership extends Archived implements ReadLeader {
   }
 
   /**
-   * Members that answered a round elect nobody else for an election timeout after they received it (dissertation §6.4.1). That also holds
-   * after a change of voters: before the new ones alone can elect a leader, a majority of them has taken the joint configuration from this one.
+   * Extends the lease. Members that acknowledged a round vote for no other candidate for an election timeout after
+   * receiving it (dissertation §6.4.1). That also holds across a membership change: before the new voters alone can
+   * elect a leader, a majority of them has received the joint configuration from this leader.
    */
   renewLease(): void {
     if (this.#leaseUs === 0) return;
@@ -402,14 +411,14 @@ export class Leadership extends Archived implements ReadLeader {
     const mayChange = this.#rules.mayChangeMembership(this.#log.termAt(commitIndex) ?? 0, this.#term);
     const next = this.#membership.next(changes, {
       mayChange: mayChange && this.#changeId === 0,
-      isCaughtUp: (learner) => this.#rules.isCaughtUp(this.#matchIndexOf(learner), commitIndex, this.#log),
+      isCaughtUp: (learner) => this.#rules.isCaughtUp(this.#getMatchIndex(learner), commitIndex, this.#log),
     });
     if (typeof next === 'string') return this.#context.reject(id, next);
     this.#changeId = id;
     this.#appendConfiguration(next);
   }
 
-  /** Ends a joint configuration once it is committed, also one that an earlier leader began. */
+  /** Leaves a joint configuration once it is committed, even if an earlier leader appended it. */
   leaveJointConfiguration(): void {
     if (this.#membership.mayLeaveJoint) this.#appendConfiguration(this.#membership.left());
   }
@@ -467,7 +476,7 @@ export class Leadership extends Archived implements ReadLeader {
 
   // ── snapshots (§7) ────────────────────────────────────────────────────────────────────────────────────────
 
-  #chunkMessage({ index, term: snapshotTerm, offset, data }: SnapshotRead, done: boolean): MessageOf<'snapshotChunk'> {
+  #buildChunkMessage({ index, term: snapshotTerm, offset, data }: SnapshotRead, done: boolean): MessageOf<'snapshotChunk'> {
     return { type: 'snapshotChunk', term: this.#term, index, snapshotTerm, offset, data, done };
   }
 
@@ -489,8 +498,8 @@ export class Leadership extends Archived implements ReadLeader {
   }
 
   /**
-   * Limits compaction: keeps the entries after a snapshot, up to a size limit, until its receiver has caught up.
-   * Otherwise the receiver would immediately need another snapshot.
+   * Returns the index up to which the log may be compacted. Entries after a snapshot in transfer are retained, up to a
+   * size limit, until its receiver has caught up. Otherwise the receiver would immediately need another snapshot.
    */
   mayForget(through: number): number {
     const { index, maxBytes } = this.#sender.needs(through, (peer) => this.#progress.get(peer)?.matchIndex);
@@ -505,7 +514,7 @@ export class Leadership extends Archived implements ReadLeader {
     this.#transferTo = field(varint, this.#transferTo);
     this.#transferDeadlineUs = field(varint, this.#transferDeadlineUs);
     this.#quorumDeadlineUs = field(varint, this.#quorumDeadlineUs);
-    this.#noticeDeadlineUs = field(varint, this.#noticeDeadlineUs);
+    this.#commitBroadcastDeadlineUs = field(varint, this.#commitBroadcastDeadlineUs);
     this.#changeId = field(varint, this.#changeId);
     this.#timeoutNowSentTo = field(varint, this.#timeoutNowSentTo);
     this.#transferSent = field(bool, this.#transferSent);

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { ELECTION_US, HEARTBEAT_US, effectsOfType, sendEffects } from '../bench.test-support.ts';
 import { RaftBench } from './raft-bench.test-support.ts';
 
-/** Returns the leader of a three-member cluster whose newest round member 2 has acknowledged. */
+/** Returns the leader of a three-member cluster, after member 2 has acknowledged its latest heartbeat round. */
 function leaderWithLease(): RaftBench {
   const leader = new RaftBench({ leaseReads: true }).leadCommitted();
   leader.pass(HEARTBEAT_US);
@@ -11,7 +11,7 @@ function leaderWithLease(): RaftBench {
 }
 
 describe('lease reads', () => {
-  it('are off by default, so each read needs a round', () => {
+  it('are off by default, so each read needs a heartbeat round', () => {
     const leader = new RaftBench().leadCommitted();
     leader.pass(HEARTBEAT_US);
     leader.appended(2);
@@ -25,7 +25,7 @@ describe('lease reads', () => {
     expect(sendEffects(effects, 'append')).toEqual([]);
   });
 
-  it('a lease ends nine tenths of an election time-out after its round was sent, however late the replies came (R10, RI30)', () => {
+  it('a lease expires 0.9 election timeouts after its heartbeat was sent, not acknowledged (R10, RI30)', () => {
     const leader = new RaftBench({ leaseReads: true }).leadCommitted();
     leader.pass(HEARTBEAT_US);
     leader.nowUs += ELECTION_US * 0.9 - 1;
@@ -48,7 +48,7 @@ describe('lease reads', () => {
     expect(effectsOfType(leader.read(2), 'readReady')).toEqual([]);
   });
 
-  it('a member votes for nobody within an election time-out after it started (R25, RI30)', () => {
+  it('a member grants no vote for an election timeout after it starts (R25, RI30)', () => {
     const voteRequest = {
       type: 'requestVote',
       term: 9,
@@ -64,26 +64,26 @@ describe('lease reads', () => {
     expect(sendEffects(started.receive(2, voteRequest), 'voteReply')[0]?.message.granted).toBe(true);
   });
 
-  it('a member that answered a leader votes for nobody within an election time-out, even if its term has risen (R25, RI30)', () => {
+  it('a member grants no vote for an election timeout after a heartbeat, even in a later term (R25, RI30)', () => {
     const voter = new RaftBench({ leaseReads: true, term: 3 });
     voter.nowUs = ELECTION_US;
     voter.append(2, { round: 1 });
     // A late rejection of this member's own pre-vote tells it of the later term in which member 3 campaigns.
     voter.receive(3, { type: 'voteReply', term: 7, preVote: true, granted: false });
-    const asks = (preVote: boolean) => {
+    const isGranted = (preVote: boolean) => {
       const request = { type: 'requestVote', transfer: false, lastLogIndex: 9, lastLogTerm: 9 } as const;
       const effects = voter.receive(3, { ...request, preVote, term: preVote ? 8 : 7 });
       return sendEffects(effects, 'voteReply')[0]?.message.granted ?? false;
     };
     voter.nowUs += ELECTION_US - 1;
-    expect([asks(true), asks(false)]).toEqual([false, false]);
+    expect([isGranted(true), isGranted(false)]).toEqual([false, false]);
     voter.nowUs += 1;
-    expect([asks(true), asks(false)]).toEqual([true, true]);
+    expect([isGranted(true), isGranted(false)]).toEqual([true, true]);
   });
 });
 
-describe('reluctance', () => {
-  it('makes a member campaign later by half a time-out per step', () => {
+describe('the reluctance option', () => {
+  it('delays a member’s campaign by half an election timeout per unit', () => {
     const [eager, reluctant] = [new RaftBench(), new RaftBench({ reluctance: 2 })];
     expect(eager.campaign()).not.toEqual([]);
     expect(sendEffects(reluctant.campaign(), 'requestVote')).toEqual([]);

@@ -11,12 +11,12 @@ import type { Configuration, Effect, MembershipChange } from '../replica.ts';
 import { Raft, type RaftMessage } from './index.ts';
 import { RaftBench } from './raft-bench.test-support.ts';
 
-const NOTHING = new Uint8Array(0);
+const EMPTY_BYTES = new Uint8Array(0);
 const add = (id: number): MembershipChange => ({
   type: 'addLearner',
   id,
   directory: directoryOf(id),
-  context: NOTHING,
+  context: EMPTY_BYTES,
 });
 
 /** Adds a learner before its process runs, which reserves its member ID. */
@@ -24,7 +24,7 @@ const reserve = (id: number): MembershipChange => ({
   type: 'addLearner',
   id,
   directory: RESERVED_FOR_VOTER,
-  context: NOTHING,
+  context: EMPTY_BYTES,
 });
 
 function change(bench: RaftBench, id: number, ...changes: readonly MembershipChange[]) {
@@ -38,18 +38,18 @@ function outcome(bench: RaftBench, id: number): string {
   return rejected?.reason ?? (done === undefined ? 'under way' : 'changed');
 }
 
-function ids(configuration: Configuration): string {
+function formatMembers(configuration: Configuration): string {
   return configuration.members.map(({ id, votes, voted }) => `${id}${votes ? 'v' : ''}${voted ? 'o' : ''}`).join(' ');
 }
 
-/** Makes everything in the leader's log durable here and at these peers. */
+/** Persists the leader's whole log, and delivers acknowledgements for it from `peers`. */
 function persistAndAck(bench: RaftBench, ...peers: readonly number[]): void {
   bench.persisted();
   for (const peer of peers) bench.appended(peer);
 }
 
 /** Returns member 1 as the leader of three voters and the given learners. */
-function leaderWith(...learners: readonly number[]): RaftBench {
+function leaderWithLearners(...learners: readonly number[]): RaftBench {
   const bench = new RaftBench().leadCommitted();
   learners.forEach((learner, i) => {
     change(bench, 100 + i, add(learner));
@@ -59,7 +59,7 @@ function leaderWith(...learners: readonly number[]): RaftBench {
   return bench;
 }
 
-/** A configuration as the entry of a leader. */
+/** Builds the log entry for a configuration. */
 function configurationEntry(index: number, term: number, configuration: Configuration) {
   return { index, term, origin: null, command: encodeConfiguration(configuration) };
 }
@@ -96,7 +96,7 @@ describe('a change of membership', () => {
   });
 
   it('does not promote a learner that lags, since commits would have to wait for it', () => {
-    const leader = leaderWith(4);
+    const leader = leaderWithLearners(4);
     for (let id = 1; id <= 1100; id++) leader.propose(1000 + id);
     persistAndAck(leader, 2, 3);
     change(leader, 9001, { type: 'promote', id: 4 });
@@ -107,7 +107,7 @@ describe('a change of membership', () => {
   });
 
   it('does not promote a learner that lacks a few large entries (RI40)', () => {
-    const leader = leaderWith(4);
+    const leader = leaderWithLearners(4);
     for (let id = 1; id <= 3; id++) leader.propose(1000 + id, 'x'.repeat(700_000));
     persistAndAck(leader, 2, 3);
     change(leader, 1, { type: 'promote', id: 4 });
@@ -118,7 +118,7 @@ describe('a change of membership', () => {
   });
 
   it('does not promote a learner that needs a snapshot (RI40)', () => {
-    const leader = leaderWith(4);
+    const leader = leaderWithLearners(4);
     leader.propose(1000);
     persistAndAck(leader, 2, 3);
     leader.step({ type: 'compacted', index: leader.lastIndex, term: leader.term, through: leader.lastIndex });
@@ -134,8 +134,8 @@ describe('a change of membership', () => {
     expect(outcome(leader, 2)).toBe('LearnerBehind');
   });
 
-  it('of voters needs a majority of the old and of the new voters, and ends once the new configuration alone is committed (R14, RI25)', () => {
-    const leader = leaderWith(4, 5);
+  it('needs majorities of both old and new voters, and ends when the new configuration commits (R14, RI25)', () => {
+    const leader = leaderWithLearners(4, 5);
     change(
       leader,
       1,
@@ -145,12 +145,12 @@ describe('a change of membership', () => {
       { type: 'remove', id: 3 },
     );
     const joint = leader.lastIndex;
-    // These three are a majority of the five new voters, but not of the old ones.
+    // Members 1, 4 and 5 are a majority of the new voters, but not of the old ones.
     persistAndAck(leader, 4, 5);
     expect(leader.commitIndex).toBeLessThan(joint);
     leader.appended(2);
     expect(leader.commitIndex).toBe(joint);
-    expect(ids(leader.status().configuration)).toBe('1v 4v 5v');
+    expect(formatMembers(leader.status().configuration)).toBe('1v 4v 5v');
     expect(outcome(leader, 1)).toBe('under way');
     persistAndAck(leader, 4);
     expect(outcome(leader, 1)).toBe('changed');
@@ -173,7 +173,7 @@ describe('a change of membership', () => {
   });
 
   it('is finished by the next leader (R14, RI25)', () => {
-    const leader = leaderWith(4);
+    const leader = leaderWithLearners(4);
     const joint = applyChanges(leader.status().configuration, [{ type: 'promote', id: 4 }]);
     const nextLeader = new RaftBench({ member: 2 });
     nextLeader.append(1, { entries: [configurationEntry(1, nextLeader.term, joint)] });
@@ -182,7 +182,7 @@ describe('a change of membership', () => {
     for (const voter of [1, 3, 4]) nextLeader.vote(voter);
     expect(nextLeader.role).toBe('leader');
     persistAndAck(nextLeader, 1, 3, 4);
-    expect(ids(nextLeader.status().configuration)).toBe('1v 2v 3v 4v');
+    expect(formatMembers(nextLeader.status().configuration)).toBe('1v 2v 3v 4v');
   });
 
   it('is undone when its entry is truncated (R14, RI26)', () => {
@@ -190,8 +190,8 @@ describe('a change of membership', () => {
     const joint = applyChanges(initialConfiguration([1, 2, 3]), [{ type: 'remove', id: 3 }]);
     member.append(2, { entries: [configurationEntry(1, 1, joint)] });
     expect(member.status().configuration.joint).toBe(true);
-    member.append(3, { term: 2, entries: [{ index: 1, term: 2, origin: null, command: NOTHING }] });
-    expect(ids(member.status().configuration)).toBe('1v 2v 3v');
+    member.append(3, { term: 2, entries: [{ index: 1, term: 2, origin: null, command: EMPTY_BYTES }] });
+    expect(formatMembers(member.status().configuration)).toBe('1v 2v 3v');
   });
 
   it('is undone when a snapshot replaces its entry, even a snapshot from before any change (R17, RI26)', () => {
@@ -202,10 +202,10 @@ describe('a change of membership', () => {
     ]);
     member.append(2, { entries: [configurationEntry(1, 1, joint)] });
     const chunk = { type: 'snapshotChunk', term: 2, index: 9, snapshotTerm: 2 } as const;
-    member.receive(3, { ...chunk, offset: 0, data: NOTHING, done: true });
+    member.receive(3, { ...chunk, offset: 0, data: EMPTY_BYTES, done: true });
     member.step({ type: 'snapshotStored', index: 9, term: 2, nextOffset: 3, whole: true });
     const installed = { type: 'snapshotInstalled', index: 9, term: 2, settled: () => false } as const;
-    member.step({ ...installed, configuration: NOTHING });
+    member.step({ ...installed, configuration: EMPTY_BYTES });
     expect(member.status().configuration).toEqual(initialConfiguration([1, 2, 3, 4, 5]));
   });
 
@@ -226,7 +226,7 @@ describe('the initial members of a cluster', () => {
     if (initialEntry === undefined || initialEntry === false) throw new Error('a leader opens its term with an entry');
     const edited = new RaftBench({ member: 2, members: 5 });
     edited.append(1, { term: initialEntry.term, entries: [initialEntry] });
-    expect(ids(edited.status().configuration)).toBe('1v 2v 3v');
+    expect(formatMembers(edited.status().configuration)).toBe('1v 2v 3v');
     // The next leader does not write the configuration again.
     edited.campaign([1]);
     edited.persisted();
@@ -241,7 +241,7 @@ describe('the initial members of a cluster', () => {
     const entries = [configurationEntry(1, 1, initialConfiguration([1, 2, 3]))];
     const log = { boot: 2, term: 1, votedFor: 0, snapshotIndex: 0, snapshotTerm: 0, snapshotFile: '', entries };
     const recovered = { ...log, directories: new Map([[2, 102]]), registered: true };
-    edited.step(0, { type: 'start', recovered, configuration: NOTHING });
+    edited.step(0, { type: 'start', recovered, configuration: EMPTY_BYTES });
     const claim = { term: 1, previousIndex: 0, previousTerm: 0, entries: [], commitIndex: 0, round: 1 };
     edited.step(0, { type: 'receive', from: 2, directory: 102, message: { type: 'append', ...claim } });
     expect(sendEffects(effects, 'removed')).toEqual([]);
@@ -252,8 +252,8 @@ describe('the initial members of a cluster', () => {
 describe('an initial member that restarts with a list of all current members', () => {
   it('accepts messages from members that were added later (RI33)', () => {
     const entries = [configurationEntry(1, 1, applyChanges(initialConfiguration([1, 2, 3]), [add(4)]))];
-    const bound = new Map([2, 3].map((id) => [id, directoryOf(id)]));
-    const restarted = new RaftBench({ members: 4, entries, directories: bound });
+    const knownDirectories = new Map([2, 3].map((id) => [id, directoryOf(id)]));
+    const restarted = new RaftBench({ members: 4, entries, directories: knownDirectories });
     expect(sendEffects(restarted.append(4, { term: 2, round: 1 }), 'appended', 4)).toHaveLength(1);
   });
 });
@@ -274,7 +274,7 @@ describe('a leader that removes itself', () => {
     expect(effectsOfType(effects, 'stop')[0]?.code).toBe('Removed');
   });
 
-  it('campaigns again if only it has the new configuration, and not once that is committed (R16, RI27)', () => {
+  it('may campaign again while its removal is uncommitted, and stops once it is committed (R16, RI27)', () => {
     const last = leaveJoint(applyChanges(initialConfiguration([1, 2, 3]), [{ type: 'remove', id: 1 }]));
     const bench = new RaftBench();
     bench.append(2, { entries: [configurationEntry(1, bench.term, last)] });
@@ -289,7 +289,7 @@ describe('a leader that removes itself', () => {
 describe('a member that was removed', () => {
   const removedThree = leaveJoint(applyChanges(initialConfiguration([1, 2, 3]), [{ type: 'remove', id: 3 }]));
 
-  it('is ignored and told so once the removal is committed (R12, RI28)', () => {
+  it('is ignored, and notified of its removal, once the removal is committed (R12, RI28)', () => {
     const bench = new RaftBench();
     bench.append(2, { entries: [configurationEntry(1, bench.term, removedThree)], commitIndex: 1 });
     const { term } = bench;
@@ -328,7 +328,7 @@ describe('a member that was removed', () => {
     expect(effects).toEqual([]);
   });
 
-  it('asks the others if it is a learner without a leader, without raising its term (RI28)', () => {
+  it('checks with its peers for its removal if it is a leaderless learner, and keeps its term (RI28)', () => {
     const bench = new RaftBench();
     const learner = leaveJoint(applyChanges(initialConfiguration([1, 2, 3]), [{ type: 'demote', id: 1 }]));
     bench.append(2, { entries: [configurationEntry(1, bench.term, learner)], commitIndex: 1 });
@@ -342,17 +342,17 @@ describe('a member that was removed', () => {
     const leader = new RaftBench().leadCommitted();
     change(leader, 1, reserve(4));
     persistAndAck(leader, 2);
-    expect([outcome(leader, 1), ids(leader.status().configuration)]).toEqual(['changed', '1v 2v 3v 4']);
+    expect([outcome(leader, 1), formatMembers(leader.status().configuration)]).toEqual(['changed', '1v 2v 3v 4']);
     // A process that has not claimed the ID yet is ignored, but not rejected.
     expect(sendEffects(leader.appended(4), 'refused')).toEqual([]);
     change(leader, 2, { type: 'promote', id: 4 });
     expect(outcome(leader, 2)).toBe('InvalidChange');
-    change(leader, 3, { type: 'claim', id: 4, directory: directoryOf(4), context: NOTHING });
+    change(leader, 3, { type: 'claim', id: 4, directory: directoryOf(4), context: EMPTY_BYTES });
     persistAndAck(leader, 2);
     expect(outcome(leader, 3)).toBe('changed');
     change(leader, 4, { type: 'promote', id: 4 });
     expect(outcome(leader, 4)).toBe('LearnerBehind');
-    change(leader, 5, { type: 'claim', id: 4, directory: 999, context: NOTHING });
+    change(leader, 5, { type: 'claim', id: 4, directory: 999, context: EMPTY_BYTES });
     expect(outcome(leader, 5)).toBe('InvalidChange');
     leader.appended(4);
     change(leader, 6, { type: 'promote', id: 4 });
@@ -363,7 +363,7 @@ describe('a member that was removed', () => {
     const reserved = applyChanges(initialConfiguration([1, 2, 3]), [reserve(4)]);
     const bench = new RaftBench();
     bench.append(2, { term: 1, entries: [configurationEntry(1, 1, reserved)], commitIndex: 1 });
-    const claimed = applyChanges(reserved, [{ type: 'claim', id: 4, directory: directoryOf(4), context: NOTHING }]);
+    const claimed = applyChanges(reserved, [{ type: 'claim', id: 4, directory: directoryOf(4), context: EMPTY_BYTES }]);
     const entries = [configurationEntry(2, 1, claimed)];
     expect(bench.receive(4, { type: 'readIndex', boot: 1, batch: 1 })).toEqual([]);
     bench.append(4, { term: 2, previousIndex: 1, previousTerm: 1, entries });
@@ -371,7 +371,7 @@ describe('a member that was removed', () => {
   });
 
   it('only one directory may use the ID of an added member (R26, RI29)', () => {
-    const leader = leaderWith(4);
+    const leader = leaderWithLearners(4);
     const effects = leader.step({
       type: 'receive',
       from: 4,
@@ -383,25 +383,25 @@ describe('a member that was removed', () => {
 });
 
 describe('a member that joins a running cluster', () => {
-  const joiner = (): RaftBench => new RaftBench({ member: 4, members: 0, registered: true });
+  const createJoiningMember = (): RaftBench => new RaftBench({ member: 4, members: 0, registered: true });
 
   it('neither campaigns nor raises its term', () => {
-    const bench = joiner();
+    const bench = createJoiningMember();
     expect(bench.campaign()).toEqual([]);
     expect([bench.role, bench.term]).toEqual(['follower', 0]);
   });
 
-  it("takes the leader's entries until a configuration contains it", () => {
-    const bench = joiner();
+  it("accepts the leader's entries before any configuration contains it", () => {
+    const bench = createJoiningMember();
     const configuration = applyChanges(initialConfiguration([1, 2, 3]), [add(4)]);
     bench.append(1, { term: 1, entries: [configurationEntry(1, 1, configuration)] });
     bench.persisted();
     expect(bench.sent('appended', 1).at(-1)).toMatchObject({ matchIndex: 1 });
-    expect(ids(bench.status().configuration)).toBe('1v 2v 3v 4');
+    expect(formatMembers(bench.status().configuration)).toBe('1v 2v 3v 4');
   });
 
-  it('stops if another directory has its ID, even an initial member’s (R26, RI29)', () => {
-    const bench = joiner();
+  it('stops if its ID is bound to another data directory, even that of an initial member (R26, RI29)', () => {
+    const bench = createJoiningMember();
     const configuration = initialConfiguration([1, 2, 4]);
     const effects = bench.append(1, { term: 1, entries: [configurationEntry(1, 1, configuration)] });
     expect(effectsOfType(effects, 'stop')[0]?.code).toBe('DirectoryReplaced');
@@ -409,7 +409,7 @@ describe('a member that joins a running cluster', () => {
 
   it('accepts all peers even when it restarts with a list of all members (R26, RI35)', () => {
     const configuration = applyChanges(initialConfiguration([1, 2, 3]), [
-      { type: 'addLearner', id: 4, directory: 104, context: NOTHING },
+      { type: 'addLearner', id: 4, directory: 104, context: EMPTY_BYTES },
     ]);
     const bench = new RaftBench({
       member: 4,
@@ -424,18 +424,18 @@ describe('a member that joins a running cluster', () => {
   });
 
   it('waits while its ID is reserved, and stops if another directory claims it (R26, RI29)', () => {
-    const bench = joiner();
+    const bench = createJoiningMember();
     const reserved = applyChanges(initialConfiguration([1, 2, 3]), [reserve(4)]);
-    const waits = bench.append(1, { term: 1, entries: [configurationEntry(1, 1, reserved)] });
-    expect(effectsOfType(waits, 'stop')).toEqual([]);
-    const taken = applyChanges(reserved, [{ type: 'claim', id: 4, directory: 999, context: NOTHING }]);
+    const effectsWhileReserved = bench.append(1, { term: 1, entries: [configurationEntry(1, 1, reserved)] });
+    expect(effectsOfType(effectsWhileReserved, 'stop')).toEqual([]);
+    const taken = applyChanges(reserved, [{ type: 'claim', id: 4, directory: 999, context: EMPTY_BYTES }]);
     const entries = [configurationEntry(2, 1, taken)];
     const effects = bench.append(1, { term: 1, previousIndex: 1, previousTerm: 1, entries });
     expect(effectsOfType(effects, 'stop')[0]?.code).toBe('DirectoryReplaced');
   });
 
   it('stops when its directory is rejected (R26, RI29)', () => {
-    const bench = joiner();
+    const bench = createJoiningMember();
     const effects = bench.receive(1, { type: 'refused', directory: directoryOf(4) });
     expect(effectsOfType(effects, 'stop')[0]?.code).toBe('DirectoryReplaced');
   });

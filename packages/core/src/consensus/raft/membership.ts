@@ -48,7 +48,7 @@ export class Membership extends Archived {
     const first = initialConfiguration(members, contextOf);
     this.#configurations = new Configurations(first);
     this.#electorate = new Electorate(first, rules);
-    this.#others = this.#othersIn(first);
+    this.#others = this.#listOthers(first);
     this.#initialPeers = initialPeers(first, context.member);
   }
 
@@ -61,7 +61,7 @@ export class Membership extends Archived {
   join(): void {
     this.#isJoining = true;
     this.#configurations = new Configurations(initialConfiguration([]));
-    this.#use();
+    this.#applyLatest();
   }
 
   get latest(): Configuration {
@@ -81,7 +81,7 @@ export class Membership extends Archived {
     return this.#electorate;
   }
 
-  /** The other initial members, if this is one of them. */
+  /** The other initial members, if this member is an initial member. */
   get firstPeers(): readonly number[] {
     return this.#initialPeers;
   }
@@ -126,11 +126,11 @@ export class Membership extends Archived {
 
   #append({ index, command }: Entry): void {
     this.#configurations.append(index, decodeConfiguration(command));
-    this.#use();
+    this.#applyLatest();
   }
 
   truncateFrom(index: number): void {
-    if (this.#rules.revertsConfiguration() && this.#configurations.truncateFrom(index)) this.#use();
+    if (this.#rules.revertsConfiguration() && this.#configurations.truncateFrom(index)) this.#applyLatest();
   }
 
   /**
@@ -148,24 +148,24 @@ export class Membership extends Archived {
       configuration.length > 0 ? decodeConfiguration(configuration) : null,
       lastIndex,
     );
-    this.#use();
+    this.#applyLatest();
   }
 
   compact(through: number): void {
     this.#configurations.compact(through);
   }
 
-  #use(): void {
+  #applyLatest(): void {
     this.#electorate = new Electorate(this.latest, this.#rules);
-    this.#others = this.#othersIn(this.latest);
+    this.#others = this.#listOthers(this.latest);
     this.#initialPeers = initialPeers(this.latest, this.#context.member);
   }
 
-  #othersIn({ members }: Configuration): readonly number[] {
+  #listOthers({ members }: Configuration): readonly number[] {
     return members.map(({ id }) => id).filter((id) => id !== this.#context.member);
   }
 
-  /** The configuration may name another directory for this member. */
+  /** Stops this member if the configuration binds its ID to another data directory. */
   #stopIfReplaced(): void {
     const own = memberOf(this.latest, this.#context.member);
     if (own === undefined || isUnclaimed(own) || own.directory === this.#directory) return;
@@ -207,7 +207,7 @@ export class Membership extends Archived {
 
   // ── changes, at the leader ────────────────────────────────────────────────────────────────────────────────────
 
-  /** No change is in progress (dissertation §4.1): the newest configuration is committed and not joint. */
+  /** Whether no change is in progress (dissertation §4.1): the newest configuration is committed and not joint. */
   get isSettled(): boolean {
     return this.#rules.isSettled(this.latestIndex, this.#context.commitIndex) && !this.latest.joint;
   }
@@ -246,11 +246,14 @@ export class Membership extends Archived {
     this.#isJoining = field(bool, this.#isJoining);
     const before = this.latest;
     this.#configurations.archive(field);
-    if (this.latest !== before) this.#use();
+    if (this.latest !== before) this.#applyLatest();
   }
 }
 
-/** The voters of one configuration. A decision needs a majority in each of their sets (§6). */
+/**
+ * The voters of one configuration. A decision needs a majority of each voter set, of which a joint configuration has
+ * two (§6).
+ */
 export class Electorate {
   readonly #rules: RaftRules;
   readonly #sets: readonly (readonly number[])[];

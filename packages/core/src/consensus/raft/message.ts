@@ -39,7 +39,10 @@ export type RaftMessage =
       readonly term: number;
       readonly round: number;
       readonly previousIndex: number;
-      /** The conflicting entry's term and the first index of that term here. Term 0 means that the log ends before `hintIndex`. */
+      /**
+       * The term of the conflicting entry, and the follower's first index of that term. Term 0 means that the
+       * follower's log ends before `hintIndex`.
+       */
       readonly hintTerm: number;
       readonly hintIndex: number;
     }

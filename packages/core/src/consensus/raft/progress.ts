@@ -16,21 +16,24 @@ export class Progress extends Archived {
   matchIndex = 0;
   nextIndex: number;
   state: (typeof STATES)[number] = 'probe';
-  /** A message is in flight. Used in state `probe`. */
+  /** Whether a probe is in flight. Used in state `probe`. */
   probing = false;
-  /** The peer answered since the last check-quorum. */
+  /** Whether the peer has responded since the last check-quorum. */
   active = true;
-  /** The newest round that the peer answered. */
+  /** The newest heartbeat round that the peer has acknowledged. */
   round = 0;
   sentRound = 0;
   sentCommit = 0;
-  /** A client of the peer waits for the newest commit index. */
+  /** Whether a client of the peer is waiting for the newest commit index. */
   awaitsCommit = false;
-  /** Number of heartbeats since the peer last confirmed entries, up to `QUIET_HEARTBEATS_MAX`. */
+  /** Number of heartbeats since the peer last acknowledged entries, up to `QUIET_HEARTBEATS_MAX`. */
   #quietHeartbeats = 0;
-  /** A reply to this round or a later one shows whether the peer lost entries that it had confirmed. 0 if the leader suspects no loss. */
+  /**
+   * A reply to this round or a later one shows whether the peer has lost entries that it had acknowledged. 0 if the
+   * leader suspects no loss.
+   */
   doubtRound = 0;
-  /** Confirmations of earlier rounds do not count, because the peer has lost entries since. */
+  /** Acknowledgements from rounds before this one are ignored, because the peer has since lost entries. */
   trustedRound = 0;
   readonly #window = new Window();
 

@@ -31,14 +31,14 @@ export class RaftBench extends Bench<RaftMessage> {
     const { leaseReads = false, reluctance = 0, snapshots = {}, reaches = () => false } = options;
     const rules = { ...RAFT_RULES, ...options.rules };
     super(options, (member, members, outbox) => {
-      const own = { member, members, directory: directoryOf(member), random: { below: () => 0 } };
-      return new Raft({ ...own, leaseReads, reluctance, snapshots, reaches, rules }, outbox);
+      const identity = { member, members, directory: directoryOf(member), random: { below: () => 0 } };
+      return new Raft({ ...identity, leaseReads, reluctance, snapshots, reaches, rules }, outbox);
     });
     const { log = [], votedFor = 0, registered = true, snapshotIndex = 0, chosenIndex = 0, directories } = options;
     const entries = options.entries ?? log.map((term, i) => entry(i + 1, term));
     const term = options.term ?? entries.at(-1)?.term ?? 0;
-    const known = { snapshotIndex, chosenIndex };
-    const recovered: Partial<Recovered> = { term, votedFor, entries, registered, ...known };
+    const indexes = { snapshotIndex, chosenIndex };
+    const recovered: Partial<Recovered> = { term, votedFor, entries, registered, ...indexes };
     this.start(directories === undefined ? recovered : { ...recovered, directories });
   }
 
@@ -49,8 +49,8 @@ export class RaftBench extends Bench<RaftMessage> {
 
   append(from: number, fields: Partial<MessageOf<'append'>> = {}): RaftEffect[] {
     const { term } = this;
-    const claim = { previousIndex: 0, previousTerm: 0, entries: [], commitIndex: 0, round: 0 };
-    return this.receive(from, { type: 'append', term, ...claim, ...fields });
+    const defaults = { previousIndex: 0, previousTerm: 0, entries: [], commitIndex: 0, round: 0 };
+    return this.receive(from, { type: 'append', term, ...defaults, ...fields });
   }
 
   /** Delivers the peer's acknowledgement of `matchIndex` and of the newest round that it was sent. */
@@ -67,7 +67,7 @@ export class RaftBench extends Bench<RaftMessage> {
     return this.effects.slice(before);
   }
 
-  /** Wins an election. Its no-op is only in its own log. */
+  /** Wins an election. The leader's no-op is not yet replicated. */
   lead(): this {
     const voters = this.others.slice(0, this.members.length >> 1);
     this.campaign(voters);

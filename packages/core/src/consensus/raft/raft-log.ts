@@ -22,7 +22,7 @@ export class RaftLog extends Archived {
   #marks: Mark[] = [];
   #durableIndex = 0;
   /** The highest index that the log on disk records as committed. */
-  #recordedIndex = 0;
+  #persistedCommitIndex = 0;
 
   constructor(context: ReplicaContext<never>, onAppend: () => void) {
     super();
@@ -88,9 +88,10 @@ export class RaftLog extends Archived {
   append(entry: Entry): void {
     this.#onAppend();
     const { commitIndex } = this.#context;
-    // This record shares the sync of the entry. After a restart this member need not ask the others what was committed.
-    if (commitIndex > this.#recordedIndex) this.#context.persist({ type: 'chosen', index: commitIndex });
-    this.#recordedIndex = commitIndex;
+    // The commit index is synced together with the entry, so that after a restart this member knows what was committed
+    // without asking its peers.
+    if (commitIndex > this.#persistedCommitIndex) this.#context.persist({ type: 'chosen', index: commitIndex });
+    this.#persistedCommitIndex = commitIndex;
     this.#push(entry, this.#context.persist({ type: 'entry', entry }));
   }
 
@@ -123,7 +124,7 @@ export class RaftLog extends Archived {
     this.#durableIndex = Math.max(this.#durableIndex, through);
   }
 
-  /** Returns the lowest index whose successors take at most `bytesMax` bytes together. */
+  /** Returns the lowest index such that all later entries together take at most `bytesMax` bytes. */
   indexBefore(bytesMax: number): number {
     let bytes = 0;
     for (let index = this.lastIndex; index > this.#baseIndex; index--) {
@@ -133,7 +134,10 @@ export class RaftLog extends Archived {
     return this.#baseIndex;
   }
 
-  /** Returns entries from `from` on, within both limits, but at least one however large. */
+  /**
+   * Returns the entries starting at `from`, within both limits. The first entry is returned even if it exceeds
+   * `bytesMax`.
+   */
   slice(from: number, countMax: number, bytesMax: number): Entry[] {
     const entries: Entry[] = [];
     let bytes = 0;
@@ -146,7 +150,7 @@ export class RaftLog extends Archived {
     return entries;
   }
 
-  /** Returns the first index in memory of the term that the entry at `index` has. */
+  /** Returns the first index in memory that has the same term as the entry at `index`. */
   firstIndexOfTerm(index: number): number {
     const term = this.termAt(index);
     let first = index;
@@ -154,12 +158,12 @@ export class RaftLog extends Archived {
     return first;
   }
 
-  /** Returns the last index of `term` that is not above `below`, or 0 if there is none. */
-  lastIndexOfTerm(term: number, below: number): number {
-    for (let index = Math.min(below, this.lastIndex); index >= this.#baseIndex; index--) {
-      const here = defined(this.termAt(index), 'the entry is in memory');
-      if (here === term) return index;
-      if (here < term) return 0;
+  /** Returns the last index of `term` that is at most `maxIndex`, or 0 if there is none. */
+  lastIndexOfTerm(term: number, maxIndex: number): number {
+    for (let index = Math.min(maxIndex, this.lastIndex); index >= this.#baseIndex; index--) {
+      const termAtIndex = defined(this.termAt(index), 'the entry is in memory');
+      if (termAtIndex === term) return index;
+      if (termAtIndex < term) return 0;
     }
     return 0;
   }
@@ -168,7 +172,7 @@ export class RaftLog extends Archived {
     this.#baseIndex = field(varint, this.#baseIndex);
     this.#baseTerm = field(varint, this.#baseTerm);
     this.#durableIndex = field(varint, this.#durableIndex);
-    this.#recordedIndex = field(varint, this.#recordedIndex);
+    this.#persistedCommitIndex = field(varint, this.#persistedCommitIndex);
     this.#entries = field(list(entryCodec), this.#entries);
     this.#marks = field(list(varint), this.#marks);
   }

@@ -46,7 +46,7 @@ const STOP_STATE_LOST = {
     'The data of this member is damaged, so it cannot continue alone. Use another member, or create a new cluster from a backup with "polder snapshot restore".',
 } as const;
 
-/** One member. A learner is a follower that does not campaign. */
+/** The Raft state machine of one member. A learner is a follower that does not campaign. */
 export class Raft extends Archived implements Replica<RaftMessage> {
   readonly #context: ReplicaContext<RaftMessage>;
   readonly #log: RaftLog;
@@ -190,11 +190,11 @@ export class Raft extends Archived implements Replica<RaftMessage> {
 
   deadlineUs(): number {
     if (!this.#started) return Number.POSITIVE_INFINITY;
-    const follows = this.#election.leader !== 0 && this.#leadership === null;
-    const waiting = Math.min(this.#proposals.deadlineUs(follows), this.#reads.deadlineUs(follows));
-    if (this.#leadership !== null) return Math.min(waiting, this.#heartbeatDeadlineUs, this.#leadership.deadlineUs);
+    const hasRemoteLeader = this.#election.leader !== 0 && this.#leadership === null;
+    const requestDeadlineUs = Math.min(this.#proposals.deadlineUs(hasRemoteLeader), this.#reads.deadlineUs(hasRemoteLeader));
+    if (this.#leadership !== null) return Math.min(requestDeadlineUs, this.#heartbeatDeadlineUs, this.#leadership.deadlineUs);
     const registerUs = this.#registration.isAsking ? this.#heartbeatDeadlineUs : Number.POSITIVE_INFINITY;
-    return Math.min(waiting, this.#election.deadlineUs, registerUs);
+    return Math.min(requestDeadlineUs, this.#election.deadlineUs, registerUs);
   }
 
   status(): ReplicaStatus {
@@ -229,8 +229,8 @@ export class Raft extends Archived implements Replica<RaftMessage> {
     if (goesOnAs !== undefined && isStateLost) this.#context.put(STOP_STATE_LOST);
     else if (goesOnAs !== undefined) this.#forceNewCluster(goesOnAs);
     this.#heartbeatDeadlineUs = this.#context.nowUs;
-    const known = Math.min(recovered.chosenIndex ?? 0, this.#log.lastIndex);
-    if (known > recovered.snapshotIndex) this.#commit(known);
+    const knownCommitIndex = Math.min(recovered.chosenIndex ?? 0, this.#log.lastIndex);
+    if (knownCommitIndex > recovered.snapshotIndex) this.#commit(knownCommitIndex);
   }
 
   /**
@@ -387,8 +387,8 @@ export class Raft extends Archived implements Replica<RaftMessage> {
   // ── snapshots (§7) ────────────────────────────────────────────────────────────────────────────────────────
 
   /**
-   * The box "InstallSnapshot RPC" of Figure 13. Step 1 is the same as that of AppendEntries. The driver stores the snapshot and replaces the
-   * state (2 to 5, and 8). `#onSnapshotInstalled` then replaces the log (6 and 7).
+   * "InstallSnapshot RPC" in Figure 13. Step 1 is the same as in AppendEntries. The driver stores the snapshot and
+   * replaces the state (steps 2 to 5, and 8). `#onSnapshotInstalled` then replaces the log (steps 6 and 7).
    */
   #onSnapshotChunk(from: number, message: MessageOf<'snapshotChunk'>, cluster: number | undefined): void {
     if (this.#appendEntries.rejectsTerm(from, message.term)) return;

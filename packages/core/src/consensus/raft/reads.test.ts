@@ -5,16 +5,16 @@ import { RaftBench } from './raft-bench.test-support.ts';
 
 describe('a linearizable read', () => {
   it('is answered only after the leader has committed an entry of its own term (R8, RI11)', () => {
-    const afterEcho = (rules: Partial<RaftRules>): RaftBench => {
+    const leaderAfterAcks = (rules: Partial<RaftRules>): RaftBench => {
       const leader = new RaftBench({ log: [1, 1], rules }).lead();
       leader.read(1);
       leader.appended(2, 0);
       leader.appended(3, 0);
       return leader;
     };
-    const leader = afterEcho({});
+    const leader = leaderAfterAcks({});
     expect(effectsOfType(leader.effects, 'readReady')).toEqual([]);
-    expect(effectsOfType(afterEcho({ mayServeReads: () => true }).effects, 'readReady')).toEqual([
+    expect(effectsOfType(leaderAfterAcks({ mayServeReads: () => true }).effects, 'readReady')).toEqual([
       { type: 'readReady', id: 1, index: 0 },
     ]);
     leader.persisted();
@@ -24,30 +24,30 @@ describe('a linearizable read', () => {
   });
 
   it('is never answered by an isolated leader, and ends as NoLeader (R9, RI12)', () => {
-    const isolated = (majority: RaftRules['majority']): RaftBench => {
+    const isolatedLeader = (majority: RaftRules['majority']): RaftBench => {
       const leader = new RaftBench({ rules: { majority } }).leadCommitted();
       leader.read(1);
       for (let us = 0; us < PROPOSAL_US; us += ELECTION_US) leader.pass(ELECTION_US);
       return leader;
     };
-    const leader = isolated(RAFT_RULES.majority);
+    const leader = isolatedLeader(RAFT_RULES.majority);
     expect(effectsOfType(leader.effects, 'readReady')).toEqual([]);
     expect(effectsOfType(leader.effects, 'rejected')).toEqual([{ type: 'rejected', id: 1, reason: 'NoLeader' }]);
-    expect(effectsOfType(isolated(() => 1).effects, 'readReady')).toHaveLength(1);
+    expect(effectsOfType(isolatedLeader(() => 1).effects, 'readReady')).toHaveLength(1);
   });
 
   it.each([
     [3, 1],
     [4, 2],
     [5, 2],
-  ])('needs a majority including the leader: %i members need %i heartbeat acks (R9, RI12)', (members, echoes) => {
+  ])('needs a majority including the leader: %i members need %i heartbeat acks (R9, RI12)', (members, acks) => {
     const leader = new RaftBench({ members }).leadCommitted();
     leader.read(1);
-    for (let peer = 2; peer <= echoes + 1; peer++) {
+    for (let peer = 2; peer <= acks + 1; peer++) {
       expect(effectsOfType(leader.effects, 'readReady')).toEqual([]);
       leader.appended(peer);
       // A second reply from the same peer does not count.
-      if (peer <= echoes) leader.appended(peer);
+      if (peer <= acks) leader.appended(peer);
     }
     expect(effectsOfType(leader.effects, 'readReady')).toHaveLength(1);
   });
@@ -65,7 +65,7 @@ describe('a linearizable read', () => {
     expect(effectsOfType(leader.effects, 'readReady').map((ready) => ready.id)).toEqual([1, 2]);
   });
 
-  it('at a follower waits for the index that the leader confirmed for this boot and batch (R8, RI11)', () => {
+  it('waits on a follower for the read index that matches its boot number and batch (R8, RI11)', () => {
     const follower = new RaftBench({ term: 1 });
     follower.append(2);
     const [request] = sendEffects(follower.read(7), 'readIndex', 2);
@@ -103,7 +103,7 @@ describe('a proposal', () => {
   });
 
   it('ends as Unknown if it is committed but cannot be applied because the disk does not write (R23, RI13)', () => {
-    const committed = (): RaftBench => {
+    const followerWithCommit = (): RaftBench => {
       const follower = new RaftBench({ term: 1 });
       follower.append(2);
       follower.propose(1);
@@ -111,8 +111,8 @@ describe('a proposal', () => {
       follower.append(2, { entries: [{ ...entry(1, 1, 'command 1'), origin }], commitIndex: 1 });
       return follower;
     };
-    expect(effectsOfType(committed().pass(PROPOSAL_US), 'rejected')).toEqual([{ type: 'rejected', id: 1, reason: 'Unknown' }]);
-    const healthyFollower = committed();
+    expect(effectsOfType(followerWithCommit().pass(PROPOSAL_US), 'rejected')).toEqual([{ type: 'rejected', id: 1, reason: 'Unknown' }]);
+    const healthyFollower = followerWithCommit();
     healthyFollower.persisted();
     healthyFollower.step({ type: 'applied', index: 1 });
     expect(effectsOfType(healthyFollower.pass(PROPOSAL_US), 'rejected')).toEqual([]);
