@@ -2,7 +2,7 @@ import type { ClusterIdentity, NotAMemberMessage } from './cluster-identity.ts';
 import type { Registration, RegistrationMessage } from './registration.ts';
 import type { ReplicaEvent } from './replica.ts';
 import type { ReplicaContext } from './replica-context.ts';
-import { removedMember } from './stopped-members.ts';
+import { stopAsRemovedEffect } from './stopped-members.ts';
 
 /** The membership status of a message's sender, as this member sees it. */
 export type SenderStatus =
@@ -54,7 +54,7 @@ export class Admission<Message extends { readonly type: string }> {
     const isFromLeader = leaderTypes.includes(message.type) || message.type === 'removed';
     const status = clusterIdentity.accepts(from, cluster, isFromLeader) ? judge(from, directory) : null;
     if (status !== null && message.type === 'removed') {
-      if (status === 'heard' && registration.knows(from, directory)) context.put(removedMember(context.member));
+      if (status === 'heard' && registration.knows(from, directory)) context.put(stopAsRemovedEffect(context.member));
       return null;
     }
     // A leader that removed itself transfers leadership. That request may arrive after the entry that removed it.

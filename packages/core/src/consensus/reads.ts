@@ -9,13 +9,13 @@ interface LocalRead {
   readonly deadlineUs: number;
   /** When to send or retransmit the ReadIndex request. */
   askUs: number;
-  /** The newest request to the leader that covers this read, or 0. */
+  /** The batch number of the latest ReadIndex request that covers this read, or 0. */
   batch: number;
 }
 
 /**
- * A read at the leader, or a follower's batch of reads, that waits until a majority confirms that this member still
- * leads (§8).
+ * A read at the leader, or a follower's batch of reads. It waits until a majority confirms that this member still leads
+ * (§8).
  */
 interface UnconfirmedRead {
   readonly from: number;
@@ -23,11 +23,11 @@ interface UnconfirmedRead {
   /** The id of this member's own read, or the number of the peer's batch. */
   readonly id: number;
   index: number;
-  /** The heartbeat round that confirms it, or 0 if that has not begun. */
+  /** The heartbeat round that will confirm the read, or 0 if that round has not started. */
   round: number;
 }
 
-const LOCAL = record<LocalRead>({ id: varint, deadlineUs: varint, askUs: varint, batch: varint });
+const LOCAL_READ = record<LocalRead>({ id: varint, deadlineUs: varint, askUs: varint, batch: varint });
 const UNCONFIRMED_READ = record<UnconfirmedRead>({
   from: varint,
   boot: varint,
@@ -43,7 +43,7 @@ const UNCONFIRMED_READ = record<UnconfirmedRead>({
 export interface ReadLeader {
   /** Whether the commit index covers everything that earlier leaders committed. */
   readonly mayServeReads: boolean;
-  /** Whether no other member can have been elected yet, so that a read needs no round of its own. */
+  /** Whether the leader's lease is valid, so that a read needs no heartbeat round. */
   readonly hasLease: boolean;
   readonly round: number;
   /** The newest round that a majority has acknowledged. */
@@ -157,17 +157,17 @@ export class Reads extends Archived {
     }
   }
 
-  deadlineUs(canAsk: boolean): number {
+  deadlineUs(canSend: boolean): number {
     let deadline = Number.POSITIVE_INFINITY;
     for (const read of this.#localReads.values()) {
-      deadline = Math.min(deadline, read.deadlineUs, canAsk ? read.askUs : deadline);
+      deadline = Math.min(deadline, read.deadlineUs, canSend ? read.askUs : deadline);
     }
     return deadline;
   }
 
   archive(field: Archive): void {
     this.#batch = field(varint, this.#batch);
-    this.#localReads = field(map(varint, LOCAL), this.#localReads);
+    this.#localReads = field(map(varint, LOCAL_READ), this.#localReads);
     this.#unconfirmed = field(list(UNCONFIRMED_READ), this.#unconfirmed);
   }
 }

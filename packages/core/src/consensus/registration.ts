@@ -13,8 +13,8 @@ export type RegistrationMessage =
 export interface RegistrationOptions {
   readonly directory: number;
   /**
-   * The other initial members, if this is one of them. Their messages are accepted only from the bound directory. The
-   * directories of members added later are in the configuration.
+   * The other initial members, if this member is an initial member. Their messages are accepted only from the bound
+   * directory. For members added later, the configuration records the directory.
    */
   readonly peers: () => readonly number[];
   /** Whether this member is connected to the peer. */
@@ -23,13 +23,13 @@ export interface RegistrationOptions {
   readonly onRegistered: () => void;
 }
 
-/** Election timeouts for which a member that has enough replies still waits for unreachable peers. */
+/** Number of election timeouts for which a member with enough replies still waits for unreachable peers. */
 const GRACE_TIMEOUTS = 3;
 
 /**
- * Binds each of the cluster's initial members to its data directory. A directory may vote only once enough *other*
- * members have durably bound it. So of two directories with the same member ID, at most one ever votes: to register
- * both, too many peers would have to bind both, and only wiped peers do that (zoo rule R26).
+ * Binds each of the cluster's initial members to its data directory. A member may vote only once enough *other* members
+ * have durably bound its directory. So of two directories with the same member ID, at most one ever votes: to register
+ * both, some peers would have to bind both, which only a wiped peer does (zoo rule R26).
  *
  * A member also waits for the remaining peers to reply, because one of them may already belong to a cluster
  * (`cluster-identity.ts`).
@@ -42,7 +42,7 @@ export class Registration<Message extends { readonly type: string }> extends Arc
   #bindings = new Map<number, number>();
   /** The peers that have bound this member's directory. */
   #acknowledged = new Set<number>();
-  /** When `needed` peers had acknowledged, or 0. */
+  /** When the required number of peers had acknowledged, or 0 if they have not yet. */
   #quorumReachedUs = 0;
   /** Write sequence number of the `registered` record. 0 before it is written. */
   #recordMark: Mark = 0;
@@ -63,27 +63,29 @@ export class Registration<Message extends { readonly type: string }> extends Arc
   /** The number of other members that must bind this directory. */
   get needed(): number {
     const others = this.#options.peers().length;
-    // Two sets of `needed` members share at least `mayBeWiped` members. This member is one of the wiped ones, so at least one of
-    // the shared members was not wiped.
+    // Any two quorums of this size share at least `mayBeWiped` members. This member is itself one of the wiped members,
+    // so at least one shared member was not wiped.
     const mayBeWiped = Math.floor(others / 2);
     return Math.floor((others + mayBeWiped + 1) / 2);
   }
 
   /**
-   * Whether the peer may use this directory, as far as this member knows. An initial member must have it bound, because
-   * it may have been wiped.
+   * Whether the peer may use this directory, as far as this member knows. An initial member's directory must be bound
+   * first, because that member may have been wiped.
    */
   knows(peer: number, directory: number): boolean {
     return !this.#options.peers().includes(peer) || this.#bindings.get(peer) === directory;
   }
 
-  /** Sends `register` to the peers that have not replied yet. Until enough have, a member sends nothing else. */
+  /**
+   * Sends `register` to the peers that have not replied yet. A member sends nothing else until enough peers have
+   * replied.
+   */
   announce(): void {
     for (const peer of this.#unansweredPeers) this.#context.send(peer, { type: 'register' });
     this.#maybePersistRegistered();
   }
 
-  /** The peers that have not answered yet. */
   get #unansweredPeers(): readonly number[] {
     return this.#options.peers().filter((peer) => !this.#acknowledged.has(peer));
   }

@@ -16,10 +16,10 @@ import type { Configuration, MembershipChange } from './replica.ts';
 
 const CLUSTER = 77;
 const CONTEXT = utf8('addresses');
-const FIVE = initialConfiguration([1, 2, 3, 4, 5]);
+const FIVE_MEMBERS = initialConfiguration([1, 2, 3, 4, 5]);
 
-function leaderStatus(configuration: Configuration, more: Partial<ReplacementStatus> = {}): ReplacementStatus {
-  return { role: 'leader', configuration, configurationIndex: 5, commitIndex: 9, cluster: CLUSTER, ...more };
+function leaderStatus(configuration: Configuration, overrides: Partial<ReplacementStatus> = {}): ReplacementStatus {
+  return { role: 'leader', configuration, configurationIndex: 5, commitIndex: 9, cluster: CLUSTER, ...overrides };
 }
 
 function applicant(former: number) {
@@ -32,36 +32,36 @@ function applyFully(configuration: Configuration, changes: MembershipChange[] | 
   return next.joint ? leaveJoint(next) : next;
 }
 
-const votersOf = ({ members }: Configuration): number[] => members.filter(({ votes }) => votes).map(({ id }) => id);
-const ADMITTED = applyFully(FIVE, new Replacements().admit(0, leaderStatus(FIVE), applicant(3)));
+const voterIds = ({ members }: Configuration): number[] => members.filter(({ votes }) => votes).map(({ id }) => id);
+const ADMITTED = applyFully(FIVE_MEMBERS, new Replacements().admit(0, leaderStatus(FIVE_MEMBERS), applicant(3)));
 const PROMOTED = applyFully(ADMITTED, [{ type: 'promote', id: 6 }]);
 
 describe('the leader', () => {
   it('admits a learner with an unused ID in the change that removes the former member (RI38)', () => {
-    expect(votersOf(ADMITTED)).toEqual([1, 2, 4, 5]);
+    expect(voterIds(ADMITTED)).toEqual([1, 2, 4, 5]);
     expect(wasRemoved(ADMITTED, 3)).toBe(true);
     expect(memberOf(ADMITTED, 6)).toMatchObject({ directory: 1_003, votes: false });
   });
 
-  it('decides nothing as a follower, or on a configuration that may be undone (RI39)', () => {
-    const joint = applyChanges(FIVE, [{ type: 'remove', id: 5 }]);
-    const unsure = [
+  it('makes no replacement decision once it is a follower, or while the configuration may be undone (RI39)', () => {
+    const joint = applyChanges(FIVE_MEMBERS, [{ type: 'remove', id: 5 }]);
+    const undecidableStatuses = [
       leaderStatus(ADMITTED, { role: 'follower' }),
       leaderStatus(ADMITTED, { commitIndex: 4 }),
       leaderStatus(joint),
     ];
     const replacements = new Replacements();
-    expect(unsure.map((status) => replacements.admit(0, status, applicant(1)))).toEqual([
+    expect(undecidableStatuses.map((status) => replacements.admit(0, status, applicant(1)))).toEqual([
       'NotLeader',
       'ChangeUnderWay',
       'ChangeUnderWay',
     ]);
-    expect(unsure.map((status) => replacements.noticeFor(status, 1)?.member)).toEqual([1, undefined, undefined]);
-    expect(unsure.flatMap((status) => replacements.nextSteps(0, status))).toEqual([]);
+    expect(undecidableStatuses.map((status) => replacements.noticeFor(status, 1)?.member)).toEqual([1, undefined, undefined]);
+    expect(undecidableStatuses.flatMap((status) => replacements.nextSteps(0, status))).toEqual([]);
   });
 
   it('admits nobody while members run mixed versions (RI39)', () => {
-    expect(new Replacements().admit(0, leaderStatus(FIVE), { ...applicant(3), isSameVersion: false })).toBe(
+    expect(new Replacements().admit(0, leaderStatus(FIVE_MEMBERS), { ...applicant(3), isSameVersion: false })).toBe(
       'MixedVersions',
     );
   });
@@ -71,26 +71,26 @@ describe('the leader', () => {
     next.observe(0, leaderStatus(ADMITTED));
     expect(next.admit(2 * HOUR_US, leaderStatus(ADMITTED), applicant(4))).toBe('OtherReplacement');
     expect(next.nextSteps(0, leaderStatus(ADMITTED))).toEqual([{ type: 'promote', id: 6 }]);
-    expect(votersOf(applyFully(PROMOTED, next.admit(0, leaderStatus(PROMOTED), applicant(4))))).toEqual([1, 2, 5, 6]);
+    expect(voterIds(applyFully(PROMOTED, next.admit(0, leaderStatus(PROMOTED), applicant(4))))).toEqual([1, 2, 5, 6]);
   });
 
-  it('passes the pending promotion on when a newcomer is lost again (RI40)', () => {
+  it('promotes the second replacement if the first one is lost before its promotion (RI40)', () => {
     const replacements = new Replacements();
     replacements.observe(0, leaderStatus(ADMITTED));
-    const again = applyFully(ADMITTED, replacements.admit(HOUR_US, leaderStatus(ADMITTED), applicant(6)));
-    expect(replacements.nextSteps(HOUR_US, leaderStatus(again))).toEqual([{ type: 'promote', id: 7 }]);
+    const readmitted = applyFully(ADMITTED, replacements.admit(HOUR_US, leaderStatus(ADMITTED), applicant(6)));
+    expect(replacements.nextSteps(HOUR_US, leaderStatus(readmitted))).toEqual([{ type: 'promote', id: 7 }]);
   });
 
   it('promotes neither the successor of a learner nor a newcomer that an operator has demoted', () => {
     const replacements = new Replacements();
-    const withLearner = applyFully(FIVE, [{ type: 'demote', id: 3 }]);
+    const withLearner = applyFully(FIVE_MEMBERS, [{ type: 'demote', id: 3 }]);
     const replaced = applyFully(withLearner, replacements.admit(0, leaderStatus(withLearner), applicant(3)));
     const recent = applyFully(PROMOTED, replacements.nextSteps(0, leaderStatus(PROMOTED)));
     const demoted = applyFully(recent, [{ type: 'demote', id: 6 }]);
     expect([replaced, demoted].flatMap((each) => replacements.nextSteps(0, leaderStatus(each)))).toEqual([]);
   });
 
-  it('counts the hour from when it first saw the newcomer, also as a follower (RI41)', () => {
+  it('measures the hourly replacement limit from when it first saw the newcomer, even as a follower (RI41)', () => {
     const [follower, restarted] = [new Replacements(), new Replacements()];
     follower.observe(10, leaderStatus(ADMITTED, { role: 'follower' }));
     follower.observe(HOUR_US, leaderStatus(PROMOTED));
@@ -102,7 +102,7 @@ describe('the leader', () => {
     expect(new Replacements().admit(9 * HOUR_US, leaderStatus(PROMOTED), applicant(6))).toBe('TooSoon');
   });
 
-  it('removes the stage from the context after the hour (RI41)', () => {
+  it('removes the replacement stage from the member’s context after an hour (RI41)', () => {
     const replacements = new Replacements();
     replacements.observe(0, leaderStatus(PROMOTED));
     const expired = applyFully(PROMOTED, replacements.nextSteps(HOUR_US, leaderStatus(PROMOTED)));
@@ -111,27 +111,27 @@ describe('the leader', () => {
   });
 });
 
-describe('a notice (RI42)', () => {
-  const old = new Replacements().noticeFor(leaderStatus(FIVE), 3);
+describe('a replacement notice (RI42)', () => {
+  const old = new Replacements().noticeFor(leaderStatus(FIVE_MEMBERS), 3);
   const current = new Replacements().noticeFor(leaderStatus(ADMITTED), 6);
   if (old === null || current === null) throw new Error('a leader gives notices');
-  const own = { member: 6, directory: 1_003, cluster: CLUSTER, isFounding: false };
+  const receiver = { member: 6, directory: 1_003, cluster: CLUSTER, isFounding: false };
 
   it('assigns its member ID only to the directory that it names', () => {
-    expect(interpretNotice(current, { ...own, member: null })).toBe('admitted');
-    expect(interpretNotice(current, { ...own, member: null, directory: 5 })).toBeNull();
-    expect(interpretNotice(old, { ...own, member: null })).toBeNull();
+    expect(interpretNotice(current, { ...receiver, member: null })).toBe('admitted');
+    expect(interpretNotice(current, { ...receiver, member: null, directory: 5 })).toBeNull();
+    expect(interpretNotice(old, { ...receiver, member: null })).toBeNull();
   });
 
-  it('is ignored by the current member, even if it is late', () => {
-    expect([old, current].map((notice) => interpretNotice(notice, own))).toEqual([null, null]);
-    expect(interpretNotice(old, { ...own, member: 3, directory: 5, isFounding: true })).toBeNull();
+  it('is ignored by the member’s current process, even if the notice is stale', () => {
+    expect([old, current].map((notice) => interpretNotice(notice, receiver))).toEqual([null, null]);
+    expect(interpretNotice(old, { ...receiver, member: 3, directory: 5, isFounding: true })).toBeNull();
   });
 
   it('supersedes other directories of the same cluster only', () => {
-    expect(interpretNotice(current, { ...own, member: 3, directory: 5 })).toBe('superseded');
-    expect(interpretNotice(current, { ...own, directory: 5, cluster: 0 })).toBe('superseded');
-    expect(interpretNotice(current, { ...own, member: 3, directory: 5, cluster: CLUSTER + 1 })).toBeNull();
+    expect(interpretNotice(current, { ...receiver, member: 3, directory: 5 })).toBe('superseded');
+    expect(interpretNotice(current, { ...receiver, directory: 5, cluster: 0 })).toBe('superseded');
+    expect(interpretNotice(current, { ...receiver, member: 3, directory: 5, cluster: CLUSTER + 1 })).toBeNull();
   });
 
   it('supersedes an empty initial member whose listed peers have new IDs', () => {
@@ -140,7 +140,7 @@ describe('a notice (RI42)', () => {
   });
 });
 
-it('a context that begins with a length-prefixed name is never mistaken for a stage', () => {
+it('a context that begins with a length-prefixed name is never mistaken for a replacement stage', () => {
   for (let length = 0; length <= 255; length++) {
     const context = encoded((writer) => writer.string('\0'.repeat(length)));
     expect(replacementStageOf(context)).toBeNull();

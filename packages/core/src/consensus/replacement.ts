@@ -1,8 +1,7 @@
 /**
- * Replaces a member that has lost its log by a new one with the same name and address (raft/SPEC.md, "Replacement"). The progress is a stage
- * in the newcomer's context, so it is part of the configuration and any leader can continue:
- *
- *   admitted ──► catchingUp ── promoted ──► recent ── an hour after the admission ──► no stage
+ * Replaces a member that has lost its log with a new member (the newcomer) of the same name and address (raft/SPEC.md,
+ * "Replacement"). Progress is stored as a stage in the newcomer's `context`, so it is part of the configuration and any
+ * leader can continue the replacement.
  */
 import { encoded } from '../base/bytes.ts';
 import { areDifferentClusters } from './cluster-identity.ts';
@@ -13,15 +12,15 @@ import type { Configuration, ConfiguredMember, MembershipChange, ReplicaStatus }
 export const REPLACEMENT_INTERVAL_US = 3_600_000_000;
 
 /**
- * The progress of a replacement. `catchingUp`: the member is to become a voter. `recent`: only the hourly limit still
- * applies.
+ * The progress of a replacement. `catchingUp`: the member is a learner that will be promoted. `recent`: the replacement
+ * is complete, but still counts towards the limit of one per hour.
  */
 export type ReplacementStage = 'catchingUp' | 'recent';
 
 const STAGES: readonly ReplacementStage[] = ['catchingUp', 'recent'];
 /**
- * Precedes a stage in a context. It is an overlong varint, which no `ByteWriter` produces, so no host's context begins
- * with it.
+ * Precedes a stage in a member's context. It is an overlong varint, which `ByteWriter` never produces, so it cannot
+ * collide with the host's own context data.
  */
 const PREFIX = [0xff, 0x00] as const;
 const STAGE_BYTES = PREFIX.length + 1;
@@ -41,15 +40,17 @@ export function withReplacementStage(context: Uint8Array, stage: ReplacementStag
   });
 }
 
-/** The decisions that tests can replace. */
+/** The replacement decisions, which tests can override to inject bugs. */
 export interface ReplacementRules {
-  /** Returns the newcomer's member ID. It cannot reuse the former one, whose votes it has forgotten (RI38). */
+  /**
+   * Returns the newcomer's member ID. The former ID cannot be reused, because the votes cast under it are lost (RI38).
+   */
   readonly numberOf: (configuration: Configuration, former: number) => number;
   /** Whether the configuration can no longer be undone, so that a newcomer may act on it (RI39). */
   readonly isFinal: (status: ReplacementStatus) => boolean;
   /** Whether a replacement may start while this many other newcomers are catching up (RI40). */
   readonly mayStart: (catchingUp: number) => boolean;
-  /** Whether a member may be replaced again, this long after its replacement was first observed (RI41). */
+  /** Whether a member may be replaced again, `elapsedUs` after its previous replacement was first observed (RI41). */
   readonly isDue: (elapsedUs: number, intervalUs: number) => boolean;
   /**
    * Whether an empty member that may replace itself waits indefinitely for a listed peer, instead of bootstrapping a
@@ -83,7 +84,7 @@ export interface Applicant {
 
 export type ReplacementRejection = 'NotLeader' | 'ChangeUnderWay' | 'MixedVersions' | 'OtherReplacement' | 'TooSoon';
 
-/** Tells the process at a member's address what the committed configuration says about that member. */
+/** A message to the process at a member's address. It reports that member's entry in the committed configuration. */
 export interface ReplacementNotice {
   readonly cluster: number;
   readonly member: number;
@@ -117,7 +118,8 @@ export class Replacements extends Archived {
   readonly #intervalUs: number;
   readonly #rules: ReplacementRules;
   /**
-   * When this process first observed each replacement. The admission cannot have been later, whatever other clocks say.
+   * When this process first observed each replacement. This is an upper bound on the admission time that needs no other
+   * member's clock.
    */
   #observedUs = new Map<number, number>();
 
@@ -156,7 +158,7 @@ export class Replacements extends Archived {
     if (!applicant.isSameVersion) return 'MixedVersions';
     const others = configuration.members.filter((member) => member !== former && isCatchingUp(member));
     if (!this.#rules.mayStart(others.length)) return 'OtherReplacement';
-    if (replacementStageOf(former.context) !== null && !this.#isDue(nowUs, former)) return 'TooSoon';
+    if (replacementStageOf(former.context) !== null && !this.#hasIntervalElapsed(nowUs, former)) return 'TooSoon';
     const id = this.#rules.numberOf(configuration, former.id);
     const context = withReplacementStage(
       applicant.context,
@@ -169,8 +171,8 @@ export class Replacements extends Archived {
   }
 
   /**
-   * Returns the changes that continue the replacements in flight. The leader tries each on its own. The replica rejects a promotion until
-   * the learner has caught up.
+   * Returns the next membership change of each replacement in progress. The leader proposes them separately. The
+   * replica rejects a promotion until the learner has caught up.
    */
   nextSteps(nowUs: number, status: ReplacementStatus): MembershipChange[] {
     if (!this.#mayDecide(status)) return [];
@@ -178,7 +180,7 @@ export class Replacements extends Archived {
       const { id, context } = member;
       const stage = replacementStageOf(context);
       if (isCatchingUp(member)) return [{ type: 'promote', id }];
-      const next = stage === null || this.#isDue(nowUs, member) ? null : 'recent';
+      const next = stage === null || this.#hasIntervalElapsed(nowUs, member) ? null : 'recent';
       return next === stage ? [] : [{ type: 'readdress', id, context: withReplacementStage(context, next) }];
     });
   }
@@ -187,7 +189,7 @@ export class Replacements extends Archived {
     return status.role === 'leader' && this.#rules.isFinal(status);
   }
 
-  #isDue(nowUs: number, { id }: ConfiguredMember): boolean {
+  #hasIntervalElapsed(nowUs: number, { id }: ConfiguredMember): boolean {
     return this.#rules.isDue(nowUs - (this.#observedUs.get(id) ?? nowUs), this.#intervalUs);
   }
 
@@ -212,8 +214,8 @@ export interface NoticeReceiver {
 }
 
 /**
- * The newcomer's side (RI42). `admitted`: the notice carries the applicant's new ID. `superseded`: this directory can
- * never take part, so its member must be replaced.
+ * Interprets a notice on the newcomer's side (RI42). `admitted`: the notice carries the applicant's new ID.
+ * `superseded`: this directory can never take part, so its member must be replaced.
  */
 export function interpretNotice(notice: ReplacementNotice, own: NoticeReceiver): 'admitted' | 'superseded' | null {
   if (notice.directory === own.directory) return own.member === null ? 'admitted' : null;

@@ -9,7 +9,7 @@ export class ReplicaContext<Message> extends Archived {
   readonly timing: Timing;
   readonly #outbox: Outbox<Message>;
   #nowUs = 0;
-  /** The incarnation number: how often this member has started. */
+  /** The incarnation number: how many times this member has started. */
   boot = 0;
   /** The highest index that this member knows to be committed. */
   commitIndex = 0;

@@ -1,6 +1,6 @@
 /**
- * The interface of Raft and Paxos to their driver: events go in, effects come out, and nothing else. A replica has no clock, socket, disk,
- * timer or promise.
+ * The interface between Raft or Paxos and the driver: events go in and effects come out. A replica is a pure state
+ * machine, without clock, socket, disk, timer or promise.
  */
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
 import type { Timing } from './timing.ts';
@@ -14,11 +14,15 @@ export type Mark = number;
 
 export interface Origin {
   readonly member: number;
-  /** The member's incarnation number: how often it has started. It is durable before the member's first proposal. */
+  /**
+   * The member's incarnation number: how many times it has started. It is durable before the member's first proposal.
+   */
   readonly boot: number;
   /** Counts proposals from 1 after each start. */
   readonly sequence: number;
-  /** All sequences up to this one have their final outcome at the member, which will never send them again. */
+  /**
+   * The proposing member knows the final outcome of all sequence numbers up to this one, and will never resend them.
+   */
   readonly acknowledgedThrough: number;
 }
 
@@ -88,18 +92,18 @@ export type LogRecord =
   | { readonly type: 'vote'; readonly term: number; readonly votedFor: number }
   /** Raft: replaces all earlier entries at its index and above. */
   | { readonly type: 'entry'; readonly entry: Entry }
-  /** Paxos: replaces only what was accepted at its index. There may be gaps. */
+  /** Paxos: replaces only the proposal accepted at the same index. The log may have gaps. */
   | { readonly type: 'accepted'; readonly accepted: Accepted }
   /** Everything that this log holds up to `index` is committed; Paxos calls that chosen. */
   | { readonly type: 'chosen'; readonly index: number }
   /** `file` contains the state up to `index`, so entries up to there are no longer needed. */
   | { readonly type: 'snapshot'; readonly index: number; readonly term: number; readonly file: string }
-  /** Binds `member` to this directory, so that others are rejected (zoo rule R26). */
+  /** Binds `member` to this data directory, so that its messages from other directories are rejected (zoo rule R26). */
   | { readonly type: 'directory'; readonly member: number; readonly directory: number }
   /** Enough peers have bound this member's directory, so it may vote. */
   | { readonly type: 'registered' };
 
-/** What the log contains at start. */
+/** The state recovered from the log at startup. */
 export interface Recovered {
   readonly boot: number;
   readonly term: number;
@@ -154,7 +158,7 @@ export type ReplicaEvent<Message> =
   | { readonly type: 'propose'; readonly id: number; readonly command: Uint8Array }
   | { readonly type: 'read'; readonly id: number }
   | { readonly type: 'control'; readonly command: ReplicaCommand }
-  /** Changes the membership. The answer is `changed` or `rejected`. Only the leader can do it. */
+  /** Changes the membership, which only the leader can do. The result is a `changed` or `rejected` effect. */
   | { readonly type: 'change'; readonly id: number; readonly changes: readonly MembershipChange[] }
   | { readonly type: 'tick' }
   | { readonly type: 'fitness'; readonly fitness: Fitness }
@@ -165,7 +169,7 @@ export type ReplicaEvent<Message> =
   | { readonly type: 'persisted'; readonly mark: Mark }
   /** The state machine has applied everything up to `index`. */
   | { readonly type: 'applied'; readonly index: number }
-  /** A snapshot at `index` is durable and named in the log. The replica may drop the entries up to `through`. */
+  /** A snapshot at `index` is durable and recorded in the log. The replica may drop the entries up to `through`. */
   | { readonly type: 'compacted'; readonly index: number; readonly term: number; readonly through: number }
   /** The chunk that `readSnapshot` requested. The whole snapshot has `sizeBytes`. */
   | {
@@ -178,8 +182,8 @@ export type ReplicaEvent<Message> =
       readonly sizeBytes: number;
     }
   /**
-   * The leader's snapshot is stored up to `nextOffset`, but not durable yet. 0 means that nothing is stored, or that it
-   * was damaged. `whole` means that it is complete and ready for `installSnapshot`.
+   * The leader's snapshot is stored up to `nextOffset`, but not durable yet. An offset of 0 means that nothing is
+   * stored, or that the snapshot was damaged. `whole` means that it is complete and ready for `installSnapshot`.
    */
   | {
       readonly type: 'snapshotStored';
@@ -192,7 +196,7 @@ export type ReplicaEvent<Message> =
       readonly type: 'snapshotInstalled';
       readonly index: number;
       readonly term: number;
-      /** As in `start`. */
+      /** The newest configuration in the snapshot, or empty if there is none. */
       readonly configuration: Uint8Array;
       /** Whether the snapshot contains this proposal of this member's current incarnation. */
       readonly settled: (sequence: number) => boolean;
@@ -210,8 +214,8 @@ export type Effect<Message> =
   /** A proposal, read or membership change failed. After `Unknown` it may still take effect (zoo rule R23). */
   | { readonly type: 'rejected'; readonly id: number; readonly reason: Rejection }
   /**
-   * Reads a chunk of snapshot `index`, or of the newest one if `index` is 0, for a peer that needs compacted entries. The snapshot then stays
-   * until `closeSnapshot`, even if there are newer ones.
+   * Reads a chunk of snapshot `index`, or of the newest snapshot if `index` is 0, for a peer that needs compacted
+   * entries. The snapshot is then retained until `closeSnapshot`, even if there are newer ones.
    */
   | {
       readonly type: 'readSnapshot';
@@ -234,9 +238,12 @@ export type Effect<Message> =
       readonly done: boolean;
     }
   /**
-   * Makes the leader's complete snapshot durable, names it in the log and replaces the state by it. The answer is `snapshotInstalled`, or
-   * `snapshotStored` if the snapshot is damaged. Until then the replica commits nothing. A snapshot at or below the commit index
-   * replaces only a lost state. The replica continues meanwhile, and the answer is `stateRestored`.
+   * Makes the leader's complete snapshot durable, records it in the log and replaces the state with it. The driver
+   * responds with `snapshotInstalled`, or `snapshotStored` if the snapshot is damaged. Until then the replica commits
+   * nothing.
+   *
+   * A snapshot at or below the commit index only replaces a lost state. In that case the replica keeps running, and the
+   * driver responds with `stateRestored`.
    */
   | { readonly type: 'installSnapshot'; readonly index: number; readonly term: number }
   /** Reports something that operators must know about `member`. This member continues. */
@@ -265,12 +272,12 @@ export type Rejection =
   /** PBFT cannot change its members. */
   | 'FixedMembership';
 
-/** Receives the effects in order. The driver executes them once per batch. */
+/** Receives the effects in order. The driver executes them at the end of each batch of events. */
 export interface Outbox<Message> {
   put(effect: Effect<Message>): void;
 }
 
-/** Paxos has no precandidates. */
+/** A member's role. Only Raft uses `precandidate`. */
 export type Role = 'follower' | 'precandidate' | 'candidate' | 'leader';
 
 export interface ReplicaStatus {
@@ -286,11 +293,14 @@ export interface ReplicaStatus {
   /** The newest configuration that this member knows, committed or not. A change creates a new object. */
   readonly configuration: Configuration;
   readonly configurationIndex: number;
-  /** Whether enough peers have bound this member's directory, so that it may vote (zoo rule R26). It stays true. */
+  /**
+   * Whether enough peers have bound this member's directory, so that it may vote (zoo rule R26). Once true, it stays
+   * true.
+   */
   readonly registered: boolean;
   /**
-   * The cluster id for this member's frames (`cluster-identity.ts`). 0 if it has none yet, undefined if its protocol
-   * needs none.
+   * The cluster ID that this member sends in its frames (`cluster-identity.ts`). 0 if it has none yet, undefined if its
+   * protocol needs none.
    */
   readonly cluster?: number;
 }
@@ -308,6 +318,6 @@ export interface Replica<Message> {
 
 export interface Codec<Message> {
   encode(writer: ByteWriter, message: Message): void;
-  /** Throws `MalformedBytes`. */
+  /** Throws `MalformedBytes` if the message cannot be decoded. */
   decode(reader: ByteReader): Message;
 }

@@ -12,27 +12,27 @@ export const CHEAP_RETRANSMISSION_BYTES = 16 * 1024;
  */
 export class RetransmissionTimer extends Archived {
   #startedUs: number;
-  /** Time of the peer's latest response, or of the start if that is later. */
-  #heardUs: number;
-  /** Time since the start in which the peer has been responding. */
+  /** Time of the peer's latest response, or of the timer's start if that is later. */
+  #lastResponseUs: number;
+  /** How long the peer has been responding since the timer started. */
   #responsiveUs = 0;
 
   constructor(nowUs: number) {
     super();
     this.#startedUs = nowUs;
-    this.#heardUs = nowUs;
+    this.#lastResponseUs = nowUs;
   }
 
   restart(nowUs: number): void {
     this.#startedUs = nowUs;
-    this.#heardUs = nowUs;
+    this.#lastResponseUs = nowUs;
     this.#responsiveUs = 0;
   }
 
-  /** Called for each response. It accounts for at most one heartbeat interval. */
+  /** Called for each response. One response adds at most one heartbeat interval to the responsive time. */
   onHeard(nowUs: number, heartbeatUs: number): void {
-    this.#responsiveUs += Math.min(nowUs - this.#heardUs, heartbeatUs);
-    this.#heardUs = nowUs;
+    this.#responsiveUs += Math.min(nowUs - this.#lastResponseUs, heartbeatUs);
+    this.#lastResponseUs = nowUs;
   }
 
   /** `bytes` is the size of what would be retransmitted. */
@@ -42,7 +42,7 @@ export class RetransmissionTimer extends Archived {
 
   archive(field: Archive): void {
     this.#startedUs = field(varint, this.#startedUs);
-    this.#heardUs = field(varint, this.#heardUs);
+    this.#lastResponseUs = field(varint, this.#lastResponseUs);
     this.#responsiveUs = field(varint, this.#responsiveUs);
   }
 }

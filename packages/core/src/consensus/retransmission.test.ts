@@ -3,7 +3,7 @@ import { ELECTION_US, HEARTBEAT_US, effectsOfType, sendEffects } from './bench.t
 import { PaxosBench } from './paxos/paxos-bench.test-support.ts';
 import { RaftBench } from './raft/raft-bench.test-support.ts';
 
-const LARGE = 'x'.repeat(200_000);
+const LARGE_COMMAND = 'x'.repeat(200_000);
 const HEARTBEATS_PER_ELECTION = ELECTION_US / HEARTBEAT_US;
 
 /** Runs `heartbeat` for two election timeouts, and returns the sum of its results. */
@@ -12,9 +12,9 @@ function sumOverHeartbeats(heartbeat: () => number): number {
 }
 
 describe('large data that a peer has not acknowledged', () => {
-  it('is not part of a retransmitted Raft probe, and follows the response to it', () => {
+  it('is omitted from retransmitted Raft probes, and sent once the peer responds', () => {
     const leader = new RaftBench().leadCommitted();
-    leader.propose(1, LARGE);
+    leader.propose(1, LARGE_COMMAND);
     leader.propose(2);
     leader.persisted();
     const conflict = {
@@ -37,18 +37,18 @@ describe('large data that a peer has not acknowledged', () => {
   it('is retransmitted by a Paxos leader only while the peer responds', () => {
     const leader = new PaxosBench().leadChosen();
     const through = leader.lastIndex;
-    leader.propose(1, LARGE);
+    leader.propose(1, LARGE_COMMAND);
     leader.persisted();
     const heartbeat = (): number => {
       leader.acceptedBy(2);
       return sendEffects(leader.pass(HEARTBEAT_US), 'accept', 3).flatMap(({ message }) => message.entries).length;
     };
     expect(sumOverHeartbeats(heartbeat)).toBe(0);
-    const withResponse = (): number => {
+    const heartbeatWithResponse = (): number => {
       leader.acceptedBy(3, through);
       return heartbeat();
     };
-    expect(sumOverHeartbeats(withResponse)).toBeGreaterThan(0);
+    expect(sumOverHeartbeats(heartbeatWithResponse)).toBeGreaterThan(0);
   });
 
   it('is read from the snapshot again only while the peer responds', () => {
@@ -63,10 +63,10 @@ describe('large data that a peer has not acknowledged', () => {
       return effectsOfType(leader.pass(HEARTBEAT_US), 'readSnapshot').length;
     };
     expect(sumOverHeartbeats(heartbeat)).toBe(0);
-    const withResponse = (): number => {
+    const heartbeatWithResponse = (): number => {
       leader.appended(3, 0);
       return heartbeat();
     };
-    expect(sumOverHeartbeats(withResponse)).toBeGreaterThan(0);
+    expect(sumOverHeartbeats(heartbeatWithResponse)).toBeGreaterThan(0);
   });
 });

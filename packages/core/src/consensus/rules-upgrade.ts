@@ -7,7 +7,9 @@ import type { Timekeeper } from './timekeeper.ts';
 
 const NO_RULES: Rules = { first: 0, agreed: 0, supported: 0 };
 const NEVER = Number.POSITIVE_INFINITY;
-/** Delay before the leader retries a version raise that had no effect, and was probably lost. */
+/**
+ * Delay before the leader proposes a version upgrade again. If it has not taken effect by then, it was probably lost.
+ */
 const RETRY_US = 3_000_000;
 
 /** What the host knows about the other members. */
@@ -21,7 +23,7 @@ export interface RulesPeers {
 export interface RulesUpgradeOptions<Result, Query, Answer> {
   readonly stateMachine: Pick<StateMachine<Result, Query, Answer>, 'rules'>;
   readonly peers: RulesPeers;
-  /** Another timekeeper, whose commands are proposed too. */
+  /** A timekeeper to wrap. Its commands are proposed too. */
   readonly timekeeper?: Timekeeper<Result, Query, Answer> | undefined;
 }
 
@@ -31,7 +33,7 @@ export interface RulesUpgradeOptions<Result, Query, Answer> {
  */
 export class RulesUpgrade<Result, Query, Answer> implements Timekeeper<Result, Query, Answer> {
   readonly #options: RulesUpgradeOptions<Result, Query, Answer>;
-  /** When to propose the last raise again, if it has had no effect by then. */
+  /** When to retry the last version upgrade if it has not taken effect. */
   #retryUs = 0;
   /** The agreed version at the last driver iteration, or null before the first one. */
   #agreed: number | null = null;

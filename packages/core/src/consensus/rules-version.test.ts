@@ -4,8 +4,8 @@ import type { ReplicaStatus } from './replica.ts';
 import { RulesUpgrade } from './rules-upgrade.ts';
 import { encodeRaise, RulesVersion, readFormat, writeFormat } from './rules-version.ts';
 
-describe('the version of the rules', () => {
-  it('is raised by an entry, and never falls', () => {
+describe('the rules version', () => {
+  it('is raised by a log entry, and never decreases', () => {
     const rules = new RulesVersion(3);
     expect(rules.agreed).toBe(0);
     expect(rules.raise(encodeRaise(2))).toBe(true);
@@ -14,7 +14,7 @@ describe('the version of the rules', () => {
     expect(rules.raise(new Uint8Array([2, 1]))).toBe(false);
   });
 
-  it('stops a release that does not support it, without any change', () => {
+  it('stays unchanged and throws UnsupportedRules if this release does not support the new version', () => {
     const rules = new RulesVersion(1);
     expect(() => rules.raise(encodeRaise(2))).toThrow(expect.objectContaining({ code: 'UnsupportedRules' }));
     expect(() => rules.adopt(2)).toThrow('the newer program that the others run');
@@ -33,7 +33,7 @@ describe('the version of the rules', () => {
   });
 });
 
-describe('an upgrade of the rules', () => {
+describe('a rules version upgrade', () => {
   const SECOND = 1_000_000;
   const member = (id: number, votes = true) => ({
     id,
@@ -44,7 +44,7 @@ describe('an upgrade of the rules', () => {
     leaves: false,
   });
 
-  function upgrade(support: Record<number, number | null>) {
+  function setUpUpgrade(support: Record<number, number | null>) {
     const rules = new RulesVersion(2);
     const raised: number[] = [];
     const peers = {
@@ -63,7 +63,7 @@ describe('an upgrade of the rules', () => {
   }
 
   it('is proposed only by the leader, and immediately if it is the only member', () => {
-    const { rules, raised, turn: tick } = upgrade({});
+    const { rules, raised, turn: tick } = setUpUpgrade({});
     expect(tick(1, 'follower')).toEqual([]);
     expect(tick(2)).toEqual([encodeRaise(2)]);
     rules.adopt(2);
@@ -73,7 +73,7 @@ describe('an upgrade of the rules', () => {
 
   it('waits for every member, including learners, and goes to the newest version that all support', () => {
     const support: Record<number, number | null> = { 2: 2, 3: null, 4: 0 };
-    const { turn: tick } = upgrade(support);
+    const { turn: tick } = setUpUpgrade(support);
     expect(tick(1)).toEqual([]);
     support[3] = 2;
     expect(tick(2)).toEqual([]);
@@ -82,7 +82,7 @@ describe('an upgrade of the rules', () => {
   });
 
   it('is retried only after a delay', () => {
-    const { turn: tick } = upgrade({});
+    const { turn: tick } = setUpUpgrade({});
     expect(tick(0)).toHaveLength(1);
     expect(tick(2 * SECOND)).toEqual([]);
     expect(tick(3 * SECOND)).toHaveLength(1);

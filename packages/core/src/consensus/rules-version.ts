@@ -26,7 +26,7 @@ export class RulesVersion {
   readonly first: number;
   #agreed: number;
 
-  /** `first` is -1 if version 0 already differs from what those releases do. */
+  /** `first` is -1 if version 0 already behaves differently from the releases that predate versioning. */
   constructor(supported: number, first: 0 | -1 = 0) {
     assert(Number.isSafeInteger(supported) && supported >= 0, 'a rules version counts from 0');
     this.supported = supported;
@@ -39,7 +39,10 @@ export class RulesVersion {
     return this.#agreed;
   }
 
-  /** Raises the version and returns true if the command asks for it. Throws `UnsupportedRules` without any change. */
+  /**
+   * If the command is a version upgrade, applies it and returns true. Throws `UnsupportedRules`, and changes nothing,
+   * if the version is too new.
+   */
   raise(command: Uint8Array): boolean {
     if (!isRaise(command)) return false;
     const reader = new ByteReader(command);
@@ -80,14 +83,14 @@ export function encodeRaise(version: number): Uint8Array {
   return writer.finish();
 }
 
-/** Writes the header of a saved state. At version 0 that is only the format byte, as in older releases. */
+/** Writes the header of a saved state. At rules version 0 the header is only the format byte, as in older releases. */
 export function writeFormat(writer: ByteWriter, format: number, rules: number): void {
   assert(format < HAS_RULES_VERSION, 'a format leaves room for the mark');
   writer.u8(rules === 0 ? format : format + HAS_RULES_VERSION);
   if (rules > 0) writer.varint(rules);
 }
 
-/** Returns the version of the saved state, or null if it has another format. */
+/** Reads the header of a saved state. Returns its rules version, or null if the format does not match. */
 export function readFormat(reader: ByteReader, format: number): number | null {
   const found = reader.u8();
   if (found === format) return 0;

@@ -7,7 +7,7 @@ function origin(sequence: number, acknowledgedThrough = 0, boot = 1, member = 1)
   return { member, boot, sequence, acknowledgedThrough };
 }
 
-function saved(table: SessionTable): Uint8Array {
+function serialize(table: SessionTable): Uint8Array {
   const writer = new ByteWriter();
   table.save(writer);
   return writer.finish();
@@ -28,7 +28,7 @@ describe('the session table', () => {
     );
   });
 
-  test('rejects proposals whose member knows their outcome, without a clock (R21, S2)', () => {
+  test('rejects proposals that their member has already acknowledged (R21, S2)', () => {
     const table = new SessionTable();
     expect(table.admit(origin(5, 4))).toBe(true);
     expect(table.admit(origin(3))).toBe(false);
@@ -53,23 +53,23 @@ describe('the session table', () => {
     expect(table.contains(3, 1, 1)).toBe(false);
   });
 
-  test('rejects a sequence beyond the window, and does not contain it (S5)', () => {
+  test('rejects a sequence number beyond the window, and does not record it (S5)', () => {
     const table = new SessionTable();
     expect(table.admit(origin(SESSION_WINDOW + 1))).toBe(false);
     expect(table.contains(1, 1, SESSION_WINDOW + 1)).toBe(false);
     expect(table.admit(origin(SESSION_WINDOW))).toBe(true);
   });
 
-  test('gives equal bytes for equal sets of proposals, and behaves the same after save and load (S6)', () => {
+  test('serializes equal sets of proposals identically, and behaves the same after save and load (S6)', () => {
     fc.assert(
       fc.property(fc.shuffledSubarray([1, 2, 3, 5, 6, 9], { minLength: 6 }), (order) => {
         const ascending = new SessionTable();
         for (const sequence of [1, 2, 3, 5, 6, 9]) ascending.admit(origin(sequence));
         const table = new SessionTable();
         for (const sequence of order) table.admit(origin(sequence));
-        expect(saved(table)).toEqual(saved(ascending));
+        expect(serialize(table)).toEqual(serialize(ascending));
         const copy = new SessionTable();
-        const reader = new ByteReader(saved(table));
+        const reader = new ByteReader(serialize(table));
         copy.load(reader);
         reader.end();
         for (const sequence of order) expect(copy.admit(origin(sequence))).toBe(false);

@@ -1,19 +1,22 @@
 /**
- * The replicated session table, which deduplicates proposals. It records which proposals of each member's current boot
- * were executed, so that duplicates have no effect (Raft §8; zoo rule R21, R27). It is part of the state machine, so
- * all members decide alike, without a clock.
+ * The replicated session table, which deduplicates proposals. It records which proposals from each member's current
+ * incarnation (`boot`) were executed, so that duplicates have no effect (Raft §8; zoo rules R21, R27). It is part of
+ * the state machine and uses no clock, so all members make the same decisions.
  */
 import { assert } from '../base/assert.ts';
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
 import type { Origin } from './replica.ts';
 
-/** Maximum distance of a sequence from the floor, which limits the memory of one session. */
+/** How far a sequence number may be above a session's `floor`. This limits the memory of one session. */
 export const SESSION_WINDOW = 1 << 20;
 
 interface Session {
   boot: number;
-  /** Every sequence up to this one was executed, or has its final outcome at its member. All of them are rejected from now on. */
+  /**
+   * Every sequence number up to this one was executed, or acknowledged by the proposing member. All of them are
+   * rejected from now on.
+   */
   floor: number;
   /** Executed sequences above the floor, with gaps because proposals may be reordered. Never contains `floor + 1`. */
   readonly window: Set<number>;
@@ -28,7 +31,7 @@ export class SessionTable {
    */
   admit(origin: Origin): boolean {
     const { member, boot, sequence, acknowledgedThrough } = origin;
-    // Its member already knows the final outcome, so nobody waits for this proposal.
+    // The proposing member already knows the final outcome, so no client is waiting for this proposal.
     if (sequence < 1 || acknowledgedThrough >= sequence) return false;
     const known = this.#sessions.get(member);
     if (known !== undefined && boot < known.boot) return false;

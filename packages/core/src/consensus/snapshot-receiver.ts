@@ -3,7 +3,7 @@ import type { ReplicaEvent, Role } from './replica.ts';
 import type { ReplicaContext } from './replica-context.ts';
 import type { SharedMessage } from './shared-message.ts';
 
-type Stored = Extract<ReplicaEvent<never>, { type: 'snapshotStored' }>;
+type SnapshotStoredEvent = Extract<ReplicaEvent<never>, { type: 'snapshotStored' }>;
 
 interface SnapshotChunk {
   readonly index: number;
@@ -33,7 +33,7 @@ export interface SnapshotReceiverOptions<Message> {
  *
  *   chunk ──► stored beside the state ──► … ──► all stored ──► installed in place of the state
  *
- * Each step tells the leader how far this member is. Until the installation is over the replica must not append, commit or campaign.
+ * Each step reports the progress to the leader. Until the installation is over the replica must not append, commit or campaign.
  * That does not hold for a snapshot at or below the commit index, which replaces a lost state and leaves the log alone.
  */
 export class SnapshotReceiver<Message> extends Archived {
@@ -61,7 +61,10 @@ export class SnapshotReceiver<Message> extends Archived {
     this.#nextRequestUs = 0;
   }
 
-  /** Called at the end of each batch. The leader's heartbeats cause enough of them. */
+  /**
+   * Called at the end of each batch of events. It needs no timer, because each heartbeat from the leader causes a
+   * batch.
+   */
   askIfDue(): void {
     if (this.#minIndex === 0 || this.#isRestoring || this.isInstalling) return;
     const { context, election } = this.#options;
@@ -70,25 +73,25 @@ export class SnapshotReceiver<Message> extends Archived {
     context.send(election.leader, { type: 'needSnapshot', minIndex: this.#minIndex });
   }
 
-  #restores(index: number): boolean {
+  #canRestoreLostState(index: number): boolean {
     return this.#minIndex > 0 && index >= this.#minIndex && index <= this.#options.context.commitIndex;
   }
 
   onChunk({ index, snapshotTerm: term, offset, data, done }: SnapshotChunk): void {
     if (this.isInstalling || this.#isRestoring) return;
-    if (!this.#options.mayInstall(index) && !this.#restores(index)) return this.#reply(index, 0, true);
+    if (!this.#options.mayInstall(index) && !this.#canRestoreLostState(index)) return this.#reply(index, 0, true);
     this.#options.context.put({ type: 'storeSnapshot', index, term, offset, data, done });
   }
 
-  onStored({ index, term, nextOffset, whole }: Stored): void {
+  onStored({ index, term, nextOffset, whole }: SnapshotStoredEvent): void {
     const { context, election, mayInstall } = this.#options;
     const isAhead = mayInstall(index);
-    // A member that campaigns, or has been elected meanwhile, continues with the log that it has.
+    // A member that is campaigning, or has been elected in the meantime, keeps its own log.
     this.#installingIndex = whole && isAhead && election.role === 'follower' ? index : 0;
-    const restores = this.#restores(index);
-    this.#isRestoring = whole && restores;
+    const canRestore = this.#canRestoreLostState(index);
+    this.#isRestoring = whole && canRestore;
     if (this.isInstalling || this.#isRestoring) context.put({ type: 'installSnapshot', index, term });
-    this.#reply(index, nextOffset, !isAhead && !restores);
+    this.#reply(index, nextOffset, !isAhead && !canRestore);
   }
 
   /** Called once the snapshot has replaced the state. */

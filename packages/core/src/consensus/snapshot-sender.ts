@@ -7,7 +7,7 @@ export type SnapshotRead = Extract<ReplicaEvent<never>, { type: 'snapshotRead' }
 
 /** For a large snapshot, the entries retained in memory may take this many times `heldBytes`. */
 const MAX_HELD_FACTOR = 8;
-/** Election timeouts without a reply after which a peer counts as absent. */
+/** Number of election timeouts without a reply after which a peer counts as absent. */
 const ABSENT_TIMEOUTS = 10;
 
 /** A peer that is receiving a snapshot, or has installed one and still lacks the entries after it. */
@@ -26,21 +26,24 @@ const LAGGING_PEER = record<LaggingPeer>({
 export class SnapshotSender<Message> extends Archived {
   readonly #context: ReplicaContext<Message>;
   readonly #options: SnapshotTransferOptions;
-  readonly #messageOf: (chunk: SnapshotRead, done: boolean) => Message;
+  readonly #buildMessage: (chunk: SnapshotRead, done: boolean) => Message;
   #transfers = new Map<number, SnapshotTransfer>();
-  /** For each peer that has asked for a snapshot, the lowest index that it can use. Such a peer gets entries meanwhile. */
+  /**
+   * For each peer that has requested a snapshot, the lowest index that it can use. Such a peer keeps receiving entries
+   * during the transfer.
+   */
   #requestedMinIndex = new Map<number, number>();
   #lagging = new Map<number, LaggingPeer>();
 
   constructor(
     context: ReplicaContext<Message>,
     options: SnapshotTransferOptions,
-    messageOf: (chunk: SnapshotRead, done: boolean) => Message,
+    buildMessage: (chunk: SnapshotRead, done: boolean) => Message,
   ) {
     super();
     this.#context = context;
     this.#options = options;
-    this.#messageOf = messageOf;
+    this.#buildMessage = buildMessage;
   }
 
   /** Whether the peer is receiving a snapshot instead of entries. */
@@ -67,7 +70,7 @@ export class SnapshotSender<Message> extends Archived {
     this.#readNextChunks(peer, transfer);
   }
 
-  /** Continues a transfer that has stalled for an election timeout from the peer's offset. */
+  /** If a transfer has stalled for an election timeout, retransmits from the peer's offset. */
   resume(peer: number): void {
     const { nowUs, timing } = this.#context;
     const transfer = this.#transfers.get(peer);
@@ -88,13 +91,13 @@ export class SnapshotSender<Message> extends Archived {
     if (transfer?.onRead(index, sizeBytes, offset, end) !== true) return;
     const lagging = this.#lagging.get(to);
     if (lagging !== undefined) lagging.sizeBytes = sizeBytes;
-    this.#context.send(to, this.#messageOf(chunk, end === sizeBytes));
+    this.#context.send(to, this.#buildMessage(chunk, end === sizeBytes));
     this.#readNextChunks(to, transfer);
   }
 
   /**
-   * Called for each reply. A peer that was absent gets a newer snapshot if the log, which starts at `firstIndex`, no
-   * longer connects to its old one.
+   * Called for each reply. If a peer was absent and the entries after its snapshot have since been compacted (the log
+   * starts at `firstIndex`), the transfer restarts with a newer snapshot.
    */
   onHeard(peer: number, firstIndex: number): void {
     this.#transfers.get(peer)?.timer.onHeard(this.#context.nowUs, this.#context.timing.heartbeatUs);
@@ -138,15 +141,15 @@ export class SnapshotSender<Message> extends Archived {
   }
 
   /**
-   * Returns the index, at most `through`, after which lagging peers still need entries, and how many bytes of those may
-   * be retained. A peer lags from the start of its transfer until `matchOf(peer)` reaches `through`. Entries are worth
-   * keeping while they are smaller than the snapshot that would replace them.
+   * Returns the index, at most `through`, after which lagging peers still need entries, and how many bytes of those
+   * entries may be retained. A peer lags from the start of its transfer until `getMatchIndex(peer)` reaches `through`.
+   * Entries are worth retaining while they are smaller than the snapshot that would replace them.
    */
-  needs(through: number, matchOf: (peer: number) => number | undefined): { index: number; maxBytes: number } {
+  needs(through: number, getMatchIndex: (peer: number) => number | undefined): { index: number; maxBytes: number } {
     const { heldBytes } = this.#options;
     let [index, maxBytes] = [through, heldBytes];
     for (const [peer, lagging] of this.#lagging) {
-      const needed = this.sendsTo(peer) ? this.#transfers.get(peer)?.index : matchOf(peer);
+      const needed = this.sendsTo(peer) ? this.#transfers.get(peer)?.index : getMatchIndex(peer);
       if (needed !== undefined && needed < through) {
         index = Math.min(index, needed);
         if (!this.#isAbsent(lagging)) maxBytes = Math.max(maxBytes, lagging.sizeBytes);

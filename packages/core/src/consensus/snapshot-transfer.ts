@@ -24,7 +24,7 @@ export const DEFAULT_SNAPSHOT_TRANSFER: SnapshotTransferOptions = {
   heldBytes: 128 * 1024 * 1024,
 };
 
-export interface WantedChunk {
+export interface ChunkRequest {
   readonly index: number;
   readonly offset: number;
   readonly lengthMax: number;
@@ -36,9 +36,12 @@ export class SnapshotTransfer extends Archived {
   #index = 0;
   #sizeBytes = 0;
   /** The offset up to which the peer has stored the snapshot. */
-  #acknowledged = 0;
-  /** Offset in the peer's latest reply. It may be lower than `#acknowledged` if the peer restarted or the reply is late. */
-  #latestReply = 0;
+  #acknowledgedOffset = 0;
+  /**
+   * Offset in the peer's latest reply. It may be lower than `#acknowledgedOffset` if the peer restarted or the reply is
+   * late.
+   */
+  #latestReplyOffset = 0;
   #nextOffset = 0;
   /** The offset of the last fast retransmit, or -1. Retransmitting from there again requires a timeout. */
   #resentFrom = -1;
@@ -54,15 +57,15 @@ export class SnapshotTransfer extends Archived {
     return this.#index;
   }
 
-  first(): WantedChunk {
+  first(): ChunkRequest {
     return { index: 0, offset: 0, lengthMax: this.#options.chunkBytes };
   }
 
   /** Returns the chunks to read now, which fill the window. */
-  wanted(): WantedChunk[] {
+  wanted(): ChunkRequest[] {
     const { chunkBytes, windowChunks } = this.#options;
-    const end = Math.min(this.#sizeBytes, this.#acknowledged + windowChunks * chunkBytes);
-    const chunks: WantedChunk[] = [];
+    const end = Math.min(this.#sizeBytes, this.#acknowledgedOffset + windowChunks * chunkBytes);
+    const chunks: ChunkRequest[] = [];
     for (; this.#nextOffset < end; this.#nextOffset += chunkBytes) {
       chunks.push({ index: this.#index, offset: this.#nextOffset, lengthMax: chunkBytes });
     }
@@ -77,8 +80,8 @@ export class SnapshotTransfer extends Archived {
     if (this.#index === 0 || (offset === 0 && index > this.#index)) {
       this.#index = index;
       this.#sizeBytes = sizeBytes;
-      this.#acknowledged = 0;
-      this.#latestReply = 0;
+      this.#acknowledgedOffset = 0;
+      this.#latestReplyOffset = 0;
       this.#nextOffset = end;
       this.#resentFrom = -1;
     }
@@ -88,41 +91,41 @@ export class SnapshotTransfer extends Archived {
   /** The peer has stored snapshot `index` up to `offset`. */
   onReply(index: number, offset: number, nowUs: number): void {
     if (index !== this.#index || offset > this.#sizeBytes) return;
-    this.#latestReply = offset;
+    this.#latestReplyOffset = offset;
     // At 0, the peer has lost the data or found it damaged. Any other lower offset comes from a late reply.
-    const restarts = offset === 0 && this.#acknowledged > 0;
-    if (offset > this.#acknowledged || restarts) {
-      this.#acknowledged = offset;
-      this.#nextOffset = restarts ? 0 : Math.max(this.#nextOffset, offset);
+    const mustRestart = offset === 0 && this.#acknowledgedOffset > 0;
+    if (offset > this.#acknowledgedOffset || mustRestart) {
+      this.#acknowledgedOffset = offset;
+      this.#nextOffset = mustRestart ? 0 : Math.max(this.#nextOffset, offset);
       this.#resentFrom = -1;
       this.timer.restart(nowUs);
-    } else if (offset === this.#acknowledged && this.#resentFrom !== offset) {
+    } else if (offset === this.#acknowledgedOffset && this.#resentFrom !== offset) {
       this.#resentFrom = offset;
       this.#nextOffset = offset;
     }
   }
 
   /**
-   * Rewinds for retransmission if the transfer has stalled for `stalledAfterUs`: to the unacknowledged chunks, or to
-   * the last chunk if there are none. A restarted peer may have less than it had acknowledged, so the transfer
-   * continues from its latest reply.
+   * If the transfer has stalled for `stalledAfterUs`, rewinds to the first unacknowledged chunk, or to the last chunk
+   * if all are acknowledged. Returns whether it rewound. A restarted peer may have less than it acknowledged, so its
+   * latest reply takes precedence.
    */
   resume(nowUs: number, stalledAfterUs: number): boolean {
     const windowBytes = Math.min(this.#sizeBytes, this.#options.windowChunks * this.#options.chunkBytes);
     if (!this.timer.hasExpired(nowUs, stalledAfterUs, windowBytes)) return false;
     this.timer.restart(nowUs);
     this.#resentFrom = -1;
-    this.#acknowledged = Math.min(this.#acknowledged, this.#latestReply);
+    this.#acknowledgedOffset = Math.min(this.#acknowledgedOffset, this.#latestReplyOffset);
     const last = Math.max(0, this.#sizeBytes - this.#options.chunkBytes);
-    this.#nextOffset = this.#acknowledged === this.#sizeBytes ? last : this.#acknowledged;
+    this.#nextOffset = this.#acknowledgedOffset === this.#sizeBytes ? last : this.#acknowledgedOffset;
     return true;
   }
 
   archive(field: Archive): void {
     this.#index = field(varint, this.#index);
     this.#sizeBytes = field(varint, this.#sizeBytes);
-    this.#acknowledged = field(varint, this.#acknowledged);
-    this.#latestReply = field(varint, this.#latestReply);
+    this.#acknowledgedOffset = field(varint, this.#acknowledgedOffset);
+    this.#latestReplyOffset = field(varint, this.#latestReplyOffset);
     this.#nextOffset = field(varint, this.#nextOffset);
     this.#resentFrom = field(varintOr(-1), this.#resentFrom);
     this.timer.archive(field);

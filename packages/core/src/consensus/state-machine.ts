@@ -10,8 +10,8 @@ import type { Rules } from './rules-version.ts';
 export interface BaseStateMachine<Result, Query, Answer> {
   appliedIndex(): number;
   /**
-   * Does a few milliseconds of work for the next entry, without any visible effect. Returns whether `apply` is quick
-   * now; otherwise the driver calls it again in its next iteration. Default: `apply` is always quick.
+   * Does a few milliseconds of work for the next entry, without any visible effect. Returns true once `apply` will be
+   * fast; otherwise the driver calls it again in its next iteration. Default: `apply` is always quick.
    */
   prepare?(entry: Entry): boolean;
   /** Backpressure: false if applying an entry now would have to wait for other work on the state. Default: true. */
@@ -41,7 +41,7 @@ export interface BaseStateMachine<Result, Query, Answer> {
 export interface StateMachine<Result, Query, Answer> extends BaseStateMachine<Result, Query, Answer> {
   /** Starts loading a snapshot without changing the current state. */
   stageSnapshot(): SnapshotStage;
-  /** Writes the whole state in one call. The simulator uses it to save a world. */
+  /** Writes the whole state in one call. The simulator uses it to checkpoint a simulation. */
   save(writer: ByteWriter): void;
   load(reader: ByteReader): void;
 }
@@ -57,7 +57,7 @@ export interface SnapshotSource {
   prepare?(): boolean;
   /** Returns the next `sizeMax` bytes: fewer at the end, and an empty array after that. */
   read(sizeMax: number): Uint8Array;
-  /** Returns the remaining bytes without consuming them. The simulator uses it to save a world. */
+  /** Returns the remaining bytes without consuming them. The simulator uses it to checkpoint a simulation. */
   rest(): Uint8Array;
   close(): void;
 }
@@ -71,7 +71,10 @@ export interface SnapshotStage {
   /** Replaces the current state. The stage must be `whole`. */
   install(): void;
   discard(): void;
-  /** The simulator uses it to save a world. `load` continues on a new stage of the same machine. */
+  /**
+   * Saves the partial snapshot, so that the simulator can checkpoint a simulation. `load` restores it into a new stage
+   * of the same state machine.
+   */
   save(writer: ByteWriter): void;
   load(reader: ByteReader): void;
 }
@@ -87,7 +90,10 @@ export interface SnapshotStage {
  * the given token. The driver then passes it to `settle`.
  */
 export interface DiskBackedStateMachine<Result, Query, Answer> extends BaseStateMachine<Result, Query, Answer> {
-  /** Opens the store of that name, or creates an empty one, and deletes all others. The applied index is then that of the store. */
+  /**
+   * Opens the named store, or creates an empty one, and deletes all other stores. The applied index is then that of the
+   * store.
+   */
   open(token: number, store: string): void;
   /** Begins to write all applied changes to the store. `term` is the term of the last applied entry. */
   checkpoint(token: number, term: number): void;
@@ -108,7 +114,7 @@ export interface DiskBackedStateMachine<Result, Query, Answer> extends BaseState
   /** Whether `open` found no store, and created an empty one. Absent if the machine cannot tell. */
   readonly isStoreNew?: boolean;
   /**
-   * The first error that showed the store to be damaged, until `adopt`. Absent if the machine does not detect damage.
+   * The first error that revealed damage to the store. `adopt` clears it. Absent if the machine does not detect damage.
    */
   readonly damage?: PolderError | null;
   /**
@@ -117,7 +123,10 @@ export interface DiskBackedStateMachine<Result, Query, Answer> extends BaseState
    */
   setAside?(token: number): void;
   settle(outcome: 'done' | 'error'): void;
-  /** Replaces this machine's state and store by the staged one, once the log has recorded it. */
+  /**
+   * Replaces this machine's state and store with the staged ones. Call it only after the log has recorded the staged
+   * store.
+   */
   adopt(): void;
   /** The last entry whose effect survives a power loss. */
   readonly durable: { readonly index: number; readonly term: number };

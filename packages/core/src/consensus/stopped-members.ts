@@ -1,7 +1,7 @@
 /** The effects that permanently stop a Raft or Paxos member. */
 import type { Effect } from './replica.ts';
 
-export function replacedMember(member: number, directory: number): Effect<never> {
+export function stopAsReplacedEffect(member: number, directory: number): Effect<never> {
   const message =
     `Member ${member} is registered with a different data directory than ${directory}. Restore the registered one. If it is ` +
     'lost, start the member once with "polder serve --replace". With an embedded state machine or database, use membership.remove ' +
@@ -9,7 +9,7 @@ export function replacedMember(member: number, directory: number): Effect<never>
   return { type: 'stop', code: 'DirectoryReplaced', message };
 }
 
-export function removedMember(member: number): Effect<never> {
+export function stopAsRemovedEffect(member: number): Effect<never> {
   const message =
     `Member ${member} was permanently removed from the cluster. Delete its data directory. To use this machine again, add it ` +
     'as a new member. If a replacement has taken its name and has lost its data too, start it with "polder serve --replace".';

@@ -6,7 +6,10 @@ export interface Timing {
   /** Maximum jitter. Default: `electionTimeoutUs`. */
   readonly electionSpreadUs?: number;
   readonly heartbeatUs: number;
-  /** Time after which a proposal is rejected as `Unknown`, or `NoLeader` if it was never sent, and a read as `NoLeader`. */
+  /**
+   * Time after which a request is rejected: a sent proposal with `Unknown`, an unsent proposal or a read with
+   * `NoLeader`.
+   */
   readonly proposalTimeoutUs: number;
 }
 
@@ -16,22 +19,22 @@ export const DEFAULT_TIMING: Timing = {
   proposalTimeoutUs: 5_000_000,
 };
 
-const ELECTION_DRAW = 1;
+const ELECTION_TIMEOUT_STREAM = 1;
 
 /** Picks a randomized timeout for each election, so that split votes are rare and quickly resolved (Raft §5.2). */
-export function drawElectionTimeoutUs(timing: Timing, random: Random, reluctance = 0): number {
+export function randomElectionTimeoutUs(timing: Timing, random: Random, reluctance = 0): number {
   const { electionTimeoutUs, electionSpreadUs = electionTimeoutUs } = timing;
   const baseUs = electionTimeoutUs + reluctance * Math.floor(electionTimeoutUs / 2);
-  return baseUs + (electionSpreadUs === 0 ? 0 : random.below(ELECTION_DRAW, electionSpreadUs));
+  return baseUs + (electionSpreadUs === 0 ? 0 : random.below(ELECTION_TIMEOUT_STREAM, electionSpreadUs));
 }
 
-const HINT_DRAW = 2;
+const EARLY_CAMPAIGN_STREAM = 2;
 
 /**
- * Picks the delay before a member campaigns after a hint that the leader has died. By then the others should have the
- * hint too.
+ * Picks the delay before a member campaigns after losing its connection to the leader. The delay gives the other
+ * members time to notice the failure too.
  */
-export function drawHintDelayUs({ heartbeatUs }: Timing, random: Random, reluctance = 0): number {
+export function randomEarlyCampaignDelayUs({ heartbeatUs }: Timing, random: Random, reluctance = 0): number {
   const minUs = Math.ceil(heartbeatUs / 5);
-  return minUs + random.below(HINT_DRAW, heartbeatUs) + reluctance * heartbeatUs;
+  return minUs + random.below(EARLY_CAMPAIGN_STREAM, heartbeatUs) + reluctance * heartbeatUs;
 }

@@ -3,7 +3,7 @@ import { type Archive, Archived, oneOf, orNull, part, varint, varintOr } from '.
 import { decodeConfiguration, isConfiguration, memberOf } from '../configuration.ts';
 import type { Configuration, Mark, Role } from '../replica.ts';
 import type { ReplicaContext } from '../replica-context.ts';
-import { drawElectionTimeoutUs, drawHintDelayUs } from '../timing.ts';
+import { randomElectionTimeoutUs, randomEarlyCampaignDelayUs } from '../timing.ts';
 import { ballotAbove, FIRST_STABLE_BALLOT, ownerOf } from './ballots.ts';
 import { Candidacy } from './candidacy.ts';
 import { configurationsIn, type Membership, mayCampaign } from './membership.ts';
@@ -198,7 +198,7 @@ export class Election extends Archived {
   #campaignSoon(): void {
     const { nowUs, timing } = this.#context;
     const { random, reluctance } = this.#options;
-    this.#deadlineUs = Math.min(this.#deadlineUs, nowUs + drawHintDelayUs(timing, random, reluctance));
+    this.#deadlineUs = Math.min(this.#deadlineUs, nowUs + randomEarlyCampaignDelayUs(timing, random, reluctance));
   }
 
   /** Handles the leader's request that this member take over leadership. */
@@ -350,7 +350,7 @@ export class Election extends Archived {
 
   #randomTimeoutUs(): number {
     const { random, reluctance } = this.#options;
-    return drawElectionTimeoutUs(this.#context.timing, random, reluctance);
+    return randomElectionTimeoutUs(this.#context.timing, random, reluctance);
   }
 
   archive(field: Archive): void {

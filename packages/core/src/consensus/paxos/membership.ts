@@ -16,7 +16,7 @@ import {
 } from '../configuration.ts';
 import type { Accepted, Configuration, Entry, MembershipChange, Rejection } from '../replica.ts';
 import type { ReplicaContext } from '../replica-context.ts';
-import { replacedMember } from '../stopped-members.ts';
+import { stopAsReplacedEffect } from '../stopped-members.ts';
 import { FIRST_STABLE_BALLOT, MEMBER_MAX } from './ballots.ts';
 import type { PaxosMessage } from './message.ts';
 import type { PaxosOptions } from './rules.ts';
@@ -135,7 +135,7 @@ export class Membership extends Archived {
 
   /** Stops this member, because its ID is permanently bound to another directory (zoo rule R26). */
   stopAsReplaced(): void {
-    this.#context.put(replacedMember(this.#context.member, this.#directory));
+    this.#context.put(stopAsReplacedEffect(this.#context.member, this.#directory));
   }
 
   // ── message admission (zoo rules R12, R26) ───────────────────────────────────────────────────────────────────

@@ -34,7 +34,7 @@ import type {
 import { ReplicaContext } from '../replica-context.ts';
 import { SnapshotReceiver } from '../snapshot-receiver.ts';
 import { DEFAULT_SNAPSHOT_TRANSFER } from '../snapshot-transfer.ts';
-import { removedMember } from '../stopped-members.ts';
+import { stopAsRemovedEffect } from '../stopped-members.ts';
 import { DEFAULT_TIMING, type Timing } from '../timing.ts';
 import { FIRST_STABLE_BALLOT } from './ballots.ts';
 import type { Candidacy } from './candidacy.ts';
@@ -516,7 +516,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
       this.#handOver(this.#leadership.successors()[0] ?? 0);
       this.#election.stepDown();
     }
-    if (this.#membership.isRemoved) this.#context.put(removedMember(member));
+    if (this.#membership.isRemoved) this.#context.put(stopAsRemovedEffect(member));
   }
 
   /** Every member applies an older leader's entry as a no-op if it follows an entry of a newer leader (SPEC.md, "Order"). */

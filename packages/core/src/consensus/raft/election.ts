@@ -2,7 +2,7 @@ import { assert } from '../../base/assert.ts';
 import { type Archive, Archived, bool, oneOf, sortedMap, varint, varintOr } from '../codecs.ts';
 import type { Mark, Role } from '../replica.ts';
 import type { ReplicaContext } from '../replica-context.ts';
-import { drawElectionTimeoutUs, drawHintDelayUs } from '../timing.ts';
+import { randomElectionTimeoutUs, randomEarlyCampaignDelayUs } from '../timing.ts';
 import type { Membership } from './membership.ts';
 import type { MessageOf, RaftMessage } from './message.ts';
 import type { RaftLog } from './raft-log.ts';
@@ -212,7 +212,7 @@ export class Election extends Archived {
   #campaignSoon(): void {
     if (this.#leaseReads) return;
     const { nowUs, timing } = this.#context;
-    const campaignAtUs = nowUs + drawHintDelayUs(timing, this.#options.random, this.#options.reluctance);
+    const campaignAtUs = nowUs + randomEarlyCampaignDelayUs(timing, this.#options.random, this.#options.reluctance);
     if (campaignAtUs < this.#deadlineUs) this.#deadlineUs = campaignAtUs;
   }
 
@@ -303,7 +303,7 @@ export class Election extends Archived {
 
   #resetDeadline(): void {
     const { nowUs, timing } = this.#context;
-    this.#deadlineUs = nowUs + drawElectionTimeoutUs(timing, this.#options.random, this.#options.reluctance);
+    this.#deadlineUs = nowUs + randomElectionTimeoutUs(timing, this.#options.random, this.#options.reluctance);
   }
 
   archive(field: Archive): void {

@@ -16,7 +16,7 @@ import {
 } from '../configuration.ts';
 import type { Configuration, Entry, MembershipChange, Rejection } from '../replica.ts';
 import type { ReplicaContext } from '../replica-context.ts';
-import { replacedMember } from '../stopped-members.ts';
+import { stopAsReplacedEffect } from '../stopped-members.ts';
 import { Configurations } from './configurations.ts';
 import type { RaftMessage } from './message.ts';
 import type { RaftOptions } from './rules.ts';
@@ -174,7 +174,7 @@ export class Membership extends Archived {
 
   /** Stops this member, because its ID is permanently bound to another directory (zoo rule R26). */
   stopAsReplaced(): void {
-    this.#context.put(replacedMember(this.#context.member, this.#directory));
+    this.#context.put(stopAsReplacedEffect(this.#context.member, this.#directory));
   }
 
   // ── whose messages count (zoo rule R12, R26) ─────────────────────────────────────────────────────────────────

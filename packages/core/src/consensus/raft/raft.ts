@@ -26,7 +26,7 @@ import { Registration } from '../registration.ts';
 import type { Mark, Outbox, Replica, ReplicaCommand, ReplicaEvent, ReplicaStatus } from '../replica.ts';
 import { ReplicaContext } from '../replica-context.ts';
 import { SnapshotReceiver } from '../snapshot-receiver.ts';
-import { removedMember } from '../stopped-members.ts';
+import { stopAsRemovedEffect } from '../stopped-members.ts';
 import { DEFAULT_TIMING, type Timing } from '../timing.ts';
 import { AppendEntries } from './append-entries.ts';
 import { Election } from './election.ts';
@@ -381,7 +381,7 @@ export class Raft extends Archived implements Replica<RaftMessage> {
   #onConfigurationCommitted(before: number): void {
     if (!this.#membership.isSettled) return;
     this.#leadership?.onConfigurationCommitted(before);
-    if (this.#membership.isRemoved) this.#context.put(removedMember(this.#context.member));
+    if (this.#membership.isRemoved) this.#context.put(stopAsRemovedEffect(this.#context.member));
   }
 
   // ── snapshots (§7) ────────────────────────────────────────────────────────────────────────────────────────

@@ -3,11 +3,11 @@ import { QUICK, SimulatedCluster } from '../../verification/index.ts';
 import { directoryOf, ELECTION_US, HEARTBEAT_US, effectsOfType, persistEffects, sendEffects } from '../bench.test-support.ts';
 import { RaftBench } from './raft-bench.test-support.ts';
 
-const UNKNOWN = new Map<number, number>();
+const NO_BINDINGS = new Map<number, number>();
 
-describe('a data directory', () => {
-  it('sends only registration requests until enough members have durably bound it (R26, RI20)', () => {
-    const fresh = new RaftBench({ registered: false, directories: UNKNOWN });
+describe('a member with a new data directory', () => {
+  it('sends only registration requests until enough peers have durably bound the directory (R26, RI20)', () => {
+    const fresh = new RaftBench({ registered: false, directories: NO_BINDINGS });
     for (let i = 0; i < 50; i++) fresh.pass(HEARTBEAT_US);
     expect(new Set(effectsOfType(fresh.effects, 'send').map((send) => send.message.type))).toEqual(new Set(['register']));
     expect(fresh.status()).toMatchObject({ role: 'follower', term: 0 });
@@ -28,44 +28,44 @@ describe('a data directory', () => {
   });
 
   it('is registered as soon as the last required peer replies, without waiting for a timeout', () => {
-    const fresh = new RaftBench({ registered: false, directories: UNKNOWN });
+    const fresh = new RaftBench({ registered: false, directories: NO_BINDINGS });
     fresh.receive(2, { type: 'registered', directory: directoryOf(1) });
     const effects = fresh.receive(3, { type: 'registered', directory: directoryOf(1) });
     expect(persistEffects(effects, 'registered')).toHaveLength(1);
   });
 
   it('is registered without unreachable peers, but waits for all connected ones (RI37)', () => {
-    let reached = [5];
+    let connectedPeers = [5];
     const fresh = new RaftBench({
       members: 5,
       registered: false,
-      directories: UNKNOWN,
-      reaches: (peer) => reached.includes(peer),
+      directories: NO_BINDINGS,
+      reaches: (peer) => connectedPeers.includes(peer),
     });
-    const count = (): number => persistEffects(fresh.effects, 'registered').length;
+    const countRegistrations = (): number => persistEffects(fresh.effects, 'registered').length;
     fresh.pass(HEARTBEAT_US);
     for (const peer of [2, 3, 4]) fresh.receive(peer, { type: 'registered', directory: directoryOf(1) });
     fresh.pass(10 * ELECTION_US);
-    expect(count(), 'it reaches member 5').toBe(0);
-    reached = [];
+    expect(countRegistrations(), 'it reaches member 5').toBe(0);
+    connectedPeers = [];
     fresh.pass(HEARTBEAT_US);
-    expect(count()).toBe(1);
+    expect(countRegistrations()).toBe(1);
 
-    const brief = new RaftBench({ members: 5, registered: false, directories: UNKNOWN });
-    for (const peer of [2, 3, 4]) brief.receive(peer, { type: 'registered', directory: directoryOf(1) });
-    brief.pass(ELECTION_US);
-    expect(persistEffects(brief.effects, 'registered'), 'member 5 may still start').toEqual([]);
-    expect(persistEffects(brief.receive(5, { type: 'registered', directory: directoryOf(1) }), 'registered')).toHaveLength(1);
+    const inGracePeriod = new RaftBench({ members: 5, registered: false, directories: NO_BINDINGS });
+    for (const peer of [2, 3, 4]) inGracePeriod.receive(peer, { type: 'registered', directory: directoryOf(1) });
+    inGracePeriod.pass(ELECTION_US);
+    expect(persistEffects(inGracePeriod.effects, 'registered'), 'member 5 may still start').toEqual([]);
+    expect(persistEffects(inGracePeriod.receive(5, { type: 'registered', directory: directoryOf(1) }), 'registered')).toHaveLength(1);
   });
 
   it('registers immediately with a member that has just started, but only once', () => {
-    const fresh = new RaftBench({ registered: false, directories: UNKNOWN });
+    const fresh = new RaftBench({ registered: false, directories: NO_BINDINGS });
     expect(sendEffects(fresh.receive(2, { type: 'register' }), 'register', 2)).toHaveLength(1);
     expect(sendEffects(fresh.receive(2, { type: 'register' }), 'register')).toEqual([]);
   });
 
-  it('is bound durably, and every other directory of that member is rejected (R26, RI20)', () => {
-    const member = new RaftBench({ registered: false, directories: UNKNOWN });
+  it('has its directory bound durably by a peer, which then rejects any other directory (R26, RI20)', () => {
+    const member = new RaftBench({ registered: false, directories: NO_BINDINGS });
     const register = (directory: number) =>
       member.step({ type: 'receive', from: 2, directory, message: { type: 'register' } });
     const first = register(7);
@@ -77,29 +77,29 @@ describe('a data directory', () => {
     expect(sendEffects(register(7), 'registered', 2)).toHaveLength(1);
   });
 
-  it('is rejected if another one is bound, even if it rejoins without registering (R26, RI20)', () => {
+  it('is rejected if its ID is bound to another directory, even if it skips registration (R26, RI20)', () => {
     const voter = new RaftBench({ term: 4 });
     const fields = { term: 5, preVote: false, transfer: false, lastLogIndex: 9, lastLogTerm: 4 };
     const request = { type: 'requestVote', ...fields } as const;
-    const ask = (directory: number) => voter.step({ type: 'receive', from: 2, directory, message: request });
-    expect(effectsOfType(ask(999), 'send').map((send) => send.message)).toEqual([{ type: 'refused', directory: 999 }]);
+    const requestVoteFrom = (directory: number) => voter.step({ type: 'receive', from: 2, directory, message: request });
+    expect(effectsOfType(requestVoteFrom(999), 'send').map((send) => send.message)).toEqual([{ type: 'refused', directory: 999 }]);
     expect(voter.term).toBe(4);
-    const answer = { type: 'refused', directory: directoryOf(1) } as const;
-    expect(voter.step({ type: 'receive', from: 2, directory: 999, message: answer }), 'no endless replies').toEqual([]);
+    const rejection = { type: 'refused', directory: directoryOf(1) } as const;
+    expect(voter.step({ type: 'receive', from: 2, directory: 999, message: rejection }), 'no endless replies').toEqual([]);
     const joining = new RaftBench({ members: 0 });
-    expect(effectsOfType(joining.receive(2, answer), 'stop').map(({ code }) => code)).toEqual(['DirectoryReplaced']);
-    expect(sendEffects(ask(directoryOf(2)), 'voteReply')[0]?.message.granted).toBe(true);
+    expect(effectsOfType(joining.receive(2, rejection), 'stop').map(({ code }) => code)).toEqual(['DirectoryReplaced']);
+    expect(sendEffects(requestVoteFrom(directoryOf(2)), 'voteReply')[0]?.message.granted).toBe(true);
   });
 
-  it('is ignored if it was never bound, because a wiped initial member may rejoin (R26, RI20)', () => {
-    const leader = new RaftBench({ members: 5, directories: UNKNOWN });
+  it('is ignored until its directory is bound, because it may be a wiped initial member (R26, RI20)', () => {
+    const leader = new RaftBench({ members: 5, directories: NO_BINDINGS });
     const request = { type: 'requestVote', term: 5, preVote: false, transfer: false } as const;
     expect(leader.receive(2, { ...request, lastLogIndex: 9, lastLogTerm: 4 })).toEqual([]);
     leader.receive(2, { type: 'register' });
     expect(sendEffects(leader.receive(2, { ...request, lastLogIndex: 9, lastLogTerm: 4 }), 'voteReply')).toHaveLength(1);
   });
 
-  it('votes for nobody if it joins without a log, because it may be a wiped initial member (R26, RI20)', () => {
+  it('grants no vote if it joins without a log, because it may be a wiped initial member (R26, RI20)', () => {
     const request = { type: 'requestVote', term: 5, transfer: false, lastLogIndex: 9, lastLogTerm: 4 } as const;
     const blank = new RaftBench({ members: 0 });
     for (const preVote of [true, false]) expect(blank.receive(2, { ...request, preVote })).toEqual([]);
@@ -107,16 +107,16 @@ describe('a data directory', () => {
     expect(sendEffects(added.receive(2, { ...request, preVote: false }), 'voteReply')[0]?.message.granted).toBe(true);
   });
 
-  it('stops its member with DirectoryReplaced if it is rejected before it may vote (R26, RI20)', () => {
-    const wiped = new RaftBench({ registered: false, directories: UNKNOWN });
+  it('stops with DirectoryReplaced if it is rejected before it is registered (R26, RI20)', () => {
+    const wiped = new RaftBench({ registered: false, directories: NO_BINDINGS });
     const [stop] = effectsOfType(wiped.receive(2, { type: 'refused', directory: directoryOf(1) }), 'stop');
     expect(stop?.code).toBe('DirectoryReplaced');
     expect(stop?.message).toContain('Member 1');
     expect(new RaftBench().receive(2, { type: 'refused', directory: directoryOf(1) })).toEqual([]);
   });
 
-  it('ignores late replies to an earlier directory (R26, RI20)', () => {
-    const fresh = new RaftBench({ registered: false, directories: UNKNOWN });
+  it('ignores late replies that are addressed to its previous directory (R26, RI20)', () => {
+    const fresh = new RaftBench({ registered: false, directories: NO_BINDINGS });
     fresh.pass(HEARTBEAT_US);
     expect(fresh.receive(2, { type: 'refused', directory: 999 })).toEqual([]);
     fresh.receive(2, { type: 'registered', directory: 999 });
@@ -126,9 +126,9 @@ describe('a data directory', () => {
   });
 
   it.each([1, 2, 3, 4, 5, 6, 7])(
-    'can never register beside another one of the same member (%i members) (R26, RI20)',
+    'needs so many acks that two directories cannot register under one ID (%i members) (R26, RI20)',
     (members) => {
-      const fresh = new RaftBench({ members, registered: false, directories: UNKNOWN });
+      const fresh = new RaftBench({ members, registered: false, directories: NO_BINDINGS });
       let needed = 0;
       fresh.pass(HEARTBEAT_US);
       while (persistEffects(fresh.effects, 'registered').length === 0) {
@@ -136,8 +136,8 @@ describe('a data directory', () => {
         fresh.pass(HEARTBEAT_US);
       }
       expect(needed).toBeLessThanOrEqual(members - 1);
-      // Each other member binds only one of the two directories, unless it was wiped in between. Together with this member, at most
-      // a minority may be wiped.
+      // Each peer binds only one of the two directories, unless it was wiped in between. At most a minority of the
+      // members, including this one, may be wiped.
       const wiped = Math.max(0, Math.floor((members - 1) / 2) - 1);
       if (members > 1) expect(2 * needed).toBeGreaterThan(members - 1 + wiped);
     },

@@ -8,7 +8,7 @@ import { RaftBench, type RaftEffect } from './raft-bench.test-support.ts';
 import { RaftLog } from './raft-log.ts';
 
 describe('commitment', () => {
-  it('does not count replicas of entries from earlier terms (Figure 8) (R1, RI6)', () => {
+  it('the leader does not count replicas of entries from earlier terms (Figure 8) (R1, RI6)', () => {
     const withOldEntryEverywhere = (rules: Partial<RaftRules>): RaftBench => {
       const leader = new RaftBench({ log: [1, 2], term: 3, rules }).lead();
       expect(leader.status()).toMatchObject({ term: 4, lastIndex: 3 });
@@ -38,10 +38,10 @@ describe('commitment', () => {
     expect(leader.commitIndex).toBe(1);
   });
 
-  it('lets a member apply an entry only once it is durable there (R28, RI15)', () => {
+  it('a member applies an entry only once its own copy is durable (R28, RI15)', () => {
     const leader = new RaftBench().lead();
     leader.propose(1);
-    // Both followers have it before this member does.
+    // Both followers persist the entry before the leader does.
     leader.appended(2);
     const applied = effectsOfType(leader.appended(3), 'apply');
     const marks = persistEffects(leader.effects, 'entry').map((persist) => persist.mark);
@@ -60,7 +60,7 @@ describe('a new commit index', () => {
   const sentCommitIndexes = (effects: readonly RaftEffect[], to: number): number[] =>
     sendEffects(effects, 'append', to).map(({ message }) => (message as MessageOf<'append'>).commitIndex);
 
-  it('reaches a peer immediately if its client waits, and others with the next entry or after a while', () => {
+  it('is sent immediately to a peer with a waiting client, and to others with the next entry or after a delay', () => {
     const leader = new RaftBench().leadCommitted();
     leader.pass(HEARTBEAT_US);
     const origin = { member: 2, boot: 1, sequence: 1, acknowledgedThrough: 0 };
@@ -74,13 +74,13 @@ describe('a new commit index', () => {
     ]);
     expect(sentCommitIndexes(leader.propose(1), 3)).toEqual([2]);
     leader.persisted();
-    const own = leader.appended(2);
-    expect([leader.commitIndex, sentCommitIndexes(own, 2), sentCommitIndexes(own, 3)]).toEqual([3, [], []]);
+    const localCommitEffects = leader.appended(2);
+    expect([leader.commitIndex, sentCommitIndexes(localCommitEffects, 2), sentCommitIndexes(localCommitEffects, 3)]).toEqual([3, [], []]);
     const later = leader.pass(HEARTBEAT_US / 20);
     expect([sentCommitIndexes(later, 2), sentCommitIndexes(later, 3)]).toEqual([[3], [3]]);
   });
 
-  it('reaches a peer immediately if its client reads', () => {
+  it('is sent immediately to a peer that requests a read index', () => {
     const leader = new RaftBench({ leaseReads: true }).leadCommitted();
     leader.pass(HEARTBEAT_US);
     leader.appended(2);
@@ -98,7 +98,7 @@ describe('a follower', () => {
     const effects = follower.append(2, { entries: [entry(1, 1), entry(2, 1)] });
     const [reply] = sendEffects(effects, 'appended', 2);
     expect(reply?.after).toBe(persistEffects(effects, 'entry').at(-1)?.mark);
-    // The second copy adds nothing, but its acknowledgement must also wait until the first copy is durable.
+    // The duplicate appends nothing, but its acknowledgement must also wait until the original is durable.
     expect(sendEffects(follower.append(2, { entries: [entry(1, 1)] }), 'appended')[0]?.after).toBe(follower.lastMark);
   });
 
@@ -179,7 +179,7 @@ describe('a follower', () => {
 });
 
 describe('a leader', () => {
-  it('ignores a late conflict (R7, RI10)', () => {
+  it('ignores a stale conflict reply (R7, RI10)', () => {
     const leader = new RaftBench({ log: [1, 1, 1] }).leadCommitted();
     expect(sendEffects(leader.propose(1), 'append', 2)[0]?.message).toMatchObject({ previousIndex: 4 });
     // The entry is in flight, so the leader does not retransmit it and pipelines the next one.
@@ -213,11 +213,11 @@ describe('a leader', () => {
     const [probe] = sendEffects(effects, 'append', 2);
     expect(probe?.message).toMatchObject({ previousIndex: 1, previousTerm: 1 });
     leader.appended(2, 4);
-    const again = sendEffects(leader.appended(2, 4), 'append', 2);
-    expect(again.every((send) => send.message.previousIndex >= 4)).toBe(true);
+    const restarted = sendEffects(leader.appended(2, 4), 'append', 2);
+    expect(restarted.every((send) => send.message.previousIndex >= 4)).toBe(true);
   });
 
-  it('sends everything again to a follower that lost confirmed entries, and warns (RI34)', () => {
+  it('warns about a follower that lost acknowledged entries, and resends them (RI34)', () => {
     const leader = new RaftBench({ members: 5, log: [1, 1, 1, 1] }).leadCommitted();
     leader.propose(1);
     leader.persisted();
@@ -242,7 +242,7 @@ describe('a leader', () => {
     expect(leader.commitIndex).toBe(6);
   });
 
-  it('does not mistake repeated late rejections for lost entries (R7, RI34)', () => {
+  it('does not mistake duplicated stale rejections for lost entries (R7, RI34)', () => {
     const leader = new RaftBench({ log: [1, 1, 1, 1] }).leadCommitted();
     const { round } = leader.sent('append', 2).at(-1) as MessageOf<'append'>;
     for (let times = 0; times < 20; times++) {
@@ -284,16 +284,16 @@ describe('the log in memory', () => {
   });
 });
 
-describe('a restart', () => {
+describe('a restarted member', () => {
   it('immediately applies up to the commit index recorded with the last write', () => {
     const follower = new RaftBench({ log: [1, 1] });
     const append = (index: number, commitIndex: number) =>
       follower.append(2, { previousIndex: index - 1, previousTerm: 1, entries: [entry(index, 1)], commitIndex });
     expect(persistEffects(append(3, 2), 'chosen')).toEqual([]);
     expect(persistEffects(append(4, 3), 'chosen').map(({ record }) => record.index)).toEqual([2]);
-    const again = new RaftBench({ log: [1, 1, 1, 1], chosenIndex: 2 });
-    expect(effectsOfType(again.effects, 'apply').map((each) => each.entry.index)).toEqual([1, 2]);
-    expect([again.role, again.commitIndex]).toEqual(['follower', 2]);
+    const restarted = new RaftBench({ log: [1, 1, 1, 1], chosenIndex: 2 });
+    expect(effectsOfType(restarted.effects, 'apply').map((each) => each.entry.index)).toEqual([1, 2]);
+    expect([restarted.role, restarted.commitIndex]).toEqual(['follower', 2]);
   });
 
   it('caps the recorded commit index at the end of the recovered log', () => {

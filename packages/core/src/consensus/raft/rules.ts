@@ -5,8 +5,9 @@ import type { Configuration } from '../replica.ts';
 import type { Timing } from '../timing.ts';
 
 /**
- * Raft's decisions in one place, each with its section of the paper (Ongaro and Ousterhout, extended version).
- * Only tests replace them: the zoo breaks one rule at a time and checks that the simulator notices.
+ * Raft's decision rules, each with its section of the paper (Ongaro and Ousterhout, extended version). Only tests
+ * replace them: the zoo (the collection of injected bugs) breaks one rule at a time and checks that the simulator
+ * notices.
  */
 
 export interface LogPosition {
@@ -32,7 +33,10 @@ export interface RaftRules {
   readonly followerCommit: (leaderCommit: number, matchIndex: number) => number;
   /** §5.3, receiver step 2: the previous entry does not match if its term differs. */
   readonly conflicts: (existingTerm: number, newTerm: number) => boolean;
-  /** §5.3, receiver step 3: only an entry of another term removes entries. A late or repeated message removes none. */
+  /**
+   * §5.3, receiver step 3: the log is truncated only for an entry with a different term, never for a late or duplicate
+   * message.
+   */
   readonly mayTruncate: (existingTerm: number, newTerm: number) => boolean;
   /** §8: a leader answers reads only after it has committed an entry of its own term. */
   readonly mayServeReads: (commitTerm: number, currentTerm: number) => boolean;
@@ -67,15 +71,18 @@ export interface RaftRules {
    * R25).
    */
   readonly waitsOutLeases: () => boolean;
-  /** Followers elect the target of a transfer despite the lease, so the old leader must give its lease up (zoo rule R25). */
+  /**
+   * Whether a leader keeps its lease during a leadership transfer. It must not, because followers elect the target
+   * despite the lease (zoo rule R25).
+   */
   readonly keepsLeaseInTransfer: () => boolean;
   /** Dissertation §6.2: whether a leader without a responsive majority steps down. */
   readonly checksQuorum: () => boolean;
   /** §7: a follower installs only a snapshot that is ahead of its commit index. */
   readonly mayInstall: (index: number, commitIndex: number) => boolean;
   /**
-   * The last index that may be compacted during snapshot transfers, the oldest of which is at `sentIndex` (zoo rule
-   * R18).
+   * The last index that may be compacted while snapshots are being sent. `sentIndex` is the index of the oldest such
+   * snapshot (zoo rule R18).
    */
   readonly mayForget: (through: number, sentIndex: number) => number;
 }

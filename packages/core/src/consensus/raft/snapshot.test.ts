@@ -5,14 +5,14 @@ import { directoryOf, ELECTION_US, entry, HEARTBEAT_US, effectsOfType, sendEffec
 import type { SnapshotTransferOptions } from '../snapshot-transfer.ts';
 import { RaftBench, type RaftEffect } from './raft-bench.test-support.ts';
 
-const NONE_SETTLED = () => false;
+const containsNoProposal = () => false;
 
-const NONE = new Uint8Array(0);
+const EMPTY_BYTES = new Uint8Array(0);
 
-describe('a snapshot of the leader', () => {
+describe('a snapshot received from the leader', () => {
   const chunk = { type: 'snapshotChunk', term: 3, index: 9, snapshotTerm: 2 } as const;
   const stored = { type: 'snapshotStored', index: 9, term: 2, whole: false } as const;
-  const installed = { type: 'snapshotInstalled', configuration: NONE, settled: NONE_SETTLED } as const;
+  const installed = { type: 'snapshotInstalled', configuration: EMPTY_BYTES, settled: containsNoProposal } as const;
 
   /** Receives the whole snapshot, so that its installation begins. */
   function receiveWhole(follower: RaftBench, index = 9, term = 2): RaftEffect[] {
@@ -25,12 +25,12 @@ describe('a snapshot of the leader', () => {
     const first = follower.receive(2, { ...chunk, offset: 0, data: utf8('ab'), done: false });
     expect(effectsOfType(first, 'storeSnapshot')).toMatchObject([{ index: 9, term: 2, offset: 0, done: false }]);
     expect(sendEffects(first, 'snapshotReply')).toEqual([]);
-    const some = follower.step({ ...stored, nextOffset: 2 });
-    expect(sendEffects(some, 'snapshotReply', 2)[0]?.message).toMatchObject({ nextOffset: 2, installed: false });
-    expect(effectsOfType(some, 'installSnapshot')).toEqual([]);
+    const afterFirstChunk = follower.step({ ...stored, nextOffset: 2 });
+    expect(sendEffects(afterFirstChunk, 'snapshotReply', 2)[0]?.message).toMatchObject({ nextOffset: 2, installed: false });
+    expect(effectsOfType(afterFirstChunk, 'installSnapshot')).toEqual([]);
     follower.receive(2, { ...chunk, offset: 2, data: utf8('c'), done: true });
-    const all = follower.step({ ...stored, nextOffset: 3, whole: true });
-    expect(effectsOfType(all, 'installSnapshot')).toEqual([{ type: 'installSnapshot', index: 9, term: 2 }]);
+    const afterLastChunk = follower.step({ ...stored, nextOffset: 3, whole: true });
+    expect(effectsOfType(afterLastChunk, 'installSnapshot')).toEqual([{ type: 'installSnapshot', index: 9, term: 2 }]);
     // During the installation this member changes nothing else, but answers its leader's heartbeats.
     expect(follower.append(2, { previousIndex: 2, previousTerm: 1, entries: [entry(3, 3)] })).toEqual([]);
     expect(sendEffects(follower.append(2, { round: 7 }), 'appended', 2)[0]?.message).toMatchObject({
@@ -69,13 +69,13 @@ describe('a snapshot of the leader', () => {
   });
 
   it("keeps later entries only if the log contains the snapshot's last entry (R17, RI18)", () => {
-    const after = (term: number): number => {
+    const lastIndexAfterInstall = (term: number): number => {
       const follower = new RaftBench({ log: [1, 1, 1], term: 3 });
       receiveWhole(follower, 2, term);
       follower.step({ ...installed, index: 2, term });
       return follower.lastIndex;
     };
-    expect([after(1), after(2)]).toEqual([3, 2]);
+    expect([lastIndexAfterInstall(1), lastIndexAfterInstall(2)]).toEqual([3, 2]);
   });
 
   it('is not installed by a member that has begun to campaign (R17, RI18)', () => {
@@ -92,7 +92,7 @@ describe('a snapshot of the leader', () => {
     expect(effectsOfType(late, 'installSnapshot')).toEqual([]);
   });
 
-  it('ends a proposal that it contains as Unknown, because its result is not known here (R23, RI13)', () => {
+  it('rejects the local proposals that it contains with Unknown, since their results are lost (R23, RI13)', () => {
     const follower = new RaftBench({ log: [1, 1], term: 3 });
     follower.append(2);
     follower.propose(1);
@@ -109,7 +109,10 @@ describe('a leader that sends a snapshot', () => {
   const requestedChunks = (effects: readonly RaftEffect[]) =>
     effectsOfType(effects, 'readSnapshot').map(({ index, offset }) => [index, offset]);
 
-  /** Member 3 needs snapshot 4, which has ten bytes. A chunk has two, and three may be in flight. The first chunk was read. */
+  /**
+   * Starts sending snapshot 4 (10 bytes) to member 3, in chunks of 2 bytes with a window of 3 chunks. The first chunk
+   * has been read.
+   */
   function startSending(options: Partial<SnapshotTransferOptions> = {}) {
     const snapshots = { chunkBytes: 2, windowChunks: 3, ...options };
     const leader = new RaftBench({ log: [1, 1, 1], snapshots }).lead();
@@ -127,7 +130,7 @@ describe('a leader that sends a snapshot', () => {
     return { leader, read, reply, first: read(0) };
   }
 
-  it('reads the newest one, keeps a window of chunks in flight, and continues with the entries after it (R18, RI17, RI31)', () => {
+  it('reads the newest snapshot, keeps a window of chunks in flight, then resumes the log (R18, RI17, RI31)', () => {
     const { leader, read, reply, first } = startSending();
     expect(requestedChunks(leader.effects)).toEqual([
       [0, 0],
@@ -174,7 +177,7 @@ describe('a leader that sends a snapshot', () => {
     ]);
   });
 
-  it('goes back to what a restarted peer still has when the transfer stalls (seed 77952) (R18, RI31)', () => {
+  it('rewinds to a restarted peer’s offset when the transfer stalls (seed 77952) (R18, RI31)', () => {
     const { leader, reply } = startSending();
     reply(6);
     // The peer lost everything, then received a late first chunk and continues after it.
@@ -186,7 +189,7 @@ describe('a leader that sends a snapshot', () => {
     ]);
   });
 
-  it('sends the newer snapshot if a repeated request returns another one (seed 4925) (R18, RI31)', () => {
+  it('sends the newer snapshot if a retried read returns one (seed 4925) (R18, RI31)', () => {
     const { leader, read, reply } = startSending();
     reply(6);
     const later = read(0, 6);
@@ -247,23 +250,26 @@ describe('a leader that sends a snapshot', () => {
 });
 
 describe('a saved member', () => {
-  /** Runs three members on a network that loses and reorders messages, with random proposals, reads, compactions and time. */
+  /**
+   * Runs three members on a network that loses and reorders messages, with random proposals, reads, compactions and
+   * clock advances.
+   */
   function run(seed: number, reloadEvery: number): Uint8Array[] {
     let draws = 0;
     const below = (bound: number): number => scaled(draw(seed, 1, 0, draws++), bound);
     const benches = [1, 2, 3].map((member) => new RaftBench({ member }));
-    const taken = [0, 0, 0];
+    const deliveredCounts = [0, 0, 0];
     const wire: { to: number; from: number; message: Parameters<RaftBench['receive']>[1] }[] = [];
     for (let step = 1; step <= 600; step++) {
-      const at = below(3);
-      const bench = benches[at] as RaftBench;
+      const memberIndex = below(3);
+      const bench = benches[memberIndex] as RaftBench;
       act(bench, below, step);
       bench.persisted(Math.max(0, bench.lastMark - (below(4) === 0 ? 1 : 0)));
-      for (const send of effectsOfType(bench.effects.slice(taken[at]), 'send')) {
-        if (below(10) > 0) wire.push({ to: send.to, from: at + 1, message: send.message });
+      for (const send of effectsOfType(bench.effects.slice(deliveredCounts[memberIndex]), 'send')) {
+        if (below(10) > 0) wire.push({ to: send.to, from: memberIndex + 1, message: send.message });
       }
-      taken[at] = bench.effects.length;
-      for (let left = below(6); left > 0 && wire.length > 0; left--) {
+      deliveredCounts[memberIndex] = bench.effects.length;
+      for (let remaining = below(6); remaining > 0 && wire.length > 0; remaining--) {
         const [frame] = wire.splice(below(Math.min(3, wire.length)), 1);
         if (frame === undefined) continue;
         benches[frame.to - 1]?.step({ type: 'receive', directory: directoryOf(frame.from), ...frame });
@@ -275,32 +281,32 @@ describe('a saved member', () => {
   }
 
   function act(bench: RaftBench, below: (bound: number) => number, step: number): void {
-    const what = below(8);
-    if (what === 0) bench.propose(step);
-    else if (what === 1) bench.read(step);
-    else if (what === 2 && bench.commitIndex >= bench.status().firstIndex && below(4) === 0) {
+    const action = below(8);
+    if (action === 0) bench.propose(step);
+    else if (action === 1) bench.read(step);
+    else if (action === 2 && bench.commitIndex >= bench.status().firstIndex && below(4) === 0) {
       const through = bench.status().firstIndex;
       bench.step({ type: 'compacted', index: through, term: bench.term, through });
     } else bench.pass(1 + below(150_000));
   }
 
   it.each([1, 2, 3, 4, 5])('behaves the same after each save and load (seed %i) (RI21)', (seed) => {
-    const straight = run(seed, Number.POSITIVE_INFINITY);
-    for (const every of [1, 7]) {
-      const reloaded = run(seed, every);
-      straight.forEach((bytes, i) => {
-        expect(equalBytes(bytes, reloaded[i] as Uint8Array), `member ${i + 1}, reloaded every ${every}`).toBe(true);
+    const withoutReloads = run(seed, Number.POSITIVE_INFINITY);
+    for (const reloadInterval of [1, 7]) {
+      const reloaded = run(seed, reloadInterval);
+      withoutReloads.forEach((bytes, i) => {
+        expect(equalBytes(bytes, reloaded[i] as Uint8Array), `member ${i + 1}, reloaded every ${reloadInterval}`).toBe(true);
       });
     }
   });
 });
 
-it("stops if a batch of entries contradicts the snapshot's last one, as when only this member was restored", () => {
+it("a member stops if an append conflicts with its snapshot's last entry, as after restoring only that member", () => {
   const receive = (firstTerm: number): RaftEffect[] =>
     new RaftBench({ snapshotIndex: 1, entries: [], term: 7 }).append(2, {
       entries: [entry(1, firstTerm), entry(2, 7)],
     });
-  // The bench's snapshots end in term 0.
+  // In the test harness, the last entry of a recovered snapshot has term 0.
   expect(effectsOfType(receive(0), 'persist')).not.toEqual([]);
   expect(() => receive(7)).toThrow(expect.objectContaining({ code: 'DataDiffers' }));
 });
