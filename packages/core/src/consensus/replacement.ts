@@ -1,7 +1,9 @@
 /**
  * Replaces a member that has lost its log with a new member (the newcomer) of the same name and address (raft/SPEC.md,
  * "Replacement"). Progress is stored as a stage in the newcomer's `context`, so it is part of the configuration and any
- * leader can continue the replacement.
+ * leader can continue the replacement:
+ *
+ *   admitted ──► catchingUp ── promoted ──► recent ── an hour after the admission ──► no stage
  */
 import { encoded } from '../base/bytes.ts';
 import { areDifferentClusters } from './cluster-identity.ts';

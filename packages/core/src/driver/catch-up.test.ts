@@ -15,7 +15,7 @@ const OPTIONS = {
 describe.each([
   ['Raft', SimulatedCluster],
   ['Multi-Paxos', PaxosCluster],
-])('a member that is behind the log under %s', (_, Cluster) => {
+])('with %s, a member that needs compacted entries', (_, Cluster) => {
   it.each([1, 2, 3])('catches up with one snapshot under steady writes (seed %i)', (seed) => {
     const cluster = new Cluster({ ...OPTIONS, seed });
     const write = (count: number): void => {
@@ -25,13 +25,13 @@ describe.each([
       }
     };
     cluster.run(1_000_000);
-    const behind = (cluster.leader() % 3) + 1;
-    cluster.crash(behind);
+    const laggingMember = (cluster.leader() % 3) + 1;
+    cluster.crash(laggingMember);
     write(300);
-    cluster.restart(behind);
+    cluster.restart(laggingMember);
     write(500);
     expect(cluster.invariants.snapshotsInstalled).toBe(1);
-    expect(cluster.member(behind).status()?.appliedIndex).toBeGreaterThan(780);
+    expect(cluster.member(laggingMember).status()?.appliedIndex).toBeGreaterThan(780);
     expect(cluster.member(cluster.leader()).status()?.firstIndex).toBeGreaterThan(760);
   });
 });

@@ -17,8 +17,8 @@ function entryAt(index: number, term = 2): Entry {
   return { index, term, origin, command: encodeKvRequest({ type: 'put', key: utf8(`k${index}`) }) };
 }
 
-/** A store that has applied entries 1 to 3 of term 2, and has begun to write them. */
-function writingStore() {
+/** Creates a store that has applied entries 1 to 3 of term 2, and has a checkpoint of them in progress. */
+function startCheckpoint() {
   const storage = new MemoryStorage();
   const machine = new DurableKvStateMachine({ storage });
   const checkpoints = new Checkpoints(machine, () => 1, { checkpointUs: 0 });
@@ -34,29 +34,29 @@ function writingStore() {
 }
 
 describe('a store at index 3', () => {
-  function join(snapshotIndex: number, ...entries: readonly Entry[]): Recovered {
-    const { checkpoints, complete } = writingStore();
+  function reconcile(snapshotIndex: number, ...entries: readonly Entry[]): Recovered {
+    const { checkpoints, complete } = startCheckpoint();
     complete(DONE);
     return checkpoints.join({ snapshotIndex, entries } as Recovered);
   }
 
-  test('continues a log that reaches it', () => {
-    expect(join(1, entryAt(2), entryAt(3), entryAt(4))).toMatchObject({ snapshotIndex: 3, snapshotTerm: 2 });
-    expect(join(3)).toMatchObject({ snapshotIndex: 3, snapshotTerm: 2 });
+  test('starts with a log that contains or directly follows that index', () => {
+    expect(reconcile(1, entryAt(2), entryAt(3), entryAt(4))).toMatchObject({ snapshotIndex: 3, snapshotTerm: 2 });
+    expect(reconcile(3)).toMatchObject({ snapshotIndex: 3, snapshotTerm: 2 });
   });
 
-  test('does not start with a log that begins later', () => {
-    expect(() => join(4, entryAt(5))).toThrow(withCode('StoreBehindLog'));
+  test('refuses to start if the log begins after a gap', () => {
+    expect(() => reconcile(4, entryAt(5))).toThrow(withCode('StoreBehindLog'));
   });
 
-  test('does not start with a log that ends earlier, or has another entry at that index', () => {
-    expect(() => join(1, entryAt(2))).toThrow(withCode('LogBehindStore'));
-    expect(() => join(2, entryAt(3, 1), entryAt(4))).toThrow(withCode('LogBehindStore'));
+  test('refuses to start if the log ends earlier, or has a different entry at that index', () => {
+    expect(() => reconcile(1, entryAt(2))).toThrow(withCode('LogBehindStore'));
+    expect(() => reconcile(2, entryAt(3, 1), entryAt(4))).toThrow(withCode('LogBehindStore'));
   });
 });
 
-test('a checkpoint that finds the disk full is retried after a second', () => {
-  const { machine, checkpoints, complete } = writingStore();
+test('a checkpoint that fails with ENOSPC is retried after a second', () => {
+  const { machine, checkpoints, complete } = startCheckpoint();
   complete(failure('ENOSPC'));
   checkpoints.maybeBegin(SECOND_US - 1, 2);
   expect([checkpoints.full, checkpoints.busy, machine.durable.index]).toEqual([true, false, 0]);
@@ -66,11 +66,11 @@ test('a checkpoint that finds the disk full is retried after a second', () => {
 });
 
 test('any other failure of a checkpoint stops the member', () => {
-  expect(() => writingStore().complete(failure('EIO'))).toThrow(withCode('DiskError'));
+  expect(() => startCheckpoint().complete(failure('EIO'))).toThrow(withCode('DiskError'));
 });
 
-test('the snapshot of a peer waits for a checkpoint in progress, and is dropped if the disk is full', () => {
-  const { storage, machine, checkpoints, complete } = writingStore();
+test('a peer’s snapshot waits for a checkpoint in progress, and is dropped if the disk is full', () => {
+  const { storage, machine, checkpoints, complete } = startCheckpoint();
   const snapshot = { index: 9, term: 3 };
   checkpoints.stage(snapshot);
   expect(storage.stores.size).toBe(1);

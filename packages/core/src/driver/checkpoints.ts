@@ -1,7 +1,7 @@
 /**
  * Decides when a durable state machine writes its changes to disk, and which entries the log may then drop (zoo rule R29):
  *
- *   applied … after a time, or enough bytes ──► checkpoint ──► durable ── enough entries ──► store named in the log
+ *   applied … after a time, or enough bytes ──► checkpoint ──► durable ── enough entries ──► store recorded in the log
  *                                                   └─ disk full: nothing is lost, and it is retried later
  */
 import { assert } from '../base/assert.ts';
@@ -32,7 +32,7 @@ export interface CheckpointOptions {
    * only benefit is a shorter replay at the next start.
    */
   readonly checkpointUs?: number;
-  /** Size of the changes in memory at which they are written earlier. Default: 16 MiB. */
+  /** Size of the in-memory changes that triggers a checkpoint before the interval has elapsed. Default: 16 MiB. */
   readonly checkpointBytes?: number;
 }
 
@@ -45,7 +45,7 @@ const JOBS = ['idle', 'opening', 'writing', 'making', 'flushing', 'finishing', '
 
 export type CheckpointProgress =
   | { readonly type: 'opened' }
-  /** A checkpoint has finished: it is durable, unless `full` is set. */
+  /** A checkpoint has finished. It is durable unless the disk was full. */
   | { readonly type: 'written' }
   /** The damaged store has been quarantined. */
   | { readonly type: 'setAside' }
@@ -61,24 +61,24 @@ export function storeName(index: number, term: number): string {
 }
 
 /**
- * The driver passes each disk result to `onDisk` and acts on the returned progress. For a peer's snapshot it calls
- * `stage`, fills the `sink`, calls `flush` whenever the sink pauses, then `finish`, and `adopt` once the log records
- * the new store.
+ * Schedules checkpoints and stages peers' snapshots. The driver passes each disk result to `onDisk` and acts on the
+ * returned progress. For a peer's snapshot it calls `stage`, writes to `sink`, calls `flush` whenever the sink applies
+ * backpressure, then calls `finish`, and finally `adopt` once the log has recorded the new store.
  */
 export class Checkpoints extends Archived {
   readonly #machine: DiskBackedStateMachine<unknown, unknown, unknown>;
-  readonly #token: () => number;
+  readonly #nextToken: () => number;
   readonly #intervalUs: number;
-  readonly #bytes: number;
+  readonly #thresholdBytes: number;
   #job: (typeof JOBS)[number] = 'idle';
   /** Token of the operation in progress. */
   #pendingToken = 0;
   /** A peer's snapshot that has arrived and is not adopted yet. */
   #peerSnapshot: SnapshotName | null = null;
-  #peerIsDurable = false;
+  #isPeerSnapshotDurable = false;
   /** When to write the applied changes. Infinity if there are none. */
   #dueUs = Number.POSITIVE_INFINITY;
-  #full = false;
+  #isDiskFull = false;
 
   constructor(
     machine: DiskBackedStateMachine<unknown, unknown, unknown>,
@@ -87,14 +87,14 @@ export class Checkpoints extends Archived {
   ) {
     super();
     this.#machine = machine;
-    this.#token = token;
+    this.#nextToken = token;
     this.#intervalUs = checkpointUs;
-    this.#bytes = checkpointBytes;
+    this.#thresholdBytes = checkpointBytes;
   }
 
   /** Whether the last checkpoint failed because the disk was full. */
   get full(): boolean {
-    return this.#full;
+    return this.#isDiskFull;
   }
 
   get busy(): boolean {
@@ -118,7 +118,7 @@ export class Checkpoints extends Archived {
 
   /** The peer's snapshot if it is durable, otherwise null. */
   get staged(): SnapshotName | null {
-    return this.#peerIsDurable ? this.#peerSnapshot : null;
+    return this.#isPeerSnapshotDurable ? this.#peerSnapshot : null;
   }
 
   /** Opens the store that the log's snapshot record refers to. Throws `WrongStorage`. */
@@ -131,7 +131,10 @@ export class Checkpoints extends Archived {
     this.#machine.open(this.#pendingToken, file === '' ? FIRST_STORE : file);
   }
 
-  /** Makes the replica continue after the last entry in the store. Throws `StoreBehindLog` or `LogBehindStore` if entries are missing. */
+  /**
+   * Reconciles the recovered log with the store, so that the replica continues after the store's last entry. Throws
+   * `StoreBehindLog` or `LogBehindStore` if entries are missing.
+   */
   join(recovered: Recovered): Recovered {
     const { index, term } = this.#machine.durable;
     const { snapshotIndex, entries, accepted = [] } = recovered;
@@ -140,22 +143,25 @@ export class Checkpoints extends Archived {
       throw new PolderError('StoreBehindLog', message);
     }
     const last = entries.at(-1)?.index ?? accepted.at(-1)?.entry.index ?? snapshotIndex;
-    const same = entries.find((entry) => entry.index === index);
-    if (last < index || (same !== undefined && same.term !== term)) {
+    const entryAtIndex = entries.find((entry) => entry.index === index);
+    if (last < index || (entryAtIndex !== undefined && entryAtIndex.term !== term)) {
       const message = `${this.#machine.store} contains index ${index} of term ${term}, which the log has lost. ${MISSING_ENTRIES_ADVICE}`;
       throw new PolderError('LogBehindStore', message);
     }
     return { ...recovered, snapshotIndex: index, snapshotTerm: term };
   }
 
-  /** Begins a checkpoint if one is due. Call it after entries were applied, and at `dueUs`. `term` is that of the last entry. */
+  /**
+   * Begins a checkpoint if one is due. Call it after applying entries, and at `dueUs`. `term` is the term of the last
+   * applied entry.
+   */
   maybeBegin(nowUs: number, term: number): void {
     const machine = this.#machine;
     // Compaction can change the store without an entry.
     const isWritten = machine.appliedIndex() <= machine.durable.index && machine.overlayBytes === 0;
     if (this.busy || this.hasPeer || isWritten) return;
     if (this.#dueUs === Number.POSITIVE_INFINITY) this.#dueUs = nowUs + this.#intervalUs;
-    const isOverLimit = !this.#full && machine.overlayBytes >= this.#bytes;
+    const isOverLimit = !this.#isDiskFull && machine.overlayBytes >= this.#thresholdBytes;
     if (nowUs < this.#dueUs && !isOverLimit) return;
     if (machine.isPreparing === true && machine.mayApply) return;
     this.#begin('writing');
@@ -168,7 +174,10 @@ export class Checkpoints extends Archived {
     }
   }
 
-  /** Quarantines the damaged store, unless an operation is in progress. A peer's snapshot replaces it anyway. */
+  /**
+   * Quarantines the damaged store, unless an operation is in progress or a peer's snapshot is about to replace the
+   * store anyway.
+   */
   maybeSetAside(): void {
     if (this.busy || this.hasPeer) return;
     this.#begin('settingAside');
@@ -186,9 +195,9 @@ export class Checkpoints extends Archived {
     this.#machine.stage(this.#pendingToken, storeName(index, term));
   }
 
-  /** Receives a peer's snapshot. It pauses when the part in memory must be written first. */
+  /** The sink for a peer's snapshot. It applies backpressure when the buffered part must be flushed first. */
   get sink(): SnapshotSink {
-    const [machine, bytes] = [this.#machine, this.#bytes];
+    const [machine, bytes] = [this.#machine, this.#thresholdBytes];
     return {
       write: (piece) => machine.staging.write(piece),
       get whole() {
@@ -210,7 +219,7 @@ export class Checkpoints extends Archived {
     return this.#writeStage('finishing', () => this.#machine.finishStage(this.#pendingToken, term));
   }
 
-  /** Discards the staged store if the write finds it damaged. */
+  /** Starts a write to the staged store, and discards that store if it turns out to be damaged. */
   #writeStage(job: 'flushing' | 'finishing', write: () => void): CheckpointProgress | null {
     this.#begin(job);
     try {
@@ -226,20 +235,20 @@ export class Checkpoints extends Archived {
   /** Drops the received part, because it was damaged. */
   discard(): void {
     this.#machine.discardStage();
-    this.#forgetPeer();
+    this.#clearPeerSnapshot();
   }
 
   /** Replaces the state with the staged one, which the log now records. */
   adopt(): void {
     assert(this.staged !== null, 'what is adopted is durable');
     this.#machine.adopt();
-    this.#forgetPeer();
+    this.#clearPeerSnapshot();
     this.#dueUs = Number.POSITIVE_INFINITY;
   }
 
-  #forgetPeer(): void {
+  #clearPeerSnapshot(): void {
     this.#peerSnapshot = null;
-    this.#peerIsDurable = false;
+    this.#isPeerSnapshotDurable = false;
   }
 
   /** Returns null if the token belongs to another component. Throws `CorruptStore`, or an error after which the member must stop. */
@@ -259,18 +268,18 @@ export class Checkpoints extends Archived {
       return { type: 'setAside' };
     }
     if (job === 'opening') return { type: 'opened' };
-    this.#full = failed;
+    this.#isDiskFull = failed;
     if (job !== 'writing') return this.#onStaged(failed, job === 'finishing');
     this.#dueUs = failed ? nowUs + RETRY_US : Number.POSITIVE_INFINITY;
     if (this.#peerSnapshot !== null) this.#stage(this.#peerSnapshot);
     return { type: 'written' };
   }
 
-  #onStaged(failed: boolean, isWhole: boolean): CheckpointProgress {
+  #onStaged(failed: boolean, isComplete: boolean): CheckpointProgress {
     const snapshot = this.#peerSnapshot;
     assert(snapshot !== null, 'a snapshot is being staged');
-    this.#peerIsDurable = isWhole && !failed;
-    if (!failed) return { type: isWhole ? 'staged' : 'flushed' };
+    this.#isPeerSnapshotDurable = isComplete && !failed;
+    if (!failed) return { type: isComplete ? 'staged' : 'flushed' };
     this.discard();
     return { type: 'stagingFailed', snapshot };
   }
@@ -278,16 +287,16 @@ export class Checkpoints extends Archived {
   #begin(job: Exclude<(typeof JOBS)[number], 'idle'>): void {
     assert(!this.busy, 'one thing at a time');
     this.#job = job;
-    this.#pendingToken = this.#token();
+    this.#pendingToken = this.#nextToken();
   }
 
   archive(field: Archive): void {
     this.#job = field(oneOf(JOBS), this.#job);
     this.#pendingToken = field(varint, this.#pendingToken);
     this.#peerSnapshot = field(SNAPSHOT_NAME_OR_NULL, this.#peerSnapshot);
-    this.#peerIsDurable = field(bool, this.#peerIsDurable);
+    this.#isPeerSnapshotDurable = field(bool, this.#isPeerSnapshotDurable);
     this.#dueUs = field(varintOr(Number.POSITIVE_INFINITY), this.#dueUs);
-    this.#full = field(bool, this.#full);
+    this.#isDiskFull = field(bool, this.#isDiskFull);
   }
 }
 

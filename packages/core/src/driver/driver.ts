@@ -5,7 +5,8 @@
  *                                         │                                                      │
  *                                         └─ messages without a mark leave       the others leave, entries are applied
  *
- * This is group commit: while one group of records is being synced, the next one gathers.
+ * This is group commit: while one group of records is being synced, the next one accumulates. A mark is the sequence
+ * number of a log write, and a message with a mark is held until that write is durable.
  */
 import { assert, unreachable } from '../base/assert.ts';
 import { PolderError } from '../base/error.ts';
@@ -47,10 +48,10 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
   #phase: DriverStatus['phase'] = 'opening';
   #nextToken = 1;
   #nextId = 1;
-  #persisted: Mark = 0;
-  #group: Group = { records: [], mark: 0, snapshot: null };
-  #writing: Group | null = null;
-  readonly #sends: HeldFrames;
+  #persistedMark: Mark = 0;
+  #nextGroup: Group = { records: [], mark: 0, snapshot: null };
+  #groupInFlight: Group | null = null;
+  readonly #heldFrames: HeldFrames;
   readonly #requests: PendingRequests<Result, Query, Answer>;
   readonly #health: Health;
   #malformedFrames = 0;
@@ -59,7 +60,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
     super();
     this.#options = options;
     this.#frames = new FrameWriter(options.codec, options.directory);
-    this.#sends = new HeldFrames(options.world.network);
+    this.#heldFrames = new HeldFrames(options.world.network);
     const { segmentBytes, logRules, durable } = options;
     this.#applier = new Applier(options.stateMachine, () => (durable ?? options.stateMachine).mayApply !== false);
     const reusesMemory = options.world.disk.releasesBytes === true;
@@ -72,7 +73,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
     this.#replica = options.createReplica({ put: (effect) => this.#effects.push(effect) });
     this.#requests = new PendingRequests(options.clients);
     const { electionTimeoutUs } = this.#replica.timing ?? DEFAULT_TIMING;
-    this.#state = new StateKeeper(options, this.#newPort(electionTimeoutUs));
+    this.#state = new StateKeeper(options, this.#createPort(electionTimeoutUs));
     this.#health = new Health({
       electionTimeoutUs,
       rules: options.stallRules,
@@ -81,7 +82,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
     });
   }
 
-  #newPort(electionTimeoutUs: number): DriverPort {
+  #createPort(electionTimeoutUs: number): DriverPort {
     return {
       electionTimeoutUs,
       applier: this.#applier,
@@ -99,10 +100,10 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
       },
       recordInLog: (named, file) => {
         const { index, term } = named.snapshot;
-        this.#group.records.push({ type: 'snapshot', index, term, file });
-        this.#group.snapshot = named;
+        this.#nextGroup.records.push({ type: 'snapshot', index, term, file });
+        this.#nextGroup.snapshot = named;
       },
-      isRecording: () => this.#group.snapshot !== null || (this.#writing?.snapshot ?? null) !== null,
+      isRecording: () => this.#nextGroup.snapshot !== null || (this.#groupInFlight?.snapshot ?? null) !== null,
       compactLog: (through) => this.#log.compact(through),
     };
   }
@@ -191,7 +192,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
     };
   }
 
-  // ── a turn ────────────────────────────────────────────────────────────────────────────────────────────────
+  // ── one iteration ──────────────────────────────────────────────────────────────────────────────────────────
 
   turn(): void {
     if (this.#phase === 'stopped') return;
@@ -205,7 +206,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
       this.#state.recordIfWanted();
       this.#step({ type: 'flush' });
       this.#drain();
-      this.#sends.release(this.#persisted);
+      this.#heldFrames.release(this.#persistedMark);
       // Peers and the disk can work while this member applies entries.
       this.#options.world.network.flush?.();
       this.#write();
@@ -219,7 +220,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
     }
   }
 
-  /** Runs work that may find the state damaged, and begins the repair if it does. The iteration then continues. */
+  /** Runs `work`. If it finds that the state is damaged, starts a repair and lets the iteration continue. */
   #runOrRepair<Value>(work: () => Value): Value | undefined {
     try {
       return work();
@@ -339,13 +340,13 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
       case 'send': {
         const peerReadsCluster = this.#options.readsCluster?.(effect.to) !== false;
         const frame = this.#frames.frameOf(effect.message, peerReadsCluster ? cluster : undefined);
-        return this.#sends.send(effect.to, frame, effect.after, this.#persisted);
+        return this.#heldFrames.send(effect.to, frame, effect.after, this.#persistedMark);
       }
       case 'persist':
         if (effect.record.type === 'entry') this.#options.observer?.onAppended(effect.record.entry.index);
         if (effect.record.type === 'accepted') this.#options.observer?.onAppended(effect.record.accepted.entry.index);
-        this.#group.records.push(effect.record);
-        this.#group.mark = effect.mark;
+        this.#nextGroup.records.push(effect.record);
+        this.#nextGroup.mark = effect.mark;
         return;
       case 'apply':
         this.#options.observer?.onCommitted(effect.entry.index);
@@ -373,23 +374,23 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
   }
 
   #apply(): void {
-    if (!this.#applier.isEmpty && !this.#state.isRepairing) this.#runOrRepair(() => this.#applySome());
+    if (!this.#applier.isEmpty && !this.#state.isRepairing) this.#runOrRepair(() => this.#applyBatch());
   }
 
-  #applySome(): void {
+  #applyBatch(): void {
     const { stateMachine, clients, member, observer, timekeeper } = this.#options;
     observer?.onApplying();
     const { clock } = this.#options.world;
     const nowUs = clock.monotonicUs();
-    const isLate = (): boolean => clock.monotonicUs() - nowUs >= APPLY_US;
-    const done = this.#applier.run(this.#persisted, isLate, (entry, result) => {
+    const isOverBudget = (): boolean => clock.monotonicUs() - nowUs >= APPLY_US;
+    const appliedCount = this.#applier.run(this.#persistedMark, isOverBudget, (entry, result) => {
       this.#state.onApplied(entry);
       const { origin } = entry;
       if (result !== null) timekeeper?.onApplied(nowUs, result);
       if (result === null || origin?.member !== member || origin.boot !== this.#state.boot) return;
       clients.onProposed(origin.sequence, { type: 'applied', index: entry.index, term: entry.term, result });
     });
-    if (done === 0) return;
+    if (appliedCount === 0) return;
     observer?.onApplied(stateMachine.appliedIndex());
     this.#step({ type: 'applied', index: stateMachine.appliedIndex() });
   }
@@ -397,25 +398,25 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
   // ── the log ───────────────────────────────────────────────────────────────────────────────────────────────
 
   #write(): void {
-    if (this.#log.busy || this.#writing !== null || this.#group.records.length === 0) return;
-    this.#writing = this.#group;
-    this.#group = { records: [], mark: this.#writing.mark, snapshot: null };
+    if (this.#log.busy || this.#groupInFlight !== null || this.#nextGroup.records.length === 0) return;
+    this.#groupInFlight = this.#nextGroup;
+    this.#nextGroup = { records: [], mark: this.#groupInFlight.mark, snapshot: null };
     this.#options.observer?.onWriting();
-    this.#log.write(this.#writing.records, this.#writing.mark);
+    this.#log.write(this.#groupInFlight.records, this.#groupInFlight.mark);
   }
 
   #onDiskResult(token: number, result: DiskResult): void {
     if (this.#state.onDisk(token, result)) return;
     if (!this.#log.onDisk(token, result)) {
-      // Only the removal of an old snapshot arrives here. A failure loses nothing, but shows that the disk is broken,
-      // unless the file is gone already.
+      // The only other operation is the removal of an old snapshot. Its failure loses no data, but unless the file was
+      // already gone, it shows that the disk is broken.
       if (result.type === 'error' && result.code !== 'ENOENT') throw diskError(result.code, result.message);
       return;
     }
     this.#health.logProgress++;
     if (this.#log.failure !== null) throw this.#log.failure;
     if (this.#phase === 'opening') return this.#onLogProgress();
-    if (this.#writing !== null && !this.#log.busy) this.#onGroupWritten(this.#writing);
+    if (this.#groupInFlight !== null && !this.#log.busy) this.#onGroupWritten(this.#groupInFlight);
   }
 
   #onLogProgress(): void {
@@ -424,9 +425,9 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
   }
 
   #onGroupWritten(group: Group): void {
-    this.#writing = null;
-    if (group.mark > this.#persisted) {
-      this.#persisted = group.mark;
+    this.#groupInFlight = null;
+    if (group.mark > this.#persistedMark) {
+      this.#persistedMark = group.mark;
       this.#options.observer?.onDurable();
       this.#step({ type: 'persisted', mark: group.mark });
     }
@@ -453,17 +454,17 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
     this.#phase = field(oneOf(PHASES), this.#phase);
     this.#nextToken = field(varint, this.#nextToken);
     this.#nextId = field(varint, this.#nextId);
-    this.#persisted = field(varint, this.#persisted);
+    this.#persistedMark = field(varint, this.#persistedMark);
     this.#malformedFrames = field(varint, this.#malformedFrames);
-    this.#group = field(GROUP, this.#group);
-    this.#writing = field(orNull(GROUP), this.#writing);
-    archivePart(field, this.#sends);
+    this.#nextGroup = field(GROUP, this.#nextGroup);
+    this.#groupInFlight = field(orNull(GROUP), this.#groupInFlight);
+    archivePart(field, this.#heldFrames);
     archivePart(field, this.#applier);
     this.#requests.archive(field, queryCodec);
     this.#health.archive(field);
     for (const part of [this.#log, this.#state, this.#replica]) archivePart(field, part);
     if (timekeeper !== undefined) archivePart(field, timekeeper);
-    archivePart(field, savedPartOf(this.#options));
+    archivePart(field, selectSavedPart(this.#options));
   }
 
   #stop(error: Error): void {
@@ -476,7 +477,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
 type Machines = Pick<DriverOptions<never, unknown, never, unknown>, 'stateMachine' | 'durable'>;
 
 /** Returns what the simulator saves of a state machine: all of it, or only the part that is not on disk. */
-function savedPartOf({ stateMachine, durable }: Machines): Pick<Archived, 'save' | 'load'> {
+function selectSavedPart({ stateMachine, durable }: Machines): Pick<Archived, 'save' | 'load'> {
   if (durable === undefined) {
     assert('save' in stateMachine, 'a simulated state machine can be saved');
     return stateMachine;

@@ -4,7 +4,7 @@ import { decodeFrame, FrameReader, FrameWriter, framePieces, type ReadResult, wr
 
 const MESSAGE: RaftMessage = { type: 'readIndex', boot: 3, batch: 4 };
 
-it('a frame names the cluster of the sender, except to a peer that cannot read it', () => {
+it('a frame carries the sender’s cluster ID, unless the peer cannot parse it', () => {
   const writer = new FrameWriter(raftCodec, 9);
   const frames = [2 ** 48, undefined, 0].map((cluster) => writer.frameOf(MESSAGE, cluster));
   expect(frames.map((frame) => decodeFrame(raftCodec, frame))).toEqual(
@@ -14,31 +14,31 @@ it('a frame names the cluster of the sender, except to a peer that cannot read i
 
 it('a message to several peers is encoded once for each frame format', () => {
   const writer = new FrameWriter(raftCodec, 9);
-  const [first, brief] = [writer.frameOf(MESSAGE, 7), writer.frameOf(MESSAGE, undefined)];
+  const [first, withoutCluster] = [writer.frameOf(MESSAGE, 7), writer.frameOf(MESSAGE, undefined)];
   expect(writer.frameOf(MESSAGE, 7)).toBe(first);
-  expect(writer.frameOf(MESSAGE, undefined)).toBe(brief);
+  expect(writer.frameOf(MESSAGE, undefined)).toBe(withoutCluster);
   expect(writer.frameOf({ ...MESSAGE }, 7)).not.toBe(first);
 });
 
-function join(pieces: readonly Uint8Array[]): Uint8Array {
+function concat(pieces: readonly Uint8Array[]): Uint8Array {
   return Uint8Array.from(pieces.flatMap((piece) => [...piece]));
 }
 
-it.each([0, 100, 4_096, 70_000])('sends the same bytes in pieces as in one: %i bytes', (length) => {
+it.each([0, 100, 4_096, 70_000])('framePieces produces the same bytes as wrapFrame for a payload of %i bytes', (length) => {
   const payload = Uint8Array.from({ length }, (_, i) => (i * 31) & 0xff);
-  expect(join(framePieces(3, payload))).toEqual(wrapFrame(3, payload));
+  expect(concat(framePieces(3, payload))).toEqual(wrapFrame(3, payload));
 });
 
-it('wraps a payload once for several peers, but again for another channel', () => {
+it('framePieces caches the frame for the same payload and channel', () => {
   const payload = new Uint8Array(5_000).fill(7);
   const pieces = framePieces(1, payload);
   expect(framePieces(1, payload)).toBe(pieces);
-  expect(join(framePieces(2, payload))).toEqual(wrapFrame(2, payload));
+  expect(concat(framePieces(2, payload))).toEqual(wrapFrame(2, payload));
 });
 
-it('reads a large frame that arrives in chunks', () => {
+it('FrameReader reassembles a large frame that arrives in chunks', () => {
   const payload = Uint8Array.from({ length: 70_000 }, (_, i) => (i * 31) & 0xff);
-  const wire = join(framePieces(3, payload));
+  const wire = concat(framePieces(3, payload));
   const results: ReadResult[] = [];
   const reader = new FrameReader(100_000);
   for (let at = 0; at < wire.length; at += 16_384) {

@@ -1,6 +1,7 @@
 /**
- * The frames between members, in two layers. A driver's frame has the sender's directory, the replica's message, and the sender's cluster.
- * On a connection each frame is {u32 length, u32 crc32c, u8 channel, payload}; little-endian; both numbers cover channel and payload.
+ * The two layers of framing between members. A driver frame contains the sender's directory ID, the replica's message,
+ * and the sender's cluster ID. On a connection, each frame is {u32 length, u32 crc32c, u8 channel, payload},
+ * little-endian. The length and the checksum cover the channel and the payload.
  */
 import { assert } from '../base/assert.ts';
 import { ByteReader, ByteWriter } from '../base/bytes.ts';
@@ -24,7 +25,7 @@ export class FrameWriter<Message> {
     this.#directory = directory;
   }
 
-  /** `cluster` is undefined for peers that cannot read it. */
+  /** Encodes a message as a frame. Pass undefined as `cluster` for peers that cannot parse a cluster ID. */
   frameOf(message: Message, cluster: number | undefined): Uint8Array {
     if (this.#newest?.message !== message) this.#newest = { message, encoded: [] };
     const known = this.#newest.encoded.find((encoded) => encoded.cluster === cluster);
@@ -85,8 +86,8 @@ interface WrappedFrame {
 let lastWrapped: WrappedFrame | null = null;
 
 /**
- * Returns a frame as pieces to be sent one after the other. A leader sends the same payload to each peer, so the newest frame is kept
- * for the next call. The payload must not change.
+ * Returns a frame as a list of buffers to write in order. A leader sends the same payload to each peer, so the latest
+ * frame is cached. The payload must not be modified afterwards.
  */
 export function framePieces(channel: number, payload: Uint8Array): readonly Uint8Array[] {
   if (lastWrapped?.payload !== payload || lastWrapped.channel !== channel) {
@@ -118,7 +119,7 @@ export class FrameReader {
   #headerFilled = 0;
   #body: Uint8Array | null = null;
   #bodyFilled = 0;
-  #faulty = false;
+  #hasFailed = false;
   #maxBytes: number;
 
   constructor(maxBytes: number) {
@@ -135,19 +136,19 @@ export class FrameReader {
   /** Passes each complete frame to `receive`, with a copy of its payload. `receive` may change the limit for the next frame. */
   push(chunk: Uint8Array, receive: (result: ReadResult) => void): void {
     let offset = 0;
-    while (offset < chunk.length && !this.#faulty) {
+    while (offset < chunk.length && !this.#hasFailed) {
       if (this.#body === null) {
-        const take = Math.min(HEADER_BYTES - this.#headerFilled, chunk.length - offset);
-        this.#header.set(chunk.subarray(offset, offset + take), this.#headerFilled);
-        this.#headerFilled += take;
-        offset += take;
+        const length2 = Math.min(HEADER_BYTES - this.#headerFilled, chunk.length - offset);
+        this.#header.set(chunk.subarray(offset, offset + length2), this.#headerFilled);
+        this.#headerFilled += length2;
+        offset += length2;
         if (this.#headerFilled === HEADER_BYTES) this.#startBody(receive);
         continue;
       }
-      const take = Math.min(this.#body.length - this.#bodyFilled, chunk.length - offset);
-      this.#body.set(chunk.subarray(offset, offset + take), this.#bodyFilled);
-      this.#bodyFilled += take;
-      offset += take;
+      const length2 = Math.min(this.#body.length - this.#bodyFilled, chunk.length - offset);
+      this.#body.set(chunk.subarray(offset, offset + length2), this.#bodyFilled);
+      this.#bodyFilled += length2;
+      offset += length2;
       if (this.#bodyFilled === this.#body.length) this.#finishBody(this.#body, receive);
     }
   }
@@ -168,7 +169,7 @@ export class FrameReader {
   }
 
   #fail(fault: FrameFault, receive: (result: ReadResult) => void): void {
-    this.#faulty = true;
+    this.#hasFailed = true;
     this.#body = null;
     receive({ type: 'fault', fault });
   }

@@ -29,7 +29,7 @@ export class Health extends Archived {
   readonly lag: ApplyLagMeter;
   #fitness: Fitness = 'sound';
   isDiskStalled = false;
-  /** Whether requests that need an entry applied are rejected, so that their clients try another member. */
+  /** Whether requests that depend on applying an entry are rejected, so that their clients try another member. */
   rejectsRequests = false;
   /** Counts the log's completed disk operations, starting at 1. The stall detector treats any change as progress. */
   logProgress = 1;
@@ -59,7 +59,7 @@ export class Health extends Archived {
     if (isDiskStalled !== this.isDiskStalled) report({ type: isDiskStalled ? 'diskStalled' : 'diskResumed' });
     this.isDiskStalled = isDiskStalled;
 
-    // The clients of a single member have nowhere else to go.
+    // A single-member cluster keeps accepting requests, because its clients cannot fail over.
     const rejectsRequests = isRepairing || (isBlocked && replica.configuration.members.length > 1);
     if (rejectsRequests && !this.rejectsRequests) step({ type: 'control', command: { type: 'abandonProposals' } });
     this.rejectsRequests = rejectsRequests;

@@ -1,4 +1,4 @@
-/** The options of a driver, and how it answers its clients. */
+/** The options of a driver, and the callbacks through which it responds to its clients. */
 import type { Codec, Outbox, Rejection, Replica, ReplicaStatus } from '../consensus/replica.ts';
 import type { DiskBackedStateMachine, DurableStateMachine, StateMachine } from '../consensus/state-machine.ts';
 import type { Timekeeper } from '../consensus/timekeeper.ts';
@@ -13,7 +13,7 @@ import type { RepairRules } from './store-repair.ts';
 export interface ClientPort<Result, Answer> {
   onProposed(id: number, outcome: ProposalOutcome<Result>): void;
   onRead(id: number, outcome: ReadOutcome<Answer>): void;
-  /** The state machine now contains everything that was acknowledged before `read(null)`. */
+  /** Called for `read(null)` once the state machine contains every write that was acknowledged before that read. */
   onCurrent?(id: number): void;
   onChanged(id: number, outcome: ChangeOutcome): void;
   onStarted(): void;
@@ -26,13 +26,15 @@ export interface ClientPort<Result, Answer> {
   onWaits?(told: number, number: number): void;
   /** Reports an event for the log and for metrics. */
   onEvent?(event: DriverEvent): void;
-  /** The member has stopped, because its disk failed or one of its own checks did. */
+  /** The member has stopped, because of a disk failure or a failed internal check. */
   onStopped(error: Error): void;
 }
 
 export type DriverEvent =
   | { readonly type: 'diskStalled' | 'diskResumed' }
-  /** This member has found its state damaged. `repairs` says whether a repair begins; otherwise the member stops. */
+  /**
+   * This member has found that its state is damaged. If `repairs` is true a repair begins; otherwise the member stops.
+   */
   | { readonly type: 'damageFound'; readonly code: string; readonly message: string; readonly repairs: boolean }
   | { readonly type: 'repaired'; readonly index: number }
   /** The store was missing at startup. The log is complete, so replaying it restores the state. */
@@ -86,12 +88,14 @@ export interface DriverOptions<Message, Result, Query, Answer> extends Retention
   readonly snapshotPieceBytes?: number;
   /** Size at which the log begins a new segment. */
   readonly segmentBytes?: number;
-  /** For tests that break one rule at a time. */
+  /** Lets tests inject bugs by replacing one rule at a time. */
   readonly logRules?: LogRules;
   readonly checkpointRules?: CheckpointRules;
   readonly observer?: DriverObserver<Message>;
   readonly snapshotRules?: Partial<SnapshotRules>;
-  /** Whether the member was started as the only one. Its cluster may have grown since. Default: false. */
+  /**
+   * Whether the member list at startup contained only this member. The cluster may have grown since. Default: false.
+   */
   readonly isListedAlone?: boolean;
   readonly stallRules?: Partial<StallRules>;
   readonly repairRules?: Partial<RepairRules>;
@@ -108,20 +112,24 @@ export type DriverStatus = ReplicaStatus & {
   readonly isRepairing: boolean;
   /** The last index of the newest snapshot or recorded checkpoint, or 0 if there is none. PBFT does not report it. */
   readonly snapshotIndex?: number;
-  /** Whether that snapshot is not durable yet, or the driver is busy with another one. */
+  /** Whether the snapshot at `snapshotIndex` is not durable yet, or another snapshot is in progress. */
   readonly isTakingSnapshot?: boolean;
 };
 
 /**
- * Follows proposals through a driver, for metrics and traces. It changes nothing and is not part of the driver's state. It gets ids and
- * indexes but no times. An observer that needs times reads a clock itself, the machine's or the simulator's.
+ * Tracks proposals through a driver, for metrics and traces. An observer has no effect on the driver and is not part of
+ * its state. It receives IDs and indexes but no timestamps; if it needs those, it reads the real or simulated clock
+ * itself.
  */
 export interface DriverObserver<Message> {
   /** The replica received a proposal. Ids ascend. */
   onProposed(id: number): void;
   /** Called with a peer's message before the replica receives it. */
   onMessage(from: number, message: Message): void;
-  /** An entry, from any member's client, waits for the next write. If an index comes again, the new entry replaces the old one. */
+  /**
+   * An entry, which any member may have proposed, is queued for the next log write. If the same index is reported
+   * again, the new entry replaces the old one.
+   */
   onAppended(index: number): void;
   /** The entries appended so far are being written and synced as one group. There is only one group at a time. */
   onWriting(): void;
@@ -131,6 +139,6 @@ export interface DriverObserver<Message> {
   onCommitted(index: number): void;
   /** The driver is about to apply entries. If it could apply any, `onApplied` follows. */
   onApplying(): void;
-  /** Everything up to `index` is applied, and this member's clients have their answers. */
+  /** All entries up to `index` are applied, and this member's clients have received their responses. */
   onApplied(index: number): void;
 }

@@ -83,7 +83,7 @@ export class SnapshotWriter extends Archived {
     this.#job = { encoder, step: 'make', token, sizeBytes: 0, unsyncedBytes: 0, checksums: [] };
   }
 
-  /** Abandons the snapshot, unless it is already being renamed, which finishes soon. */
+  /** Abandons the snapshot, unless it has reached the rename, after which it is nearly finished. */
   cancel(): void {
     if (this.#job === null || this.#job.step === 'rename' || this.#job.step === 'syncDirectory') return;
     this.#job.encoder.close();
@@ -94,7 +94,9 @@ export class SnapshotWriter extends Archived {
     return this.#job?.token === token;
   }
 
-  /** Continues after a disk operation. Returns null if the snapshot is not complete yet. */
+  /**
+   * Runs the next step after a disk operation completes. Returns the snapshot once it is complete, and null until then.
+   */
   onDisk(): StoredSnapshot | null {
     const job = this.#job;
     assert(job !== null, 'a snapshot is being written');
@@ -153,10 +155,10 @@ export interface ChunkRequest {
   readonly lengthMax: number;
 }
 
-/** The chunk that the replica receives. */
+/** A chunk that has been read from disk, as it is passed to the replica. */
 export type ReadChunk = Omit<Extract<ReplicaEvent<never>, { type: 'snapshotRead' }>, 'type'>;
 
-interface Read {
+interface PendingRead {
   readonly token: number;
   readonly to: number;
   readonly offset: number;
@@ -165,25 +167,26 @@ interface Read {
 
 /** Uses the codec for a nullable snapshot, although this one is never null. */
 const SNAPSHOT = STORED_SNAPSHOT as Codec<StoredSnapshot>;
-const READ = record<Read>({ token: varint, to: varint, offset: varint, snapshot: SNAPSHOT });
-/** Peers wait only for the newest snapshot. */
-const WAITING = converted<ChunkRequest, Omit<ChunkRequest, 'index'>>(
+const PENDING_READ = record<PendingRead>({ token: varint, to: varint, offset: varint, snapshot: SNAPSHOT });
+/** The index is not stored, because a waiting peer always waits for the newest snapshot (index 0). */
+const WAITING_REQUEST = converted<ChunkRequest, Omit<ChunkRequest, 'index'>>(
   record({ to: varint, offset: varint, lengthMax: varint }),
   (request) => request,
   (request) => ({ ...request, index: 0 }),
 );
 
 /**
- * Reads chunks of snapshots for peers. A snapshot stays until `close` was called for each peer that reads it, even if there are newer ones.
+ * Reads snapshot chunks for peers. A snapshot is retained until `close` has been called for every peer that reads it,
+ * even if there are newer ones.
  */
 export class SnapshotReads extends Archived {
   readonly #submit: (operation: DiskOperation) => number;
-  #reads: Read[] = [];
+  #reads: PendingRead[] = [];
   /** For each peer, the snapshot that it reads. */
-  #open = new Map<number, StoredSnapshot>();
+  #snapshotByPeer = new Map<number, StoredSnapshot>();
   /** For each peer that waits for the newest snapshot, the chunk that it needs. */
   #waiting = new Map<number, ChunkRequest>();
-  /** Older snapshots that peers still read. */
+  /** Superseded snapshots that peers are still reading. */
   #retired: StoredSnapshot[] = [];
 
   constructor(submit: (operation: DiskOperation) => number) {
@@ -196,7 +199,7 @@ export class SnapshotReads extends Archived {
   }
 
   uses(index: number): boolean {
-    for (const snapshot of this.#open.values()) if (snapshot.index === index) return true;
+    for (const snapshot of this.#snapshotByPeer.values()) if (snapshot.index === index) return true;
     return this.#reads.some(({ snapshot }) => snapshot.index === index);
   }
 
@@ -204,10 +207,10 @@ export class SnapshotReads extends Archived {
     this.#waiting.set(request.to, request);
   }
 
-  /** Ignores requests for snapshots that do not exist. */
+  /** Starts reading a chunk. Does nothing if the snapshot does not exist. */
   read({ to, index, offset, lengthMax }: ChunkRequest, newest: StoredSnapshot | null): void {
-    if (index === 0 && newest !== null) this.#open.set(to, newest);
-    const snapshot = this.#open.get(to);
+    if (index === 0 && newest !== null) this.#snapshotByPeer.set(to, newest);
+    const snapshot = this.#snapshotByPeer.get(to);
     if (snapshot === undefined || (index > 0 && snapshot.index !== index)) return;
     const length = Math.min(lengthMax, snapshot.sizeBytes - offset);
     if (length <= 0) return;
@@ -233,14 +236,14 @@ export class SnapshotReads extends Archived {
     return { to, index, term, offset, data: result.bytes, sizeBytes };
   }
 
-  /** Returns the snapshots that may be deleted. */
+  /** Marks a snapshot as superseded. Returns the snapshots that may now be deleted. */
   retire(snapshot: StoredSnapshot): readonly StoredSnapshot[] {
     this.#retired.push(snapshot);
     return this.#takeUnused();
   }
 
   close(peer: number): readonly StoredSnapshot[] {
-    this.#open.delete(peer);
+    this.#snapshotByPeer.delete(peer);
     this.#waiting.delete(peer);
     return this.#takeUnused();
   }
@@ -252,10 +255,10 @@ export class SnapshotReads extends Archived {
   }
 
   archive(field: Archive): void {
-    this.#reads = field(list(READ), this.#reads);
-    this.#open = field(map(varint, SNAPSHOT), this.#open);
+    this.#reads = field(list(PENDING_READ), this.#reads);
+    this.#snapshotByPeer = field(map(varint, SNAPSHOT), this.#snapshotByPeer);
     this.#waiting = field(
-      mapBy(({ to }) => to, WAITING),
+      mapBy(({ to }) => to, WAITING_REQUEST),
       this.#waiting,
     );
     this.#retired = field(list(SNAPSHOT), this.#retired);

@@ -11,7 +11,9 @@ interface ReadyRead {
 
 const READ = record<ReadyRead>({ id: varint, index: varint });
 
-/** The reads and membership changes that wait for their outcome. The replica keeps the proposals. */
+/**
+ * The reads and membership changes that are waiting for their outcome. Pending proposals are tracked by the replica.
+ */
 export class PendingRequests<Result, Query, Answer> {
   readonly #clients: ClientPort<Result, Answer>;
   #readyReads: ReadyRead[] = [];
@@ -45,7 +47,7 @@ export class PendingRequests<Result, Query, Answer> {
     else this.#clients.onProposed(id, { type: 'rejected', reason });
   }
 
-  /** Answers the reads that need no entry after `applied`. If a query throws, its read stays pending. */
+  /** Serves the reads whose index is at most `applied`. If a query throws, its read stays pending. */
   answerReads(applied: number, term: number, machine: { query(query: Query): Answer }): void {
     if (this.#readyReads.length === 0) return;
     this.#readyReads = this.#readyReads.filter(({ id, index }) => {

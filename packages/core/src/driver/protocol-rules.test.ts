@@ -1,4 +1,7 @@
-/** The zoo injects bugs by replacing rules. The drivers that real members get must use the originals. */
+/**
+ * The zoo (the collection of injected bugs) works by replacing protocol rules. Production drivers must use the
+ * unmodified rules.
+ */
 import { expect, test, vi } from 'vitest';
 import { PAXOS_RULES } from '../consensus/paxos/index.ts';
 import { PBFT_RULES } from '../consensus/pbft/index.ts';
@@ -7,8 +10,8 @@ import { KvStateMachine } from '../kv/index.ts';
 import type { DiskOperation, World } from '../world/world.ts';
 import { type ProtocolName, protocolOf } from './protocols.ts';
 
-const TURNS = 50;
-const TURN_US = 100_000;
+const ITERATIONS = 50;
+const ITERATION_US = 100_000;
 
 /** Runs a single member on an empty disk for longer than an election takes. */
 function runAlone(protocol: ProtocolName): void {
@@ -34,7 +37,7 @@ function runAlone(protocol: ProtocolName): void {
     { digest: () => '', sign: () => new Uint8Array(), verify: () => true },
   );
   driver.start();
-  for (let turn = 0; turn < TURNS; turn++, nowUs += TURN_US) {
+  for (let iteration = 0; iteration < ITERATIONS; iteration++, nowUs += ITERATION_US) {
     for (const [token, { type }] of pending.splice(0))
       driver.onDisk(token, type === 'list' ? { type: 'names', names: [] } : { type: 'done' });
     driver.onWake();
@@ -46,7 +49,7 @@ test.each([
   ['raft', RAFT_RULES, () => vi.spyOn(RAFT_RULES, 'majority')],
   ['paxos', PAXOS_RULES, () => vi.spyOn(PAXOS_RULES, 'majority')],
   ['pbft', PBFT_RULES, () => vi.spyOn(PBFT_RULES, 'faults')],
-] as const)('a %s driver consults the rules of the paper, and no modified copy', (protocol, original, spyOnRule) => {
+] as const)('a %s driver uses the original protocol rules, not a modified copy', (protocol, original, spyOnRule) => {
   const rule = spyOnRule();
   try {
     runAlone(protocol);

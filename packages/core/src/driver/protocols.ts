@@ -30,7 +30,7 @@ export interface MemberProtocol {
   readonly signs: boolean;
   /** Whether membership changes are allowed at this rules version. */
   readonly changesMembers: (version: Partial<Rules>) => boolean;
-  /** Creates a driver. `seals` signs and verifies messages, and is needed only if `signs` is true. */
+  /** Creates a driver. `signer` signs and verifies messages, and is needed only if `signs` is true. */
   readonly newDriver: <Result, Query, Answer>(
     common: Omit<DriverOptions<unknown, Result, Query, Answer>, 'codec' | 'createReplica'>,
     replica: Omit<ReplicaOptions<never>, 'rules'>,
@@ -40,7 +40,7 @@ export interface MemberProtocol {
   readonly wordsOf: (frame: Uint8Array) => string;
 }
 
-function crashTolerant<Message, Rules>(
+function defineCrashTolerant<Message, Rules>(
   { codec, newReplica, wordsOf }: LogProtocol<Message, Rules>,
   changesMembers: MemberProtocol['changesMembers'] = () => true,
 ): MemberProtocol {
@@ -54,10 +54,10 @@ function crashTolerant<Message, Rules>(
 }
 
 export const PROTOCOLS = {
-  raft: crashTolerant(RAFT),
-  // Paxos had fixed membership in the first release. A later agreed rules version proves that no member still runs that
-  // release.
-  paxos: crashTolerant(PAXOS, ({ agreed = 0, first = 0 }) => agreed > first),
+  raft: defineCrashTolerant(RAFT),
+  // Paxos had fixed membership in the first release. Once the cluster has agreed on a later rules version, no member
+  // can still be running that release.
+  paxos: defineCrashTolerant(PAXOS, ({ agreed = 0, first = 0 }) => agreed > first),
   pbft: {
     signs: true,
     changesMembers: () => true,

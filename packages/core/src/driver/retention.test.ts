@@ -3,8 +3,8 @@ import { utf8 } from '../base/bytes.ts';
 import { SimulatedCluster } from '../verification/protocols/raft/protocol.ts';
 import { Retention } from './retention.ts';
 
-describe('the retention of the log', () => {
-  it('makes a snapshot due after a number of entries or bytes, whichever comes first (R17)', () => {
+describe('log retention', () => {
+  it('triggers a snapshot after a number of entries or bytes, whichever comes first (R17)', () => {
     const retention = new Retention({ snapshotEntries: 100, snapshotBytes: 1_000 }, true);
     for (let index = 1; index <= 99; index++) retention.onApplied(index, 1);
     expect(retention.isDue(0, 99)).toBe(false);
@@ -14,7 +14,7 @@ describe('the retention of the log', () => {
     expect(retention.isDue(100, 100)).toBe(false);
   });
 
-  it('makes no snapshot due before the log has grown as large as the last one (R17)', () => {
+  it('triggers no snapshot until the log has grown as large as the previous snapshot (R17)', () => {
     const retention = new Retention({ snapshotBytes: 1_000 }, false);
     for (let index = 1; index <= 5; index++) retention.onApplied(index, 1_000);
     expect(retention.isDue(0, 5, 4_000)).toBe(true);
@@ -30,7 +30,7 @@ describe('the retention of the log', () => {
     expect(retention.through(55)).toBe(55);
   });
 
-  it('frees memory and log early if values are large (R17)', () => {
+  it('compacts the log early if values are large (R17)', () => {
     for (const durable of [true, false]) {
       const sizes = { snapshotBytes: 100_000, trailingBytes: 50_000 };
       const cluster = new SimulatedCluster({ seed: 1, members: 1, durable, ...sizes });

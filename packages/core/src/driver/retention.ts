@@ -1,7 +1,8 @@
 /**
- * Decides when to take the next snapshot, and which entries to keep in memory after log compaction for peers that are
- * slightly behind. Both depend on the number and the size of entries, because they use memory and a restart must replay
- * them. With a durable store, a log record that refers to the store replaces the snapshot.
+ * Decides when to take the next snapshot, and which entries stay in memory after log compaction for peers that are
+ * slightly behind. Both decisions depend on the number and size of the entries, because entries use memory and a
+ * restart must replay them. With a durable store, a log record that refers to the store takes the place of the
+ * snapshot.
  */
 import { type Archive, Archived, list, record, varint } from '../consensus/codecs.ts';
 
@@ -12,13 +13,13 @@ export interface RetentionOptions {
   readonly snapshotBytes?: number;
   /** Maximum number of entries from before a snapshot that stay in memory, for peers that are slightly behind. Default: 1,000. */
   readonly trailingEntries?: number;
-  /** Maximum size of these entries. Default: 64 MiB. */
+  /** Maximum total size of the trailing entries. Default: 64 MiB. */
   readonly trailingBytes?: number;
 }
 
 /** A snapshot writes the whole state, but recording a store's checkpoint writes only one log record. */
 const SNAPSHOT_ENTRIES = 100_000;
-const STORE_ENTRIES = 10_000;
+const DURABLE_SNAPSHOT_ENTRIES = 10_000;
 const SNAPSHOT_BYTES = 64 * 1024 * 1024;
 const TRAILING_ENTRIES = 1_000;
 const TRAILING_BYTES = 64 * 1024 * 1024;
@@ -49,7 +50,7 @@ export class Retention extends Archived {
   constructor(options: RetentionOptions, isDurable: boolean) {
     super();
     const { snapshotEntries, snapshotBytes, trailingEntries, trailingBytes } = options;
-    this.#snapshotEntries = snapshotEntries ?? (isDurable ? STORE_ENTRIES : SNAPSHOT_ENTRIES);
+    this.#snapshotEntries = snapshotEntries ?? (isDurable ? DURABLE_SNAPSHOT_ENTRIES : SNAPSHOT_ENTRIES);
     this.#snapshotBytes = snapshotBytes ?? SNAPSHOT_BYTES;
     this.#trailingEntries = trailingEntries ?? TRAILING_ENTRIES;
     this.#trailingBytes = trailingBytes ?? TRAILING_BYTES;
@@ -65,8 +66,8 @@ export class Retention extends Archived {
   }
 
   /**
-   * Whether a snapshot at `index`, which takes about `costBytes` to write, is due after the previous one at
-   * `snapshotIndex`.
+   * Whether a snapshot at `index` is due. `snapshotIndex` is the index of the previous snapshot, and `costBytes` the
+   * estimated size of the new one.
    */
   isDue(snapshotIndex: number, index: number, costBytes = 0): boolean {
     if (index - snapshotIndex >= this.#snapshotEntries) return true;

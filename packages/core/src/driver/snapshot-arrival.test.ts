@@ -67,7 +67,7 @@ class Link {
 
 describe('a snapshot transfer', () => {
   it.each([1, 2, 10])(
-    'retransmits only a few windows after its receiver has paused for %i time-outs (RI31)',
+    'retransmits only a few windows after its receiver has paused for %i timeouts (RI31)',
     (stalls) => {
       const link = new Link();
       link.deliver(3);
@@ -91,7 +91,7 @@ describe('a snapshot transfer', () => {
     expect(link.isComplete).toBe(true);
   });
 
-  it('continues under a new leader without a time-out (RI31)', () => {
+  it('continues under a new leader without a timeout (RI31)', () => {
     const link = new Link();
     link.deliver(100);
     link.changeLeader();

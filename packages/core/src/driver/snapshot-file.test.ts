@@ -14,7 +14,7 @@ function encodeSnapshot(sizeMax: number): Uint8Array {
 }
 
 /** A sink that accepts any bytes. */
-class Stage {
+class RecordingSink {
   readonly taken = new ByteWriter();
   get whole(): boolean {
     return this.taken.length === BODY.length;
@@ -24,8 +24,8 @@ class Stage {
   }
 }
 
-function decodeSnapshot(bytes: Uint8Array, sizeMax = bytes.length): Stage {
-  const stage = new Stage();
+function decodeSnapshot(bytes: Uint8Array, sizeMax = bytes.length): RecordingSink {
+  const stage = new RecordingSink();
   const decoder = new SnapshotDecoder(stage);
   for (let at = 0; at < bytes.length; at += sizeMax) decoder.write(bytes.subarray(at, at + sizeMax));
   decoder.end();
@@ -33,8 +33,8 @@ function decodeSnapshot(bytes: Uint8Array, sizeMax = bytes.length): Stage {
   return stage;
 }
 
-describe('a snapshot’s file', () => {
-  it('is the same in pieces of any size, written or read (DS5)', () => {
+describe('a snapshot file', () => {
+  it('is encoded and decoded identically with any piece size (DS5)', () => {
     const bytes = encodeSnapshot(1_000);
     for (let size = 1; size <= bytes.length + 1; size++) {
       expect(encodeSnapshot(size)).toEqual(bytes);
@@ -53,16 +53,16 @@ describe('a snapshot’s file', () => {
     expect(() => decodeSnapshot(new Uint8Array([...bytes, 0]))).toThrow(malformed);
   });
 
-  it('can be saved and continued between two pieces', () => {
+  it('has an encoder that can be saved and restored between two pieces', () => {
     const bytes = encodeSnapshot(1_000);
     for (let at = 1; at < bytes.length; at += 7) {
       const encoder = new SnapshotEncoder(NAME, new BytesSource(NAME.index, BODY));
       encoder.read(at);
       const writer = new ByteWriter();
       encoder.save(writer);
-      const again = SnapshotEncoder.load(new ByteReader(writer.finish()));
-      expect(again.read(1_000)).toEqual(bytes.subarray(at));
-      expect(again.read(1_000).length).toBe(0);
+      const restored = SnapshotEncoder.load(new ByteReader(writer.finish()));
+      expect(restored.read(1_000)).toEqual(bytes.subarray(at));
+      expect(restored.read(1_000).length).toBe(0);
     }
   });
 });

@@ -26,7 +26,7 @@ import {
 import type { SnapshotSource, SnapshotStage } from '../consensus/state-machine.ts';
 import { REPLACE_MEMBER } from '../log/index.ts';
 
-/** Identifies a state: there is only one for each index and term. */
+/** Identifies a snapshot. An index and a term determine the state uniquely. */
 export interface SnapshotName {
   readonly index: number;
   readonly term: number;
@@ -81,7 +81,7 @@ export class SnapshotEncoder {
     if (!this.#ended && this.#framing.length < sizeMax) {
       body = this.#source.read(sizeMax - this.#framing.length);
       this.#crc = crc32c(body, 0, body.length, this.#crc);
-      // This is the case for almost all pieces.
+      // Fast path: almost all pieces contain only body bytes.
       if (body.length === sizeMax) return body;
     }
     const piece = new ByteWriter(Math.min(sizeMax, this.#framing.length + body.length + TRAILER_BYTES));
@@ -97,7 +97,7 @@ export class SnapshotEncoder {
     return piece.finish();
   }
 
-  /** CRC-32C of header and body, known once all was read. */
+  /** CRC-32C of the header and body. It is final once everything has been read. */
   get checksum(): number {
     return this.#crc;
   }
@@ -145,12 +145,12 @@ export class SnapshotDecoder extends Archived {
     this.sink = sink;
   }
 
-  /** The snapshot's name, known once the header has arrived. */
+  /** The snapshot's index and term, or null until the header has arrived. */
   get name(): SnapshotName | null {
     return this.#name;
   }
 
-  /** Throws `MalformedBytes`. */
+  /** Consumes the next bytes of the file. Throws `MalformedBytes`. */
   write(bytes: Uint8Array): void {
     let rest = concat(this.#buffered, bytes);
     if (this.#name === null && rest.length >= HEADER_BYTES) {
@@ -183,7 +183,7 @@ export class SnapshotDecoder extends Archived {
   }
 }
 
-/** A source whose bytes are in memory. */
+/** A snapshot source backed by a byte array. */
 export class BytesSource implements SnapshotSource {
   readonly index: number;
   #bytes: Uint8Array;
@@ -247,7 +247,7 @@ function malformed(why: string, advice = 'Use another snapshot.'): PolderError {
   return new PolderError('MalformedBytes', `The snapshot cannot be used: ${why}. ${advice}`);
 }
 
-/** A snapshot that is a complete and durable file. */
+/** A snapshot whose file is complete and durable. */
 export interface StoredSnapshot {
   readonly index: number;
   readonly term: number;

@@ -35,9 +35,9 @@ export const ARRIVING_FILE = 'snapshot.arriving';
 /** Maximum number of chunks that are being written, which limits memory. Leaders have fewer in flight. */
 const APPENDS_MAX = 16;
 
-/** Only tests replace these rules, one at a time. */
+/** The decisions for storing snapshots. Tests replace one at a time to inject bugs. */
 export interface SnapshotRules {
-  /** A chunk must follow the stored part without a gap. */
+  /** Whether a chunk follows the stored part without a gap. */
   readonly fits: (offset: number, sizeBytes: number) => boolean;
   /** Whether a chunk belongs to the snapshot that is arriving. */
   readonly continues: (arriving: SnapshotName, chunk: SnapshotName) => boolean;
@@ -66,7 +66,7 @@ interface IncomingSnapshot extends SnapshotName {
   /** Bytes submitted to the disk, and bytes written. */
   submittedBytes: number;
   writtenBytes: number;
-  /** Size of the whole snapshot. 0 until the last chunk has come. */
+  /** Size of the whole snapshot. 0 until the last chunk has arrived. */
   sizeBytes: number;
   /** Offset of the latest chunk that arrived more than once. */
   duplicateOffset: number;
@@ -90,13 +90,13 @@ export interface StoreProgress extends SnapshotName {
 }
 
 /** Tells the leader that nothing is stored, so that it starts again. */
-export function notStored({ index, term }: SnapshotName): StoreProgress {
+export function emptyProgress({ index, term }: SnapshotName): StoreProgress {
   return { index, term, nextOffset: 0, whole: false };
 }
 
 /**
- * Writes a peer's chunks to a file in order, while the state stays in use, and acknowledges each. Once the snapshot is `whole`, no other
- * begins to arrive before `drop`.
+ * Writes a peer's chunks to a file in order and acknowledges each of them, while the current state stays in use. Once
+ * the snapshot is complete, no other snapshot is accepted until `drop` is called.
  */
 export class SnapshotArrival extends Archived {
   readonly #submit: (operation: DiskOperation) => number;
@@ -109,7 +109,7 @@ export class SnapshotArrival extends Archived {
     this.#rules = rules;
   }
 
-  /** The snapshot once it is complete, until `drop`. */
+  /** The incoming snapshot if it is complete, otherwise null. */
   get whole(): SnapshotName | null {
     const arriving = this.#arriving;
     return arriving !== null && arriving.sizeBytes > 0 && arriving.writtenBytes === arriving.sizeBytes
@@ -126,15 +126,15 @@ export class SnapshotArrival extends Archived {
   }
 
   /**
-   * Writes a chunk. Returns null if the reply must wait for the disk, or none is due. A chunk out of order is dropped, and the reply says
-   * where to continue.
+   * Writes a chunk. Returns the reply, or null if the reply must wait for the disk or none is needed. An out-of-order
+   * chunk is dropped, and the reply says where to continue.
    */
   store(chunk: Chunk): StoreProgress | null {
     const { index, term, offset, data, done } = chunk;
     if (this.whole !== null) return null;
-    const same = this.#arriving !== null && this.#rules.continues(this.#arriving, chunk);
-    if (!same && offset > 0) return { index, term, nextOffset: 0, whole: false };
-    const arriving = same && this.#arriving !== null ? this.#arriving : this.#begin(index, term);
+    const isSameSnapshot = this.#arriving !== null && this.#rules.continues(this.#arriving, chunk);
+    if (!isSameSnapshot && offset > 0) return { index, term, nextOffset: 0, whole: false };
+    const arriving = isSameSnapshot && this.#arriving !== null ? this.#arriving : this.#begin(index, term);
     const fits = this.#rules.fits(offset, arriving.submittedBytes) && arriving.sizeBytes === 0;
     if (!fits && offset < arriving.submittedBytes && !this.#shouldAckDuplicate(arriving, offset)) return null;
     if (!fits || arriving.appends.length >= APPENDS_MAX) {
@@ -148,15 +148,15 @@ export class SnapshotArrival extends Archived {
   }
 
   /**
-   * The leader treats a duplicate acknowledgement as a gap and retransmits its window, so acknowledging every duplicate
-   * chunk would cause new ones until the transfer ends (Sorcerer's Apprentice syndrome, RFC 1123 §4.2.3.1). The leader
-   * needs a reply only if it restarts from 0 or retransmits the same chunks again, and only if no write is about to be
+   * The leader treats a duplicate acknowledgement as a gap and retransmits its window. Acknowledging every duplicate
+   * chunk would therefore cause more duplicates until the transfer ends (Sorcerer's Apprentice syndrome, RFC 1123
+   * §4.2.3.1). The leader needs a reply only if it has rewound, and only if no pending write is about to be
    * acknowledged.
    */
   #shouldAckDuplicate(arriving: IncomingSnapshot, offset: number): boolean {
-    const hasGoneBack = offset <= arriving.duplicateOffset;
+    const hasRewound = offset <= arriving.duplicateOffset;
     arriving.duplicateOffset = offset;
-    return hasGoneBack && arriving.appends.length === 0;
+    return hasRewound && arriving.appends.length === 0;
   }
 
   #begin(index: number, term: number): IncomingSnapshot {
@@ -177,7 +177,7 @@ export class SnapshotArrival extends Archived {
     return { index, term, nextOffset: append.end, whole: this.whole !== null };
   }
 
-  /** Forgets the snapshot. The next one starts from the beginning. */
+  /** Discards the incoming snapshot. The next transfer starts at offset 0. */
   drop(): void {
     this.#arriving = null;
   }
@@ -255,7 +255,8 @@ export class SnapshotLoader extends Archived {
     try {
       return this.#onPiece(job, result.bytes);
     } catch (error) {
-      // `CorruptStore` is about the store that is being filled. It is discarded, and the transfer starts again.
+      // `CorruptStore` refers to the staged store that is being filled. That store is discarded, and the transfer
+      // restarts.
       if (!(error instanceof PolderError) || !['MalformedBytes', 'CorruptStore'].includes(error.code)) throw error;
       this.#job = null;
       return { type: 'malformed', name: job.name, why: error.message };
@@ -320,7 +321,7 @@ const NO_OP: DiskOperation = { type: 'list' };
  * Replaces a state in memory by a peer's snapshot. The snapshot is durable and checked before the log
  * names it. Until then the old state stays in use:
  *
- *   sync ──► loaded into a stage ──► rename ──► syncDirectory ──► (named in the log) ──► finish
+ *   sync ──► loaded into a stage ──► rename ──► syncDirectory ──► (recorded in the log) ──► finish
  */
 export class SnapshotInstall extends Archived {
   readonly #submit: (operation: DiskOperation) => number;
@@ -351,7 +352,7 @@ export class SnapshotInstall extends Archived {
     return this.#step !== 'idle';
   }
 
-  /** The snapshot, once its rename is durable. */
+  /** The snapshot once its rename is durable, otherwise null. */
   get named(): SnapshotName | null {
     return this.#step === 'named' ? this.#loaded : null;
   }
@@ -392,15 +393,15 @@ export class SnapshotInstall extends Archived {
 
   finish(): void {
     this.#stage?.install();
-    this.#forget();
+    this.#reset();
   }
 
   drop(): void {
     this.#stage?.discard();
-    this.#forget();
+    this.#reset();
   }
 
-  #forget(): void {
+  #reset(): void {
     this.#stage = null;
     this.#loaded = null;
     this.#step = 'idle';

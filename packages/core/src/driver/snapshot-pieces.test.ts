@@ -7,13 +7,13 @@ const checksums = [0, 4, 8].map((at) => crc32c(BYTES.subarray(at, at + 4)));
 const SNAPSHOT = { index: 1, term: 1, sizeBytes: BYTES.length, pieceBytes: 4, checksums };
 const CORRUPT = expect.objectContaining({ code: 'CorruptSnapshot' });
 
-test.each([0, 4, 8])('a read at offset %i passes intact, and fails if any byte has changed', (offset) => {
+test.each([0, 4, 8])('checkPiece accepts intact bytes at offset %i, and throws if any byte has changed', (offset) => {
   expect(() => checkPiece(SNAPSHOT, offset, BYTES.subarray(offset))).not.toThrow();
   for (let at = offset; at < BYTES.length; at++) {
     expect(() => checkPiece(SNAPSHOT, offset, BYTES.with(at, 0xff).subarray(offset)), `byte ${at}`).toThrow(CORRUPT);
   }
 });
 
-test('a file that ends early is corrupt', () => {
+test('checkPiece reports a truncated file as corrupt', () => {
   expect(() => checkPiece(SNAPSHOT, 4, new Uint8Array(0))).toThrow(CORRUPT);
 });

@@ -66,8 +66,8 @@ class Member {
   }
 
   /**
-   * Completes pending disk operations and those that they trigger. `prefix` limits this to matching files, and `until`
-   * stops after an operation of that type.
+   * Completes pending disk operations, and any that they trigger. `prefix` limits this to matching file names, and
+   * `until` stops after an operation of that type.
    */
   work(prefix = '', until: DiskOperation['type'] | null = null): void {
     const isNext = ({ operation }: PendingOperation) =>
@@ -85,22 +85,22 @@ class Member {
   }
 }
 
-const entries = (count: number): Entry[] =>
+const createEntries = (count: number): Entry[] =>
   Array.from({ length: count }, (_, i) => ({
     ...{ term: 1, index: i + 1 },
     origin: { member: 1, boot: 1, sequence: i + 1, acknowledgedThrough: i },
     command: encodeKvRequest({ type: 'put', key: utf8(`key ${i}`), value: EMPTY_BYTES }),
   }));
-const persisted = (entry: Entry) => ({ type: 'persist', mark: entry.index, record: { type: 'entry', entry } }) as const;
-const committed = (entry: Entry) => ({ type: 'apply', entry, after: entry.index }) as const;
+const persistEffect = (entry: Entry) => ({ type: 'persist', mark: entry.index, record: { type: 'entry', entry } }) as const;
+const applyEffect = (entry: Entry) => ({ type: 'apply', entry, after: entry.index }) as const;
 
 /**
- * The log records snapshots in write order. With the older one last, the entries between the two would be missing at
- * the next start.
+ * The log records snapshots in write order. If the older snapshot were recorded last, the entries between the two would
+ * be missing at the next start.
  */
 it("starts no local snapshot until the log has recorded the leader's newer one (R17)", () => {
   const leader = new Member();
-  leader.do(...entries(5).map(persisted), ...entries(5).map(committed));
+  leader.do(...createEntries(5).map(persistEffect), ...createEntries(5).map(applyEffect));
   leader.work();
   leader.do({ type: 'readSnapshot', to: 2, index: 0, offset: 0, lengthMax: 1 << 20 });
   leader.work();
@@ -108,8 +108,8 @@ it("starts no local snapshot until the log has recorded the leader's newer one (
   expect(index).toBe(5);
 
   const member = new Member();
-  member.do(...entries(3).map(persisted), ...entries(3).map(committed));
-  // The log is slow: it still writes the entries when the leader's snapshot has arrived.
+  member.do(...createEntries(3).map(persistEffect), ...createEntries(3).map(applyEffect));
+  // The log is slow: it is still writing the entries when the leader's snapshot arrives.
   member.do({ type: 'storeSnapshot', index, term, offset: 0, data, done: true });
   member.work('snapshot');
   expect(member.last('snapshotStored').whole).toBe(true);
@@ -123,11 +123,11 @@ it("starts no local snapshot until the log has recorded the leader's newer one (
 
 it('begins no second snapshot until the log has recorded the first, so that each record has its own file (R17)', () => {
   const member = new Member();
-  member.do(...entries(3).map(persisted), ...entries(3).map(committed));
+  member.do(...createEntries(3).map(persistEffect), ...createEntries(3).map(applyEffect));
   member.work('log', 'sync');
-  const later = entries(9).slice(3);
-  member.do(...later.map(persisted), ...later.map(committed));
-  // The first snapshot is written while the log writes the later entries, which then make the second one due.
+  const later = createEntries(9).slice(3);
+  member.do(...later.map(persistEffect), ...later.map(applyEffect));
+  // The first snapshot is written while the log writes the later entries, which then trigger the second snapshot.
   member.work('snapshot');
   member.work('log', 'sync');
   member.work('snapshot');
@@ -155,13 +155,13 @@ it('warns once for each snapshot that cannot be used (R20)', () => {
       data: utf8('no snapshot'.repeat(9)),
       done: true,
     });
-    let told: string | null = null;
+    let warning: string | null = null;
     for (let operation = waiting[token]; operation !== undefined; operation = waiting[token]) {
       const progress: SnapshotProgress | null = snapshots.onDisk(++token, disk.execute(operation));
       if (progress?.type === 'stored' && progress.stored.whole) snapshots.install();
-      if (progress?.type === 'refused') told = progress.why;
+      if (progress?.type === 'refused') warning = progress.why;
     }
-    return told;
+    return warning;
   };
   expect(receive(5)).toContain('stays behind until it gets one that it can use');
   expect(receive(5)).toBe('');

@@ -1,8 +1,8 @@
 /**
- * The snapshots of one member. They are files, and peers get the newest.
+ * The snapshot files of one member. Peers are sent the newest.
  *
- *   own     source ──► writer ──► durable under its name ──► named in the log ──► adopt
- *   peer's  chunks ──► arrival ──► whole ──► install: sync ──► loader, into a stage ──► its name, durable ──► named ──► adopt
+ *   own     source ──► writer ──► renamed durably ──► recorded in the log ──► adopt
+ *   peer's  chunks ──► arrival ──► whole ──► install: sync ──► loader, into a stage ──► renamed ──► recorded ──► adopt
  *   start   loader, into a stage ──► started
  *
  * Only a few pieces are in memory: one that is written, one that is loaded, the chunks that a leader has in flight,
@@ -58,25 +58,26 @@ export type SnapshotProgress =
   | { readonly type: 'working' }
   /** The snapshot that the log refers to is loaded. */
   | { readonly type: 'started' }
-  /** This member's own snapshot is durable, but not recorded in the log yet. */
+  /** This member's own snapshot is durable, but not yet recorded in the log. */
   | { readonly type: 'written'; readonly snapshot: SnapshotName }
   | { readonly type: 'chunk'; readonly chunk: ReadChunk }
   | { readonly type: 'stored'; readonly stored: StoreProgress }
   /** A peer's snapshot is complete in the stage or the sink. */
   | { readonly type: 'arrived'; readonly snapshot: SnapshotName }
   /**
-   * A peer's snapshot cannot be used. `why` is empty if it was rejected before, since its sender retries immediately.
+   * A peer's snapshot cannot be used. `why` is empty if the same snapshot was rejected before; its sender retries
+   * immediately, which would flood the log with warnings.
    */
   | { readonly type: 'refused'; readonly snapshot: SnapshotName; readonly why: string };
 
 const WORKING: SnapshotProgress = { type: 'working' };
 const DAMAGED_SNAPSHOT = 'damaged-snapshot';
-const LEFTOVERS = /^snapshot[-.]/;
+const LEFTOVER_PATTERN = /^snapshot[-.]/;
 
 /**
- * The driver passes each disk result to `onDisk` and acts on the returned progress. It records a snapshot in the log
- * once that is `written` or has `arrived`. When the record is durable it calls `adopt`, and then `finish` if the
- * snapshot replaces the state.
+ * Manages a member's snapshot files. The driver passes each disk result to `onDisk` and acts on the returned progress.
+ * After `written` or `arrived`, it records the snapshot in the log. Once that record is durable it calls `adopt`, and
+ * then `finish` if the snapshot replaces the state.
  */
 export class Snapshots extends Archived {
   readonly #submit: (operation: DiskOperation) => number;
@@ -89,7 +90,7 @@ export class Snapshots extends Archived {
   #newest: StoredSnapshot | null = null;
   /** This member's own snapshot, while it is durable but not recorded in the log yet. */
   #unrecorded: StoredSnapshot | null = null;
-  #listing = 0;
+  #listToken = 0;
   /** Index of the last unusable snapshot from a peer, to avoid repeated warnings. */
   #rejectedIndex = 0;
 
@@ -109,7 +110,7 @@ export class Snapshots extends Archived {
     return this.#newest?.sizeBytes ?? 0;
   }
 
-  /** 0 if there is no snapshot. */
+  /** Index of the newest snapshot, or 0 if there is none. */
   get newestIndex(): number {
     return this.#newest?.index ?? 0;
   }
@@ -135,8 +136,8 @@ export class Snapshots extends Archived {
   }
 
   /**
-   * Cancels all work on the damaged state. `file` is a snapshot that could not be loaded, which is kept under another
-   * name.
+   * Cancels all work on the damaged state. `file` is the snapshot that failed to load, if any. It is renamed, not
+   * deleted.
    */
   onDamage(file: string | null): void {
     this.#writer.cancel();
@@ -148,16 +149,16 @@ export class Snapshots extends Archived {
 
   /** Deletes files that earlier incarnations of this member left behind. */
   removeLeftovers(): void {
-    this.#listing = this.#submit({ type: 'list' });
+    this.#listToken = this.#submit({ type: 'list' });
   }
 
   #onListed(names: readonly string[]): void {
-    this.#listing = 0;
-    // Some files may belong to this incarnation, so cleanup waits until the next start.
+    this.#listToken = 0;
+    // A snapshot is in progress and its files must stay, so cleanup waits until the next start.
     if (this.#writer.busy || this.#unrecorded !== null || this.#arrival.busy) return;
-    const kept = this.#newest === null ? '' : snapshotFile(this.#newest.index);
+    const currentFile = this.#newest === null ? '' : snapshotFile(this.#newest.index);
     for (const file of names) {
-      if (LEFTOVERS.test(file) && file !== kept) this.#submit({ type: 'remove', file });
+      if (LEFTOVER_PATTERN.test(file) && file !== currentFile) this.#submit({ type: 'remove', file });
     }
   }
 
@@ -168,8 +169,8 @@ export class Snapshots extends Archived {
   }
 
   /**
-   * Makes this the newest snapshot and deletes the previous one. Either the log records it now, or it exists only for
-   * peers.
+   * Makes this the newest snapshot and deletes the previous one. Call it once the log has recorded the snapshot, or
+   * immediately if the file exists only for peers.
    */
   adopt({ index }: SnapshotName, purpose: SnapshotOrigin): void {
     const snapshot = purpose === 'own' ? this.#unrecorded : this.#install.loaded;
@@ -191,18 +192,18 @@ export class Snapshots extends Archived {
   // ── for peers ─────────────────────────────────────────────────────────────────────────────────────────────
 
   /**
-   * Reads a chunk for a peer. A member whose state is in a store has no snapshot file, so it writes one first. The last
-   * file is reused if it reaches `logBase`, the index after which the log begins.
+   * Reads a chunk for a peer. A member with a durable store has no snapshot file, so it writes one first. An existing
+   * file is reused if its index is at least `logBase`, the index after which the log begins.
    */
   read(wanted: ChunkRequest, logBase: number, open: () => OpenSnapshot): void {
-    const isUsable = !this.#isForPeers || (this.#newest !== null && this.#newest.index >= logBase);
+    const isUsable = !this.#hasDurableStore || (this.#newest !== null && this.#newest.index >= logBase);
     if (wanted.index > 0 || isUsable) return this.#reads.read(wanted, this.#newest);
     this.#reads.wait(wanted);
     if (!this.busy) this.write(open());
   }
 
   /** Whether snapshot files exist only for peers, because the log refers to a durable store instead. */
-  get #isForPeers(): boolean {
+  get #hasDurableStore(): boolean {
     return this.#options.sink !== null;
   }
 
@@ -212,12 +213,12 @@ export class Snapshots extends Archived {
 
   close(peer: number): void {
     this.#remove(this.#reads.close(peer));
-    if (this.#isForPeers && this.#newest !== null && !this.#reads.uses(this.#newest.index)) this.#replace(null);
+    if (this.#hasDurableStore && this.#newest !== null && !this.#reads.uses(this.#newest.index)) this.#replace(null);
   }
 
   // ── snapshots from the leader ──────────────────────────────────────────────────────────────────────────────────────────────
 
-  /** Returns null if the reply must wait for the disk. */
+  /** Stores a chunk from the leader. Returns the reply, or null if it must wait for the disk. */
   store(chunk: Chunk): StoreProgress | null {
     return this.#arrival.store(chunk);
   }
@@ -226,7 +227,7 @@ export class Snapshots extends Archived {
   install(): void {
     assert(this.#arrival.whole !== null, 'what is installed is whole');
     this.#writer.cancel();
-    if (!this.#isForPeers) this.#install.begin();
+    if (!this.#hasDurableStore) this.#install.begin();
   }
 
   /** Passes the snapshot's next bytes to the sink. */
@@ -246,7 +247,7 @@ export class Snapshots extends Archived {
   finish(): void {
     this.#install.finish();
     this.drop();
-    if (this.#isForPeers) this.#submit({ type: 'remove', file: ARRIVING_FILE });
+    if (this.#hasDurableStore) this.#submit({ type: 'remove', file: ARRIVING_FILE });
   }
 
   /** Whether a peer's snapshot is replacing an in-memory state. */
@@ -259,7 +260,7 @@ export class Snapshots extends Archived {
     return this.#install.named;
   }
 
-  /** Drops the snapshot that has arrived. */
+  /** Discards the incoming snapshot. */
   drop(): void {
     this.#arrival.drop();
     this.#loader.cancel();
@@ -277,9 +278,9 @@ export class Snapshots extends Archived {
   }
 
   #onDisk(token: number, result: DiskResult): SnapshotProgress | null {
-    // The caller throws on an error, so no part needs to handle one.
+    // The caller throws on errors, so the components below need not handle them.
     if (result.type === 'error') return this.#owns(token) ? WORKING : null;
-    if (token === this.#listing && result.type === 'names') {
+    if (token === this.#listToken && result.type === 'names') {
       this.#onListed(result.names);
       return WORKING;
     }
@@ -294,7 +295,7 @@ export class Snapshots extends Archived {
 
   #owns(token: number): boolean {
     const parts = [this.#writer, this.#install, this.#loader, this.#reads, this.#arrival];
-    return token === this.#listing || parts.some((part) => part.owns(token));
+    return token === this.#listToken || parts.some((part) => part.owns(token));
   }
 
   #onWritten(snapshot: StoredSnapshot | null): SnapshotProgress {
@@ -325,13 +326,13 @@ export class Snapshots extends Archived {
         if (this.#arrival.whole === null) throw corruptSnapshot(progress.name.index);
         this.#install.drop();
         this.#arrival.drop();
-        return { type: 'refused', snapshot: progress.name, why: this.#warningFor(progress.name, progress.why) };
+        return { type: 'refused', snapshot: progress.name, why: this.#buildWarning(progress.name, progress.why) };
       case 'loaded':
         return this.#onLoaded(progress.snapshot);
     }
   }
 
-  #warningFor({ index }: SnapshotName, why: string): string {
+  #buildWarning({ index }: SnapshotName, why: string): string {
     const isRepeated = this.#rejectedIndex === index;
     this.#rejectedIndex = index;
     return isRepeated ? '' : `This member needs a snapshot and stays behind until it gets one that it can use: ${why}`;
@@ -343,7 +344,7 @@ export class Snapshots extends Archived {
       this.#newest = snapshot;
       return { type: 'started' };
     }
-    if (this.#isForPeers) return { type: 'arrived', snapshot };
+    if (this.#hasDurableStore) return { type: 'arrived', snapshot };
     this.#install.onLoaded(snapshot);
     return WORKING;
   }
@@ -351,7 +352,7 @@ export class Snapshots extends Archived {
   archive(field: Archive): void {
     this.#newest = field(STORED_SNAPSHOT, this.#newest);
     this.#unrecorded = field(STORED_SNAPSHOT, this.#unrecorded);
-    this.#listing = field(varint, this.#listing);
+    this.#listToken = field(varint, this.#listToken);
     for (const part of [this.#writer, this.#arrival, this.#install, this.#loader, this.#reads])
       archivePart(field, part);
   }

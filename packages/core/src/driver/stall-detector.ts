@@ -2,7 +2,10 @@
 import { type Archive, Archived, varint } from '../consensus/codecs.ts';
 import type { Fitness } from '../consensus/replica.ts';
 
-/** Limits in election timeouts. A checkpoint writes much more than a batch of the log. */
+/**
+ * Stall limits, in election timeouts. The checkpoint limit is higher because a checkpoint writes much more than a log
+ * batch.
+ */
 const LOG_TIMEOUTS = 3;
 const APPLY_TIMEOUTS = 3;
 const CHECKPOINT_TIMEOUTS = 5;
@@ -18,11 +21,14 @@ export interface Stalls {
   readonly apply: boolean;
 }
 
-/** Only tests replace these rules, one at a time. */
+/** The stall decisions. Tests replace one at a time to inject bugs. */
 export interface StallRules {
   /** Decides whether a member may lead. */
   readonly fitness: (stalls: Stalls, isRepairing: boolean) => Fitness;
-  /** Returns the part of a leader's wait for an entry that does not count against leases. */
+  /**
+   * Given how long a leader has waited for an entry to be applied, returns how much of that time must not count against
+   * leases.
+   */
   readonly unservedUs: (waitedUs: number) => number;
 }
 
@@ -34,7 +40,10 @@ export const STALL_RULES: StallRules = {
   unservedUs: (waitedUs) => Math.max(0, waitedUs - SERVING_US),
 };
 
-/** Times one kind of wait. The limit is at least twice the previous wait, so a disk that is steadily slow counts as stalled only once. */
+/**
+ * Times one kind of wait. The limit is at least twice the previous wait, so a steadily slow disk is reported as stalled
+ * only once.
+ */
 class Watchdog extends Archived {
   readonly #limitUs: number;
   /** Identifies the current wait; 0 if there is none. */
@@ -70,8 +79,8 @@ class Watchdog extends Archived {
 export type Waits = Readonly<Record<keyof Stalls, number>>;
 
 /**
- * The driver calls `observe` at the end of each iteration. It needs no timer of its own, because every replica has a
- * deadline.
+ * The driver calls `observe` at the end of each iteration. The detector needs no timer, because the replica's own
+ * deadlines cause regular iterations.
  */
 export class StallDetector extends Archived implements Stalls {
   readonly #electionTimeoutUs: number;
@@ -141,7 +150,7 @@ export class ApplyLagMeter extends Archived {
     this.#reportedUs = 0;
   }
 
-  /** Returns the unserved time since the last call. */
+  /** Returns how long the leader has been unable to serve renewals since the last call. */
   takeUnservedUs(nowUs: number): number {
     if (this.#index === 0) return 0;
     const before = this.#reportedUs;

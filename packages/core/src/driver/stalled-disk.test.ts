@@ -6,13 +6,13 @@ import { StallDetector } from './stall-detector.ts';
 
 const SECOND_US = 1_000_000;
 const PUT = { type: 'put', key: utf8('k'), value: utf8('v') } as const;
-const HANGS = 10_000;
+const HANGING_SLOWDOWN = 10_000;
 const diskSpeed = { minLatencyUs: 500, maxLatencyUs: 600 };
 
 describe.each([
   ['Raft', SimulatedCluster],
   ['Multi-Paxos', PaxosCluster],
-])('a stalled disk under %s', (_, Cluster) => {
+])('with %s, a stalled disk', (_, Cluster) => {
   function start(seed: number, members = 3) {
     const cluster = new Cluster({ seed, members, diskSpeed });
     cluster.run(SECOND_US);
@@ -24,7 +24,7 @@ describe.each([
     const { cluster, leader, follower } = start(seed);
     cluster.propose(follower, { type: 'leaseGrant', id: 7n, ttlSeconds: 1 });
     cluster.run(100_000);
-    cluster.member(leader).world.setDiskSlowness(HANGS);
+    cluster.member(leader).world.setDiskSlowness(HANGING_SLOWDOWN);
     let renewal = 0;
     for (let i = 0; i < 20; i++) {
       cluster.propose(follower, PUT);
@@ -49,7 +49,7 @@ describe.each([
     const { cluster } = start(1, 1);
     cluster.propose(1, { type: 'leaseGrant', id: 7n, ttlSeconds: 1 });
     cluster.run(100_000);
-    cluster.member(1).world.setDiskSlowness(HANGS);
+    cluster.member(1).world.setDiskSlowness(HANGING_SLOWDOWN);
     const before = cluster.member(1).status()?.appliedIndex;
     cluster.propose(1, PUT);
     cluster.run(3 * SECOND_US);
@@ -67,7 +67,7 @@ describe.each([
     ]);
   });
 
-  it('is not assumed if all disks are slow but make progress', () => {
+  it('is not reported if all disks are slow but make progress', () => {
     const { cluster, leader, follower } = start(1);
     const term = cluster.member(leader).status()?.term;
     for (const id of cluster.ids) cluster.member(id).world.setDiskSlowness(30);
@@ -82,7 +82,7 @@ describe.each([
 });
 
 describe('the stall detector', () => {
-  const wait = (detector: StallDetector, fromSeconds: number, toSeconds: number, checkpoint: number): void => {
+  const observeCheckpointWait = (detector: StallDetector, fromSeconds: number, toSeconds: number, checkpoint: number): void => {
     for (let at = fromSeconds; at <= toSeconds; at++)
       detector.observe(at * SECOND_US, { log: 0, checkpoint, apply: 0 });
   };
@@ -93,13 +93,13 @@ describe('the stall detector', () => {
     expect(detector.log).toBe(false);
   });
 
-  it('reports a steadily slow store only once, and a hanging one again', () => {
+  it('reports a steadily slow store only once, but still reports it if it then hangs', () => {
     const detector = new StallDetector(SECOND_US);
-    wait(detector, 0, 7, 1);
+    observeCheckpointWait(detector, 0, 7, 1);
     expect(detector.checkpoint).toBe(true);
-    wait(detector, 8, 16, 2);
+    observeCheckpointWait(detector, 8, 16, 2);
     expect(detector.checkpoint).toBe(false);
-    wait(detector, 17, 30, 2);
+    observeCheckpointWait(detector, 17, 30, 2);
     expect(detector.checkpoint).toBe(true);
   });
 });

@@ -10,7 +10,7 @@ import type { DriverEvent, DriverOptions } from './options.ts';
 import type { ReadChunk } from './own-snapshots.ts';
 import { Retention } from './retention.ts';
 import { type SnapshotName, snapshotFile } from './snapshot-file.ts';
-import { notStored, SNAPSHOT_RULES, type StoreProgress } from './snapshot-install.ts';
+import { emptyProgress, SNAPSHOT_RULES, type StoreProgress } from './snapshot-install.ts';
 import { type OpenSnapshot, type SnapshotOrigin, type SnapshotProgress, Snapshots } from './snapshots.ts';
 import { countMembers, REPAIR_RULES, type RepairRules, StoreRepair, unrepairableError } from './store-repair.ts';
 import type { Applier, Group } from './waiting.ts';
@@ -24,7 +24,7 @@ type Options = Omit<
 >;
 type SnapshotEffect = Extract<Effect<never>, { type: `${string}Snapshot` }>;
 
-/** What the keeper needs from its driver. */
+/** What `StateKeeper` needs from its driver. */
 export interface DriverPort {
   readonly electionTimeoutUs: number;
   readonly applier: Pick<Applier<unknown>, 'hasMore' | 'lastIndex' | 'dropThrough'>;
@@ -59,7 +59,7 @@ export class StateKeeper extends Archived {
   /** The member's incarnation number. 0 until its replica has started. */
   boot = 0;
   appliedTerm = 0;
-  /** The log begins after this index, or is about to. */
+  /** The index of the latest snapshot, which may still be in progress. The log begins after it once it is recorded. */
   snapshotIndex = 0;
 
   constructor(options: Options, port: DriverPort) {
@@ -119,7 +119,8 @@ export class StateKeeper extends Archived {
     assert(log !== null, 'the log is open');
     const recovered = this.#checkpoints?.join(log) ?? log;
     assert(stateMachine.appliedIndex() === recovered.snapshotIndex, 'the state is the snapshot’s');
-    // A member creates its store before it appends its first entry.
+    // A member creates its store before it appends its first entry, so a new store with existing entries means that the
+    // store was lost.
     const hasEntries = log.entries.length > 0 || (log.accepted?.length ?? 0) > 0;
     if (hasEntries && durable?.isStoreNew === true) this.#report({ type: 'storeMissing' });
     this.#startReplica(log, { recovered, configuration: stateMachine.configuration() });
@@ -139,11 +140,11 @@ export class StateKeeper extends Archived {
   /** Begins a repair, unless one is in progress. Throws if the member must stop instead. */
   onDamage(damage: PolderError): void {
     if (this.isRepairing) return;
-    const { repairs: isOn = false, durable, stateMachine } = this.#options;
+    const { repairs: isRepairEnabled = false, durable, stateMachine } = this.#options;
     const log = this.#port.recovered();
     const members = (log && countMembers(log)) ?? this.#port.status().configuration.members.length;
     const isReplaceable = durable === undefined ? log !== null : durable.setAside !== undefined;
-    const willRepair = isOn && isReplaceable && this.#repairRules.canRepair(members);
+    const willRepair = isRepairEnabled && isReplaceable && this.#repairRules.canRepair(members);
     this.#report({ type: 'damageFound', code: damage.code, message: damage.message, repairs: willRepair });
     if (!willRepair) throw unrepairableError(damage);
     const minIndex = this.#repairRules.minIndex(log?.snapshotIndex ?? this.snapshotIndex, stateMachine.appliedIndex());
@@ -214,12 +215,12 @@ export class StateKeeper extends Archived {
   }
 
   /** Ignores a request that cannot be served yet. The replica retries after an election timeout. */
-  #readForPeer(wanted: Extract<SnapshotEffect, { type: 'readSnapshot' }>): void {
-    const { minIndex = 0 } = wanted;
+  #readForPeer(request: Extract<SnapshotEffect, { type: 'readSnapshot' }>): void {
+    const { minIndex = 0 } = request;
     if (this.isRepairing || this.#options.stateMachine.appliedIndex() < minIndex) return;
     if (this.#checkpoints === null && this.#snapshots.newestIndex < minIndex) return this.snapshotSoon();
     const oldestUseful = Math.max(this.#port.status().firstIndex - 1, minIndex);
-    this.#snapshots.read(wanted, oldestUseful, () => this.openSnapshot());
+    this.#snapshots.read(request, oldestUseful, () => this.openSnapshot());
   }
 
   #onChunkRead(chunk: ReadChunk): void {
@@ -273,7 +274,7 @@ export class StateKeeper extends Archived {
         return this.#maybeRecordStore();
       case 'stagingFailed':
         this.#snapshots.drop();
-        return this.#onStored(notStored(progress.snapshot));
+        return this.#onStored(emptyProgress(progress.snapshot));
       default:
         return unreachable(progress);
     }
@@ -318,15 +319,15 @@ export class StateKeeper extends Archived {
         this.#checkpoints?.discard();
         if (progress.why !== '')
           this.#options.clients.onWarning?.('SnapshotRefused', this.#options.member, progress.why);
-        return this.#onStored(notStored(progress.snapshot));
+        return this.#onStored(emptyProgress(progress.snapshot));
       default:
         return unreachable(progress);
     }
   }
 
   /**
-   * Records a peer's snapshot in the log. If this member is writing its own, that one is older and must be recorded
-   * first.
+   * Records a peer's snapshot in the log. If this member is writing its own snapshot, that one is older and must be
+   * recorded first.
    */
   #maybeRecordArrived(): void {
     const { arrived } = this.#snapshots;
@@ -337,7 +338,7 @@ export class StateKeeper extends Archived {
     if (stored === null) return;
     this.#port.step({ type: 'snapshotStored', ...stored });
     this.#port.drain();
-    // The replica did not ask for its installation, because the state is already ahead of it.
+    // The replica did not request an installation, because the state is already ahead of the snapshot.
     if (stored.whole && !this.#snapshots.installs && this.#checkpoints?.hasPeer !== true) this.#snapshots.drop();
   }
 

@@ -5,7 +5,7 @@ import { PaxosCluster } from '../verification/protocols/paxos/protocol.ts';
 import { SimulatedCluster } from '../verification/protocols/raft/protocol.ts';
 
 const SECOND_US = 1_000_000;
-const SMALL = {
+const SMALL_LIMITS = {
   repairs: true,
   snapshotEntries: 10,
   trailingEntries: 2,
@@ -28,7 +28,7 @@ function listFiles(cluster: Cluster, member: number): readonly string[] {
   return listed.type === 'names' ? listed.names.filter((name) => !name.endsWith('.wal')).sort() : [];
 }
 
-function damage(cluster: Cluster, member: number): void {
+function injectDamage(cluster: Cluster, member: number): void {
   cluster.control(member, { type: 'reportDamage' });
   cluster.run(1);
 }
@@ -46,12 +46,12 @@ function expectConverged(cluster: Cluster, members = cluster.ids): void {
 describe.each([
   ['Raft', SimulatedCluster],
   ['Multi-Paxos', PaxosCluster],
-])('a damaged state under %s', (_, Cluster) => {
+])('with %s, a damaged state', (_, Cluster) => {
   function start(
     seed: number,
-    more: { durable?: boolean; members?: number; initial?: number; mayStop?: boolean } = {},
+    overrides: { durable?: boolean; members?: number; initial?: number; mayStop?: boolean } = {},
   ) {
-    const cluster = new Cluster({ seed, members: 3, durable: true, ...SMALL, ...more });
+    const cluster = new Cluster({ seed, members: 3, durable: true, ...SMALL_LIMITS, ...overrides });
     cluster.run(SECOND_US);
     write(cluster, 40);
     cluster.run(200_000);
@@ -59,10 +59,10 @@ describe.each([
     return { cluster, leader, follower: (leader % 3) + 1, third: ((leader + 1) % 3) + 1 };
   }
 
-  it('is not served, and can be repaired repeatedly in an idle cluster', () => {
+  it('serves no requests, and can be repaired repeatedly in an idle cluster', () => {
     const { cluster, follower } = start(1);
     for (let round = 0; round < 3; round++) {
-      damage(cluster, follower);
+      injectDamage(cluster, follower);
       const requests = [cluster.read(follower, { type: 'range', key: utf8('1') }), cluster.propose(follower, put(1))];
       expect(cluster.member(follower).status()?.isRepairing).toBe(true);
       expectConverged(cluster);
@@ -72,11 +72,11 @@ describe.each([
     }
   });
 
-  it('does not keep its member from acknowledging entries', () => {
+  it('does not prevent its member from acknowledging entries', () => {
     const { cluster, leader, follower, third } = start(2);
     cluster.crash(third);
     cluster.network.filter = (_from, _to, frame) => (frame.length > 400 ? 'drop' : 'deliver');
-    damage(cluster, follower);
+    injectDamage(cluster, follower);
     const id = cluster.propose(leader, put(1));
     cluster.run(300_000);
     expect([cluster.outcome(id).type, cluster.member(follower).status()?.isRepairing]).toEqual(['applied', true]);
@@ -84,12 +84,12 @@ describe.each([
     expectConverged(cluster, [leader, follower]);
   });
 
-  it('is repaired at the only member with the longest log while the leader is down', () => {
+  it('is repaired while the leader is down, even on the only member whose log is up to date', () => {
     const { cluster, leader, follower, third } = start(3);
     cluster.partition([third], [leader, follower]);
     write(cluster, 1);
     cluster.crash(leader);
-    damage(cluster, follower);
+    injectDamage(cluster, follower);
     cluster.heal();
     expectConverged(cluster, [follower, third]);
   });
@@ -109,12 +109,12 @@ describe.each([
     expect(cluster.runUntil(() => cluster.leader() === follower, SECOND_US)).toBe(true);
   });
 
-  it.each([1, 2, 3, 4, 5, 6])('is repaired at any member, under writes and power cuts (seed %i)', (seed) => {
+  it.each([1, 2, 3, 4, 5, 6])('is repaired on any member, during writes and power failures (seed %i)', (seed) => {
     const { cluster } = start(seed);
     for (let round = 0; round < 8; round++) {
-      const below = (concern: number, bound: number): number => draw(seed, concern, 0, round) % bound;
+      const below = (stream: number, bound: number): number => draw(seed, stream, 0, round) % bound;
       const member = 1 + below(1, 3);
-      damage(cluster, member);
+      injectDamage(cluster, member);
       write(cluster, below(2, 12));
       const crashed = below(3, 5);
       if (cluster.ids.includes(crashed)) {
@@ -126,14 +126,14 @@ describe.each([
     }
   });
 
-  it('is repaired at the leader and a follower at the same time', () => {
+  it('is repaired on the leader and a follower at the same time', () => {
     const { cluster, leader, follower } = start(5);
-    damage(cluster, follower);
-    damage(cluster, leader);
+    injectDamage(cluster, follower);
+    injectDamage(cluster, leader);
     expectConverged(cluster);
   });
 
-  it('is repaired at startup although only the lost store knew the members', () => {
+  it('is repaired at startup even if only the lost store contained the membership', () => {
     const { cluster, leader, follower } = start(6, { members: 4, initial: 3 });
     // Multi-Paxos rejects the first change while its leader moves to a stable ballot.
     for (const change of ['add 4', 'add 4', 'promote 4']) {
@@ -152,7 +152,7 @@ describe.each([
     }
   });
 
-  it('soon stops a single member without its store, even if its log has no configuration', () => {
+  it('quickly stops a single-member cluster, even if its log has no configuration', () => {
     const { cluster } = start(1, { members: 1, mayStop: true });
     write(cluster, 200);
     cluster.crash(1);
@@ -163,9 +163,9 @@ describe.each([
     expect(cluster.stopped.get(1)?.message).toContain('snapshot restore');
   });
 
-  it('stops a single member, and one that gets no snapshot in time', () => {
+  it('stops the member if it has no peers, or if no snapshot arrives in time', () => {
     const alone = start(1, { members: 1, mayStop: true }).cluster;
-    damage(alone, 1);
+    injectDamage(alone, 1);
     alone.run(SECOND_US);
     expect(alone.stopped.get(1)).toMatchObject({
       code: 'CorruptStore',
@@ -174,7 +174,7 @@ describe.each([
 
     const { cluster, leader, follower, third } = start(1, { mayStop: true });
     for (const id of [leader, third]) cluster.crash(id);
-    damage(cluster, follower);
+    injectDamage(cluster, follower);
     cluster.run(31 * SECOND_US);
     expect(cluster.stopped.get(follower)).toMatchObject({ code: 'CorruptStore' });
     for (const id of cluster.ids) cluster.restart(id);

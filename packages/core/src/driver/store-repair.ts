@@ -11,10 +11,10 @@ import { REPLACE_MEMBER } from '../log/index.ts';
  * the whole snapshot to a file.
  */
 const REPAIR_TIMEOUTS = 300;
-/** Election timeouts for which a member that may have no peers waits for a leader to contact it. */
+/** Number of election timeouts for which a member that may have no peers waits for a leader to contact it. */
 const ALONE_TIMEOUTS = 10;
 
-/** Only tests replace these rules, one at a time. */
+/** The repair decisions. Tests replace one at a time to inject bugs. */
 export interface RepairRules {
   /** Whether a member of a cluster of this size can be repaired. The size is 0 if it is unknown. */
   readonly canRepair: (members: number) => boolean;
@@ -48,20 +48,20 @@ export function unrepairableError(damage: PolderError): PolderError {
 /** The repair in progress. */
 export class StoreRepair extends Archived {
   readonly #timeoutUs: number;
-  readonly #aloneUs: number;
+  readonly #aloneTimeoutUs: number;
   /** The lowest index of a usable snapshot; 0 if no repair is in progress. */
   minIndex = 0;
-  /** Whether the damaged state has been quarantined, so that a snapshot may take its name. */
+  /** Whether the damaged state has been quarantined, which frees its name for the snapshot. */
   isSetAside = false;
   #reason = '';
-  #progressUs = 0;
+  #lastProgressUs = 0;
   /** True until there is evidence that this member has peers. */
   #mayBeAlone = false;
 
   constructor(electionTimeoutUs: number) {
     super();
     this.#timeoutUs = REPAIR_TIMEOUTS * electionTimeoutUs;
-    this.#aloneUs = ALONE_TIMEOUTS * electionTimeoutUs;
+    this.#aloneTimeoutUs = ALONE_TIMEOUTS * electionTimeoutUs;
   }
 
   get isActive(): boolean {
@@ -73,21 +73,21 @@ export class StoreRepair extends Archived {
     this.minIndex = minIndex;
     this.isSetAside = false;
     this.#reason = reason;
-    this.#progressUs = nowUs;
+    this.#lastProgressUs = nowUs;
   }
 
   onProgress(nowUs: number): void {
-    this.#progressUs = nowUs;
+    this.#lastProgressUs = nowUs;
   }
 
-  /** Throws `CorruptStore` if no snapshot has come in time. */
+  /** Throws `CorruptStore` if no snapshot has arrived in time. */
   checkDeadline(nowUs: number, hasLeader: boolean): void {
     if (hasLeader) this.#mayBeAlone = false;
-    if (this.#mayBeAlone && nowUs - this.#progressUs >= this.#aloneUs) {
+    if (this.#mayBeAlone && nowUs - this.#lastProgressUs >= this.#aloneTimeoutUs) {
       const why = `This member's data is damaged (${this.#reason}). Its list names no other member, and no leader has contacted it.`;
       throw unrepairableError(new PolderError('CorruptStore', why));
     }
-    if (nowUs - this.#progressUs < this.#timeoutUs) return;
+    if (nowUs - this.#lastProgressUs < this.#timeoutUs) return;
     const message =
       `This member's data is damaged (${this.#reason}), and no leader has sent a snapshot for ${this.#timeoutUs / 1e6} s. Its log is ` +
       'sound: start it again once the other members have a leader that runs this release, and it repairs itself. If they are lost ' +
@@ -103,7 +103,7 @@ export class StoreRepair extends Archived {
     this.minIndex = field(varint, this.minIndex);
     this.isSetAside = field(bool, this.isSetAside);
     this.#reason = field(string, this.#reason);
-    this.#progressUs = field(varint, this.#progressUs);
+    this.#lastProgressUs = field(varint, this.#lastProgressUs);
     this.#mayBeAlone = field(bool, this.#mayBeAlone);
   }
 }

@@ -37,7 +37,7 @@ export interface Group {
   snapshot: { readonly snapshot: SnapshotName; readonly purpose: SnapshotOrigin } | null;
 }
 
-/** Encoded as a name and a purpose. The purpose is ignored if the name is null. */
+/** Encodes `Group.snapshot` as the snapshot's name and origin. The origin is ignored if the name is null. */
 const RECORDED_SNAPSHOT = converted<Group['snapshot'], [SnapshotName | null, SnapshotOrigin]>(
   pair(SNAPSHOT_NAME_OR_NULL, oneOf(['peer', 'own'])),
   (named) => [named?.snapshot ?? null, named?.purpose ?? 'peer'],
@@ -46,8 +46,8 @@ const RECORDED_SNAPSHOT = converted<Group['snapshot'], [SnapshotName | null, Sna
 export const GROUP = record<Group>({ records: list(logRecordCodec), mark: varint, snapshot: RECORDED_SNAPSHOT });
 
 /**
- * Maximum size of the commands that one iteration applies, counting `ENTRY_BYTES` of overhead for each. That many small
- * puts take about 20 ms.
+ * Maximum size of the commands that one iteration applies, counting `ENTRY_BYTES` of overhead for each. Small puts of
+ * that total size take about 20 ms.
  */
 const MAX_BYTES_PER_ITERATION = 128 * 1024;
 const ENTRY_BYTES = 128;
@@ -60,8 +60,8 @@ interface HeldApply {
 const APPLY = record<HeldApply>({ entry: entryCodec, after: varint });
 
 /**
- * Applies committed entries in order, once their durability barriers have passed. An iteration applies only some of
- * them, because a member that is catching up may have a hundred thousand.
+ * Applies committed entries in order, once they are durable. One iteration applies only a limited batch, because a
+ * member that is catching up may have a hundred thousand of them.
  */
 export class Applier<Result> extends Archived {
   readonly #machine: Pick<BaseStateMachine<Result, unknown, unknown>, 'appliedIndex' | 'apply' | 'prepare'>;
@@ -90,24 +90,24 @@ export class Applier<Result> extends Archived {
   }
 
   /**
-   * Returns the number of applied entries, and passes each with its result to `onApplied`. It stops when `isLate`
-   * returns true, because the cost of a command is not known in advance.
+   * Applies a batch of entries, passes each with its result to `onApplied`, and returns their number. It also stops
+   * when `isOverBudget` returns true, because the cost of a command is not known in advance.
    */
-  run(persisted: Mark, isLate: () => boolean, onApplied: (entry: Entry, result: Result | null) => void): number {
-    let done = 0;
-    let left = MAX_BYTES_PER_ITERATION;
+  run(persisted: Mark, isOverBudget: () => boolean, onApplied: (entry: Entry, result: Result | null) => void): number {
+    let appliedCount = 0;
+    let remainingBytes = MAX_BYTES_PER_ITERATION;
     this.hasMore = false;
     for (const { entry, after } of this.#held) {
       if (after > persisted || !this.#mayApply()) break;
-      this.hasMore = left <= 0 || (done > 0 && isLate()) || this.#machine.prepare?.(entry) === false;
+      this.hasMore = remainingBytes <= 0 || (appliedCount > 0 && isOverBudget()) || this.#machine.prepare?.(entry) === false;
       if (this.hasMore) break;
       assert(entry.index === this.#machine.appliedIndex() + 1, 'entries are applied in order, without a gap');
       onApplied(entry, this.#machine.apply(entry));
-      left -= ENTRY_BYTES + entry.command.length;
-      done++;
+      remainingBytes -= ENTRY_BYTES + entry.command.length;
+      appliedCount++;
     }
-    this.#held = this.#held.slice(done);
-    return done;
+    this.#held = this.#held.slice(appliedCount);
+    return appliedCount;
   }
 
   /** Drops the entries that a snapshot at `index` contains. */

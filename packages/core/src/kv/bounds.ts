@@ -14,7 +14,7 @@ export function isEmpty({ from, to }: KeyRange): boolean {
   return to !== null && compareBytes(from, to) >= 0;
 }
 
-/** Whether the range can contain no other key than `from`. */
+/** Whether `from` is the only key that the range can contain. */
 export function isSingleKey({ from, to }: KeyRange): boolean {
   if (to === null || from.length === 0 || to.length !== from.length + 1 || to[from.length] !== 0) return false;
   return from.every((byte, i) => byte === to[i]);

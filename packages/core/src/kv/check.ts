@@ -20,7 +20,7 @@ export const MAX_LEASE_TTL_SECONDS = 9_000_000_000;
 /** Maximum depth of nested transactions, which the codec relies on. */
 const MAX_TXN_DEPTH = MAX_TXN_OPS;
 
-/** Maximum number of operations in a transaction, and maximum size of a request. */
+/** Limits on the number of operations in a transaction and on the size of a request. */
 export interface RequestLimits {
   readonly txnOps: number;
   readonly requestBytes: number;
@@ -30,8 +30,9 @@ export interface RequestLimits {
 export const DEFAULT_LIMITS: RequestLimits = { txnOps: MAX_TXN_OPS, requestBytes: MAX_REQUEST_BYTES };
 
 /**
- * The hard limits from rules version 1 on. Each member may apply lower ones to its clients. The number of operations is
- * limited only by their size. A message between members holds 4 MiB, of which other requests may need 1 MiB.
+ * The hard limits from rules version 1 on. Each member may apply lower limits to its own clients. The number of
+ * operations is limited only by their size. A message between members holds at most 4 MiB, of which other requests in
+ * the same batch may need 1 MiB.
  */
 export const HIGHEST_LIMITS: RequestLimits = {
   txnOps: Number.MAX_SAFE_INTEGER,
@@ -56,7 +57,7 @@ export function checkKvRequest(request: KvRequest, limits = DEFAULT_LIMITS): KvE
     case 'put':
     case 'deleteRange':
     case 'txn':
-      return checkOp(request, limits.txnOps, 0) ?? (sizeOf(request) > limits.requestBytes ? 'requestTooLarge' : null);
+      return checkOp(request, limits.txnOps, 0) ?? (estimateSize(request) > limits.requestBytes ? 'requestTooLarge' : null);
   }
 }
 
@@ -112,7 +113,7 @@ function checkDuplicates(txn: TxnRequest): KvErrorCode | null {
 function collectChanges(ops: readonly RequestOp[]): Changes | null {
   const puts = new Map<string, Uint8Array>();
   const deletes = new KeyIntervals();
-  for (const op of ops) if (op.type === 'deleteRange') deletes.add(op.key, duplicateBound(op));
+  for (const op of ops) if (op.type === 'deleteRange') deletes.add(op.key, rangeEndForDuplicateCheck(op));
   for (const op of ops) {
     if (op.type !== 'txn') continue;
     const success = collectChanges(op.success);
@@ -140,10 +141,10 @@ function collectChanges(ops: readonly RequestOp[]): Changes | null {
 }
 
 /**
- * Here etcd treats a deletion of all keys from one key on as an empty interval, so a put may follow it in the same
- * transaction (observed with 3.4.23).
+ * Returns the end of a delete range for the duplicate check. etcd treats an open-ended range as empty in that check, so
+ * a put may follow it in the same transaction (observed with 3.4.23).
  */
-function duplicateBound(op: DeleteRangeRequest): Uint8Array {
+function rangeEndForDuplicateCheck(op: DeleteRangeRequest): Uint8Array {
   return upperBound(op.key, op.rangeEnd) ?? op.key;
 }
 
@@ -163,7 +164,7 @@ function keyToString(key: Uint8Array): string {
   return name;
 }
 
-function sizeOf(request: RequestOp): number {
+function estimateSize(request: RequestOp): number {
   switch (request.type) {
     case 'range':
     case 'deleteRange':
@@ -176,8 +177,8 @@ function sizeOf(request: RequestOp): number {
         size += OP_OVERHEAD_BYTES + compare.key.length + (compare.rangeEnd?.length ?? 0);
         if (compare.target === 'value') size += compare.value.length;
       }
-      for (const op of request.success) size += OP_OVERHEAD_BYTES + sizeOf(op);
-      for (const op of request.failure) size += OP_OVERHEAD_BYTES + sizeOf(op);
+      for (const op of request.success) size += OP_OVERHEAD_BYTES + estimateSize(op);
+      for (const op of request.failure) size += OP_OVERHEAD_BYTES + estimateSize(op);
       return size;
     }
   }

@@ -46,12 +46,15 @@ const SORT_TARGETS = ['key', 'version', 'create', 'mod', 'value'] as const;
 const COMPARE_RESULTS = ['equal', 'greater', 'less', 'notEqual'] as const;
 const COMPARE_TARGETS = ['version', 'create', 'mod', 'value', 'lease'] as const;
 
-/** Shared memory for many commands. The log keeps them in order and releases them in the same order. */
+/**
+ * Encoded commands share this writer's buffers. That wastes little memory, because the log releases commands in the
+ * order in which they were encoded.
+ */
 const writer = new ByteWriter(16 * 1024);
 
 /**
- * The request must have passed `checkKvRequest`. Throws `InvalidRequest` if the result could not be decoded, because
- * such an entry in the log would stop every member, again at each start.
+ * Encodes a request that has passed `checkKvRequest`. Throws `InvalidRequest` if the result could not be decoded,
+ * because such a log entry would stop every member, and stop it again after each restart.
  */
 export function encodeKvRequest(request: KvRequest): Uint8Array {
   writer.clear();
@@ -63,7 +66,7 @@ export function encodeKvRequest(request: KvRequest): Uint8Array {
 /** With `shared`, the request's keys and values are views of `bytes`. Throws `MalformedBytes`. */
 export function decodeKvRequest(bytes: Uint8Array, memory: 'copied' | 'shared' = 'shared'): KvRequest {
   const reader = new ByteReader(bytes, memory);
-  if (reader.u8() !== FORMAT) throw malformed('is of another format');
+  if (reader.u8() !== FORMAT) throw malformedError('is of another format');
   const request = decode(reader, 0);
   reader.end();
   return request;
@@ -105,7 +108,7 @@ function encode(writer: ByteWriter, request: KvRequest, depth: number): void {
       }
       return;
     case 'compact':
-      if (depth > 0) throw invalid('A transaction cannot compact');
+      if (depth > 0) throw invalidRequestError('A transaction cannot compact');
       writer.u8(COMPACT);
       encodeInteger(writer, request.revision);
       return writer.bool(request.physical ?? false);
@@ -196,7 +199,7 @@ function encodeCompare(writer: ByteWriter, compare: Compare): void {
 }
 
 function decode(reader: ByteReader, depth: number): KvRequest {
-  if (depth > MAX_DEPTH) throw malformed('nests too deeply');
+  if (depth > MAX_DEPTH) throw malformedError('nests too deeply');
   const type = reader.u8();
   switch (type) {
     case RANGE:
@@ -235,13 +238,13 @@ function decode(reader: ByteReader, depth: number): KvRequest {
     case ANONYMOUS_CLIENT:
       return decodeClient(reader, NOBODY, depth);
     default:
-      throw malformed('holds a request of an unknown kind');
+      throw malformedError('holds a request of an unknown kind');
   }
 }
 
 function decodeClient(reader: ByteReader, caller: Caller, depth: number): ClientRequest {
   const request = decode(reader, depth + 1);
-  if (request.type === 'client') throw malformed('comes from two clients');
+  if (request.type === 'client') throw malformedError('comes from two clients');
   return { type: 'client', caller, request };
 }
 
@@ -266,13 +269,14 @@ function decodeRange(reader: ByteReader): RangeRequest {
 
 function decodeTxn(reader: ByteReader, depth: number): TxnRequest {
   const compare: Compare[] = [];
-  // A count that is too large ends with `MalformedBytes`, because each element takes at least one byte.
-  for (let left = reader.varint(); left > 0; left--) compare.push(decodeCompare(reader));
+  // An excessive count cannot loop for long: each element takes at least one byte, so the reader throws
+  // `MalformedBytes`.
+  for (let remaining = reader.varint(); remaining > 0; remaining--) compare.push(decodeCompare(reader));
   const branches = [0, 1].map(() => {
     const ops: RequestOp[] = [];
-    for (let left = reader.varint(); left > 0; left--) {
+    for (let remaining = reader.varint(); remaining > 0; remaining--) {
       const op = decode(reader, depth + 1);
-      if (!isRequestOp(op)) throw malformed(`holds a ${op.type} inside a transaction`);
+      if (!isRequestOp(op)) throw malformedError(`holds a ${op.type} inside a transaction`);
       ops.push(op);
     }
     return ops;
@@ -313,28 +317,28 @@ function decodeInteger(reader: ByteReader): number {
   return negative && magnitude !== 0 ? -magnitude : magnitude;
 }
 
-/** Rejects a string, which would be written as zeros. */
+/** Rejects a string, which would otherwise be written as zeros. */
 function encodeBytes(writer: ByteWriter, value: Uint8Array): void {
-  if (!ArrayBuffer.isView(value)) throw invalid('keys, bounds and values of such a request are Uint8Arrays');
+  if (!ArrayBuffer.isView(value)) throw invalidRequestError('keys, bounds and values of such a request are Uint8Arrays');
   writer.bytes(value);
 }
 
 function encodeName<Name extends string>(writer: ByteWriter, names: readonly Name[], name: Name): void {
   const at = names.indexOf(name);
-  if (at < 0) throw invalid(`${String(name)} is not one of ${names.join(', ')}`);
+  if (at < 0) throw invalidRequestError(`${String(name)} is not one of ${names.join(', ')}`);
   writer.u8(at);
 }
 
 function decodeName<Name extends string>(reader: ByteReader, names: readonly Name[]): Name {
   const name = names[reader.u8()];
-  if (name === undefined) throw malformed('holds an unknown option');
+  if (name === undefined) throw malformedError('holds an unknown option');
   return name;
 }
 
-function invalid(what: string): PolderError {
+function invalidRequestError(what: string): PolderError {
   return new PolderError('InvalidRequest', `${what}, so nothing was changed.`);
 }
 
-function malformed(what: string): PolderError {
+function malformedError(what: string): PolderError {
   return new PolderError('MalformedBytes', `A KV request ${what}. Another version of Polder may have written it.`);
 }

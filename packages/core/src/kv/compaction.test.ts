@@ -13,7 +13,7 @@ import { VersionsHash } from './versions-hash.ts';
 
 const KEYS = 'abcdefgh';
 
-/** Two stores with the same random history. The first removes one or two versions in each step. */
+/** Creates two stores with the same random history. The slow one compacts only one or two versions per step. */
 function createStores(seed: number): readonly [slow: VersionedStore, quick: VersionedStore] {
   const stores = [new VersionedStore(undefined, new Compaction(300)), new VersionedStore()] as const;
   for (let n = 0; n < 60; n++) {
@@ -29,7 +29,7 @@ function createStores(seed: number): readonly [slow: VersionedStore, quick: Vers
   return stores;
 }
 
-function hashOf(store: VersionedStore): number {
+function computeHash(store: VersionedStore): number {
   const hash = new VersionsHash(store.view(), store.revision);
   while (hash.read(1_000));
   return hash.value;
@@ -43,12 +43,12 @@ describe('a compaction', () => {
       let steps = 1;
       do {
         for (const revision of [40, 45, 60]) {
-          const costs = [slow, quick].map((store) => store.lookedAtBytes);
+          const costsBefore = [slow, quick].map((store) => store.lookedAtBytes);
           const found = [slow, quick].map((store) => store.range(utf8('a'), null, revision, 0));
-          const [more, expected] = [slow, quick].map((store, i) => store.lookedAtBytes - (costs[i] as number));
-          expect([found[0], more], `seed ${seed}`).toEqual([found[1], expected]);
+          const [slowCost, quickCost] = [slow, quick].map((store, i) => store.lookedAtBytes - (costsBefore[i] as number));
+          expect([found[0], slowCost], `seed ${seed}`).toEqual([found[1], quickCost]);
         }
-        expect(hashOf(slow), `seed ${seed}`).toBe(hashOf(quick));
+        expect(computeHash(slow), `seed ${seed}`).toBe(computeHash(quick));
         steps++;
       } while (slow.continueCompaction());
       expect(steps).toBeGreaterThan(10);

@@ -1,6 +1,6 @@
 /**
- * Removes compacted versions from `past`, in steps of a few milliseconds. They are no longer visible, so members may
- * differ in their progress. Progress is not saved, so a restarted member begins again.
+ * Removes compacted versions from the store of past versions, in steps of a few milliseconds. These versions are no
+ * longer visible, so members may differ in their progress. Progress is not saved, so a restarted member starts over.
  */
 import { compareBytes, EMPTY_BYTES } from '../base/bytes.ts';
 import { successor } from './bounds.ts';
@@ -16,48 +16,49 @@ const VERSION_BYTES = 200;
 export class Compaction {
   readonly #stepBytes: number;
   /** The key at which the next step begins, or null if there is nothing to remove. */
-  #next: Uint8Array | null = null;
+  #nextKey: Uint8Array | null = null;
 
   constructor(stepBytes = STEP_BYTES) {
     this.#stepBytes = stepBytes;
   }
 
   get isDone(): boolean {
-    return this.#next === null;
+    return this.#nextKey === null;
   }
 
-  /** Starts the removal after a compaction. `previous` is the revision of the compaction before it. */
+  /** Starts removing versions after a compaction. `previous` is the revision of the preceding compaction. */
   begin(previous: number): void {
-    // An earlier compaction empties all generations before its own.
+    // Past versions are grouped into generations by revision (past-key.ts). The preceding compaction empties all
+    // generations before its own, so they are skipped.
     const start = beforeGeneration(generationOf(Math.max(0, previous)));
-    if (this.#next === null || compareBytes(start, this.#next) < 0) this.#next = start;
+    if (this.#nextKey === null || compareBytes(start, this.#nextKey) < 0) this.#nextKey = start;
   }
 
-  /** Restarts from the beginning, because an earlier process may have stopped anywhere. */
+  /** Restarts from the first key, because the previous process may have stopped at any point. */
   restart(): void {
-    this.#next = EMPTY_BYTES;
+    this.#nextKey = EMPTY_BYTES;
   }
 
   /** Cancels the removal, because the versions were replaced by those of a snapshot. */
   reset(): void {
-    this.#next = null;
+    this.#nextKey = null;
   }
 
   /** Does the next step. Returns the size of the removed keys and values. */
   step(past: OrderedStore<Version>, compacted: number): number {
-    if (this.#next === null) return 0;
-    const from = this.#next;
-    this.#next = null;
+    if (this.#nextKey === null) return 0;
+    const from = this.#nextKey;
+    this.#nextKey = null;
     const removed: Uint8Array[] = [];
-    let [sizeBytes, left] = [0, this.#stepBytes];
+    let [sizeBytes, remainingBytes] = [0, this.#stepBytes];
     past.scan(from, beforeGeneration(generationOf(compacted) + 1), (key, version) => {
       if (isCompacted(version, compacted)) {
         removed.push(key);
         sizeBytes += sizeOf(version);
       }
-      left -= VERSION_BYTES + sizeOf(version);
-      if (left <= 0) this.#next = successor(key);
-      return left > 0;
+      remainingBytes -= VERSION_BYTES + sizeOf(version);
+      if (remainingBytes <= 0) this.#nextKey = successor(key);
+      return remainingBytes > 0;
     });
     for (const key of removed) past.remove(key);
     return sizeBytes;

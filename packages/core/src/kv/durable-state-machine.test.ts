@@ -12,7 +12,7 @@ import { LARGE_VALUES_TREE } from './open-store.ts';
 import type { KvRequest, KvResult } from './request.ts';
 import { KvStateMachine } from './state-machine.ts';
 
-const FIRST = 'store-0-0';
+const FIRST_STORE = 'store-0-0';
 const LEASE = 2n ** 62n;
 
 /** With `'raise'`, the entry raises the rules to the version that stores large values separately. */
@@ -25,13 +25,13 @@ function put(index: number, key = `k${index % 7}`): Entry {
   return entry(index, { type: 'put', key: utf8(key), value: utf8(`v${index}`) });
 }
 
-function bytesOf(machine: StateMachine<KvResult, KvRequest, KvResult>): Uint8Array {
+function serialize(machine: StateMachine<KvResult, KvRequest, KvResult>): Uint8Array {
   const writer = new ByteWriter();
   machine.save(writer);
   return writer.finish();
 }
 
-function open(storage: MemoryStorage, store = FIRST): DurableKvStateMachine {
+function open(storage: MemoryStorage, store = FIRST_STORE): DurableKvStateMachine {
   const machine = new DurableKvStateMachine({ storage, maxOverlayBytes: 100_000 });
   machine.open(1, store);
   settle(machine, storage, 'done');
@@ -58,7 +58,7 @@ function stage(machine: DurableKvStateMachine, storage: MemoryStorage, peer: KvS
   settle(machine, storage, 'done');
 }
 
-function large(text: string): Uint8Array {
+function largeValue(text: string): Uint8Array {
   return utf8(text.padEnd(LARGE_VALUE_BYTES, '.'));
 }
 
@@ -66,7 +66,7 @@ const requests: fc.Arbitrary<KvRequest> = fc.oneof(
   fc.record({
     type: fc.constant('put' as const),
     key: fc.constantFrom('a', 'b', 'c', 'd').map(utf8),
-    value: fc.oneof(fc.string({ maxLength: 4 }).map(utf8), fc.string({ maxLength: 4 }).map(large)),
+    value: fc.oneof(fc.string({ maxLength: 4 }).map(utf8), fc.string({ maxLength: 4 }).map(largeValue)),
     prevKv: fc.boolean(),
     lease: fc.constantFrom(0n, 0n, LEASE),
   }),
@@ -90,7 +90,7 @@ const steps = fc.array(
 );
 
 describe('a durable state machine', () => {
-  it('after a crash has the state of its last durable checkpoint, and continues like a machine in memory (R29, T4, LE5)', () => {
+  it('recovers its last checkpoint after a crash, then behaves like an in-memory machine (R29, T4, LE5)', () => {
     fc.assert(
       fc.property(steps, (list) => {
         const storage = new MemoryStorage();
@@ -114,38 +114,38 @@ describe('a durable state machine', () => {
             machine = open(storage);
             expect(machine.durable).toEqual({ index, term: index === 0 ? 0 : 3 });
             expect(machine.appliedIndex()).toBe(index);
-            expect(bytesOf(machine)).toEqual(bytesOf(inMemory(log.slice(0, index))));
+            expect(serialize(machine)).toEqual(serialize(replayInMemory(log.slice(0, index))));
             for (const missed of log.slice(index)) machine.apply(missed);
             writing = false;
           }
-          expect(equalBytes(bytesOf(machine), bytesOf(reference))).toBe(true);
+          expect(equalBytes(serialize(machine), serialize(reference))).toBe(true);
         }
       }),
       { numRuns: 50 },
     );
   });
 
-  it('keeps a peer’s snapshot in a separate store until it is adopted, so a crash before that leaves the old one (R29, T5)', () => {
+  it('stages a peer’s snapshot in a separate store, so a crash before adoption keeps the old state (R29, T5)', () => {
     const storage = new MemoryStorage();
     let machine = open(storage);
     machine.apply(put(1));
     machine.checkpoint(2, 3);
     settle(machine, storage, 'done');
-    const before = bytesOf(machine);
-    const peer = inMemory([1, 2, 3, 4].map((index) => put(index)));
+    const before = serialize(machine);
+    const peer = replayInMemory([1, 2, 3, 4].map((index) => put(index)));
     stage(machine, storage, peer);
-    expect(bytesOf(machine)).toEqual(before);
+    expect(serialize(machine)).toEqual(before);
     storage.crash();
     machine = open(storage);
-    expect(bytesOf(machine)).toEqual(before);
-    expect([...storage.stores.keys()]).toEqual([FIRST]);
+    expect(serialize(machine)).toEqual(before);
+    expect([...storage.stores.keys()]).toEqual([FIRST_STORE]);
 
     stage(machine, storage, peer);
     machine.adopt();
-    expect(bytesOf(machine)).toEqual(bytesOf(peer));
+    expect(serialize(machine)).toEqual(serialize(peer));
     expect(machine.durable).toEqual({ index: 4, term: 3 });
     storage.crash();
-    expect(bytesOf(open(storage, 'store-4-3'))).toEqual(bytesOf(peer));
+    expect(serialize(open(storage, 'store-4-3'))).toEqual(serialize(peer));
     expect([...storage.stores.keys()]).toEqual(['store-4-3']);
   });
 
@@ -162,19 +162,19 @@ describe('a durable state machine', () => {
     settle(machine, storage, 'done');
     storage.crash();
     machine = open(storage);
-    const onIt = { response: { lease: { id: LEASE, ttlSeconds: 2, grantedAt: 1 }, keys: [utf8('on it')] } };
-    expect(machine.query({ type: 'leaseGet', id: LEASE, keys: true })).toMatchObject(onIt);
+    const leaseWithKey = { response: { lease: { id: LEASE, ttlSeconds: 2, grantedAt: 1 }, keys: [utf8('on it')] } };
+    expect(machine.query({ type: 'leaseGet', id: LEASE, keys: true })).toMatchObject(leaseWithKey);
 
     const other = new MemoryStorage();
     machine = open(other);
-    stage(machine, other, inMemory([...log, put(4)]));
+    stage(machine, other, replayInMemory([...log, put(4)]));
     machine.adopt();
-    expect(machine.query({ type: 'leaseGet', id: LEASE, keys: true })).toMatchObject(onIt);
+    expect(machine.query({ type: 'leaseGet', id: LEASE, keys: true })).toMatchObject(leaseWithKey);
     machine.apply(entry(5, { type: 'leaseRevoke', id: LEASE }));
     expect([machine.keyCount(), machine.leaseCount()]).toEqual([2, 0]);
   });
 
-  it('reports when its memory is full, and when a checkpoint has emptied it (T6)', () => {
+  it('applies backpressure when its overlay is full, until a checkpoint empties it (T6)', () => {
     const storage = new MemoryStorage();
     const machine = open(storage);
     let index = 0;
@@ -187,10 +187,10 @@ describe('a durable state machine', () => {
     expect(machine.overlayBytes).toBe(0);
   });
 
-  it('applies further entries while it writes a checkpoint that exceeds its memory by itself (T6)', () => {
+  it('keeps applying entries while it writes a checkpoint that alone exceeds the overlay limit (T6)', () => {
     const storage = new MemoryStorage();
     const machine = new DurableKvStateMachine({ storage });
-    machine.open(1, FIRST);
+    machine.open(1, FIRST_STORE);
     settle(machine, storage, 'done');
     const value = new Uint8Array(1024 * 1024);
     let index = 0;
@@ -208,7 +208,7 @@ describe('a durable state machine', () => {
 
   it('rejects a store of another format (T4)', () => {
     const storage = new MemoryStorage();
-    storage.stores.set(FIRST, [{ changes: new Map(), record: new Uint8Array([99]) }]);
+    storage.stores.set(FIRST_STORE, [{ changes: new Map(), record: new Uint8Array([99]) }]);
     expect(() => open(storage)).toThrow(expect.objectContaining({ code: 'UnknownFormat' }));
   });
 });
@@ -226,20 +226,20 @@ describe('large values', () => {
     checkpoint(outcome: 'done' | 'error' = 'done'): number {
       this.machine.checkpoint(2, 3);
       settle(this.machine, this.storage, outcome);
-      const changes = [...(this.storage.stores.get(FIRST)?.at(-1)?.changes.values() ?? [])].flat();
+      const changes = [...(this.storage.stores.get(FIRST_STORE)?.at(-1)?.changes.values() ?? [])].flat();
       return changes.filter(({ bytes }) => (bytes?.length ?? 0) >= LARGE_VALUE_BYTES).length;
     }
 
     get storedApart(): number {
-      return this.storage.engine(FIRST).tree(LARGE_VALUES_TREE).size;
+      return this.storage.engine(FIRST_STORE).tree(LARGE_VALUES_TREE).size;
     }
   }
   const key = utf8('a');
-  const putLarge = (text: string): KvRequest => ({ type: 'put', key, value: large(text) });
+  const putLarge = (text: string): KvRequest => ({ type: 'put', key, value: largeValue(text) });
   const valueAt = ({ machine }: Store, revision: number) =>
     machine.versions.range(key, null, revision, 1).versions[0]?.value;
 
-  it('are written once, also when they are replaced or deleted (T9)', () => {
+  it('are written only once, even when they are replaced or deleted (T9)', () => {
     const store = new Store();
     store.apply('raise', putLarge('first'));
     expect(store.checkpoint()).toBe(1);
@@ -248,7 +248,7 @@ describe('large values', () => {
     store.apply({ type: 'deleteRange', key });
     expect(store.checkpoint()).toBe(0);
     store.machine = open(store.storage);
-    expect([valueAt(store, 2), valueAt(store, 3)]).toEqual([large('first'), large('second')]);
+    expect([valueAt(store, 2), valueAt(store, 3)]).toEqual([largeValue('first'), largeValue('second')]);
   });
 
   it('are removed with their versions, whether or not they reached the disk (T9)', () => {
@@ -260,7 +260,7 @@ describe('large values', () => {
     store.apply(putLarge('in memory'), putLarge('current'), { type: 'compact', revision: 5 });
     store.checkpoint();
     expect(store.storedApart).toBe(1);
-    expect(valueAt(store, 5)).toEqual(large('current'));
+    expect(valueAt(store, 5)).toEqual(largeValue('current'));
   });
 
   it('stay in a snapshot that was opened before they were compacted (T9)', () => {
@@ -273,19 +273,19 @@ describe('large values', () => {
     expect(late.rest()).toEqual(early);
   });
 
-  it('stay inline for older releases until the cluster has agreed on the rules (T9)', () => {
+  it('stay inline for older releases until the cluster has raised the rules version (T9)', () => {
     const store = new Store();
     store.apply(putLarge('first'), putLarge('second'));
     store.checkpoint();
-    expect(store.storage.stores.get(FIRST)?.some(({ changes }) => changes.has(LARGE_VALUES_TREE))).toBe(false);
+    expect(store.storage.stores.get(FIRST_STORE)?.some(({ changes }) => changes.has(LARGE_VALUES_TREE))).toBe(false);
     store.apply('raise', putLarge('third'));
     store.checkpoint();
     expect(store.storedApart).toBe(1);
-    expect([2, 3, 4].map((revision) => valueAt(store, revision))).toEqual(['first', 'second', 'third'].map(large));
+    expect([2, 3, 4].map((revision) => valueAt(store, revision))).toEqual(['first', 'second', 'third'].map(largeValue));
   });
 });
 
-function inMemory(log: readonly Entry[]): KvStateMachine {
+function replayInMemory(log: readonly Entry[]): KvStateMachine {
   const machine = new KvStateMachine();
   for (const each of log) machine.apply(each);
   return machine;

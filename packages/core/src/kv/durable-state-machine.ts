@@ -19,14 +19,14 @@ import { KvStateMachine } from './state-machine.ts';
 import type { Storage } from './storage.ts';
 import type { VersionedStore } from './versioned-store.ts';
 
-/** Enough for the changes of a second or two under load, and small beside the memory of the process itself. */
+/** Enough for a second or two of changes under load, and small compared with the rest of the process's memory. */
 const MAX_OVERLAY_BYTES = 64 * 1024 * 1024;
 
 /**
- * A checkpoint in progress counts as at most this size. Otherwise one entry that deletes a million keys would block all
- * others until its checkpoint is finished.
+ * A checkpoint in progress counts towards the overlay limit with at most this size. Otherwise one entry that deletes a
+ * million keys would block all others until its checkpoint finished.
  */
-const MAX_WRITTEN_BYTES = MAX_OVERLAY_BYTES * 0.75;
+const MAX_CHECKPOINT_CHARGE_BYTES = MAX_OVERLAY_BYTES * 0.75;
 
 /** Size of the changes in memory at which compaction waits for the next checkpoint. */
 const COMPACTION_BYTES = 4 * 1024 * 1024;
@@ -47,7 +47,7 @@ export interface DurableKvOptions {
   readonly supportedRules?: number;
   /** Called from within the read that finds a store damaged, so that the owner schedules a driver iteration. */
   readonly onDamage?: () => void;
-  /** Only the zoo replaces these, to inject bugs. */
+  /** Only tests replace these rules, to inject bugs. */
   readonly integrityRules?: IntegrityRules;
 }
 
@@ -57,14 +57,14 @@ type Job =
   | { readonly type: 'writing'; readonly position: Position }
   /** An empty engine for a peer's snapshot is being created. */
   | { readonly type: 'making'; readonly name: string }
-  /** A part of that snapshot is being written. */
+  /** A part of the peer's snapshot is being written. */
   | { readonly type: 'flushing' }
   /** The damaged store is being quarantined. */
   | { readonly type: 'settingAside' }
-  /** The last part is being written. */
+  /** The last part of the peer's snapshot is being written. */
   | { readonly type: 'finishing'; readonly position: Position };
 
-/** A peer's snapshot that is being written to a store of its own. */
+/** A peer's snapshot that is being written to a separate store. */
 interface Staging {
   readonly open: OpenStore;
   readonly stage: KvSnapshotStage;
@@ -102,7 +102,7 @@ function readJob(reader: ByteReader): Job {
   }
 }
 
-const CANNOT_SET_ASIDE = 'The store is damaged, and its storage cannot set it aside. Replace the member.';
+const CANNOT_QUARANTINE_MESSAGE = 'The store is damaged, and its storage cannot set it aside. Replace the member.';
 
 function storeLostError(): PolderError {
   return new PolderError(
@@ -116,7 +116,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
   readonly #maxOverlayBytes: number;
   readonly #storeOptions: OpenStoreOptions;
   /** The current store, or null if it is not open yet or was quarantined. */
-  #opened: OpenStore | null = null;
+  #currentStore: OpenStore | null = null;
   /** Name of the current store, even if it could not be opened. */
   #name = '';
   /** Whether the store was quarantined, and no snapshot has replaced it yet. */
@@ -143,7 +143,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
   // ── the store ─────────────────────────────────────────────────────────────────────────────────────────────
 
   get durable(): Position {
-    return this.#opened?.durable ?? START;
+    return this.#currentStore?.durable ?? START;
   }
 
   get store(): string {
@@ -151,12 +151,12 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
   }
 
   get isStoreNew(): boolean {
-    return this.#opened?.engine.isNew === true;
+    return this.#currentStore?.engine.isNew === true;
   }
 
   /** The first evidence that the current store is damaged, or null if there is none. */
   get damage(): PolderError | null {
-    return this.#isLost ? storeLostError() : (this.#opened?.damage ?? null);
+    return this.#isLost ? storeLostError() : (this.#currentStore?.damage ?? null);
   }
 
   /** Records evidence that the current store is damaged. */
@@ -166,38 +166,38 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
 
   /** The current store, for its background checks, or null if it is not open yet. */
   get openStore(): OpenStore | null {
-    return this.#opened;
+    return this.#currentStore;
   }
 
   get overlayBytes(): number {
-    return this.#opened?.overlayBytes ?? 0;
+    return this.#currentStore?.overlayBytes ?? 0;
   }
 
   get mayApply(): boolean {
     const { overlayBytes } = this;
     if (overlayBytes < this.#maxOverlayBytes) return true;
     const { activeBytes } = this.#store;
-    return activeBytes + Math.min(overlayBytes - activeBytes, MAX_WRITTEN_BYTES) < this.#maxOverlayBytes;
+    return activeBytes + Math.min(overlayBytes - activeBytes, MAX_CHECKPOINT_CHARGE_BYTES) < this.#maxOverlayBytes;
   }
 
   /** Returns the size of the store on disk. */
   storeBytes(): number {
-    return this.#opened?.engine.sizeBytes ?? 0;
+    return this.#currentStore?.engine.sizeBytes ?? 0;
   }
 
   open(token: number, store: string): void {
-    assert(this.#opened === null && this.#job.type === 'idle', 'a machine is opened once, before anything else');
+    assert(this.#currentStore === null && this.#job.type === 'idle', 'a machine is opened once, before anything else');
     this.#job = { type: 'opening', name: store };
     this.#name = store;
     this.#storage.open(token, store);
   }
 
   setAside(token: number): void {
-    if (this.#storage.setAside === undefined) throw this.damage ?? new PolderError('CorruptStore', CANNOT_SET_ASIDE);
-    const opened = this.#opened;
+    if (this.#storage.setAside === undefined) throw this.damage ?? new PolderError('CorruptStore', CANNOT_QUARANTINE_MESSAGE);
+    const opened = this.#currentStore;
     // An empty store stands in for a missing one after a restart. It must not overwrite the quarantined file.
     const keepFile = opened === null || opened.durable.index > 0 || opened.damage !== null;
-    this.#opened = null;
+    this.#currentStore = null;
     this.#isLost = true;
     this.#job = { type: 'settingAside' };
     opened?.close();
@@ -262,7 +262,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
       case 'idle':
         throw new AssertionError('an outcome belongs to a job');
       case 'opening':
-        if (outcome === 'done') this.#opened = this.#openIndexed(job.name);
+        if (outcome === 'done') this.#currentStore = this.#openIndexed(job.name);
         if (outcome === 'done') this.#storage.keepOnly(job.name);
         return;
       case 'settingAside':
@@ -289,8 +289,8 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
     const staged = this.#staged;
     assert(staged !== null && this.#job.type === 'idle', 'only a staged and durable snapshot is adopted');
     assert(staged.durable.index > this.appliedIndex(), 'a snapshot never takes the state back');
-    this.#opened?.close();
-    this.#opened = staged;
+    this.#currentStore?.close();
+    this.#currentStore = staged;
     this.#name = staged.name;
     this.#isLost = false;
     this.#staged = null;
@@ -323,13 +323,13 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
   }
 
   get #store(): OpenStore {
-    assert(this.#opened !== null, 'the store is open');
-    return this.#opened;
+    assert(this.#currentStore !== null, 'the store is open');
+    return this.#currentStore;
   }
 
   /** An empty machine before the store is open. */
   get #machine(): KvStateMachine {
-    return this.#opened?.machine ?? EMPTY_MACHINE;
+    return this.#currentStore?.machine ?? EMPTY_MACHINE;
   }
 
   /** Throws `CorruptStore` once the store is known to be damaged, because an entry may be half applied. */
@@ -389,7 +389,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
   }
 
   get isPreparing(): boolean {
-    return this.#opened?.machine.isPreparing ?? false;
+    return this.#currentStore?.machine.isPreparing ?? false;
   }
 
   apply(entry: Entry): KvResult | null {
@@ -403,9 +403,9 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
   /** Pauses when the next checkpoint has enough to write. */
   continueCompaction(): boolean {
     const shouldPause = this.overlayBytes >= COMPACTION_BYTES && this.#compactionSteps >= COMPACTION_STEPS;
-    if (shouldPause || this.#opened === null) return false;
+    if (shouldPause || this.#currentStore === null) return false;
     this.#compactionSteps++;
-    return this.#opened.machine.continueCompaction();
+    return this.#currentStore.machine.continueCompaction();
   }
 
   read(query: KvRequest): KvResult | LongRange | LongQuery {
@@ -444,7 +444,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
     writer.u8(JOBS.indexOf(job.type));
     if (job.type === 'opening' || job.type === 'making') writer.string(job.name);
     if (job.type === 'writing' || job.type === 'finishing') writePosition(writer, job.position);
-    for (const open of [this.#opened, this.#staged, this.#staging?.open ?? null]) {
+    for (const open of [this.#currentStore, this.#staged, this.#staging?.open ?? null]) {
       writer.bool(open !== null);
       open?.save(writer);
     }
@@ -457,7 +457,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
     this.#job = readJob(reader);
     const mount = (): OpenStore | null =>
       reader.bool() ? OpenStore.load(reader, this.#storage, this.#storeOptions) : null;
-    this.#opened = mount();
+    this.#currentStore = mount();
     this.#staged = mount();
     const open = mount();
     this.#staging = open === null ? null : { open, stage: open.machine.stageSnapshot() };

@@ -18,12 +18,12 @@ import {
 export const BYZANTINE_FAULTS = ['equivocate', 'silent', 'forge', 'replay', 'stale', 'slow'] as const;
 
 /**
- * `equivocate`: sends conflicting messages to the two halves of the cluster, and votes with both. `silent`: sends
- * nothing. `forge`: impersonates other members. `replay`: resends old messages. `stale`: gives every client the first
- * result again. `slow`: as the primary, holds each request until just before the timeout.
+ * `equivocate`: splits the members into two halves, sends them conflicting messages, and votes with both. `silent`:
+ * sends nothing. `forge`: impersonates other members. `replay`: resends old messages. `stale`: replies to every request
+ * with the first result. `slow`: as the primary, holds each request until just before the timeout.
  *
- * Two equivocating members, one in each half, split four members into two clusters that each acknowledge their own
- * writes.
+ * With two equivocating members, one in each half, a four-member cluster splits into two parts that each acknowledge
+ * their own writes.
  */
 export type ByzantineFault = (typeof BYZANTINE_FAULTS)[number];
 
@@ -68,16 +68,16 @@ export class ByzantineBehavior {
     }
   }
 
-  /** An equivocating member echoes each incoming vote to the sender's half. */
+  /** Intercepts an incoming message. An equivocating member echoes each vote to the sender's half of the cluster. */
   hear(from: number, message: PbftMessage): void {
     const { lie: fault, member, members } = this.#options;
     if (fault !== 'equivocate' || (message.type !== 'prepare' && message.type !== 'commit')) return;
-    const variant = `${this.#halfOf(from)} ${message.view} ${message.sequence} ${message.digest}`;
+    const variant = `${this.#getHalf(from)} ${message.view} ${message.sequence} ${message.digest}`;
     // Echo only once, because another equivocating member would echo it back.
     if (message.member !== from || this.#echoedVotes.includes(variant)) return;
     this.#echoedVotes = [...this.#echoedVotes.slice(1 - HISTORY_SIZE), variant];
     for (const to of members) {
-      if (to === member || this.#halfOf(to) !== this.#halfOf(from)) continue;
+      if (to === member || this.#getHalf(to) !== this.#getHalf(from)) continue;
       for (const type of ['prepare', 'commit'] as const) this.#send(to, this.#sign<Vote>({ ...message, type, member }));
     }
   }
@@ -110,7 +110,7 @@ export class ByzantineBehavior {
       case 'slow':
         return [message];
       case 'equivocate':
-        return this.#halfOf(to) === this.#halfOf(member) ? [message] : this.#forOtherHalf(message);
+        return this.#getHalf(to) === this.#getHalf(member) ? [message] : this.#rewriteForOtherHalf(message);
       case 'forge':
         return 'member' in message ? [{ ...message, member: this.#pickVictim(to) }] : [message];
       case 'stale':
@@ -121,14 +121,14 @@ export class ByzantineBehavior {
   }
 
   /**
-   * Returns the version of a message for the other half, which sees only its own callers' requests. `hear` casts the
-   * votes there.
+   * Returns the version of a message for the other half of the cluster, which sees only its own callers' requests.
+   * Votes for that half are sent by `hear`.
    */
-  #forOtherHalf(message: PbftMessage | Reply): readonly (PbftMessage | Reply)[] {
+  #rewriteForOtherHalf(message: PbftMessage | Reply): readonly (PbftMessage | Reply)[] {
     const { member, seals: signer, ownerOf } = this.#options;
     switch (message.type) {
       case 'proposal': {
-        const batch = message.batch.filter(({ client }) => this.#halfOf(ownerOf(client)) !== this.#halfOf(member));
+        const batch = message.batch.filter(({ client }) => this.#getHalf(ownerOf(client)) !== this.#getHalf(member));
         const digest = signer.digest(encodeBatch(batch));
         return [{ ...message, prePrepare: this.#sign({ ...message.prePrepare, digest }), batch }];
       }
@@ -144,7 +144,7 @@ export class ByzantineBehavior {
     }
   }
 
-  #halfOf(member: number): number {
+  #getHalf(member: number): number {
     return this.#options.members.indexOf(member) % 2;
   }
 
@@ -159,7 +159,7 @@ export class ByzantineBehavior {
     if (old !== undefined) this.#options.send(to, old);
   }
 
-  /** `contentOf` leaves the old signature out. */
+  /** Signs a modified statement again. `contentOf` excludes the old signature. */
   #sign<S extends Statement>(statement: S): S {
     return { ...statement, signature: this.#options.seals.sign(contentOf(statement)) };
   }

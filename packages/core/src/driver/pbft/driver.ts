@@ -1,9 +1,10 @@
 /**
- * Runs a PBFT member with a state machine, and offers what the driver of Raft and Paxos offers (`../driver.ts`):
+ * Runs a PBFT member with a state machine, with the same interface as the Raft and Paxos driver (`../driver.ts`):
  *
- *   callers ──► requests ──► clients of PBFT ──► members ──► f + 1 equal receipts ──► this member has executed as much ──► callers
+ *   callers ──► requests ──► clients of PBFT ──► members ──► f + 1 equal receipts ──► this member catches up ──► callers
  *
- * The caller trusts this one member: its answer is computed here, and the receipts prove that it is the answer of the others too.
+ * A receipt is a member's digest of the results. The caller trusts only this member: the response is computed
+ * here, and the receipts prove that the other members computed the same.
  */
 
 import { assert } from '../../base/assert.ts';
@@ -35,23 +36,26 @@ import { PbftHost, type PbftHostOptions, type PbftHostStatus } from './host.ts';
 import { ANSWERED, type AnsweredOrder, CLIENT_POOL_SIZE, Requests } from './requests.ts';
 
 /** The lowest client ID. Member IDs are below it. */
-const FIRST_CLIENT = 2 ** 20;
+const FIRST_CLIENT_ID = 2 ** 20;
 const MAX_MEMBERS = 16;
 /**
- * Client IDs include the directory id modulo this, because a member with a new directory has forgotten its clients'
- * timestamps.
+ * Client IDs include the directory ID modulo this value. A member with a new directory has forgotten its clients'
+ * timestamps, so it needs new client IDs.
  */
-const DIRECTORIES = 2 ** 24;
+const DIRECTORY_ID_MODULUS = 2 ** 24;
 /** Fraction of the view timeout for which the `slow` fault delays requests. */
 const SLOW_DELAY_FRACTION = 0.9;
 /** Sequence numbers between two checkpoints. Each checkpoint writes the whole state. */
 const CHECKPOINT_EVERY = 256;
-/** A NEW-VIEW must fit into a frame, and it grows with the square of the number of members. */
+/**
+ * Limits the votes in a NEW-VIEW message, which must fit into one frame and grows with the square of the number of
+ * members.
+ */
 const VOTES_MAX = 16 * 16 * 128;
-/** How often a timeout may double while views make no progress. */
+/** How many times the view timeout may double while views make no progress. */
 const MAX_BACKOFF_DOUBLINGS = 5;
 const NEVER = Number.POSITIVE_INFINITY;
-const REPLY = PBFT_MESSAGE_TYPES.indexOf('reply');
+const REPLY_TAG = PBFT_MESSAGE_TYPES.indexOf('reply');
 
 type CommonOptions<Result, Query, Answer> = Pick<
   DriverOptions<never, Result, Query, Answer>,
@@ -63,11 +67,11 @@ export interface PbftDriverOptions<Result, Query, Answer>
     Pick<PbftOptions, 'members' | 'shape' | 'limits' | 'rules'>,
     Pick<PbftHostOptions, 'onExecuted'> {
   readonly stateMachine: StateMachine<Result, Query, Answer>;
-  /** Signs as this member, for its clients too. `verify` is called with member IDs. */
+  /** Signs for this member and its clients. `verify` is called with member IDs only. */
   readonly seals: Signer;
-  /** As for Raft. A primary is replaced after an election timeout. */
+  /** The same timing options as for Raft. The election timeout serves as the view timeout. */
   readonly timing?: Partial<Timing>;
-  /** What the configuration says about a member, such as its addresses. */
+  /** Returns a member's context in the configuration, such as its addresses. */
   readonly contextOf?: (member: number) => Uint8Array;
 }
 
@@ -78,7 +82,10 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
   readonly #host: PbftHost;
   readonly #signer: Signer;
   readonly #executor: Executor<Result, Query, Answer>;
-  /** The fixed membership. `options.members` applies only until the cluster has agreed on something. */
+  /**
+   * The fixed membership. `options.members` applies only until the cluster's first agreement; after that the log's list
+   * does.
+   */
   #members: readonly number[];
   #requests: Requests;
   #configuration: Configuration;
@@ -88,10 +95,10 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
   /** Ids of requested membership changes, which are rejected in the next iteration. */
   #changes: number[] = [];
   #queries = new Map<number, Query>();
-  /** Orders that have their receipt, but that this member has not executed yet. */
+  /** Orders (batches of commands) that have a confirmed receipt, but that this member has not executed yet. */
   #answeredOrders: AnsweredOrder[] = [];
   #stopped = false;
-  /** Only for the status, since the others replace a primary whose disk hangs. Not part of the saved state. */
+  /** Only feeds the status, since the other members replace a primary whose disk hangs. Not part of the saved state. */
   readonly #stalls: StallDetector;
   #diskResults = 0;
   /** The injected fault, or null if this member is correct. */
@@ -105,22 +112,22 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
     this.#members = members;
     this.#stalls = new StallDetector(timing.viewTimeoutUs);
     assert(
-      members.length <= MAX_MEMBERS && members.every((id) => id < FIRST_CLIENT),
+      members.length <= MAX_MEMBERS && members.every((id) => id < FIRST_CLIENT_ID),
       'PBFT has few members with low numbers',
     );
     this.#signer = {
       digest: (bytes) => options.seals.digest(bytes),
       sign: (bytes) => options.seals.sign(bytes),
-      verify: (signer, ...signed) => options.seals.verify(this.#ownerOf(signer), ...signed),
+      verify: (signer, ...signed) => options.seals.verify(this.#getOwner(signer), ...signed),
     };
     this.#executor = new Executor({
       member,
       stateMachine,
       digest: (bytes) => options.seals.digest(bytes),
-      ownerOf: (client) => this.#ownerOf(client),
+      ownerOf: (client) => this.#getOwner(client),
       onApplied: (result) => timekeeper?.onApplied(world.clock.monotonicUs(), result),
     });
-    const network: Network = { send: (to, frame) => this.#send(this.#ownerOf(to), frame) };
+    const network: Network = { send: (to, frame) => this.#send(this.#getOwner(to), frame) };
     this.#host = new PbftHost({
       ...options,
       timing,
@@ -167,7 +174,7 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
   // ── inputs, which wait for the next turn() ──────────────────────────────────────────────────────────────────────
 
   onFrame(from: number, frame: Uint8Array): void {
-    if (frame[0] !== REPLY) {
+    if (frame[0] !== REPLY_TAG) {
       const message = this.#byzantine === null ? null : tryDecode(frame);
       if (message !== null && message.type !== 'reply') this.#byzantine?.hear(from, message);
       return this.#host.onFrame(from, frame);
@@ -189,22 +196,22 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
   }
 
   propose(command: Uint8Array): number {
-    return this.#add(command);
+    return this.#enqueue(command);
   }
 
   read(query: Query | null): number {
-    const id = this.#add(null);
+    const id = this.#enqueue(null);
     if (query !== null) this.#queries.set(id, query);
     return id;
   }
 
-  #add(command: Uint8Array | null): number {
+  #enqueue(command: Uint8Array | null): number {
     const id = this.#nextId++;
     this.#inbox.push({ id, command });
     return id;
   }
 
-  /** The primary changes only if it fails. */
+  /** Does nothing, because PBFT replaces a primary only if it fails. */
   transferLeadership(): void {}
 
   /** Rejects all waiting requests, as if they had timed out. */
@@ -235,14 +242,14 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
     const { member, stateMachine } = this.#options;
     const index = stateMachine.appliedIndex();
     // A new primary leads once it has begun its term.
-    const leads = active && primary === member && timekeeper === member;
+    const isLeader = active && primary === member && timekeeper === member;
     // A member that is alone in a view change still follows the others' primary, which serves its callers.
-    const follows = followed !== 0 && followed !== member;
-    const role = leads ? 'leader' : 'follower';
+    const isFollower = followed !== 0 && followed !== member;
+    const role = isLeader ? 'leader' : 'follower';
     return {
-      role: leads || follows ? role : 'candidate',
+      role: isLeader || isFollower ? role : 'candidate',
       term,
-      leader: leads || follows ? followed : 0,
+      leader: isLeader || isFollower ? followed : 0,
       commitIndex: index,
       appliedIndex: index,
       lastIndex: index,
@@ -272,14 +279,14 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
         member,
         members: this.#members,
         seals,
-        ownerOf: (client) => this.#ownerOf(client),
+        ownerOf: (client) => this.#getOwner(client),
         nowUs: () => world.clock.monotonicUs(),
         delayUs: Math.floor(pbftTiming(timing).viewTimeoutUs * SLOW_DELAY_FRACTION),
         send: (to, frame) => world.network.send(to, frame),
       });
   }
 
-  // ── a turn ────────────────────────────────────────────────────────────────────────────────────────────────
+  // ── one iteration ──────────────────────────────────────────────────────────────────────────────────────────
 
   turn(): void {
     if (this.#stopped) return;
@@ -292,11 +299,11 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
     this.#byzantine?.onTick();
     this.#host.turn();
     if (this.#stopped) return;
-    this.#start();
-    this.#watchDisk(nowUs);
-    // Must come first: a member that has just lost leadership must not renew a lease in `#answer`.
+    this.#startServing();
+    this.#checkDiskStall(nowUs);
+    // Order matters: a member that has just lost leadership must not renew a lease in `#respondToCallers`.
     if (this.#boot > 0) this.#runTimekeeper(nowUs);
-    this.#answer();
+    this.#respondToCallers();
     const isBusy = stateMachine.continueCompaction?.() === true || this.#requests.canSend;
     const dueUs = Math.min(
       this.#host.deadlineUs(),
@@ -307,7 +314,7 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
     world.clock.wakeAt(isBusy ? 0 : dueUs);
   }
 
-  #watchDisk(nowUs: number): void {
+  #checkDiskStall(nowUs: number): void {
     const wasStalled = this.#stalls.log;
     this.#stalls.observe(nowUs, { log: this.#host.isWriting ? this.#diskResults : 0, checkpoint: 0, apply: 0 });
     if (this.#stalls.log !== wasStalled)
@@ -338,7 +345,7 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
   }
 
   /** Begins to serve callers once the log is read. */
-  #start(): void {
+  #startServing(): void {
     const { phase, boot } = this.#host.status();
     if (this.#boot > 0 || phase !== 'running') return;
     this.#boot = boot;
@@ -347,8 +354,8 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
     this.#options.clients.onStarted();
   }
 
-  /** Answers the callers of all orders that this member has executed too. */
-  #answer(): void {
+  /** Responds to the callers of all confirmed orders that this member has also executed. */
+  #respondToCallers(): void {
     const index = this.#options.stateMachine.appliedIndex();
     const all = [...this.#answeredOrders, ...this.#requests.takeAnswered()];
     const isDone = ({ receipt }: AnsweredOrder): boolean => decodeReceipt(receipt).index <= index;
@@ -408,18 +415,18 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
     if (timekeeper !== undefined) archivePart(field, timekeeper);
   }
 
-  // ── who is who ──────────────────────────────────────────────────────────────────────────────────────────
+  // ── client and member IDs ───────────────────────────────────────────────────────────────────────────────
 
   #clientId(client: number): number {
     const { member, directory } = this.#options;
-    const owner = (directory % DIRECTORIES) * MAX_MEMBERS + this.#members.indexOf(member);
-    return FIRST_CLIENT + owner * CLIENT_POOL_SIZE + client;
+    const owner = (directory % DIRECTORY_ID_MODULUS) * MAX_MEMBERS + this.#members.indexOf(member);
+    return FIRST_CLIENT_ID + owner * CLIENT_POOL_SIZE + client;
   }
 
   /** Maps a member ID or a client ID to its member. */
-  #ownerOf(number: number): number {
-    if (number < FIRST_CLIENT) return number;
-    return this.#members[Math.floor((number - FIRST_CLIENT) / CLIENT_POOL_SIZE) % MAX_MEMBERS] ?? 0;
+  #getOwner(number: number): number {
+    if (number < FIRST_CLIENT_ID) return number;
+    return this.#members[Math.floor((number - FIRST_CLIENT_ID) / CLIENT_POOL_SIZE) % MAX_MEMBERS] ?? 0;
   }
 
   #send(to: number, frame: Uint8Array): void {

@@ -2,9 +2,10 @@
  * Adapts a log-based state machine to PBFT. Each command becomes an entry, so indexes, sessions and deduplication work
  * as with the other protocols.
  *
- * An entry also has a term, by which the store recognizes commands of an earlier leader, such as a lease expiry. Views
- * cannot serve as terms, because members may execute a request in different views. So the terms are part of the state:
- * a new primary requests a new term, and is the timekeeper from then on.
+ * An entry also has a term, by which the store recognizes commands from an earlier leader, such as a lease expiry.
+ * Views cannot serve as terms, because members may execute the same request in different views. So the term is part of
+ * the replicated state: a new primary requests a new term, and from then on is the timekeeper, the member that proposes
+ * time-triggered commands.
  */
 import { AssertionError } from '../../base/assert.ts';
 import { ByteReader, type ByteWriter, encoded, text, utf8 } from '../../base/bytes.ts';
@@ -28,11 +29,11 @@ export interface Order {
   readonly boot: number;
   /** Increases within one incarnation of the member. */
   readonly id: number;
-  /** As in `Origin`. */
+  /** The member knows the final outcome of all sequence numbers up to this one, as in `Origin`. */
   readonly acknowledgedThrough: number;
   /** The term that this member wants to begin as the timekeeper, or 0 (see `Executor`). */
   readonly begins: number;
-  /** Empty for a read barrier: the member only needs the index that it must execute to be current. */
+  /** Empty for a read barrier, which only tells the member up to which index it must execute before it reads. */
   readonly commands: readonly OrderedCommand[];
 }
 
@@ -83,7 +84,7 @@ export function decodeReceipt(result: Uint8Array): Receipt {
 
 // ── execution ─────────────────────────────────────────────────────────────────────────────────────────────
 
-const NOTHING = new Uint8Array(0);
+const EMPTY_RECEIPT = new Uint8Array(0);
 /** Error codes that leave the state machine unchanged. */
 const REJECTION_CODES: ReadonlySet<string> = new Set(['MalformedBytes', 'UnsupportedRules']);
 
@@ -112,7 +113,8 @@ export interface ExecutorOptions<Result, Query, Answer> {
 }
 
 /**
- * Call `begin` before an incarnation's first order, and `take` once for each own order, or its results stay in memory.
+ * Executes orders on the state machine. Call `begin` before an incarnation's first order, and `take` once for each of
+ * this member's orders, or their results stay in memory.
  */
 export class Executor<Result, Query, Answer> extends Archived implements Service {
   readonly #options: ExecutorOptions<Result, Query, Answer>;
@@ -144,7 +146,7 @@ export class Executor<Result, Query, Answer> extends Archived implements Service
   execute(operation: Uint8Array, client: number): Uint8Array {
     const { member, stateMachine, digest, ownerOf } = this.#options;
     const order = decodeOrder(operation);
-    if (order === null) return NOTHING;
+    if (order === null) return EMPTY_RECEIPT;
     const owner = ownerOf(client);
     if (order.begins === this.#term + 1) {
       this.#term++;
@@ -157,11 +159,14 @@ export class Executor<Result, Query, Answer> extends Archived implements Service
     return receipt;
   }
 
-  /** Returns null if this member has not executed the order, because it caught up by state transfer. */
+  /**
+   * Removes and returns the results of an order. Returns null if this member skipped the order by catching up through
+   * state transfer.
+   */
   take(order: number): OrderResults<Result> | null {
-    const done = this.#results.get(order) ?? null;
+    const results2 = this.#results.get(order) ?? null;
     this.#results.delete(order);
-    return done;
+    return results2;
   }
 
   snapshot(): Uint8Array {
@@ -201,17 +206,17 @@ export class Executor<Result, Query, Answer> extends Archived implements Service
       onApplied(result);
       return { index, term: this.#term, result };
     } catch (error) {
-      // With Raft, an unreadable command comes from a newer version, and the member must stop. Here a Byzantine member
-      // may have sent it.
+      // In Raft, an unreadable command must come from a newer version, so the member stops. In PBFT a Byzantine member
+      // may have sent it, so it is skipped.
       if (error instanceof PolderError && REJECTION_CODES.has(error.code)) return null;
       throw error;
     }
   }
 
   archive(field: Archive): void {
-    const done = record<OrderResults<Result>>({ receipt: bytes, applied: plainValueCodec() });
+    const results2 = record<OrderResults<Result>>({ receipt: bytes, applied: plainValueCodec() });
     this.#boot = field(varint, this.#boot);
-    this.#results = field(map(varint, done), this.#results);
+    this.#results = field(map(varint, results2), this.#results);
   }
 }
 
@@ -220,7 +225,7 @@ export class Executor<Result, Query, Answer> extends Archived implements Service
 const KINDS = ['undefined', 'null', 'false', 'true', 'number', 'bigint', 'string', 'bytes', 'list', 'record'] as const;
 type Kind = (typeof KINDS)[number];
 
-function kindOf(value: unknown): Kind {
+function classify(value: unknown): Kind {
   if (value === null) return 'null';
   if (value instanceof Uint8Array) return 'bytes';
   if (Array.isArray(value)) return 'list';
@@ -232,7 +237,7 @@ function kindOf(value: unknown): Kind {
 }
 
 function write(writer: ByteWriter, value: unknown): void {
-  const kind = kindOf(value);
+  const kind = classify(value);
   writer.u8(KINDS.indexOf(kind));
   if (kind === 'number' || kind === 'bigint' || kind === 'string') writer.string(String(value));
   if (value instanceof Uint8Array) writer.bytes(value);

@@ -4,22 +4,22 @@ import { inferMembers } from './host.ts';
 
 const SIGNATURE = new Uint8Array();
 
-/** Returns the record of a batch that prepared with the votes of these members. */
-function prepared(...agreed: readonly number[]): PbftRecord {
-  const [first = 1, ...others] = agreed;
+/** Builds the record of a batch that prepared with the votes of the given members. */
+function preparedRecord(...voters: readonly number[]): PbftRecord {
+  const [first = 1, ...others] = voters;
   const vote = (member: number) => ({ view: 0, sequence: 1, digest: '', member, signature: SIGNATURE }) as const;
   const prepares = others.map((member) => ({ type: 'prepare', ...vote(member) }) as const);
   return { type: 'prepared', certificate: { prePrepare: { type: 'prePrepare', ...vote(first) }, prepares } };
 }
 
-it('a log of an earlier release belongs to the listed members, or to a single one, as its proofs show', () => {
-  const given = { member: 2, members: [1, 2, 3, 4] };
-  expect(inferMembers([], given)).toEqual([1, 2, 3, 4]);
-  expect(inferMembers([prepared(1, 2, 3)], given)).toEqual([1, 2, 3, 4]);
-  expect(inferMembers([prepared(2)], given)).toEqual([2]);
+it('infers from the proofs in a legacy log whether the listed members or a single member wrote it', () => {
+  const options = { member: 2, members: [1, 2, 3, 4] };
+  expect(inferMembers([], options)).toEqual([1, 2, 3, 4]);
+  expect(inferMembers([preparedRecord(1, 2, 3)], options)).toEqual([1, 2, 3, 4]);
+  expect(inferMembers([preparedRecord(2)], options)).toEqual([2]);
 });
 
-it('a log of an earlier release stops its member if the listed members cannot have written it', () => {
-  const given = { member: 2, members: [1, 2, 3, 4, 5, 6, 7] };
-  expect(() => inferMembers([prepared(1, 2, 3)], given)).toThrow(expect.objectContaining({ code: 'WrongMembers' }));
+it('throws WrongMembers if the listed members cannot have written a legacy log', () => {
+  const options = { member: 2, members: [1, 2, 3, 4, 5, 6, 7] };
+  expect(() => inferMembers([preparedRecord(1, 2, 3)], options)).toThrow(expect.objectContaining({ code: 'WrongMembers' }));
 });

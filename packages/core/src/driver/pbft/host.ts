@@ -1,5 +1,6 @@
 /**
- * Runs a PBFT member on a World. The member itself executes requests, so this host applies nothing (`consensus/pbft/SPEC.md`).
+ * Runs a PBFT member on a `World` (clock, network and disk). The member executes requests itself, so this host applies
+ * nothing (`consensus/pbft/SPEC.md`).
  */
 import { assert } from '../../base/assert.ts';
 import { type ByteReader, encodeShortLived } from '../../base/bytes.ts';
@@ -24,14 +25,14 @@ import type { Recovered } from '../../consensus/replica.ts';
 import { HOST_PHASE, type HostPhase, JournalHost, type JournalHostOptions } from '../../log/index.ts';
 
 type Event = Parameters<Pbft['step']>[1];
-type Hint = Extract<Event, { type: 'unreachable' }>;
+type UnreachableEvent = Extract<Event, { type: 'unreachable' }>;
 type Executed = Extract<PbftEffect, { type: 'executed' }>;
 
 /** The network also carries replies, which are addressed to client IDs. */
 export interface PbftHostOptions extends PbftOptions, JournalHostOptions {
   /**
-   * Called if the log's members differ from `members`. Membership is fixed, so the log wins. Returns the shape for
-   * those members. Default: `shape`.
+   * Called if the members recorded in the log differ from `members`. Membership is fixed, so the log takes precedence.
+   * Returns the window and checkpoint sizes for the recorded members. Default: `shape`.
    */
   readonly onFounded?: (members: readonly number[]) => Partial<PbftShape>;
   readonly onExecuted?: (executed: Executed) => void;
@@ -39,9 +40,11 @@ export interface PbftHostOptions extends PbftOptions, JournalHostOptions {
 
 export type PbftHostStatus = PbftStatus & {
   readonly phase: HostPhase;
-  /** How often this member has started. 0 until its log is read. */
+  /** How many times this member has started. 0 until its log is read. */
   readonly boot: number;
-  /** Whether the members have agreed on anything. From then on, the member list given at startup has no effect. */
+  /**
+   * Whether the cluster has reached its first agreement. From then on, the member list given at startup has no effect.
+   */
   readonly founded: boolean;
   readonly malformedFrames: number;
 };
@@ -49,17 +52,17 @@ export type PbftHostStatus = PbftStatus & {
 /** Placeholder directory id. PBFT uses directory records only to store the member list. */
 const PLACEHOLDER_DIRECTORY = 1;
 
-/** Its owner calls `turn` again at `deadlineUs`. */
-export class PbftHost extends JournalHost<Event, PbftEffect, Hint> {
+/** The host's owner must run the next iteration by `deadlineUs`. */
+export class PbftHost extends JournalHost<Event, PbftEffect, UnreachableEvent> {
   readonly #options: PbftHostOptions;
   #pbft: Pbft;
-  #founded = false;
+  #hasAgreement = false;
   /** Whether the member list is recorded in the log. */
-  #isBound = false;
+  #areMembersRecorded = false;
   #members: readonly number[];
   #boot = 0;
   /** The frame that was encoded last, because most messages go to all other members. */
-  #newest: { readonly message: PbftMessage | Reply; readonly frame: Uint8Array } | null = null;
+  #lastEncoded: { readonly message: PbftMessage | Reply; readonly frame: Uint8Array } | null = null;
 
   constructor(options: PbftHostOptions) {
     super(options);
@@ -84,7 +87,7 @@ export class PbftHost extends JournalHost<Event, PbftEffect, Hint> {
 
   status(): PbftHostStatus {
     const { phase, malformedFrames } = this;
-    return { ...this.#pbft.status(), phase, boot: this.#boot, founded: this.#founded, malformedFrames };
+    return { ...this.#pbft.status(), phase, boot: this.#boot, founded: this.#hasAgreement, malformedFrames };
   }
 
   /** The replicated state. It is equal on members that have executed the same requests. */
@@ -96,8 +99,8 @@ export class PbftHost extends JournalHost<Event, PbftEffect, Hint> {
     this.#boot = boot;
     const records = entries.map(({ command }) => decodePbftRecord(command));
     this.#adoptMembers(directories.size > 0 ? [...directories.keys()] : inferMembers(records, this.#options));
-    this.#isBound = directories.size > 0;
-    this.#founded = this.#isBound || records.some(provesAgreement);
+    this.#areMembersRecorded = directories.size > 0;
+    this.#hasAgreement = this.#areMembersRecorded || records.some(provesAgreement);
     this.step({ type: 'start', records });
   }
 
@@ -117,7 +120,7 @@ export class PbftHost extends JournalHost<Event, PbftEffect, Hint> {
     return message.type === 'reply' ? null : { type: 'receive', from, message };
   }
 
-  protected override onRequest(hint: Hint): void {
+  protected override onRequest(hint: UnreachableEvent): void {
     if (this.phase === 'running') this.step(hint);
   }
 
@@ -125,7 +128,7 @@ export class PbftHost extends JournalHost<Event, PbftEffect, Hint> {
     if (this.world.clock.monotonicUs() >= this.#pbft.deadlineUs()) this.step({ type: 'tick' });
     this.step({ type: 'flush' });
     this.drain();
-    this.#newest = null;
+    this.#lastEncoded = null;
     this.journal.write();
   }
 
@@ -136,10 +139,10 @@ export class PbftHost extends JournalHost<Event, PbftEffect, Hint> {
       case 'reply':
         return this.journal.send(effect.reply.client, this.#encodeFrame(effect.reply), effect.after);
       case 'persist':
-        this.#founded ||= provesAgreement(effect.record);
-        if (this.#founded && !this.#isBound)
+        this.#hasAgreement ||= provesAgreement(effect.record);
+        if (this.#hasAgreement && !this.#areMembersRecorded)
           for (const member of this.#members) this.journal.bind(member, PLACEHOLDER_DIRECTORY);
-        this.#isBound = this.#founded;
+        this.#areMembersRecorded = this.#hasAgreement;
         this.journal.append(encodePbftRecord(effect.record), effect.mark);
         if (effect.record.type === 'image') this.journal.beginWithLast();
         return;
@@ -151,10 +154,10 @@ export class PbftHost extends JournalHost<Event, PbftEffect, Hint> {
   }
 
   #encodeFrame(message: PbftMessage | Reply): Uint8Array {
-    if (this.#newest?.message !== message) {
-      this.#newest = { message, frame: encodeShortLived((writer) => writePbftMessage(writer, message)) };
+    if (this.#lastEncoded?.message !== message) {
+      this.#lastEncoded = { message, frame: encodeShortLived((writer) => writePbftMessage(writer, message)) };
     }
-    return this.#newest.frame;
+    return this.#lastEncoded.frame;
   }
 
   archive(field: Archive): void {
@@ -164,8 +167,8 @@ export class PbftHost extends JournalHost<Event, PbftEffect, Hint> {
     archivePart(field, this.journal);
     this.phase = field(HOST_PHASE, this.phase);
     this.#boot = field(varint, this.#boot);
-    this.#founded = field(bool, this.#founded);
-    this.#isBound = field(bool, this.#isBound);
+    this.#hasAgreement = field(bool, this.#hasAgreement);
+    this.#areMembersRecorded = field(bool, this.#areMembersRecorded);
     this.malformedFrames = field(varint, this.malformedFrames);
   }
 }
@@ -174,7 +177,10 @@ function isSameSet(one: readonly number[], other: readonly number[]): boolean {
   return one.length === other.length && one.every((member) => other.includes(member));
 }
 
-/** Whether the record proves a quorum's agreement. An isolated member can write the other records too. */
+/**
+ * Whether the record proves that a quorum has agreed. The other record types do not, because an isolated member can
+ * write them too.
+ */
 function provesAgreement(record: PbftRecord): boolean {
   if (record.type === 'image') return record.proof.length > 0;
   return ['entered', 'prepared', 'stable'].includes(record.type);
@@ -200,10 +206,10 @@ export function inferMembers(
 /** The members that signed each proof in a record. */
 function listProofSigners(record: PbftRecord): readonly (readonly number[])[] {
   const prepared = record.type === 'prepared' ? [record.certificate] : [];
-  const kept = record.type === 'image' ? record.slots.flatMap(([, slot]) => slot.prepared ?? []) : [];
+  const fromImage = record.type === 'image' ? record.slots.flatMap(([, slot]) => slot.prepared ?? []) : [];
   const stable = record.type === 'image' || record.type === 'stable' ? [record.proof] : [];
   return [
-    ...[...prepared, ...kept].map(({ prePrepare, prepares }) => [prePrepare, ...prepares].map((vote) => vote.member)),
+    ...[...prepared, ...fromImage].map(({ prePrepare, prepares }) => [prePrepare, ...prepares].map((vote) => vote.member)),
     ...stable.filter((proof) => proof.length > 0).map((proof) => proof.map((checkpoint) => checkpoint.member)),
   ];
 }

@@ -1,6 +1,6 @@
 /**
- * Batches the requests of this member's callers into orders, and submits them through a pool of PBFT clients
- * (`consensus/pbft/client.ts`). Each client can have only one request in flight.
+ * Batches the requests of this member's callers into orders (see `Order`), and submits them through a pool of PBFT
+ * clients (`consensus/pbft/client.ts`). Each client can have only one request in flight.
  */
 import {
   type Archive,
@@ -22,7 +22,7 @@ export const CLIENT_POOL_SIZE = 16;
 const PENDING_MAX = 8_192;
 /** Size at which an order is full, unless its only command is larger. */
 const ORDER_BYTES = 256 * 1_024;
-/** Timestamps reserved for each incarnation. */
+/** Number of client timestamps reserved for each incarnation. */
 const TIMESTAMPS_PER_BOOT = 2 ** 30;
 
 interface PendingRequest {
@@ -39,7 +39,7 @@ interface SentOrder {
   readonly reads: readonly number[];
 }
 
-/** An order on which f + 1 members gave the same receipt. */
+/** An order for which f + 1 members returned the same receipt. */
 export interface AnsweredOrder extends SentOrder {
   readonly receipt: Uint8Array;
 }
@@ -64,17 +64,17 @@ export class Requests extends Archived {
   #boot = 0;
   #clients: PbftClient[] = [];
   /** Each client's order in flight. */
-  #sent: (SentOrder | null)[] = [];
+  #ordersInFlight: (SentOrder | null)[] = [];
   /** Requests without an outcome, oldest first. */
   #pending = new Map<number, PendingRequest>();
   /** Pending requests that are not in an order yet. */
   #unsent: PendingRequest[] = [];
-  #highest = 0;
+  #highestId = 0;
   /** Number of orders so far. */
-  #orders = 0;
+  #orderCount = 0;
   /** The term to ask for in the next order, or 0. */
   #termToRequest = 0;
-  /** The term that was asked for last. */
+  /** The most recently requested term. */
   #requestedTerm = 0;
   /** Whether an order is due even if it is empty. */
   #isProbeDue = false;
@@ -88,11 +88,11 @@ export class Requests extends Archived {
   begin(boot: number): void {
     this.#boot = boot;
     this.#clients = Array.from({ length: CLIENT_POOL_SIZE }, (_, client) => this.#newClient(client));
-    this.#sent = this.#clients.map(() => null);
+    this.#ordersInFlight = this.#clients.map(() => null);
   }
 
   add(nowUs: number, id: number, command: Uint8Array | null): void {
-    this.#highest = id;
+    this.#highestId = id;
     if (this.#pending.size >= PENDING_MAX) return this.#options.reject(id, 'Overloaded', command === null);
     const pending = { id, command, deadlineUs: nowUs + this.#options.timeoutUs, sent: false };
     this.#pending.set(id, pending);
@@ -138,7 +138,7 @@ export class Requests extends Archived {
       if (!this.#hasWork) return;
       if (!client.idle) continue;
       const { operation, ...sent } = this.#nextOrder();
-      this.#sent[i] = sent;
+      this.#ordersInFlight[i] = sent;
       client.ask(nowUs, operation);
     }
   }
@@ -186,7 +186,7 @@ export class Requests extends Archived {
       bytes += command?.length ?? 0;
     }
     this.#unsent = this.#unsent.slice(taken);
-    const order = ++this.#orders;
+    const order = ++this.#orderCount;
     const begins = this.#termToRequest;
     this.#termToRequest = 0;
     this.#isProbeDue = false;
@@ -196,10 +196,10 @@ export class Requests extends Archived {
     return { order, commands: commands.map(({ sequence }) => sequence), reads, operation };
   }
 
-  /** All requests up to this one have their final outcome. */
+  /** The request ID up to which all requests have a final outcome. */
   get #acknowledgedThrough(): number {
     for (const id of this.#pending.keys()) return id - 1;
-    return this.#highest;
+    return this.#highestId;
   }
 
   #newClient(client: number): PbftClient {
@@ -212,8 +212,8 @@ export class Requests extends Archived {
       send,
       firstTimestamp: this.#boot * TIMESTAMPS_PER_BOOT,
       onResult: (receipt) => {
-        const sent = this.#sent[client];
-        this.#sent[client] = null;
+        const sent = this.#ordersInFlight[client];
+        this.#ordersInFlight[client] = null;
         if (sent !== null && sent !== undefined) this.#answered.push({ ...sent, receipt });
       },
     });
@@ -222,11 +222,11 @@ export class Requests extends Archived {
   archive(field: Archive): void {
     const boot = field(varint, this.#boot);
     if (boot !== this.#boot) this.begin(boot);
-    this.#sent = field(list(orNull(record<SentOrder>(SENT))), this.#sent);
+    this.#ordersInFlight = field(list(orNull(record<SentOrder>(SENT))), this.#ordersInFlight);
     this.#pending = field(map(varint, PENDING), this.#pending);
     this.#unsent = [...this.#pending.values()].filter(({ sent }) => !sent);
-    this.#highest = field(varint, this.#highest);
-    this.#orders = field(varint, this.#orders);
+    this.#highestId = field(varint, this.#highestId);
+    this.#orderCount = field(varint, this.#orderCount);
     this.#termToRequest = field(varint, this.#termToRequest);
     this.#requestedTerm = field(varint, this.#requestedTerm);
     this.#isProbeDue = field(bool, this.#isProbeDue);

@@ -1,5 +1,6 @@
 /**
- * The users and roles of the replicated state, and whether authentication is on. There are few, so all are in memory.
+ * The users and roles in the replicated state, and whether authentication is enabled. They are few, so all are kept in
+ * memory.
  */
 import type { ByteReader } from '../../base/bytes.ts';
 import { type Archive, Archived, bool, list, varint } from '../../consensus/codecs.ts';
@@ -20,13 +21,13 @@ export class AuthTable extends Archived {
   /** Cache of the effective permissions of users that have sent a request since the last change. */
   readonly #rightsCache = new Map<string, Rights>();
   /** The rules version for which the cache was computed. */
-  #rightsRules = 0;
+  #cachedRulesVersion = 0;
 
   get enabled(): boolean {
     return this.#enabled;
   }
 
-  /** etcd's revision of users and roles, which rises by one with each change. */
+  /** etcd's auth revision, which increases by one with each change to users or roles. */
   get revision(): number {
     return this.#revision;
   }
@@ -47,12 +48,15 @@ export class AuthTable extends Archived {
     return sortedByName(this.#roles);
   }
 
-  /** Returns the caller's permissions at this rules version, or null if the user was deleted or has a new password. */
+  /**
+   * Returns the caller's permissions under the given rules version, or null if the user was deleted or has changed its
+   * password.
+   */
   rightsOf({ user: name, since }: Caller, rules: number): Rights | null {
     const user = this.#users.get(name);
     if (user === undefined || user.since !== since) return null;
-    if (rules !== this.#rightsRules) this.#rightsCache.clear();
-    this.#rightsRules = rules;
+    if (rules !== this.#cachedRulesVersion) this.#rightsCache.clear();
+    this.#cachedRulesVersion = rules;
     let rights = this.#rightsCache.get(name);
     if (rights === undefined) {
       const permissions = user.roles.flatMap((role) => this.#roles.get(role)?.permissions ?? []);
@@ -63,7 +67,7 @@ export class AuthTable extends Archived {
     return rights;
   }
 
-  /** Does not change the revision, as in etcd. */
+  /** Enables authentication. As in etcd, this does not change the revision. */
   enable(): void {
     this.#enabled = true;
   }
@@ -110,7 +114,7 @@ export class AuthTable extends Archived {
     this.#rightsCache.clear();
   }
 
-  /** Replaces all users and roles. */
+  /** Replaces all users and roles with those of `staged`. */
   adopt(staged: AuthTable): void {
     this.#enabled = staged.#enabled;
     this.#revision = staged.#revision;
@@ -121,7 +125,7 @@ export class AuthTable extends Archived {
 
   #put<Entry extends User | Role>(entries: Map<string, Entry>, entry: Entry): boolean {
     const previous = entries.get(entry.name);
-    const addedBytes = sizeOf(entry) - (previous === undefined ? 0 : sizeOf(previous));
+    const addedBytes = estimateSize(entry) - (previous === undefined ? 0 : estimateSize(previous));
     if (addedBytes > 0 && this.#sizeBytes() + addedBytes > MAX_AUTH_BYTES) return false;
     entries.set(entry.name, entry);
     this.#onChanged();
@@ -130,7 +134,7 @@ export class AuthTable extends Archived {
 
   #sizeBytes(): number {
     const all = [...this.#users.values(), ...this.#roles.values()];
-    return all.reduce((sum, entry) => sum + sizeOf(entry), 0);
+    return all.reduce((sum, entry) => sum + estimateSize(entry), 0);
   }
 
   #onChanged(): void {
@@ -147,10 +151,10 @@ function sortedByName<Entry extends User | Role>(entries: ReadonlyMap<string, En
   return [...entries.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
-function sizeOf(entry: User | Role): number {
-  const own = ENTRY_BYTES + entry.name.length;
+function estimateSize(entry: User | Role): number {
+  const baseBytes = ENTRY_BYTES + entry.name.length;
   if ('roles' in entry) {
-    return entry.roles.reduce((sum, role) => sum + ENTRY_BYTES + role.length, own + (entry.password?.length ?? 0));
+    return entry.roles.reduce((sum, role) => sum + ENTRY_BYTES + role.length, baseBytes + (entry.password?.length ?? 0));
   }
-  return entry.permissions.reduce((sum, { key, rangeEnd }) => sum + ENTRY_BYTES + key.length + rangeEnd.length, own);
+  return entry.permissions.reduce((sum, { key, rangeEnd }) => sum + ENTRY_BYTES + key.length + rangeEnd.length, baseBytes);
 }

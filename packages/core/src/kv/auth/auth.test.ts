@@ -9,7 +9,7 @@ import { type Caller, NOBODY, type Permission } from './auth.ts';
 import { MAX_AUTH_BYTES } from './auth-table.ts';
 import type { AuthCommand } from './command.ts';
 
-const DONE = { type: 'ok' };
+const OK = { type: 'ok' };
 const error = (code: string) => ({ type: 'error', code });
 const DENIED = error('permissionDenied');
 const LEASE = 2n ** 62n + 1n;
@@ -51,7 +51,7 @@ class TestMachine {
 
   grant(access: Permission['access'], key: string, rangeEnd = ''): void {
     const permission = { access, key: utf8(key), rangeEnd: utf8(rangeEnd) };
-    expect(this.auth({ do: 'grantPermission', role: 'some', permission })).toMatchObject(DONE);
+    expect(this.auth({ do: 'grantPermission', role: 'some', permission })).toMatchObject(OK);
   }
 
   bytes(): Uint8Array {
@@ -73,15 +73,15 @@ beforeEach(() => {
     { do: 'addRole', role: 'some' },
     { do: 'grantRole', user: 'ann', role: 'some' },
   ] satisfies AuthCommand[]) {
-    expect(subject.auth(command)).toMatchObject(DONE);
+    expect(subject.auth(command)).toMatchObject(OK);
   }
   for (const key of ['a', 'b', 'secret']) subject.apply({ type: 'put', key: utf8(key), value: utf8('v') });
-  expect(subject.auth({ do: 'enable' })).toMatchObject(DONE);
+  expect(subject.auth({ do: 'enable' })).toMatchObject(OK);
 });
 
 const range = (key: string, rangeEnd = ''): RequestOp => ({ type: 'range', key: utf8(key), rangeEnd: utf8(rangeEnd) });
-const put = (key: string, more: object = {}): RequestOp => ({ type: 'put', key: utf8(key), value: utf8('w'), ...more });
-const del = (key: string, more: object = {}): RequestOp => ({ type: 'deleteRange', key: utf8(key), ...more });
+const put = (key: string, overrides: object = {}): RequestOp => ({ type: 'put', key: utf8(key), value: utf8('w'), ...overrides });
+const del = (key: string, overrides: object = {}): RequestOp => ({ type: 'deleteRange', key: utf8(key), ...overrides });
 const txn = (success: RequestOp[], failure: RequestOp[] = []): RequestOp => ({
   type: 'txn',
   compare: [],
@@ -89,10 +89,10 @@ const txn = (success: RequestOp[], failure: RequestOp[] = []): RequestOp => ({
   failure,
 });
 
-test('a permission for an empty key grants nothing, once the cluster has agreed on that correction (AU13)', () => {
+test('a permission for an empty key grants nothing from rules version 1 on (AU13)', () => {
   subject.grant('readWrite', '', '\0');
   const read = { type: 'range', key: utf8('secret') } as const;
-  expect(subject.ann(read)).toMatchObject(DONE);
+  expect(subject.ann(read)).toMatchObject(OK);
   const index = subject.machine.appliedIndex() + 1;
   const origin = { member: 1, boot: 2, sequence: 1, acknowledgedThrough: 0 };
   subject.machine.apply({ term: 1, index, origin, command: encodeRaise(1) });
@@ -100,16 +100,16 @@ test('a permission for an empty key grants nothing, once the cluster has agreed 
 });
 
 describe('authentication', () => {
-  test('cannot be switched on before root exists and has its role (AU1)', () => {
+  test('cannot be enabled until the root user exists and has the root role (AU1)', () => {
     const fresh = new TestMachine();
     expect(fresh.auth({ do: 'enable' })).toEqual(error('rootUserMissing'));
     fresh.auth({ do: 'addUser', user: 'root', password: null });
     expect(fresh.auth({ do: 'enable' })).toEqual(error('rootRoleMissing'));
     fresh.auth({ do: 'grantRole', user: 'root', role: 'root' });
-    expect(fresh.auth({ do: 'enable' })).toMatchObject(DONE);
+    expect(fresh.auth({ do: 'enable' })).toMatchObject(OK);
   });
 
-  test('while it is on, root can neither be deleted nor lose its role (AU1)', () => {
+  test('while auth is enabled, root can neither be deleted nor lose its role (AU1)', () => {
     const forbidden: AuthCommand[] = [
       { do: 'deleteUser', user: 'root' },
       { do: 'deleteRole', role: 'root' },
@@ -117,19 +117,19 @@ describe('authentication', () => {
     ];
     for (const command of forbidden) expect(subject.auth(command)).toEqual(error('invalidAuthManagement'));
     subject.auth({ do: 'disable' });
-    expect(subject.auth({ do: 'deleteUser', user: 'root' })).toMatchObject(DONE);
+    expect(subject.auth({ do: 'deleteUser', user: 'root' })).toMatchObject(OK);
   });
 
-  test('when on, checks all clients but not internal requests such as lease expiry (etcd issue 13975) (AU2)', () => {
+  test('when enabled, applies to all clients but not internal requests such as lease expiry (etcd issue 13975) (AU2)', () => {
     expect(subject.as(NOBODY, put('a'))).toEqual(error('userEmpty'));
     subject.apply({ type: 'leaseGrant', id: LEASE, ttlSeconds: 60 });
     const expired = { grantedAt: subject.machine.appliedIndex(), term: 1 };
-    expect(subject.apply({ type: 'leaseRevoke', id: LEASE, expired })).toMatchObject(DONE);
+    expect(subject.apply({ type: 'leaseRevoke', id: LEASE, expired })).toMatchObject(OK);
     subject.auth({ do: 'disable' });
-    expect(subject.as(NOBODY, put('a'))).toMatchObject(DONE);
+    expect(subject.as(NOBODY, put('a'))).toMatchObject(OK);
   });
 
-  test('logins end when the password changes or the user is deleted (AU3)', () => {
+  test('tokens become invalid when the password changes or the user is deleted (AU3)', () => {
     subject.grant('readWrite', 'a');
     const before = subject.caller('ann');
     subject.auth({ do: 'changePassword', user: 'ann', password: utf8('#new') });
@@ -139,7 +139,7 @@ describe('authentication', () => {
     subject.auth({ do: 'addUser', user: 'ann', password: utf8('#ann') });
     subject.auth({ do: 'grantRole', user: 'ann', role: 'some' });
     expect(subject.as(between, put('a'))).toEqual(error('invalidAuthToken'));
-    expect(subject.ann(put('a'))).toMatchObject(DONE);
+    expect(subject.ann(put('a'))).toMatchObject(OK);
   });
 
   test('a login fails if the password was changed after it was checked (AU3)', () => {
@@ -154,7 +154,7 @@ describe('authentication', () => {
     const caller = subject.caller('ann');
     expect(subject.as(caller, put('a'))).toEqual(DENIED);
     subject.grant('write', 'a');
-    expect(subject.as(caller, put('a'))).toMatchObject(DONE);
+    expect(subject.as(caller, put('a'))).toMatchObject(OK);
     subject.auth({ do: 'revokePermission', role: 'some', key: utf8('a'), rangeEnd: utf8('') });
     expect(subject.as(caller, put('a'))).toEqual(DENIED);
     subject.grant('write', 'a');
@@ -169,7 +169,7 @@ describe('permissions of a client', () => {
     subject.grant('write', 'x', 'y');
     expect(
       [range('a'), range('a', 'c'), put('x1'), del('x', { rangeEnd: utf8('y') })].map((r) => subject.ann(r)),
-    ).toEqual(Array(4).fill(expect.objectContaining(DONE)));
+    ).toEqual(Array(4).fill(expect.objectContaining(OK)));
     const forbidden = [range('a', 'd'), range('a', '\0'), range('c'), range('x'), put('a'), del('a'), put('y')];
     for (const request of forbidden) expect(subject.ann(request), JSON.stringify(request)).toEqual(DENIED);
   });
@@ -178,8 +178,8 @@ describe('permissions of a client', () => {
     subject.grant('read', 'a', 'c');
     subject.grant('read', 'c', 'e');
     subject.grant('read', 'f', '\0');
-    expect(subject.ann(range('a', 'e'))).toMatchObject(DONE);
-    expect(subject.ann(range('f', '\0'))).toMatchObject(DONE);
+    expect(subject.ann(range('a', 'e'))).toMatchObject(OK);
+    expect(subject.ann(range('f', '\0'))).toMatchObject(OK);
     expect(subject.ann(range('a', 'g'))).toEqual(DENIED);
   });
 
@@ -191,7 +191,7 @@ describe('permissions of a client', () => {
 
   test('returning the previous value needs read permission, even for a put in a transaction (GHSA-x35m-3gp4-4fh5) (AU6)', () => {
     subject.grant('write', 'secret');
-    expect(subject.ann(put('secret'))).toMatchObject(DONE);
+    expect(subject.ann(put('secret'))).toMatchObject(OK);
     for (const request of [put('secret', { prevKv: true }), del('secret', { prevKv: true })]) {
       expect(subject.ann(request)).toEqual(DENIED);
       expect(subject.ann(txn([request]))).toEqual(DENIED);
@@ -200,7 +200,7 @@ describe('permissions of a client', () => {
 
   test('a transaction needs permission for compares, both branches, and nested transactions (GHSA-rfx7-8w68-q57q) (AU6)', () => {
     subject.grant('readWrite', 'a');
-    expect(subject.ann(txn([put('a')], [range('a')]))).toMatchObject(DONE);
+    expect(subject.ann(txn([put('a')], [range('a')]))).toMatchObject(OK);
     expect(subject.ann(txn([], [range('secret')]))).toEqual(DENIED);
     expect(subject.ann(txn([txn([txn([], [put('secret')])])]))).toEqual(DENIED);
     const compare = [{ key: utf8('secret'), target: 'value', result: 'greater', value: utf8('a') }] as const;
@@ -210,21 +210,21 @@ describe('permissions of a client', () => {
 
   test('revoking a lease, or adding a key to it, needs write permission for all its keys (etcd pull 8031, 21677) (AU7)', () => {
     subject.grant('readWrite', 'a');
-    expect(subject.ann({ type: 'leaseGrant', id: LEASE, ttlSeconds: 60 })).toMatchObject(DONE);
-    expect(subject.ann(put('a', { lease: LEASE }))).toMatchObject(DONE);
+    expect(subject.ann({ type: 'leaseGrant', id: LEASE, ttlSeconds: 60 })).toMatchObject(OK);
+    expect(subject.ann(put('a', { lease: LEASE }))).toMatchObject(OK);
     subject.apply(put('secret', { lease: LEASE }));
     expect(subject.ann(put('a', { lease: LEASE }))).toEqual(DENIED);
     expect(subject.ann(txn([put('a', { lease: LEASE })]))).toEqual(DENIED);
     expect(subject.ann({ type: 'leaseRevoke', id: LEASE })).toEqual(DENIED);
-    expect(subject.apply({ type: 'leaseRevoke', id: LEASE })).toMatchObject(DONE);
+    expect(subject.apply({ type: 'leaseRevoke', id: LEASE })).toMatchObject(OK);
   });
 
   test('listing the keys of a lease needs read permission for them (etcd pull 15656) (AU7)', () => {
     subject.grant('read', 'a');
     subject.apply({ type: 'leaseGrant', id: LEASE, ttlSeconds: 60 });
     subject.apply(put('a', { lease: LEASE }));
-    expect(subject.ann({ type: 'leaseGet', id: LEASE, keys: true })).toMatchObject(DONE);
-    expect(subject.ann({ type: 'leaseList' })).toMatchObject(DONE);
+    expect(subject.ann({ type: 'leaseGet', id: LEASE, keys: true })).toMatchObject(OK);
+    expect(subject.ann({ type: 'leaseList' })).toMatchObject(OK);
     subject.apply(put('secret', { lease: LEASE }));
     expect(subject.ann({ type: 'leaseGet', id: LEASE, keys: true })).toEqual(DENIED);
     expect(subject.ann({ type: 'leaseList' })).toEqual(DENIED);
@@ -244,14 +244,14 @@ describe('permissions of a client', () => {
     ];
     for (const command of forbidden) expect(subject.ann({ type: 'auth', command }), command.do).toEqual(DENIED);
     expect(subject.ann({ type: 'compact', revision: 2 })).toEqual(DENIED);
-    expect(subject.ann({ type: 'auth', command: { do: 'getUser', user: 'ann' } })).toMatchObject(DONE);
-    expect(subject.ann({ type: 'auth', command: { do: 'getRole', role: 'some' } })).toMatchObject(DONE);
-    expect(subject.as(subject.caller('root'), { type: 'compact', revision: 2 })).toMatchObject(DONE);
+    expect(subject.ann({ type: 'auth', command: { do: 'getUser', user: 'ann' } })).toMatchObject(OK);
+    expect(subject.ann({ type: 'auth', command: { do: 'getRole', role: 'some' } })).toMatchObject(OK);
+    expect(subject.as(subject.caller('root'), { type: 'compact', revision: 2 })).toMatchObject(OK);
   });
 });
 
 describe('users and roles', () => {
-  test('are part of the saved state, give equal bytes for equal states, and stay in force after loading (AU9)', () => {
+  test('are part of the saved state, serialize deterministically, and stay in force after loading (AU9)', () => {
     subject.grant('write', 'a');
     const bytes = subject.bytes();
     const copy = new KvStateMachine();
@@ -264,7 +264,7 @@ describe('users and roles', () => {
     expect(copy.refusal(subject.caller('ann'), put('b'))).toBe('permissionDenied');
   });
 
-  test('protect a new cluster that starts from a snapshot as they did the old one (AU9)', () => {
+  test('stay in force in a new cluster that is restored from a snapshot (AU9)', () => {
     const copy = new KvStateMachine();
     const stage = copy.stageSnapshot();
     new KvSnapshotFounder(stage).write(subject.machine.openSnapshot().rest());
@@ -274,14 +274,14 @@ describe('users and roles', () => {
 
   test('have a size limit; a change beyond it has no effect (AU10)', () => {
     const password = new Uint8Array(MAX_AUTH_BYTES / 2);
-    expect(subject.auth({ do: 'addUser', user: 'large', password })).toMatchObject(DONE);
+    expect(subject.auth({ do: 'addUser', user: 'large', password })).toMatchObject(OK);
     const before = subject.machine.auth.revision;
     expect(subject.auth({ do: 'addUser', user: 'larger', password })).toEqual(error('authFull'));
     expect(subject.machine.auth.revision).toBe(before);
     expect(subject.machine.auth.user('larger')).toBeUndefined();
   });
 
-  test('every command survives its encoding, also as a client’s request (AU11)', () => {
+  test('every auth command round-trips through the codec inside a client request (AU11)', () => {
     const permission: Permission = { access: 'write', key: utf8('k'), rangeEnd: utf8('l') };
     const commands: AuthCommand[] = [
       { do: 'listRoles' },
@@ -295,13 +295,13 @@ describe('users and roles', () => {
       const request = { type: 'client', caller: { user: 'u', since: 3 }, request: { type: 'auth', command } } as const;
       expect(decodeKvRequest(encodeKvRequest(request))).toEqual(request);
     }
-    const twice = { type: 'client', caller: NOBODY, request: { type: 'client', caller: NOBODY, request: put('a') } };
-    expect(() => decodeKvRequest(encodeKvRequest(twice as unknown as KvRequest))).toThrow(/two clients/);
+    const doublyWrapped = { type: 'client', caller: NOBODY, request: { type: 'client', caller: NOBODY, request: put('a') } };
+    expect(() => decodeKvRequest(encodeKvRequest(doublyWrapped as unknown as KvRequest))).toThrow(/two clients/);
   });
 
   test('return etcd’s errors if something is missing, exists already, or is empty (AU12)', () => {
     const permission: Permission = { access: 'read', key: utf8('k'), rangeEnd: utf8('') };
-    const answers: [AuthCommand, string][] = [
+    const cases: [AuthCommand, string][] = [
       [{ do: 'addUser', user: '', password: null }, 'userEmpty'],
       [{ do: 'addUser', user: 'ann', password: null }, 'userExists'],
       [{ do: 'getUser', user: 'x' }, 'userNotFound'],
@@ -315,7 +315,7 @@ describe('users and roles', () => {
       [{ do: 'revokePermission', role: 'some', key: utf8('x'), rangeEnd: utf8('') }, 'permissionNotGranted'],
     ];
     const { revision } = subject.machine.auth;
-    for (const [command, code] of answers) expect(subject.auth(command), command.do).toEqual(error(code));
+    for (const [command, code] of cases) expect(subject.auth(command), command.do).toEqual(error(code));
     expect(subject.machine.auth.revision).toBe(revision);
   });
 });

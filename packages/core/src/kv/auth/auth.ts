@@ -10,7 +10,7 @@ export const ROOT = 'root';
 export interface User {
   readonly name: string;
   /**
-   * The password's hash, in the format of the member that proposed it, or null if the user cannot log in with a
+   * The password's hash, in whatever format the proposing member chose, or null if the user cannot log in with a
    * password.
    */
   readonly password: Uint8Array | null;
@@ -45,7 +45,7 @@ export interface Caller {
 /** A client that has not logged in. */
 export const NOBODY: Caller = { user: '', since: 0 };
 
-/** Decoding copies the bytes, because they outlive the buffer that they are read from. */
+/** A codec that copies on decoding, because the decoded bytes outlive the buffer that they are read from. */
 export const COPIED_BYTES: Codec<Uint8Array> = {
   encode: (writer, value) => writer.bytes(value),
   decode: (reader) => reader.bytes().slice(),

@@ -29,7 +29,7 @@ export type AuthCommand =
   | UserCommand
   | RoleCommand
   /**
-   * Reports a login: a member has checked the password that was set at index `since`. `token` is a hash, never the
+   * Records a login: a member has verified the password that was set at index `since`. `token` is a hash, never the
    * token itself.
    */
   | { readonly do: 'letIn'; readonly user: string; readonly since: number; readonly token: Uint8Array };
@@ -37,7 +37,7 @@ export type AuthCommand =
 export type AuthAnswer =
   | { readonly type: 'done' }
   | { readonly type: 'status'; readonly enabled: boolean; readonly revision: number }
-  /** Names of users or of roles. `hasPassword` is set for the roles of one user. */
+  /** A list of user names or role names. `hasPassword` is set only for `getUser`, which lists that user's roles. */
   | { readonly type: 'names'; readonly names: readonly string[]; readonly hasPassword?: boolean }
   | { readonly type: 'permissions'; readonly permissions: readonly Permission[] }
   | { readonly type: 'letIn'; readonly caller: Caller; readonly token: Uint8Array };
@@ -84,7 +84,7 @@ export function writeCommand(writer: ByteWriter, command: AuthCommand): void {
   for (const field of fields) FIELDS[field].encode(writer, values[field]);
 }
 
-/** Throws `MalformedBytes`. */
+/** Throws `MalformedBytes` if the command cannot be decoded. */
 export function readCommand(reader: ByteReader): AuthCommand {
   const found = COMMANDS[reader.u8()];
   if (found === undefined)

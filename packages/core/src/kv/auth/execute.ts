@@ -1,4 +1,4 @@
-/** Executes commands about users and roles (etcd: server/auth/store.go). Permission was checked before. */
+/** Executes auth commands (etcd: server/auth/store.go). The caller has already checked permissions. */
 import { unreachable } from '../../base/assert.ts';
 import { compareBytes, EMPTY_BYTES, equalBytes } from '../../base/bytes.ts';
 import type { KvErrorCode } from '../errors.ts';
@@ -10,7 +10,7 @@ type Outcome = AuthAnswer | KvErrorCode;
 
 const DONE: AuthAnswer = { type: 'done' };
 /** etcd shows this single permission for the role `root`, whatever else was granted to it. */
-const EVERYTHING: Permission = { access: 'readWrite', key: EMPTY_BYTES, rangeEnd: new Uint8Array([0]) };
+const ROOT_PERMISSION: Permission = { access: 'readWrite', key: EMPTY_BYTES, rangeEnd: new Uint8Array([0]) };
 
 interface State {
   readonly auth: AuthTable;
@@ -93,7 +93,7 @@ function executeUserCommand(auth: AuthTable, command: UserCommand, index: number
       auth.deleteUser(name);
       return DONE;
     case 'changePassword':
-      // A user that was created without a password never gets one.
+      // A user that was created without a password cannot be given one.
       return toPutOutcome(auth.putUser({ ...user, password: user.password && command.password, since: index }));
     case 'grantRole':
       if (command.role !== ROOT && auth.role(command.role) === undefined) return 'roleNotFound';
@@ -112,21 +112,21 @@ function executeRoleCommand(auth: AuthTable, command: RoleCommand): Outcome {
   if (command.do === 'deleteRole' && auth.enabled && command.role === ROOT) return 'invalidAuthManagement';
   const role = auth.role(command.role);
   if (role === undefined) return 'roleNotFound';
-  const without = ({ key, rangeEnd }: Pick<Permission, 'key' | 'rangeEnd'>): Permission[] =>
+  const permissionsWithout = ({ key, rangeEnd }: Pick<Permission, 'key' | 'rangeEnd'>): Permission[] =>
     role.permissions.filter((each) => !equalBytes(each.key, key) || !equalBytes(each.rangeEnd, rangeEnd));
   switch (command.do) {
     case 'getRole':
-      return { type: 'permissions', permissions: role.name === ROOT ? [EVERYTHING] : role.permissions };
+      return { type: 'permissions', permissions: role.name === ROOT ? [ROOT_PERMISSION] : role.permissions };
     case 'deleteRole':
       auth.deleteRole(role.name);
       return DONE;
     case 'grantPermission': {
-      const permissions = [...without(command.permission), command.permission];
+      const permissions = [...permissionsWithout(command.permission), command.permission];
       permissions.sort((a, b) => compareBytes(a.key, b.key) || compareBytes(a.rangeEnd, b.rangeEnd));
       return toPutOutcome(auth.putRole({ ...role, permissions }));
     }
     case 'revokePermission': {
-      const permissions = without(command);
+      const permissions = permissionsWithout(command);
       if (permissions.length === role.permissions.length) return 'permissionNotGranted';
       return toPutOutcome(auth.putRole({ ...role, permissions }));
     }
@@ -135,6 +135,6 @@ function executeRoleCommand(auth: AuthTable, command: RoleCommand): Outcome {
   }
 }
 
-function toPutOutcome(hasRoom: boolean): Outcome {
-  return hasRoom ? DONE : 'authFull';
+function toPutOutcome(isWithinLimit: boolean): Outcome {
+  return isWithinLimit ? DONE : 'authFull';
 }

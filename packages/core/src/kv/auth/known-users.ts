@@ -8,20 +8,24 @@ import { AuthTable } from './auth-table.ts';
 import { checkPermission } from './rights.ts';
 
 /**
- * Checks permissions against a copy of the users and roles from `AuthTable.save`, on a member whose own state is stale.
+ * Checks permissions against a copy of the users and roles, as written by `AuthTable.save`. A member uses it while its
+ * own state is stale.
  */
 export class KnownUsers {
   readonly auth = new AuthTable();
   readonly #leases = new LeaseTable(leaseStoresInMemory());
 
-  /** Throws `MalformedBytes`. */
+  /** Throws `MalformedBytes` if `bytes` is not a saved `AuthTable`. */
   constructor(bytes: Uint8Array) {
     const reader = new ByteReader(bytes);
     this.auth.load(reader);
     reader.end();
   }
 
-  /** Works like the state machine's `refusal`. It executes nothing, so it can use the newest rules. */
+  /**
+   * Returns why the request would be rejected, or null if it is allowed. Nothing is executed, so it can use the newest
+   * rules version.
+   */
   refusal(caller: Caller, request: OwnRequest): KvErrorCode | null {
     return checkPermission({ auth: this.auth, leases: this.#leases, rules: KV_RULES }, caller, request);
   }

@@ -6,11 +6,11 @@ import type { KvRequest, OwnRequest, RequestOp, TxnRequest } from '../request.ts
 import { KvStateMachine } from '../state-machine.ts';
 import type { AuthCommand } from './command.ts';
 
-/** Key `i` stands for the interval up to key `i + 1`. The last one only ends an interval. */
+/** Key `i` stands for the interval from it up to key `i + 1`. The last key serves only as a range end. */
 const KEYS = ['a', 'b', 'c', 'd'];
 const INDEXES = [0, 1, 2];
 const ACCESS = [null, 'read', 'write', 'readWrite'] as const;
-/** Holds the keys `b` and `c`. */
+/** The lease to which the keys `b` and `c` are attached. */
 const LEASE = 7n;
 const LEASED = [1, 2];
 
@@ -107,15 +107,15 @@ const cases: Case[] = [
   { request: { type: 'leaseList' }, reads: LEASED, writes: [] },
 ];
 
-test('a request is allowed exactly if the user may read each key that it reveals, and write each key that it changes', () => {
+test('a request is allowed iff the user may read each key that it reveals and write each key that it changes', () => {
   for (const accessByKey of ACCESS.flatMap((a) => ACCESS.flatMap((b) => ACCESS.map((c) => [a, b, c])))) {
     const machine = machineWith(accessByKey);
     const has = (access: Access) => (index: number) => [access, 'readWrite'].includes(accessByKey[index] ?? null);
-    const misjudged = cases.filter(
+    const mismatches = cases.filter(
       ({ request, reads, writes }) =>
         isAllowed(machine, request) !== (reads.every(has('read')) && writes.every(has('write'))),
     );
-    expect(misjudged.slice(0, 1), JSON.stringify(accessByKey)).toEqual([]);
+    expect(mismatches.slice(0, 1), JSON.stringify(accessByKey)).toEqual([]);
   }
 });
 

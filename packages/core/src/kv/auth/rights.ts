@@ -10,9 +10,9 @@ import { type Caller, type Permission, ROOT, type User } from './auth.ts';
 import type { AuthTable } from './auth-table.ts';
 import type { AuthCommand } from './command.ts';
 
-/** A request that every logged-in user may make, and nobody else. */
+/** A probe request that is permitted for any logged-in user, and for nobody else. */
 export const FOR_USERS: OwnRequest = { type: 'txn', compare: [], success: [], failure: [] };
-/** A request that only a user with all permissions may make. */
+/** A probe request that is permitted only for users with the root role. */
 export const FOR_ROOT: OwnRequest = { type: 'auth', command: { do: 'status' } };
 
 interface State {
@@ -73,7 +73,7 @@ function permits(rights: Rights, state: State, request: OwnRequest): boolean {
     case 'txn':
       return permitsTxn(rights, state, request);
     case 'compact':
-      // Compaction removes past versions for all users.
+      // Only root may compact, because compaction removes past versions for all users.
       return false;
     case 'leaseGrant':
       return true;
