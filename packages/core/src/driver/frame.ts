@@ -138,17 +138,17 @@ export class FrameReader {
     let offset = 0;
     while (offset < chunk.length && !this.#hasFailed) {
       if (this.#body === null) {
-        const length2 = Math.min(HEADER_BYTES - this.#headerFilled, chunk.length - offset);
-        this.#header.set(chunk.subarray(offset, offset + length2), this.#headerFilled);
-        this.#headerFilled += length2;
-        offset += length2;
+        const byteCount = Math.min(HEADER_BYTES - this.#headerFilled, chunk.length - offset);
+        this.#header.set(chunk.subarray(offset, offset + byteCount), this.#headerFilled);
+        this.#headerFilled += byteCount;
+        offset += byteCount;
         if (this.#headerFilled === HEADER_BYTES) this.#startBody(receive);
         continue;
       }
-      const length2 = Math.min(this.#body.length - this.#bodyFilled, chunk.length - offset);
-      this.#body.set(chunk.subarray(offset, offset + length2), this.#bodyFilled);
-      this.#bodyFilled += length2;
-      offset += length2;
+      const byteCount = Math.min(this.#body.length - this.#bodyFilled, chunk.length - offset);
+      this.#body.set(chunk.subarray(offset, offset + byteCount), this.#bodyFilled);
+      this.#bodyFilled += byteCount;
+      offset += byteCount;
       if (this.#bodyFilled === this.#body.length) this.#finishBody(this.#body, receive);
     }
   }

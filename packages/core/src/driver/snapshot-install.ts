@@ -318,8 +318,8 @@ const STEPS = ['idle', 'sync', 'load', 'rename', 'syncDirectory', 'named'] as co
 const NO_OP: DiskOperation = { type: 'list' };
 
 /**
- * Replaces a state in memory by a peer's snapshot. The snapshot is durable and checked before the log
- * names it. Until then the old state stays in use:
+ * Replaces an in-memory state with a peer's snapshot. The snapshot is durable and checked before the log
+ * records it. Until then the old state stays in use:
  *
  *   sync ──► loaded into a stage ──► rename ──► syncDirectory ──► (recorded in the log) ──► finish
  */

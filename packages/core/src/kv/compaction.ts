@@ -5,8 +5,8 @@
 import { compareBytes, EMPTY_BYTES } from '../base/bytes.ts';
 import { successor } from './bounds.ts';
 import type { OrderedStore } from './ordered-store.ts';
-import { beforeGeneration, generationOf } from './past-key.ts';
-import { sizeOf } from './reading.ts';
+import { beforeGeneration, revisionToGeneration } from './past-key.ts';
+import { versionSize } from './reading.ts';
 import { isCompacted, type Version } from './version.ts';
 
 /** Bytes that one step reads. Each version counts as `VERSION_BYTES` plus its key and value. */
@@ -30,7 +30,7 @@ export class Compaction {
   begin(previous: number): void {
     // Past versions are grouped into generations by revision (past-key.ts). The preceding compaction empties all
     // generations before its own, so they are skipped.
-    const start = beforeGeneration(generationOf(Math.max(0, previous)));
+    const start = beforeGeneration(revisionToGeneration(Math.max(0, previous)));
     if (this.#nextKey === null || compareBytes(start, this.#nextKey) < 0) this.#nextKey = start;
   }
 
@@ -51,12 +51,12 @@ export class Compaction {
     this.#nextKey = null;
     const removed: Uint8Array[] = [];
     let [sizeBytes, remainingBytes] = [0, this.#stepBytes];
-    past.scan(from, beforeGeneration(generationOf(compacted) + 1), (key, version) => {
+    past.scan(from, beforeGeneration(revisionToGeneration(compacted) + 1), (key, version) => {
       if (isCompacted(version, compacted)) {
         removed.push(key);
-        sizeBytes += sizeOf(version);
+        sizeBytes += versionSize(version);
       }
-      remainingBytes -= VERSION_BYTES + sizeOf(version);
+      remainingBytes -= VERSION_BYTES + versionSize(version);
       if (remainingBytes <= 0) this.#nextKey = successor(key);
       return remainingBytes > 0;
     });

@@ -195,7 +195,8 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
   setAside(token: number): void {
     if (this.#storage.setAside === undefined) throw this.damage ?? new PolderError('CorruptStore', CANNOT_QUARANTINE_MESSAGE);
     const opened = this.#currentStore;
-    // An empty store stands in for a missing one after a restart. It must not overwrite the quarantined file.
+    // After a restart, an empty store may have been created in place of a missing one. It must not overwrite the
+    // quarantined file.
     const keepFile = opened === null || opened.durable.index > 0 || opened.damage !== null;
     this.#currentStore = null;
     this.#isLost = true;
@@ -245,7 +246,9 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
     this.#job = { type: 'finishing', position: { index: open.machine.appliedIndex(), term } };
   }
 
-  /** Does nothing if no snapshot is being staged, because a leader may have started again with a newer one. */
+  /**
+   * Safe to call when no snapshot is being staged, which happens if a leader restarts the transfer with a newer one.
+   */
   discardStage(): void {
     this.#staging?.open.close();
     this.#staged?.close();
@@ -306,7 +309,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
     try {
       open.checksums.buildIndexes(INDEXED_AT_OPEN_BYTES);
     } catch (error) {
-      // The store has recorded its damage.
+      // Nothing more to do: the store has already recorded the damage.
       if (!isCorruptStore(error)) throw error;
     }
     return open;
@@ -327,12 +330,15 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
     return this.#currentStore;
   }
 
-  /** An empty machine before the store is open. */
+  /** The current store's state machine, or an empty one if the store is not open. */
   get #machine(): KvStateMachine {
     return this.#currentStore?.machine ?? EMPTY_MACHINE;
   }
 
-  /** Throws `CorruptStore` once the store is known to be damaged, because an entry may be half applied. */
+  /**
+   * The state machine for reads. Throws `CorruptStore` once the store is known to be damaged, because an entry may be
+   * half applied.
+   */
   get #intactMachine(): KvStateMachine {
     const { damage } = this;
     if (damage !== null) throw damage;
@@ -345,7 +351,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
     return this.#machine.appliedIndex();
   }
 
-  /** `agreed` is 0 before the store is open. */
+  /** The rules versions. `agreed` is 0 until the store is open. */
   get rules(): KvStateMachine['rules'] {
     const { first, agreed } = this.#machine.rules;
     return { first, agreed, supported: this.#storeOptions.supportedRules };
@@ -400,7 +406,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
     return this.#intactMachine.query(query);
   }
 
-  /** Pauses when the next checkpoint has enough to write. */
+  /** Runs one compaction step, but pauses once the next checkpoint has enough to write. */
   continueCompaction(): boolean {
     const shouldPause = this.overlayBytes >= COMPACTION_BYTES && this.#compactionSteps >= COMPACTION_STEPS;
     if (shouldPause || this.#currentStore === null) return false;
@@ -424,7 +430,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
     return this.#machine.registers;
   }
 
-  /** Returns the same bytes as a machine in memory with the same state. */
+  /** Produces the same bytes as an in-memory machine with the same state. */
   openSnapshot(): SnapshotSource {
     return this.#intactMachine.openSnapshot();
   }

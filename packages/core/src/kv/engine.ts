@@ -1,5 +1,5 @@
 /**
- * Durable storage for the state machine: named trees of keys and bytes, and one record. Only whole transactions change
+ * Durable storage for the state machine: named key-value trees, and one metadata record. Only whole transactions change
  * them. The server uses LMDB. The simulator uses a file that loses whatever was not synced.
  *
  *   commit(token, transaction) ──► later the world reports the outcome under `token` ──► settle(): reads see the changes
@@ -12,8 +12,8 @@ import type { PolderError } from '../base/error.ts';
 import type { Visit } from './ordered-store.ts';
 
 /**
- * An immutable tree. After a transaction has settled, the engine returns a new one with its changes. Any read may throw
- * `CorruptStore`.
+ * An immutable tree. After a transaction has settled, the engine returns a new tree that includes its changes. Any read
+ * may throw `CorruptStore`.
  */
 export interface Tree {
   readonly size: number;
@@ -25,7 +25,7 @@ export interface Tree {
   count(from: Uint8Array, to: Uint8Array | null): number;
   /** Returns the key after the first `keys` keys of [from, to), or null if the range has fewer. Cheap per key. */
   skip(from: Uint8Array, to: Uint8Array | null, keys: number): Uint8Array | null;
-  /** Returns the same tree, to be closed separately. Later transactions do not change it. */
+  /** Returns another handle to the same tree, which must be closed separately. Later transactions do not change it. */
   snapshot(): Tree;
   close(): void;
 }
@@ -41,14 +41,17 @@ export interface Change {
 export interface Transaction {
   /** Changes by the name of their tree, ordered by key. Each key occurs once. */
   readonly changes: ReadonlyMap<string, readonly Change[]>;
-  /** Replaces the engine's record. It describes the data, so both must change together (zoo rule R29). */
+  /**
+   * Replaces the engine's metadata record. The record describes the data, so both must change atomically (zoo rule
+   * R29).
+   */
   readonly record: Uint8Array;
 }
 
 /** A transaction that is encoded lazily. Its changes can be iterated once, until the transaction settles. */
 export interface NewTransaction {
   readonly changes: ReadonlyMap<string, Iterable<Change>>;
-  /** Must be read after all changes, because it has their digests. */
+  /** The metadata record. Read it only after iterating all changes, because it contains their digests. */
   readonly record: Uint8Array;
 }
 
@@ -99,7 +102,7 @@ export function writeTransaction(writer: ByteWriter, { changes, record }: Transa
   }
 }
 
-/** Throws `MalformedBytes`. */
+/** Throws `MalformedBytes` if the transaction cannot be decoded. */
 export function readTransaction(reader: ByteReader): Transaction {
   const record = reader.bytes();
   const changes = new Map<string, readonly Change[]>();

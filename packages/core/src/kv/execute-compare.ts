@@ -7,18 +7,18 @@ import type { Version } from './version.ts';
 import type { VersionedStore } from './versioned-store.ts';
 
 /** Whether the comparison holds for every existing key in its range. */
-export function holds(store: VersionedStore, compare: Compare): boolean {
+export function evaluateCompare(store: VersionedStore, compare: Compare): boolean {
   const to = upperBound(compare.key, compare.rangeEnd);
   const { versions } = store.range(compare.key, to, store.revision, 0);
-  return versions.length === 0 ? holdsForMissingKey(compare) : versions.every((version) => holdsFor(compare, version));
+  return versions.length === 0 ? compareHoldsForMissingKey(compare) : versions.every((version) => compareHoldsFor(compare, version));
 }
 
 /** Whether the comparison holds for a missing key, which has version 0 and revision 0, but no value. */
-export function holdsForMissingKey(compare: Compare): boolean {
-  return compare.target !== 'value' && holdsFor(compare, null);
+export function compareHoldsForMissingKey(compare: Compare): boolean {
+  return compare.target !== 'value' && compareHoldsFor(compare, null);
 }
 
-export function holdsFor(compare: Compare, version: Version | null): boolean {
+export function compareHoldsFor(compare: Compare, version: Version | null): boolean {
   const difference = compareTarget(compare, version);
   switch (compare.result) {
     case 'equal':

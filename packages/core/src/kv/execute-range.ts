@@ -11,7 +11,7 @@ export const MAX_FOUND_KEYS = 2_000_000;
 
 type Sortable = Pick<Version, 'key' | 'version' | 'createRevision' | 'modRevision' | 'value'>;
 
-/** Whether a read would return or sort more keys than one read may. */
+/** Whether a read would return or sort more than `MAX_FOUND_KEYS` keys. */
 export function exceedsKeyLimit(store: VersionedStore, request: RangeRequest): boolean {
   if (request.countOnly === true || (request.rangeEnd?.length ?? 0) === 0) return false;
   if (!needsFullScan(request) && (request.limit ?? 0) <= MAX_FOUND_KEYS) return false;
@@ -40,7 +40,7 @@ export function range(store: VersionedStore, request: RangeRequest): RangeRespon
   versions = sortVersions(request, versions);
   const more = limit > 0 && versions.length > limit;
   if (more) versions = versions.slice(0, limit);
-  const kvs = versions.map((version) => keyValue(version, request.keysOnly === true));
+  const kvs = versions.map((version) => toKeyValue(version, request.keysOnly === true));
   return { type: 'range', header, kvs, more, count: found.count };
 }
 
@@ -49,7 +49,7 @@ export function hasFilter(request: RangeRequest): boolean {
   return [minModRevision, maxModRevision, minCreateRevision, maxCreateRevision].some((bound) => (bound ?? 0) !== 0);
 }
 
-/** Whether the version fits the revision filters. A bound of 0 does not apply. */
+/** Whether the version passes the revision filters. A bound of 0 is ignored. */
 export function passesFilters(request: RangeRequest, version: Version): boolean {
   const { minModRevision = 0, maxModRevision = 0, minCreateRevision = 0, maxCreateRevision = 0 } = request;
   if (minModRevision !== 0 && version.modRevision < minModRevision) return false;
@@ -85,7 +85,7 @@ export function createComparator({
   return sortOrder === 'descend' ? (a, b) => compare(b, a) : compare;
 }
 
-export function keyValue(version: Version, keysOnly: boolean): KeyValue {
+export function toKeyValue(version: Version, keysOnly: boolean): KeyValue {
   const { key, createRevision, modRevision, version: ordinal, value, lease } = version;
   assert(value !== null, 'a tombstone is never shown');
   return { key, createRevision, modRevision, version: ordinal, value: keysOnly ? EMPTY_BYTES : value, lease };

@@ -10,8 +10,8 @@ import { executeAuth } from './auth/execute.ts';
 import { checkPermission } from './auth/rights.ts';
 import { upperBound } from './bounds.ts';
 import type { KvErrorCode } from './errors.ts';
-import { holds } from './execute-compare.ts';
-import { exceedsKeyLimit, keyValue, MAX_FOUND_KEYS, range } from './execute-range.ts';
+import { evaluateCompare } from './execute-compare.ts';
+import { exceedsKeyLimit, toKeyValue, MAX_FOUND_KEYS, range } from './execute-range.ts';
 import { KeyIntervals } from './key-intervals.ts';
 import { executeLease } from './lease/execute.ts';
 import { type LeaseId, NO_LEASE } from './lease/lease.ts';
@@ -43,7 +43,7 @@ export interface KvState {
 
 /**
  * A request that has read this much may not start another read. It can therefore scan the whole store once, but not a
- * thousand times, which would block every member or exhaust its memory, and again on each replay.
+ * thousand times. That would block every member or exhaust its memory, both now and on each log replay.
  */
 const MAX_SCANNED_BYTES = 256 * 1024 * 1024;
 /** Fixed cost of reading a range, even an empty one: recently deleted keys are skipped one by one. */
@@ -51,20 +51,20 @@ const RANGE_BYTES = 512 * 1024;
 /** Maximum number of keys that one request deletes. Each takes about 1.3 KB of memory until the change is on disk. */
 export const MAX_DELETED_KEYS = 500_000;
 
-/** `at` is the log entry that contains the request. Queries pass a placeholder. */
-export function execute(state: KvState, request: KvRequest, at: Pick<Entry, 'index' | 'term'>): KvResult {
+/** `position` is the log entry that contains the request. Queries pass a placeholder. */
+export function execute(state: KvState, request: KvRequest, position: Pick<Entry, 'index' | 'term'>): KvResult {
   const { store } = state;
   if (request.type === 'client') {
-    const refusal = checkPermission(state, request.caller, request.request);
-    return refusal === null ? execute(state, request.request, at) : { type: 'error', code: refusal };
+    const rejection = checkPermission(state, request.caller, request.request);
+    return rejection === null ? execute(state, request.request, position) : { type: 'error', code: rejection };
   }
   if (request.type === 'compact') return compact(store, request.revision);
   if (request.type === 'auth') {
-    const answer = executeAuth(state, request.command, at.index);
+    const answer = executeAuth(state, request.command, position.index);
     if (typeof answer === 'string') return { type: 'error', code: answer };
     return { type: 'ok', response: { type: 'auth', header: { revision: store.revision }, answer } };
   }
-  if (!isRequestOp(request)) return executeLease(state, request, at);
+  if (!isRequestOp(request)) return executeLease(state, request, position);
   const budget = new ScanBudget(store);
   const plan = buildPlan(store, request, budget);
   const problem = checkPlan(state, plan, { inTxn: false, deleted: new KeyIntervals(), budget });
@@ -127,7 +127,7 @@ class ScanBudget {
 
 function buildPlan(store: VersionedStore, op: RequestOp, budget: ScanBudget): Plan {
   if (op.type !== 'txn') return { type: 'single', op };
-  const succeeded = op.compare.every((compare) => budget.allow(compare.rangeEnd) && holds(store, compare));
+  const succeeded = op.compare.every((compare) => budget.allow(compare.rangeEnd) && evaluateCompare(store, compare));
   const branch = succeeded ? op.success : op.failure;
   return { type: 'branch', succeeded, plans: branch.map((child) => buildPlan(store, child, budget)) };
 }
@@ -161,10 +161,10 @@ function checkOperation(state: KvState, op: Exclude<RequestOp, TxnRequest>, cont
       const revision = op.revision ?? 0;
       if (revision > store.revision) return 'futureRevision';
       if (revision > 0 && revision < store.compacted) return 'compacted';
-      // A single read in a small store cannot find too much. In a transaction the count is charged to the budget, so it
-      // always runs.
+      // Skip the check for a single read in a small store, which cannot exceed the limit. In a transaction the check
+      // always runs, because its count is charged to the budget.
       if ((inTxn || store.keyCount > MAX_FOUND_KEYS) && exceedsKeyLimit(store, op)) return 'requestTooLarge';
-      // Executes the read once before anything changes, to find out how much it reads.
+      // Dry-run the read before anything changes, to measure its cost.
       if (inTxn && budget.allow(op.rangeEnd)) range(store, op);
       return null;
     }
@@ -213,7 +213,7 @@ function put({ store, leases }: KvState, request: PutRequest): PutResponse {
   const prevVersion = request.prevKv === true ? store.get(request.key) : undefined;
   const previous = store.put(request.key, resolveValue(store, request), lease);
   leases.moveKey(request.key, previous?.lease ?? NO_LEASE, lease);
-  const prevKv = prevVersion === undefined ? null : keyValue(prevVersion, false);
+  const prevKv = prevVersion === undefined ? null : toKeyValue(prevVersion, false);
   return { type: 'put', header: { revision: store.revision }, prevKv };
 }
 
@@ -254,6 +254,6 @@ export function deleteRangeResponse(
     type: 'deleteRange',
     header: { revision: store.revision },
     deleted,
-    prevKvs: request.prevKv === true ? versions.map((version) => keyValue(version, false)) : [],
+    prevKvs: request.prevKv === true ? versions.map((version) => toKeyValue(version, false)) : [],
   };
 }

@@ -22,7 +22,7 @@ export class KeyCount {
     this.#to = range.to;
   }
 
-  /** Counts some more keys. Returns whether all are counted. */
+  /** Counts the next batch of keys. Returns true once all keys are counted. */
   step(view: VersionsView): boolean {
     this.steps++;
     if (this.#revision < view.revision) {
@@ -39,7 +39,7 @@ export class KeyCount {
 
 /** Maximum number of cached counts, and maximum size of their keys. */
 const MAX_COUNTS = 1_000;
-const MAX_BYTES = 1_024;
+const MAX_KEY_BYTES = 1_024;
 
 /**
  * Caches counts by revision and range. They never go stale, because a revision is immutable. So a client that pages
@@ -49,11 +49,11 @@ export class CountCache {
   readonly #counts = new Map<string, number>();
 
   get(revision: number, range: KeyRange): number | undefined {
-    return this.#counts.size === 0 || isLong(range) ? undefined : this.#counts.get(cacheKey(revision, range));
+    return this.#counts.size === 0 || hasLongKeys(range) ? undefined : this.#counts.get(cacheKey(revision, range));
   }
 
   add(revision: number, range: KeyRange, count: number): void {
-    if (isLong(range)) return;
+    if (hasLongKeys(range)) return;
     const name = cacheKey(revision, range);
     // The least recently added count is evicted first.
     this.#counts.delete(name);
@@ -63,8 +63,8 @@ export class CountCache {
   }
 }
 
-function isLong({ from, to }: KeyRange): boolean {
-  return from.length + (to?.length ?? 0) > MAX_BYTES;
+function hasLongKeys({ from, to }: KeyRange): boolean {
+  return from.length + (to?.length ?? 0) > MAX_KEY_BYTES;
 }
 
 function cacheKey(revision: number, { from, to }: KeyRange): string {

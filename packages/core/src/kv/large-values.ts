@@ -11,7 +11,7 @@ import type { OverlayStore, ValueCodec } from './overlay-store.ts';
 import { extractRevisionKey, revisionKey } from './past-key.ts';
 import { STORED_APART, type Version, type VersionStores } from './version.ts';
 
-/** From about this size on, LMDB gives a value pages of its own anyway. */
+/** From about this size on, LMDB stores a value in overflow pages anyway. */
 export const LARGE_VALUE_BYTES = 2_048;
 
 export const LARGE_VALUES: ValueCodec<Uint8Array> = {
@@ -20,24 +20,27 @@ export const LARGE_VALUES: ValueCodec<Uint8Array> = {
   sizeOf: (value) => value.length,
 };
 
-/** `current` or `past`, joined with the large values that both share. Readers get whole versions. */
+/**
+ * A store of versions (`current` or `past`), combined with the large-value store that both share. Readers get versions
+ * with their full values.
+ */
 export class VersionsWithValues implements OrderedStore<Version> {
   readonly #name: keyof VersionStores;
   readonly #versions: OrderedStore<Version>;
   readonly #values: OverlayStore<Uint8Array>;
-  readonly #mayStoreApart: () => boolean;
+  readonly #maySeparateValues: () => boolean;
 
-  /** `mayStoreApart` returns false while an older release may still have to open the store. */
+  /** `maySeparateValues` returns false while an older release may still have to open the store. */
   constructor(
     name: keyof VersionStores,
     versions: OrderedStore<Version>,
     values: OverlayStore<Uint8Array>,
-    mayStoreApart = () => false,
+    maySeparateValues = () => false,
   ) {
     this.#name = name;
     this.#versions = versions;
     this.#values = values;
-    this.#mayStoreApart = mayStoreApart;
+    this.#maySeparateValues = maySeparateValues;
   }
 
   get size(): number {
@@ -55,15 +58,15 @@ export class VersionsWithValues implements OrderedStore<Version> {
 
   /** Adds a superseded version. If its value is stored separately, it stays there. */
   add(key: Uint8Array, version: Version): void {
-    const isApart = isLarge(version) && this.#values.has(valueKey(version));
-    this.#versions.add(key, isApart ? withValue(version, STORED_APART) : version);
+    const isStoredSeparately = isLarge(version) && this.#values.has(valueKey(version));
+    this.#versions.add(key, isStoredSeparately ? withValue(version, STORED_APART) : version);
   }
 
   /** Stores a new version. The previous value is not read: `change` may get the placeholder instead. */
   update(key: Uint8Array, change: (previous: Version | undefined) => Version): void {
     this.#versions.update(key, (previous) => {
       const version = change(previous);
-      if (!isLarge(version) || !this.#mayStoreApart()) return version;
+      if (!isLarge(version) || !this.#maySeparateValues()) return version;
       this.#values.add(valueKey(version), version.value);
       return withValue(version, STORED_APART);
     });
@@ -139,7 +142,7 @@ function valueKey({ modRevision, sub }: Version): Uint8Array {
   return revisionKey(modRevision, sub);
 }
 
-function withValue(whole: Version, value: Uint8Array): Version {
-  const { key, createRevision, modRevision, sub, endRevision, version, lease } = whole;
+function withValue(source: Version, value: Uint8Array): Version {
+  const { key, createRevision, modRevision, sub, endRevision, version, lease } = source;
   return { key, createRevision, modRevision, sub, endRevision, version, value, lease };
 }

@@ -1,5 +1,6 @@
 /**
- * Each member executes every request in the log, again at each start. So no request may need more than a member has.
+ * Every member executes every request in the log, and does so again when it replays the log. So no request may exhaust
+ * a member's resources.
  */
 import { beforeEach, describe, expect, test } from 'vitest';
 import { utf8 } from '../base/bytes.ts';
@@ -28,7 +29,7 @@ beforeEach(() => {
   machine = new KvStateMachine();
 });
 
-/** Returns only the outcome, because the answer can be too large to compare. */
+/** Applies a request and returns only its status, because the response can be too large to compare. */
 function apply(request: KvRequest): string | undefined {
   const index = machine.appliedIndex() + 1;
   const origin = { member: 1, boot: 1, sequence: index, acknowledgedThrough: 0 };
@@ -40,7 +41,7 @@ function txn(success: readonly RequestOp[]): RequestOp {
   return { type: 'txn', compare: [], success, failure: [] };
 }
 
-function times<Item>(count: number, item: Item): Item[] {
+function repeat<Item>(count: number, item: Item): Item[] {
   return Array.from({ length: count }, () => item);
 }
 
@@ -49,53 +50,53 @@ describe('limits for one request', () => {
     for (const name of 'abcdefghijklmnopqrst') apply({ type: 'put', key: utf8(name), value: new Uint8Array(MIB) });
     const revision = machine.revision();
     apply({ type: 'put', key: utf8('a') });
-    const isEqual = { ...all, target: 'version', result: 'greater', version: 0 } as const;
+    const allKeysExist = { ...all, target: 'version', result: 'greater', version: 0 } as const;
     const reads: readonly RequestOp[] = [
       { type: 'range', ...all },
       { type: 'range', ...all, revision },
-      { type: 'txn', compare: [isEqual], success: [], failure: [] },
+      { type: 'txn', compare: [allKeysExist], success: [], failure: [] },
     ];
     const before = machine.revision();
     for (const read of reads) {
-      expect(apply(txn([...times(60, read), put]))).toBe('requestTooLarge');
+      expect(apply(txn([...repeat(60, read), put]))).toBe('requestTooLarge');
       expect(machine.revision()).toBe(before);
     }
-    expect(apply(txn([...times(3, reads[0] as RequestOp), put]))).toBe('ok');
+    expect(apply(txn([...repeat(3, reads[0] as RequestOp), put]))).toBe('ok');
   });
 
   test('one read returns no more than fits into a member’s memory (K17)', () => {
     const stores = { ...storesInMemory(), ...leaseStoresInMemory() };
     machine = new KvStateMachine(() => stores);
     apply(put);
-    const read = (more: Partial<RangeRequest> = {}) => machine.query({ type: 'range', ...all, ...more });
+    const read = (overrides: Partial<RangeRequest> = {}) => machine.query({ type: 'range', ...all, ...overrides });
     // Pretends that the store has this many keys.
     stores.current.count = () => 2_000_001;
     Object.defineProperty(stores.current, 'size', { value: 2_000_001 });
-    for (const more of [{}, { limit: 3_000_000 }, { limit: 1, sortOrder: 'ascend', sortTarget: 'mod' }] as const) {
-      expect(read(more)).toEqual({ type: 'error', code: 'requestTooLarge' });
+    for (const overrides of [{}, { limit: 3_000_000 }, { limit: 1, sortOrder: 'ascend', sortTarget: 'mod' }] as const) {
+      expect(read(overrides)).toEqual({ type: 'error', code: 'requestTooLarge' });
     }
-    for (const more of [{ limit: 500 }, { countOnly: true }, { rangeEnd: utf8('') }]) {
-      expect(read(more)).toMatchObject({ type: 'ok' });
+    for (const overrides of [{ limit: 500 }, { countOnly: true }, { rangeEnd: utf8('') }]) {
+      expect(read(overrides)).toMatchObject({ type: 'ok' });
     }
   });
 
   test('one request deletes no more than fits into a member’s memory (K17)', () => {
     for (let each = 0; each < 5_000; each++) apply({ type: 'put', key: utf8(`${each}`) });
-    expect(apply(txn(times(101, { type: 'deleteRange', ...all })))).toBe('requestTooLarge');
+    expect(apply(txn(repeat(101, { type: 'deleteRange', ...all })))).toBe('requestTooLarge');
     expect(machine.keyCount()).toBe(5_000);
-    expect(apply(txn(times(99, { type: 'deleteRange', ...all })))).toBe('ok');
+    expect(apply(txn(repeat(99, { type: 'deleteRange', ...all })))).toBe('ok');
     expect(machine.keyCount()).toBe(0);
   });
 
   test('a transaction may not read its own large writes repeatedly (K17)', () => {
     const large: RequestOp = { type: 'put', key: utf8('a'), value: new Uint8Array(MIB) };
     const read: RequestOp = { type: 'range', key: utf8('a') };
-    expect(apply(txn([large, ...times(120, read)]))).toBe('ok');
-    const many = times(4, txn(times(100, read)));
+    expect(apply(txn([large, ...repeat(120, read)]))).toBe('ok');
+    const many = repeat(4, txn(repeat(100, read)));
     expect(apply(txn([large, ...many]))).toBe('requestTooLarge');
   });
 
-  test('a transaction above etcd’s default limits is executed only after the cluster has agreed on rules that allow it', () => {
+  test('a transaction above etcd’s default limits is executed only from rules version 1 on', () => {
     const many = txn(Array.from({ length: 1_000 }, (_, each) => ({ type: 'put', key: utf8(`${each}`) })));
     const large: RequestOp = { type: 'put', key: utf8('large'), value: new Uint8Array(2 * MIB) };
     expect([apply(many), apply(large)]).toEqual(['tooManyOps', 'requestTooLarge']);
@@ -116,9 +117,9 @@ describe('limits for one request', () => {
   });
 
   test('every accepted request fits into a message between members, however many operations it has (K19)', () => {
-    // Each of these takes 7 bytes in etcd's protocol, which omits missing fields.
+    // Each such operation takes only 7 bytes in etcd's protocol, which omits unset fields.
     const range: RequestOp = { type: 'range', key: utf8('a') };
-    const nested = (each: number): RequestOp => txn(times(42, txn(times(42, txn(times(each, range))))));
+    const nested = (each: number): RequestOp => txn(repeat(42, txn(repeat(42, txn(repeat(each, range))))));
     expect(checkKvRequest(nested(40))).toBe('requestTooLarge');
     const longestInteger = -(2 ** 53 - 1);
     const revisions = {
@@ -128,7 +129,7 @@ describe('limits for one request', () => {
       maxCreateRevision: longestInteger,
     };
     const longest: RequestOp = { ...range, limit: longestInteger, revision: longestInteger, ...revisions };
-    const admitted = txn(times(42, txn(times(42, txn(times(11, longest))))));
+    const admitted = txn(repeat(42, txn(repeat(42, txn(repeat(11, longest))))));
     expect(checkKvRequest(admitted)).toBeNull();
     expect(encodeKvRequest(admitted).length).toBeLessThan(MAX_REQUEST_BYTES);
     // The same message between members can contain 1 MiB of other requests.

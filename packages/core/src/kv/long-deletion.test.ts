@@ -47,13 +47,13 @@ class Members {
     this.durable.settle(outcome);
   }
 
-  /** Calls `between` after each step of a long deletion. Returns the number of steps. */
-  apply(request: KvRequest, between: (step: number) => void = () => undefined): number {
+  /** Calls `betweenSteps` after each step of a long deletion. Returns the number of steps. */
+  apply(request: KvRequest, betweenSteps: (step: number) => void = () => undefined): number {
     const entry = toEntry(this.witness.appliedIndex() + 1, request);
     const expected = this.witness.apply(entry);
     let steps = 0;
     for (const machine of [this.durable, this.memory]) {
-      for (steps = 1; !machine.prepare(entry); steps++) between(steps);
+      for (steps = 1; !machine.prepare(entry); steps++) betweenSteps(steps);
       expect(machine.apply(entry)).toEqual(expected);
     }
     return steps;
@@ -106,7 +106,7 @@ describe('a deletion of many keys', () => {
     }
   });
 
-  it('restarts if a snapshot needs the rest of a compaction meanwhile (K11)', () => {
+  it('restarts if a snapshot forces a pending compaction to finish meanwhile (K11)', () => {
     const members = new Members();
     members.fill();
     members.fill();
@@ -123,7 +123,7 @@ describe('a deletion of many keys', () => {
   it.each([
     ['', KEYS],
     [', even if it has more changes than are recent', KEYS / 2],
-  ])('is reported to watches that begin before its end%s (W1)', (_, changes) => {
+  ])('is reported to watches that start before it completes%s (W1)', (_, changes) => {
     const members = new Members();
     const watches = new Watches(members.memory, { ...WATCH_LIMITS, recent: { changes, sizeBytes: 2 ** 20 } });
     const keys = { from: RANGE.key, to: RANGE.rangeEnd };
@@ -148,9 +148,9 @@ describe('a deletion of many keys', () => {
     const members = new Members();
     expect(members.apply({ type: 'leaseRevoke', id: LEASE, expired: { grantedAt: 1, term: 2 } })).toBe(1);
     const entry = toEntry(members.memory.appliedIndex() + 1, deletions[2] as KvRequest);
-    const repeated = { ...entry, origin: { member: 1, boot: 1, sequence: 5, acknowledgedThrough: 4 } };
-    while (!members.memory.prepare(repeated));
-    expect(members.memory.apply(repeated)).toBeNull();
+    const duplicate = { ...entry, origin: { member: 1, boot: 1, sequence: 5, acknowledgedThrough: 4 } };
+    while (!members.memory.prepare(duplicate));
+    expect(members.memory.apply(duplicate)).toBeNull();
     expect(members.memory.keyCount()).toBe(KEYS + 1);
   });
 });

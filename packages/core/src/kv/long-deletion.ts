@@ -19,16 +19,19 @@ export class LongDeletion {
   readonly #state: KvState;
   readonly #request: Deletion;
   readonly #fork: Pick<KvState, 'store' | 'leases'>;
-  #deleted = 0;
-  /** The deleted versions, kept only if the response contains them. Otherwise they die young, which is much cheaper. */
+  #deletedCount = 0;
+  /**
+   * The deleted versions, kept only if the response needs them. Otherwise they are collected in the young generation,
+   * which is much cheaper.
+   */
   readonly #versions: Version[] = [];
-  #next: Uint8Array | null;
+  #nextKey: Uint8Array | null;
 
   private constructor(state: KvState, request: Deletion) {
     this.#state = state;
     this.#request = request;
     this.#fork = { store: state.store.fork(), leases: state.leases.fork() };
-    this.#next = request.type === 'deleteRange' ? request.key : EMPTY_BYTES;
+    this.#nextKey = request.type === 'deleteRange' ? request.key : EMPTY_BYTES;
   }
 
   /** Returns null if the request is rejected, or small enough to be executed in one step. */
@@ -42,20 +45,20 @@ export class LongDeletion {
 
   /** Deletes the next batch of keys. Returns whether more remain. */
   step(): boolean {
-    if (this.#next === null) return false;
-    const versions = this.#versionsFrom(this.#next);
+    if (this.#nextKey === null) return false;
+    const versions = this.#versionsFrom(this.#nextKey);
     deleteVersions(this.#fork, versions);
-    this.#deleted += versions.length;
+    this.#deletedCount += versions.length;
     const wantsPrevKv = this.#request.type === 'deleteRange' && this.#request.prevKv === true;
     if (wantsPrevKv) for (const version of versions) this.#versions.push(version);
     const last = versions.length < STEP_KEYS ? undefined : versions.at(-1);
-    this.#next = last === undefined || this.isRefused ? null : successor(last.key);
-    return this.#next !== null;
+    this.#nextKey = last === undefined || this.isRefused ? null : successor(last.key);
+    return this.#nextKey !== null;
   }
 
   /** Whether the request deletes too many keys. It must then take the normal path, which rejects it. */
   get isRefused(): boolean {
-    return this.#request.type === 'deleteRange' && this.#deleted > MAX_DELETED_KEYS;
+    return this.#request.type === 'deleteRange' && this.#deletedCount > MAX_DELETED_KEYS;
   }
 
   /** Makes the deletion visible. `step` must have returned false, and the state must not have changed since `begin`. */
@@ -65,7 +68,7 @@ export class LongDeletion {
     leases.join(this.#fork.leases);
     if (this.#request.type === 'leaseRevoke') return endLease(this.#state, this.#request);
     store.operations.deleteRange++;
-    const response = deleteRangeResponse(store, this.#request, this.#deleted, this.#versions);
+    const response = deleteRangeResponse(store, this.#request, this.#deletedCount, this.#versions);
     store.commit();
     return { type: 'ok', response };
   }
@@ -75,7 +78,7 @@ export class LongDeletion {
     this.#fork.leases.close();
   }
 
-  /** Reads from the state, which still has all keys. */
+  /** Reads the next batch from the original state, which still has all keys. */
   #versionsFrom(from: Uint8Array): Version[] {
     const { store, leases } = this.#state;
     const request = this.#request;

@@ -1,4 +1,4 @@
-/** An engine in memory. Its user must store the transactions if they are to survive the process. */
+/** An in-memory engine. Its owner must store the transactions if they are to survive the process. */
 import { assert } from '../base/assert.ts';
 import { type ByteReader, type ByteWriter, EMPTY_BYTES } from '../base/bytes.ts';
 import {
@@ -19,7 +19,7 @@ export class MemoryEngine implements Engine {
   #record: Uint8Array | null = null;
   #pending: Transaction | null = null;
 
-  /** `begin` must arrange that the transaction's outcome is delivered later. */
+  /** `begin` is called for each commit, and must arrange for the transaction's outcome to be delivered later. */
   constructor(begin: (token: number, transaction: Transaction) => void) {
     this.#begin = begin;
   }

@@ -1,4 +1,4 @@
-/** A storage in memory. Committed transactions survive when a test creates a new machine; others are lost. */
+/** An in-memory `Storage`. Committed transactions survive when a test creates a new machine; all others are lost. */
 import { defined } from '../base/assert.ts';
 import type { Engine, Transaction } from './engine.ts';
 import { MemoryEngine } from './memory-engine.ts';
@@ -7,7 +7,7 @@ import type { Storage } from './storage.ts';
 export class MemoryStorage implements Storage {
   /** Durable transactions by engine. */
   readonly stores = new Map<string, Transaction[]>();
-  /** Outcomes that have not been delivered, in order. */
+  /** Tokens of the operations whose outcome has not been delivered yet, oldest first. */
   readonly outcomes: number[] = [];
   readonly #engines = new Map<string, Engine>();
   #pending: { readonly name: string; readonly transaction: Transaction } | null = null;

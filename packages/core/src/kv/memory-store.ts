@@ -39,7 +39,7 @@ export class MemoryStore<Value> implements OrderedStore<Value> {
     this.update(key, () => value);
   }
 
-  /** Cannot be faster than `put`, because the position must be found anyway. */
+  /** Same as `put`: the position must be searched for anyway. */
   add(key: Uint8Array, value: Value): void {
     this.put(key, value);
   }
@@ -83,7 +83,7 @@ export class MemoryStore<Value> implements OrderedStore<Value> {
     return true;
   }
 
-  /** Cannot be faster than `delete`. */
+  /** Same as `delete`: the position must be searched for anyway. */
   remove(key: Uint8Array): void {
     assert(this.delete(key), 'a removed key exists');
   }
@@ -209,7 +209,10 @@ export class MemoryStore<Value> implements OrderedStore<Value> {
     return copy;
   }
 
-  /** After an insertion at the end only the new key moves, so that loading keys in order creates full chunks. */
+  /**
+   * Splits a full chunk. If the new key was inserted at the end, only that key moves, so that loading keys in order
+   * creates full chunks.
+   */
   #split(index: number, insertedAt: number): void {
     const chunk = this.#ownChunk(index);
     const half = insertedAt === chunk.keys.length - 1 ? insertedAt : chunk.keys.length >>> 1;
@@ -233,7 +236,7 @@ export class MemoryStore<Value> implements OrderedStore<Value> {
 
 export type Direction = 'ascending' | 'descending';
 
-/** Has a current entry until it passes the last one; then `key` is null. */
+/** A cursor over a store's entries. `key` is null once it has passed the last entry. */
 export interface StoreCursor<Value> {
   readonly key: Uint8Array | null;
   readonly value: Value;
@@ -277,7 +280,7 @@ class ChunkCursor<Value> implements StoreCursor<Value> {
     this.#normalize();
   }
 
-  /** Continues in the next chunk after the end of this one. */
+  /** Moves to the adjacent chunk if the position has left the current one, and updates the current key. */
   #normalize(): void {
     const keys = this.#chunks[this.#chunk]?.keys ?? [];
     if (this.#at >= keys.length || this.#at < 0) {

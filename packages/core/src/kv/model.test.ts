@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { ByteReader, ByteWriter, compareBytes, equalBytes, text, utf8 } from '../base/bytes.ts';
 import { encodeKvRequest, type KvRequest, type KvResult, KvStateMachine } from './index.ts';
-import { END_OF_GENERATION, machineAt } from './revision.test-support.ts';
+import { END_OF_GENERATION, createMachineAt } from './revision.test-support.ts';
 
 /** A version of a key in the naive model; a null value is a deletion. */
 interface Write {
@@ -89,7 +89,7 @@ class TestMachine {
   #sequence = 0;
 
   constructor(revision: number) {
-    this.machine = machineAt(revision);
+    this.machine = createMachineAt(revision);
   }
 
   apply(request: KvRequest): KvResult {
@@ -107,9 +107,9 @@ class TestMachine {
     const reader = new ByteReader(writer.finish());
     copy.load(reader);
     reader.end();
-    const again = new ByteWriter();
-    copy.save(again);
-    expect(equalBytes(writer.finish(), again.finish())).toBe(true);
+    const resaved = new ByteWriter();
+    copy.save(resaved);
+    expect(equalBytes(writer.finish(), resaved.finish())).toBe(true);
     expect(copy.sizeBytes()).toBe(this.machine.sizeBytes());
     this.machine = copy;
   }
@@ -184,18 +184,18 @@ function range(model: Model, subject: TestMachine, step: Extract<Step, { type: '
   if (result.type !== 'ok' || result.response.type !== 'range') throw new Error('a range answers with a range');
   const names = model.inRange(step.key, step.end, revision);
   if (step.descend) names.reverse();
-  const shown = step.limit > 0 ? names.slice(0, step.limit) : names;
+  const expectedKeys = step.limit > 0 ? names.slice(0, step.limit) : names;
   expect(result.response.count).toBe(names.length);
-  expect(result.response.more).toBe(shown.length < names.length);
+  expect(result.response.more).toBe(expectedKeys.length < names.length);
   const state = model.at(revision);
-  const seen = result.response.kvs.map((kv) => ({
+  const actual = result.response.kvs.map((kv) => ({
     key: text(kv.key),
     create: kv.createRevision,
     mod: kv.modRevision,
     version: kv.version,
     value: text(kv.value),
   }));
-  expect(seen).toEqual(shown.map((key) => ({ key, ...state.get(key) })));
+  expect(actual).toEqual(expectedKeys.map((key) => ({ key, ...state.get(key) })));
 }
 
 describe('the store against a naive model of all versions', () => {

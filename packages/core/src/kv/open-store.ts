@@ -17,8 +17,8 @@ import { CURRENT_VERSIONS, PAST_VERSIONS, type Version } from './version.ts';
 
 const FORMAT = 4;
 /**
- * A transaction includes this tree only if it changes it. An engine should create it lazily, since older releases
- * reject it.
+ * The tree for large values. A transaction includes it only if it changes it. An engine should create it lazily, since
+ * older releases reject it.
  */
 export const LARGE_VALUES_TREE = 'values';
 /** The trees that an engine must have. */
@@ -37,14 +37,14 @@ export interface OpenStoreOptions {
   readonly supportedRules: number;
   /** Called once, from within the read that finds the first damage. It must not use the store. */
   readonly onDamage: () => void;
-  /** Only the zoo replaces these, to inject bugs. */
+  /** Only tests replace these rules, to inject bugs. */
   readonly integrityRules?: IntegrityRules;
 }
 
 export class OpenStore {
   readonly name: string;
   readonly engine: Engine;
-  /** All reads and writes of the engine pass through it. */
+  /** Wraps `engine` with checksums. All reads and writes pass through it. */
   readonly checksums: ChecksummedEngine;
   readonly #current: OverlayStore<Version>;
   readonly #past: OverlayStore<Version>;
@@ -81,8 +81,8 @@ export class OpenStore {
     this.#values = new OverlayStore(engine.tree(LARGE_VALUES_TREE), LARGE_VALUES);
     const overlays = { current: this.#current, past: this.#past, leases: this.#leases, leased: this.#leased };
     this.#overlays = Object.entries({ ...overlays, [LARGE_VALUES_TREE]: this.#values });
-    const mayStoreApart = (): boolean => this.machine.rules.agreed >= LARGE_VALUES_RULES;
-    const current = new VersionsWithValues('current', this.#current, this.#values, mayStoreApart);
+    const maySeparateValues = (): boolean => this.machine.rules.agreed >= LARGE_VALUES_RULES;
+    const current = new VersionsWithValues('current', this.#current, this.#values, maySeparateValues);
     const stores = { ...overlays, current, past: new VersionsWithValues('past', this.#past, this.#values) };
     // Keys and values can share the entries' memory, because the log keeps each entry until the engine has its changes.
     this.machine = new KvStateMachine(
@@ -124,7 +124,7 @@ export class OpenStore {
     const changes = new Map(this.#overlays.map(([name, overlay]) => [name, overlay.freeze(this.engine.memory)]));
     if (!changesValues) changes.delete(LARGE_VALUES_TREE);
     const sizes = this.#overlays.map(([, overlay]) => overlay.size);
-    this.checksums.commit(token, { changes, record: this.#record(term) }, this.#hasChecksumRules ? sizes : null);
+    this.checksums.commit(token, { changes, record: this.#encodeRecord(term) }, this.#hasChecksumRules ? sizes : null);
   }
 
   get #hasChecksumRules(): boolean {
@@ -177,7 +177,7 @@ export class OpenStore {
     return open;
   }
 
-  #record(term: number): Uint8Array {
+  #encodeRecord(term: number): Uint8Array {
     const writer = new ByteWriter();
     writeFormat(writer, FORMAT, this.machine.rules.agreed);
     writer.varint(term);
@@ -185,7 +185,7 @@ export class OpenStore {
     return writer.finish();
   }
 
-  /** A record without a checksum shows its damage only by being malformed. */
+  /** Loads the record. If it has no checksum, a decoding error is the only sign of damage. */
   #loadChecked(record: Uint8Array): void {
     try {
       this.#load(record);
@@ -211,7 +211,7 @@ export class OpenStore {
   }
 }
 
-/** Whether the record names a version of the rules with checksums. Versions below 128 take one byte. */
+/** Whether the record's header has a rules version with checksums. Versions below 128 take one byte. */
 function claimsChecksums(record: Uint8Array): boolean {
   const start = Uint8Array.of(record[0] ?? 0, (record[1] ?? 0) & 0x7f);
   return (readFormat(new ByteReader(start), FORMAT) ?? 0) >= CHECKSUM_RULES;

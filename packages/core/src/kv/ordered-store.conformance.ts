@@ -1,6 +1,6 @@
 /**
- * Compares an ordered store with a sorted array. A property test supplies a list of numbers, and each number stands for
- * a step. Throws at the first difference.
+ * A conformance check that compares an ordered store with a sorted array. A property test supplies a list of numbers,
+ * from which the steps are derived. Throws at the first difference.
  */
 import { assert } from '../base/assert.ts';
 import { compareBytes, equalBytes } from '../base/bytes.ts';
@@ -29,31 +29,31 @@ interface StoreUnderTest {
 }
 
 /**
- * Runs the steps for `numbers`, on the store and on its snapshots. From time to time it yields a number. Then the
- * caller can do something that must not have a visible effect, such as starting a commit or letting it fail.
+ * Runs the steps for `numbers`, on the store and on its snapshots. From time to time it yields a random number. The
+ * caller can then do something that must have no visible effect, such as starting a commit or letting it fail.
  */
 export function* checkOrderedStore(
   store: OrderedStore<Uint8Array>,
   numbers: readonly number[],
 ): Generator<number, void, void> {
-  const draws = new Draws(numbers);
+  const choices = new RandomChoices(numbers);
   const subjects: StoreUnderTest[] = [{ store, model: [] }];
-  while (draws.left) {
-    const one = subjects[draws.below(subjects.length)] as StoreUnderTest;
-    const kind = draws.below(16);
-    if (kind < 4) put(one, draws.key(), draws.value());
-    else if (kind < 5) add(one, draws.key(), draws.value());
-    else if (kind < 6) update(one, draws.key(), draws.value());
-    else if (kind < 8) remove(one, draws.key());
-    else if (kind < 9) removeRange(one, draws.key());
-    else if (kind < 10) checkGet(one, draws.key());
-    else if (kind < 13) checkRange(one, draws.bound(), draws.below(4) === 0 ? null : draws.bound(), draws.below(5));
-    else if (kind < 14) yield draws.below(8);
-    else if (subjects.length <= MAX_SNAPSHOTS) subjects.push({ store: one.store.snapshot(), model: one.model.slice() });
+  while (choices.left) {
+    const target = subjects[choices.below(subjects.length)] as StoreUnderTest;
+    const kind = choices.below(16);
+    if (kind < 4) put(target, choices.key(), choices.value());
+    else if (kind < 5) add(target, choices.key(), choices.value());
+    else if (kind < 6) update(target, choices.key(), choices.value());
+    else if (kind < 8) remove(target, choices.key());
+    else if (kind < 9) removeRange(target, choices.key());
+    else if (kind < 10) checkGet(target, choices.key());
+    else if (kind < 13) checkRange(target, choices.bound(), choices.below(4) === 0 ? null : choices.bound(), choices.below(5));
+    else if (kind < 14) yield choices.below(8);
+    else if (subjects.length <= MAX_SNAPSHOTS) subjects.push({ store: target.store.snapshot(), model: target.model.slice() });
     else (subjects.splice(1, 1)[0] as StoreUnderTest).store.close();
-    assert(one.store.size === one.model.length, 'size is the number of keys');
+    assert(target.store.size === target.model.length, 'size is the number of keys');
   }
-  for (const one of subjects) checkEverything(one);
+  for (const target of subjects) checkEverything(target);
   for (const snapshot of subjects.slice(1)) snapshot.store.close();
 }
 
@@ -121,16 +121,16 @@ function checkRange({ store, model }: StoreUnderTest, from: Uint8Array, to: Uint
   for (const direction of ['scan', 'scanBackward'] as const) {
     const wanted = direction === 'scan' ? expected : expected.slice().reverse();
     // A limit of 0 means no limit.
-    const shown = limit === 0 ? wanted : wanted.slice(0, limit);
+    const expectedVisits = limit === 0 ? wanted : wanted.slice(0, limit);
     let visited = 0;
     store[direction](from, to, (key, value) => {
-      const pair = shown[visited++];
+      const pair = expectedVisits[visited++];
       assert(pair !== undefined, 'a scan visits nothing beyond its range, nor after it was told to stop');
       assert(equalBytes(pair.key, key), 'a scan visits the keys of its range in order');
       assert(equalBytes(pair.value, value), 'a scan gives each key’s value');
       return visited !== limit;
     });
-    assert(visited === shown.length, 'a scan visits every key of its range');
+    assert(visited === expectedVisits.length, 'a scan visits every key of its range');
   }
 }
 
@@ -154,7 +154,7 @@ function lowerBound(model: readonly Pair[], key: Uint8Array): number {
   return low;
 }
 
-class Draws {
+class RandomChoices {
   readonly #numbers: readonly number[];
   #next = 0;
 
@@ -179,7 +179,7 @@ class Draws {
     return key;
   }
 
-  /** May also return an empty key, which comes before all others. */
+  /** Returns a range bound. It may be the empty key, which sorts before all others. */
   bound(): Uint8Array {
     return this.below(6) === 0 ? new Uint8Array(0) : this.key();
   }

@@ -22,10 +22,10 @@ function check({ store, around }: Subject, numbers: readonly number[]): void {
   for (const choice of checkOrderedStore(store, numbers)) around(choice);
 }
 
-const inMemory = (): Subject => ({ store: new MemoryStore<Uint8Array>(), around: () => undefined });
+const createMemoryStore = (): Subject => ({ store: new MemoryStore<Uint8Array>(), around: () => undefined });
 
 /** An overlay whose layers are frozen, settled and thawed by the test. */
-function overlay(): Subject & { readonly store: OverlayStore<Uint8Array> } {
+function createOverlay(): Subject & { readonly store: OverlayStore<Uint8Array> } {
   const engine = new MemoryEngine(() => undefined);
   const store = new OverlayStore(engine.tree('t'), BYTES);
   let frozen = false;
@@ -44,8 +44,8 @@ function overlay(): Subject & { readonly store: OverlayStore<Uint8Array> } {
 }
 
 const SUBJECTS: [string, () => Subject][] = [
-  ['MemoryStore', inMemory],
-  ['OverlayStore', overlay],
+  ['MemoryStore', createMemoryStore],
+  ['OverlayStore', createOverlay],
 ];
 
 describe('an OrderedStore', () => {
@@ -60,7 +60,7 @@ describe('an OrderedStore', () => {
   it('a MemoryStore with thousands of keys splits and merges its chunks without a visible effect (T1)', () => {
     const numbers = fc.array(fc.nat({ max: 0xffff }), { minLength: 5_000, maxLength: 10_000, size: 'max' });
     fc.assert(
-      fc.property(numbers, (list) => check(inMemory(), list)),
+      fc.property(numbers, (list) => check(createMemoryStore(), list)),
       { numRuns: 3 },
     );
   });
@@ -68,7 +68,7 @@ describe('an OrderedStore', () => {
 
 describe('an overlay', () => {
   it('returns frozen changes that say whether their key existed (T2)', () => {
-    const { store, around } = overlay();
+    const { store, around } = createOverlay();
     store.put(utf8('kept'), utf8('1'));
     store.put(utf8('gone'), utf8('1'));
     around(1);
@@ -86,7 +86,7 @@ describe('an overlay', () => {
   });
 
   it('takes memory only for changes that the tree does not have yet (T2)', () => {
-    const { store, around } = overlay();
+    const { store, around } = createOverlay();
     store.put(utf8('key'), new Uint8Array(1_000));
     expect(store.overlayBytes).toBeGreaterThan(1_000);
     around(1);

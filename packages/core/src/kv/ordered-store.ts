@@ -1,18 +1,18 @@
 /**
- * A map from non-empty keys to values, ordered by the keys' bytes. Keys and values must not be changed, because a store
- * shares them with its snapshots. `ordered-store.conformance.ts` tests what every implementation must do.
+ * A map from non-empty keys to values, ordered by the keys' bytes. Keys and values must not be modified, because a
+ * store shares them with its snapshots. `ordered-store.conformance.ts` tests what every implementation must do.
  */
 export interface OrderedStore<Value> {
   readonly size: number;
   get(key: Uint8Array): Value | undefined;
   put(key: Uint8Array, value: Value): void;
-  /** Puts a key that the store does not have. This is faster, because the store need not search for it. */
+  /** Inserts a key that the store must not have yet. This can be faster than `put`, because it needs no lookup. */
   add(key: Uint8Array, value: Value): void;
   /** Replaces a value by the result of `change`, with a single search. `change` must not use this store. */
   update(key: Uint8Array, change: (previous: Value | undefined) => Value): void;
-  /** Returns whether the store had the key. */
+  /** Deletes a key, and returns whether the store had it. */
   delete(key: Uint8Array): boolean;
-  /** Deletes a key that the store has. This is faster, because the store need not search for it. */
+  /** Deletes a key that the store must have. This can be faster than `delete`, because it needs no lookup. */
   remove(key: Uint8Array): void;
   /**
    * Visits [from, to) in ascending order until `visit` returns false. A null `to` means unbounded. `visit` must not
@@ -41,5 +41,5 @@ export interface PartialCount {
   readonly next: Uint8Array | null;
 }
 
-/** Returns false to stop. */
+/** A scan callback. It returns false to stop the scan. */
 export type Visit<Value> = (key: Uint8Array, value: Value) => boolean;

@@ -23,11 +23,11 @@ export interface ValueCodec<Value> {
 interface Cell<Value> {
   /** Null for a deletion. */
   readonly value: Value | null;
-  /** Whether the older layers and the tree together have the key. If not, deleting it needs no cell. */
+  /** Whether the key exists in the older layers or the tree. If it does not, deleting it needs no tombstone. */
   readonly below: boolean;
 }
 
-/** The cell of every deleted key. */
+/** The tombstone that all deleted keys share. */
 const DELETED: Cell<never> = { value: null, below: true };
 
 type Layer<Value> = MemoryStore<Cell<Value>>;
@@ -74,7 +74,7 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
     return cell === undefined ? this.#getBelow(key) : (cell.value ?? undefined);
   }
 
-  /** Does not read the value. */
+  /** Whether the key exists. This does not read the value. */
   has(key: Uint8Array): boolean {
     const cell = this.#active.get(key);
     return cell === undefined ? this.#existsBelow(key) : cell.value !== null;
@@ -133,7 +133,9 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
     this.#merge(from, to, 'descending', visit);
   }
 
-  /** Takes as long as the tree's count plus a scan of the layers. The count of all keys is known. */
+  /**
+   * Takes as long as the tree's count plus a scan of the layers, except for the count of all keys, which is tracked.
+   */
   count(from: Uint8Array, to: Uint8Array | null): number {
     if (to === null && compareBytes(from, LOWEST_KEY) <= 0) return this.#size;
     if (to !== null && compareBytes(from, to) >= 0) return 0;
@@ -142,8 +144,8 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
 
   countSome(from: Uint8Array, to: Uint8Array | null, maxCount: number): PartialCount {
     // A small tree is counted in full, because skipping needs an extra search.
-    const isPart = to === null ? compareBytes(from, LOWEST_KEY) > 0 : compareBytes(from, to) < 0;
-    const next = isPart && this.#tree.size > SMALL_TREE_FACTOR * maxCount ? this.#tree.skip(from, to, maxCount) : null;
+    const isSubrange = to === null ? compareBytes(from, LOWEST_KEY) > 0 : compareBytes(from, to) < 0;
+    const next = isSubrange && this.#tree.size > SMALL_TREE_FACTOR * maxCount ? this.#tree.skip(from, to, maxCount) : null;
     if (next === null) return { count: this.count(from, to), next };
     return { count: maxCount + this.#countLayers(from, next), next };
   }
@@ -161,7 +163,7 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
     return count;
   }
 
-  /** Shares the layers. Changes to the snapshot stay in memory. */
+  /** Returns a snapshot that shares the layers. Changes to the snapshot stay in memory. */
   snapshot(): OverlayStore<Value> {
     const copy = new OverlayStore(this.#tree.snapshot(), this.#codec);
     copy.#frozen = [this.#active.snapshot(), ...this.#frozen.map((layer) => layer.snapshot())];
@@ -212,7 +214,7 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
     }
   }
 
-  /** The commit succeeded, and `tree` includes the frozen layer. */
+  /** Call when the commit has succeeded. `tree` includes the changes of the frozen layer. */
   settled(tree: Tree): void {
     assert(this.#frozen.length === 1, 'a frozen layer exists until its commit settles');
     this.#frozen = [];
@@ -221,7 +223,7 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
     this.#tree = tree;
   }
 
-  /** The commit failed. The frozen changes wait for the next one. */
+  /** Call when the commit has failed. The frozen changes become part of the next commit. */
   thaw(): void {
     const frozen = this.#frozen[0];
     assert(frozen !== undefined && this.#frozen.length === 1, 'a frozen layer exists during a commit');
@@ -254,7 +256,7 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
     }
   }
 
-  /** The tree must have the contents that it had at `saveOverlay`. */
+  /** Loads the layers. The tree must have the same contents as at the time of `saveOverlay`. */
   loadOverlay(reader: ByteReader): void {
     this.#size = reader.varint();
     this.#activeBytes = reader.varint();
@@ -297,40 +299,40 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
 
   #setCell(key: Uint8Array, old: Cell<Value> | undefined, cell: Cell<Value> | null): void {
     if (cell !== null) return this.#active.put(key, this.#accountReplacement(key, old, cell));
-    if (old !== undefined) this.#activeBytes -= this.#bytesOf(key, old);
+    if (old !== undefined) this.#activeBytes -= this.#cellBytes(key, old);
     this.#active.delete(key);
   }
 
   /** Returns the new cell and updates the size of the layer. */
   #accountReplacement(key: Uint8Array, old: Cell<Value> | undefined, cell: Cell<Value>): Cell<Value> {
-    if (old !== undefined) this.#activeBytes -= this.#bytesOf(key, old);
-    this.#activeBytes += this.#bytesOf(key, cell);
+    if (old !== undefined) this.#activeBytes -= this.#cellBytes(key, old);
+    this.#activeBytes += this.#cellBytes(key, cell);
     return cell;
   }
 
-  #bytesOf(key: Uint8Array, cell: Cell<Value>): number {
+  #cellBytes(key: Uint8Array, cell: Cell<Value>): number {
     return CELL_BYTES + key.length + (cell.value === null ? 0 : this.#codec.sizeOf(cell.value));
   }
 
-  /** Scans the tree. Before each of its keys it visits the layers' keys up to that one. */
+  /** Merges the tree and the layers in key order: before each tree key, it visits the layers' keys up to that key. */
   #merge(from: Uint8Array, to: Uint8Array | null, direction: Direction, visit: Visit<Value>): void {
     if (to !== null && compareBytes(from, to) >= 0) return;
     const cells = new LayerCursor([this.#active, ...this.#frozen], from, to, direction);
     const sign = direction === 'ascending' ? 1 : -1;
-    let more = true;
+    let shouldContinue = true;
     const visitTree: Visit<Uint8Array> = (key, bytes) => {
       let order = -1;
-      while (more && cells.key !== null && order < 0) {
+      while (shouldContinue && cells.key !== null && order < 0) {
         order = sign * compareBytes(cells.key, key);
         if (order > 0) break;
-        more = cells.visit(visit);
+        shouldContinue = cells.visit(visit);
       }
-      if (more && order !== 0) more = visit(key, this.#codec.decode(key, bytes));
-      return more;
+      if (shouldContinue && order !== 0) shouldContinue = visit(key, this.#codec.decode(key, bytes));
+      return shouldContinue;
     };
     if (direction === 'ascending') this.#tree.scan(from, to, visitTree);
     else this.#tree.scanBackward(from, to, visitTree);
-    while (more && cells.key !== null) more = cells.visit(visit);
+    while (shouldContinue && cells.key !== null) shouldContinue = cells.visit(visit);
   }
 }
 

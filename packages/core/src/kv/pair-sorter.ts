@@ -24,7 +24,7 @@ export class PairSorter {
   readonly #runs: Run[] = [];
   #merge: Merge | null = null;
 
-  /** Equal pairs are sorted by key. */
+  /** Pairs that `compare` considers equal are ordered by key. */
   constructor(compare: (a: KeyValue, b: KeyValue) => number, maxCount: number, stepPairs: number) {
     this.#stepPairs = stepPairs;
     this.#compare = (a, b) => compare(a, b) || compareBytes(a.key, b.key);
@@ -59,7 +59,7 @@ export class PairSorter {
     return false;
   }
 
-  /** Number of pairs that are kept. */
+  /** Number of pairs that the sorter currently holds. */
   get size(): number {
     const merged = this.#merge === null ? 0 : this.#merge.left.pairs.length + this.#merge.right.pairs.length;
     return this.#runs.reduce((sum, { pairs }) => sum + pairs.length, merged);

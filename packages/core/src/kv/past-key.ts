@@ -1,7 +1,8 @@
 /**
- * Keys of past versions: the generation in which a version ended, the user's key, then the version's revision, as bytes
- * that sort in this order. So versions that end at about the same time are close together in the tree. Sorted by the
- * user's key alone, each put would change another page on disk.
+ * The keys of past versions. Each consists of the generation (a block of 16,384 revisions) in which the version was
+ * superseded, the user's key, and the version's revision, encoded so that they sort in this order. Versions that are
+ * superseded at about the same time are therefore close together in the tree. If they were sorted by the user's key
+ * alone, each put would dirty a different page on disk.
  */
 import { PolderError } from '../base/error.ts';
 import type { OrderedStore } from './ordered-store.ts';
@@ -11,13 +12,14 @@ const REVISION_BYTES = 12;
 const GENERATION_BYTES = 5;
 const GENERATION_REVISIONS = 16_384;
 
-export function generationOf(revision: number): number {
+export function revisionToGeneration(revision: number): number {
   return Math.floor(revision / GENERATION_REVISIONS);
 }
 
 /**
- * Returns the key of the version {main, sub}. A zero byte in the user's key becomes 0, 255, and the key ends with 0, 1.
- * So no key is a prefix of another, and the revision cannot be mistaken for a part of the key.
+ * Returns the key of the version with revision {main, sub}. A zero byte in the user's key is escaped as 0, 255, and the
+ * key is terminated by 0, 1. So no key is a prefix of another, and the revision cannot be mistaken for a part of the
+ * key.
  */
 export function pastKey(generation: number, key: Uint8Array, main: number, sub: number): Uint8Array {
   return endWithRevision(escapeKey(generation, key, REVISION_BYTES), main, sub);
@@ -62,13 +64,13 @@ export function readPastKey(bytes: Uint8Array): {
   readonly sub: number;
 } {
   const end = bytes.length - REVISION_BYTES - 2;
-  if (end < GENERATION_BYTES || bytes[end] !== 0 || bytes[end + 1] !== 1) throw malformed();
+  if (end < GENERATION_BYTES || bytes[end] !== 0 || bytes[end + 1] !== 1) throw malformedError();
   const key = new Uint8Array(end - GENERATION_BYTES);
   let length = 0;
   for (let at = GENERATION_BYTES; at < end; at++) {
     const byte = bytes[at] as number;
     key[length++] = byte;
-    if (byte === 0 && bytes[++at] !== 0xff) throw malformed();
+    if (byte === 0 && bytes[++at] !== 0xff) throw malformedError();
   }
   const high = readU32(bytes, end + 2);
   const low = readU32(bytes, end + 6);
@@ -77,11 +79,11 @@ export function readPastKey(bytes: Uint8Array): {
   return { key: length === key.length ? key : key.slice(0, length), main, sub: readU32(bytes, end + 10) };
 }
 
-function malformed(): PolderError {
+function malformedError(): PolderError {
   return new PolderError('MalformedBytes', 'The store has a past version with an invalid key.');
 }
 
-/** Returns the first generation from this one on that has versions, or null if there is none. */
+/** Returns the first generation at or after `generation` that has versions, or null if there is none. */
 export function nextGeneration(past: Pick<OrderedStore<unknown>, 'scan'>, generation: number): number | null {
   let next: number | null = null;
   past.scan(beforeGeneration(generation), null, (bytes) => {

@@ -48,7 +48,7 @@ test.each<[string, KvRequest, string]>([
   ['a future revision in a transaction', txn(get(1, 1_000)), 'futureRevision'],
   ['a future revision in the branch that is not taken', { ...txn(get(1)), failure: [get(1, 1_000)] }, 'ok'],
   ['an unknown lease', { type: 'leaseGet', id: 5n }, 'leaseNotFound'],
-])('a query of %s gives the result that the log would give', (_, request, outcome) => {
+])('a query of %s gives the same result as the equivalent log entry', (_, request, outcome) => {
   const result = machine.query(request);
   expect(result.type === 'error' ? result.code : result.type).toBe(outcome);
   expect(result).toEqual(apply(request));
@@ -58,11 +58,11 @@ test.each([0, 1, 2])('after %i steps, the rest of a long range can be read twice
   const range = machine.read(ALL);
   assert(range.type === 'long', 'the range is too long for one step');
   const head = Array.from({ length: steps }, () => range.next()).flat();
-  const again = defined(range.again() ?? undefined, 'an unsorted range can be read again');
+  const secondStream = defined(range.again() ?? undefined, 'an unsorted range can be read again');
   const rest = drain(range);
   apply({ type: 'put', key: keyAt(KEYS - 1), value: utf8(`after ${steps}`) });
   expect(head.length + rest.length).toBe(KEYS);
-  expect(drain(again)).toEqual(rest);
+  expect(drain(secondStream)).toEqual(rest);
   range.close();
 });
 
@@ -73,7 +73,7 @@ test('a sorted long range cannot be read twice', () => {
   range.close();
 });
 
-test('the cache of counts evicts the least recently added one, and holds no long keys', () => {
+test('the count cache evicts the least recently added count, and holds no long keys', () => {
   const counts = new CountCache();
   const range = { from: utf8('a'), to: null };
   for (let revision = 1; revision <= 1_000; revision++) counts.add(revision, range, revision);

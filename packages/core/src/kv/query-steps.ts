@@ -5,7 +5,7 @@ import type { AuthTable } from './auth/auth-table.ts';
 import { checkPermission } from './auth/rights.ts';
 import { successor, upperBound } from './bounds.ts';
 import type { KvErrorCode } from './errors.ts';
-import { holdsFor, holdsForMissingKey } from './execute-compare.ts';
+import { compareHoldsFor, compareHoldsForMissingKey } from './execute-compare.ts';
 import type { CountCache } from './key-count.ts';
 import type { Lease } from './lease/lease.ts';
 import type { LeaseTable } from './lease/lease-table.ts';
@@ -31,7 +31,7 @@ const MAX_FOUND_BYTES = 256 * 1024 * 1024;
 const PAIR_BYTES = 100;
 const STEP_OPERATIONS = 200;
 
-/** What a query reads. Between two steps, the live state can be replaced by a view of it. */
+/** The state that a query reads. Between two steps, the live state may be replaced by a snapshot of it. */
 export interface QueryState {
   store: VersionsView;
   leases: LeaseTable;
@@ -76,15 +76,15 @@ function* leaseGet(state: QueryState, { id, keys: wantsKeys }: LeaseGetRequest):
   return { type: 'ok', response: { type: 'leaseGet', header: { revision: state.store.revision }, lease, keys } };
 }
 
-/** A client may list the leases if it may read the keys of each. */
+/** Lists the leases. A client may do so only if it may read the keys of every lease. */
 function* leaseList(state: QueryState, caller: Caller | null): Steps<KvResult> {
   const leases: Lease[] = [];
   for (let isLast = false; !isLast; ) {
     const next = state.leases.allAfter(leases.at(-1)?.id ?? null, STEP.versions);
     for (const lease of next) {
-      const refusal =
+      const rejection =
         caller === null ? null : checkPermission(state, caller, { type: 'leaseGet', id: lease.id, keys: true });
-      if (refusal !== null) return { type: 'error', code: refusal };
+      if (rejection !== null) return { type: 'error', code: rejection };
       leases.push(lease);
     }
     isLast = next.length < STEP.versions;
@@ -109,43 +109,43 @@ class TxnSteps {
   *txn({ compare, success, failure }: TxnRequest): Steps<(ResponseOp & { readonly type: 'txn' }) | KvErrorCode> {
     let succeeded = true;
     for (const each of compare) {
-      yield* this.#pause();
-      succeeded &&= yield* this.#holds(each);
+      yield* this.#maybeYield();
+      succeeded &&= yield* this.#evaluateCompare(each);
     }
     const responses: ResponseOp[] = [];
     for (const operation of succeeded ? success : failure) {
-      yield* this.#pause();
-      const response = yield* this.#operation(operation);
+      yield* this.#maybeYield();
+      const response = yield* this.#runOperation(operation);
       if (typeof response === 'string') return response;
       responses.push(response);
     }
     return { type: 'txn', header: { revision: 0 }, succeeded, responses };
   }
 
-  /** Most operations read one key, so only many of them fill a step. */
-  *#pause(): Steps<void> {
+  /** Yields after every `STEP_OPERATIONS` operations. Most operations read a single key, so many fit into one step. */
+  *#maybeYield(): Steps<void> {
     this.#operations++;
     if (this.#operations % STEP_OPERATIONS === 0) yield;
   }
 
-  *#operation(operation: RequestOp): Steps<ResponseOp | KvErrorCode> {
+  *#runOperation(operation: RequestOp): Steps<ResponseOp | KvErrorCode> {
     if (operation.type === 'txn') return yield* this.txn(operation);
     if (operation.type === 'range') return yield* this.#range(operation);
     throw new AssertionError('a query changes nothing');
   }
 
-  *#holds(compare: Compare): Steps<boolean> {
+  *#evaluateCompare(compare: Compare): Steps<boolean> {
     const range = { from: compare.key, to: upperBound(compare.key, compare.rangeEnd) };
     const walk = new VersionWalk(range, this.#state.store.revision, STEP);
     let isEmpty = true;
     while (!walk.isDone) {
       for (const version of walk.next(this.#state.store)) {
         isEmpty = false;
-        if (!holdsFor(compare, version)) return false;
+        if (!compareHoldsFor(compare, version)) return false;
       }
       if (!walk.isDone) yield;
     }
-    return !isEmpty || holdsForMissingKey(compare);
+    return !isEmpty || compareHoldsForMissingKey(compare);
   }
 
   *#range(request: RangeRequest): Steps<RangeResponse | KvErrorCode> {

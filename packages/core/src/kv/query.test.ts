@@ -11,7 +11,7 @@ import {
   type TxnRequest,
 } from './index.ts';
 
-/** More than a query reads before it continues in steps. */
+/** More keys than a query can read synchronously, so that it must continue in steps. */
 const MANY = 6_000;
 const LEASE = 7n;
 const ALL = { key: utf8('\0'), rangeEnd: utf8('\0') };
@@ -64,20 +64,20 @@ beforeAll(() => {
 });
 
 const range: RangeRequest = { type: 'range', ...ALL };
-const isOld: Compare = { ...ALL, target: 'mod', result: 'less', modRevision: 1_000 };
-const isY: Compare = { ...ALL, target: 'value', result: 'equal', value: utf8('y') };
+const isUnmodified: Compare = { ...ALL, target: 'mod', result: 'less', modRevision: 1_000 };
+const valueIsY: Compare = { ...ALL, target: 'value', result: 'equal', value: utf8('y') };
 
-const LONG: [string, OwnRequest][] = [
+const LONG_QUERIES: [string, OwnRequest][] = [
   ['a range', range],
   ['a sorted range', { ...range, sortTarget: 'mod', sortOrder: 'descend' }],
-  ['a transaction', { type: 'txn', compare: [isOld], success: [range, { ...range, limit: 5 }], failure: [] }],
-  ['a comparison of many keys', { type: 'txn', compare: [isOld, isY], success: [], failure: [range] }],
+  ['a transaction', { type: 'txn', compare: [isUnmodified], success: [range, { ...range, limit: 5 }], failure: [] }],
+  ['a comparison of many keys', { type: 'txn', compare: [isUnmodified, valueIsY], success: [], failure: [range] }],
   ['a lease with its keys', { type: 'leaseGet', id: LEASE, keys: true }],
   ['a list of leases', { type: 'leaseList' }],
 ];
 
 describe('a long query', () => {
-  test.each(LONG)('%s reads the state as of its start, despite concurrent writes (K22)', (_, request) => {
+  test.each(LONG_QUERIES)('%s reads the state as of its start, despite concurrent writes (K22)', (_, request) => {
     const expected = machine.query(request);
     let writes = 0;
     const { result, steps } = runToEnd(request, () => {
@@ -88,7 +88,7 @@ describe('a long query', () => {
     expect(result).toEqual(expected);
   });
 
-  test('takes more steps if there are more keys, and a short one takes none', () => {
+  test('takes more steps for more keys, while a short query takes none', () => {
     const steps = (end: string): number => runToEnd({ type: 'range', key: utf8('k0'), rangeEnd: utf8(end) }).steps;
     expect(steps('k00100')).toBe(0);
     expect(steps('k05900')).toBeGreaterThan(steps('k04000'));

@@ -1,10 +1,13 @@
-/** Answers queries, which read outside the log. Long ones are read in steps, so that others are served meanwhile. */
+/**
+ * Serves queries, which are reads that bypass the log. Long queries run in steps, so that other requests are served
+ * meanwhile.
+ */
 import { assert } from '../base/assert.ts';
 import type { Caller } from './auth/auth.ts';
 import { checkPermission, FOR_USERS } from './auth/rights.ts';
 import type { KvErrorCode } from './errors.ts';
 import { execute, type KvState } from './execute.ts';
-import { hasFilter, keyValue } from './execute-range.ts';
+import { hasFilter, toKeyValue } from './execute-range.ts';
 import type { CountCache } from './key-count.ts';
 import { answerInSteps, checkRevision, type QueryState } from './query-steps.ts';
 import { RangeReading } from './range-reading.ts';
@@ -29,14 +32,14 @@ export class LongRange implements PairStream {
   readonly revision: number;
   readonly #reading: RangeReading;
   readonly #view: VersionsView;
-  #first: readonly KeyValue[];
+  #bufferedPairs: readonly KeyValue[];
   #isClosed = false;
 
   constructor(reading: RangeReading, view: VersionsView, first: readonly KeyValue[]) {
     this.#reading = reading;
     this.#view = view;
     this.revision = view.revision;
-    this.#first = first;
+    this.#bufferedPairs = first;
   }
 
   /** Whether the pairs are sorted, which takes memory for all of them. */
@@ -45,21 +48,21 @@ export class LongRange implements PairStream {
   }
 
   get isDone(): boolean {
-    return this.#first.length === 0 && this.#reading.isDone;
+    return this.#bufferedPairs.length === 0 && this.#reading.isDone;
   }
 
-  /** Known when `isDone`. */
+  /** The result of the read. Available once `isDone` is true. */
   get outcome(): Pick<RangeResponse, 'more' | 'count'> & { readonly problem: KvErrorCode | null } {
     assert(this.isDone, 'the outcome of a read is known at its end');
     const { more, count, problem } = this.#reading;
     return { more, count, problem };
   }
 
-  /** Throws `StateReplaced` if a newer state has replaced the store meanwhile. */
+  /** Returns the next pairs. Throws `StateReplaced` if a newer state has replaced the store meanwhile. */
   next(): readonly KeyValue[] {
-    if (this.#first.length === 0) return this.#reading.next(this.#view);
-    const first = this.#first;
-    this.#first = [];
+    if (this.#bufferedPairs.length === 0) return this.#reading.next(this.#view);
+    const first = this.#bufferedPairs;
+    this.#bufferedPairs = [];
     return first;
   }
 
@@ -69,7 +72,7 @@ export class LongRange implements PairStream {
    */
   again(): PairStream | null {
     const pairs = this.#reading.following();
-    let first = this.#first;
+    let first = this.#bufferedPairs;
     if (pairs === null) return null;
     return {
       get isDone() {
@@ -84,7 +87,7 @@ export class LongRange implements PairStream {
     };
   }
 
-  /** Further calls have no effect. */
+  /** Releases the snapshot. Further calls have no effect. */
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
@@ -113,7 +116,7 @@ export class LongQuery {
     return done === true ? value : null;
   }
 
-  /** Further calls have no effect. */
+  /** Releases the snapshot. Further calls have no effect. */
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
@@ -127,26 +130,26 @@ function closeVersions({ current, past }: VersionsView): void {
   past.close();
 }
 
-export function runQuery(state: KvState, query: KvRequest, known: CountCache): KvResult | LongRange | LongQuery {
-  if (query.type !== 'client') return runAuthorizedQuery(state, query, known, null);
+export function runQuery(state: KvState, query: KvRequest, countCache: CountCache): KvResult | LongRange | LongQuery {
+  if (query.type !== 'client') return runAuthorizedQuery(state, query, countCache, null);
   const { caller, request } = query;
-  // Whether a client may list all leases is checked together with the keys of each.
+  // For `leaseList`, check only the login here. Permission for each lease's keys is checked while listing.
   const refusal = checkPermission(state, caller, request.type === 'leaseList' ? FOR_USERS : request);
-  return refusal === null ? runAuthorizedQuery(state, request, known, caller) : { type: 'error', code: refusal };
+  return refusal === null ? runAuthorizedQuery(state, request, countCache, caller) : { type: 'error', code: refusal };
 }
 
 function runAuthorizedQuery(
   state: KvState,
   request: OwnRequest,
-  known: CountCache,
+  countCache: CountCache,
   caller: Caller | null,
 ): KvResult | LongRange | LongQuery {
-  if (request.type === 'range') return readRange(state, request, known);
+  if (request.type === 'range') return readRange(state, request, countCache);
   if (request.type !== 'txn' && request.type !== 'leaseGet' && request.type !== 'leaseList') {
     return execute(state, request, NO_ENTRY);
   }
   const { store, leases, auth, rules } = state;
-  const from: QueryState = { store, leases, auth, rules, known, operations: store.operations };
+  const from: QueryState = { store, leases, auth, rules, known: countCache, operations: store.operations };
   const steps = answerInSteps(from, request, caller);
   for (let step = 0; step < INLINE_STEPS; step++) {
     const { done, value } = steps.next();
@@ -157,7 +160,7 @@ function runAuthorizedQuery(
   return new LongQuery(from, steps);
 }
 
-function readRange({ store }: KvState, request: RangeRequest, known: CountCache): KvResult | LongRange {
+function readRange({ store }: KvState, request: RangeRequest, countCache: CountCache): KvResult | LongRange {
   const problem = checkRevision(store, request);
   if (problem !== null) return { type: 'error', code: problem };
   store.operations.range++;
@@ -165,10 +168,10 @@ function readRange({ store }: KvState, request: RangeRequest, known: CountCache)
   const isCurrent = revision <= 0 || revision === store.revision;
   if ((rangeEnd?.length ?? 0) === 0 && isCurrent && !hasFilter(request)) {
     const found = store.get(key);
-    const kvs = found === undefined || request.countOnly === true ? [] : [keyValue(found, request.keysOnly === true)];
+    const kvs = found === undefined || request.countOnly === true ? [] : [toKeyValue(found, request.keysOnly === true)];
     return rangeResult(store.revision, kvs, { more: false, count: found === undefined ? 0 : 1 });
   }
-  const reading = new RangeReading(request, store, known);
+  const reading = new RangeReading(request, store, countCache);
   const pairs: KeyValue[] = [];
   for (let step = 0; step < INLINE_STEPS && !reading.isDone; step++) pairs.push(...reading.next(store));
   if (!reading.isDone) return new LongRange(reading, store.view(), pairs);

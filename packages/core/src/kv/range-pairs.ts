@@ -2,15 +2,15 @@
 import { EMPTY_BYTES } from '../base/bytes.ts';
 import { type KeyRange, successor } from './bounds.ts';
 import type { KvErrorCode } from './errors.ts';
-import { createComparator, hasFilter, keyValue, MAX_FOUND_KEYS, passesFilters } from './execute-range.ts';
+import { createComparator, hasFilter, toKeyValue, MAX_FOUND_KEYS, passesFilters } from './execute-range.ts';
 import { PairSorter } from './pair-sorter.ts';
 import type { KeyValue, RangeRequest } from './request.ts';
 import type { StepSize } from './step-size.ts';
 import { VersionWalk } from './version-walk.ts';
 import type { VersionsView } from './versioned-store.ts';
 
-export interface Pairs {
-  /** Returns the next pairs. There may be more even if it returns none, until `isDone`. */
+export interface PairSource {
+  /** Returns the next pairs. An empty result does not mean the end; check `isDone`. */
   next(view: VersionsView): readonly KeyValue[];
   readonly isDone: boolean;
   readonly isSorted: boolean;
@@ -25,10 +25,10 @@ export interface Pairs {
   /** The range of the client's next page, and the number of keys before it. Null if the pairs are not in key order. */
   readonly nextPage: { readonly range: KeyRange; readonly before: number } | null;
   /** Returns an independent stream from this position, or null for a sorted read, which would have to sort again. */
-  copy(): Pairs | null;
+  copy(): PairSource | null;
 }
 
-/** The limit of requests without one. */
+/** The limit that applies to requests without a limit. */
 const NO_LIMIT = Number.MAX_SAFE_INTEGER;
 
 export interface PairsOptions {
@@ -37,7 +37,7 @@ export interface PairsOptions {
   readonly size: StepSize;
 }
 
-export function createPairs(request: RangeRequest, options: PairsOptions, view: VersionsView): Pairs {
+export function createPairs(request: RangeRequest, options: PairsOptions, view: VersionsView): PairSource {
   const { sortTarget = 'key', sortOrder = 'none' } = request;
   const isDescending = sortTarget === 'key' && sortOrder === 'descend';
   // Past versions can be scanned only in ascending order.
@@ -46,21 +46,21 @@ export function createPairs(request: RangeRequest, options: PairsOptions, view: 
   return new PairsByKey(request, options, isDescending);
 }
 
-class PairsByKey implements Pairs {
+class PairsByKey implements PairSource {
   readonly isSorted = false;
   readonly #request: RangeRequest;
   readonly #limit: number;
   readonly #options: PairsOptions;
   readonly #walk: VersionWalk;
   readonly problem = null;
-  #found = 0;
+  #foundCount = 0;
   walked = 0;
   more = false;
   #last: { readonly key: Uint8Array; readonly position: number } | null = null;
 
   constructor(request: RangeRequest, options: PairsOptions, isDescending = false) {
     this.#request = request;
-    this.#limit = limitOf(request);
+    this.#limit = effectiveLimit(request);
     this.#options = options;
     this.#walk = new VersionWalk(options.range, options.revision, options.size, isDescending);
   }
@@ -73,7 +73,7 @@ class PairsByKey implements Pairs {
     return this.#walk.rest;
   }
 
-  get nextPage(): Pairs['nextPage'] {
+  get nextPage(): PairSource['nextPage'] {
     if (this.#last === null) return null;
     const { key, position: before } = this.#last;
     const { from, to } = this.#options.range;
@@ -83,30 +83,30 @@ class PairsByKey implements Pairs {
   next(view: VersionsView): readonly KeyValue[] {
     const request = this.#request;
     const pairs: KeyValue[] = [];
-    // One more than the limit shows whether there is more.
-    const wanted = hasFilter(request) ? NO_LIMIT : this.#limit - this.#found + 1;
+    // Read one key beyond the limit, to find out whether there are more.
+    const wanted = hasFilter(request) ? NO_LIMIT : this.#limit - this.#foundCount + 1;
     for (const version of this.#walk.next(view, wanted)) {
       this.walked++;
       if (this.more || !passesFilters(request, version)) continue;
-      if (this.#found === this.#limit) {
+      if (this.#foundCount === this.#limit) {
         this.more = true;
         continue;
       }
-      this.#found++;
+      this.#foundCount++;
       this.#last = { key: version.key, position: this.walked };
-      pairs.push(keyValue(version, request.keysOnly === true));
+      pairs.push(toKeyValue(version, request.keysOnly === true));
     }
     return pairs;
   }
 
   copy(): PairsByKey {
     const copy = new PairsByKey(this.#request, { ...this.#options, range: this.rest }, this.#walk.isDescending);
-    copy.#found = this.#found;
+    copy.#foundCount = this.#foundCount;
     return copy;
   }
 }
 
-class SortedPairs implements Pairs {
+class SortedPairs implements PairSource {
   readonly isSorted = true;
   readonly #request: RangeRequest;
   readonly #limit: number;
@@ -121,14 +121,14 @@ class SortedPairs implements Pairs {
 
   constructor(request: RangeRequest, options: PairsOptions) {
     this.#request = request;
-    this.#limit = limitOf(request);
+    this.#limit = effectiveLimit(request);
     this.#size = options.size;
     const { sortTarget, sortOrder = 'none', keysOnly = false } = request;
     // With sort order `none`, etcd sorts only the first `limit + 1` keys of the range.
-    const isPart = sortOrder === 'none' && this.#limit < NO_LIMIT && !hasFilter(request);
+    const sortsPrefixOnly = sortOrder === 'none' && this.#limit < NO_LIMIT && !hasFilter(request);
     const source = {
       ...request,
-      limit: isPart ? this.#limit + 1 : 0,
+      limit: sortsPrefixOnly ? this.#limit + 1 : 0,
       keysOnly: keysOnly && sortTarget !== 'value',
     };
     this.#source = new PairsByKey(source, options);
@@ -176,6 +176,6 @@ class SortedPairs implements Pairs {
   }
 }
 
-function limitOf({ limit = 0 }: RangeRequest): number {
+function effectiveLimit({ limit = 0 }: RangeRequest): number {
   return limit > 0 ? limit : NO_LIMIT;
 }

@@ -5,7 +5,7 @@ import { successor } from './bounds.ts';
 import { encodeKvRequest, type KeyValue, type KvRequest, type KvStateMachine, type RangeRequest } from './index.ts';
 import { CountCache } from './key-count.ts';
 import { RangeReading } from './range-reading.ts';
-import { END_OF_GENERATION, machineAt } from './revision.test-support.ts';
+import { END_OF_GENERATION, createMachineAt } from './revision.test-support.ts';
 import { STEP, type StepSize } from './step-size.ts';
 
 function apply(machine: KvStateMachine, request: KvRequest): void {
@@ -20,10 +20,13 @@ interface Answer {
   readonly count: number;
 }
 
-/** Reads in steps, and each time that a step has found pairs, reads the rest of them a second time. */
-function read(machine: KvStateMachine, request: RangeRequest, known: CountCache, size: StepSize): Answer {
+/**
+ * Reads a range in steps. After each step that has found pairs, it also reads the remaining pairs through a second
+ * stream and checks that both agree.
+ */
+function read(machine: KvStateMachine, request: RangeRequest, countCache: CountCache, size: StepSize): Answer {
   const view = machine.versions.view();
-  const reading = new RangeReading(request, view, known, size);
+  const reading = new RangeReading(request, view, countCache, size);
   const kvs: KeyValue[] = [];
   const copies: { readonly from: number; readonly kvs: KeyValue[] }[] = [];
   while (!reading.isDone) {
@@ -31,9 +34,9 @@ function read(machine: KvStateMachine, request: RangeRequest, known: CountCache,
     if (kvs.length === 0 || reading.isDone) continue;
     const copy = reading.following();
     if (copy === null) continue;
-    const again: KeyValue[] = [];
-    while (!copy.isDone) again.push(...copy.next(view));
-    copies.push({ from: kvs.length, kvs: again });
+    const secondRead: KeyValue[] = [];
+    while (!copy.isDone) secondRead.push(...copy.next(view));
+    copies.push({ from: kvs.length, kvs: secondRead });
   }
   for (const copy of copies) expect(copy.kvs).toEqual(kvs.slice(copy.from));
   return { kvs, more: reading.more, count: reading.count };
@@ -75,16 +78,16 @@ describe('a range that is read in steps', () => {
         fc.array(writes, { minLength: 1, maxLength: 30, size: 'max' }),
         fc.array(requests, { minLength: 1, maxLength: 20, size: 'max' }),
         sizes,
-        (first, written, asked, size) => {
-          const machine = machineAt(first);
-          const known = new CountCache();
-          for (const { key, value, times } of written) {
+        (first, writeList, requestList, size) => {
+          const machine = createMachineAt(first);
+          const countCache = new CountCache();
+          for (const { key, value, times } of writeList) {
             for (let time = 0; time < times; time++) {
               if (value === null) apply(machine, { type: 'deleteRange', key: utf8(key) });
               else apply(machine, { type: 'put', key: utf8(key), value: utf8(`${value}${time}`) });
             }
           }
-          for (const { key, end, back, minMod, maxCreate, ...more } of asked) {
+          for (const { key, end, back, minMod, maxCreate, ...more } of requestList) {
             const request: RangeRequest = {
               type: 'range',
               key: utf8(key),
@@ -97,7 +100,7 @@ describe('a range that is read in steps', () => {
             const expected = machine.query(request);
             if (expected.type !== 'ok' || expected.response.type !== 'range') throw new Error('a range is answered');
             const { kvs, more: hasMore, count } = expected.response;
-            expect(read(machine, request, known, size)).toEqual({ kvs, more: hasMore, count });
+            expect(read(machine, request, countCache, size)).toEqual({ kvs, more: hasMore, count });
           }
         },
       ),
@@ -107,12 +110,12 @@ describe('a range that is read in steps', () => {
 
   test('scans little more than one page of keys per page, even at an old revision', () => {
     const keys = 3_000;
-    const machine = machineAt(1);
+    const machine = createMachineAt(1);
     const name = (at: number): Uint8Array => utf8(`k${String(at).padStart(4, '0')}`);
     for (let at = 0; at < keys; at++) apply(machine, { type: 'put', key: name(at), value: utf8('old') });
     const revision = machine.revision();
     for (let at = 0; at < keys; at += 2) apply(machine, { type: 'put', key: name(at), value: utf8('new') });
-    const known = new CountCache();
+    const countCache = new CountCache();
     const view = machine.versions.view();
     let visits = 0;
     for (const store of [view.current, view.past]) {
@@ -127,7 +130,7 @@ describe('a range that is read in steps', () => {
     const page = (from: Uint8Array): { readonly kvs: KeyValue[]; readonly looks: number; readonly count: number } => {
       visits = 0;
       const request = { type: 'range', key: from, rangeEnd: utf8('l'), revision, limit: 100 } as const;
-      const reading = new RangeReading(request, view, known, STEP);
+      const reading = new RangeReading(request, view, countCache, STEP);
       const kvs: KeyValue[] = [];
       while (!reading.isDone) kvs.push(...reading.next(view));
       return { kvs, looks: visits, count: reading.count };

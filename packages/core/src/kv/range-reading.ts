@@ -1,11 +1,11 @@
 /**
- * Answers a range request in steps of about a millisecond. `execute-range.ts` gives the same result in one step, for
- * log entries.
+ * Serves a range request in steps of about a millisecond. For log entries, `execute-range.ts` computes the same result
+ * in a single step.
  */
 import { isEmpty, type KeyRange, upperBound } from './bounds.ts';
 import type { KvErrorCode } from './errors.ts';
 import { type CountCache, KeyCount } from './key-count.ts';
-import { createPairs, type Pairs } from './range-pairs.ts';
+import { createPairs, type PairSource } from './range-pairs.ts';
 import type { KeyValue, RangeRequest } from './request.ts';
 import { STEP, type StepSize } from './step-size.ts';
 import type { VersionsView } from './versioned-store.ts';
@@ -17,16 +17,16 @@ export class RangeReading {
   readonly #revision: number;
   readonly #countCache: CountCache;
   readonly #size: StepSize;
-  /** Null for a count-only request. */
-  readonly #pairs: Pairs | null;
+  /** The source of the key-value pairs, or null for a count-only request. */
+  readonly #pairs: PairSource | null;
   #counter: KeyCount | null = null;
   #count: number | null = null;
 
-  constructor(request: RangeRequest, view: VersionsView, known: CountCache, size = STEP) {
+  constructor(request: RangeRequest, view: VersionsView, cached: CountCache, size = STEP) {
     const { key, rangeEnd, revision = 0, countOnly = false } = request;
     this.#range = { from: key, to: upperBound(key, rangeEnd) };
     this.#revision = revision > 0 ? revision : view.revision;
-    this.#countCache = known;
+    this.#countCache = cached;
     this.#size = size;
     this.#pairs = countOnly ? null : createPairs(request, { range: this.#range, revision: this.#revision, size }, view);
   }
@@ -57,7 +57,7 @@ export class RangeReading {
   /** Does the next step. Returns the pairs that it has found, perhaps none. */
   next(view: VersionsView): readonly KeyValue[] {
     const pairs = this.#pairs?.isDone === false ? this.#pairs.next(view) : NO_PAIRS;
-    // Counting takes a step of its own, unless nothing is left to count.
+    // Counting gets a separate step, unless nothing is left to count.
     if (pairs === NO_PAIRS || (this.#pairs?.isDone === true && isEmpty(this.#pairs.rest))) this.#countRest(view);
     return pairs;
   }
@@ -66,8 +66,8 @@ export class RangeReading {
   #countRest(view: VersionsView): void {
     const { walked = 0, rest = this.#range } = this.#pairs ?? {};
     if (this.#counter === null) {
-      const known = this.#countCache.get(this.#revision, this.#range);
-      if (known !== undefined) return this.#cacheCount(known);
+      const cached = this.#countCache.get(this.#revision, this.#range);
+      if (cached !== undefined) return this.#cacheCount(cached);
       this.#counter = new KeyCount(rest, this.#revision, this.#size);
     }
     if (!this.#counter.step(view)) return;
@@ -84,7 +84,7 @@ export class RangeReading {
   }
 
   /** Returns a second stream of the remaining pairs, or null if that would be too expensive. */
-  following(): Pairs | null {
+  following(): PairSource | null {
     return this.#pairs?.copy() ?? null;
   }
 }

@@ -1,7 +1,7 @@
 /** Reads the versions of a store or of a view of it, as they were at a revision. */
 import { assert } from '../base/assert.ts';
 import { compareBytes } from '../base/bytes.ts';
-import { beforeGeneration, beforeRevisions, generationOf } from './past-key.ts';
+import { beforeGeneration, beforeRevisions, revisionToGeneration } from './past-key.ts';
 import { isCompacted, type Version } from './version.ts';
 import type { VersionsView } from './versioned-store.ts';
 
@@ -45,7 +45,7 @@ export class VersionReader {
   }
 
   #charge(version: Version): void {
-    this.lookedAtBytes += VERSION_COST_BYTES + sizeOf(version);
+    this.lookedAtBytes += VERSION_COST_BYTES + versionSize(version);
   }
 
   #pastRange(
@@ -55,7 +55,7 @@ export class VersionReader {
     revision: number,
     limit: number,
   ): RangeResult {
-    const ended = this.#endedAfter(view, revision, from, to);
+    const ended = this.#findSupersededAfter(view, revision, from, to);
     const versions: Version[] = [];
     let count = 0;
     let next = 0;
@@ -81,14 +81,14 @@ export class VersionReader {
    * Returns the versions that were current at `revision` and have ended since, ordered by key. Each key has at most
    * one.
    */
-  #endedAfter(view: VersionsView, revision: number, from: Uint8Array, to: Uint8Array | null): Version[] {
+  #findSupersededAfter(view: VersionsView, revision: number, from: Uint8Array, to: Uint8Array | null): Version[] {
     const found: Version[] = [];
-    const last = generationOf(view.revision);
-    for (let generation = generationOf(revision + 1); generation <= last; generation++) {
+    const last = revisionToGeneration(view.revision);
+    for (let generation = revisionToGeneration(revision + 1); generation <= last; generation++) {
       const end = to === null ? beforeGeneration(generation + 1) : beforeRevisions(generation, to);
       view.past.scan(beforeRevisions(generation, from), end, (_, version) => {
-        // Compacted versions are free, so that a read costs the same on members that have removed different numbers of
-        // them.
+        // Compacted versions are not charged, so that a read costs the same on all members, however far their
+        // compaction has got.
         if (isCompacted(version, view.compacted)) return true;
         this.#charge(version);
         if (version.modRevision <= revision && version.endRevision > revision) found.push(version);
@@ -100,6 +100,6 @@ export class VersionReader {
 }
 
 /** Size of a version's key and value. */
-export function sizeOf(version: Version): number {
+export function versionSize(version: Version): number {
   return version.key.length + (version.value?.length ?? 0);
 }

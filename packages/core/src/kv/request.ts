@@ -49,7 +49,7 @@ export interface DeleteRangeRequest {
 
 export type CompareResult = 'equal' | 'greater' | 'less' | 'notEqual';
 
-interface CompareOf {
+interface CompareBase {
   readonly key: Uint8Array;
   /** As in a range request. The comparison must hold for every existing key in the range. */
   readonly rangeEnd?: Uint8Array;
@@ -57,11 +57,11 @@ interface CompareOf {
 }
 
 export type Compare =
-  | (CompareOf & { readonly target: 'version'; readonly version: number })
-  | (CompareOf & { readonly target: 'create'; readonly createRevision: number })
-  | (CompareOf & { readonly target: 'mod'; readonly modRevision: number })
-  | (CompareOf & { readonly target: 'lease'; readonly lease: LeaseId })
-  | (CompareOf & { readonly target: 'value'; readonly value: Uint8Array });
+  | (CompareBase & { readonly target: 'version'; readonly version: number })
+  | (CompareBase & { readonly target: 'create'; readonly createRevision: number })
+  | (CompareBase & { readonly target: 'mod'; readonly modRevision: number })
+  | (CompareBase & { readonly target: 'lease'; readonly lease: LeaseId })
+  | (CompareBase & { readonly target: 'value'; readonly value: Uint8Array });
 
 export interface TxnRequest {
   readonly type: 'txn';
@@ -77,7 +77,7 @@ export interface CompactRequest {
   readonly physical?: boolean;
 }
 
-/** The client chooses the id, or else the member that proposes the request. */
+/** Grants a lease. The ID is chosen by the client, or else by the member that proposes the request. */
 export interface LeaseGrantRequest {
   readonly type: 'leaseGrant';
   readonly id: LeaseId;
@@ -114,7 +114,10 @@ export interface AuthRequest {
   readonly command: AuthCommand;
 }
 
-/** An internal request of the server, which needs no permission. */
+/**
+ * A request without a caller. The server's internal requests have this form and need no permission; a `ClientRequest`
+ * wraps one.
+ */
 export type OwnRequest = RequestOp | CompactRequest | LeaseRequest | AuthRequest;
 
 /** A client's request. It is executed only if the caller has permission at that moment. */

@@ -7,7 +7,7 @@ import { KvStateMachine } from './state-machine.ts';
 export const END_OF_GENERATION = 16_370;
 
 /** Returns an empty store at this revision. */
-export function machineAt(revision: number): KvStateMachine {
+export function createMachineAt(revision: number): KvStateMachine {
   const record = new ByteWriter();
   record.varint(0);
   new SessionTable().save(record);

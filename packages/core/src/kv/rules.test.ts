@@ -36,7 +36,7 @@ function populate<M extends Machine>(machine: M): M {
   return machine;
 }
 
-function bytesOf(machine: Machine): Uint8Array {
+function serialize(machine: Machine): Uint8Array {
   const writer = new ByteWriter();
   machine.save(writer);
   return writer.finish();
@@ -56,62 +56,62 @@ function checkpoint(machine: DurableKvStateMachine, storage: MemoryStorage): voi
   machine.settle('done');
 }
 
-const unsupported = expect.objectContaining({ code: 'UnsupportedRules' });
+const unsupportedError = expect.objectContaining({ code: 'UnsupportedRules' });
 
-describe('the version of the rules', () => {
+describe('the rules version', () => {
   it('at version 0 a state has the same bytes as in the first release (K20)', () => {
     const machine = populate(new KvStateMachine());
     const record = new ByteWriter();
     machine.saveRecord(record);
-    expect([crc32c(bytesOf(machine)), crc32c(record.finish())]).toEqual([1555032826, 1950563015]);
+    expect([crc32c(serialize(machine)), crc32c(record.finish())]).toEqual([1555032826, 1950563015]);
   });
 
-  it('is part of snapshots and stores, so that a member executes later entries with it (K20)', () => {
+  it('snapshots and stores record the version, so that it applies to later entries (K20)', () => {
     const machine = populate(new KvStateMachine());
     expect(apply(machine, encodeRaise(1))).toBeNull();
     expect(machine.rules.agreed).toBe(1);
     const copy = new KvStateMachine();
-    copy.load(new ByteReader(bytesOf(machine)));
+    copy.load(new ByteReader(serialize(machine)));
     expect(copy.rules.agreed).toBe(1);
 
     const storage = new MemoryStorage();
     const durable = populate(open(storage, 1));
     apply(durable, encodeRaise(1));
-    expect(bytesOf(durable)).toEqual(bytesOf(machine));
+    expect(serialize(durable)).toEqual(serialize(machine));
     checkpoint(durable, storage);
     expect(open(storage, 1).rules.agreed).toBe(1);
   });
 
   it('an entry, snapshot or store with an unknown version is rejected and changes nothing (K21)', () => {
     const old = populate(new KvStateMachine(undefined, undefined, 0));
-    const before = bytesOf(old);
-    expect(() => apply(old, encodeRaise(1))).toThrow(unsupported);
+    const before = serialize(old);
+    expect(() => apply(old, encodeRaise(1))).toThrow(unsupportedError);
     const newer = populate(new KvStateMachine());
     apply(newer, encodeRaise(1));
-    expect(() => old.load(new ByteReader(bytesOf(newer)))).toThrow(unsupported);
-    expect(bytesOf(old)).toEqual(before);
+    expect(() => old.load(new ByteReader(serialize(newer)))).toThrow(unsupportedError);
+    expect(serialize(old)).toEqual(before);
 
     const storage = new MemoryStorage();
     const durable = open(storage, 1);
     apply(durable, encodeRaise(1));
     checkpoint(durable, storage);
-    expect(() => open(storage, 0)).toThrow(unsupported);
+    expect(() => open(storage, 0)).toThrow(unsupportedError);
   });
 
   it('from version 2 on, the state includes the members of the registers (K23)', () => {
     const configuration = encodeConfiguration(initialConfiguration([2, 3]));
-    const move = encodeEpochChange({ epoch: 0, first: [1, 2, 3], voting: [1, 2, 3] });
+    const epochChange = encodeEpochChange({ epoch: 0, first: [1, 2, 3], voting: [1, 2, 3] });
     const fill = <M extends Machine>(machine: M): M => {
-      apply(machine, move);
+      apply(machine, epochChange);
       apply(machine, encodeRaise(2));
       machine.apply({ term: 1, index: machine.appliedIndex() + 1, origin: null, command: configuration });
-      apply(machine, move);
+      apply(machine, epochChange);
       return machine;
     };
     const machine = fill(new KvStateMachine());
     expect(machine.registers).toMatchObject({ epoch: 1, voters: [2, 3], before: [1, 2, 3] });
     const copy = new KvStateMachine();
-    copy.load(new ByteReader(bytesOf(machine)));
+    copy.load(new ByteReader(serialize(machine)));
     expect(copy.registers).toEqual(machine.registers);
 
     const storage = new MemoryStorage();

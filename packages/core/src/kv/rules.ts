@@ -1,10 +1,10 @@
 /**
- * The newest version of the rules that this program can execute (consensus/rules-version.ts). Code that executes an
+ * The newest rules version that this program can execute (consensus/rules-version.ts). Code that executes an
  * entry must use the version that the cluster has agreed on (`KvState.rules`), never this one.
  *
  *   0   the first release
- *   1   corrected rules of authentication; requests up to HIGHEST_LIMITS (check.ts)
- *   2   the registers follow changes of the members (consensus/epochs.ts)
+ *   1   corrected permission checks; requests up to HIGHEST_LIMITS (check.ts)
+ *   2   the replicated registers follow membership changes (consensus/epochs.ts)
  *   3   a store on disk keeps large values in a tree of their own (large-values.ts)
  *   4   a store on disk has checksums (integrity/)
  *
@@ -12,5 +12,5 @@
  */
 export const KV_RULES = 4;
 
-/** The first version of the rules with checksums. */
+/** The first rules version with checksums. */
 export const CHECKSUM_RULES = 4;

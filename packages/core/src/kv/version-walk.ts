@@ -1,8 +1,8 @@
 /** Walks through the versions of a range in limited steps, as they were at a revision. */
 import { compareBytes } from '../base/bytes.ts';
 import { isEmpty, type KeyRange, successor } from './bounds.ts';
-import { beforeGeneration, beforeRevisions, generationOf, pastKey } from './past-key.ts';
-import { sizeOf } from './reading.ts';
+import { beforeGeneration, beforeRevisions, revisionToGeneration, pastKey } from './past-key.ts';
+import { versionSize } from './reading.ts';
 import type { StepSize } from './step-size.ts';
 import type { Version } from './version.ts';
 import type { VersionsView } from './versioned-store.ts';
@@ -65,7 +65,7 @@ export class VersionWalk {
     let last: Uint8Array | null = null;
     const visit = (key: Uint8Array, version: Version): boolean => {
       versions.push(version);
-      bytes += sizeOf(version);
+      bytes += versionSize(version);
       if (versions.length < maxCount && bytes < this.#size.bytes) return true;
       last = key;
       return false;
@@ -82,7 +82,7 @@ export class VersionWalk {
   #nextPast(view: VersionsView, maxCount: number): Version[] {
     const { versions, last } = this.#readCurrent(view, maxCount);
     const found = versions.filter(({ modRevision }) => modRevision <= this.#revision);
-    const [first, newest] = [generationOf(this.#revision + 1), generationOf(view.revision)];
+    const [first, newest] = [revisionToGeneration(this.#revision + 1), revisionToGeneration(view.revision)];
     const each = Math.max(this.#size.pastEach, Math.floor(this.#size.past / (newest - first + 1)));
     let end = last === null ? this.#to : successor(last);
     let isEarlier = last !== null;
@@ -126,7 +126,7 @@ export class VersionWalk {
           key = version.key;
           others = 0;
         }
-        const cost = 1 + Math.floor(sizeOf(version) / LARGE_BYTES);
+        const cost = 1 + Math.floor(versionSize(version) / LARGE_BYTES);
         read += cost;
         if (wasCurrent(version, this.#revision)) found.push(version);
         else others += cost;

@@ -1,7 +1,7 @@
 /** Versions of keys, and how an engine's trees encode them. */
 import { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
-import { LEASE_ID_BYTES, type LeaseId, leaseIdBytes, leaseIdFrom, NO_LEASE } from './lease/lease.ts';
+import { LEASE_ID_BYTES, type LeaseId, leaseIdBytes, decodeLeaseId, NO_LEASE } from './lease/lease.ts';
 import type { OrderedStore } from './ordered-store.ts';
 import type { ValueCodec } from './overlay-store.ts';
 import { readPastKey } from './past-key.ts';
@@ -113,7 +113,7 @@ function readLiveFields(
   kind: number,
   { key, modRevision, sub, endRevision }: Pick<Version, 'key' | 'modRevision' | 'sub' | 'endRevision'>,
 ): Version {
-  const lease = (kind & ~APART) === LEASED ? leaseIdFrom(reader.raw(LEASE_ID_BYTES)) : NO_LEASE;
+  const lease = (kind & ~APART) === LEASED ? decodeLeaseId(reader.raw(LEASE_ID_BYTES)) : NO_LEASE;
   const createRevision = reader.varint();
   const version = reader.varint();
   const value = (kind & APART) === 0 ? reader.rest() : STORED_APART;

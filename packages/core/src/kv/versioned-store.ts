@@ -9,8 +9,8 @@ import { Compaction } from './compaction.ts';
 import { type LeaseId, NO_LEASE } from './lease/lease.ts';
 import { MemoryStore } from './memory-store.ts';
 import type { OrderedStore } from './ordered-store.ts';
-import { generationOf, pastKey } from './past-key.ts';
-import { type RangeResult, sizeOf, VersionReader } from './reading.ts';
+import { revisionToGeneration, pastKey } from './past-key.ts';
+import { type RangeResult, versionSize, VersionReader } from './reading.ts';
 import type { Version, VersionStores } from './version.ts';
 import type { RecentChanges } from './watch/recent-changes.ts';
 
@@ -168,7 +168,7 @@ export class VersionedStore implements VersionsView {
       lease: NO_LEASE,
     };
     this.#supersede(previous, modRevision);
-    this.#past.add(pastKey(generationOf(modRevision), key, modRevision, tombstone.sub), tombstone);
+    this.#past.add(pastKey(revisionToGeneration(modRevision), key, modRevision, tombstone.sub), tombstone);
     this.#current.remove(key);
     this.#recent?.add(tombstone);
     this.#unreported?.push(tombstone);
@@ -178,7 +178,7 @@ export class VersionedStore implements VersionsView {
   /** Moves a version to the past. */
   #supersede({ key, createRevision, modRevision, sub, version, value, lease }: Version, endRevision: number): void {
     const ended = { key, createRevision, modRevision, sub, endRevision, version, value, lease };
-    this.#past.add(pastKey(generationOf(endRevision), key, modRevision, sub), ended);
+    this.#past.add(pastKey(revisionToGeneration(endRevision), key, modRevision, sub), ended);
   }
 
   /**
@@ -303,14 +303,14 @@ export class StagedVersions {
     if (isPast && !this.#isPast) this.#last = NO_KEY;
     this.#isPast = isPast;
     const { modRevision, sub, endRevision } = version;
-    const key = isPast ? pastKey(generationOf(endRevision), version.key, modRevision, sub) : version.key;
+    const key = isPast ? pastKey(revisionToGeneration(endRevision), version.key, modRevision, sub) : version.key;
     if (compareBytes(this.#last, key) >= 0) throw malformed('its keys are out of order');
     if (!isPast && version.value === null) throw malformed('a current version is a tombstone');
     if (Math.max(modRevision, endRevision) > this.revision) throw malformed('a version is newer than its revision');
     if (isPast ? endRevision < modRevision : endRevision !== 0)
       throw malformed('a version ends at an impossible revision');
     (isPast ? this.stores.past : this.stores.current).put(key, version);
-    this.sizeBytes += sizeOf(version);
+    this.sizeBytes += versionSize(version);
     this.#last = key;
   }
 

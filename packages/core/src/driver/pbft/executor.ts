@@ -164,9 +164,9 @@ export class Executor<Result, Query, Answer> extends Archived implements Service
    * state transfer.
    */
   take(order: number): OrderResults<Result> | null {
-    const results2 = this.#results.get(order) ?? null;
+    const orderResults = this.#results.get(order) ?? null;
     this.#results.delete(order);
-    return results2;
+    return orderResults;
   }
 
   snapshot(): Uint8Array {
@@ -214,9 +214,9 @@ export class Executor<Result, Query, Answer> extends Archived implements Service
   }
 
   archive(field: Archive): void {
-    const results2 = record<OrderResults<Result>>({ receipt: bytes, applied: plainValueCodec() });
+    const orderResults = record<OrderResults<Result>>({ receipt: bytes, applied: plainValueCodec() });
     this.#boot = field(varint, this.#boot);
-    this.#results = field(map(varint, results2), this.#results);
+    this.#results = field(map(varint, orderResults), this.#results);
   }
 }
 

@@ -1,4 +1,7 @@
-/** Serves reads of one version of a tree from whole buckets, each verified against its digest. */
+/**
+ * Serves reads of one version of a tree from whole buckets (runs of adjacent keys, see range-digests.ts), each verified
+ * against its digest.
+ */
 import { compareBytes, equalBytes } from '../../base/bytes.ts';
 import { isWithin, type KeyRange } from '../bounds.ts';
 import type { Visit } from '../ordered-store.ts';
@@ -21,7 +24,7 @@ export class BucketReader {
   }
 
   get(key: Uint8Array): Uint8Array | undefined {
-    return this.#entriesOf(this.#digests.at(key)).find((entry) => equalBytes(entry.key, key))?.value;
+    return this.#loadEntries(this.#digests.at(key)).find((entry) => equalBytes(entry.key, key))?.value;
   }
 
   scan(range: KeyRange, visit: Visit<Uint8Array>): void {
@@ -38,7 +41,7 @@ export class BucketReader {
     );
   }
 
-  /** Reads only the buckets at the ends of the range. */
+  /** Counts the keys in the range. Only the buckets at its two ends are read. */
   count(range: KeyRange): number {
     let count = 0;
     this.#digests.ascend(range.from, range.to, (bucket) => {
@@ -50,13 +53,13 @@ export class BucketReader {
 
   /** Returns the key after the first `keys` keys of the range, or null if it has fewer. */
   skip(range: KeyRange, keys: number): Uint8Array | null {
-    let left = keys;
+    let remaining = keys;
     let next: Uint8Array | null = null;
     this.#digests.ascend(range.from, range.to, (bucket) => {
       const count = this.#countIn(bucket, range);
-      if (left < count) next = this.#entriesIn(bucket, range)[left]?.key ?? null;
-      left -= count;
-      return left >= 0;
+      if (remaining < count) next = this.#entriesIn(bucket, range)[remaining]?.key ?? null;
+      remaining -= count;
+      return remaining >= 0;
     });
     return next;
   }
@@ -66,11 +69,11 @@ export class BucketReader {
   }
 
   #entriesIn(bucket: Bucket, range: KeyRange): readonly VerifiedEntry[] {
-    const entries = this.#entriesOf(bucket);
+    const entries = this.#loadEntries(bucket);
     return isInside(bucket, range) ? entries : entries.filter(({ key }) => isWithin(range, key));
   }
 
-  #entriesOf(bucket: Bucket): readonly VerifiedEntry[] {
+  #loadEntries(bucket: Bucket): readonly VerifiedEntry[] {
     if (bucket.keys === 0) return [];
     if (this.#last?.bucket !== bucket) this.#last = { bucket, entries: this.#read(bucket) };
     return this.#last.entries;

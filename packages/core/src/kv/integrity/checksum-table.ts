@@ -17,24 +17,24 @@ type Pair = readonly [high: number, low: number, checksum: number];
 export class ChecksumTable {
   readonly #shards = new Array<Shard | undefined>(1 << SHARD_BITS);
 
-  /** A null `checksum` matches any checksum. */
+  /** Whether the table contains the pair. A null `checksum` matches any checksum. */
   has(hash: KeyHash, checksum: number | null): boolean {
-    return (this.#shards[shardOf(hash)]?.find(hash, checksum) ?? -1) >= 0;
+    return (this.#shards[shardIndex(hash)]?.find(hash, checksum) ?? -1) >= 0;
   }
 
-  /** Returns null unless exactly one pair has the hash. */
+  /** Returns the checksum for this hash, or null unless exactly one pair has the hash. */
   soleChecksum(hash: KeyHash): number | null {
-    return this.#shards[shardOf(hash)]?.soleChecksum(hash) ?? null;
+    return this.#shards[shardIndex(hash)]?.soleChecksum(hash) ?? null;
   }
 
   add(hash: KeyHash, checksum: number): void {
-    const shard = this.#shards[shardOf(hash)] ?? new Shard();
-    this.#shards[shardOf(hash)] = shard;
+    const shard = this.#shards[shardIndex(hash)] ?? new Shard();
+    this.#shards[shardIndex(hash)] = shard;
     shard.add(hash, checksum);
   }
 
   remove(hash: KeyHash, checksum: number): void {
-    this.#shards[shardOf(hash)]?.remove(hash, checksum);
+    this.#shards[shardIndex(hash)]?.remove(hash, checksum);
   }
 
   /** Sorts the pairs, so that the bytes do not depend on the table's history. */
@@ -53,7 +53,7 @@ export class ChecksumTable {
   }
 }
 
-function shardOf({ high }: KeyHash): number {
+function shardIndex({ high }: KeyHash): number {
   return high >>> (32 - SHARD_BITS);
 }
 

@@ -8,7 +8,7 @@ import { type ByteReader, type ByteWriter, compareBytes, EMPTY_BYTES } from '../
 import type { PolderError } from '../../base/error.ts';
 import type { Change, Engine, NewTransaction } from '../engine.ts';
 import { corruptStore, isCorruptStore } from './damage.ts';
-import { EntryFormat, fingerprintOf, storedChecksum } from './entry-format.ts';
+import { EntryFormat, computeFingerprint, storedChecksum } from './entry-format.ts';
 import { EntryIndex } from './entry-index.ts';
 import type { Bucket, FingerprintedEntry } from './range-digests.ts';
 import { readBatch } from './read-batch.ts';
@@ -37,13 +37,13 @@ export type ChecksumState = 'none' | 'partial' | 'complete';
 export interface ChecksummedEngineOptions {
   /** The store's name, for errors. */
   readonly store: string;
-  /** The order is part of the format. */
+  /** The names of the trees. Their order is part of the on-disk format. */
   readonly trees: readonly string[];
-  /** The tree whose keys are looked up only because another tree refers to them. It needs no index. */
+  /** The tree whose keys are looked up only through references from another tree. It needs no index. */
   readonly referencedTree: string;
   /** The trees in which a key's value can be overwritten. Their indexes hold a checksum per key. */
   readonly mutableTrees: readonly string[];
-  /** Whether the start of a record says that it has a checksum. */
+  /** Whether a record's header says that the record has a checksum. */
   readonly claimsChecksums: (record: Uint8Array) => boolean;
   readonly rules: IntegrityRules;
   readonly onDamage: (error: PolderError) => void;
@@ -102,7 +102,7 @@ export class ChecksummedEngine {
     return this.#hasVerifiedRecord && this.state === 'none';
   }
 
-  /** Size of the existing entries that wait for a transaction to get their checksums. */
+  /** Size of the existing entries to which the next transaction will add checksums. */
   get plannedBytes(): number {
     return this.#plannedBytes;
   }
@@ -111,9 +111,9 @@ export class ChecksummedEngine {
     const { store, trees, referencedTree, rules, onDamage } = this.#options;
     const [index, commits] = [trees.indexOf(name), this.#commits];
     const entries = this.#indexes[index] ?? null;
-    const newest = (): EntryIndex | null =>
+    const currentIndex = (): EntryIndex | null =>
       commits === this.#commits && entries?.isComplete === true ? entries : null;
-    let ranges = newest()?.ranges ?? null;
+    let ranges = currentIndex()?.ranges ?? null;
     return new VerifiedTree(this.#engine.tree(name), {
       store,
       name,
@@ -122,9 +122,9 @@ export class ChecksummedEngine {
       isReferenced: name === referencedTree,
       isMutable: entries?.hasKeys === true,
       digest: this.#digests[index] as number,
-      index: entries?.hasKeys === true ? newest : () => null,
+      index: entries?.hasKeys === true ? currentIndex : () => null,
       ranges: () => {
-        ranges ??= newest()?.ranges ?? null;
+        ranges ??= currentIndex()?.ranges ?? null;
         return ranges;
       },
       onDamage,
@@ -142,7 +142,7 @@ export class ChecksummedEngine {
   buildIndexes(maxBytes: number): boolean {
     let leftBytes = maxBytes;
     const { trees, mutableTrees } = this.#options;
-    // The history comes last, because it can be much larger, and only reads of earlier revisions depend on it.
+    // Index the history last, because it can be much larger and only reads of earlier revisions depend on it.
     for (const name of new Set([...mutableTrees, ...trees])) {
       const index = trees.indexOf(name);
       const entries = index < this.#watermark.tree ? this.#indexes[index] : null;
@@ -158,7 +158,7 @@ export class ChecksummedEngine {
     return false;
   }
 
-  /** Verifies all trees as they are at the first step, about `stepBytes` in each one. Throws `CorruptStore`. */
+  /** Verifies all trees as of the first step, yielding after about every `stepBytes`. Throws `CorruptStore`. */
   *verifyAll(stepBytes: number): Generator<void> {
     const trees = this.#options.trees.map((name) => this.tree(name));
     try {
@@ -177,7 +177,7 @@ export class ChecksummedEngine {
     try {
       const { sizeBytes, next } = readBatch(tree, key, null, maxBytes);
       this.#plannedWatermark = next === null ? { tree: index + 1, key: EMPTY_BYTES } : { tree: index, key: next };
-      // Passing an empty tree needs a transaction too.
+      // Moving the watermark past an empty tree needs a transaction too.
       this.#plannedBytes += Math.max(1, sizeBytes);
       return true;
     } finally {
@@ -191,7 +191,7 @@ export class ChecksummedEngine {
    */
   commit(token: number, transaction: NewTransaction, sizes: readonly number[] | null): void {
     const { trees } = this.#options;
-    const before = trees.map((name) => this.#sizeOf(name));
+    const before = trees.map((name) => this.#countKeys(name));
     const isNew = sizes !== null && before.every((size) => size === 0);
     const watermark = isNew ? { tree: trees.length, key: EMPTY_BYTES } : this.#plannedWatermark;
     this.#scrub.onCommit();
@@ -199,13 +199,13 @@ export class ChecksummedEngine {
     const changes = new Map<string, Iterable<Change>>();
     for (const [index, name] of trees.entries()) {
       if (before[index] === 0 && index < watermark.tree) this.#indexes[index]?.onTreeEmpty();
-      const own = transaction.changes.get(name);
+      const treeChanges = transaction.changes.get(name);
       const isBackfilled = this.#plannedBytes > 0 && index >= this.#watermark.tree && index <= watermark.tree;
-      const all = isBackfilled && before[index] !== 0 ? merge(own ?? [], this.#backfill(index, watermark)) : own;
+      const all = isBackfilled && before[index] !== 0 ? merge(treeChanges ?? [], this.#backfill(index, watermark)) : treeChanges;
       if (all !== undefined) changes.set(name, this.#encode(index, all, watermark, digests));
     }
     const state = transaction.record;
-    const seal = (): Uint8Array => {
+    const finalizeRecord = (): Uint8Array => {
       this.#committing = sizes === null ? state : encodeRecord({ state, watermark, sizes, digests });
       return this.#committing;
     };
@@ -213,7 +213,7 @@ export class ChecksummedEngine {
     this.#engine.commit(token, {
       changes,
       get record() {
-        return seal();
+        return finalizeRecord();
       },
     });
   }
@@ -223,7 +223,7 @@ export class ChecksummedEngine {
       this.#indexes[index]?.onSettled(outcome === 'done' ? (bucket) => this.#readBucket(name, bucket) : null);
     }
     this.#engine.settle(outcome);
-    // A process image under older rules does not have the transaction's record.
+    // `#committing` is null after loading a saved process (`saveProcess`) that used an older rules version.
     const record = this.#committing ?? this.#engine.record;
     this.#committing = null;
     this.#scrub.onSettled(outcome);
@@ -266,7 +266,7 @@ export class ChecksummedEngine {
           hash === null ? format.keyChecksum(key) | 0 : (entries?.checksumOf(hash) ?? this.#readChecksum(index, key));
       }
       const stored = bytes === null ? null : format.encode(key, bytes);
-      const after = stored === null ? null : fingerprintOf(format, hash !== null, key, stored);
+      const after = stored === null ? null : computeFingerprint(format, hash !== null, key, stored);
       const change = { key, addedKeys: Number(bytes !== null) - Number(existed), before, after };
       digests[index] = updateDigest(digests[index] as number, before, after);
       this.#scrub.onChange(index, change);
@@ -275,7 +275,10 @@ export class ChecksummedEngine {
     }
   }
 
-  /** Returns null after it has reported damage, because a transaction must settle in any case. */
+  /**
+   * Reads a bucket. On damage it reports the error and returns null instead of throwing, because the transaction must
+   * still settle.
+   */
   #readBucket(name: string, bucket: Bucket): readonly FingerprintedEntry[] | null {
     if (bucket.keys === 0) return [];
     const tree = this.tree(name);
@@ -289,7 +292,10 @@ export class ChecksummedEngine {
     }
   }
 
-  /** If the entry is outdated or missing, the digest stays wrong from now on, so overwriting it hides no damage. */
+  /**
+   * Reads an entry's stored checksum. If the entry is outdated or missing, the digest stays wrong from now on, so
+   * overwriting the entry cannot hide the damage.
+   */
   #readChecksum(index: number, key: Uint8Array): number | null {
     const tree = this.#engine.tree(this.#options.trees[index] as string);
     try {
@@ -329,11 +335,11 @@ export class ChecksummedEngine {
     this.#hasVerifiedRecord = true;
     this.#watermark = decoded.watermark;
     this.#digests = decoded.digests;
-    const wrong = trees.find((name, index) => this.#sizeOf(name) !== decoded.sizes[index]);
-    return wrong === undefined ? null : `the tree "${wrong}" does not have the recorded number of keys`;
+    const mismatchedTree = trees.find((name, index) => this.#countKeys(name) !== decoded.sizes[index]);
+    return mismatchedTree === undefined ? null : `the tree "${mismatchedTree}" does not have the recorded number of keys`;
   }
 
-  #sizeOf(name: string): number {
+  #countKeys(name: string): number {
     const tree = this.#engine.tree(name);
     tree.close();
     return tree.size;

@@ -13,9 +13,9 @@ import { VersionsHash } from '../versions-hash.ts';
 import { judgeHashes } from './hash-verdict.ts';
 import { INTEGRITY_RULES } from './rules.ts';
 
-const corrupt = expect.objectContaining({ code: 'CorruptStore' });
-const keyOf = (n: number): Uint8Array => utf8(`k${String(n).padStart(2, '0')}`);
-const put = (n: number, size = 3): KvRequest => ({ type: 'put', key: keyOf(n), value: new Uint8Array(size).fill(n) });
+const corruptError = expect.objectContaining({ code: 'CorruptStore' });
+const makeKey = (n: number): Uint8Array => utf8(`k${String(n).padStart(2, '0')}`);
+const put = (n: number, size = 3): KvRequest => ({ type: 'put', key: makeKey(n), value: new Uint8Array(size).fill(n) });
 
 function open(engine = new MemoryEngine(() => undefined), supportedRules = 4, rules = INTEGRITY_RULES): OpenStore {
   return new OpenStore('store', engine, { supportedRules, onDamage: () => undefined, integrityRules: rules });
@@ -37,7 +37,7 @@ function checkpoint(store: OpenStore): void {
   store.settle('done', { index: store.machine.appliedIndex(), term: 1 });
 }
 
-function copyOf(store: OpenStore): MemoryEngine {
+function copyEngine(store: OpenStore): MemoryEngine {
   const writer = new ByteWriter();
   (store.engine as MemoryEngine).save(writer);
   const copy = new MemoryEngine(() => undefined);
@@ -45,7 +45,7 @@ function copyOf(store: OpenStore): MemoryEngine {
   return copy;
 }
 
-function snapshotOf(machine: KvStateMachine): Uint8Array {
+function serialize(machine: KvStateMachine): Uint8Array {
   const writer = new ByteWriter();
   machine.save(writer);
   return writer.finish();
@@ -63,15 +63,15 @@ function createFilledStore(rules: number): OpenStore {
     put(4),
     put(6, 2_048),
     { type: 'leaseGrant', id: 7n, ttlSeconds: 60 },
-    { type: 'put', key: keyOf(8), lease: 7n },
-    { type: 'deleteRange', key: keyOf(10) },
+    { type: 'put', key: makeKey(8), lease: 7n },
+    { type: 'deleteRange', key: makeKey(10) },
   ];
   for (const request of [encodeRaise(rules), ...requests]) apply(store.machine, request);
   checkpoint(store);
   return store;
 }
 
-/** Returns the engine's own arrays of keys and values. Changing one damages it in place. */
+/** Returns the engine's internal key and value arrays. Modifying one corrupts the store in place. */
 function storedArrays(engine: MemoryEngine, trees = KV_TREES): Uint8Array[] {
   const arrays: Uint8Array[] = [];
   for (const name of trees) engine.tree(name).scan(EMPTY_BYTES, null, (...entry) => arrays.push(...entry) > 0);
@@ -84,9 +84,9 @@ function flip(bytes: Uint8Array, bit: number): void {
 }
 
 const QUERIES: readonly KvRequest[] = [
-  ...Array.from({ length: 82 }, (_, n): KvRequest => ({ type: 'range', key: keyOf(n) })),
+  ...Array.from({ length: 82 }, (_, n): KvRequest => ({ type: 'range', key: makeKey(n) })),
   ...[0, 7, 20, 61].flatMap((n): KvRequest[] => {
-    const range = { type: 'range', key: keyOf(n), rangeEnd: keyOf(n + 17) } as const;
+    const range = { type: 'range', key: makeKey(n), rangeEnd: makeKey(n + 17) } as const;
     return [range, { ...range, countOnly: true }, { ...range, limit: 2 }, { ...range, revision: 30 }];
   }),
   { type: 'leaseGet', id: 7n, keys: true },
@@ -101,7 +101,7 @@ function wrongAnswers(store: OpenStore, expected: readonly unknown[]): KvRequest
     try {
       return print(store.machine.query(query)) !== print(expected[i]);
     } catch (error) {
-      expect([error, store.damage]).toEqual([corrupt, corrupt]);
+      expect([error, store.damage]).toEqual([corruptError, corruptError]);
       return false;
     }
   });
@@ -111,14 +111,14 @@ describe('a store with checksums', () => {
   const intact = createFilledStore(4);
   const expected = QUERIES.map((query) => intact.machine.query(query));
 
-  it('gives the right answer or CorruptStore after any bit of a key or value flips, and its scrub finds the bit (I1 I2 I5)', () => {
+  it('returns correct results or CorruptStore after any bit flip, and its scrub finds the flip (I1 I2 I5)', () => {
     fc.assert(
-      fc.property(fc.nat(), fc.nat(20_000), (which, bit) => {
-        const engine = copyOf(intact);
+      fc.property(fc.nat(), fc.nat(20_000), (arrayIndex, bit) => {
+        const engine = copyEngine(intact);
         const arrays = storedArrays(engine);
-        flip(arrays[which % arrays.length] as Uint8Array, bit);
+        flip(arrays[arrayIndex % arrays.length] as Uint8Array, bit);
         expect(wrongAnswers(open(engine), expected)).toEqual([]);
-        expect(() => scrubAll(open(engine))).toThrow(corrupt);
+        expect(() => scrubAll(open(engine))).toThrow(corruptError);
       }),
       { numRuns: 400 },
     );
@@ -126,9 +126,9 @@ describe('a store with checksums', () => {
 
   it('detects damage to any key that it has written or indexed, although misses are served from the index (I2)', () => {
     fc.assert(
-      fc.property(fc.nat(), fc.nat(23), fc.array(fc.nat(400)), (which, bit, scrubSteps) => {
-        const store = open(copyOf(intact));
-        const model = open(copyOf(intact));
+      fc.property(fc.nat(), fc.nat(23), fc.array(fc.nat(400)), (arrayIndex, bit, scrubSteps) => {
+        const store = open(copyEngine(intact));
+        const model = open(copyEngine(intact));
         for (const [i, maxBytes] of scrubSteps.entries()) {
           store.checksums.buildIndexes(1 + 5 * maxBytes);
           for (const each of [store, model]) apply(each.machine, put(2 * (maxBytes % 40) + (i % 2)));
@@ -136,80 +136,80 @@ describe('a store with checksums', () => {
         }
         const keys = storedArrays(store.engine as MemoryEngine, ['current']).filter((_, i) => i % 2 === 0);
         const answers = QUERIES.map((query) => model.machine.query(query));
-        flip(keys[which % keys.length] as Uint8Array, bit);
+        flip(keys[arrayIndex % keys.length] as Uint8Array, bit);
         expect(wrongAnswers(store, answers)).toEqual([]);
       }),
     );
   });
 
-  it('would miss a damaged key without verifying the neighbours of a gap (I2)', () => {
-    const engine = copyOf(intact);
+  it('misses a damaged key if it does not verify the neighbours of a gap (I2)', () => {
+    const engine = copyEngine(intact);
     flip(storedArrays(engine)[20] as Uint8Array, 16);
     expect(wrongAnswers(open(engine, 4, { ...INTEGRITY_RULES, verifiesNeighbours: false }), expected)).not.toEqual([]);
   });
 
   it('does not open after any bit of its record flips (I3)', () => {
-    const engine = copyOf(intact);
+    const engine = copyEngine(intact);
     const record = engine.record as Uint8Array;
     for (let bit = 0; bit < record.length * 8; bit++) {
       flip(record, bit);
-      expect(() => open(engine), `bit ${bit}`).toThrow(corrupt);
+      expect(() => open(engine), `bit ${bit}`).toThrow(corruptError);
       flip(record, bit);
     }
   });
 
   it('does not open if a tree has lost a key (I3)', () => {
-    const engine = copyOf(intact);
-    const changes = new Map([['current', [{ key: keyOf(0), bytes: null, existed: true }]]]);
+    const engine = copyEngine(intact);
+    const changes = new Map([['current', [{ key: makeKey(0), bytes: null, existed: true }]]]);
     engine.restore({ changes, record: engine.record as Uint8Array });
-    expect(() => open(engine)).toThrow(corrupt);
+    expect(() => open(engine)).toThrow(corruptError);
   });
 
   it('puts no damaged value into a snapshot (I1)', () => {
-    const engine = copyOf(intact);
+    const engine = copyEngine(intact);
     flip(storedArrays(engine, ['values'])[1] as Uint8Array, 999);
-    expect(() => snapshotOf(open(engine).machine)).toThrow(corrupt);
+    expect(() => serialize(open(engine).machine)).toThrow(corruptError);
   });
 
-  it('finds a key that has vanished without a trace, in a scrub, a snapshot and a hash (I1 I5)', () => {
+  it('detects a silently dropped key during a scrub, a snapshot and a hash (I1 I5)', () => {
     const openLossy = (): OpenStore => {
-      const engine = copyOf(intact);
-      const treeOf = engine.tree.bind(engine);
+      const engine = copyEngine(intact);
+      const originalTree = engine.tree.bind(engine);
       engine.tree = (name) => {
-        const tree = treeOf(name);
+        const tree = originalTree(name);
         const scan = tree.scan.bind(tree);
         tree.scan = (from, to, visit) =>
-          scan(from, to, (key, value) => equalBytes(key, keyOf(12)) || visit(key, value));
+          scan(from, to, (key, value) => equalBytes(key, makeKey(12)) || visit(key, value));
         return tree;
       };
       return open(engine);
     };
-    for (const read of [scrubAll, (store: OpenStore) => snapshotOf(store.machine)]) {
+    for (const read of [scrubAll, (store: OpenStore) => serialize(store.machine)]) {
       const store = openLossy();
-      expect(() => read(store)).toThrow(corrupt);
-      expect(store.damage).toEqual(corrupt);
+      expect(() => read(store)).toThrow(corruptError);
+      expect(store.damage).toEqual(corruptError);
     }
-    expect(() => new VersionsHash(openLossy().machine.versions.view(), 1).read(1e9)).toThrow(corrupt);
+    expect(() => new VersionsHash(openLossy().machine.versions.view(), 1).read(1e9)).toThrow(corruptError);
   });
 
-  it('is rejected by a program with older rules (I4)', () => {
-    expect(() => open(copyOf(intact), 3)).toThrow(expect.objectContaining({ code: 'UnsupportedRules' }));
+  it('is rejected by a program with an older rules version (I4)', () => {
+    expect(() => open(copyEngine(intact), 3)).toThrow(expect.objectContaining({ code: 'UnsupportedRules' }));
   });
 
   it('has checksums from the first flush of a peer’s snapshot (I4)', () => {
     const staging = open();
     const stage = staging.machine.stageSnapshot();
-    stage.write(new ByteReader(snapshotOf(intact.machine)).bytes());
+    stage.write(new ByteReader(serialize(intact.machine)).bytes());
     checkpoint(staging);
     expect(staging.checksums.state).toBe('complete');
     stage.install();
     checkpoint(staging);
-    expect(wrongAnswers(open(copyOf(staging)), expected)).toEqual([]);
+    expect(wrongAnswers(open(copyEngine(staging)), expected)).toEqual([]);
   });
 });
 
 describe('a store without checksums', () => {
-  it('gets none before the rules allow them, or before a backfill is started (I4)', () => {
+  it('gets no checksums until the rules version allows them and a backfill is started (I4)', () => {
     const store = createFilledStore(3);
     expect(store.addChecksums(1_000)).toBe(false);
     apply(store.machine, encodeRaise(4));
@@ -224,7 +224,7 @@ describe('a store without checksums', () => {
         let store = createFilledStore(3);
         apply(store.machine, encodeRaise(4));
         const model = new KvStateMachine();
-        model.load(new ByteReader(snapshotOf(store.machine)));
+        model.load(new ByteReader(serialize(store.machine)));
         let isCommitting = false;
         const settle = (outcome: 'done' | 'error'): void => {
           if (isCommitting) store.settle(outcome, { index: 0, term: 1 });
@@ -233,14 +233,14 @@ describe('a store without checksums', () => {
         for (const [kind, n] of list) {
           if (n % 3 === 0) store.checksums.buildIndexes(1 + n);
           const request: KvRequest =
-            kind === 0 ? { type: 'deleteRange', key: keyOf(n) } : put(n, n % 9 === 0 ? 3_000 : n);
+            kind === 0 ? { type: 'deleteRange', key: makeKey(n) } : put(n, n % 9 === 0 ? 3_000 : n);
           if (kind <= 2) expect(apply(store.machine, request)).toEqual(apply(model, request));
           else if (kind <= 4) store.addChecksums(1 + 20 * n);
           else if (kind === 5) store.checksums.scrub(1 + 9 * n);
           else if (isCommitting) settle(n % 4 === 0 ? 'error' : 'done');
           else if (kind === 9) {
             checkpoint(store);
-            store = open(copyOf(store));
+            store = open(copyEngine(store));
           } else {
             store.commit(1, 1);
             isCommitting = true;
@@ -251,7 +251,7 @@ describe('a store without checksums', () => {
         checkpoint(store);
         scrubAll(store);
         expect([store.checksums.state, store.damage, store.overlayBytes]).toEqual(['complete', null, 0]);
-        expect(snapshotOf(open(copyOf(store)).machine)).toEqual(snapshotOf(model));
+        expect(serialize(open(copyEngine(store)).machine)).toEqual(serialize(model));
       }),
       { numRuns: 60 },
     );
@@ -273,6 +273,6 @@ it.each([
   [[5, 6, 5], { type: 'mismatch', outliers: [2] }],
   [[5, 6], { type: 'mismatch', outliers: [] }],
   [[5, 6, 7], { type: 'mismatch', outliers: [] }],
-])('the hashes %j of three members are judged %j (I6)', (hashes, verdict) => {
+])('the hashes %j in a three-member cluster give the verdict %j (I6)', (hashes, verdict) => {
   expect(judgeHashes([1, 2, 3], new Map(hashes.map((hash, i) => [i + 1, hash])))).toEqual(verdict);
 });

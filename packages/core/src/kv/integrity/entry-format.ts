@@ -1,4 +1,7 @@
-/** An entry's value is followed by a CRC-32 of its tree, its key and the value, so it is valid nowhere else. */
+/**
+ * An entry's value is followed by a CRC-32 of its tree, key and value, so an entry in the wrong place fails
+ * verification.
+ */
 import { ByteWriter, compareBytes } from '../../base/bytes.ts';
 import { crc32 } from '../../base/crc32c.ts';
 import type { Engine } from '../engine.ts';
@@ -17,10 +20,10 @@ export function storedChecksum(stored: Uint8Array): number {
 }
 
 /**
- * Returns what an entry contributes to its tree's digest, or null if it has no checksum. Only a mutable tree's entries
- * contribute their values, so deleting from another tree needs no read.
+ * Returns what an entry contributes to its tree's digest, or null if it has no checksum. The value is included only in
+ * mutable trees, so that deleting from other trees needs no read.
  */
-export function fingerprintOf(
+export function computeFingerprint(
   format: EntryFormat,
   isMutable: boolean,
   key: Uint8Array,
@@ -59,7 +62,7 @@ export class EntryFormat {
     return writer.take();
   }
 
-  /** Returns null if the entry is damaged. */
+  /** Verifies an entry and returns its value, or null if it is damaged. */
   decode(key: Uint8Array, stored: Uint8Array): Uint8Array | null {
     if (!this.covers(key)) return stored;
     const end = stored.length - CHECKSUM_BYTES;

@@ -1,8 +1,8 @@
 /**
- * An in-memory index of what a tree must contain as of the last settled transaction: the digests of its ranges and, if
- * it is mutable, each entry's checksum by key hash. A damaged page can hide an entry or bring back an older copy of it,
- * which a read detects by comparing with this index. The index is complete once a pass over the tree has matched its
- * digest, or the tree is empty.
+ * An in-memory index of what a tree must contain as of the last settled transaction: the digests of its key ranges and,
+ * if the tree is mutable, each entry's checksum by key hash. A damaged page can hide an entry or bring back an older
+ * copy of it, which a read detects by comparing with this index. The index is complete once a pass over the tree has
+ * matched the tree's digest, or if the tree is empty.
  */
 import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { ChecksumTable } from './checksum-table.ts';
@@ -35,7 +35,7 @@ export class EntryIndex {
     return this.#buildTally === null;
   }
 
-  /** Null until the index is complete. Later transactions do not change the result. */
+  /** The range digests, or null until the index is complete. Later transactions do not change the returned object. */
   get ranges(): RangeDigests | null {
     return this.isComplete ? this.#ranges : null;
   }
@@ -44,7 +44,10 @@ export class EntryIndex {
     return hashKey(key, this.#seed);
   }
 
-  /** A null `checksum` matches any. False is definite; true may be a hash collision. */
+  /**
+   * Whether the index contains the key with this checksum; null matches any checksum. False is definite, but true may
+   * be a hash collision.
+   */
   has(hash: KeyHash, checksum: number | null): boolean {
     return this.#table.has(hash, checksum);
   }
@@ -54,7 +57,10 @@ export class EntryIndex {
     return this.isComplete ? this.#table.soleChecksum(hash) : null;
   }
 
-  /** Adds about `maxBytes` of the newest tree, also during a transaction. Returns their size. Throws `CorruptStore`. */
+  /**
+   * Indexes about `maxBytes` more of the current tree, which is allowed during a transaction. Returns the number of
+   * bytes read. Throws `CorruptStore`.
+   */
   build(tree: VerifiedTree, maxBytes: number): number {
     if (this.#buildTally === null) return 0;
     const entries: FingerprintedEntry[] = [];
@@ -67,7 +73,10 @@ export class EntryIndex {
     return sizeBytes;
   }
 
-  /** Completes the index without a pass. Everything that it had indexed has been deleted since. */
+  /**
+   * Marks the index complete without a pass, because the tree is empty. Any entries indexed earlier have since been
+   * deleted.
+   */
   onTreeEmpty(): void {
     this.#buildTally = null;
   }

@@ -1,4 +1,7 @@
-/** A damaged page hides intact entries, or brings back older ones. Their own checksums are valid in both cases. */
+/**
+ * Tests damaged pages that hide intact entries or bring back older ones. In both cases the entries' own checksums are
+ * valid.
+ */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ByteReader, encoded, utf8 } from '../../base/bytes.ts';
@@ -13,10 +16,10 @@ import { KvStateMachine } from '../state-machine.ts';
 import { ChecksumTable } from './checksum-table.ts';
 import { apply, checkpoint, MisleadingEngine, open } from './misleading-engine.test-support.ts';
 
-const corrupt = expect.objectContaining({ code: 'CorruptStore' });
-const keyOf = (n: number): Uint8Array => utf8(`dir/${String(n).padStart(3, '0')}`);
-const put = (n: number, value = 'old'): KvRequest => ({ type: 'put', key: keyOf(n), value: utf8(value) });
-const KEY = keyOf(7);
+const corruptError = expect.objectContaining({ code: 'CorruptStore' });
+const makeKey = (n: number): Uint8Array => utf8(`dir/${String(n).padStart(3, '0')}`);
+const put = (n: number, value = 'old'): KvRequest => ({ type: 'put', key: makeKey(n), value: utf8(value) });
+const KEY = makeKey(7);
 const ALL: KvRequest = { type: 'range', key: utf8('a'), rangeEnd: utf8('z') };
 
 /** Returns a store in which `KEY` is hidden, or shown as it was before its last change. */
@@ -37,7 +40,7 @@ function scrubAll(store: OpenStore): void {
   while (!store.checksums.scrub(200).isPassComplete);
 }
 
-const WHOLE_READS: Record<string, (store: OpenStore) => unknown> = {
+const FULL_SCANS: Record<string, (store: OpenStore) => unknown> = {
   'the scrub': scrubAll,
   'a snapshot': (store) => store.machine.openSnapshot().rest(),
   'a full verification': (store) => [...store.checksums.verifyAll(200)],
@@ -53,46 +56,46 @@ describe.each(['hidden', 'outdated'] as const)('an entry that is %s', (damage) =
     ['a put', put(7)],
     ['a deletion', { type: 'deleteRange', key: KEY }],
     ['a comparison', { type: 'txn', compare: [isNew], success: [], failure: [] }],
-  ])('fails %s of its key (I9)', (_, request) => {
+  ])('makes %s of its key fail (I9)', (_, request) => {
     const { store } = createDamagedStore(damage);
-    expect(() => apply(store.machine, request)).toThrow(corrupt);
-    expect(store.damage).toEqual(corrupt);
+    expect(() => apply(store.machine, request)).toThrow(corruptError);
+    expect(store.damage).toEqual(corruptError);
   });
 
-  it.each(Object.entries(WHOLE_READS))('is found by %s, without an index (I8)', (_, read) => {
+  it.each(Object.entries(FULL_SCANS))('is found by %s, without an index (I8)', (_, read) => {
     const store = open(createDamagedStore(damage).engine);
-    expect(() => read(store)).toThrow(corrupt);
-    expect(store.damage).toEqual(corrupt);
+    expect(() => read(store)).toThrow(corruptError);
+    expect(store.damage).toEqual(corruptError);
   });
 });
 
-it('an outdated entry fails a range that includes it (I9)', () => {
-  expect(() => createDamagedStore('outdated').store.machine.query(ALL)).toThrow(corrupt);
+it('a range read fails if it includes an outdated entry (I9)', () => {
+  expect(() => createDamagedStore('outdated').store.machine.query(ALL)).toThrow(corruptError);
 });
 
-it('a deleted key that comes back stays absent, and fails a range that includes it (I9)', () => {
+it('a resurrected key still reads as absent, and a range read that includes it fails (I9)', () => {
   const { machine } = createDamagedStore('resurrected').store;
   expect(machine.versions.get(KEY)).toBeUndefined();
-  expect(() => machine.query(ALL)).toThrow(corrupt);
+  expect(() => machine.query(ALL)).toThrow(corruptError);
 });
 
 it.each([{}, { sortTarget: 'create', sortOrder: 'ascend', limit: 1 }] as const)(
-  'a hidden entry fails a range %j over its directory (I9)',
+  'a prefix read with options %j fails if it includes a hidden entry (I9)',
   (options) => {
     const { machine } = createDamagedStore('hidden').store;
     expect(() => machine.query({ type: 'range', key: utf8('dir/'), rangeEnd: utf8('dir0'), ...options })).toThrow(
-      corrupt,
+      corruptError,
     );
   },
 );
 
-it('a hidden key of a lease does not survive the revocation unnoticed (I9)', () => {
+it('revoking a lease fails if one of its keys is hidden (I9)', () => {
   const engine = new MisleadingEngine();
   const store = open(engine);
-  const puts = [6, 7, 8].map((n): KvRequest => ({ type: 'put', key: keyOf(n), lease: 7n }));
+  const puts = [6, 7, 8].map((n): KvRequest => ({ type: 'put', key: makeKey(n), lease: 7n }));
   checkpoint(store, encodeRaise(4), { type: 'leaseGrant', id: 7n, ttlSeconds: 60 }, ...puts);
   engine.show('leased', Uint8Array.of(...leaseIdBytes(7n), ...KEY), null);
-  expect(() => apply(store.machine, { type: 'leaseRevoke', id: 7n })).toThrow(corrupt);
+  expect(() => apply(store.machine, { type: 'leaseRevoke', id: 7n })).toThrow(corruptError);
 });
 
 it('a hidden lease is not reported as expired (I9)', () => {
@@ -100,7 +103,7 @@ it('a hidden lease is not reported as expired (I9)', () => {
   const store = open(engine);
   checkpoint(store, encodeRaise(4), { type: 'leaseGrant', id: 7n, ttlSeconds: 60 });
   engine.show('leases', leaseIdBytes(7n), null);
-  expect(() => store.machine.query({ type: 'leaseGet', id: 7n, keys: false })).toThrow(corrupt);
+  expect(() => store.machine.query({ type: 'leaseGet', id: 7n, keys: false })).toThrow(corruptError);
 });
 
 it('overwriting an outdated entry before the index is complete does not hide the damage (I8)', () => {
@@ -109,29 +112,29 @@ it('overwriting an outdated entry before the index is complete does not hide the
   checkpoint(store, { type: 'compact', revision: store.machine.revision() }, put(7, 'newest'));
   const healed = new MemoryEngine(() => undefined);
   healed.load(new ByteReader(encoded((writer) => engine.save(writer))));
-  expect(() => scrubAll(open(healed))).toThrow(corrupt);
+  expect(() => scrubAll(open(healed))).toThrow(corruptError);
 });
 
-it('a snapshot with an outdated entry is never complete, wherever its blocks and the changes in memory lie (I8)', () => {
+it('a snapshot with an outdated entry fails, whatever its block boundaries and in-memory changes (I8)', () => {
   fc.assert(
     fc.property(fc.array(fc.tuple(fc.nat(30), fc.constantFrom(-1, 1, 40_000))), (changes) => {
       const { machine } = open(createDamagedStore('outdated').engine);
       for (const [n, size] of changes) {
-        apply(machine, size < 0 ? { type: 'deleteRange', key: keyOf(n) } : put(n, 'x'.repeat(size)));
+        apply(machine, size < 0 ? { type: 'deleteRange', key: makeKey(n) } : put(n, 'x'.repeat(size)));
       }
       const [source, stage] = [machine.openSnapshot(), new KvStateMachine().stageSnapshot()];
       expect(() => {
         while (!stage.whole) stage.write(source.read(10_000));
-      }).toThrow(corrupt);
+      }).toThrow(corruptError);
     }),
     { numRuns: 20 },
   );
 });
 
-it('a miss reads nothing from the engine', () => {
+it('looking up an absent key reads nothing from the engine', () => {
   const { store, engine } = createDamagedStore('hidden');
   const { lookups } = engine;
-  expect([store.machine.versions.get(keyOf(99)), engine.lookups]).toEqual([undefined, lookups]);
+  expect([store.machine.versions.get(makeKey(99)), engine.lookups]).toEqual([undefined, lookups]);
 });
 
 it('a short range reads one bucket, however the tree has grown', () => {
@@ -145,13 +148,13 @@ it('a short range reads one bucket, however the tree has grown', () => {
     engine.entriesOf('current').filter((_, n) => Math.abs(n - 200) !== 50),
   );
   const { lookups } = engine;
-  expect(store.machine.query({ type: 'range', key: keyOf(200), rangeEnd: keyOf(202) })).toMatchObject({
+  expect(store.machine.query({ type: 'range', key: makeKey(200), rangeEnd: makeKey(202) })).toMatchObject({
     response: { count: 2 },
   });
   expect(engine.lookups).toBe(lookups + 1);
 });
 
-it('an intact store reports no damage through writes, old snapshots, failed checkpoints, restarts and process images (I8 I9)', () => {
+it('an intact store reports no damage across writes, snapshots, failed checkpoints and restarts (I8 I9)', () => {
   fc.assert(
     fc.property(fc.array(fc.tuple(fc.nat(11), fc.nat(40)), { maxLength: 150, size: 'max' }), (steps) => {
       const engine = new MemoryEngine(() => undefined);
@@ -162,7 +165,7 @@ it('an intact store reports no damage through writes, old snapshots, failed chec
       for (const machine of [store.machine, model]) apply(machine, encodeRaise(4));
       const views = [[store.machine.versions.view(), model.versions.view()] as const];
       for (const [kind, n] of steps) {
-        const request: KvRequest = kind === 0 ? { type: 'deleteRange', key: keyOf(n) } : put(n, `${kind}`);
+        const request: KvRequest = kind === 0 ? { type: 'deleteRange', key: makeKey(n) } : put(n, `${kind}`);
         if (kind <= 4) expect(apply(store.machine, request)).toEqual(apply(model, request));
         else if (kind === 5) store.checksums.scrub(1 + 9 * n);
         else if (kind === 6) store.checksums.buildIndexes(1 + 9 * n);
@@ -180,7 +183,7 @@ it('an intact store reports no damage through writes, old snapshots, failed chec
           isCommitting = !isCommitting;
         }
         for (const [view, expected] of views.slice(-2)) {
-          expect(view.current.get(keyOf(n))?.modRevision).toBe(expected.current.get(keyOf(n))?.modRevision);
+          expect(view.current.get(makeKey(n))?.modRevision).toBe(expected.current.get(makeKey(n))?.modRevision);
         }
       }
       store.checksums.buildIndexes(1e9);
@@ -198,7 +201,7 @@ it('a durable machine has indexed a small store before its first read (I9)', () 
   const machine = new DurableKvStateMachine({ storage: Object.assign(new MemoryStorage(), { engine: () => engine }) });
   machine.open(1, 'store-0-0');
   machine.settle('done');
-  expect(machine.damage).toEqual(corrupt);
+  expect(machine.damage).toEqual(corruptError);
 });
 
 it('the table of checksums behaves like a list of pairs, also when hashes collide', () => {
@@ -211,13 +214,13 @@ it('the table of checksums behaves like a list of pairs, also when hashes collid
         const hash = { high, low };
         const list = model.get(`${high} ${low}`) ?? [];
         model.set(`${high} ${low}`, list);
-        const isRight =
+        const matchesModel =
           table.has(hash, checksum) === list.includes(checksum) &&
           table.soleChecksum(hash) === (list.length === 1 ? list[0] : null);
         if (adds) list.push(checksum);
         else if (list.includes(checksum)) list.splice(list.indexOf(checksum), 1);
         table[adds ? 'add' : 'remove'](hash, checksum);
-        return isRight;
+        return matchesModel;
       });
     }),
   );

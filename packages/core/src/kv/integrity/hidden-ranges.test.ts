@@ -1,4 +1,7 @@
-/** Compares every shape of request on a store whose pages hide, repeat or revert entries with a store in memory. */
+/**
+ * Runs every kind of request on a store whose pages hide, repeat or revert entries, and compares the results with an
+ * in-memory store.
+ */
 import { describe, expect, it } from 'vitest';
 import { ByteReader, compareBytes, EMPTY_BYTES, encoded, utf8 } from '../../base/bytes.ts';
 import { crc32c } from '../../base/crc32c.ts';
@@ -21,21 +24,21 @@ const SEEDS = Array.from({ length: 12 }, (_, i) => i + 1);
 const TREES = ['current', 'past', 'leases', 'leased'] as const;
 const DAMAGES = ['hidden', 'repeated', 'reverted'] as const;
 
-type Below = (bound: number) => number;
+type RandomBelow = (bound: number) => number;
 
-function seededRandom(seed: number): Below {
+function seededRandom(seed: number): RandomBelow {
   let draws = 0;
   return (bound) => scaled(draw(seed, 1, 0, draws++), bound);
 }
 
-const keyOf = (n: number): Uint8Array => utf8(`app/${Math.floor(n / 100)}/${String(n).padStart(3, '0')}`);
+const makeKey = (n: number): Uint8Array => utf8(`app/${Math.floor(n / 100)}/${String(n).padStart(3, '0')}`);
 
-function randomWrites(below: Below, count: number): KvRequest[] {
+function randomWrites(below: RandomBelow, count: number): KvRequest[] {
   return Array.from({ length: count }, (_, i): KvRequest => {
     const [n, kind, lease] = [below(KEYS), below(40), BigInt(1 + below(LEASES))];
     if (kind < 3) return { type: 'leaseGrant', id: lease, ttlSeconds: 60 };
-    if (kind === 3) return { type: 'deleteRange', key: keyOf(n), rangeEnd: keyOf(n + 1 + below(12)) };
-    return { type: 'put', key: keyOf(n), value: utf8(`${i}`), lease: kind % 3 === 0 ? lease : 0n };
+    if (kind === 3) return { type: 'deleteRange', key: makeKey(n), rangeEnd: makeKey(n + 1 + below(12)) };
+    return { type: 'put', key: makeKey(n), value: utf8(`${i}`), lease: kind % 3 === 0 ? lease : 0n };
   });
 }
 
@@ -46,7 +49,7 @@ interface Target {
   readonly revision: number;
 }
 
-type Shape = (machine: KvStateMachine, target: Target) => unknown;
+type RequestKind = (machine: KvStateMachine, target: Target) => unknown;
 
 function read(machine: KvStateMachine, request: KvRequest): unknown {
   const reading = machine.read(request);
@@ -62,7 +65,7 @@ function read(machine: KvStateMachine, request: KvRequest): unknown {
   return [pairs, reading.outcome];
 }
 
-function range(options: (target: Target) => Partial<RangeRequest>): Shape {
+function range(options: (target: Target) => Partial<RangeRequest>): RequestKind {
   return (machine, target) =>
     read(machine, { type: 'range', key: target.key, rangeEnd: target.rangeEnd, ...options(target) });
 }
@@ -81,7 +84,7 @@ function watchFrom(machine: KvStateMachine, { key, rangeEnd, revision }: Target)
   return events;
 }
 
-function hashOf(view: VersionsView): number {
+function computeHash(view: VersionsView): number {
   const hash = new VersionsHash(view, view.revision);
   while (hash.read(2_000));
   return hash.value;
@@ -89,7 +92,7 @@ function hashOf(view: VersionsView): number {
 
 const everyLease = (): bigint[] => Array.from({ length: LEASES }, (_, i) => BigInt(i + 1));
 
-const SHAPES: Record<string, Shape> = {
+const REQUEST_KINDS: Record<string, RequestKind> = {
   key: range(() => ({ rangeEnd: EMPTY_BYTES })),
   prefixOfOne: range(({ key }) => ({ rangeEnd: Uint8Array.of(...key, 0xff) })),
   range: range(() => ({})),
@@ -119,7 +122,7 @@ const SHAPES: Record<string, Shape> = {
   leaseKeys: (machine) => everyLease().map((id) => read(machine, { type: 'leaseGet', id, keys: true })),
   leaseList: (machine) => read(machine, { type: 'leaseList' }),
   revocation: (machine) => everyLease().map((id) => apply(machine, { type: 'leaseRevoke', id })),
-  hash: (machine) => hashOf(machine.versions.view()),
+  hash: (machine) => computeHash(machine.versions.view()),
   snapshot: (machine) => crc32c(machine.openSnapshot().rest()),
   compaction: (machine, { revision }) => {
     const result = apply(machine, { type: 'compact', revision });
@@ -129,8 +132,8 @@ const SHAPES: Record<string, Shape> = {
 };
 
 /** Returns the answer together with the state's totals, which a wrongly applied entry would change. */
-function runShape(shape: Shape, machine: KvStateMachine, target: Target): string {
-  const outcome = [shape(machine, target), machine.revision(), machine.keyCount(), machine.sizeBytes()];
+function runRequest(requestKind: RequestKind, machine: KvStateMachine, target: Target): string {
+  const outcome = [requestKind(machine, target), machine.revision(), machine.keyCount(), machine.sizeBytes()];
   return JSON.stringify(outcome, (_, value: unknown) =>
     typeof value === 'bigint' || value instanceof Uint8Array ? String(value) : value,
   );
@@ -153,8 +156,11 @@ function damage(
   return entries.toSpliced(at, count, ...replacements[kind]);
 }
 
-/** Writes in several checkpoints. Even seeds restart in between, and build their indexes during further writes. */
-function createFilledStore(seed: number, below: Below) {
+/**
+ * Fills a store over several checkpoints. For even seeds the store restarts halfway, and builds its indexes during the
+ * later writes.
+ */
+function createFilledStore(seed: number, below: RandomBelow) {
   const engine = new MisleadingEngine();
   const model = new KvStateMachine();
   let store = open(engine);
@@ -181,13 +187,13 @@ function createFilledStore(seed: number, below: Below) {
 }
 
 describe.each(SEEDS)('seed %i', (seed) => {
-  it('every shape of request gives the right result, or fails with CorruptStore if entries are damaged (I9)', () => {
+  it('every kind of request gives the right result, or fails with CorruptStore if entries are damaged (I9)', () => {
     const below = seededRandom(seed);
     const { engine, older, model, copyStore, copyModel } = createFilledStore(seed, below);
     const current = engine.entriesOf('current');
     const at = 1 + below(current.length - 1);
     const key = current[at]?.[0] ?? EMPTY_BYTES;
-    const rangeEnd = successor(current[at + below(60)]?.[0] ?? keyOf(KEYS));
+    const rangeEnd = successor(current[at + below(60)]?.[0] ?? makeKey(KEYS));
     const target = { key, rangeEnd, revision: 1 + below(model.revision()) };
     const kind = DAMAGES[seed % DAMAGES.length] ?? 'hidden';
     const damaged = TREES.map((name) => {
@@ -197,16 +203,16 @@ describe.each(SEEDS)('seed %i', (seed) => {
       return [name, damage(kind, entries, older.get(name) ?? [], start, 1 + below(8))] as const;
     });
     let failures = 0;
-    for (const [name, shape] of Object.entries(SHAPES)) {
-      const expected = runShape(shape, copyModel(), target);
+    for (const [name, requestKind] of Object.entries(REQUEST_KINDS)) {
+      const expected = runRequest(requestKind, copyModel(), target);
       engine.shown.clear();
-      expect(runShape(shape, copyStore().machine, target), `${name}, intact`).toBe(expected);
+      expect(runRequest(requestKind, copyStore().machine, target), `${name}, intact`).toBe(expected);
       for (const [tree, entries] of damaged) {
         engine.shown.clear();
         const store = copyStore();
         engine.shown.set(tree, entries);
         try {
-          expect(runShape(shape, store.machine, target), `${name}, ${kind} in ${tree}`).toBe(expected);
+          expect(runRequest(requestKind, store.machine, target), `${name}, ${kind} in ${tree}`).toBe(expected);
         } catch (error) {
           if (!isCorruptStore(error)) throw error;
           expect(store.damage).not.toBeNull();
@@ -221,17 +227,17 @@ describe.each(SEEDS)('seed %i', (seed) => {
     const below = seededRandom(seed);
     const { engine, store, model } = createFilledStore(seed, below);
     const entries = engine.entriesOf('current');
-    const [intact, misled] = [store.machine.versions.view(), store.machine.versions.view()];
+    const [intact, damagedView] = [store.machine.versions.view(), store.machine.versions.view()];
     for (let round = 0; round < 2; round++) checkpoint(store, ...randomWrites(below, 300));
-    const [from, to, keys] = [keyOf(below(50)), keyOf(KEYS - below(50)), 1 + below(20)];
+    const [from, to, keys] = [makeKey(below(50)), makeKey(KEYS - below(50)), 1 + below(20)];
     const { count, next } = intact.current.countSome(from, to, keys);
     expect(count).toBe(model.versions.current.count(from, next ?? to));
-    expect(hashOf(intact)).toBe(hashOf(model.versions.view()));
+    expect(computeHash(intact)).toBe(computeHash(model.versions.view()));
     const at = below(entries.length);
     const key = entries[at]?.[0] ?? EMPTY_BYTES;
     engine.shown.set('current', entries.toSpliced(at, 1));
     const corrupt = expect.objectContaining({ code: 'CorruptStore' });
-    expect(() => misled.current.get(key)).toThrow(corrupt);
-    expect(() => misled.current.scanBackward(key, null, () => true)).toThrow(corrupt);
+    expect(() => damagedView.current.get(key)).toThrow(corrupt);
+    expect(() => damagedView.current.scanBackward(key, null, () => true)).toThrow(corrupt);
   });
 });

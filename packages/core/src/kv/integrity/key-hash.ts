@@ -37,7 +37,7 @@ export function hashKey(key: Uint8Array, seed: HashSeed): KeyHash {
   return { high: (v0 ^ v2) | 1, low: v1 ^ v3 };
 }
 
-/** Little-endian. The last word has the remaining bytes and the key's length. */
+/** Reads a little-endian word. The last word contains the remaining bytes and the key's length. */
 function wordAt(key: Uint8Array, at: number): number {
   if (at + 4 <= key.length) {
     const low = (key[at] as number) | ((key[at + 1] as number) << 8);

@@ -10,11 +10,11 @@ import type { KvStateMachine } from '../state-machine.ts';
 export type StoredEntry = readonly [key: Uint8Array, bytes: Uint8Array];
 
 /**
- * An engine that returns other contents than it has written, even in trees that are already open, while reporting the
- * true key counts.
+ * An engine that returns different contents from those it has written, even in trees that are already open, while
+ * reporting the true key counts.
  */
 export class MisleadingEngine extends MemoryEngine {
-  /** The entries to show in place of a tree's own. */
+  /** For each tree, the entries to return instead of the real ones. */
   readonly shown = new Map<string, readonly StoredEntry[]>();
   lookups = 0;
 
@@ -22,7 +22,7 @@ export class MisleadingEngine extends MemoryEngine {
     super(() => undefined);
   }
 
-  /** Returns what was written. */
+  /** Returns the entries that were really written to a tree. */
   entriesOf(name: string): StoredEntry[] {
     const entries: StoredEntry[] = [];
     super.tree(name).scan(EMPTY_BYTES, null, (key, bytes) => entries.push([key, bytes]) > 0);
@@ -44,7 +44,7 @@ export class MisleadingEngine extends MemoryEngine {
     const shown = (): Reads => {
       this.lookups++;
       const entries = this.shown.get(name);
-      return entries === undefined ? real : readsOf(entries);
+      return entries === undefined ? real : createReads(entries);
     };
     const tree: Tree = {
       size: real.size,
@@ -63,7 +63,7 @@ export class MisleadingEngine extends MemoryEngine {
 
 type Reads = Pick<Tree, 'get' | 'scan' | 'scanBackward' | 'count' | 'skip'>;
 
-function readsOf(entries: readonly StoredEntry[]): Reads {
+function createReads(entries: readonly StoredEntry[]): Reads {
   const within = (from: Uint8Array, to: Uint8Array | null) => entries.filter(([key]) => isWithin({ from, to }, key));
   return {
     get: (key) => entries.find(([each]) => equalBytes(each, key))?.[1],

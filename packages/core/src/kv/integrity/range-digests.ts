@@ -12,7 +12,7 @@ import { type EntryChange, updateDigest } from './tally.ts';
 const TARGET_BUCKET_BYTES = 32 * 1024;
 /** A bucket is split when it exceeds this multiple of the target key count. Splitting reads its entries once. */
 const MAX_GROWTH = 3;
-/** A bucket that shrinks below this is merged into the one before it, if that has room. */
+/** A bucket with fewer keys than this is merged into the previous bucket, if that has room. */
 const MIN_KEYS = 4;
 
 export interface Bucket extends KeyRange {
@@ -33,7 +33,7 @@ export interface FingerprintedEntry {
  */
 export type BucketSource = (bucket: Bucket) => readonly FingerprintedEntry[] | null;
 
-const WHOLE_EMPTY: Bucket = { from: EMPTY_BYTES, to: null, keys: 0, digest: 0 };
+const INITIAL_BUCKET: Bucket = { from: EMPTY_BYTES, to: null, keys: 0, digest: 0 };
 
 export class RangeDigests {
   readonly #targetKeys: number;
@@ -46,7 +46,7 @@ export class RangeDigests {
    */
   constructor(targetKeys: number) {
     this.#targetKeys = targetKeys;
-    this.#put(WHOLE_EMPTY);
+    this.#put(INITIAL_BUCKET);
   }
 
   /** Returns the bucket that covers `key`. */
@@ -63,7 +63,7 @@ export class RangeDigests {
     this.#buckets.scanBackward(this.at(from).from, to, (_, bucket) => visit(bucket));
   }
 
-  /** Adds entries in place. They must be in order, and above all that were added before. */
+  /** Adds entries in place. They must be sorted, and come after all entries added before. */
   append(entries: readonly FingerprintedEntry[]): void {
     const first = entries[0];
     if (first === undefined) return;
@@ -116,7 +116,7 @@ export class RangeDigests {
   }
 
   #bucketBefore(bound: Uint8Array | null): Bucket {
-    let found = WHOLE_EMPTY;
+    let found = INITIAL_BUCKET;
     this.#buckets.scanBackward(EMPTY_BYTES, bound, (_, bucket) => {
       found = bucket;
       return false;
@@ -142,7 +142,7 @@ export class RangeDigests {
     let [keys, digest, bytes] = [0, 0, 0];
     for (const { key, fingerprint, valueBytes } of entries) {
       if (keys >= this.#targetKeys || bytes >= TARGET_BUCKET_BYTES) {
-        // A copy, because the key may share the memory of a whole log entry.
+        // Copy the key, because it may be a view that would keep a whole log entry in memory.
         const to = new Uint8Array(key);
         this.#put({ from, to, keys, digest });
         [from, keys, digest, bytes] = [to, 0, 0, 0];

@@ -1,7 +1,7 @@
 import { successor } from '../bounds.ts';
 import type { Tree } from '../engine.ts';
 
-/** Size that is counted for each entry besides its key and value, so that a batch does not have too many small ones. */
+/** Overhead counted for each entry besides its key and value, so that a batch cannot hold too many small entries. */
 export const ENTRY_BYTES = 64;
 
 export interface Batch {

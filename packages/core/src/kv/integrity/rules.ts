@@ -1,6 +1,6 @@
-/** The decisions that keep damaged data from readers. An injected bug replaces one of them. */
+/** The checks that keep damaged data from reaching readers. Tests replace one at a time to inject bugs. */
 export interface IntegrityRules {
-  /** Whether an entry may be used. */
+  /** Whether an entry passes its checksum. */
   readonly isIntact: (storedChecksum: number, computedChecksum: number) => boolean;
   /** Whether the entries on both sides of a gap are verified before a read relies on the gap being empty. */
   readonly verifiesNeighbours: boolean;

@@ -1,7 +1,7 @@
 /**
- * Reads all trees in small steps, to find damage in data that nobody reads, and compares them with the stored counts and digests. It holds
- * no snapshot, which would keep the engine from reusing pages. Instead it pauses during a transaction, and accounts for that transaction's
- * changes behind its cursor.
+ * A background scrub: reads all trees in small steps to find damage in data that nobody else reads, and compares them
+ * with the stored counts and digests. It holds no snapshot, which would keep the engine from reusing pages. Instead it
+ * pauses during a transaction, and then accounts for that transaction's changes behind its cursor.
  */
 import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { type EntryChange, Tally } from './tally.ts';
@@ -18,7 +18,7 @@ export class Scrub {
   readonly #open: (name: string) => VerifiedTree;
   #tree = 0;
   #tally = new Tally();
-  /** The tally after the transaction in progress, or null if there is none. */
+  /** What the tally will be once the transaction in progress commits. Null if there is no transaction. */
   #tallyAfterCommit: Tally | null = null;
 
   constructor(trees: readonly string[], open: (name: string) => VerifiedTree) {
@@ -61,7 +61,8 @@ export class Scrub {
   }
 
   onSettled(outcome: 'done' | 'error'): void {
-    // After a process image without the scrub was loaded, the transaction's changes are unknown.
+    // If the process was restored from an image without scrub state, the transaction's changes are unknown, so the
+    // tally restarts.
     if (outcome === 'done') this.#tally = this.#tallyAfterCommit ?? new Tally();
     this.#tallyAfterCommit = null;
   }

@@ -4,7 +4,7 @@
  *   state record · watermark · number of keys and digest (4) per tree · length of the state record (4) · CRC-32C of all that (4) · magic (8)
  *
  * The state record comes first and names its rules, so older programs reject it with `UnsupportedRules`. Both the rules at the
- * start and the magic at the end announce the checksum, so damage to one of them cannot pass for the older format.
+ * start and the magic at the end announce the checksum, so damage to one of them cannot make the record look like the older format.
  */
 import { ByteReader, ByteWriter, EMPTY_BYTES, equalBytes, utf8 } from '../../base/bytes.ts';
 import { crc32c } from '../../base/crc32c.ts';
@@ -48,7 +48,7 @@ export function hasTrailer(record: Uint8Array): boolean {
   return record.length >= TRAILER_BYTES && equalBytes(record.subarray(-MAGIC.length), MAGIC);
 }
 
-/** Returns null if the record is damaged. */
+/** Decodes a record, or returns null if it is damaged. */
 export function decodeRecord(record: Uint8Array): StoreRecord | null {
   if (!hasTrailer(record)) return null;
   const end = record.length - TRAILER_BYTES;

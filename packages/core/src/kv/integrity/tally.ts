@@ -1,6 +1,7 @@
 /**
- * A tree's digest is the sum of its entries' mixed fingerprints, modulo 2^32. It does not depend on their order, so a transaction
- * updates it without reading other entries. It reveals what no entry's checksum can: that an entry is missing or outdated.
+ * A tree's digest is the sum of its entries' mixed fingerprints, modulo 2^32. It does not depend on their order, so a
+ * transaction can update it without reading other entries. Unlike per-entry checksums, it reveals missing and outdated
+ * entries.
  */
 import { type ByteReader, type ByteWriter, compareBytes, EMPTY_BYTES } from '../../base/bytes.ts';
 import { successor } from '../bounds.ts';

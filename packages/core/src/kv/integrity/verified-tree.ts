@@ -1,10 +1,12 @@
 /**
- * Verifies every entry that a read returns, and every gap that it relies on. A damaged key stays at its position, and a binary search
- * that it misleads ends beside it. So a key is absent only if the entries on both sides of the gap are intact and in order.
+ * Verifies every entry that a read returns, and every gap between keys that the read relies on. A damaged key keeps its
+ * position in the tree, so a binary search that it misleads ends next to it. A key therefore counts as absent only if
+ * the entries on both sides of the gap are intact and in order.
  *
- * A damaged page can also hide intact entries, or bring back older ones. Once the index is complete, point reads of the newest tree are
- * compared with its checksums, and all other reads with its digests of ranges, which also vouch for the gaps. Until then, only scans
- * that together read a whole tree notice that, by the tree's digest.
+ * A damaged page can also hide intact entries, or bring back older ones. Once the in-memory index is complete, point
+ * reads of the current tree are checked against its checksums, and all other reads against its range digests, which
+ * also cover the gaps. Until then, such damage is detected only by scans that together read a whole tree, through the
+ * tree's digest.
  */
 import { compareBytes, EMPTY_BYTES, equalBytes } from '../../base/bytes.ts';
 import type { PolderError } from '../../base/error.ts';
@@ -13,7 +15,7 @@ import type { Tree } from '../engine.ts';
 import type { Visit } from '../ordered-store.ts';
 import { BucketReader, type VerifiedEntry } from './bucket-reader.ts';
 import { corruptStore, isCorruptStore } from './damage.ts';
-import { type EntryFormat, fingerprintOf, storedChecksum } from './entry-format.ts';
+import { type EntryFormat, computeFingerprint, storedChecksum } from './entry-format.ts';
 import type { EntryIndex } from './entry-index.ts';
 import type { KeyHash } from './key-hash.ts';
 import type { Bucket, FingerprintedEntry, RangeDigests } from './range-digests.ts';
@@ -33,7 +35,8 @@ export interface TreeContext {
   /** Returns the complete index with the keys of exactly this version of the tree, or null if there is none. */
   readonly index: () => EntryIndex | null;
   /**
-   * Returns the complete digests of this version's ranges, also after later transactions, or null if there are none.
+   * Returns the range digests of this version of the tree, which stay valid after later transactions. Null if they are
+   * not complete.
    */
   readonly ranges: () => RangeDigests | null;
   readonly onDamage: (error: PolderError) => void;
@@ -55,7 +58,9 @@ export class VerifiedTree implements Tree {
   readonly #tree: Tree;
   readonly #context: TreeContext;
   readonly #verifiesGaps: boolean;
-  /** The last verified gap. It stays empty, because the tree is immutable, and new keys often follow each other. */
+  /**
+   * The last verified gap, cached because new keys are often adjacent. It stays empty, because the tree is immutable.
+   */
   #gap: Gap | null = null;
   /** The tally of consecutive scans that started at the first key. */
   #scanTally: Tally | null = null;
@@ -82,7 +87,7 @@ export class VerifiedTree implements Tree {
       if (index === null && buckets !== null) return buckets.get(key);
       const stored = this.#tree.get(key);
       if (stored !== undefined) return this.#decode(key, stored, hash);
-      // The index has the key's hash, so the entry is hidden unless hashes collide.
+      // The index has the key's hash, so either the entry is hidden or the hashes collide.
       if (buckets !== null && buckets.get(key) !== undefined)
         throw this.#damageError('a search misses an existing key');
       if (this.#context.isReferenced) throw this.#damageError('a value is missing');
@@ -96,7 +101,10 @@ export class VerifiedTree implements Tree {
     }
   }
 
-  /** In a referenced tree, a wrong answer only leaves an unused value or a dangling reference, which `get` detects. */
+  /**
+   * A referenced tree skips verification here: a wrong result only leaves an unused value, or a dangling reference that
+   * `get` detects.
+   */
   has(key: Uint8Array): boolean {
     if (this.#verifiesGaps && !this.#context.isReferenced) return this.get(key) !== undefined;
     return this.#guard(() => this.#tree.has(key));
@@ -164,13 +172,16 @@ export class VerifiedTree implements Tree {
     const buckets = this.#bucketReader();
     if (buckets !== null) return this.#guard(() => buckets.scanBackward({ from, to }, visit));
     this.#guard(() => {
-      if (this.#verifiesGaps && to !== null) this.#keyFrom(to);
+      if (this.#verifiesGaps && to !== null) this.#firstKeyFrom(to);
       const lowest = this.#verifiesGaps ? EMPTY_BYTES : from;
       this.#descend(lowest, to, (key, value) => compareBytes(key, from) >= 0 && visit(key, value));
     });
   }
 
-  /** Does not read the entries in between: the count is right if it leads from the verified first key to the verified last one. */
+  /**
+   * Counts keys without reading them all: the count is right if skipping that many keys leads from the verified first
+   * key to the verified last one.
+   */
   count(from: Uint8Array, to: Uint8Array | null): number {
     if (this.#isPointRead(from, to)) return Number(this.has(from));
     const buckets = this.#bucketReader();
@@ -188,8 +199,8 @@ export class VerifiedTree implements Tree {
     const next = this.#guard(() => this.#tree.skip(from, to, keys));
     if (!this.#verifiesGaps) return next;
     return this.#guard(() => {
-      const isRight = next === null ? this.count(from, to) <= keys : isSame(this.#keyFrom(next), next);
-      if (!isRight) throw this.#damageError('keys are out of order');
+      const isConsistent = next === null ? this.count(from, to) <= keys : isSame(this.#firstKeyFrom(next), next);
+      if (!isConsistent) throw this.#damageError('keys are out of order');
       if (next !== null) this.#verifyCount(from, next, keys);
       return next;
     });
@@ -207,7 +218,10 @@ export class VerifiedTree implements Tree {
     this.#tree.close();
   }
 
-  /** Comparisons and deletions read a key as a range, and the index must vouch for those reads too. */
+  /**
+   * Whether a range covers a single key. Comparisons and deletions read a key as a range, and such reads must be
+   * checked against the index too.
+   */
   #isPointRead(from: Uint8Array, to: Uint8Array | null): boolean {
     return isSingleKey({ from, to }) && this.#context.index() !== null;
   }
@@ -217,7 +231,10 @@ export class VerifiedTree implements Tree {
     if (value !== undefined) this.#guard(() => visit(key, value));
   }
 
-  /** A snapshot that has begun a tally of the whole tree continues without buckets, because only its end vouches for what was read. */
+  /**
+   * Returns the bucket reader, or null if there is none. A snapshot that has started a tally of the whole tree
+   * continues without buckets, because only the finished tally verifies what it has already read.
+   */
   #bucketReader(): BucketReader | null {
     if (this.#buckets !== null || !this.#verifiesGaps || (this.#isSnapshot && this.#scanTally !== null))
       return this.#buckets;
@@ -232,7 +249,7 @@ export class VerifiedTree implements Tree {
   }
 
   #fingerprint(key: Uint8Array, stored: Uint8Array): number | null {
-    return fingerprintOf(this.#context.format, this.#context.isMutable, key, stored);
+    return computeFingerprint(this.#context.format, this.#context.isMutable, key, stored);
   }
 
   #verifyCount(from: Uint8Array, to: Uint8Array | null, count: number): void {
@@ -245,7 +262,7 @@ export class VerifiedTree implements Tree {
   }
 
   #gapAt(key: Uint8Array): Gap {
-    return { before: this.#keyBefore(key), after: this.#keyFrom(key) };
+    return { before: this.#keyBefore(key), after: this.#firstKeyFrom(key) };
   }
 
   #keyBefore(bound: Uint8Array | null): Uint8Array | null {
@@ -258,7 +275,7 @@ export class VerifiedTree implements Tree {
     return found;
   }
 
-  #keyFrom(bound: Uint8Array): Uint8Array | null {
+  #firstKeyFrom(bound: Uint8Array): Uint8Array | null {
     let found: Uint8Array | null = null;
     this.#ascend(bound, null, (key) => {
       found = key;
@@ -267,22 +284,22 @@ export class VerifiedTree implements Tree {
     return found;
   }
 
-  /** Returns false if `visit` has stopped it. */
+  /** Visits verified entries in ascending order. Returns false if `visit` stopped the scan. */
   #ascend(
     from: Uint8Array,
     to: Uint8Array | null,
     visit: (key: Uint8Array, value: Uint8Array, stored: Uint8Array) => boolean,
   ): boolean {
     let previous: Uint8Array | null = null;
-    let continues = true;
+    let shouldContinue = true;
     this.#tree.scan(from, to, (key, stored) => {
       const isInOrder = previous === null ? compareBytes(from, key) <= 0 : compareBytes(previous, key) < 0;
       if (!isInOrder) throw this.#damageError('keys are out of order');
       previous = key;
-      continues = visit(key, this.#decode(key, stored), stored);
-      return continues;
+      shouldContinue = visit(key, this.#decode(key, stored), stored);
+      return shouldContinue;
     });
-    return continues;
+    return shouldContinue;
   }
 
   #descend(from: Uint8Array, to: Uint8Array | null, visit: Visit<Uint8Array>): void {

@@ -1,4 +1,4 @@
-/** Executes requests about leases. Like all others, they use only the state and the entry, never a clock. */
+/** Executes lease requests. Like all requests, they depend only on the state and the log entry, never on a clock. */
 import { defined } from '../../base/assert.ts';
 import type { Entry } from '../../consensus/replica.ts';
 import type { KvResult, LeaseGrantRequest, LeaseRequest, LeaseRevokeRequest } from '../request.ts';
@@ -53,13 +53,13 @@ function revoke(state: State, request: LeaseRevokeRequest, at: Position): KvResu
   return endLease(state, request);
 }
 
-/** Returns undefined if there is no lease to revoke. */
+/** Returns the lease that the request revokes, or undefined if it does not exist or the expiry is no longer valid. */
 export function leaseToRevoke({ leases }: State, { id, expired }: LeaseRevokeRequest, at: Position): Lease | undefined {
   const lease = leases.get(id);
   return lease === undefined || (expired !== undefined && !isExpiryValid(expired, lease, at)) ? undefined : lease;
 }
 
-/** Removes a lease whose keys are deleted. */
+/** Removes a lease whose keys have already been deleted. */
 export function endLease({ store, leases }: State, { id, expired }: LeaseRevokeRequest): KvResult {
   const lease = defined(leases.get(id), 'the lease exists');
   leases.remove(id);

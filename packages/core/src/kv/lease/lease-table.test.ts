@@ -7,7 +7,7 @@ import { LeaseTable, leaseStoresInMemory } from './lease-table.ts';
 
 const letter = (n: number): Uint8Array => utf8(String.fromCharCode(97 + n));
 
-test('finds out whether a set of keys contains all keys of a lease (AU7)', () => {
+test('hasKeysOnlyIn tells whether a set of key intervals contains all keys of a lease (AU7)', () => {
   let draws = 0;
   const below = (bound: number): number => scaled(draw(7, 0, 0, draws++), bound);
   const seen = { true: 0, false: 0 };
@@ -28,7 +28,7 @@ test('finds out whether a set of keys contains all keys of a lease (AU7)', () =>
   expect(Math.min(seen.true, seen.false)).toBeGreaterThan(50);
 });
 
-test('a check of a lease with many keys scans only a few of them', () => {
+test('hasKeysOnlyIn scans only a few keys of a large lease', () => {
   const stores = leaseStoresInMemory();
   const table = new LeaseTable(stores);
   for (let i = 0; i < 10_000; i++) table.moveKey(utf8(`a/${i}`), NO_LEASE, 1n);

@@ -1,6 +1,6 @@
 /**
- * The leases of the replicated state and their keys. It does not know the time; the leader's lessor decides when a
- * lease expires.
+ * The leases in the replicated state, and their keys. The table has no clock; the leader's lessor decides when a lease
+ * expires.
  */
 import { assert } from '../../base/assert.ts';
 import { ByteReader, ByteWriter, EMPTY_BYTES } from '../../base/bytes.ts';
@@ -102,7 +102,7 @@ export class LeaseTable {
     return true;
   }
 
-  /** The lease must not have keys any more. */
+  /** Removes a lease. All its keys must already have been detached. */
   remove(id: LeaseId): void {
     assert(this.#stores.leases.delete(leaseIdBytes(id)), 'only existing leases are removed');
   }
@@ -116,7 +116,10 @@ export class LeaseTable {
     this.#stores.leased.put(bytes, bytes.subarray(LEASE_ID_BYTES));
   }
 
-  /** Returns the leases as they are now; the caller closes the result. Their keys follow from the versions. */
+  /**
+   * Returns a snapshot of the leases, which the caller must close. It omits their keys, which can be derived from the
+   * key versions.
+   */
   view(): OrderedStore<Lease> {
     return this.#stores.leases.snapshot();
   }

@@ -2,7 +2,7 @@
 import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import type { Codec } from '../../consensus/replica.ts';
 
-/** etcd's 64-bit ids. Most are above 2^53, so a number cannot hold them. */
+/** A 64-bit lease ID, as in etcd. Most IDs are above 2^53, so a number cannot hold them. */
 export type LeaseId = bigint;
 
 /** The lease id of keys without a lease. */
@@ -25,7 +25,7 @@ export function leaseIdBytes(id: LeaseId): Uint8Array {
   return ID_BYTES.slice();
 }
 
-export function leaseIdFrom(bytes: Uint8Array): LeaseId {
+export function decodeLeaseId(bytes: Uint8Array): LeaseId {
   for (let at = 0; at < LEASE_ID_BYTES; at++) ID_BYTES[at] = bytes[at] as number;
   return ID_VIEW.getBigInt64(0);
 }
@@ -37,7 +37,7 @@ export function writeLeaseId(writer: ByteWriter, id: LeaseId): void {
 }
 
 export function readLeaseId(reader: ByteReader): LeaseId {
-  return reader.bool() ? leaseIdFrom(reader.raw(LEASE_ID_BYTES)) : NO_LEASE;
+  return reader.bool() ? decodeLeaseId(reader.raw(LEASE_ID_BYTES)) : NO_LEASE;
 }
 
 export const LEASE: Codec<Lease> = {
@@ -47,7 +47,7 @@ export const LEASE: Codec<Lease> = {
     writer.varint(grantedAt);
   },
   decode: (reader) => {
-    const id = leaseIdFrom(reader.raw(LEASE_ID_BYTES));
+    const id = decodeLeaseId(reader.raw(LEASE_ID_BYTES));
     return { id, ttlSeconds: reader.varint(), grantedAt: reader.varint() };
   },
 };

@@ -52,18 +52,18 @@ function revoke(id: bigint): KvResult {
   return subject.apply({ type: 'leaseRevoke', id });
 }
 
-function put(key: string, more: Partial<PutRequest> = {}): KvResult {
-  return subject.apply({ type: 'put', key: utf8(key), value: utf8('v'), ...more });
+function put(key: string, overrides: Partial<PutRequest> = {}): KvResult {
+  return subject.apply({ type: 'put', key: utf8(key), value: utf8('v'), ...overrides });
 }
 
-function leaseOf(key: string): bigint | undefined {
+function getLease(key: string): bigint | undefined {
   const result = subject.machine.query({ type: 'range', key: utf8(key) });
   if (result.type === 'error' || result.response.type !== 'range') throw new Error('a range answers with a range');
   return result.response.kvs[0]?.lease;
 }
 
 /** Returns null if the lease does not exist. */
-function keysOf(id: bigint): string[] | null {
+function getKeys(id: bigint): string[] | null {
   const result = subject.machine.query({ type: 'leaseGet', id, keys: true });
   if (result.type === 'error') return null;
   if (result.response.type !== 'leaseGet') throw new Error('a lease answers with a lease');
@@ -78,45 +78,45 @@ describe('a lease', () => {
     put('c', { lease: B });
     put('d');
     expect(revoke(A)).toMatchObject({ response: { header: { revision: 6 }, expired: false } });
-    expect(['a', 'b', 'c', 'd'].map(leaseOf)).toEqual([undefined, undefined, B, 0n]);
+    expect(['a', 'b', 'c', 'd'].map(getLease)).toEqual([undefined, undefined, B, 0n]);
     expect(revoke(B)).toMatchObject({ response: { header: { revision: 7 } } });
-    expect([keysOf(A), keysOf(B)]).toEqual([null, null]);
+    expect([getKeys(A), getKeys(B)]).toEqual([null, null]);
   });
 
-  test('without keys does not change the revision when it is granted or revoked (LE1)', () => {
+  test('does not change the revision when it is granted, or revoked without keys (LE1)', () => {
     expect(grant(A)).toMatchObject({ response: { header: { revision: 1 }, lease: { id: A, ttlSeconds: 10 } } });
     expect(revoke(A)).toMatchObject({ response: { header: { revision: 1 } } });
   });
 
-  test('has a key as long as the key’s newest version names it (LE2)', () => {
+  test('owns a key for as long as the key’s latest version refers to it (LE2)', () => {
     grant(A);
     grant(B);
     put('a', { lease: A });
     put('b', { lease: A });
-    expect(keysOf(A)).toEqual(['a', 'b']);
+    expect(getKeys(A)).toEqual(['a', 'b']);
     put('a', { lease: B });
     put('b');
-    expect([keysOf(A), keysOf(B)]).toEqual([[], ['a']]);
+    expect([getKeys(A), getKeys(B)]).toEqual([[], ['a']]);
     put('a', { ignoreLease: true });
-    expect(leaseOf('a')).toBe(B);
+    expect(getLease('a')).toBe(B);
     subject.apply({ type: 'deleteRange', key: utf8('a') });
-    expect(keysOf(B)).toEqual([]);
+    expect(getKeys(B)).toEqual([]);
     put('a');
     revoke(B);
-    expect(leaseOf('a')).toBe(0n);
+    expect(getLease('a')).toBe(0n);
   });
 
   test('can be used by puts and compares in a transaction (LE2)', () => {
     grant(A);
-    const on = (lease: bigint): KvRequest => ({
+    const putIfLeaseIs = (lease: bigint): KvRequest => ({
       type: 'txn',
       compare: [{ key: utf8('a'), target: 'lease', result: 'equal', lease }],
       success: [{ type: 'put', key: utf8('a'), lease: A }],
       failure: [],
     });
-    expect(subject.apply(on(0n))).toMatchObject({ response: { succeeded: true } });
-    expect(subject.apply(on(B))).toMatchObject({ response: { succeeded: false } });
-    expect(subject.apply(on(A))).toMatchObject({ response: { succeeded: true } });
+    expect(subject.apply(putIfLeaseIs(0n))).toMatchObject({ response: { succeeded: true } });
+    expect(subject.apply(putIfLeaseIs(B))).toMatchObject({ response: { succeeded: false } });
+    expect(subject.apply(putIfLeaseIs(A))).toMatchObject({ response: { succeeded: true } });
     const greater: RequestOp = {
       type: 'txn',
       compare: [{ key: utf8('a'), target: 'lease', result: 'greater', lease: A - 1n }],
@@ -126,7 +126,7 @@ describe('a lease', () => {
     expect(subject.machine.query(greater)).toMatchObject({ response: { succeeded: true } });
   });
 
-  test('that is unknown, already exists, has no id or too long a TTL is rejected with etcd’s errors (LE3)', () => {
+  test('is rejected with etcd’s errors if it is unknown, a duplicate, has ID 0 or too long a TTL (LE3)', () => {
     grant(A);
     const before = subject.bytes();
     expect(put('a', { lease: B })).toEqual(error('leaseNotFound'));
@@ -150,13 +150,13 @@ describe('a lease', () => {
     expect(expire(1, 3, 4)).toEqual(error('leaseNotFound'));
     // The same id now belongs to a different grant.
     expect(expire(99, 4, 4)).toEqual(error('leaseNotFound'));
-    expect(leaseOf('a')).toBe(A);
+    expect(getLease('a')).toBe(A);
     expect(expire(1, 4, 4)).toMatchObject({ response: { expired: true } });
-    expect(leaseOf('a')).toBeUndefined();
+    expect(getLease('a')).toBeUndefined();
   });
 });
 
-test('an id of 64 bits survives its encoding, whatever its sign (K13)', () => {
+test('a signed 64-bit lease ID round-trips through the codec (K13)', () => {
   fc.assert(
     fc.property(fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n), fc.nat(), fc.boolean(), (id, number, keys) => {
       const requests: KvRequest[] = [
@@ -204,9 +204,9 @@ test('leases and their keys are always the same as in a simple model, even after
           for (const [key, id] of [...keys]) if (id === step.id) keys.delete(key);
         }
         if (step.type === 'put') {
-          const isFine = step.id === 0n || leases.has(step.id);
-          expect(put(step.key, { lease: step.id }).type).toBe(isFine ? 'ok' : 'error');
-          if (isFine) keys.set(step.key, step.id);
+          const isValid = step.id === 0n || leases.has(step.id);
+          expect(put(step.key, { lease: step.id }).type).toBe(isValid ? 'ok' : 'error');
+          if (isValid) keys.set(step.key, step.id);
         }
         if (step.type === 'delete') {
           subject.apply({ type: 'deleteRange', key: utf8(step.key) });
@@ -214,10 +214,10 @@ test('leases and their keys are always the same as in a simple model, even after
         }
       }
       expect(subject.machine.leaseCount()).toBe(leases.size);
-      for (const key of ['a', 'b', 'a\0', 'c']) expect(leaseOf(key)).toBe(keys.get(key));
+      for (const key of ['a', 'b', 'a\0', 'c']) expect(getLease(key)).toBe(keys.get(key));
       for (const id of [1n, A, B, -1n]) {
-        const expected = [...keys].filter(([, on]) => on === id).map(([key]) => key);
-        expect(keysOf(id)).toEqual(leases.has(id) ? expected.sort() : null);
+        const expected = [...keys].filter(([, putIfLeaseIs]) => putIfLeaseIs === id).map(([key]) => key);
+        expect(getKeys(id)).toEqual(leases.has(id) ? expected.sort() : null);
       }
     }),
     { numRuns: 200 },

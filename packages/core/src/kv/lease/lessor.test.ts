@@ -56,7 +56,7 @@ describe('a lessor', () => {
     expect(lessor.remainingUs(19 * SECOND, 7n)).toBe(0);
   });
 
-  test('does nothing at a member that does not lead, and resets all TTLs at a new leader (LE7)', () => {
+  test('does nothing on a follower, and resets all TTLs on a new leader (LE7)', () => {
     grant(0, 7n, 10);
     expect(lessor.dueUs).toBe(Number.POSITIVE_INFINITY);
     expect(tick(60 * SECOND, FOLLOWER)).toEqual([]);
@@ -75,9 +75,9 @@ describe('a lessor', () => {
     grant(0, 7n, 2);
     expect(tick(2 * SECOND)).toHaveLength(1);
     expect(tick(4 * SECOND)).toEqual([]);
-    const [again] = tick(5 * SECOND);
-    expect(again).toMatchObject({ type: 'leaseRevoke', id: 7n });
-    apply(5 * SECOND, again as KvRequest);
+    const [retry] = tick(5 * SECOND);
+    expect(retry).toMatchObject({ type: 'leaseRevoke', id: 7n });
+    apply(5 * SECOND, retry as KvRequest);
     expect(machine.leaseCount()).toBe(0);
     expect(tick(60 * SECOND)).toEqual([]);
     expect(lessor.dueUs).toBe(Number.POSITIVE_INFINITY);

@@ -1,5 +1,5 @@
 /**
- * Decides when leases expire. Only the leader's lessor counts, with the monotonic clock:
+ * Decides when leases expire. Only the leader's lessor runs timers, on the monotonic clock:
  *
  *   idle ── becomes leader: restarts every lease ──► counting ── a lease expires ──► proposes its revocation
  *     ▲                                                 │                            (again, until the lease is gone)
@@ -18,7 +18,7 @@ import { encodeKvRequest } from '../codec.ts';
 import type { KvRequest, KvResult, LeaseRevokeRequest } from '../request.ts';
 import { LEASE, type Lease, type LeaseId } from './lease.ts';
 
-/** Only the zoo replaces these, to inject bugs. */
+/** Only tests replace these rules, to inject bugs. */
 export interface LessorRules {
   /** Returns the request that revokes an expired lease. `term` is the leader's term. */
   readonly revocation: (lease: Lease, term: number) => LeaseRevokeRequest;
@@ -29,14 +29,15 @@ export const LESSOR_RULES: LessorRules = {
 };
 
 /**
- * Minimum time between two checks of all leases, so that 100,000 leases cost little. A lease can live this much longer.
+ * Minimum time between two scans of all leases, so that even 100,000 leases cost little. A lease can outlive its TTL by
+ * this much.
  */
-const CHECK_US = 500_000;
+const CHECK_INTERVAL_US = 500_000;
 /** Minimum time between the end of a stall and the next check. */
-const SETTLE_US = 100_000;
+const POST_STALL_DELAY_US = 100_000;
 /** Maximum number of revocations per check, so that many expired leases do not delay other requests. */
 export const REVOCATIONS_MAX = 500;
-/** Time after which a revocation without effect is proposed again, because it was lost. */
+/** Delay before a revocation that has had no effect is assumed lost and proposed again. */
 const RETRY_US = 3_000_000;
 
 interface LeaseTimer {
@@ -57,20 +58,20 @@ const NO_COMMANDS: readonly Uint8Array[] = [];
 export interface LeaseCounts {
   granted: number;
   revoked: number;
-  /** Revocations by this member because the lease had expired. */
+  /** Number of expired leases that were revoked while this member was the leader. */
   expired: number;
   renewed: number;
 }
 
 export class Lessor extends Archived implements Timekeeper<KvResult, KvRequest, KvResult> {
-  /** Not part of the saved state. */
+  /** Counters for metrics. They are not part of the saved state. */
   readonly counts: LeaseCounts = { granted: 0, revoked: 0, expired: 0, renewed: 0 };
   readonly #rules: LessorRules;
   /** The term in which this member leads, or 0 if it does not lead. */
   #term = 0;
   #leases = new Map<LeaseId, LeaseTimer>();
-  #checkUs = NEVER;
-  /** Total time in which renewals could not be served. Deadlines and `#checkUs` use a clock that excludes it. */
+  #nextCheckUs = NEVER;
+  /** Total time in which renewals could not be served. Deadlines and `#nextCheckUs` use a clock that excludes it. */
   #unservedUs = 0;
 
   constructor(rules: LessorRules = LESSOR_RULES) {
@@ -78,13 +79,13 @@ export class Lessor extends Archived implements Timekeeper<KvResult, KvRequest, 
     this.#rules = rules;
   }
 
-  /** Whether this member leads and so knows how long a lease has left. */
+  /** Whether this member is the leader. Only the leader knows a lease's remaining time. */
   get leads(): boolean {
     return this.#term !== 0;
   }
 
   get dueUs(): number {
-    return this.#checkUs + this.#unservedUs;
+    return this.#nextCheckUs + this.#unservedUs;
   }
 
   onTurn(nowUs: number, { role, term }: Pick<ReplicaStatus, 'role' | 'term'>, state: State): readonly Uint8Array[] {
@@ -96,7 +97,7 @@ export class Lessor extends Archived implements Timekeeper<KvResult, KvRequest, 
   onUnserved(nowUs: number, durationUs: number): void {
     this.#unservedUs += durationUs;
     // The renewals that have been waiting are served before the next check.
-    this.#checkUs = Math.max(this.#checkUs, nowUs - this.#unservedUs + SETTLE_US);
+    this.#nextCheckUs = Math.max(this.#nextCheckUs, nowUs - this.#unservedUs + POST_STALL_DELAY_US);
   }
 
   onApplied(nowUs: number, result: KvResult): void {
@@ -121,7 +122,7 @@ export class Lessor extends Archived implements Timekeeper<KvResult, KvRequest, 
   renew(nowUs: number, id: LeaseId): boolean {
     const timer = this.#leases.get(id);
     if (timer === undefined || timer.hasExpired) return false;
-    timer.deadlineUs = deadlineOf(nowUs - this.#unservedUs, timer.lease);
+    timer.deadlineUs = computeDeadline(nowUs - this.#unservedUs, timer.lease);
     this.counts.renewed++;
     return true;
   }
@@ -139,13 +140,13 @@ export class Lessor extends Archived implements Timekeeper<KvResult, KvRequest, 
       mapBy(({ lease }) => lease.id, LEASE_TIMER),
       this.#leases,
     );
-    this.#checkUs = field(orNull(varint), Number.isFinite(this.#checkUs) ? this.#checkUs : null) ?? NEVER;
+    this.#nextCheckUs = field(orNull(varint), Number.isFinite(this.#nextCheckUs) ? this.#nextCheckUs : null) ?? NEVER;
   }
 
   #onLeadershipChange(nowUs: number, term: number, state: State): void {
     this.#term = term;
     this.#leases = new Map();
-    this.#checkUs = NEVER;
+    this.#nextCheckUs = NEVER;
     if (term === 0) return;
     const found = state.query({ type: 'leaseList' });
     assert(found.type === 'ok' && found.response.type === 'leaseList', 'a list is answered with a list');
@@ -153,9 +154,9 @@ export class Lessor extends Archived implements Timekeeper<KvResult, KvRequest, 
   }
 
   #start(nowUs: number, lease: Lease): void {
-    const deadlineUs = deadlineOf(nowUs - this.#unservedUs, lease);
+    const deadlineUs = computeDeadline(nowUs - this.#unservedUs, lease);
     this.#leases.set(lease.id, { lease, deadlineUs, hasExpired: false });
-    this.#checkUs = Math.min(this.#checkUs, deadlineUs);
+    this.#nextCheckUs = Math.min(this.#nextCheckUs, deadlineUs);
   }
 
   #check(nowUs: number): readonly Uint8Array[] {
@@ -169,11 +170,11 @@ export class Lessor extends Archived implements Timekeeper<KvResult, KvRequest, 
       }
       nextUs = Math.min(nextUs, timer.deadlineUs);
     }
-    this.#checkUs = Math.max(nextUs, nowUs + CHECK_US);
+    this.#nextCheckUs = Math.max(nextUs, nowUs + CHECK_INTERVAL_US);
     return commands;
   }
 }
 
-function deadlineOf(nowUs: number, { ttlSeconds }: Lease): number {
+function computeDeadline(nowUs: number, { ttlSeconds }: Lease): number {
   return nowUs + ttlSeconds * 1_000_000;
 }

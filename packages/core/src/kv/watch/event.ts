@@ -1,5 +1,5 @@
-import { keyValue } from '../execute-range.ts';
-import { beforeRevisions, generationOf, pastKey } from '../past-key.ts';
+import { toKeyValue } from '../execute-range.ts';
+import { beforeRevisions, revisionToGeneration, pastKey } from '../past-key.ts';
 import type { KeyValue } from '../request.ts';
 import type { Version } from '../version.ts';
 import type { VersionedStore } from '../versioned-store.ts';
@@ -20,7 +20,7 @@ export function toEvent(store: VersionedStore, version: Version, withPrevious: b
   const { key, modRevision: revision, createRevision, value } = version;
   const previous = withPrevious && createRevision !== revision ? findPrevious(store, version) : null;
   if (value === null) return { type: 'delete', key, revision, previous };
-  return { type: 'put', key, revision, kv: keyValue(version, false), previous };
+  return { type: 'put', key, revision, kv: toKeyValue(version, false), previous };
 }
 
 /** Returns the size of an event's keys and values. */
@@ -34,12 +34,12 @@ export function sizeOfEvent(event: WatchEvent): number {
 function findPrevious({ stores, compacted }: VersionedStore, { key, modRevision }: Version): KeyValue | null {
   if (modRevision - 1 < compacted) return null;
   // The previous version ended with this change, so it is in the generation of this revision.
-  const generation = generationOf(modRevision);
+  const generation = revisionToGeneration(modRevision);
   let previous: Version | null = null;
   const [from, to] = [beforeRevisions(generation, key), pastKey(generation, key, modRevision, 0)];
   stores.past.scanBackward(from, to, (_, version) => {
     previous = version;
     return false;
   });
-  return (previous as Version | null)?.value == null ? null : keyValue(previous as unknown as Version, false);
+  return (previous as Version | null)?.value == null ? null : toKeyValue(previous as unknown as Version, false);
 }

@@ -12,7 +12,7 @@
 import { AssertionError, assert } from '../../base/assert.ts';
 import { equalBytes } from '../../base/bytes.ts';
 import { isWithin, type KeyRange, successor } from '../bounds.ts';
-import { beforeGeneration, beforeRevisions, generationOf, nextGeneration, pastKey } from '../past-key.ts';
+import { beforeGeneration, beforeRevisions, revisionToGeneration, nextGeneration, pastKey } from '../past-key.ts';
 import type { Version, VersionStores } from '../version.ts';
 import type { ChangeHistory } from './change-history.ts';
 import { type FoundChange, FoundChanges } from './found-changes.ts';
@@ -113,7 +113,7 @@ export class Search {
       historyCursor.next,
       versionsMax * HISTORY_ENTRIES_PER_VERSION,
       wanted,
-      (key, revision, sub) => this.#found.add(key, revision, sub, generationOf(revision)),
+      (key, revision, sub) => this.#found.add(key, revision, sub, revisionToGeneration(revision)),
     );
     if (next === 'done') this.#stage = 'done';
     else if (next === 'lost') this.#stage = 'current';
@@ -134,7 +134,7 @@ export class Search {
       return 0;
     }
     // A version from `#from` or later cannot have ended in an earlier generation.
-    const generation = stage === 'current' ? generationOf(this.#from) : this.#generation + 1;
+    const generation = stage === 'current' ? revisionToGeneration(this.#from) : this.#generation + 1;
     this.#enter(nextGeneration(stores.past, generation));
     return left - 1;
   }
@@ -157,7 +157,7 @@ export class Search {
 
   #add({ key, modRevision: revision, sub, endRevision }: Version): void {
     if (revision < this.#from || revision > this.#through) return;
-    this.#found.add(key, revision, sub, generationOf(endRevision === 0 ? revision : endRevision));
+    this.#found.add(key, revision, sub, revisionToGeneration(endRevision === 0 ? revision : endRevision));
   }
 }
 

@@ -7,7 +7,7 @@ import { encodeKvRequest } from '../codec.ts';
 import { DurableKvStateMachine } from '../durable-state-machine.ts';
 import { MemoryStorage } from '../memory-storage.test-support.ts';
 import type { KvRequest } from '../request.ts';
-import { END_OF_GENERATION, machineAt } from '../revision.test-support.ts';
+import { END_OF_GENERATION, createMachineAt } from '../revision.test-support.ts';
 import { KvStateMachine } from '../state-machine.ts';
 import { type WatchEvent, Watches, type WatchLimits, type WatchOptions } from './index.ts';
 import { Watch } from './watch.ts';
@@ -153,7 +153,7 @@ describe('a watch that is behind', () => {
 
   it('finds the same events wherever a generation starts, and versions that end during the search (W2)', () => {
     const first = END_OF_GENERATION + 1;
-    machine = machineAt(END_OF_GENERATION);
+    machine = createMachineAt(END_OF_GENERATION);
     const expected: string[] = [];
     const change = (revision: number): void => {
       const [key, value] = [`k${revision % 3}`, `${revision}`];
