@@ -9,7 +9,7 @@ import { assert, defined } from '../base/assert.ts';
 import type { OrderedStore, PartialCount, Visit } from './ordered-store.ts';
 import type { OverlayStore, ValueCodec } from './overlay-store.ts';
 import { extractRevisionKey, revisionKey } from './past-key.ts';
-import { STORED_APART, type Version, type VersionStores } from './version.ts';
+import { LARGE_VALUE_PLACEHOLDER, type Version, type VersionStores } from './version.ts';
 
 /** From about this size on, LMDB stores a value in overflow pages anyway. */
 export const LARGE_VALUE_BYTES = 2_048;
@@ -59,7 +59,7 @@ export class VersionsWithValues implements OrderedStore<Version> {
   /** Adds a superseded version. If its value is stored separately, it stays there. */
   add(key: Uint8Array, version: Version): void {
     const isStoredSeparately = isLarge(version) && this.#values.has(valueKey(version));
-    this.#versions.add(key, isStoredSeparately ? withValue(version, STORED_APART) : version);
+    this.#versions.add(key, isStoredSeparately ? withValue(version, LARGE_VALUE_PLACEHOLDER) : version);
   }
 
   /** Stores a new version. The previous value is not read: `change` may get the placeholder instead. */
@@ -68,7 +68,7 @@ export class VersionsWithValues implements OrderedStore<Version> {
       const version = change(previous);
       if (!isLarge(version) || !this.#maySeparateValues()) return version;
       this.#values.add(valueKey(version), version.value);
-      return withValue(version, STORED_APART);
+      return withValue(version, LARGE_VALUE_PLACEHOLDER);
     });
   }
 
@@ -129,7 +129,7 @@ export class VersionsWithValues implements OrderedStore<Version> {
   }
 
   #resolveValue(version: Version): Version {
-    if (version.value !== STORED_APART) return version;
+    if (version.value !== LARGE_VALUE_PLACEHOLDER) return version;
     return withValue(version, defined(this.#values.get(valueKey(version)), 'a marked version has its value'));
   }
 }

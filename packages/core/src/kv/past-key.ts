@@ -6,7 +6,7 @@
  */
 import { PolderError } from '../base/error.ts';
 import type { OrderedStore } from './ordered-store.ts';
-import { smallBytes } from './small-bytes.ts';
+import { allocateSmall } from './small-bytes.ts';
 
 const REVISION_BYTES = 12;
 const GENERATION_BYTES = 5;
@@ -27,7 +27,7 @@ export function pastKey(generation: number, key: Uint8Array, main: number, sub: 
 
 /** Returns the revision {main, sub} alone, as a key. */
 export function revisionKey(main: number, sub: number): Uint8Array {
-  return endWithRevision(smallBytes(REVISION_BYTES), main, sub);
+  return endWithRevision(allocateSmall(REVISION_BYTES), main, sub);
 }
 
 /** Returns the `revisionKey` of a past key. */
@@ -117,7 +117,7 @@ function escapeKey(generation: number, key: Uint8Array, spareBytes: number): Uin
   const { length } = key;
   let zeros = 0;
   for (let i = 0; i < length; i++) if (key[i] === 0) zeros++;
-  const bytes = smallBytes(GENERATION_BYTES + length + zeros + 2 + spareBytes);
+  const bytes = allocateSmall(GENERATION_BYTES + length + zeros + 2 + spareBytes);
   writeGeneration(bytes, generation);
   let at = GENERATION_BYTES;
   for (let i = 0; i < length; i++) {

@@ -55,7 +55,7 @@ function succeeds(compare: Compare): boolean {
 const error = (code: string) => ({ type: 'error', code });
 
 describe('revisions', () => {
-  test('the store starts at revision 1; the first put makes 2 (K2)', () => {
+  test('the store starts at revision 1, and the first put has revision 2 (K2)', () => {
     expect(machine.revision()).toBe(1);
     expect(put('a')).toMatchObject({ response: { header: { revision: 2 } } });
   });
@@ -65,7 +65,7 @@ describe('revisions', () => {
     expect(range('a', 'z').kvs?.map((kv) => kv.modRevision)).toEqual([2, 2, 2]);
   });
 
-  test('a deletion without keys, a read-only transaction and a rejected request do not raise the revision (K2)', () => {
+  test('a delete that matches nothing, a read-only transaction and a rejected request keep the revision (K2)', () => {
     apply(del('a'));
     txn([{ type: 'range', key: key('a') }]);
     put('a', '', { ignoreValue: true });
@@ -109,7 +109,7 @@ describe('ranges', () => {
     expect(range('a', 'z', { limit: 1, minModRevision: 3 })).toMatchObject({ keys: ['a'], count: 3, more: true });
   });
 
-  test('the four filters for mod and create revisions', () => {
+  test('the min and max filters for mod and create revisions select the matching keys', () => {
     put('a');
     expect(range('a', 'z', { minModRevision: 4 }).keys).toEqual(['a', 'c']);
     expect(range('a', 'z', { maxModRevision: 4 }).keys).toEqual(['b', 'c']);
@@ -196,7 +196,7 @@ describe('put and delete', () => {
     });
   });
 
-  test('ignoreValue and ignoreLease keep the current ones; for a missing key: "key not found"', () => {
+  test('ignoreValue and ignoreLease keep the current value and lease, and fail for a missing key', () => {
     expect(put('a', '', { ignoreValue: true })).toEqual(error('keyNotFound'));
     expect(put('a', 'x', { ignoreLease: true })).toEqual(error('keyNotFound'));
     put('a', 'kept');
@@ -226,48 +226,48 @@ describe('put and delete', () => {
 });
 
 describe('compares', () => {
-  const on = { key: key('a') };
+  const keyA = { key: key('a') };
 
   test('VALUE on a missing key is always false', () => {
     for (const result of ['equal', 'notEqual', 'greater', 'less'] as const) {
-      expect(succeeds({ ...on, target: 'value', result, value: utf8('') })).toBe(false);
-      expect(succeeds({ ...on, rangeEnd: END, target: 'value', result, value: utf8('x') })).toBe(false);
+      expect(succeeds({ ...keyA, target: 'value', result, value: utf8('') })).toBe(false);
+      expect(succeeds({ ...keyA, rangeEnd: END, target: 'value', result, value: utf8('x') })).toBe(false);
     }
   });
 
   test('VERSION, CREATE, MOD and LEASE treat a missing key as 0, and an empty range as one such key', () => {
-    for (const place of [on, { ...on, rangeEnd: END }]) {
-      expect(succeeds({ ...place, target: 'version', result: 'equal', version: 0 })).toBe(true);
-      expect(succeeds({ ...place, target: 'create', result: 'equal', createRevision: 0 })).toBe(true);
-      expect(succeeds({ ...place, target: 'mod', result: 'less', modRevision: 1 })).toBe(true);
-      expect(succeeds({ ...place, target: 'lease', result: 'notEqual', lease: 0n })).toBe(false);
-      expect(succeeds({ ...place, target: 'version', result: 'greater', version: 0 })).toBe(false);
+    for (const keyRange of [keyA, { ...keyA, rangeEnd: END }]) {
+      expect(succeeds({ ...keyRange, target: 'version', result: 'equal', version: 0 })).toBe(true);
+      expect(succeeds({ ...keyRange, target: 'create', result: 'equal', createRevision: 0 })).toBe(true);
+      expect(succeeds({ ...keyRange, target: 'mod', result: 'less', modRevision: 1 })).toBe(true);
+      expect(succeeds({ ...keyRange, target: 'lease', result: 'notEqual', lease: 0n })).toBe(false);
+      expect(succeeds({ ...keyRange, target: 'version', result: 'greater', version: 0 })).toBe(false);
     }
   });
 
-  test('every target with every result on a key that exists', () => {
+  test('every compare target works with every operator on an existing key', () => {
     put('a', 'm');
     put('a', 'm');
-    const holding = (of: (operand: number, result: Compare['result']) => Compare, at: number): void => {
+    const checkOperators = (buildCompare: (operand: number, result: Compare['result']) => Compare, at: number): void => {
       const results = (operand: number) =>
-        (['equal', 'notEqual', 'less', 'greater'] as const).map((result) => succeeds(of(operand, result)));
+        (['equal', 'notEqual', 'less', 'greater'] as const).map((result) => succeeds(buildCompare(operand, result)));
       expect(results(at)).toEqual([true, false, false, false]);
       expect(results(at + 1)).toEqual([false, true, true, false]);
       expect(results(at - 1)).toEqual([false, true, false, true]);
     };
-    holding((version, result) => ({ ...on, target: 'version', result, version }), 2);
-    holding((createRevision, result) => ({ ...on, target: 'create', result, createRevision }), 2);
-    holding((modRevision, result) => ({ ...on, target: 'mod', result, modRevision }), 3);
-    holding((lease, result) => ({ ...on, target: 'lease', result, lease: BigInt(lease) }), 0);
-    holding((byte, result) => ({ ...on, target: 'value', result, value: new Uint8Array([byte]) }), 0x6d);
+    checkOperators((version, result) => ({ ...keyA, target: 'version', result, version }), 2);
+    checkOperators((createRevision, result) => ({ ...keyA, target: 'create', result, createRevision }), 2);
+    checkOperators((modRevision, result) => ({ ...keyA, target: 'mod', result, modRevision }), 3);
+    checkOperators((lease, result) => ({ ...keyA, target: 'lease', result, lease: BigInt(lease) }), 0);
+    checkOperators((byte, result) => ({ ...keyA, target: 'value', result, value: new Uint8Array([byte]) }), 0x6d);
   });
 
   test('a range compare must hold for every key of the range', () => {
     put('a', 'x');
     put('b', 'x');
-    expect(succeeds({ ...on, rangeEnd: END, target: 'value', result: 'equal', value: utf8('x') })).toBe(true);
+    expect(succeeds({ ...keyA, rangeEnd: END, target: 'value', result: 'equal', value: utf8('x') })).toBe(true);
     put('b', 'y');
-    expect(succeeds({ ...on, rangeEnd: END, target: 'value', result: 'equal', value: utf8('x') })).toBe(false);
+    expect(succeeds({ ...keyA, rangeEnd: END, target: 'value', result: 'equal', value: utf8('x') })).toBe(false);
   });
 });
 
@@ -300,8 +300,8 @@ describe('transactions', () => {
   });
 
   test('the success branch runs only if all compares hold', () => {
-    const yes: Compare = { key: key('a'), target: 'version', result: 'equal', version: 0 };
-    expect(txn([putOp('s')], [yes, { ...yes, result: 'notEqual' }], [putOp('f')])).toMatchObject({
+    const trueCompare: Compare = { key: key('a'), target: 'version', result: 'equal', version: 0 };
+    expect(txn([putOp('s')], [trueCompare, { ...trueCompare, result: 'notEqual' }], [putOp('f')])).toMatchObject({
       response: { succeeded: false },
     });
     expect(range('\0', '\0').keys).toEqual(['f']);
@@ -336,7 +336,7 @@ describe('transactions', () => {
     expect(txn([del('a', 'c'), del('b'), putOp('c')])).toMatchObject({ type: 'ok' });
   });
 
-  test("a delete to the end may be followed by a put, and a put by a sibling's delete, in one revision", () => {
+  test("a put may follow an open-ended delete, and may precede a delete in a sibling transaction", () => {
     put('a', 'old');
     put('b', 'old');
     txn([del('a', '\0'), putOp('b', 'new')]);
@@ -354,10 +354,10 @@ describe('transactions', () => {
     expect(machine.sizeBytes()).toBe('bnewer'.length);
   });
 
-  test('a put that needs a value deleted by its own transaction is rejected, and stops no member (K17)', () => {
+  test('a put that needs a key deleted by its own transaction is rejected without a crash (K17)', () => {
     put('a');
-    const keeps = [putOp('a', '', { ignoreValue: true }), putOp('a', 'v', { ignoreLease: true })];
-    for (const keep of keeps) {
+    const keepingPuts = [putOp('a', '', { ignoreValue: true }), putOp('a', 'v', { ignoreLease: true })];
+    for (const keep of keepingPuts) {
       expect(txn([del('a', '\0'), keep])).toEqual(error('keyNotFound'));
       expect(txn([{ type: 'txn', compare: [], success: [del('a', '\0')], failure: [] }, keep])).toEqual(
         error('keyNotFound'),
@@ -367,13 +367,13 @@ describe('transactions', () => {
     expect(range('a')).toMatchObject({ kvs: [{ version: 3 }] });
   });
 
-  test('a single put reports an unknown lease before a missing key, a transaction the other way round', () => {
-    const both = putOp('z', '', { ignoreValue: true, lease: 5n });
-    expect(apply(both)).toEqual(error('leaseNotFound'));
-    expect(txn([both])).toEqual(error('keyNotFound'));
+  test('a single put reports an unknown lease first, while a transaction reports a missing key first', () => {
+    const doublyInvalid = putOp('z', '', { ignoreValue: true, lease: 5n });
+    expect(apply(doublyInvalid)).toEqual(error('leaseNotFound'));
+    expect(txn([doublyInvalid])).toEqual(error('keyNotFound'));
   });
 
-  test('the header of a nested transaction is empty; those of its operations are not', () => {
+  test('a nested transaction has an empty header, but its operations have full headers', () => {
     expect(txn([{ type: 'txn', compare: [], success: [putOp('a')], failure: [] }])).toMatchObject({
       response: {
         header: { revision: 2 },
@@ -402,7 +402,7 @@ describe('transactions', () => {
   });
 });
 
-test("errors carry etcd's gRPC codes and texts", () => {
+test("errors carry etcd's gRPC codes and messages", () => {
   expect(KV_ERRORS.compacted).toEqual({ grpc: 11, text: 'etcdserver: mvcc: required revision has been compacted' });
   expect(KV_ERRORS.futureRevision.text).toBe('etcdserver: mvcc: required revision is a future revision');
   expect(KV_ERRORS.leaseNotFound).toEqual({ grpc: 5, text: 'etcdserver: requested lease not found' });

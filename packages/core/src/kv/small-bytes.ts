@@ -1,4 +1,4 @@
-/** Small, because a single key that stays in use keeps all of it in memory. */
+/** Slabs are small, because a single key that stays in use keeps its whole slab in memory. */
 const SLAB_BYTES = 1024;
 const LARGE_BYTES = SLAB_BYTES / 8;
 
@@ -9,7 +9,7 @@ let used = 0;
  * Returns zeroed bytes from a shared slab. A short array with its own buffer takes about 240 bytes, and a view about
  * 100.
  */
-export function smallBytes(length: number): Uint8Array {
+export function allocateSmall(length: number): Uint8Array {
   if (length > LARGE_BYTES) return new Uint8Array(length);
   if (used + length > SLAB_BYTES) {
     slab = new Uint8Array(SLAB_BYTES);

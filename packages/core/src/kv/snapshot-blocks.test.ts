@@ -23,7 +23,7 @@ test('a block is rejected if any byte of its checksum or content has changed', (
   }
 });
 
-test('a block may announce 64 MiB, and is rejected at one byte more before anything is buffered', () => {
+test('a block header may declare up to 64 MiB, and a larger size is rejected before any buffering', () => {
   expect(read(Uint8Array.of(0, 0, 0, 4, 0, 0, 0, 0))).toEqual([]);
   expect(() => read(Uint8Array.of(1, 0, 0, 4, 0, 0, 0, 0))).toThrow('impossible size');
 });

@@ -4,7 +4,7 @@ import { crc32c } from '../base/crc32c.ts';
 import { PolderError } from '../base/error.ts';
 
 const HEADER_BYTES = 8;
-/** Many times the maximum size of a request. */
+/** A sanity limit, many times the maximum size of a request. */
 const CONTENT_BYTES_MAX = 64 * 1024 * 1024;
 
 /** Returns the block, and the checksum for the next one. */
@@ -30,9 +30,9 @@ export class BlockReader {
     return this.#pending.length === 0;
   }
 
-  /** Throws `MalformedBytes`. */
+  /** Consumes bytes and calls `onBlock` for each complete block. Throws `MalformedBytes`. */
   write(bytes: Uint8Array, onBlock: (content: Uint8Array) => void): void {
-    let rest = this.#pending.length === 0 ? bytes : joined(this.#pending, bytes);
+    let rest = this.#pending.length === 0 ? bytes : concat(this.#pending, bytes);
     while (rest.length >= HEADER_BYTES) {
       const header = new ByteReader(rest);
       const length = header.u32();
@@ -59,7 +59,7 @@ export class BlockReader {
   }
 }
 
-function joined(a: Uint8Array, b: Uint8Array): Uint8Array {
+function concat(a: Uint8Array, b: Uint8Array): Uint8Array {
   const bytes = new Uint8Array(a.length + b.length);
   bytes.set(a);
   bytes.set(b, a.length);

@@ -23,11 +23,11 @@ function createUsedMachine(): KvStateMachine {
   return machine;
 }
 
-function keysOf(result: KvResult): unknown {
+function extractKvs(result: KvResult): unknown {
   return result.type === 'ok' && result.response.type === 'range' ? result.response.kvs : null;
 }
 
-function bytesOf(machine: KvStateMachine): Uint8Array {
+function serialize(machine: KvStateMachine): Uint8Array {
   return machine.openSnapshot().rest();
 }
 
@@ -39,7 +39,7 @@ describe('inspecting a snapshot', () => {
   it('reports what a member would have after loading it (K16)', () => {
     const machine = createUsedMachine();
     const inspector = new KvSnapshotInspector();
-    writeInPieces(bytesOf(machine), inspector);
+    writeInPieces(serialize(machine), inspector);
     expect(inspector.whole).toBe(true);
     const summary = inspector.summary();
     expect(summary).toMatchObject({
@@ -52,11 +52,11 @@ describe('inspecting a snapshot', () => {
     expect(summary.pastVersions).toBeGreaterThan(30);
   });
 
-  it('rejects a damaged one, and reports an incomplete one (K16)', () => {
-    const bytes = bytesOf(createUsedMachine());
-    const cut = new KvSnapshotInspector();
-    writeInPieces(bytes.subarray(0, bytes.length - 1), cut);
-    expect(cut.whole).toBe(false);
+  it('rejects a damaged snapshot, and reports an incomplete one (K16)', () => {
+    const bytes = serialize(createUsedMachine());
+    const truncated = new KvSnapshotInspector();
+    writeInPieces(bytes.subarray(0, bytes.length - 1), truncated);
+    expect(truncated.whole).toBe(false);
     const damaged = bytes.slice();
     damaged[bytes.length >> 1] = (damaged[bytes.length >> 1] as number) ^ 1;
     expect(() => writeInPieces(damaged, new KvSnapshotInspector())).toThrow(
@@ -73,29 +73,29 @@ describe('a snapshot for a new cluster', () => {
     const restored = new KvStateMachine();
     const stage = restored.stageSnapshot();
     const founder = new KvSnapshotFounder(stage, { skippedRevisions: 1_000 });
-    writeInPieces(bytesOf(machine), founder);
+    writeInPieces(serialize(machine), founder);
     expect(founder.whole).toBe(true);
     stage.install();
     const revision = machine.revision() + 1_000;
     expect([restored.revision(), restored.compactRevision()]).toEqual([revision, revision]);
     const all: KvRequest = { type: 'range', key: new Uint8Array([0]), rangeEnd: new Uint8Array([0]) };
-    expect(keysOf(restored.query(all))).toEqual(keysOf(machine.query(all)));
+    expect(extractKvs(restored.query(all))).toEqual(extractKvs(machine.query(all)));
     expect(restored.query({ ...all, revision: revision - 1 })).toEqual({ type: 'error', code: 'compacted' });
     // No past versions are left, so the new cluster does not have to store them.
     const inspector = new KvSnapshotInspector();
-    inspector.write(bytesOf(restored));
+    inspector.write(serialize(restored));
     expect(inspector.summary().pastVersions).toBe(0);
     apply(restored, { type: 'put', key: utf8('leased'), value: utf8('y') });
     apply(restored, { type: 'compact', revision: revision + 1 });
     expect(restored.compactRevision()).toBe(revision + 1);
   });
 
-  it('has all data with their revisions, but no members, sessions or index of the old cluster (R26, K16)', () => {
+  it('keeps all data and revisions, but not the old cluster’s members, sessions or index (R26, K16)', () => {
     const machine = createUsedMachine();
     const restored = new KvStateMachine();
     const stage = restored.stageSnapshot();
     const founder = new KvSnapshotFounder(stage);
-    writeInPieces(bytesOf(machine), founder);
+    writeInPieces(serialize(machine), founder);
     expect(founder.whole).toBe(true);
     stage.install();
     expect(restored.appliedIndex()).toBe(1);

@@ -15,7 +15,7 @@ type Sink = Pick<SnapshotStage, 'write' | 'whole'>;
 export interface KvSnapshotSummary {
   readonly appliedIndex: number;
   readonly revision: number;
-  /** 0 if the store was never compacted. */
+  /** The compacted revision, or 0 if the store was never compacted. */
   readonly compactRevision: number;
   readonly keys: number;
   /** Number of superseded versions and tombstones. */
@@ -52,12 +52,12 @@ export class KvSnapshotInspector implements Sink {
     return this.#stage.whole;
   }
 
-  /** Throws `MalformedBytes`. */
+  /** Consumes the next bytes of the snapshot. Throws `MalformedBytes`. */
   write(bytes: Uint8Array): void {
     this.#stage.write(bytes);
   }
 
-  /** The snapshot must be complete. */
+  /** Returns the statistics. The snapshot must be complete. */
   summary(): KvSnapshotSummary {
     this.#stage.install();
     const machine = this.#machine;
@@ -73,15 +73,15 @@ export class KvSnapshotInspector implements Sink {
 }
 
 /**
- * Turns a snapshot into the initial state of a new cluster, with the same data and users. It starts at index 1, without
- * sessions and members, because those of the old cluster mean nothing in the new one.
+ * Turns a snapshot into the initial state of a new cluster, with the same data and users. The new state starts at index
+ * 1, without the old cluster's sessions and members, which mean nothing in the new cluster.
  *
- * Clients may have seen revisions that the old cluster made after the snapshot. So the new cluster skips
- * `skippedRevisions`, which must be more than that number, and counts as compacted up to there. A client that asks for
- * an earlier revision gets an error and reads again.
+ * Clients may have seen revisions that the old cluster created after the snapshot. So the new cluster skips
+ * `skippedRevisions` revisions, which must exceed the number of such revisions, and counts as compacted up to its new
+ * revision. A client that requests an earlier revision gets an error and must read again.
  */
 export class KvSnapshotFounder implements Sink {
-  readonly #to: Sink;
+  readonly #target: Sink;
   readonly #blocks = new BlockReader();
   readonly #skippedRevisions: number;
   #crc = 0;
@@ -90,16 +90,16 @@ export class KvSnapshotFounder implements Sink {
   #leasesLeft = 0;
   #keysLeft = 0;
 
-  constructor(to: Sink, { skippedRevisions = 0 }: { readonly skippedRevisions?: number } = {}) {
-    this.#to = to;
+  constructor(target: Sink, { skippedRevisions = 0 }: { readonly skippedRevisions?: number } = {}) {
+    this.#target = target;
     this.#skippedRevisions = skippedRevisions;
   }
 
   get whole(): boolean {
-    return this.#blocks.isEmpty && this.#to.whole;
+    return this.#blocks.isEmpty && this.#target.whole;
   }
 
-  /** Throws `MalformedBytes`. */
+  /** Consumes the next bytes of the snapshot. Throws `MalformedBytes`. */
   write(bytes: Uint8Array): void {
     this.#blocks.write(bytes, (content) => {
       if (!this.#hasHead) this.#forward(this.#rewriteHead(content));
@@ -111,7 +111,7 @@ export class KvSnapshotFounder implements Sink {
   #forward(content: Uint8Array): void {
     const { block, crc } = encodeBlock(content, this.#crc);
     this.#crc = crc;
-    this.#to.write(block);
+    this.#target.write(block);
   }
 
   #rewriteHead(head: Uint8Array): Uint8Array {

@@ -20,19 +20,19 @@ function createFilledMachine(): KvStateMachine {
   return machine;
 }
 
-function saved(machine: KvStateMachine): Uint8Array {
+function serialize(machine: KvStateMachine): Uint8Array {
   const writer = new ByteWriter();
   machine.save(writer);
   return writer.finish();
 }
 
-function* pieces(source: SnapshotSource, sizeMax: number): Generator<Uint8Array> {
+function* readPieces(source: SnapshotSource, sizeMax: number): Generator<Uint8Array> {
   for (let piece = source.read(sizeMax); piece.length > 0; piece = source.read(sizeMax)) yield piece;
 }
 
 function readSnapshot(machine: KvStateMachine, sizeMax: number): Uint8Array {
   const writer = new ByteWriter();
-  for (const piece of pieces(machine.openSnapshot(), sizeMax)) writer.raw(piece);
+  for (const piece of readPieces(machine.openSnapshot(), sizeMax)) writer.raw(piece);
   return writer.finish();
 }
 
@@ -43,15 +43,15 @@ describe('a snapshot of the key-value state', () => {
     for (const sizeMax of [7, 1_000, 32_768, 40_000]) expect(readSnapshot(machine, sizeMax)).toEqual(bytes);
     const other = new KvStateMachine();
     const stage = other.stageSnapshot();
-    for (const piece of pieces(machine.openSnapshot(), 997)) stage.write(piece);
+    for (const piece of readPieces(machine.openSnapshot(), 997)) stage.write(piece);
     expect(stage.whole).toBe(true);
     stage.install();
-    expect(saved(other)).toEqual(saved(machine));
+    expect(serialize(other)).toEqual(serialize(machine));
     expect(readSnapshot(other, 5_000)).toEqual(bytes);
   });
 
-  it('every piece except the last has the requested size (K15)', () => {
-    const sizes = [...pieces(createFilledMachine().openSnapshot(), 10_000)].map((piece) => piece.length);
+  it('is read in pieces of the requested size, except for the last (K15)', () => {
+    const sizes = [...readPieces(createFilledMachine().openSnapshot(), 10_000)].map((piece) => piece.length);
     expect(sizes.slice(0, -1).every((size) => size === 10_000)).toBe(true);
     expect(sizes.length).toBeGreaterThan(5);
   });
@@ -75,12 +75,12 @@ describe('a snapshot of the key-value state', () => {
   it('changes nothing before it is installed (R17, K15)', () => {
     const machine = new KvStateMachine();
     put(machine, 'own', 'state');
-    const before = saved(machine);
+    const before = serialize(machine);
     const stage = machine.stageSnapshot();
     stage.write(readSnapshot(createFilledMachine(), 1_000_000));
-    expect(saved(machine)).toEqual(before);
+    expect(serialize(machine)).toEqual(before);
     stage.discard();
-    expect(saved(machine)).toEqual(before);
+    expect(serialize(machine)).toEqual(before);
   });
 
   it('is incomplete if it is truncated anywhere, and rejected if it is damaged (R17, K15)', () => {
@@ -97,14 +97,14 @@ describe('a snapshot of the key-value state', () => {
         const damaged = bytes.slice();
         damaged[at] = (damaged[at] as number) ^ flip;
         const stage = new KvStateMachine().stageSnapshot();
-        let refused = false;
+        let isRejected = false;
         try {
           stage.write(damaged);
         } catch (error) {
           expect(error).toMatchObject({ code: 'MalformedBytes' });
-          refused = true;
+          isRejected = true;
         }
-        expect(refused || !stage.whole).toBe(true);
+        expect(isRejected || !stage.whole).toBe(true);
       }),
     );
   });
@@ -119,13 +119,13 @@ describe('a snapshot of the key-value state', () => {
       const writer = new ByteWriter();
       stage.save(writer);
       const target = new KvStateMachine();
-      const again = target.stageSnapshot();
-      again.load(new ByteReader(writer.finish()));
+      const restoredStage = target.stageSnapshot();
+      restoredStage.load(new ByteReader(writer.finish()));
       expect(source.rest()).toEqual(bytes.subarray(at));
       expect(source.rest()).toEqual(source.read(bytes.length));
-      again.write(bytes.subarray(at));
-      again.install();
-      expect(saved(target)).toEqual(saved(machine));
+      restoredStage.write(bytes.subarray(at));
+      restoredStage.install();
+      expect(serialize(target)).toEqual(serialize(machine));
     }
   });
 });

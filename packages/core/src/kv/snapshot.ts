@@ -32,7 +32,7 @@ const PIECE_BYTES = 512 * 1024;
 const ITEM_BYTES = 256;
 const SECTIONS = ['head', 'leases', 'current', 'past', 'end'] as const;
 
-/** The whole state except versions and leases. */
+/** Everything in the state except the versions and leases. */
 export interface KvScalars {
   readonly rules: number;
   readonly appliedIndex: number;
@@ -61,7 +61,7 @@ interface Position {
   /** Number of items that were read in the section. */
   items: number;
   crc: number;
-  /** The unread rest of the current block. */
+  /** The unread remainder of the current block. */
   block: Uint8Array;
 }
 
@@ -74,7 +74,7 @@ export class KvSnapshotSource implements SnapshotSource {
   readonly #reservedBytes: number;
   /** Reused for every block. Most blocks are only a little larger than `BLOCK_BYTES`. */
   readonly #content: ByteWriter;
-  #at: Position;
+  #position: Position;
 
   constructor(scalars: KvScalars, view: KvView, onDamage: (error: PolderError) => void) {
     this.#onDamage = onDamage;
@@ -85,78 +85,78 @@ export class KvSnapshotSource implements SnapshotSource {
     this.#head = encodeHead({ scalars, revision, compacted, ...counts });
     this.#reservedBytes = Math.min(PIECE_BYTES, (1 + leases.size + current.size + past.size) * ITEM_BYTES);
     this.#content = new ByteWriter(Math.min(2 * BLOCK_BYTES, this.#reservedBytes));
-    this.#at = { section: 'head', last: EMPTY_BYTES, items: 0, crc: 0, block: EMPTY_BYTES };
+    this.#position = { section: 'head', last: EMPTY_BYTES, items: 0, crc: 0, block: EMPTY_BYTES };
   }
 
   read(sizeMax: number): Uint8Array {
-    return this.#read(this.#at, sizeMax);
+    return this.#read(this.#position, sizeMax);
   }
 
   rest(): Uint8Array {
-    return this.#read({ ...this.#at }, Number.MAX_SAFE_INTEGER);
+    return this.#read({ ...this.#position }, Number.MAX_SAFE_INTEGER);
   }
 
   close(): void {
-    this.#at = { section: 'end', last: EMPTY_BYTES, items: 0, crc: 0, block: EMPTY_BYTES };
+    this.#position = { section: 'end', last: EMPTY_BYTES, items: 0, crc: 0, block: EMPTY_BYTES };
     this.#view.leases.close();
     this.#view.current.close();
     this.#view.past.close();
   }
 
-  #read(at: Position, sizeMax: number): Uint8Array {
+  #read(position: Position, sizeMax: number): Uint8Array {
     const piece = new ByteWriter(Math.min(sizeMax, this.#reservedBytes));
     while (piece.length < sizeMax) {
-      if (at.block.length === 0) this.#nextBlock(at);
-      if (at.block.length === 0) break;
-      const taken = at.block.subarray(0, sizeMax - piece.length);
+      if (position.block.length === 0) this.#nextBlock(position);
+      if (position.block.length === 0) break;
+      const taken = position.block.subarray(0, sizeMax - piece.length);
       piece.raw(taken);
-      at.block = at.block.subarray(taken.length);
+      position.block = position.block.subarray(taken.length);
     }
     return piece.take();
   }
 
-  #nextBlock(at: Position): void {
+  #nextBlock(position: Position): void {
     let content: Uint8Array = EMPTY_BYTES;
-    while (content.length === 0 && at.section !== 'end') {
-      content = this.#contentOf(at);
-      if (content.length > 0 && at.section !== 'head') continue;
-      at.section = SECTIONS[SECTIONS.indexOf(at.section) + 1] ?? 'end';
-      at.last = EMPTY_BYTES;
-      at.items = 0;
+    while (content.length === 0 && position.section !== 'end') {
+      content = this.#encodeContent(position);
+      if (content.length > 0 && position.section !== 'head') continue;
+      position.section = SECTIONS[SECTIONS.indexOf(position.section) + 1] ?? 'end';
+      position.last = EMPTY_BYTES;
+      position.items = 0;
     }
     if (content.length === 0) return;
-    const { block, crc } = encodeBlock(content, at.crc);
-    at.block = block;
-    at.crc = crc;
+    const { block, crc } = encodeBlock(content, position.crc);
+    position.block = block;
+    position.crc = crc;
   }
 
-  #contentOf(at: Position): Uint8Array {
-    switch (at.section) {
+  #encodeContent(position: Position): Uint8Array {
+    switch (position.section) {
       case 'head':
         return this.#head;
       case 'leases':
-        return this.#items(at, this.#view.leases, (to, lease) => LEASE.encode(to, lease));
+        return this.#encodeItems(position, this.#view.leases, (to, lease) => LEASE.encode(to, lease));
       case 'current':
       case 'past':
-        return this.#items(at, this.#view[at.section], writeVersion);
+        return this.#encodeItems(position, this.#view[position.section], writeVersion);
       case 'end':
         return EMPTY_BYTES;
     }
   }
 
-  #items<Item>(at: Position, store: OrderedStore<Item>, write: (writer: ByteWriter, item: Item) => void): Uint8Array {
+  #encodeItems<Item>(position: Position, store: OrderedStore<Item>, write: (writer: ByteWriter, item: Item) => void): Uint8Array {
     const writer = this.#content;
     writer.clear();
-    store.scan(at.last.length === 0 ? EMPTY_BYTES : successor(at.last), null, (key, item) => {
+    store.scan(position.last.length === 0 ? EMPTY_BYTES : successor(position.last), null, (key, item) => {
       write(writer, item);
-      at.last = key;
-      at.items++;
+      position.last = key;
+      position.items++;
       // A tree verifies its digest when a scan reaches its end, which must happen before the last item is sent.
-      return writer.length < BLOCK_BYTES || at.items === store.size;
+      return writer.length < BLOCK_BYTES || position.items === store.size;
     });
     // A snapshot with missing items could never be loaded, and the owner of a backup would learn that too late.
-    if (writer.length === 0 && at.items !== store.size) {
-      const error = corruptStore('The store', `the tree "${at.section}" has ${at.items} keys instead of ${store.size}`);
+    if (writer.length === 0 && position.items !== store.size) {
+      const error = corruptStore('The store', `the tree "${position.section}" has ${position.items} keys instead of ${store.size}`);
       this.#onDamage(error);
       throw error;
     }
@@ -164,7 +164,7 @@ export class KvSnapshotSource implements SnapshotSource {
   }
 }
 
-/** Receives a snapshot. Leases and versions go into their stores; only an incomplete block stays in memory. */
+/** Receives a snapshot. Leases and versions go straight into their stores; only an incomplete block is buffered. */
 export class KvSnapshotStage implements SnapshotStage {
   readonly #stage: (head: Head) => StagedState;
   readonly #install: (scalars: KvScalars, staged: StagedState) => void;
@@ -269,7 +269,7 @@ export class KvSnapshotStage implements SnapshotStage {
     }
   }
 
-  /** Saves everything except versions and leases, for a user that saves the stores itself. */
+  /** Saves everything except versions and leases, for a caller that saves the stores itself. */
   saveScalars(writer: ByteWriter): void {
     this.#blocks.save(writer);
     writer.bytes(this.#head);
@@ -314,7 +314,7 @@ export function encodeHead(head: Head): Uint8Array {
   return writer.finish();
 }
 
-/** Throws `MalformedBytes`. */
+/** Decodes the first block. Throws `MalformedBytes`. */
 export function decodeHead(head: Uint8Array): Head {
   const reader = new ByteReader(head);
   const rules = readFormat(reader, FORMAT);

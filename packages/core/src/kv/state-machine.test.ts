@@ -15,11 +15,11 @@ function origin(sequence: number, acknowledgedThrough = 0, boot = 1): Origin {
   return { member: 1, boot, sequence, acknowledgedThrough };
 }
 
-function valueOf(machine: KvStateMachine): unknown {
+function readValue(machine: KvStateMachine): unknown {
   return machine.query({ type: 'range', key: utf8('k') });
 }
 
-function saved(machine: KvStateMachine): Uint8Array {
+function serialize(machine: KvStateMachine): Uint8Array {
   const writer = new ByteWriter();
   machine.save(writer);
   return writer.finish();
@@ -27,13 +27,13 @@ function saved(machine: KvStateMachine): Uint8Array {
 
 const malformed = expect.objectContaining({ code: 'MalformedBytes' });
 
-describe('exactly once', () => {
+describe('exactly-once execution', () => {
   test('a late duplicate of an earlier put does nothing (R27, K10)', () => {
     const machine = new KvStateMachine();
     expect(machine.apply({ term: 1, index: 1, origin: origin(1), command: put('A') })).toMatchObject({ type: 'ok' });
     expect(machine.apply({ term: 1, index: 2, origin: origin(2), command: put('B') })).toMatchObject({ type: 'ok' });
     expect(machine.apply({ term: 2, index: 3, origin: origin(1), command: put('A') })).toBeNull();
-    expect(valueOf(machine)).toMatchObject({ response: { kvs: [{ value: utf8('B'), version: 2 }] } });
+    expect(readValue(machine)).toMatchObject({ response: { kvs: [{ value: utf8('B'), version: 2 }] } });
     expect(machine.revision()).toBe(3);
     expect(machine.appliedIndex()).toBe(3);
   });
@@ -43,7 +43,7 @@ describe('exactly once', () => {
     machine.apply({ term: 1, index: 1, origin: origin(9, 8, 2), command: put('B') });
     expect(machine.apply({ term: 1, index: 2, origin: origin(3, 0, 2), command: put('A') })).toBeNull();
     expect(machine.apply({ term: 1, index: 3, origin: origin(10, 0, 1), command: put('A') })).toBeNull();
-    expect(valueOf(machine)).toMatchObject({ response: { kvs: [{ value: utf8('B') }] } });
+    expect(readValue(machine)).toMatchObject({ response: { kvs: [{ value: utf8('B') }] } });
     expect(machine.contains(1, 2, 9)).toBe(true);
     expect(machine.contains(1, 1, 10)).toBe(false);
   });
@@ -53,13 +53,13 @@ describe('exactly once', () => {
     machine.apply({ term: 1, index: 1, origin: origin(1), command: put('A') });
     machine.apply({ term: 1, index: 2, origin: origin(2), command: put('B') });
     const copy = new KvStateMachine();
-    const reader = new ByteReader(saved(machine));
+    const reader = new ByteReader(serialize(machine));
     copy.load(reader);
     reader.end();
     expect(copy.appliedIndex()).toBe(2);
     expect(copy.apply({ term: 2, index: 3, origin: origin(1), command: put('A') })).toBeNull();
     machine.apply({ term: 2, index: 3, origin: origin(1), command: put('A') });
-    expect(saved(copy)).toEqual(saved(machine));
+    expect(serialize(copy)).toEqual(serialize(machine));
   });
 
   test('a duplicate of a rejected request is not executed, even if it would now succeed', () => {
@@ -85,13 +85,13 @@ describe('the applied index', () => {
 describe('hostile bytes', () => {
   test('an entry that cannot be decoded throws and changes nothing (K12)', () => {
     const machine = new KvStateMachine();
-    const before = saved(machine);
+    const before = serialize(machine);
     const apply = () => machine.apply({ term: 1, index: 1, origin: origin(1), command: new Uint8Array([1, 99]) });
     expect(apply).toThrow(malformed);
-    expect(saved(machine)).toEqual(before);
+    expect(serialize(machine)).toEqual(before);
   });
 
-  test('any bytes give a request or MalformedBytes (K12)', () => {
+  test('arbitrary bytes either decode to a request or throw MalformedBytes (K12)', () => {
     const sample = encodeKvRequest({
       type: 'txn',
       compare: [{ key: utf8('k'), target: 'value', result: 'less', value: utf8('v') }],
@@ -120,7 +120,7 @@ describe('hostile bytes', () => {
     );
   });
 
-  test('a request that could not be decoded is rejected before it gets into the log (K12)', () => {
+  test('a request that would be undecodable is rejected before it reaches the log (K12)', () => {
     const order = { type: 'range', key: utf8('k'), sortOrder: 'descending' } as unknown as KvRequest;
     const compact = { type: 'txn', compare: [], success: [{ type: 'compact', revision: 1 }], failure: [] };
     const text = { type: 'put', key: 'k', value: utf8('v') } as unknown as KvRequest;
@@ -140,15 +140,15 @@ describe('hostile bytes', () => {
     const machine = new KvStateMachine();
     machine.apply({ term: 1, index: 1, origin: origin(1), command: put('A') });
     machine.apply({ term: 1, index: 2, origin: origin(2), command: put('B') });
-    const bytes = saved(machine);
+    const bytes = serialize(machine);
     for (let length = 0; length < bytes.length; length++) {
       expect(() => machine.load(new ByteReader(bytes.subarray(0, length)))).toThrow(malformed);
     }
-    expect(saved(machine)).toEqual(bytes);
+    expect(serialize(machine)).toEqual(bytes);
   });
 });
 
-test('a request survives its encoding, with defaults filled in and 64-bit integers clamped (K13)', () => {
+test('a request round-trips through the codec, with defaults filled in and 64-bit integers clamped (K13)', () => {
   const request: KvRequest = {
     type: 'range',
     key: utf8('k'),
@@ -189,9 +189,9 @@ describe('the ordered store', () => {
           const frozen = store.snapshot();
           const expected = [...model].filter(([n]) => n >= a && n < b).sort((x, y) => x[0] - y[0]);
           for (const n of [...model.keys()]) if (n % 2 === 0) store.delete(key(n));
-          const collect = (way: 'scan' | 'scanBackward') => {
+          const collect = (direction: 'scan' | 'scanBackward') => {
             const found: [number, number][] = [];
-            frozen[way](key(a), key(b), (each, value) => {
+            frozen[direction](key(a), key(b), (each, value) => {
               found.push([((each[0] as number) << 8) + (each[1] as number), value]);
               return true;
             });
@@ -219,7 +219,7 @@ describe('the ordered store', () => {
   });
 });
 
-test('operations are counted as in etcd’s metrics: each one, and transactions of more than one', () => {
+test('metrics count every operation, and only multi-operation transactions, as in etcd', () => {
   const machine = new KvStateMachine();
   const [put, range] = [{ type: 'put', key: utf8('k') } as const, { type: 'range', key: utf8('k') } as const];
   const nested = { type: 'txn', compare: [], success: [put, range], failure: [range] } as const;

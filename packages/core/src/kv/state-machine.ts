@@ -31,7 +31,7 @@ const NO_ENTRY = { index: 0, term: 0 };
 /** The stores that contain the state. */
 export type KvStores = VersionStores & LeaseStores;
 
-function inMemory(): KvStores {
+function createMemoryStores(): KvStores {
   return { ...storesInMemory(), ...leaseStoresInMemory() };
 }
 
@@ -45,7 +45,7 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
   readonly #auth = new AuthTable();
   readonly #state: KvState;
   readonly #rules: RulesVersion;
-  readonly #knownCounts = new CountCache();
+  readonly #countCache = new CountCache();
   /** The deletion in progress for the next entry, if that deletes many keys. */
   #prepared: { readonly index: number; readonly deletion: LongDeletion } | null = null;
   #sessions = new SessionTable();
@@ -55,13 +55,13 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
   #stagedRules = 0;
 
   /**
-   * `createStores` returns the first stores, and empty ones for each staged snapshot. Default: in memory. With `shared`
-   * the stores get keys and values that share the entries' memory, and must release them before the log does. With
-   * `copied` they get copies, so that a small value does not keep a large message in memory. `onDamage` is called if a snapshot
-   * finds that a store has lost keys.
+   * `createStores` returns the initial stores, and then empty stores for each staged snapshot. Default: in memory. If
+   * `memory` is `shared`, keys and values are views of the log entries, and the stores must release them before the log
+   * does. If it is `copied`, they are copies, so that a small value does not keep a large message in memory. `onDamage`
+   * is called if a snapshot finds that a store has lost keys.
    */
   constructor(
-    createStores: () => KvStores = inMemory,
+    createStores: () => KvStores = createMemoryStores,
     memory: 'copied' | 'shared' = 'copied',
     supportedRules: number = KV_RULES,
     onDamage: (error: PolderError) => void = () => {},
@@ -87,7 +87,7 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
     return this.#rules;
   }
 
-  /** The version of the rules in the snapshot that is being staged, or 0 if there is none. */
+  /** The rules version of the snapshot that is being staged, or 0 if there is none. */
   get stagedRules(): number {
     return this.#stagedRules;
   }
@@ -96,7 +96,7 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
     return this.#appliedIndex;
   }
 
-  /** etcd's revision: 1 when empty. */
+  /** Returns the store's revision, which starts at 1, as in etcd. */
   revision(): number {
     return this.#store.revision;
   }
@@ -106,7 +106,7 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
     return this.#store;
   }
 
-  /** Returns 0 if the store was never compacted. */
+  /** Returns the compacted revision, or 0 if the store was never compacted. */
   compactRevision(): number {
     return Math.max(0, this.#store.compacted);
   }
@@ -134,7 +134,10 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
     return this.#store.sizeBytes + this.#leases.sizeBytes;
   }
 
-  /** Deletes many keys in steps, before `apply` makes that visible. */
+  /**
+   * Runs one step of a large deletion, which stays invisible until `apply`. Returns true when the entry is ready to
+   * apply.
+   */
   prepare(entry: Entry): boolean {
     const { origin, index, command } = entry;
     if (this.#prepared?.index !== index) {
@@ -154,15 +157,15 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
     return this.#prepared !== null;
   }
 
-  /** Must be called before the stores change in another way than by `apply`. */
+  /** Abandons the deletion in progress. Must be called before anything other than `apply` changes the stores. */
   dropPrepared(): void {
     this.#prepared?.deletion.drop();
     this.#prepared = null;
   }
 
   /**
-   * Throws, and changes nothing, if the entry cannot be decoded. It then comes from a newer release, and skipping it
-   * would make this member's state diverge.
+   * Applies an entry. Throws, and changes nothing, if the entry cannot be decoded. Such an entry comes from a newer
+   * release, and skipping it would make this member's state diverge.
    */
   apply(entry: Entry): KvResult | null {
     assert(entry.index === this.#appliedIndex + 1, 'entries are applied in index order, each once');
@@ -210,7 +213,7 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
   read(query: KvRequest): KvResult | LongRange | LongQuery {
     assert(isReadOnly(query), 'a query changes nothing');
     const problem = checkKvRequest(query, HIGHEST_LIMITS);
-    return problem === null ? runQuery(this.#state, query, this.#knownCounts) : { type: 'error', code: problem };
+    return problem === null ? runQuery(this.#state, query, this.#countCache) : { type: 'error', code: problem };
   }
 
   contains(member: number, boot: number, sequence: number): boolean {
@@ -230,12 +233,15 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
     return this.#rules.agreed >= 2;
   }
 
-  /** Removes some of the versions that a compaction has left. Returns whether there are more. */
+  /** Removes a batch of compacted versions. Returns whether more remain. */
   continueCompaction(): boolean {
     return this.#prepared === null && this.#store.continueCompaction();
   }
 
-  /** First finishes any pending compaction, which can be slow, because equal states must give equal snapshots. */
+  /**
+   * Opens a snapshot. It first finishes any pending compaction, which can be slow, because equal states must produce
+   * equal snapshots.
+   */
   openSnapshot(): SnapshotSource {
     if (this.#store.isCompacting) this.dropPrepared();
     while (this.#store.continueCompaction());
@@ -271,7 +277,7 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
     source.close();
   }
 
-  /** Throws `MalformedBytes` and then keeps its previous state. */
+  /** Loads a saved state. If the bytes are malformed, throws `MalformedBytes` and keeps the previous state. */
   load(reader: ByteReader): void {
     const stage = this.stageSnapshot();
     stage.write(reader.bytes());
@@ -291,7 +297,7 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
   }
 
   /**
-   * Saves everything except the stores' contents and the version of the rules. A durable store writes it in the same
+   * Saves everything except the stores' contents and the rules version. A durable store writes this record in the same
    * transaction as its contents (zoo rule R29).
    */
   saveRecord(writer: ByteWriter): void {
@@ -304,7 +310,7 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
   }
 
   /**
-   * The stores must have the contents that they had at `saveRecord`, and `rules` the version of that time. Throws
+   * Loads a record. The stores' contents and `rules` must be as they were at the time of `saveRecord`. Throws
    * `MalformedBytes` or `UnsupportedRules`.
    */
   loadRecord(reader: ByteReader, rules = 0): void {

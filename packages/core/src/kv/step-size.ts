@@ -1,12 +1,14 @@
 /** How much work one step of a long read does. Each step takes one to three milliseconds. */
 export interface StepSize {
-  /** Number and size of the versions that are read. */
+  /** Maximum number of versions read per step. */
   readonly versions: number;
+  /** Maximum total size of the versions read per step. */
   readonly bytes: number;
-  /** Number of past versions that are read in total, and the minimum per generation. */
+  /** Maximum number of past (superseded) versions read per step, across all generations. */
   readonly past: number;
+  /** Minimum number of past versions read from each generation, which is a block of revisions (past-key.ts). */
   readonly pastEach: number;
-  /** Number of keys that are counted without being read. */
+  /** Maximum number of keys counted per step, without reading them. */
   readonly counted: number;
   /** Maximum key-value pairs sorted per step. */
   readonly sorted: number;

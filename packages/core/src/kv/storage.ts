@@ -1,6 +1,6 @@
 import type { Engine } from './engine.ts';
 
-/** A member's engines, by name. */
+/** Manages a member's storage engines by name. */
 export interface Storage {
   /** Opens an engine, or creates an empty one. The outcome arrives later, as a disk event with `token`. */
   open(token: number, name: string): void;
@@ -9,11 +9,11 @@ export interface Storage {
   /** Returns an open engine. */
   engine(name: string): Engine;
   /**
-   * Quarantines an engine: closes it, if it is open, and durably frees its name. With `keepFile`, its file becomes
-   * `damaged-store` and replaces an earlier one. A missing file is no error. Without this method, a member whose store
-   * is damaged stops.
+   * Quarantines an engine: closes it if it is open, and durably frees its name. With `keepFile`, its file is renamed to
+   * `damaged-store`, replacing any earlier file of that name. A missing file is not an error. If this method is absent,
+   * a member whose store is damaged stops.
    */
   setAside?(token: number, name: string, keepFile: boolean): void;
-  /** Closes and removes every other engine soon. A failure only costs disk space until the next `open`. */
+  /** Closes and removes all other engines in the background. A failure only costs disk space until the next `open`. */
   keepOnly(name: string): void;
 }

@@ -1,4 +1,4 @@
-/** Versions that pass their checksums, but that no correct member has written. */
+/** Tests versions that pass their checksums, but that a correct member would never write. */
 import { describe, expect, test } from 'vitest';
 import { utf8 } from '../base/bytes.ts';
 import { NO_LEASE } from './lease/lease.ts';
@@ -38,18 +38,18 @@ describe('a snapshot at revision 10 is rejected if it has', () => {
   });
 });
 
-describe('a stored version', () => {
+describe('decoding a stored version', () => {
   const key = pastKey(0, CURRENT.key, 5, 0);
   const past = PAST_VERSIONS.encode({ ...CURRENT, endRevision: 7 }).slice();
 
-  test('of an unknown kind is not read as a value or a deletion', () => {
+  test('fails for an unknown kind, instead of returning a value or a deletion', () => {
     const withUnknownKind = (bytes: Uint8Array): Uint8Array => Uint8Array.of(8, ...bytes.subarray(1));
     const current = withUnknownKind(CURRENT_VERSIONS.encode(CURRENT));
     expect(() => CURRENT_VERSIONS.decode(CURRENT.key, current)).toThrow(malformed('unknown kind'));
     expect(() => PAST_VERSIONS.decode(key, withUnknownKind(past))).toThrow(malformed('unknown kind'));
   });
 
-  test('under a truncated key is not attributed to another key', () => {
+  test('fails for a truncated key, instead of attributing the version to another key', () => {
     expect(PAST_VERSIONS.decode(key, past)).toEqual({ ...CURRENT, endRevision: 7 });
     expect(() => PAST_VERSIONS.decode(key.subarray(0, -1), past)).toThrow(malformed('invalid key'));
   });

@@ -1,4 +1,4 @@
-/** Walks through the versions of a range in limited steps, as they were at a revision. */
+/** Iterates in bounded steps over the versions that were current in a key range at a given revision. */
 import { compareBytes } from '../base/bytes.ts';
 import { isEmpty, type KeyRange, successor } from './bounds.ts';
 import { beforeGeneration, beforeRevisions, revisionToGeneration, pastKey } from './past-key.ts';
@@ -7,9 +7,9 @@ import type { StepSize } from './step-size.ts';
 import type { Version } from './version.ts';
 import type { VersionsView } from './versioned-store.ts';
 
-/** After this many versions of one key that were not current at the revision, the walk searches for the right one. */
-const MANY_VERSIONS = 8;
-/** A past version of this size counts as two. */
+/** After scanning this many non-matching versions of one key, the walk seeks directly to the right one. */
+const SEEK_THRESHOLD = 8;
+/** A past version counts as one more version for each multiple of this size. */
 const LARGE_BYTES = 1_024;
 
 export class VersionWalk {
@@ -20,7 +20,7 @@ export class VersionWalk {
   #to: Uint8Array | null;
   #isDone = false;
 
-  /** Only the view's own revision can be read in descending order. */
+  /** Descending order is supported only at the view's own revision. */
   constructor({ from, to }: KeyRange, revision: number, size: StepSize, isDescending = false) {
     this.#size = size;
     this.#from = from;
@@ -76,32 +76,32 @@ export class VersionWalk {
   }
 
   /**
-   * Reads some current versions, and the past ones of the same part of the range. If there are too many past ones, the
-   * step ends at an earlier key.
+   * Reads a batch of current versions, and the past versions in the same part of the range. If there are too many past
+   * versions, the step ends at an earlier key.
    */
   #nextPast(view: VersionsView, maxCount: number): Version[] {
     const { versions, last } = this.#readCurrent(view, maxCount);
     const found = versions.filter(({ modRevision }) => modRevision <= this.#revision);
     const [first, newest] = [revisionToGeneration(this.#revision + 1), revisionToGeneration(view.revision)];
-    const each = Math.max(this.#size.pastEach, Math.floor(this.#size.past / (newest - first + 1)));
+    const maxPerGeneration = Math.max(this.#size.pastEach, Math.floor(this.#size.past / (newest - first + 1)));
     let end = last === null ? this.#to : successor(last);
-    let isEarlier = last !== null;
+    let stoppedEarly = last !== null;
     for (let generation = first; generation <= newest; generation++) {
-      const stop = this.#readPast(view, generation, end, each, found);
+      const stop = this.#readPast(view, generation, end, maxPerGeneration, found);
       if (stop === null) continue;
       end = stop;
-      isEarlier = true;
+      stoppedEarly = true;
     }
     const before = end;
-    if (!isEarlier || before === null) this.#isDone = true;
+    if (!stoppedEarly || before === null) this.#isDone = true;
     else this.#moveTo(before, this.#to);
     const inside = before === null ? found : found.filter(({ key }) => compareBytes(key, before) < 0);
     return inside.sort((a, b) => compareBytes(a.key, b.key));
   }
 
   /**
-   * Adds the versions of one generation that were current at the revision, up to `end`. Returns where it stopped if it
-   * has read `maxCount` versions before that.
+   * Adds the versions of one generation that were current at the revision, up to key `end`. If it reads `maxCount`
+   * versions first, returns the key at which it stopped; otherwise null.
    */
   #readPast(
     view: VersionsView,
@@ -118,19 +118,19 @@ export class VersionWalk {
       const start: Uint8Array = from;
       from = null;
       let key: Uint8Array | null = null;
-      let others = 0;
+      let skippedCost = 0;
       view.past.scan(start, to, (_, version) => {
         if (key === null || compareBytes(version.key, key) !== 0) {
           if (read >= maxCount) stop = version.key;
           if (stop !== null) return false;
           key = version.key;
-          others = 0;
+          skippedCost = 0;
         }
         const cost = 1 + Math.floor(versionSize(version) / LARGE_BYTES);
         read += cost;
         if (wasCurrent(version, this.#revision)) found.push(version);
-        else others += cost;
-        if (others < MANY_VERSIONS) return true;
+        else skippedCost += cost;
+        if (skippedCost < SEEK_THRESHOLD) return true;
         if (version.endRevision <= this.#revision) this.#findPast(view, generation, key, found);
         from = beforeRevisions(generation, successor(key));
         return false;

@@ -25,36 +25,43 @@ export interface Version {
 }
 
 /**
- * `current`: the newest version of each existing key, by key. `past`: all other versions and tombstones, by past key.
+ * `current` holds the newest version of each existing key, by key. `past` holds all other versions and tombstones, by
+ * the keys of past-key.ts.
  */
 export interface VersionStores {
   readonly current: OrderedStore<Version>;
   readonly past: OrderedStore<Version>;
 }
 
-/** Whether no read or watch needs the version. A watch from `compacted` on still needs the changes of that revision. */
+/**
+ * Whether compaction has made the version obsolete. A watch that starts at `compacted` still needs the changes of that
+ * revision.
+ */
 export function isCompacted({ modRevision, endRevision }: Version, compacted: number): boolean {
   return endRevision !== 0 && endRevision <= compacted && modRevision < compacted;
 }
 
 /** The placeholder for a value that is kept in the store of large values. It is recognized by identity. */
-export const STORED_APART = new Uint8Array(0);
+export const LARGE_VALUE_PLACEHOLDER = new Uint8Array(0);
 
 const TOMBSTONE = 0;
 const VALUE = 1;
 /** The kind of a value that is preceded by its lease id. */
 const LEASED = 2;
-/** Flag in the kind of a version whose value is stored separately. */
-const APART = 4;
+/** Flag in the kind byte for a version whose value is in the large-value store. */
+const LARGE_VALUE_FLAG = 4;
 const VERSION_BYTES = 100;
-/** Shared memory for many versions, which are released together. */
-const SHARED = new ByteWriter(64 * 1024);
+/** A buffer shared by many encoded versions, which are released together. */
+const SHARED_WRITER = new ByteWriter(64 * 1024);
 
-/** Omits what the tree's key contains. The value comes last, so its length is not stored. */
+/**
+ * The codec for current versions. It omits the user's key, which is the tree key. The value comes last, so its length
+ * is not stored.
+ */
 export const CURRENT_VERSIONS: ValueCodec<Version> = {
-  encode: (version, writer = SHARED) => {
+  encode: (version, writer = SHARED_WRITER) => {
     writer.clear();
-    writer.u8(kindOf(version));
+    writer.u8(encodeKind(version));
     writer.varint(version.modRevision);
     writer.varint(version.sub);
     writeLiveFields(writer, version);
@@ -63,7 +70,7 @@ export const CURRENT_VERSIONS: ValueCodec<Version> = {
   decode: (key, bytes) => {
     const reader = new ByteReader(bytes);
     const kind = reader.u8();
-    if (!isLive(kind)) throw malformed();
+    if (!isLive(kind)) throw malformedError();
     const modRevision = reader.varint();
     const sub = reader.varint();
     return readLiveFields(reader, kind, { key, modRevision, sub, endRevision: 0 });
@@ -72,9 +79,9 @@ export const CURRENT_VERSIONS: ValueCodec<Version> = {
 };
 
 export const PAST_VERSIONS: ValueCodec<Version> = {
-  encode: (version, writer = SHARED) => {
+  encode: (version, writer = SHARED_WRITER) => {
     writer.clear();
-    writer.u8(kindOf(version));
+    writer.u8(encodeKind(version));
     writer.varint(version.endRevision - version.modRevision);
     writeLiveFields(writer, version);
     return writer.take();
@@ -85,19 +92,19 @@ export const PAST_VERSIONS: ValueCodec<Version> = {
     const kind = reader.u8();
     const endRevision = modRevision + reader.varint();
     if (isLive(kind)) return readLiveFields(reader, kind, { key, modRevision, sub, endRevision });
-    if (kind !== TOMBSTONE) throw malformed();
+    if (kind !== TOMBSTONE) throw malformedError();
     return { key, createRevision: 0, modRevision, sub, endRevision, version: 0, value: null, lease: NO_LEASE };
   },
   sizeOf,
 };
 
-function kindOf({ value, lease }: Version): number {
+function encodeKind({ value, lease }: Version): number {
   if (value === null) return TOMBSTONE;
-  return (lease === NO_LEASE ? VALUE : LEASED) + (value === STORED_APART ? APART : 0);
+  return (lease === NO_LEASE ? VALUE : LEASED) + (value === LARGE_VALUE_PLACEHOLDER ? LARGE_VALUE_FLAG : 0);
 }
 
 function isLive(kind: number): boolean {
-  return (kind & ~APART) === VALUE || (kind & ~APART) === LEASED;
+  return (kind & ~LARGE_VALUE_FLAG) === VALUE || (kind & ~LARGE_VALUE_FLAG) === LEASED;
 }
 
 function writeLiveFields(writer: ByteWriter, version: Version): void {
@@ -113,10 +120,10 @@ function readLiveFields(
   kind: number,
   { key, modRevision, sub, endRevision }: Pick<Version, 'key' | 'modRevision' | 'sub' | 'endRevision'>,
 ): Version {
-  const lease = (kind & ~APART) === LEASED ? decodeLeaseId(reader.raw(LEASE_ID_BYTES)) : NO_LEASE;
+  const lease = (kind & ~LARGE_VALUE_FLAG) === LEASED ? decodeLeaseId(reader.raw(LEASE_ID_BYTES)) : NO_LEASE;
   const createRevision = reader.varint();
   const version = reader.varint();
-  const value = (kind & APART) === 0 ? reader.rest() : STORED_APART;
+  const value = (kind & LARGE_VALUE_FLAG) === 0 ? reader.rest() : LARGE_VALUE_PLACEHOLDER;
   return { key, createRevision, modRevision, sub, endRevision, version, value, lease };
 }
 
@@ -124,7 +131,7 @@ function sizeOf(version: Version): number {
   return VERSION_BYTES + version.key.length + (version.value?.length ?? 0);
 }
 
-function malformed(): PolderError {
+function malformedError(): PolderError {
   return new PolderError(
     'MalformedBytes',
     'The store has a version of unknown kind. Another version of Polder may have written it.',

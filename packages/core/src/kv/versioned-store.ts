@@ -21,12 +21,12 @@ export interface VersionsView extends VersionStores {
   readonly compacted: number;
 }
 
-/** Number of operations that this process has executed, also within transactions. */
+/** Number of operations that this process has executed, including those inside transactions. */
 export interface OperationCounts {
   range: number;
   put: number;
   deleteRange: number;
-  /** Requests with more than one operation. */
+  /** Number of transactions with more than one operation. */
   txn: number;
 }
 
@@ -79,14 +79,14 @@ export class VersionedStore implements VersionsView {
     return this.#current.size;
   }
 
-  /** Keys and values of all versions still held. */
+  /** Total size of the keys and values of all stored versions. */
   get sizeBytes(): number {
     return this.#sizeBytes;
   }
 
   /**
-   * Total bytes that `range` and `count` have scanned. Execution depends on its growth, which must therefore be the
-   * same on all members for the same request.
+   * Total bytes that `range` and `count` have scanned. Request limits depend on it, so the same request must add the
+   * same amount on all members.
    */
   get lookedAtBytes(): number {
     return this.#reader.lookedAtBytes;
@@ -100,7 +100,9 @@ export class VersionedStore implements VersionsView {
     return this.#past;
   }
 
-  /** Read-only, and only between transactions. Adopting a snapshot replaces these stores. */
+  /**
+   * The underlying stores. Use them only for reading, and only between transactions. Adopting a snapshot replaces them.
+   */
   get stores(): VersionStores {
     return { current: this.#current, past: this.#past };
   }
@@ -128,7 +130,7 @@ export class VersionedStore implements VersionsView {
     return this.#reader.count(this, from, to, revision);
   }
 
-  /** Keeps `key` and `value` without copying them. Returns the replaced version, whose value was not read. */
+  /** Stores `key` and `value` without copying them. Returns the replaced version, without its value. */
   put(key: Uint8Array, value: Uint8Array, lease: LeaseId = NO_LEASE): Omit<Version, 'value'> | undefined {
     assert(key.length > 0, 'no key is empty');
     const modRevision = this.#revision + 1;
@@ -175,7 +177,7 @@ export class VersionedStore implements VersionsView {
     this.#sizeBytes += key.length;
   }
 
-  /** Moves a version to the past. */
+  /** Moves a version to the store of past versions. */
   #supersede({ key, createRevision, modRevision, sub, version, value, lease }: Version, endRevision: number): void {
     const ended = { key, createRevision, modRevision, sub, endRevision, version, value, lease };
     this.#past.add(pastKey(revisionToGeneration(endRevision), key, modRevision, sub), ended);
@@ -217,7 +219,9 @@ export class VersionedStore implements VersionsView {
     assert(Number.isSafeInteger(this.#revision), 'revisions stay safe integers');
   }
 
-  /** Makes revisions before `revision` unreadable. The versions that only they need are then removed in steps. */
+  /**
+   * Makes revisions before `revision` unreadable. The versions that no later revision needs are then removed in steps.
+   */
   compact(revision: number): void {
     assert(this.#changeCount === 0, 'no compaction inside a transaction');
     assert(revision > this.#compacted && revision <= this.#revision, 'compaction moves forward, not into the future');
@@ -231,7 +235,7 @@ export class VersionedStore implements VersionsView {
     return !this.#compaction.isDone;
   }
 
-  /** Removes some more compacted versions. Returns whether there are others. */
+  /** Removes a batch of compacted versions. Returns whether more remain. */
   continueCompaction(): boolean {
     assert(this.#changeCount === 0, 'no compaction inside a transaction');
     this.#sizeBytes -= this.#compaction.step(this.#past, this.#compacted);
@@ -239,8 +243,7 @@ export class VersionedStore implements VersionsView {
   }
 
   /**
-   * Returns the versions as they are now, and perhaps some compacted ones. Later changes do not affect them. The caller
-   * closes the stores.
+   * Returns a snapshot of the versions, which may still include some compacted ones. The caller must close its stores.
    */
   view(): VersionsView {
     assert(this.#changeCount === 0, 'no snapshot inside a transaction');
@@ -248,7 +251,7 @@ export class VersionedStore implements VersionsView {
     return { revision: this.#revision, compacted: this.#compacted, current, past };
   }
 
-  /** Replaces all versions by those that were added to a result of `stage`. */
+  /** Replaces all versions with the staged ones. */
   adopt(staged: StagedVersions): void {
     this.#current = staged.stores.current;
     this.#past = staged.stores.past;
@@ -262,7 +265,7 @@ export class VersionedStore implements VersionsView {
 
   /** Starts receiving the versions of a snapshot. Throws `MalformedBytes`. */
   stage(revision: number, compacted: number): StagedVersions {
-    if (revision < FIRST_REVISION || compacted > revision) throw malformed('its revisions contradict each other');
+    if (revision < FIRST_REVISION || compacted > revision) throw malformedError('its revisions contradict each other');
     return new StagedVersions(this.#createStores(), revision, compacted);
   }
 
@@ -298,17 +301,17 @@ export class StagedVersions {
     this.compacted = compacted;
   }
 
-  /** Throws `MalformedBytes`. */
+  /** Validates and adds a version. Throws `MalformedBytes`. */
   add(version: Version, isPast: boolean): void {
     if (isPast && !this.#isPast) this.#last = NO_KEY;
     this.#isPast = isPast;
     const { modRevision, sub, endRevision } = version;
     const key = isPast ? pastKey(revisionToGeneration(endRevision), version.key, modRevision, sub) : version.key;
-    if (compareBytes(this.#last, key) >= 0) throw malformed('its keys are out of order');
-    if (!isPast && version.value === null) throw malformed('a current version is a tombstone');
-    if (Math.max(modRevision, endRevision) > this.revision) throw malformed('a version is newer than its revision');
+    if (compareBytes(this.#last, key) >= 0) throw malformedError('its keys are out of order');
+    if (!isPast && version.value === null) throw malformedError('a current version is a tombstone');
+    if (Math.max(modRevision, endRevision) > this.revision) throw malformedError('a version is newer than its revision');
     if (isPast ? endRevision < modRevision : endRevision !== 0)
-      throw malformed('a version ends at an impossible revision');
+      throw malformedError('a version ends at an impossible revision');
     (isPast ? this.stores.past : this.stores.current).put(key, version);
     this.sizeBytes += versionSize(version);
     this.#last = key;
@@ -332,6 +335,6 @@ export class StagedVersions {
   }
 }
 
-function malformed(why: string): PolderError {
+function malformedError(why: string): PolderError {
   return new PolderError('MalformedBytes', `The snapshot cannot be loaded: ${why}. Use another snapshot.`);
 }

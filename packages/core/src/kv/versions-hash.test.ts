@@ -7,7 +7,7 @@ import { VersionsHash } from './versions-hash.ts';
 
 const put = (key: string, value: string): KvRequest => ({ type: 'put', key: utf8(key), value: utf8(value) });
 const remove = (key: string): KvRequest => ({ type: 'deleteRange', key: utf8(key) });
-/** Revisions 2 to 7. */
+/** Requests that create revisions 2 to 7. */
 const HISTORY = [put('a', '1'), put('b', '2'), put('a', '3'), remove('b'), put('b', '4'), put('c', '5')];
 
 function machineAfter(...requests: readonly KvRequest[]): KvStateMachine {
@@ -24,38 +24,38 @@ function apply(machine: KvStateMachine, requests: readonly KvRequest[]): void {
   }
 }
 
-function hashOf(machine: KvStateMachine, revision = machine.revision(), bytesMax = 1_000_000): number {
+function computeHash(machine: KvStateMachine, revision = machine.revision(), bytesMax = 1_000_000): number {
   const hash = new VersionsHash(machine.versions.view(), revision);
   while (hash.read(bytesMax));
   return hash.value;
 }
 
 describe('the hash of all versions up to a revision (K18)', () => {
-  it('is the same at a member that has applied more entries, and at one that loaded a snapshot', () => {
+  it('is the same on a member that has applied more entries, and on one that loaded a snapshot', () => {
     const machine = machineAfter(...HISTORY);
     const ahead = machineAfter(...HISTORY, put('a', '6'), remove('c'), put('d', '7'));
     const snapshot = new ByteWriter();
     ahead.save(snapshot);
-    const late = new KvStateMachine();
-    late.load(new ByteReader(snapshot.finish()));
-    for (const member of [ahead, late]) {
+    const restored = new KvStateMachine();
+    restored.load(new ByteReader(snapshot.finish()));
+    for (const member of [ahead, restored]) {
       for (let revision = 1; revision <= 7; revision++) {
-        expect(hashOf(member, revision)).toBe(hashOf(machine, revision));
+        expect(computeHash(member, revision)).toBe(computeHash(machine, revision));
       }
-      expect(hashOf(member)).not.toBe(hashOf(machine));
+      expect(computeHash(member)).not.toBe(computeHash(machine));
     }
   });
 
-  it('is the same after the same compaction, and differs after another one', () => {
+  it('is the same after the same compaction, and differs between different compactions', () => {
     const compact: KvRequest = { type: 'compact', revision: 5 };
     const machine = machineAfter(...HISTORY, compact);
     const ahead = machineAfter(...HISTORY, put('a', '6'), compact, put('b', '7'));
-    expect(hashOf(ahead, 7)).toBe(hashOf(machine, 7));
-    expect(hashOf(machine)).not.toBe(hashOf(machineAfter(...HISTORY)));
+    expect(computeHash(ahead, 7)).toBe(computeHash(machine, 7));
+    expect(computeHash(machine)).not.toBe(computeHash(machineAfter(...HISTORY)));
   });
 
   it('differs if a value, a key or the order differs, or if two values are exchanged', () => {
-    const others = [
+    const histories = [
       [put('a', '1'), put('b', '2')],
       [put('a', '2'), put('b', '1')],
       [put('b', '2'), put('a', '1')],
@@ -64,11 +64,11 @@ describe('the hash of all versions up to a revision (K18)', () => {
       [put('a', '1'), put('b', '2'), remove('b')],
       [put('ab', ''), put('b', '2')],
     ];
-    expect(new Set(others.map((requests) => hashOf(machineAfter(...requests)))).size).toBe(others.length);
+    expect(new Set(histories.map((requests) => computeHash(machineAfter(...requests)))).size).toBe(histories.length);
   });
 
   it('does not depend on the size of the pieces that are read', () => {
     const machine = machineAfter(...HISTORY);
-    for (const bytesMax of [1, 100, 200]) expect(hashOf(machine, 6, bytesMax)).toBe(hashOf(machine, 6));
+    for (const bytesMax of [1, 100, 200]) expect(computeHash(machine, 6, bytesMax)).toBe(computeHash(machine, 6));
   });
 });

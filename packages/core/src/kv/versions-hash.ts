@@ -1,7 +1,7 @@
 /**
  * Computes a checksum of all versions up to a revision. Members that are compacted to the same revision get the same
- * one, even if some have applied more entries. A version moves from `current` to `past` when it is superseded, so the
- * checksum is a sum, which does not depend on the order.
+ * checksum, even if some have applied more entries. A version moves from `current` to `past` when it is superseded, so
+ * the checksum is a sum, which does not depend on the order.
  */
 import { ByteWriter, EMPTY_BYTES } from '../base/bytes.ts';
 import { crc32c } from '../base/crc32c.ts';
@@ -13,12 +13,12 @@ import { isCompacted, type Version } from './version.ts';
 import type { VersionsView } from './versioned-store.ts';
 
 const SECTIONS = ['current', 'past'] as const;
-/** Size that is counted for each version, so that a piece does not have too many small ones. */
+/** Overhead counted for each version, so that one step cannot read too many small versions. */
 const VERSION_BYTES = 64;
 /** Reused for every version. */
 const writer = new ByteWriter(4 * 1024);
 
-/** Whether a member has every version that the hash at a revision and a compaction covers. Otherwise a mismatch would mean nothing. */
+/** Whether a member has every version that the wanted hash covers. Otherwise a mismatch would mean nothing. */
 export function canHashAt(
   own: Pick<VersionsView, 'revision' | 'compacted'>,
   wanted: Pick<VersionsView, 'revision' | 'compacted'>,
@@ -45,17 +45,17 @@ export class VersionsHash {
   read(bytesMax: number): boolean {
     const section = SECTIONS[this.#section];
     if (section === undefined) return false;
-    let left = bytesMax;
+    let remainingBytes = bytesMax;
     this.#view[section].scan(this.#last.length === 0 ? EMPTY_BYTES : successor(this.#last), null, (key, version) => {
-      const counts = version.modRevision <= this.#revision && !isCompacted(version, this.#view.compacted);
-      if (counts) this.value = (this.value + hashOf(version)) >>> 0;
+      const isIncluded = version.modRevision <= this.#revision && !isCompacted(version, this.#view.compacted);
+      if (isIncluded) this.value = (this.value + hashVersion(version)) >>> 0;
       this.#last = key;
       this.#versions++;
-      left -= VERSION_BYTES + key.length + (version.value?.length ?? 0);
-      return left > 0;
+      remainingBytes -= VERSION_BYTES + key.length + (version.value?.length ?? 0);
+      return remainingBytes > 0;
     });
-    if (left > 0) {
-      // A member that has lost keys must find that out itself, before its hash stops the cluster.
+    if (remainingBytes > 0) {
+      // A member that has lost keys must detect that itself, before its hash mismatch stops the whole cluster.
       const { size } = this.#view[section];
       if (this.#versions !== size)
         throw corruptStore('The store', `the tree "${section}" has ${this.#versions} keys instead of ${size}`);
@@ -67,8 +67,8 @@ export class VersionsHash {
   }
 }
 
-/** Ignores when the version ended, because that may have been after the revision. */
-function hashOf({ key, createRevision, modRevision, sub, version, value, lease }: Version): number {
+/** Hashes a version, except for its `endRevision`, which may be later than the hashed revision. */
+function hashVersion({ key, createRevision, modRevision, sub, version, value, lease }: Version): number {
   writer.clear();
   writer.bytes(key);
   for (const number of [createRevision, modRevision, sub, version]) writer.varint(number);

@@ -1,6 +1,7 @@
 /**
- * Disk operations that must run in order. Each is submitted when the one before has completed. Only a sync is submitted
- * together with the append before it: a disk keeps the order within a file, and may combine the two.
+ * A queue of disk operations that must run in order. Each is submitted when the previous one has completed. The
+ * exception is a sync, which is submitted together with the append before it: a disk keeps the order within a file, and
+ * may combine the two.
  */
 import { assert, defined } from '../base/assert.ts';
 import { type Archive, Archived, bytes, list, type OfType, record, string, varint } from '../consensus/codecs.ts';
@@ -65,11 +66,11 @@ export class DiskQueue extends Archived {
   }
 }
 
-type FieldsOf = { readonly [Type in DiskOperation['type']]: Codec<Omit<OfType<DiskOperation, Type>, 'type'>> };
+type FieldCodecs = { readonly [Type in DiskOperation['type']]: Codec<Omit<OfType<DiskOperation, Type>, 'type'>> };
 
 const FILE = record({ file: string });
-const NOTHING = record({});
-const FIELDS: FieldsOf = {
+const NO_FIELDS = record({});
+const FIELDS: FieldCodecs = {
   append: record({ file: string, bytes }),
   read: record({ file: string, offset: varint, length: varint }),
   truncate: record({ file: string, length: varint }),
@@ -77,8 +78,8 @@ const FIELDS: FieldsOf = {
   sync: FILE,
   size: FILE,
   remove: FILE,
-  syncDirectory: NOTHING,
-  list: NOTHING,
+  syncDirectory: NO_FIELDS,
+  list: NO_FIELDS,
 };
 
 const OPERATION: Codec<DiskOperation> = {

@@ -1,7 +1,7 @@
 /**
- * The format of a segment: a header, then batches. Each batch contains its own position, so that neither a misdirected
- * write nor a value that looks like a batch is mistaken for one. It also contains `synced`, the position up to which
- * the log was durable when the batch was written. This distinguishes damage from a torn end (SPEC.md L3).
+ * The format of a log segment: a header, then batches. Each batch contains its own position, so that neither a
+ * misdirected write nor a value that looks like a batch is mistaken for one. It also contains `synced`, the position up
+ * to which the log was durable when the batch was written. This distinguishes corruption from a torn tail (SPEC.md L3).
  */
 import { assert } from '../base/assert.ts';
 import { type ByteWriter, encodeShortLived } from '../base/bytes.ts';
@@ -42,7 +42,7 @@ export function segmentName(segment: number): string {
   return `log-${segment}.wal`;
 }
 
-/** Returns null if the file is not a segment. */
+/** Parses a segment's file name. Returns null if the file is not a segment. */
 export function segmentNumber(name: string): number | null {
   const match = /^log-([1-9][0-9]{0,8})\.wal$/.exec(name);
   return match === null ? null : Number(match[1]);
@@ -58,7 +58,7 @@ export function encodeSegmentHeader(segment: number): Uint8Array {
   return bytes;
 }
 
-/** Returns `version` for a valid header of an unknown format. */
+/** Validates a segment header. The result `version` means an intact header of an unknown format version. */
 export function checkSegmentHeader(bytes: Uint8Array, segment: number): 'good' | 'bad' | 'version' {
   if (bytes.length < SEGMENT_HEADER_BYTES) return 'bad';
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
@@ -94,7 +94,7 @@ export function encodeBatch(
   return bytes;
 }
 
-/** The predicates that recovery relies on. Only the zoo replaces them, to inject bugs. */
+/** The predicates that recovery relies on. Only tests replace them, to inject bugs. */
 export interface LogRules {
   /** Whether a batch is undamaged. */
   readonly checksumHolds: (stored: number, computed: number) => boolean;
@@ -125,8 +125,8 @@ export function readBatch(bytes: Uint8Array, segment: number, offset: number, ru
 }
 
 /**
- * Returns the offset of a later batch that was written after the position `bad` had become durable, or null. Lengths
- * after a damaged position cannot be trusted, so the search tries every byte.
+ * Searches for proof that the damaged offset `bad` had been synced: a later batch whose `synced` position is beyond it.
+ * Returns that batch's offset, or null. Lengths after the damage cannot be trusted, so the search tries every byte.
  */
 export function findDurabilityProof(bytes: Uint8Array, segment: number, bad: number): number | null {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);

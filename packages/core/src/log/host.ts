@@ -4,7 +4,7 @@
  *   frames, disk results, requests ──► turn: replica.step … ──► effects ──► one group of records ──► one sync ──► persisted(mark)
  *                                                                  └─ messages leave once their records are durable
  *
- * PBFT and the registers run on it. Raft and Paxos have a driver instead, because a log of entries also needs snapshots and is applied.
+ * PBFT and the replicated registers run on this host. Raft and Paxos have a driver instead, because a log of entries also needs snapshots and a state machine.
  */
 import { ByteReader } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
@@ -23,7 +23,7 @@ export interface JournalHostOptions {
   /** Called when the host has failed permanently, because of its disk, its log or a bug. */
   readonly onStopped: (error: Error) => void;
   readonly segmentBytes?: number;
-  /** For tests that break one rule at a time. */
+  /** Lets tests inject bugs by replacing one rule at a time. */
   readonly logRules?: LogRules;
 }
 
@@ -98,7 +98,7 @@ export abstract class JournalHost<Event, Effect, Request = never> extends Archiv
   protected abstract decode(from: number, reader: ByteReader): Event | null;
   /** Called in every phase, because each request needs a response. */
   protected abstract onRequest(request: Request): void;
-  /** Calls `drain`, and writes the journal. */
+  /** Ends an iteration. An implementation calls `drain` and writes the journal. */
   protected abstract endTurn(): void;
   protected abstract carryOut(effect: Effect): void;
   /** Settles the requests in flight before `onStopped` is called. */

@@ -18,9 +18,9 @@ export const REPLACE_JOURNAL =
 export interface JournalOptions {
   readonly world: World;
   readonly segmentBytes?: number;
-  /** Only the zoo replaces these, to inject bugs. */
+  /** Only tests replace these rules, to inject bugs. */
   readonly rules?: LogRules;
-  /** Called with the log's contents. Nothing may be appended before. */
+  /** Called with the log's recovered contents. Nothing may be appended before this call. */
   readonly onOpen: (recovered: Recovered) => void;
   /** Called when all records up to this write sequence number are durable. */
   readonly onDurable: (mark: Mark) => void;
@@ -72,8 +72,8 @@ export class HeldFrames extends Archived {
 }
 
 /**
- * Its owner calls `open` first and appends nothing before `onOpen`. It calls `write` at the end of each iteration;
- * while a group is being synced, that is a no-op and the next group keeps growing.
+ * The owner calls `open` first, and appends nothing before `onOpen`. It calls `write` at the end of each iteration.
+ * While a group of records is being synced, `write` does nothing and the next group keeps growing.
  */
 export class Journal extends Archived {
   readonly #options: JournalOptions;
@@ -82,7 +82,7 @@ export class Journal extends Archived {
   #index = 0;
   #persisted: Mark = 0;
   #group: { records: LogRecord[]; mark: Mark } = { records: [], mark: 0 };
-  #writing = false;
+  #isWritingGroup = false;
   /** The index to compact through once the current group is durable. */
   #compactThrough = 0;
   readonly #frames: HeldFrames;
@@ -111,7 +111,7 @@ export class Journal extends Archived {
 
   /** Whether a group is being written. New records go into the next one. */
   get busy(): boolean {
-    return this.#log.busy || this.#writing;
+    return this.#log.busy || this.#isWritingGroup;
   }
 
   /** Index of the last entry that has been handed to the log. */
@@ -155,7 +155,7 @@ export class Journal extends Archived {
 
   write(): void {
     if (this.busy || this.#group.records.length === 0) return;
-    this.#writing = true;
+    this.#isWritingGroup = true;
     const { records, mark } = this.#group;
     this.#group = { records: [], mark };
     for (const record of records) if (record.type === 'snapshot') this.#compactThrough = record.index;
@@ -168,8 +168,8 @@ export class Journal extends Archived {
     if (!this.#log.onDisk(token, result)) return;
     if (this.#log.failure !== null) throw this.#log.failure;
     if (!wasOpen) return this.#onProgress();
-    if (!this.#writing || this.#log.busy) return;
-    this.#writing = false;
+    if (!this.#isWritingGroup || this.#log.busy) return;
+    this.#isWritingGroup = false;
     this.#persisted = this.#log.persisted;
     this.#frames.release(this.#persisted);
     if (this.#compactThrough > 0) this.#log.compact(this.#compactThrough);
@@ -183,7 +183,7 @@ export class Journal extends Archived {
     const { snapshotIndex, entries } = recovered;
     this.#index = snapshotIndex + entries.length;
     this.#log.releaseRecovered();
-    // A crash may have come before all outdated segments were removed.
+    // A crash may have happened before all obsolete segments were removed.
     if (snapshotIndex > 0) this.#log.compact(snapshotIndex);
     this.#options.onOpen(recovered);
   }
@@ -207,7 +207,7 @@ export class Journal extends Archived {
     this.#group.mark = field(varint, this.#group.mark);
     this.#compactThrough = field(varint, this.#compactThrough);
     this.#group.records = field(list(logRecordCodec), this.#group.records);
-    this.#writing = field(bool, this.#writing);
+    this.#isWritingGroup = field(bool, this.#isWritingGroup);
     archivePart(field, this.#frames);
   }
 }

@@ -86,7 +86,7 @@ function reopen(disk: SimulatedDisk): { recovered: Recovered | null; code: strin
   return { recovered: machine.log.recovered, code: failure?.code ?? '', message: failure?.message ?? '' };
 }
 
-function seeded(seed: number): (bound: number) => number {
+function seededRandom(seed: number): (bound: number) => number {
   let n = 0;
   return (bound) => scaled(draw(seed, 1, 0, n++), bound);
 }
@@ -100,10 +100,10 @@ describe('a log', () => {
     machine.write(3, { type: 'vote', term: 7, votedFor: 2 }, { type: 'directory', member: 2, directory: 99 });
     machine.write(9, { type: 'registered' }, entry(1, 7), entry(2, 7));
     machine.disk.crash(loseUnsynced);
-    const again = new Machine(machine.disk).open();
-    expect(again).toMatchObject({ boot: 2, term: 7, votedFor: 2, registered: true });
-    expect(again.directories).toEqual(new Map([[2, 99]]));
-    expect(again.entries).toEqual([entry(1, 7), entry(2, 7)].map((each) => each.type === 'entry' && each.entry));
+    const reopened = new Machine(machine.disk).open();
+    expect(reopened).toMatchObject({ boot: 2, term: 7, votedFor: 2, registered: true });
+    expect(reopened.directories).toEqual(new Map([[2, 99]]));
+    expect(reopened.entries).toEqual([entry(1, 7), entry(2, 7)].map((each) => each.type === 'entry' && each.entry));
     machine.disk.crash(loseUnsynced);
     expect(new Machine(machine.disk).open().boot).toBe(3);
   });
@@ -134,7 +134,7 @@ describe('a log', () => {
     expect(machine.done.map((each) => each.type)).toEqual(['append', 'sync']);
   });
 
-  it('a later entry replaces every earlier one at its index and above (L5)', () => {
+  it('lets a later entry replace all earlier entries at its index and above (L5)', () => {
     const machine = new Machine(new SimulatedDisk());
     machine.open();
     machine.write(1, entry(1), entry(2), entry(3), entry(4));
@@ -146,7 +146,7 @@ describe('a log', () => {
     ]);
   });
 
-  it('an acceptance replaces only the earlier one at its index (L11)', () => {
+  it('lets an accepted Paxos proposal replace only the earlier one at its index (L11)', () => {
     const accepted = (index: number, ballot: number): LogRecord => {
       const entry = { index, term: ballot, origin: null, command: new Uint8Array(0) };
       return { type: 'accepted', accepted: { ballot, entry } };
@@ -167,7 +167,7 @@ describe('a log', () => {
     expect(ballots(new Machine(machine.disk).open())).toEqual([[5, 1]]);
   });
 
-  it('a snapshot removes the entries it covers, and all entries if the log disagrees with it (L6)', () => {
+  it('drops the entries that a snapshot covers, or all entries if they conflict with it (L6)', () => {
     const machine = new Machine(new SimulatedDisk());
     machine.open();
     machine.write(1, entry(1), entry(2), entry(3), entry(4));
@@ -202,7 +202,7 @@ describe('a torn tail (R20)', () => {
     }
   });
 
-  it('the log continues after a truncation, and can be read completely (R20)', () => {
+  it('does not prevent later writes from being read back (R20)', () => {
     const machine = new Machine(new SimulatedDisk(), 10_000);
     machine.open();
     machine.write(1, entry(1));
@@ -214,7 +214,7 @@ describe('a torn tail (R20)', () => {
   });
 });
 
-describe('damage before the end (R20)', () => {
+describe('corruption before the last batch (R20)', () => {
   for (const segmentBytes of [300, 10_000]) {
     it(`any damaged byte before the last batch is rejected (segments of ${segmentBytes} bytes) (R20, L3)`, () => {
       const machine = new Machine(new SimulatedDisk(), segmentBytes);
@@ -284,8 +284,8 @@ describe('damage before the end (R20)', () => {
 });
 
 describe('a crash (R20)', () => {
-  it('while starting a new segment or compacting leaves a log with every acknowledged write (R20, L7)', () => {
-    let rolls = 0;
+  it('loses no acknowledged write if it interrupts a segment roll or a compaction (R20, L7)', () => {
+    let removedSegments = 0;
     for (let steps = 0; steps < 60; steps++) {
       for (let seed = 0; seed < 12; seed++) {
         const machine = new Machine(new SimulatedDisk(), 250);
@@ -306,20 +306,20 @@ describe('a crash (R20)', () => {
           if (persisted > 0 && persisted % 4 === 0 && !machine.log.busy) machine.log.compact(persisted - 1);
         }
         const acknowledged = machine.log.persisted;
-        rolls += machine.done.filter((each) => each.type === 'remove').length;
-        machine.disk.crash(seeded(seed * 1000 + steps));
+        removedSegments += machine.done.filter((each) => each.type === 'remove').length;
+        machine.disk.crash(seededRandom(seed * 1000 + steps));
         const recovered = new Machine(machine.disk, 250).open();
         const last = recovered.entries.at(-1)?.index ?? recovered.snapshotIndex;
         expect(last, `steps ${steps} seed ${seed}`).toBeGreaterThanOrEqual(acknowledged);
         expect(indexes(recovered)[0] ?? recovered.snapshotIndex + 1).toBe(recovered.snapshotIndex + 1);
       }
     }
-    expect(rolls).toBeGreaterThan(100);
+    expect(removedSegments).toBeGreaterThan(100);
   });
 
-  it('during recovery loses nothing, however often it happens (R20, L7)', () => {
+  it('loses nothing if it interrupts recovery, however often that happens (R20, L7)', () => {
     for (let seed = 0; seed < 150; seed++) {
-      const random = seeded(seed);
+      const random = seededRandom(seed);
       let machine = new Machine(new SimulatedDisk(), 250);
       machine.open();
       for (let i = 1; i <= 6; i++) machine.write(i, entry(i));
@@ -339,7 +339,7 @@ describe('a crash (R20)', () => {
 });
 
 describe('an I/O error (R24)', () => {
-  it('in any operation stops the log permanently, and no further operation is submitted (R24, L8)', () => {
+  it('any failed operation stops the log permanently, and no further operation is submitted (R24, L8)', () => {
     const kinds = ['append', 'sync', 'syncDirectory', 'read', 'size', 'list'] as const;
     for (const kind of kinds) {
       const disk = new SimulatedDisk();
@@ -366,7 +366,7 @@ describe('an I/O error (R24)', () => {
     machine.run();
     expect([machine.log.state, machine.log.persisted]).toEqual(['failed', 1]);
     expect(machine.log.failure?.message).toContain('sync of log-1.wal failed with EIO');
-    machine.disk.crash(seeded(1));
+    machine.disk.crash(seededRandom(1));
     expect(indexes(new Machine(machine.disk).open())).toEqual([1]);
   });
 
@@ -379,11 +379,11 @@ describe('an I/O error (R24)', () => {
       machine.disk.failNext('sync', 'EIO');
       machine.log.write([entry(2)], 2);
       machine.run();
-      // The process restarts without a power cut, so the kernel still shows the bytes and reports a successful sync.
+      // The process restarts without a power failure, so the page cache still has the bytes and the next sync succeeds.
       const second = new Machine(machine.disk);
       second.open();
       second.write(1, entry(3));
-      second.disk.crash(seeded(seed));
+      second.disk.crash(seededRandom(seed));
       const { recovered, code } = reopen(second.disk);
       if (code === 'CorruptLog') rejections++;
       else expect(indexes(defined(recovered ?? undefined, 'opened')), `seed ${seed}`).toEqual([1, 2, 3]);
@@ -391,7 +391,7 @@ describe('an I/O error (R24)', () => {
     expect(rejections).toBe(40);
   });
 
-  it('a full disk stops the log; with free space it opens with every acknowledged write (R24)', () => {
+  it('a full disk stops the log, which later reopens with every acknowledged write (R24)', () => {
     const machine = new Machine(new SimulatedDisk());
     machine.open();
     machine.write(1, entry(1));
@@ -431,7 +431,7 @@ describe('compaction', () => {
 });
 
 describe('random writes and crashes', () => {
-  it('recovers every batch reported as persisted, as a prefix of what was written (L1, R20)', () => {
+  it('the log recovers a prefix of what was written, including every persisted batch (L1, R20)', () => {
     for (let seed = 0; seed < 150; seed++) runRandom(seed);
   });
 });
@@ -441,7 +441,7 @@ describe('random writes and crashes', () => {
  * ones.
  */
 function runRandom(seed: number): void {
-  const random = seeded(seed);
+  const random = seededRandom(seed);
   const replay = `seed ${seed}: runRandom(${seed})`;
   const disk = new SimulatedDisk();
   let model = { term: 0, entries: [] as string[] };
@@ -515,9 +515,9 @@ describe('a saved log', () => {
           const saved = writer.finish();
           log = new Log({ submit, segmentBytes: 250 });
           log.load(new ByteReader(saved));
-          const again = new ByteWriter();
-          log.save(again);
-          expect(again.finish()).toEqual(saved);
+          const reopened = new ByteWriter();
+          log.save(reopened);
+          expect(reopened.finish()).toEqual(saved);
         }
         const next = defined(queue.shift(), 'something is under way');
         expect(log.onDisk(next.token, disk.execute(next.operation))).toBe(true);

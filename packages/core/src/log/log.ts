@@ -1,9 +1,9 @@
 /**
  * The write-ahead log. It is a pure state machine that submits disk operations and learns of their results by token.
  *
- *   closed ──open()──► opening: list → size, read, check each segment → cut the torn tail → write boot + 1 ──► open
+ *   closed ──open()──► opening: list → size, read, check each segment → truncate the torn tail → write boot + 1 ──► open
  *   open ──write()──► busy: [roll: new segment, sync, sync directory] append, sync ──► open, `persisted` moves
- *   any ──an I/O error, damage before the end──► failed for good: nothing is retried (zoo rule R24)
+ *   any ──an I/O error, damage before the end──► failed permanently: nothing is retried (zoo rule R24)
  */
 import { assert, defined, unreachable } from '../base/assert.ts';
 import { ByteReader, ByteWriter } from '../base/bytes.ts';
@@ -57,36 +57,39 @@ const READ_BYTES = 4 * 1024 * 1024;
 const MEMORY_BYTES = 4 * 1024 * 1024;
 const STATES = ['closed', 'opening', 'open', 'failed'] as const;
 /** The purpose of the operations that the main queue is running. */
-const GOALS = ['idle', 'list', 'size', 'read', 'repair', 'boot', 'write'] as const;
+const PURPOSES = ['idle', 'list', 'size', 'read', 'repair', 'boot', 'write'] as const;
 
 export interface LogOptions {
   /** Returns a token. The result must be passed to `onDisk` with this token, after `submit` has returned. */
   readonly submit: (operation: DiskOperation) => number;
-  /** Whether the disk releases the bytes of a batch, so that the next one can use their memory. Default: false. */
+  /**
+   * Whether the disk releases a batch's bytes after writing them, so that the next batch can reuse the buffer. Default:
+   * false.
+   */
   readonly reusesMemory?: boolean;
   /** Size at which a segment ends. The next batch starts a new one. Default: 16 MiB. */
   readonly segmentBytes?: number | undefined;
   /** The advice appended to errors about a damaged log. Default: how to replace the member. */
   readonly advice?: string;
-  /** Only the zoo replaces these, to inject bugs. */
+  /** Only tests replace these rules, to inject bugs. */
   readonly rules?: LogRules | undefined;
 }
 
-/** Encoded as its code and its message, both empty if there is no failure. */
+/** Encodes a failure as its code and message. Both are empty if there is no failure. */
 const FAILURE = converted<PolderError | null, [string, string]>(
   pair(string, string),
   (failure) => [failure?.code ?? '', failure?.message ?? ''],
   ([code, message]) => (code === '' ? null : new PolderError(code, message)),
 );
 
-/** Its owner passes each disk result to `onDisk`, and writes the next batch only when the log is not `busy`. */
+/** The owner passes each disk result to `onDisk`, and writes the next batch only when the log is not `busy`. */
 export class Log extends Archived {
   readonly #segmentBytes: number;
   readonly #advice: string;
-  readonly #main: DiskQueue;
-  readonly #removal: DiskQueue;
+  readonly #mainQueue: DiskQueue;
+  readonly #removalQueue: DiskQueue;
   #state: (typeof STATES)[number] = 'closed';
-  #goal: (typeof GOALS)[number] = 'idle';
+  #purpose: (typeof PURPOSES)[number] = 'idle';
   #failure: PolderError | null = null;
   #recovered: Recovered | null = null;
   readonly #hardState = new HardState();
@@ -115,8 +118,8 @@ export class Log extends Archived {
     this.#memory = options.reusesMemory === true ? new ByteWriter(MEMORY_BYTES) : null;
     this.#rules = options.rules ?? LOG_RULES;
     this.#recovery = new Recovery(this.#rules);
-    this.#main = new DiskQueue(options.submit);
-    this.#removal = new DiskQueue(options.submit);
+    this.#mainQueue = new DiskQueue(options.submit);
+    this.#removalQueue = new DiskQueue(options.submit);
   }
 
   get state(): 'closed' | 'opening' | 'open' | 'failed' {
@@ -141,7 +144,7 @@ export class Log extends Archived {
 
   /** Whether a batch is being written and synced. */
   get busy(): boolean {
-    return this.#state === 'open' && this.#main.busy;
+    return this.#state === 'open' && this.#mainQueue.busy;
   }
 
   /** The highest write sequence number whose records are durable. */
@@ -158,7 +161,7 @@ export class Log extends Archived {
 
   /** Returns false if the token does not belong to this log. */
   onDisk(token: number, result: DiskResult): boolean {
-    const queue = this.#main.owns(token) ? this.#main : this.#removal.owns(token) ? this.#removal : null;
+    const queue = this.#mainQueue.owns(token) ? this.#mainQueue : this.#removalQueue.owns(token) ? this.#removalQueue : null;
     if (queue === null) return false;
     if (this.#state === 'failed') {
       queue.advance();
@@ -168,7 +171,7 @@ export class Log extends Archived {
       this.#fail(diskError(queue.current, result.code, result.message));
       queue.advance();
     } else if (queue.advance()) {
-      if (queue === this.#removal) this.#onRemoved();
+      if (queue === this.#removalQueue) this.#onRemoved();
       else this.#onMain(result);
     }
     return true;
@@ -195,10 +198,10 @@ export class Log extends Archived {
   }
 
   archive(field: Archive): void {
-    archivePart(field, this.#main);
-    archivePart(field, this.#removal);
+    archivePart(field, this.#mainQueue);
+    archivePart(field, this.#removalQueue);
     this.#state = field(oneOf(STATES), this.#state);
-    this.#goal = field(oneOf(GOALS), this.#goal);
+    this.#purpose = field(oneOf(PURPOSES), this.#purpose);
     this.#failure = field(FAILURE, this.#failure);
     archivePart(field, this.#hardState);
     this.#segments = field(list(SEGMENT), this.#segments);
@@ -216,20 +219,20 @@ export class Log extends Archived {
     if (boot > 0) this.#recovered ??= this.#recovery.finish(boot);
   }
 
-  #begin(goal: (typeof GOALS)[number], operations: readonly DiskOperation[]): void {
-    this.#goal = goal;
-    this.#main.start(operations);
+  #begin(purpose: (typeof PURPOSES)[number], operations: readonly DiskOperation[]): void {
+    this.#purpose = purpose;
+    this.#mainQueue.start(operations);
   }
 
   #onMain(result: DiskResult): void {
-    const goal = this.#goal;
-    switch (goal) {
+    const purpose = this.#purpose;
+    switch (purpose) {
       case 'list':
         assert(result.type === 'names', 'a list gives names');
         return this.#onListed(result.names);
       case 'size':
         assert(result.type === 'size', 'a size gives a size');
-        return this.#onSized(result.sizeBytes);
+        return this.#onSize(result.sizeBytes);
       case 'read':
         assert(result.type === 'bytes', 'a read gives bytes');
         return this.#onRead(result.bytes);
@@ -242,7 +245,7 @@ export class Log extends Archived {
       case 'idle':
         throw new PolderError('DiskError', 'The disk reported a result although the log had no operation in progress.');
       default:
-        return unreachable(goal);
+        return unreachable(purpose);
     }
   }
 
@@ -266,7 +269,7 @@ export class Log extends Archived {
     else this.#begin('size', [{ type: 'size', file: segmentName(next) }]);
   }
 
-  #onSized(sizeBytes: number): void {
+  #onSize(sizeBytes: number): void {
     const number = defined(this.#unreadSegments[0], 'a segment is being read');
     if (sizeBytes > MAX_SEGMENT_BYTES)
       return this.#fail(corruptLogError(number, MAX_SEGMENT_BYTES, 'is larger than any that Polder writes'));
@@ -345,7 +348,7 @@ export class Log extends Archived {
   }
 
   #finishBatch(): void {
-    this.#goal = 'idle';
+    this.#purpose = 'idle';
     // Older segments may be removed from now on, because the new one has the hard state and is durable.
     if (this.#pendingSegment !== null) this.#segments.push(this.#pendingSegment);
     this.#pendingSegment = null;
@@ -363,9 +366,9 @@ export class Log extends Archived {
       operations.push({ type: 'append', file, bytes: rolled.bytes }, { type: 'sync', file }, { type: 'syncDirectory' });
     }
     for (const record of records) {
-      // A repair may bring a snapshot at the same index.
-      const older = record.type === 'snapshot' && record.index < this.#hardState.snapshotIndex;
-      assert(!older, 'a snapshot never replaces a newer one');
+      // An equal index is allowed, because a repair may install a snapshot at the same index.
+      const isOlderSnapshot = record.type === 'snapshot' && record.index < this.#hardState.snapshotIndex;
+      assert(!isOlderSnapshot, 'a snapshot never replaces a newer one');
       this.#hardState.apply(record);
       segment.lastIndex = Math.max(segment.lastIndex, entryIndex(record));
     }
@@ -382,7 +385,9 @@ export class Log extends Archived {
     return operations;
   }
 
-  /** The previous batch is complete. If it was larger than usual, its memory is released. */
+  /**
+   * Returns the buffer for the next batch. If the previous batch made it grow, it is replaced to release the memory.
+   */
   #reuseBuffer(): ByteWriter | null {
     if (this.#memory !== null && this.#memory.capacity > MEMORY_BYTES) this.#memory = new ByteWriter(MEMORY_BYTES);
     this.#memory?.rewind();
@@ -399,13 +404,14 @@ export class Log extends Archived {
   }
 
   /**
-   * Removes one segment at a time, and the next only after that is durable. So no crash leaves a gap between segments.
+   * Removes one segment at a time, and the next only after that removal is durable, so that a crash cannot leave a gap
+   * between segments.
    */
   #removeOldest(): void {
     const oldest = this.#segments[0];
-    if (this.#removal.busy || oldest === undefined || this.#segments.length < 2) return;
+    if (this.#removalQueue.busy || oldest === undefined || this.#segments.length < 2) return;
     if (oldest.lastIndex > this.#compactThrough) return;
-    this.#removal.start([{ type: 'remove', file: segmentName(oldest.number) }, { type: 'syncDirectory' }]);
+    this.#removalQueue.start([{ type: 'remove', file: segmentName(oldest.number) }, { type: 'syncDirectory' }]);
   }
 
   #onRemoved(): void {
@@ -430,8 +436,8 @@ export class Log extends Archived {
     this.#state = 'failed';
     const isDamaged = error.code === 'CorruptLog';
     this.#failure = isDamaged ? new PolderError(error.code, `${error.message} ${this.#advice}`) : error;
-    this.#main.stop();
-    this.#removal.stop();
+    this.#mainQueue.stop();
+    this.#removalQueue.stop();
   }
 }
 

@@ -9,7 +9,7 @@ import type { Codec, LogRecord } from '../consensus/replica.ts';
 /** A replica's record, or the log's own record of a boot. */
 export type StoredRecord = LogRecord | { readonly type: 'boot'; readonly boot: number };
 
-/** Ordered by type tag, starting at 1. */
+/** A record's type tag is its position in this list, counted from 1. */
 const TYPES = ['vote', 'entry', 'snapshot', 'directory', 'registered', 'boot', 'accepted', 'chosen'] as const;
 const ENTRY = 1 + TYPES.indexOf('entry');
 
@@ -28,7 +28,8 @@ const RECORDS = messages<StoredRecord>(
   1,
 );
 
-// Entries, which are nearly all records, bypass the table-driven codec, which would take a third longer.
+// Writes a record. Entries, which are nearly all records, bypass the table-driven codec, which would take a third
+// longer.
 
 export function writeRecord(writer: ByteWriter, record: StoredRecord): void {
   if (record.type !== 'entry') return RECORDS.encode(writer, record);
@@ -36,10 +37,10 @@ export function writeRecord(writer: ByteWriter, record: StoredRecord): void {
   writeEntry(writer, record.entry);
 }
 
-/** Throws `MalformedBytes`. */
+/** Reads a record. Throws `MalformedBytes`. */
 export function readRecord(reader: ByteReader): StoredRecord {
-  const number = reader.u8();
-  return number === ENTRY ? { type: 'entry', entry: readEntry(reader) } : RECORDS.decodeRest(number, reader);
+  const tag = reader.u8();
+  return tag === ENTRY ? { type: 'entry', entry: readEntry(reader) } : RECORDS.decodeRest(tag, reader);
 }
 
 /** Encodes a replica's records, and rejects boot records. */
@@ -58,7 +59,10 @@ export function entryIndex(record: StoredRecord): number {
   return record.type === 'accepted' ? record.accepted.entry.index : 0;
 }
 
-/** Everything in the log except entries. Each segment starts with it, so that older segments can be removed. */
+/**
+ * The hard state: everything in the log except entries. Each segment starts with a copy, so that older segments can be
+ * removed.
+ */
 export class HardState extends Archived {
   boot = 0;
   term = 0;

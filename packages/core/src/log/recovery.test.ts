@@ -1,4 +1,7 @@
-/** Recovery from segments whose checksums are valid and whose contents are not, as after files were mixed up. */
+/**
+ * Tests recovery from segments whose checksums are valid but whose contents are inconsistent, as after files were mixed
+ * up.
+ */
 import { describe, expect, test } from 'vitest';
 import { crc32c } from '../base/crc32c.ts';
 import type { Entry } from '../consensus/replica.ts';
@@ -52,7 +55,7 @@ function recover(...segments: readonly Uint8Array[]): number[] {
   return recovery.finish(1).entries.map(({ index }) => index);
 }
 
-const corrupt = (text: string) =>
+const corruptLogWith = (text: string) =>
   expect.objectContaining({ code: 'CorruptLog', message: expect.stringContaining(text) });
 
 describe('recovery rejects', () => {
@@ -61,26 +64,26 @@ describe('recovery rejects', () => {
     const shortened = first.bytes;
     const second = new SegmentBuilder(first.add(entry(2))).add(entry(3));
     expect(recover(first.bytes, second.bytes)).toEqual([1, 2, 3]);
-    expect(() => recover(shortened, second.bytes)).toThrow(corrupt(`held ${first.bytes.length} durable bytes`));
+    expect(() => recover(shortened, second.bytes)).toThrow(corruptLogWith(`held ${first.bytes.length} durable bytes`));
   });
 
-  test('a segment that forgets the vote of the one before it', () => {
+  test('a segment whose hard state lacks the previous segment’s vote', () => {
     const first = new SegmentBuilder().add({ type: 'vote', term: 2, votedFor: 3 });
-    expect(() => recover(first.bytes, new SegmentBuilder(first).bytes)).toThrow(corrupt('another state'));
+    expect(() => recover(first.bytes, new SegmentBuilder(first).bytes)).toThrow(corruptLogWith('another state'));
   });
 
   test('a gap between batches', () => {
     const segment = new SegmentBuilder().add(entry(1));
     segment.ordinal++;
-    expect(() => recover(segment.add(entry(2)).bytes)).toThrow(corrupt('batch 4 where 3 belongs'));
+    expect(() => recover(segment.add(entry(2)).bytes)).toThrow(corruptLogWith('batch 4 where 3 belongs'));
   });
 
   test('a gap between entries', () => {
-    expect(() => recover(new SegmentBuilder().add(entry(1), entry(3)).bytes)).toThrow(corrupt('holds entry 3'));
+    expect(() => recover(new SegmentBuilder().add(entry(1), entry(3)).bytes)).toThrow(corruptLogWith('holds entry 3'));
   });
 
   test('an unknown record in the last batch, instead of truncating it as a torn write', () => {
-    expect(() => recover(new SegmentBuilder().add(entry(1), 'garbage').bytes)).toThrow(corrupt('cannot be understood'));
+    expect(() => recover(new SegmentBuilder().add(entry(1), 'garbage').bytes)).toThrow(corruptLogWith('cannot be understood'));
   });
 
   test('a segment of a later format, instead of dropping it as a torn write', () => {
@@ -93,14 +96,14 @@ describe('recovery rejects', () => {
 });
 
 describe('the first command of a segment', () => {
-  test('is found behind votes, entries without an origin and upgrades of the rules', () => {
+  test('is found after votes, entries without an origin and rules version upgrades', () => {
     const { bytes } = new SegmentBuilder()
       .add({ type: 'vote', term: 1, votedFor: 1 }, { type: 'entry', entry: { ...entryAt(1), origin: null } })
       .add({ type: 'entry', entry: entryAt(2, encodeRaise(2)) }, entry(3), entry(4));
     expect(firstCommand(bytes, 1)).toEqual(Uint8Array.of(3));
   });
 
-  test('is null if the segment is unreadable or has another number', () => {
+  test('is null if the segment is unreadable or has the wrong number', () => {
     expect(firstCommand(new SegmentBuilder().add('garbage', entry(1)).bytes, 1)).toBeNull();
     expect(firstCommand(new SegmentBuilder().add(entry(1)).bytes, 2)).toBeNull();
   });

@@ -46,7 +46,7 @@ export class Recovery extends Archived {
   repair: Repair = { type: 'none', segment: 0, offset: 0 };
   readonly #rules: LogRules;
   #entries: Entry[] = [];
-  /** Acceptances by index. */
+  /** Accepted Paxos proposals by index. */
   #accepted = new Map<number, Accepted>();
   #chosenIndex = 0;
 
@@ -67,7 +67,7 @@ export class Recovery extends Archived {
       this.#handleInvalidBytes(number, bytes, header === 'good' ? SEGMENT_HEADER_BYTES : 0, isLast);
       return;
     }
-    this.#addCheckpoint(first);
+    this.#addFirstBatch(first);
     const segment: Segment = { number, sizeBytes: first.end, lastIndex: 0 };
     this.segments.push(segment);
     while (segment.sizeBytes < bytes.length) {
@@ -128,10 +128,11 @@ export class Recovery extends Archived {
   }
 
   /**
-   * The bytes from `offset` on are not a valid batch. They are a torn end, unless they are known to have been durable.
+   * Handles bytes from `offset` on that are not a valid batch. They are a torn tail, unless they are known to have been
+   * durable.
    */
   #handleInvalidBytes(number: number, bytes: Uint8Array, offset: number, isLast: boolean): void {
-    // A segment is created only after the one before it is durable, so this cannot be a torn end.
+    // A segment is created only after the previous one is durable, so this cannot be a torn tail.
     if (!isLast)
       throw corruptLogError(number, offset, `is damaged, yet ${segmentName(number + 1)} was written after it`);
     const proofOffset = findDurabilityProof(bytes, number, offset);
@@ -147,12 +148,13 @@ export class Recovery extends Archived {
       this.repair = { type: 'cut', segment: number, offset };
       return;
     }
-    // Older segments are removed only after this one is durable, so a first segment cannot be torn at its start.
+    // Older segments are removed only after this one is durable, so the oldest remaining segment cannot be torn at its
+    // start.
     if (last === undefined && number > 1) throw corruptLogError(number, offset, 'is damaged at its start');
     this.repair = { type: 'drop', segment: number, offset: 0 };
   }
 
-  #addCheckpoint(batch: Batch): void {
+  #addFirstBatch(batch: Batch): void {
     const previous = this.segments.at(-1);
     if (previous === undefined) {
       this.ordinal = batch.ordinal - 1;
@@ -225,18 +227,18 @@ export class Recovery extends Archived {
   }
 
   /**
-   * Keeps the entries after a snapshot only if the log agrees with it (Raft §7). If the entry at `index` has been
-   * removed with its segment, the next entry's term decides: leaders of `term` and later had the committed entry there,
-   * and no older entry can follow it.
+   * Keeps the entries after a snapshot only if the log matches the snapshot's last entry (Raft §7). If the entry at
+   * `index` was removed with its segment, the next entry's term decides. A leader of `term` or later had the committed
+   * entry at `index`, and an entry of an older term cannot follow it.
    */
   #addSnapshot(index: number, term: number): void {
     const first = this.#entries[0];
     if (first === undefined) return;
-    const at = this.#entries[index - first.index];
+    const entryAtIndex = this.#entries[index - first.index];
     const next = this.#entries[index + 1 - first.index];
-    const agrees = at !== undefined ? at.term === term : next !== undefined && next.term >= term;
+    const matchesSnapshot = entryAtIndex !== undefined ? entryAtIndex.term === term : next !== undefined && next.term >= term;
     // If the log starts after the snapshot, only the entries up to `index` are known to be obsolete.
-    this.#entries = agrees || first.index > index + 1 ? this.#entries.filter((entry) => entry.index > index) : [];
+    this.#entries = matchesSnapshot || first.index > index + 1 ? this.#entries.filter((entry) => entry.index > index) : [];
   }
 
   #decode(batch: Batch, decode: () => void): void {

@@ -29,17 +29,17 @@ import type { OnDurable, RegistersContext } from './registers-context.ts';
 import { covers, type Dot, includes, VECTOR_CLOCK, VERSION, type Version } from './version.ts';
 
 const FEED_START: Cursor = { life: 0, at: 0 };
-/** Maximum number of feed epochs in one boot. */
+/** Maximum number of feed epochs (renumberings of the change feed) in one boot. */
 const MAX_FEED_EPOCHS = 2 ** 20;
-/** A feed id has room for this many boots and start times, after which they wrap around. */
-const [BOOTS, TIMES_MS] = [2 ** 12, 2 ** 20];
+/** A feed ID encodes the boot number and the start time, each modulo these values. */
+const [BOOT_MODULUS, START_TIME_MODULUS_MS] = [2 ** 12, 2 ** 20];
 /** Maximum number of nonces (`proof`) issued in one boot. */
 const MAX_NONCES_PER_BOOT = 2 ** 32;
 
 interface Peer {
   /** Whether the peer knows this member's directory. */
   bound: boolean;
-  /** Whether this member has fetched everything that the peer had when it learned of this directory and epoch. */
+  /** Whether this member has fetched everything that the peer had when the peer learned of this directory and epoch. */
   fetched: boolean;
   /** The peer's quorum participation at the time of that fetch. */
   fetchedAs: Part;
@@ -47,7 +47,8 @@ interface Peer {
   joined: Part;
   cursor: Cursor;
   /**
-   * The peer's last reported version vector. null if it has reported none, or its directory bindings differ from ours.
+   * The peer's last reported version vector. Null if it has reported none, or if its directory bindings differ from
+   * this member's.
    */
   seen: VectorClock | null;
   /** When the last message arrived. */
@@ -65,7 +66,10 @@ const PEER = converted<Peer, [Omit<Peer, 'seen'>, VectorClock | null]>(
   ([peer, seen]) => ({ ...peer, seen }),
 );
 
-/** Tombstones that every member has, and the vector that all members must reach before they are garbage-collected. */
+/**
+ * Tombstones that every member has, and the version vector that all members must reach before the tombstones are
+ * garbage-collected.
+ */
 interface PendingCollection {
   readonly target: VectorClock;
   readonly tombstones: readonly CollectedTombstone[];
@@ -79,7 +83,7 @@ export class AntiEntropy extends Archived {
   readonly #onDurable: OnDurable;
   #peers: Map<number, Peer>;
   readonly #hints: Hints;
-  #joining = false;
+  #isJoining = false;
   #lastNonce = 0;
   #pendingCollection: PendingCollection | null = null;
 
@@ -112,7 +116,7 @@ export class AntiEntropy extends Archived {
           ...newPeer(),
           heardUs: now.monotonicUs,
         };
-        // Only a directory that has counted in quorums keeps its cursor in the peer's feed.
+        // Keep the cursor into the peer's feed only if this directory has already counted in quorums.
         return [
           id,
           { ...newPeer(), heardUs, lastCaughtUpUs, candidate, cursor: store.hasJoined ? cursor : FEED_START },
@@ -120,7 +124,7 @@ export class AntiEntropy extends Archived {
       }),
     );
     this.#hints.follow();
-    this.#joining = false;
+    this.#isJoining = false;
     this.#pendingCollection = null;
     this.#maybeJoin();
   }
@@ -132,13 +136,13 @@ export class AntiEntropy extends Archived {
     return voters.filter((id) => (id === member ? store.joined : this.#peer(id).joined === 'now'));
   }
 
-  /** Returns the peers suspected to be down. No tombstone is collected until they are back (zoo rule G12). */
+  /** Returns the peers that are suspected to be down. No tombstone is collected until they are back (zoo rule G12). */
   away(): number[] {
     const { now, timing } = this.#context;
     return this.#context.peers.filter((id) => this.#peer(id).heardUs + timing.awayUs <= now.monotonicUs);
   }
 
-  /** Returns a staleness bound: this member has every write older than this. null if unknown. */
+  /** Returns a staleness bound: this member has every write older than this. Returns null if the bound is unknown. */
   stalenessMs(): number | null {
     let oldestUs = this.#context.now.monotonicUs;
     for (const { lastCaughtUpUs } of this.#peers.values()) {
@@ -157,17 +161,17 @@ export class AntiEntropy extends Archived {
   tick(): void {
     const { now, timing, rules, store } = this.#context;
     this.#maybeJoin();
-    let isRound = this.#peers.size === 0;
+    let shouldCollect = this.#peers.size === 0;
     for (const [id, peer] of this.#peers) {
       if (peer.nextPullUs > now.monotonicUs) continue;
-      isRound = true;
+      shouldCollect = true;
       // Poll more often until this member has joined, so that joining is quick.
       peer.nextPullUs =
         now.monotonicUs + (store.joined ? timing.exchangeUs : Math.min(timing.exchangeUs, timing.retryUs));
       if (!peer.bound) this.join(id, 0);
       if (rules.exchanges || !peer.fetched) this.#pull(id, peer);
     }
-    if (isRound) this.#collectGarbage();
+    if (shouldCollect) this.#collectGarbage();
     this.#hints.tick();
   }
 
@@ -221,7 +225,7 @@ export class AntiEntropy extends Archived {
     const { store, limits, now } = this.#context;
     this.#context.checkOwnWrites(seen);
     const peer = this.#recordResponse(from);
-    peer.seen = this.#agreesWith(bindings) ? seen : null;
+    peer.seen = this.#hasSameBindings(bindings) ? seen : null;
     peer.joined = joined;
     this.#hints.onSeen(from, seen);
     const feedId = computeFeedId(this.#context);
@@ -246,12 +250,12 @@ export class AntiEntropy extends Archived {
     this.#context.clockSkew.onAnswered(from, delta.askedMs, delta.wallMs, now);
     if (peer.cursor.life !== delta.from.life || peer.cursor.at !== delta.from.at) return;
     peer.cursor = delta.next;
-    const news = delta.versions.filter((version) => !store.knows(version));
-    for (const { tag } of news) this.#context.observeTag(tag);
+    const newVersions = delta.versions.filter((version) => !store.knows(version));
+    for (const { tag } of newVersions) this.#context.observeTag(tag);
     store.noteCollected(delta.collected);
     const vector = delta.vector === null || includes(store.vector, delta.vector) ? null : delta.vector;
-    if (news.length > 0 || vector !== null) {
-      this.#context.persist({ type: 'install', versions: news, vector }, { type: 'nothing' }, this.#onDurable);
+    if (newVersions.length > 0 || vector !== null) {
+      this.#context.persist({ type: 'install', versions: newVersions, vector }, { type: 'nothing' }, this.#onDurable);
     }
     if (delta.vector === null) return this.#pull(from, peer);
     this.#context.checkOwnWrites(delta.vector);
@@ -293,7 +297,7 @@ export class AntiEntropy extends Archived {
   onJoin(
     from: number,
     directory: number,
-    knows: number,
+    knownDirectory: number,
     { initial, proof }: Extract<RegisterMessage, { type: 'join' }>,
   ): void {
     const { store, counters } = this.#context;
@@ -305,7 +309,7 @@ export class AntiEntropy extends Archived {
       this.welcome(from);
       // A peer that lost its log's tail may have no directory id for this member, or an outdated one. It ignores the
       // response until it learns the current id.
-      if (knows !== this.#context.directory && this.#peer(from).bound) this.join(from, 0);
+      if (knownDirectory !== this.#context.directory && this.#peer(from).bound) this.join(from, 0);
       return;
     }
     if (store.binding(from) !== 0 && !this.#hasValidNonce(from, directory, proof)) return;
@@ -346,7 +350,7 @@ export class AntiEntropy extends Archived {
     peer.joined = joined;
     if (peer.bound) return;
     peer.bound = true;
-    // From here on a new directory must fetch everything that the peer has.
+    // A new directory must fetch everything that the peer has as of now, so restart at the beginning of its feed.
     if (!this.#context.store.hasJoined) peer.cursor = FEED_START;
     if (this.#context.store.binding(from) !== 0) this.#pull(from, peer);
   }
@@ -354,11 +358,11 @@ export class AntiEntropy extends Archived {
   /** Starts counting in quorums once this directory has every write that its member or earlier voters acknowledged. */
   #maybeJoin(): void {
     const { store, rules, isMoving, membership } = this.#context;
-    if (store.joined || this.#joining || isMoving) return;
+    if (store.joined || this.#isJoining || isMoving) return;
     const mustFetch = rules.joinsFirst && (membership.epoch === 0 || rules.fetchesAfterMove);
     if (mustFetch && !this.#hasFetchedEnough()) return;
     this.#context.persist({ type: 'joined', collected: store.collectedThrough }, { type: 'nothing' }, this.#onDurable);
-    this.#joining = true;
+    this.#isJoining = true;
   }
 
   /**
@@ -368,28 +372,28 @@ export class AntiEntropy extends Archived {
   #hasFetchedEnough(): boolean {
     const { store, member, members, voters, peers, membership } = this.#context;
     const { before } = membership;
-    const partOf = (id: number): Part => {
+    const getParticipation = (id: number): Part => {
       if (id === member) return store.part;
       const peer = this.#peers.get(id);
       return peer?.fetched === true ? peer.fetchedAs : 'never';
     };
     const count = (ids: readonly number[], parts: readonly Part[]): number =>
-      ids.filter((id) => parts.includes(partOf(id))).length;
+      ids.filter((id) => parts.includes(getParticipation(id))).length;
     if (count(voters, ['now']) >= blockingCount(voters)) return true;
-    const whole = count(before, ['now', 'before']);
-    // A lost directory of this member may have voted in this epoch.
+    const completeSources = count(before, ['now', 'before']);
+    // A lost directory of this member may have counted in quorums in this epoch.
     const isReplaced = !store.hasJoined && voters.includes(member);
     const hasVotes = !isReplaced || count(voters, ['now', 'before', 'earlier']) >= blockingCount(voters);
-    if (hasVotes && whole > 0 && whole + count(before, ['earlier']) >= blockingCount(before)) return true;
-    // Too few members have joined, and they may have lost versions too, so fetch from all of them.
+    if (hasVotes && completeSources > 0 && completeSources + count(before, ['earlier']) >= blockingCount(before)) return true;
+    // Too few members have joined, and they may have lost versions too, so fetch from all peers.
     return peers.every((id) => this.#peer(id).fetched) && before.every((id) => members.includes(id));
   }
 
   /**
-   * Whether a peer has the same directory id for every member. Otherwise it may have sent a deleted version to a
-   * directory unknown here, and its version vector proves nothing about that directory.
+   * Whether a peer has the same directory ID for every member as this member. Otherwise it may have sent a deleted
+   * version to a directory that is unknown here, and its version vector proves nothing about that directory.
    */
-  #agreesWith(bindings: readonly number[]): boolean {
+  #hasSameBindings(bindings: readonly number[]): boolean {
     return this.#context.bindings().every((directory, i) => bindings[i] === directory);
   }
 
@@ -410,9 +414,9 @@ export class AntiEntropy extends Archived {
   }
 
   /**
-   * Garbage-collects tombstones in two phases (zoo rule G8, G13). Once every member has a tombstone, nobody sends the
-   * versions that it replaced. Once every member has also seen everything that any member had seen at that moment, a
-   * delayed message with such a version has no effect.
+   * Garbage-collects tombstones in two phases (zoo rules G8, G13). First, once every member has a tombstone, nobody
+   * sends the versions that it replaced. Second, once every member has seen everything that any member had seen at that
+   * moment, delayed messages with such versions have no effect.
    */
   #collectGarbage(): void {
     const { store, rules } = this.#context;
@@ -439,17 +443,18 @@ export class AntiEntropy extends Archived {
     this.#peers = field(map(varint, PEER), this.#peers);
     archivePart(field, this.#hints);
     this.#lastNonce = field(varint, this.#lastNonce);
-    this.#joining = field(bool, this.#joining);
+    this.#isJoining = field(bool, this.#isJoining);
     this.#pendingCollection = field(orNull(PENDING_COLLECTION), this.#pendingCollection);
   }
 }
 
 /**
- * Identifies the current numbering of this member's feed. The boot is not enough: a log that lost its tail yields the
- * same boot again. A peer would then continue at its old position, and count versions that it never received.
+ * Identifies the current numbering of this member's change feed. The boot number is not enough, because a log that lost
+ * its tail yields the same boot number again. A peer would then continue at its old position, and count versions that
+ * it never received.
  */
 function computeFeedId({ boot, startedMs, store }: RegistersContext): number {
-  return ((boot % BOOTS) * TIMES_MS + (startedMs % TIMES_MS)) * MAX_FEED_EPOCHS + store.feedEpoch;
+  return ((boot % BOOT_MODULUS) * START_TIME_MODULUS_MS + (startedMs % START_TIME_MODULUS_MS)) * MAX_FEED_EPOCHS + store.feedEpoch;
 }
 
 function newPeer(): Peer {
@@ -481,7 +486,7 @@ const HINT = record<Hint>({ version: VERSION, sentUs: varint, tries: varint });
 /** Hinted handoff: keeps new versions for each peer, and retransmits them until the peer acknowledges them. */
 class Hints extends Archived {
   readonly #context: RegistersContext;
-  /** Hints by peer and dot, oldest first. */
+  /** Hints by peer and by dot (a write's origin and sequence number), oldest first. */
   #hints = new Map<number, Map<string, Hint>>();
   #nextUs = Number.POSITIVE_INFINITY;
 

@@ -1,8 +1,8 @@
 /**
- * Finds differences between members that anti-entropy misses: weak versions, which no version vector counts, and
- * versions that a damaged log has lost. Two members compare checksums of time ranges, and split the ranges that differ
- * until few versions are left (Meyer, "Range-based set reconciliation", 2023). Ranges are by time because most
- * differences are recent.
+ * Finds differences between members that anti-entropy misses: weak (non-durable) versions, which no version vector
+ * counts, and versions that a damaged log has lost. Two members compare checksums of time ranges, and split the ranges
+ * that differ until few versions are left (Meyer, "Range-based set reconciliation", 2023). The ranges are over time
+ * because most differences are recent.
  */
 import { defined } from '../base/assert.ts';
 import { encoded } from '../base/bytes.ts';
@@ -26,8 +26,8 @@ export class Audit extends Archived {
   readonly #onDurable: OnDurable;
   #nextUs = 0;
   #peerIndex = 0;
-  /** The peers that report a local value as deleted, by key and tag. Empty unless a log has lost data. */
-  #deletedAt = new Map<string, readonly number[]>();
+  /** For each local value, by key and tag, the peers that report it as deleted. Empty unless a log has lost data. */
+  #deletionReporters = new Map<string, readonly number[]>();
 
   constructor(context: RegistersContext, onDurable: OnDurable) {
     super();
@@ -51,18 +51,18 @@ export class Audit extends Archived {
 
   onAudit(from: number, { ranges, collected }: Extract<RegisterMessage, { type: 'audit' }>): void {
     const current = this.#currentByTag();
-    const divided: RangeSum[] = [];
+    const subranges: RangeSum[] = [];
     for (const range of ranges.slice(0, FANOUT * FANOUT)) {
       const own = checksumRange(current, range);
       if (own.sum === range.sum && own.count === range.count) continue;
       const inside = current.filter(({ tag }) => isInRange(tag, range));
       if (inside.length <= MAX_LEAF_VERSIONS || range.count <= MAX_LEAF_VERSIONS)
         this.#sendAll(from, range, inside, true);
-      else divided.push(...splitRange(inside, range).map((part) => checksumRange(inside, part)));
+      else subranges.push(...splitRange(inside, range).map((part) => checksumRange(inside, part)));
     }
-    if (divided.length === 0) return;
+    if (subranges.length === 0) return;
     const later = laterTag(this.#context.store.collectedThrough, collected);
-    this.#context.send(from, { type: 'audit', collected: later, ranges: divided });
+    this.#context.send(from, { type: 'audit', collected: later, ranges: subranges });
   }
 
   /** Sends versions, which are ordered by tag, in pages. Each page names the part of the range that it covers. */
@@ -76,7 +76,7 @@ export class Audit extends Archived {
     for (const version of versions.slice(0, limits.pageVersions)) {
       const { time } = version.tag;
       const last = page.at(-1)?.tag.time ?? time;
-      // A range cannot separate versions of the same time, so they stay on one page.
+      // Ranges cannot separate versions with the same timestamp, so these stay on one page.
       if (sizeBytes >= PAGE_BYTES && compareHybridTimes(time, last) > 0) {
         send({ from, to: time }, page);
         [from, page, sizeBytes] = [time, [], 0];
@@ -115,17 +115,17 @@ export class Audit extends Archived {
   }
 
   /**
-   * A tombstone is collected only when every member has it. So if this member still has the value, its log has lost the
-   * deletion, and no peer can resend it. One peer's report is not enough, because that peer's log may be the damaged
-   * one.
+   * Handles a peer's report that a value was deleted. A tombstone is collected only when every member has it. So if
+   * this member still has the value, its log has lost the deletion, and no peer can resend it. One peer's report is not
+   * enough, because that peer's log may be the damaged one.
    */
   onDeleted(from: number, { key, tag }: Extract<RegisterMessage, { type: 'deleted' }>): void {
     const { store, peers } = this.#context;
-    const held = [store.durable(key), ...store.siblings(key, false)];
-    if (!held.some((version) => version !== null && compareTags(version.tag, tag) === 0)) return;
+    const localVersions = [store.durable(key), ...store.siblings(key, false)];
+    if (!localVersions.some((version) => version !== null && compareTags(version.tag, tag) === 0)) return;
     const name = JSON.stringify([key, tag]);
-    const reporters = [...new Set([...(this.#deletedAt.get(name) ?? []), from])];
-    this.#deletedAt.set(name, reporters);
+    const reporters = [...new Set([...(this.#deletionReporters.get(name) ?? []), from])];
+    this.#deletionReporters.set(name, reporters);
     if (!peers.every((peer) => reporters.includes(peer))) return;
     throw new PolderError(
       'LostEntries',
@@ -134,9 +134,9 @@ export class Audit extends Archived {
     );
   }
 
-  #sendNewerVersions(to: number, range: TimeRange, theirs: readonly Version[]): void {
+  #sendNewerVersions(to: number, range: TimeRange, peerVersions: readonly Version[]): void {
     const tags = new Map<string, Tag[]>();
-    for (const { key, tag } of theirs) tags.set(key, [...(tags.get(key) ?? []), tag]);
+    for (const { key, tag } of peerVersions) tags.set(key, [...(tags.get(key) ?? []), tag]);
     const newer = this.#currentByTag().filter(({ key, tag, siblings }) => {
       const orders = (tags.get(key) ?? []).map((other) => compareTags(tag, other));
       return isInRange(tag, range) && orders.every((order) => (siblings === null ? order > 0 : order !== 0));
@@ -170,7 +170,7 @@ export class Audit extends Archived {
   archive(field: Archive): void {
     this.#nextUs = field(varint, this.#nextUs);
     this.#peerIndex = field(varint, this.#peerIndex);
-    this.#deletedAt = new Map(field(json<[string, readonly number[]][]>(), [...this.#deletedAt]));
+    this.#deletionReporters = new Map(field(json<[string, readonly number[]][]>(), [...this.#deletionReporters]));
   }
 }
 

@@ -5,7 +5,7 @@ import type { Level, Tag } from './index.ts';
 
 const SECOND = 1_000 * MS;
 
-/** Clients whose sessions change from member to member, and what they read and wrote. */
+/** Client sessions that move from member to member, with a history of their reads and writes. */
 class Sessions {
   readonly history: RecordedOperation[] = [];
   readonly #cluster: RegistersCluster;
@@ -16,24 +16,24 @@ class Sessions {
   }
 
   write(client: number, member: number, key: string, value: string, level: Level = 'causal'): Tag {
-    const write = this.#cluster.write(member, key, value, level, { token: this.#tokenOf(client) });
-    const outcome = this.#end(client, write);
+    const write = this.#cluster.write(member, key, value, level, { token: this.#getToken(client) });
+    const outcome = this.#finish(client, write);
     if (outcome?.type !== 'written') throw new Error(`not written: ${this.#cluster.told(write)}`);
     this.#record(client, 'write', key, value);
     return outcome.tag;
   }
 
   read(client: number, member: number, key: string): void {
-    const read = this.#cluster.read(member, key, 'causal', { token: this.#tokenOf(client) });
-    expect(this.#end(client, read)?.type).toBe('read');
+    const read = this.#cluster.read(member, key, 'causal', { token: this.#getToken(client) });
+    expect(this.#finish(client, read)?.type).toBe('read');
     this.#record(client, 'read', key, this.#cluster.told(read));
   }
 
-  #tokenOf(client: number): Uint8Array {
+  #getToken(client: number): Uint8Array {
     return this.#tokens.get(client) ?? new Uint8Array(0);
   }
 
-  #end(client: number, request: number) {
+  #finish(client: number, request: number) {
     this.#cluster.run(MS);
     const outcome = this.#cluster.answers.get(request);
     if (outcome !== undefined && 'token' in outcome && outcome.token !== null) this.#tokens.set(client, outcome.token);
@@ -46,7 +46,7 @@ class Sessions {
   }
 }
 
-test('a write wins over the write that caused it, even if their members’ clocks differ by more than the limit (REG3, G15)', () => {
+test('a write is ordered after its cause, even if clock skew exceeds the limit (REG3, G15)', () => {
   const cluster = new RegistersCluster(3);
   cluster.member(1).wallMs += 400;
   cluster.member(2).wallMs -= 400;
@@ -75,7 +75,7 @@ test('a restarted member still gives a write a later tag than its cause (REG3, G
   expect(sessions.write(1, 2, 'effect', 'a').time.physicalMs).toBeGreaterThanOrEqual(cause.time.physicalMs);
 });
 
-test('a strong write at a member with a wrong clock gets a later tag than everything its session has seen (REG3, REG10)', () => {
+test('a strong write on a member with a skewed clock gets a later tag than all its session has seen (REG3, REG10)', () => {
   const cluster = new RegistersCluster(3);
   const sessions = new Sessions(cluster);
   const cause = sessions.write(1, 1, 'cause', 'a');

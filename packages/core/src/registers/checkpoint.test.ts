@@ -19,12 +19,13 @@ interface Step {
 }
 
 /**
- * Versions from three origins, with deletions and dependencies. Two keys keep their latest value, two keep siblings.
+ * Generates versions from three origins, with deletions and dependencies. Two keys are last-writer-wins, and two keep
+ * siblings.
  */
-function versionsOf(draws: readonly number[]): Version[] {
+function generateVersions(randoms: readonly number[]): Version[] {
   const last = [0, 0, 0];
   const sets = new Map<string, SiblingSet>();
-  return draws.map((draw, i) => {
+  return randoms.map((draw, i) => {
     const at = draw % 3;
     const other = (at + 1) % 3;
     const origin = ORIGINS[at] as string;
@@ -41,9 +42,9 @@ function versionsOf(draws: readonly number[]): Version[] {
     const known = sets.get(`${key} ${draw % 4 === 0 ? at : 'all'}`) ?? DottedVersionVectorSet.empty<Sibling>();
     const seen = draw % 3 === 0 ? known.join() : VectorClock.empty;
     const siblings = draw % 5 < 2 ? known.discard(known.join()) : known.update(seen, origin, { tag, value });
-    for (const who of [at, 'all']) {
-      const before = sets.get(`${key} ${who}`) ?? DottedVersionVectorSet.empty<Sibling>();
-      sets.set(`${key} ${who}`, before.sync(siblings));
+    for (const scope of [at, 'all']) {
+      const before = sets.get(`${key} ${scope}`) ?? DottedVersionVectorSet.empty<Sibling>();
+      sets.set(`${key} ${scope}`, before.sync(siblings));
     }
     return { ...version, key, value: null, siblings };
   });
@@ -71,7 +72,7 @@ class Model {
         return;
       }
       case 'vector': {
-        // A peer counts all writes of an origin, so the ones that are missing here have been replaced.
+        // A peer's vector covers all writes of an origin, so any that are missing here have been overwritten.
         const seen = this.store.vector.tick(ORIGINS[pick % 3] as string);
         return this.#log({ type: 'install', versions: [], vector: seen });
       }
@@ -177,20 +178,20 @@ describe('a checkpoint of the registers', () => {
     sizeBytes: fc.constantFrom(1, 200, 1_000),
   });
 
-  it('restores the store as of its start, and with the later records the current store (REG18, R29)', () => {
+  it('restores the store as of its start, and the current store after replaying later records (REG18, R29)', () => {
     fc.assert(
       fc.property(
         fc.array(fc.nat(1_000), { minLength: 10, maxLength: 40 }),
         fc.array(step, { minLength: 20, maxLength: 80 }),
-        (draws, steps) => {
-          const model = new Model(versionsOf(draws));
+        (randoms, steps) => {
+          const model = new Model(generateVersions(randoms));
           for (const each of steps) model.do(each);
           model.finish();
-          const again = new Store(REGISTER_RULES);
-          for (const piece of model.pieces) again.apply(piece);
-          expect(durableState(again)).toEqual(model.before);
-          for (const record of model.later) again.apply(record);
-          expect(durableState(again)).toEqual(durableState(model.store));
+          const restored = new Store(REGISTER_RULES);
+          for (const piece of model.pieces) restored.apply(piece);
+          expect(durableState(restored)).toEqual(model.before);
+          for (const record of model.later) restored.apply(record);
+          expect(durableState(restored)).toEqual(durableState(model.store));
         },
       ),
       { numRuns: 400 },
@@ -199,12 +200,12 @@ describe('a checkpoint of the registers', () => {
 
   it('is read in pieces of limited size, even if the feed is renumbered meanwhile', () => {
     const model = new Model([]);
-    const tagOf = (i: number) => ({ time: { physicalMs: i + 1, logical: 0 }, member: 1, incarnation: 10, boot: 1 });
+    const makeTag = (i: number) => ({ time: { physicalMs: i + 1, logical: 0 }, member: 1, incarnation: 10, boot: 1 });
     const write = (i: number, key: string): void => {
       const dot = { origin: ORIGINS[0] as string, sequence: i + 1 };
       const version = {
         key,
-        tag: tagOf(i),
+        tag: makeTag(i),
         dot,
         dependencies: VectorClock.empty,
         value: utf8('x'.repeat(100)),
@@ -223,28 +224,28 @@ describe('a checkpoint of the registers', () => {
     expect(model.store.feedEpoch).toBeGreaterThan(epoch);
     const sizes = model.pieces.map((piece) => encodeRegisterRecord(piece).length);
     expect(Math.max(...sizes)).toBeLessThan(4_000);
-    const again = new Store(REGISTER_RULES);
-    for (const piece of model.pieces) again.apply(piece);
-    expect(durableState(again)).toEqual(before);
+    const restored = new Store(REGISTER_RULES);
+    for (const piece of model.pieces) restored.apply(piece);
+    expect(durableState(restored)).toEqual(before);
   });
 });
 
-const keyOf = (i: number): string => `k${(i * i) % 13}`;
+const makeKey = (i: number): string => `k${(i * i) % 13}`;
 
 describe('the log of the registers', () => {
   it('a crash at any moment, even during a checkpoint, loses no acknowledged write (REG18, R20, R29)', () => {
     let [checkpoints, removals] = [0, 0];
     for (let seed = 1; seed <= 120; seed++) {
-      const draws = seeded(seed, 1);
+      const randoms = seeded(seed, 1);
       const disk = new SimulatedDisk();
       const acknowledged = new Map<string, number>();
       let [written, nowMs] = [0, 1_000];
-      for (let life = 0; life < 5; life++) {
+      for (let incarnation = 0; incarnation < 5; incarnation++) {
         const machine = new Machine(disk, () => nowMs++);
         const first = written + 1;
-        for (let steps = 20 + draws(150); steps > 0; steps--) {
-          if (draws(2) === 0 && machine.host.status().phase === 'running')
-            machine.write(++written, keyOf(written), String(written));
+        for (let steps = 20 + randoms(150); steps > 0; steps--) {
+          if (randoms(2) === 0 && machine.host.status().phase === 'running')
+            machine.write(++written, makeKey(written), String(written));
           machine.step();
         }
         expect(machine.stopped).toBeNull();
@@ -252,15 +253,15 @@ describe('the log of the registers', () => {
         checkpoints += status.checkpoints;
         removals += machine.done.filter(({ type }) => type === 'remove').length;
         for (let id = first; id <= written; id++)
-          if (machine.answers.get(id)?.type === 'written') acknowledged.set(keyOf(id), id);
-        disk.crash(draws);
-        const again = new Machine(new SimulatedDisk(), () => nowMs++);
+          if (machine.answers.get(id)?.type === 'written') acknowledged.set(makeKey(id), id);
+        disk.crash(randoms);
+        const restored = new Machine(new SimulatedDisk(), () => nowMs++);
         const writer = new ByteWriter();
         disk.save(writer);
-        again.disk.load(new ByteReader(writer.finish()));
-        again.rest();
+        restored.disk.load(new ByteReader(writer.finish()));
+        restored.rest();
         for (const [key, id] of acknowledged)
-          expect(Number(again.read(key)), `seed ${seed} life ${life} ${key}`).toBeGreaterThanOrEqual(id);
+          expect(Number(restored.read(key)), `seed ${seed} life ${incarnation} ${key}`).toBeGreaterThanOrEqual(id);
       }
     }
     expect(checkpoints).toBeGreaterThan(500);

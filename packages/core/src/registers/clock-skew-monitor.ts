@@ -28,8 +28,8 @@ interface Offsets {
 const MOMENT = record<Moment>({ monotonicUs: varint, wallMs: varint });
 
 /**
- * Measures clock skew. Call `onAsked` when a request leaves. The request carries its `wallMs`, by which `onAnswered`
- * matches the response.
+ * Measures clock skew. Call `onAsked` when a request is sent. The request carries the current `wallMs`, by which
+ * `onAnswered` matches the response.
  */
 export class ClockSkewMonitor extends Archived {
   #options: ClockSkewOptions;
@@ -43,7 +43,7 @@ export class ClockSkewMonitor extends Archived {
     this.#options = options;
   }
 
-  /** Compares this clock with those of the voters only. */
+  /** Restricts the comparison to the clocks of these voters. */
   follow(voters: readonly number[], majority: number): void {
     this.#voters = voters;
     this.#options = { ...this.#options, majority };
@@ -56,10 +56,10 @@ export class ClockSkewMonitor extends Archived {
     if (this.#voters === null || this.#voters.includes(peer)) this.#probeSentAt.set(peer, now);
   }
 
-  /** Records a response: the peer's clock read `wallMs` while it handled the request sent at `askedMs`. */
-  onAnswered(peer: number, askedMs: number, wallMs: number, now: Moment): void {
+  /** Records a response: the peer's clock read `wallMs` while it handled the request sent at `requestWallMs`. */
+  onAnswered(peer: number, requestWallMs: number, wallMs: number, now: Moment): void {
     const sentAt = this.#probeSentAt.get(peer);
-    if (sentAt?.wallMs !== askedMs) return;
+    if (sentAt?.wallMs !== requestWallMs) return;
     this.#offsets.set(peer, { minMs: wallMs - monotonicMs(now), maxMs: wallMs - monotonicMs(sentAt) });
   }
 

@@ -1,4 +1,4 @@
-/** Deleted values stay deleted after their tombstones are removed, whatever messages were in flight meanwhile. */
+/** Tests that deleted values stay deleted after their tombstones are collected, whatever messages were in flight. */
 import { describe, expect, it } from 'vitest';
 import { MS, RegistersCluster } from '../verification/protocols/registers/manual-cluster.ts';
 import type { Tag } from './version.ts';

@@ -9,7 +9,7 @@ import type { KeyIntervals } from '../key-intervals.ts';
 import { MemoryStore } from '../memory-store.ts';
 import type { OrderedStore } from '../ordered-store.ts';
 import type { ValueCodec } from '../overlay-store.ts';
-import { smallBytes } from '../small-bytes.ts';
+import { allocateSmall } from '../small-bytes.ts';
 import { LEASE, LEASE_ID_BYTES, type Lease, type LeaseId, leaseIdBytes, NO_LEASE } from './lease.ts';
 
 export interface LeaseStores {
@@ -154,7 +154,7 @@ export class LeaseTable {
 }
 
 function leasedKey(id: LeaseId, key: Uint8Array): Uint8Array {
-  const bytes = smallBytes(LEASE_ID_BYTES + key.length);
+  const bytes = allocateSmall(LEASE_ID_BYTES + key.length);
   bytes.set(leaseIdBytes(id));
   bytes.set(key, LEASE_ID_BYTES);
   return bytes;

@@ -1,6 +1,6 @@
 /**
- * An in-memory index of the changes that have left `RecentChanges`, in order of revision. A watch of many keys that
- * resumes reads only what has changed since, instead of every version of its keys. The index holds no values, and is
+ * An in-memory index of the changes that were evicted from `RecentChanges`, in revision order. With it, a resumed watch
+ * over many keys reads only what has changed, instead of every version of its keys. The index holds no values, and is
  * empty after a restart.
  */
 import type { KeyRange } from '../bounds.ts';
@@ -29,7 +29,7 @@ export class ChangeHistory {
   #through = -1;
 
   constructor({ changes, keysBytes }: HistoryLimits) {
-    // The system provides this memory only when it is written.
+    // The operating system commits this memory only when it is written.
     this.#keys = new Uint8Array(keysBytes);
     this.#starts = new Uint32Array(changes);
     this.#lengths = new Uint32Array(changes);
@@ -60,8 +60,8 @@ export class ChangeHistory {
   }
 
   /** Returns the number of changes from this sequence number on. */
-  countFrom(number: number): number {
-    return this.#end - number;
+  countFrom(sequence: number): number {
+    return this.#end - sequence;
   }
 
   /**
@@ -69,14 +69,14 @@ export class ChangeHistory {
    * number at which to continue, `done` if there are no more, or `lost` if they have been evicted.
    */
   read(
-    number: number,
+    sequence: number,
     maxCount: number,
     { keys, through }: { readonly keys: KeyRange; readonly through: number },
     visit: (key: Uint8Array, revision: number, sub: number) => void,
   ): number | 'done' | 'lost' {
-    if (number < this.#first) return 'lost';
-    const end = Math.min(this.#end, number + maxCount);
-    for (let at = number; at < end; at++) {
+    if (sequence < this.#first) return 'lost';
+    const end = Math.min(this.#end, sequence + maxCount);
+    for (let at = sequence; at < end; at++) {
       const slot = at % this.#starts.length;
       const revision = this.#revisions[slot] as number;
       if (revision > through) return 'done';
@@ -87,8 +87,8 @@ export class ChangeHistory {
     return end === this.#end ? 'done' : end;
   }
 
-  #revisionAt(number: number): number {
-    return this.#revisions[number % this.#revisions.length] as number;
+  #revisionAt(sequence: number): number {
+    return this.#revisions[sequence % this.#revisions.length] as number;
   }
 
   #append({ key, modRevision, sub }: Version): void {
@@ -123,7 +123,7 @@ export class ChangeHistory {
   }
 
   #dropFirst(): void {
-    // Other changes of this revision may remain, but not all of them.
+    // Other changes of this revision may remain, but the history no longer covers it completely.
     this.#from = this.#revisionAt(this.#first++) + 1;
   }
 

@@ -8,7 +8,7 @@ interface Change {
   readonly key: Uint8Array;
   /** The store's revision after this change. The changes of one transaction share it. */
   readonly revision: number;
-  /** The pair before the change, or null if it did not exist, was not requested, or is compacted. */
+  /** The key-value pair before the change, or null if it did not exist, was not requested, or is compacted. */
   readonly previous: KeyValue | null;
 }
 

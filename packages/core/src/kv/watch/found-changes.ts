@@ -1,6 +1,6 @@
 /** Locates a version in the store. Its value may be large and is read only when the event is sent. */
 export interface FoundChange {
-  /** The key is `bytes` from `start` to `end`. An array for each key would take several times the memory. */
+  /** The key is `bytes` from `start` to `end`. A separate array for each key would take several times the memory. */
   readonly bytes: Uint8Array;
   readonly start: number;
   readonly end: number;
@@ -15,7 +15,7 @@ export interface FoundChange {
 
 /** Number of revisions per block. */
 const BLOCK_REVISIONS = 16;
-/** Size of the arrays that contain the keys. The first is smaller, because most searches find little. */
+/** Sizes of the buffers that hold the keys. The first is smaller, because most searches find few changes. */
 const KEYS_BYTES = { first: 256, next: 16 * 1024 };
 
 interface Block {
@@ -24,8 +24,8 @@ interface Block {
 }
 
 /**
- * The results of a search. They arrive in any order, some twice, and several watches read them in revision order. They
- * are kept in blocks of revisions, each sorted when it is first read, so that no single step takes long.
+ * The results of a search. They arrive in any order, some of them twice, and several watches read them in revision
+ * order. They are kept in blocks of revisions, each sorted when it is first read, so that no single step takes long.
  */
 export class FoundChanges {
   /** Blocks by their first revision. */
@@ -33,7 +33,7 @@ export class FoundChanges {
   /** The first revisions of all blocks, sorted; null when that must be recomputed. */
   #order: Float64Array | null = null;
   #size = 0;
-  /** Contains the latest keys, up to `#keysEnd`. */
+  /** The buffer for new keys, which is filled up to `#keysEnd`. */
   #keys = new Uint8Array(0);
   #keysEnd = 0;
 
@@ -44,14 +44,14 @@ export class FoundChanges {
 
   add(key: Uint8Array, revision: number, sub: number, generation: number): void {
     if (this.#keysEnd + key.length > this.#keys.length) {
-      const usual = this.#keys.length === 0 ? KEYS_BYTES.first : KEYS_BYTES.next;
-      this.#keys = new Uint8Array(Math.max(usual, key.length));
+      const defaultBytes = this.#keys.length === 0 ? KEYS_BYTES.first : KEYS_BYTES.next;
+      this.#keys = new Uint8Array(Math.max(defaultBytes, key.length));
       this.#keysEnd = 0;
     }
     const [bytes, start, end] = [this.#keys, this.#keysEnd, this.#keysEnd + key.length];
     bytes.set(key, start);
     this.#keysEnd = end;
-    const block = this.#blockOf(revision);
+    const block = this.#getOrCreateBlock(revision);
     block.changes.push({ bytes, start, end, revision, sub, generation });
     block.isSorted = false;
     this.#size++;
@@ -73,7 +73,7 @@ export class FoundChanges {
     let end = Number.POSITIVE_INFINITY;
     for (const start of this.#sortedBlocks()) {
       const { length } = (this.#blocks.get(start) as Block).changes;
-      // The first block stays in any case, so that the watches advance.
+      // Always keep the first block, so that the watches make progress.
       if (kept > 0 && kept + length > count) end = Math.min(end, start);
       if (start < end) kept += length;
       else this.#blocks.delete(start);
@@ -83,7 +83,7 @@ export class FoundChanges {
     return end - 1;
   }
 
-  #blockOf(revision: number): Block {
+  #getOrCreateBlock(revision: number): Block {
     const start = startOfBlock(revision);
     let block = this.#blocks.get(start);
     if (block === undefined) {

@@ -15,21 +15,21 @@ export class LoadedVersions {
   }
 
   get(change: FoundChange, load: () => Version): Version {
-    const known = this.#younger.get(change) ?? this.#older.get(change);
-    if (known !== undefined) return known;
+    const cached = this.#younger.get(change) ?? this.#older.get(change);
+    if (cached !== undefined) return cached;
     const version = load();
     this.#younger.set(change, version);
     this.#sizeBytes += sizeOfVersion(version);
     const { changes, sizeBytes } = this.#limits;
-    if (this.#younger.size >= changes / 2 || this.#sizeBytes >= sizeBytes / 2) this.#drop(this.#younger);
+    if (this.#younger.size >= changes / 2 || this.#sizeBytes >= sizeBytes / 2) this.#rotate(this.#younger);
     return version;
   }
 
   clear(): void {
-    this.#drop(new Map());
+    this.#rotate(new Map());
   }
 
-  #drop(older: ReadonlyMap<FoundChange, Version>): void {
+  #rotate(older: ReadonlyMap<FoundChange, Version>): void {
     this.#older = older;
     this.#younger = new Map();
     this.#sizeBytes = 0;

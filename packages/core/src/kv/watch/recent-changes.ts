@@ -1,6 +1,6 @@
 /**
- * The newest changes of a store in order, for watches that keep up. It shares the store's own objects, and is used only
- * while there are watches.
+ * The most recent changes of a store in order, for watches that are up to date. It shares the store's own objects, and
+ * is used only while there are watches.
  */
 import type { Version } from '../version.ts';
 
@@ -23,7 +23,7 @@ export class RecentChanges {
     this.#onEvicted = onEvicted;
   }
 
-  /** All changes from this revision on are here. */
+  /** The first revision from which all changes are available. */
   get first(): number {
     return this.#first;
   }
@@ -36,7 +36,8 @@ export class RecentChanges {
   }
 
   /**
-   * Adds the changes of one revision. A very large revision is skipped and left to a search, because adding it is slow.
+   * Adds the changes of one revision. A very large revision is skipped because adding it is slow; watches find it by
+   * searching the store.
    */
   addAll(versions: readonly Version[]): void {
     const last = versions.at(-1);
@@ -49,7 +50,7 @@ export class RecentChanges {
     if (from <= through) this.#onEvicted(earlier, from, through);
   }
 
-  /** Starts empty after this revision, because the changes up to it are unknown. */
+  /** Discards all changes and starts again after `revision`, because the changes up to it are unknown. */
   restart(revision: number): void {
     this.#versions = [];
     this.#sizeBytes = 0;
@@ -75,12 +76,12 @@ export class RecentChanges {
     const { modRevision } = this.#versions[half] ?? (this.#versions[half - 1] as Version);
     let count = half;
     while (count > 0 && this.#versions[count - 1]?.modRevision === modRevision) count--;
-    const isWhole = count > 0;
-    const evicted = this.#versions.splice(0, isWhole ? count : half);
+    const endsAtRevisionBoundary = count > 0;
+    const evicted = this.#versions.splice(0, endsAtRevisionBoundary ? count : half);
     for (const version of evicted) this.#sizeBytes -= sizeOfVersion(version);
     const from = this.#first;
-    this.#first = isWhole ? modRevision : modRevision + 1;
-    if (isWhole) this.#onEvicted(evicted, from, modRevision - 1);
+    this.#first = endsAtRevisionBoundary ? modRevision : modRevision + 1;
+    if (endsAtRevisionBoundary) this.#onEvicted(evicted, from, modRevision - 1);
   }
 }
 

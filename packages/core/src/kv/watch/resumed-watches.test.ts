@@ -23,7 +23,7 @@ function formatEvent({ revision, key, previous, ...event }: WatchEvent): string 
   return `${revision} ${text(key)}=${event.type === 'put' ? text(event.kv.value) : ''}${was}`;
 }
 
-describe('a history', () => {
+describe('the change history', () => {
   /** Writes 1,000 keys, then 300 of them again. Returns the events of the last 200 changes, and how many reads they need. */
   function resumeWatch(prepare: (watches: Watches) => void): { readonly events: string[]; readonly reads: number } {
     const recent = { changes: 60, sizeBytes: 10_000 };
@@ -54,7 +54,7 @@ describe('a history', () => {
     expect(reads).toBeLessThan(20);
   });
 
-  it('falls back to a search of the store if it is too short (W11)', () => {
+  it('is replaced by a search of the store if it does not reach back far enough (W11)', () => {
     const { events, reads } = resumeWatch((watches) => watches.keepHistory({ changes: 100, keysBytes: 10_000 }));
     expect(events).toEqual(Array.from({ length: 200 }, (_, i) => `${1_102 + i} k${100 + i}=${1_100 + i}`));
     expect(reads).toBeGreaterThan(50);
@@ -67,22 +67,22 @@ describe('watches of the same keys', () => {
     put('b', '2');
     put('a', '3');
     const watches = new Watches(machine);
-    const eventsOf = (options: Omit<WatchOptions, 'keys'>, from = 'a'): readonly WatchEvent[] => {
+    const readEvents = (options: Omit<WatchOptions, 'keys'>, from = 'a'): readonly WatchEvent[] => {
       const news = watches
         .open({ keys: { from: utf8(from), to: utf8('z') }, fromRevision: 3, ...options }, () => {})
         .read();
       return news.type === 'events' ? news.events : [];
     };
-    eventsOf({});
-    const events = eventsOf({});
+    readEvents({});
+    const events = readEvents({});
     expect(events.map(formatEvent)).toEqual(['3 b=2', '4 a=3']);
-    expect(eventsOf({})).toBe(events);
-    expect(eventsOf({ withPrevious: true }).map(formatEvent)).toEqual(['3 b=2', '4 a=3 (was 1)']);
-    expect(eventsOf({ without: ['put'] })).toEqual([]);
-    expect(eventsOf({ fromRevision: 4 }).map(formatEvent)).toEqual(['4 a=3']);
-    expect(eventsOf({}, 'b').map(formatEvent)).toEqual(['3 b=2']);
-    const same = eventsOf({});
+    expect(readEvents({})).toBe(events);
+    expect(readEvents({ withPrevious: true }).map(formatEvent)).toEqual(['3 b=2', '4 a=3 (was 1)']);
+    expect(readEvents({ without: ['put'] })).toEqual([]);
+    expect(readEvents({ fromRevision: 4 }).map(formatEvent)).toEqual(['4 a=3']);
+    expect(readEvents({}, 'b').map(formatEvent)).toEqual(['3 b=2']);
+    const same = readEvents({});
     put('a', '5');
-    expect(eventsOf({})).not.toBe(same);
+    expect(readEvents({})).not.toBe(same);
   });
 });

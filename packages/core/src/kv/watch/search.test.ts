@@ -60,7 +60,7 @@ describe('a search through the history', () => {
   });
 });
 
-test('the history does not claim a revision whose key was too long for it', () => {
+test('the history does not cover a revision whose key was too long for its buffer', () => {
   const { history, write, begin, finish } = storeWithHistory(10);
   write(1);
   write(2, utf8('k'.repeat(2_000)));

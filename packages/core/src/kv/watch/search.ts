@@ -1,5 +1,5 @@
 /**
- * Finds the changes of a range of keys in revisions that are no longer recent. If the history lists them, the search
+ * Finds the changes of a range of keys in revisions that are no longer recent. If `ChangeHistory` lists them, the search
  * reads only that. Otherwise it reads every version of these keys, because the store is ordered by key, not by time. It
  * works in small steps, and writes continue between them.
  *
@@ -17,7 +17,7 @@ import type { Version, VersionStores } from '../version.ts';
 import type { ChangeHistory } from './change-history.ts';
 import { type FoundChange, FoundChanges } from './found-changes.ts';
 
-/** A value of this size takes about as long to read as its version takes to find. */
+/** Reading a value of this size takes about as long as finding one version. */
 const LARGE_BYTES = 4096;
 /** Number of history entries that take as long to read as one version in the store. */
 export const HISTORY_ENTRIES_PER_VERSION = 16;
@@ -81,27 +81,27 @@ export class Search {
 
   /** Reads at most `versionsMax` versions; a large one counts as several. */
   advance(stores: VersionStores, versionsMax: number): void {
-    let left = versionsMax;
-    while (left > 0 && this.#stage !== 'done') {
-      left = this.#stage === 'listed' ? this.#readHistory(left) : this.#walk(stores, this.#stage, left);
+    let remaining = versionsMax;
+    while (remaining > 0 && this.#stage !== 'done') {
+      remaining = this.#stage === 'listed' ? this.#readHistory(remaining) : this.#walk(stores, this.#stage, remaining);
     }
   }
 
-  /** Returns the changes from `revision` on in order. */
+  /** Returns the changes from `revision` on, in order. */
   changes(revision: number): Iterable<FoundChange> {
     assert(this.#stage === 'done', 'the order is known only after all versions were read');
     return this.#found.from(revision);
   }
 
-  /** Keeps only the first changes. Another search has to find the later ones. */
+  /** Keeps only about the first `count` changes. Another search has to find the later ones. */
   keepFirst(count: number): void {
     this.#through = Math.min(this.#through, this.#found.keepFirst(count));
   }
 
-  /** Adds the changes up to revision `through`, which follow those that the search finds. */
+  /** Extends the search up to revision `through`, with the changes that directly follow its current end. */
   extend(versions: readonly Version[], through: number): void {
     this.#through = through;
-    // The history lists them too.
+    // The history contains these changes too, so the search will read them there.
     if (this.#stage === 'listed') return;
     for (const version of versions) if (isWithin(this.#keys, version.key)) this.#add(version);
   }
@@ -122,30 +122,30 @@ export class Search {
   }
 
   #walk(stores: VersionStores, stage: 'current' | 'past', versionsMax: number): number {
-    let left = versionsMax;
-    stores[stage].scan(this.#next, this.#end(stage), (key, version) => {
+    let remaining = versionsMax;
+    stores[stage].scan(this.#next, this.#scanEnd(stage), (key, version) => {
       this.#add(version);
       this.#next = key;
-      left -= 1 + Math.floor((version.value?.length ?? 0) / LARGE_BYTES);
-      return left > 0;
+      remaining -= 1 + Math.floor((version.value?.length ?? 0) / LARGE_BYTES);
+      return remaining > 0;
     });
-    if (left <= 0) {
+    if (remaining <= 0) {
       this.#next = successor(this.#next);
       return 0;
     }
-    // A version from `#from` or later cannot have ended in an earlier generation.
+    // A version created at revision `#from` or later cannot have been superseded in an earlier generation.
     const generation = stage === 'current' ? revisionToGeneration(this.#from) : this.#generation + 1;
-    this.#enter(nextGeneration(stores.past, generation));
-    return left - 1;
+    this.#enterGeneration(nextGeneration(stores.past, generation));
+    return remaining - 1;
   }
 
-  #end(stage: 'current' | 'past'): Uint8Array | null {
+  #scanEnd(stage: 'current' | 'past'): Uint8Array | null {
     const { to } = this.#keys;
     if (stage === 'current') return to;
     return to === null ? beforeGeneration(this.#generation + 1) : beforeRevisions(this.#generation, to);
   }
 
-  #enter(generation: number | null): void {
+  #enterGeneration(generation: number | null): void {
     this.#stage = generation === null ? 'done' : 'past';
     if (generation === null) return;
     this.#generation = generation;

@@ -1,4 +1,4 @@
-/** The searches for older changes. Watches of the same keys share them, so each change is found once for all. */
+/** The searches for older changes. Watches of the same keys share a search, so that each change is found only once. */
 import type { KeyRange } from '../bounds.ts';
 import type { Version, VersionStores } from '../version.ts';
 import type { ChangeHistory } from './change-history.ts';
@@ -13,15 +13,15 @@ import type { WatchedRange } from './watched-ranges.ts';
  */
 const NEAR_REVISIONS = 16_384;
 /**
- * Maximum number of searches that are extended with changes as those leave `RecentChanges`, because each delays a
+ * Maximum number of searches that are extended with changes evicted from `RecentChanges`. Each extension delays a
  * write.
  */
 const EXTENDED_MAX = 16;
 
 export interface SearchLimits {
-  /** Number of changes that all searches together may hold. */
+  /** Maximum number of changes that all searches together may hold. */
   readonly all: number;
-  /** Number of changes that each search may always hold. */
+  /** Number of changes that each search may hold regardless of the total. */
   readonly each: number;
 }
 
@@ -29,29 +29,29 @@ export class Searches {
   readonly #limits: SearchLimits;
   readonly #all = new Set<Search>();
   readonly #versionCache: LoadedVersions;
-  /** Null unless changes are kept for later watches. */
+  /** The change history, or null if it is not enabled. */
   history: ChangeHistory | null = null;
 
-  /** `loaded` limits the versions that are kept for other watches. */
-  constructor(limits: SearchLimits, loaded: RecentLimits) {
+  /** `cacheLimits` limits the versions that are cached for other watches. */
+  constructor(limits: SearchLimits, cacheLimits: RecentLimits) {
     this.#limits = limits;
-    this.#versionCache = new LoadedVersions(loaded);
+    this.#versionCache = new LoadedVersions(cacheLimits);
   }
 
   /**
    * Returns a search that finds the changes of this range from revision `next` on. It may be in use already. `leave`
    * must be called with the result.
    */
-  join(range: WatchedRange, next: number, lastPast: number, stores: VersionStores): Search {
+  join(range: WatchedRange, next: number, throughRevision: number, stores: VersionStores): Search {
     for (const search of range.searches) {
       const isNear = search.isDone || next - search.from <= NEAR_REVISIONS;
       if (search.from > next || search.through < next || !isNear) continue;
       search.readers++;
       return search;
     }
-    // Otherwise a client that never reads would keep all searches of its range.
-    this.#forgetUnused(range);
-    const search = new Search(range.keys, next, lastPast, this.#findInHistory(range.keys, next, lastPast, stores));
+    // Drop unused searches here, or a client that never reads would keep all searches of its range alive.
+    this.#removeUnused(range);
+    const search = new Search(range.keys, next, throughRevision, this.#findInHistory(range.keys, next, throughRevision, stores));
     search.readers = 1;
     range.searches.add(search);
     this.#all.add(search);
@@ -64,11 +64,11 @@ export class Searches {
   #findInHistory(
     { from, to }: KeyRange,
     next: number,
-    lastPast: number,
+    throughRevision: number,
     { current }: VersionStores,
   ): HistoryCursor | null {
     const { history } = this;
-    const first = history?.find(next, lastPast) ?? null;
+    const first = history?.find(next, throughRevision) ?? null;
     if (history === null || first === null) return null;
     const versions = Math.ceil(history.countFrom(first) / HISTORY_ENTRIES_PER_VERSION);
     return current.countSome(from, to, versions).count < versions ? null : { history, next: first };
@@ -79,9 +79,9 @@ export class Searches {
     this.tidy(range);
   }
 
-  /** Forgets searches that nobody uses, unless another watch of the range has yet to catch up and may need them. */
+  /** Drops unused searches, unless another watch of the range has yet to catch up and may need them. */
   tidy(range: WatchedRange): void {
-    if (range.searches.size > 0 && range.watches === range.waiting.size) this.#forgetUnused(range);
+    if (range.searches.size > 0 && range.watches === range.waiting.size) this.#removeUnused(range);
   }
 
   /** Continues a search. Returns true when it is done. */
@@ -98,8 +98,8 @@ export class Searches {
   }
 
   /**
-   * Appends evicted changes to the searches that end just before them. Otherwise a watch of many keys would never catch
-   * up with frequent writes: by the end of each search, the recent changes would have moved on.
+   * Appends evicted changes to the searches that end just before them. Otherwise a watch over many keys would never
+   * catch up with frequent writes: by the end of each search, more changes would have been evicted.
    */
   onForgotten(versions: readonly Version[], from: number, through: number): void {
     this.history?.add(versions, from, through);
@@ -112,7 +112,7 @@ export class Searches {
     }
   }
 
-  #forgetUnused({ searches }: WatchedRange): void {
+  #removeUnused({ searches }: WatchedRange): void {
     for (const search of searches) {
       if (search.readers > 0) continue;
       searches.delete(search);
@@ -121,7 +121,9 @@ export class Searches {
     if (this.#all.size === 0) this.#versionCache.clear();
   }
 
-  /** Truncates a search that holds more than its share and more than the others leave free. */
+  /**
+   * Truncates a search that holds more than both its fair share and the capacity that the other searches leave free.
+   */
   #truncate(search: Search): void {
     const { all, each } = this.#limits;
     // Truncating only at twice the limit makes it rare.

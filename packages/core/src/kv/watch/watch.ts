@@ -17,7 +17,7 @@ export interface WatchOptions {
   readonly without?: readonly WatchEvent['type'][];
 }
 
-/** The result of one read of a watch. All events of one revision come together. */
+/** The result of one read of a watch. The events of one revision are never split between reads. */
 export type WatchNews =
   /**
    * All events up to revision `through` have been reported. If `more` is set, read again immediately. Otherwise wait
@@ -41,16 +41,16 @@ export interface ReadLimits {
   readonly searched: number;
 }
 
-/** The events that a watch has read last. Other watches at the same position get the same object. */
+/** The events of the most recent read of a watch. Other watches at the same position reuse them. */
 export interface SharedEvents {
   readonly range: WatchedRange;
   readonly next: number;
   readonly withPrevious: boolean;
-  /** The store's compacted revision, on which previous pairs depend. */
+  /** The store's compacted revision, which determines whether previous key-value pairs are available. */
   readonly compacted: number;
   /**
-   * The store's revision at the time of the read, or null if the read hit a limit, so that later changes make no
-   * difference.
+   * The store's revision at the time of the read. Null if the read hit a limit, in which case later changes do not
+   * affect it.
    */
   readonly revision: number | null;
   readonly events: readonly WatchEvent[];
@@ -106,22 +106,22 @@ export class Watch {
     this.#reportedRevision = Math.min(revision, this.#from - 1);
   }
 
-  /** The revision up to which everything has been reported. */
+  /** The revision up to which all events have been delivered. */
   get told(): number {
     return this.#isWaiting ? Math.max(this.#reportedRevision, this.#feed.seen()) : this.#reportedRevision;
   }
 
-  /** Whether the watch has reported everything and waits for a change. */
+  /** Whether the watch has delivered all events and is waiting for a change. */
   get waits(): boolean {
     return this.#isWaiting;
   }
 
   /** Whether catching up takes several reads, or a search. Other watches should read first. */
   get isBehind(): boolean {
-    return this.#hasMore || this.#next < Math.min(this.#feed.recent.first, this.#feed.store().revision + 1);
+    return this.#hasMore || this.#nextRevision < Math.min(this.#feed.recent.first, this.#feed.store().revision + 1);
   }
 
-  get #next(): number {
+  get #nextRevision(): number {
     return Math.max(this.#from, this.told + 1);
   }
 
@@ -130,11 +130,11 @@ export class Watch {
     return isWithin(this.keys, version.key) && !this.#without.includes(version.value === null ? 'delete' : 'put');
   }
 
-  /** Returns the next events. Work and result are limited, except that a revision is never divided. */
+  /** Returns the next events. The work and the result size are limited, except that a revision is never split. */
   read(): WatchNews {
     const { recent } = this.#feed;
     const { compacted, revision } = this.#feed.store();
-    const next = this.#next;
+    const next = this.#nextRevision;
     if (next > revision) return this.#report([], revision);
     if (next >= recent.first && !this.#isTooOld) {
       // Recent changes are still in memory, even if they have just been compacted.
@@ -146,7 +146,7 @@ export class Watch {
     return { type: 'compacted', from: compacted };
   }
 
-  /** Wakes the watch, because a key changed after `reportedRevision`. No earlier change concerns it. */
+  /** Wakes the watch, because one of its keys changed. No change up to `reportedRevision` concerns it. */
   wake(reportedRevision: number): void {
     this.#isWaiting = false;
     this.range.waiting.delete(this);
@@ -167,7 +167,7 @@ export class Watch {
   #readPast(next: number): WatchNews {
     const { recent, searches, limits } = this.#feed;
     const { stores } = this.#feed.store();
-    // A search that holds too many changes keeps only the first.
+    // The search may have been truncated before this watch's position, in which case another one is needed.
     if (this.#search !== null && this.#search.through < next) this.#leaveSearch();
     this.#search ??= searches.join(this.range, next, recent.first - 1, stores);
     const search = this.#search;
@@ -185,7 +185,7 @@ export class Watch {
   ): Extract<WatchNews, { type: 'events' }> {
     const { limits, shared } = this.#feed;
     if (shared !== null && this.#mayShare(shared)) return this.#report(shared.events, shared.through);
-    const next = this.#next;
+    const next = this.#nextRevision;
     const store = this.#feed.store();
     const events: WatchEvent[] = [];
     let sizeBytes = 0;
@@ -216,7 +216,7 @@ export class Watch {
   }
 
   #mayShare({ range, next, withPrevious, compacted, revision }: SharedEvents): boolean {
-    if (range !== this.range || next !== this.#next || this.#without.length > 0) return false;
+    if (range !== this.range || next !== this.#nextRevision || this.#without.length > 0) return false;
     const store = this.#feed.store();
     const isSame = withPrevious === this.#withPrevious && compacted === store.compacted;
     return isSame && (revision === null || revision === store.revision);

@@ -9,7 +9,7 @@ const ranges: fc.Arbitrary<KeyRange> = fc
   .record({ from: keys, to: fc.option(keys) })
   .filter(({ from, to }) => to === null || compareBytes(from, to) < 0);
 
-it('finds the same ranges as a linear scan (W9)', () => {
+it('the interval tree finds the same ranges as a linear scan (W9)', () => {
   const steps = fc.array(fc.oneof(ranges, fc.nat(50)), { maxLength: 150, size: 'max' });
   fc.assert(
     fc.property(steps, fc.array(keys), (list, probes) => {
@@ -17,7 +17,7 @@ it('finds the same ranges as a linear scan (W9)', () => {
       const entered: WatchedRange[] = [];
       for (const step of list) {
         if (typeof step !== 'number') entered.push(tree.enter(step));
-        else for (const left of entered.splice(step, 1)) tree.leave(left);
+        else for (const removed of entered.splice(step, 1)) tree.leave(removed);
       }
       for (const key of probes) {
         const expected = new Set(entered.filter((range) => isWithin(range.keys, key)));
@@ -28,7 +28,7 @@ it('finds the same ranges as a linear scan (W9)', () => {
   );
 });
 
-it('visits few of many ranges, in whatever order they were added (W9)', () => {
+it('a lookup visits only a few ranges, whatever the insertion order (W9)', () => {
   const count = 20_000;
   let visits = 0;
   const range = (i: number): KeyRange => {

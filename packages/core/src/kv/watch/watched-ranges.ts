@@ -10,7 +10,7 @@ import type { KeyRange } from '../bounds.ts';
 import type { Search } from './search.ts';
 import type { Watch } from './watch.ts';
 
-/** Watches of the same keys. A change notifies all of them, and they share the searches for older changes. */
+/** The watches of one key range. A change notifies all of them, and they share searches for older changes. */
 export interface WatchedRange {
   readonly keys: KeyRange;
   /** Number of watches of this range. */
@@ -33,7 +33,7 @@ export class WatchedRanges {
   #root: Node | null = null;
   #random = 1;
 
-  /** Adds a watch to its range. `leave` must be called with the result. */
+  /** Registers a watch of these keys, and returns its range. `leave` must be called with the result. */
   enter(keys: KeyRange): WatchedRange {
     const known = this.#find(keys);
     if (known !== null) {

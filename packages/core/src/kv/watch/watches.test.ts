@@ -13,7 +13,7 @@ import { type WatchEvent, Watches, type WatchLimits, type WatchOptions } from '.
 import { Watch } from './watch.ts';
 
 /** Limits so small that every test exceeds them. */
-const SMALL: WatchLimits = {
+const SMALL_LIMITS: WatchLimits = {
   recent: { changes: 4, sizeBytes: 100 },
   piece: { events: 2, sizeBytes: 20, searched: 3 },
   places: { all: 3, each: 3 },
@@ -57,7 +57,7 @@ function apply(...requests: readonly KvRequest[]): void {
   for (const request of requests) machine.apply(entry(machine.appliedIndex() + 1, request));
 }
 
-/** Replaces the machine's state by that of a peer that has applied more. */
+/** Replaces the machine's state with that of a peer that has also applied `requests`. */
 function installFromPeer(...requests: readonly KvRequest[]): void {
   const peer = new KvStateMachine();
   const writer = new ByteWriter();
@@ -69,7 +69,7 @@ function installFromPeer(...requests: readonly KvRequest[]): void {
   machine.load(new ByteReader(ahead.finish()));
 }
 
-describe('a watch that keeps up', () => {
+describe('a watch that is up to date', () => {
   it('is notified once when a key changes, and reads the change (W1)', () => {
     const watches = new Watches(machine);
     const calls: string[] = [];
@@ -90,7 +90,7 @@ describe('a watch that keeps up', () => {
   });
 
   it('gets all events of a revision in one read, however many there are (W1)', () => {
-    const watches = new Watches(machine, SMALL);
+    const watches = new Watches(machine, SMALL_LIMITS);
     const watch = watches.open({ keys: ALL }, () => {});
     watch.read();
     apply(...['a', 'b', 'c', 'd', 'e', 'f', 'g'].map((key) => put(key, key)), del('a', 'g'), put('h', ''));
@@ -141,7 +141,7 @@ describe('a watch that keeps up', () => {
 describe('a watch that is behind', () => {
   it('gets the same events from a past revision as a watch that was open at the time (W2)', () => {
     apply(put('a', '1'), put('b', '1'), put('a', '2'), del('a'), put('a', '3'), put('c', '1'));
-    const watches = new Watches(machine, SMALL);
+    const watches = new Watches(machine, SMALL_LIMITS);
     const from = (fromRevision: number, options = ALL) =>
       readAll(watches.open({ keys: options, fromRevision }, () => {}));
     const all = ['2 a=1', '3 b=1', '4 a=2', '5 a deleted', '6 a=3', '7 c=1'];
@@ -151,7 +151,7 @@ describe('a watch that is behind', () => {
     expect(from(2, keys('b', 'd'))).toEqual(['3 b=1', '7 c=1']);
   });
 
-  it('finds the same events wherever a generation starts, and versions that end during the search (W2)', () => {
+  it('finds all events across a generation boundary, even if keys change during the search (W2)', () => {
     const first = END_OF_GENERATION + 1;
     machine = createMachineAt(END_OF_GENERATION);
     const expected: string[] = [];
@@ -162,7 +162,7 @@ describe('a watch that is behind', () => {
       expected.push(`${revision} ${key}=${value}${was}`);
     };
     for (let revision = first; revision < first + 20; revision++) change(revision);
-    const watch = new Watches(machine, SMALL).open({ keys: ALL, fromRevision: first, withPrevious: true }, () => {});
+    const watch = new Watches(machine, SMALL_LIMITS).open({ keys: ALL, fromRevision: first, withPrevious: true }, () => {});
     const seen: string[] = [];
     for (let more = true, revision = first + 20; more; revision++) {
       const news = watch.read();
@@ -174,8 +174,8 @@ describe('a watch that is behind', () => {
     expect([...seen, ...readAll(watch)]).toEqual(expected);
   });
 
-  it('that reads slowly holds no events and misses none (W3)', () => {
-    const watches = new Watches(machine, SMALL);
+  it('buffers no events and misses none if it is read slowly (W3)', () => {
+    const watches = new Watches(machine, SMALL_LIMITS);
     const watch = watches.open({ keys: ALL }, () => {});
     watch.read();
     const expected: string[] = [];
@@ -192,9 +192,9 @@ describe('a watch that is behind', () => {
     expect([...seen, ...readAll(watch)]).toEqual(expected);
   });
 
-  it('gets every event from the compacted revision on, and a compaction notice from an earlier one (W5)', () => {
+  it('may start at the compacted revision, but gets a compaction notice if it starts earlier (W5)', () => {
     apply(put('a', '1'), put('a', '2'), del('a'), put('b', '1'), compact(4));
-    const watches = new Watches(machine, SMALL);
+    const watches = new Watches(machine, SMALL_LIMITS);
     const from = (fromRevision: number) => readAll(watches.open({ keys: ALL, fromRevision }, () => {}));
     expect(from(3)).toEqual(['compacted, from 4']);
     expect(from(4)).toEqual(['4 a deleted', '5 b=1']);
@@ -202,7 +202,7 @@ describe('a watch that is behind', () => {
   });
 
   it('is notified if its next revision is compacted (W5)', () => {
-    const watches = new Watches(machine, SMALL);
+    const watches = new Watches(machine, SMALL_LIMITS);
     const watch = watches.open({ keys: ALL }, () => {});
     watch.read();
     for (let i = 0; i < 20; i++) apply(put('a', `${i}`));
@@ -213,7 +213,7 @@ describe('a watch that is behind', () => {
 
   it('reads a limited number of versions at a time (W7)', () => {
     for (let i = 0; i < 50; i++) apply(put(`k${i}`, ''));
-    const watch = new Watches(machine, SMALL).open({ keys: ALL, fromRevision: 50 }, () => {});
+    const watch = new Watches(machine, SMALL_LIMITS).open({ keys: ALL, fromRevision: 50 }, () => {});
     let reads = 0;
     const events: string[] = [];
     for (let more = true; more; reads++) {
@@ -243,7 +243,7 @@ describe('many watches', () => {
   });
 
   it('are notified only of their own keys, even if one batch overflows the recent changes (W9)', () => {
-    const watches = new Watches(machine, SMALL);
+    const watches = new Watches(machine, SMALL_LIMITS);
     const calls: string[] = [];
     for (const key of ['a', 'b', 'c']) readAll(watches.open({ keys: keys(key) }, () => calls.push(key)));
     apply(put('b', '1'), ...Array.from({ length: 20 }, (_, i) => put('x', `${i}`)));
@@ -251,7 +251,7 @@ describe('many watches', () => {
     expect(calls).toEqual(['b']);
   });
 
-  it('of the same keys share one search for old changes (W10)', () => {
+  it('share one search for old changes if they watch the same keys (W10)', () => {
     for (let i = 0; i < 200; i++) apply(put(`k${i % 50}`, `${i}`));
     const countVisits = (count: number): number => {
       const { stores } = machine.versions;
@@ -386,7 +386,7 @@ describe('after a peer’s snapshot has replaced the store (R17)', () => {
   });
 });
 
-describe('the previous pair', () => {
+describe('the previous key-value pair of an event', () => {
   it('is the pair at the previous revision; it is missing at creation and after compaction (W6)', () => {
     apply(put('a', '1'), put('a', '2'), del('a'), put('a', '3'), put('a', '4'));
     const watches = new Watches(machine);
@@ -398,7 +398,7 @@ describe('the previous pair', () => {
   });
 });
 
-it('without watches, a store reports its changes to nobody (W8)', () => {
+it('a store does not record its changes while there are no watches (W8)', () => {
   const recorded: boolean[] = [];
   const { versions } = machine;
   const record = versions.record.bind(versions);
@@ -418,7 +418,7 @@ it('without watches, a store reports its changes to nobody (W8)', () => {
   expect(recorded).toEqual([true, false]);
 });
 
-// ── any course of events ────────────────────────────────────────────────────────────────────────────────────────
+// ── randomized operations ───────────────────────────────────────────────────────────────────────────────────────
 
 const names = fc.constantFrom('a', 'a\0', 'ab', 'b', 'c');
 const ends = fc.constantFrom('', '\0', 'b', 'c');
@@ -481,12 +481,12 @@ interface OpenWatch {
   over: boolean;
 }
 
-it('in any situation, each watch gets every change of its keys once, in order, or learns that it is compacted (W1, W2, W3, W4, W5)', () => {
+it('each watch gets every change of its keys once and in order, or a compaction notice (W1, W2, W3, W4, W5)', () => {
   fc.assert(
     fc.property(steps, fc.constantFrom(0, 5, 100), (list, history) => {
       machine = new KvStateMachine();
       const model = new EventModel();
-      const watches = new Watches(machine, SMALL);
+      const watches = new Watches(machine, SMALL_LIMITS);
       if (history > 0) watches.keepHistory({ changes: history, keysBytes: 2 * history });
       const opened: OpenWatch[] = [];
       const perform = (request: KvRequest, on: KvStateMachine): void => {

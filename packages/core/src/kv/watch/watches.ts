@@ -13,7 +13,7 @@ import { Searches, type SearchLimits } from './searches.ts';
 import { type ReadLimits, Watch, type WatchFeed, type WatchOptions } from './watch.ts';
 import { WatchedRanges } from './watched-ranges.ts';
 
-/** A state machine. `versions` can become another store when the machine adopts a peer's snapshot. */
+/** A state machine whose keys can be watched. `versions` may be replaced when the machine adopts a peer's snapshot. */
 export interface Watchable {
   readonly versions: VersionedStore;
 }
@@ -31,10 +31,10 @@ export const WATCH_LIMITS: WatchLimits = {
   places: { all: 262_144, each: 250 },
 };
 
-/** Needs 13 MB at most. */
+/** The default history, which needs at most 13 MB. */
 const HISTORY_LIMITS: HistoryLimits = { changes: 262_144, keysBytes: 8 * 1024 * 1024 };
 
-/** Only the zoo replaces these, to inject bugs. */
+/** Only tests replace these rules, to inject bugs. */
 export interface WatchRules {
   /** Whether the recent changes miss some revisions: after a peer's snapshot, or after a very large transaction. */
   readonly hasGap: (firstRecent: number, seen: number) => boolean;
@@ -60,7 +60,7 @@ export class Watches {
     this.#source = source;
     this.#rules = rules;
     this.#searches = new Searches(limits.places, limits.recent);
-    this.#recent = new RecentChanges(limits.recent, (...forgotten) => this.#onEvicted(...forgotten));
+    this.#recent = new RecentChanges(limits.recent, (...evicted) => this.#onEvicted(...evicted));
     this.#feed = {
       shared: null,
       limits: limits.piece,
@@ -96,8 +96,8 @@ export class Watches {
   }
 
   /**
-   * Opens a watch; the machine must have started. Call `read` first. Once `read` reports that there is no more,
-   * `observe` calls `onNews` at the next change.
+   * Opens a watch; the machine must have started. Call `read` first. After `read` has reported that there are no more
+   * events, `observe` calls `onNews` at the next change.
    */
   open(options: WatchOptions, onNews: () => void): Watch {
     if (this.#all.size === 0) this.#seenRevision = this.#currentStore().revision;
