@@ -8,17 +8,18 @@ export interface LiveState {
   readonly cuts: readonly (readonly [from: number, to: number])[];
   /** The quorum size. */
   readonly majority: number;
+/** The actions that the server allows: cutting links, and stopping members. */
   readonly may: { readonly cut: boolean; readonly stop: boolean };
-  /** null until the load was measured twice. */
+  /** The current load, or null until two samples have been taken. */
   readonly load: LiveLoad | null;
   readonly past: LivePast;
 }
 
-/** An unreachable member keeps its last known term and log indexes. */
+/** A member's status. An unreachable member keeps its last known term and log indexes. */
 export interface LiveMember {
   readonly name: string;
   readonly address: string;
-  /** null if the member is unreachable. */
+  /** The member's role, or null if it is unreachable. */
   readonly role: LiveRole | null;
   /** Whether its process runs; null if no supervisor reports it. */
   readonly isRunning: boolean | null;
@@ -32,13 +33,13 @@ export interface LiveMember {
   readonly keys: number;
   /** Members to which it has a connection, itself included. */
   readonly reaches: readonly number[];
-  /** Why it rejects writes for lack of space, or null. */
+  /** Why the member rejects writes for lack of space, or null if it does not. */
   readonly whyNoSpace: string | null;
   /** The round-trip time from the leader; null for the leader itself, and until it is measured. */
   readonly roundTripMs: number | null;
 }
 
-/** `joining` waits to be added to the cluster, `learner` has no vote. */
+/** A member's role. A `joining` member is waiting to be added to the cluster, and a `learner` has no vote. */
 export type LiveRole = 'follower' | 'precandidate' | 'candidate' | 'leader' | 'learner' | 'joining';
 
 export interface LiveLoad {
@@ -48,9 +49,11 @@ export interface LiveLoad {
   readonly slowestMs: number | null;
 }
 
-/** The last hour. Data is only collected while a page is open. */
+/** The history of the last hour. Data is collected only while a page is open. */
 export interface LivePast {
+/** The leader periods. */
   readonly reigns: readonly LeaderPeriod[];
+/** The latency samples. */
   readonly slowness: readonly LatencySample[];
 }
 
@@ -71,10 +74,10 @@ export interface LatencySample {
   readonly slow: number;
 }
 
-/** A page of keys. Everything before the next `/` is one row. */
+/** A page of keys. Keys that share a prefix up to the next `/` are collapsed into one row. */
 export interface LiveKeys {
   readonly rows: readonly LiveKey[];
-  /** The cursor of the next page, in base64url. null on the last page. */
+  /** The cursor of the next page, in base64url, or null on the last page. */
   readonly next: string | null;
 }
 
@@ -90,7 +93,7 @@ export interface LiveKey {
 export interface LiveHistory {
   readonly key: string;
   readonly values: readonly LiveValue[];
-  /** The revision before which older values can be read, or null if there are none. */
+  /** The revision to pass to get older values, or null if there are none. */
   readonly before: number | null;
   /** Whether older values were removed by a compaction. */
   readonly isCompacted: boolean;
@@ -122,5 +125,5 @@ export interface LiveLease {
 
 export type LiveAction =
   | { readonly type: 'stop' | 'start'; readonly member: string }
-  /** From now on exactly these links are cut. Members are identified by index, as in `LiveState.cuts`. */
+  /** Replaces the set of cut links. Members are identified by index, as in `LiveState.cuts`. */
   | { readonly type: 'cut'; readonly links: readonly (readonly [from: number, to: number])[] };

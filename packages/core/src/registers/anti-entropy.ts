@@ -23,7 +23,7 @@ import {
 } from '../consensus/codecs.ts';
 import { blockingCount } from '../consensus/epochs.ts';
 import type { Mark } from '../consensus/replica.ts';
-import type { Cursor, Part, RegisterMessage } from './message.ts';
+import type { Cursor, Participation, RegisterMessage } from './message.ts';
 import { COLLECTED_TOMBSTONE, type CollectedTombstone, dotName } from './record.ts';
 import type { OnDurable, RegistersContext } from './registers-context.ts';
 import { covers, type Dot, includes, VECTOR_CLOCK, VERSION, type Version } from './version.ts';
@@ -42,9 +42,9 @@ interface Peer {
   /** Whether this member has fetched everything that the peer had when the peer learned of this directory and epoch. */
   fetched: boolean;
   /** The peer's quorum participation at the time of that fetch. */
-  fetchedAs: Part;
+  fetchedAs: Participation;
   /** The peer's latest reported quorum participation. */
-  joined: Part;
+  joined: Participation;
   cursor: Cursor;
   /**
    * The peer's last reported version vector. Null if it has reported none, or if its directory bindings differ from
@@ -345,7 +345,7 @@ export class AntiEntropy extends Archived {
     if (!this.#peer(to).bound) this.join(to, 0);
   }
 
-  onWelcome(from: number, joined: Part): void {
+  onWelcome(from: number, joined: Participation): void {
     const peer = this.#recordResponse(from);
     peer.joined = joined;
     if (peer.bound) return;
@@ -372,12 +372,12 @@ export class AntiEntropy extends Archived {
   #hasFetchedEnough(): boolean {
     const { store, member, members, voters, peers, membership } = this.#context;
     const { before } = membership;
-    const getParticipation = (id: number): Part => {
+    const getParticipation = (id: number): Participation => {
       if (id === member) return store.part;
       const peer = this.#peers.get(id);
       return peer?.fetched === true ? peer.fetchedAs : 'never';
     };
-    const count = (ids: readonly number[], parts: readonly Part[]): number =>
+    const count = (ids: readonly number[], parts: readonly Participation[]): number =>
       ids.filter((id) => parts.includes(getParticipation(id))).length;
     if (count(voters, ['now']) >= blockingCount(voters)) return true;
     const completeSources = count(before, ['now', 'before']);

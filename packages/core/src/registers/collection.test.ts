@@ -5,7 +5,7 @@ import type { Tag } from './version.ts';
 
 const SECOND = 1_000 * MS;
 
-/** Returns for each member the number of keys of which it holds anything, even a tombstone. */
+/** Returns each member's number of stored keys, including keys with only a tombstone. */
 function recordCounts(cluster: RegistersCluster): number[] {
   return cluster.ids.map((id) => cluster.replica(id).status().records);
 }
@@ -15,25 +15,25 @@ function readEverywhere(cluster: RegistersCluster, key: string): (string | null)
 }
 
 /** Returns the tag of a strong write whose outcome is unknown. */
-function tagOfUnknown(cluster: RegistersCluster, write: number): Tag | null {
+function expectUnknownTag(cluster: RegistersCluster, write: number): Tag | null {
   expect(cluster.later(write)).toBe('Unknown: NoMajority');
   const outcome = cluster.answers.get(write);
   return outcome?.type === 'Unknown' ? outcome.tag : null;
 }
 
 describe('after a deletion', () => {
-  it('a retried write changes nothing, even if only its member still has the tombstone (REG6, REG9, G5, G13)', () => {
+  it('a retried write changes nothing, even if only its coordinator still has the tombstone (REG6, REG9, G5, G13)', () => {
     const cluster = new RegistersCluster(3);
     cluster.cut = (from, _, { type }) => from === 1 && type !== 'query';
-    const tag = tagOfUnknown(cluster, cluster.write(1, 'x', 'a', 'strong'));
+    const tag = expectUnknownTag(cluster, cluster.write(1, 'x', 'a', 'strong'));
     cluster.cut = (from, to, { type }) => from === 2 && to === 3 && type === 'pull';
     cluster.run(SECOND);
     expect(cluster.later(cluster.write(2, 'x', null, 'strong'))).toBe('written at strong');
     cluster.run(5 * SECOND);
     expect(recordCounts(cluster)).toEqual([0, 0, 1]);
-    const repetition = cluster.write(3, 'x', 'a', 'strong', { tag });
-    expect(cluster.later(repetition)).toBe('written at strong');
-    expect(cluster.answers.get(repetition)).toMatchObject({ tag });
+    const retry = cluster.write(3, 'x', 'a', 'strong', { tag });
+    expect(cluster.later(retry)).toBe('written at strong');
+    expect(cluster.answers.get(retry)).toMatchObject({ tag });
     cluster.heal();
     cluster.run(30 * SECOND);
     expect(readEverywhere(cluster, 'x')).toEqual(['absent', 'absent', 'absent']);
@@ -42,7 +42,7 @@ describe('after a deletion', () => {
   it('a member that was wiped and restarted does not retry a write whose tombstone is gone (REG6, REG8, G5, G13)', () => {
     const cluster = new RegistersCluster(3);
     cluster.cut = (from, _, { type }) => from === 1 && type !== 'query';
-    const tag = tagOfUnknown(cluster, cluster.write(1, 'x', 'a', 'strong'));
+    const tag = expectUnknownTag(cluster, cluster.write(1, 'x', 'a', 'strong'));
     cluster.heal();
     cluster.later(cluster.write(2, 'x', null, 'strong'), 5 * SECOND);
     expect(recordCounts(cluster)).toEqual([0, 0, 0]);
@@ -64,17 +64,18 @@ describe('after a deletion', () => {
     five.partition([1, 2, 3], [4, 5]);
     expect(five.later(five.write(1, 'x', null, 'strong'))).toBe('written at strong');
     const terms = { level: 'strong', degradeTo: null, timeoutUs: 60 * SECOND, token: null } as const;
-    const asked = five.ask(
+    const request = five.ask(
       5,
       type === 'read' ? { type: 'read', key: 'x', ...terms } : { type: 'range', prefix: 'x', limit: 9, ...terms },
     );
     five.deliver();
-    // Member 4 has answered. From now on only these questions are lost, until all members have removed the tombstone.
+    // Member 4 has replied. From now on only member 5's queries are dropped, until all members have collected the
+    // tombstone.
     five.cut = (from, _, message) => from === 5 && (message.type === 'query' || message.type === 'list');
     five.run(10 * SECOND);
     expect(recordCounts(five)).toEqual([0, 0, 0, 0, 0]);
     five.heal();
-    expect(five.later(asked)).toBe(type === 'read' ? 'absent' : '');
+    expect(five.later(request)).toBe(type === 'read' ? 'absent' : '');
   });
 
   it('a hint for the old incarnation of a wiped member does not resurrect the value (REG8, REG9, G13)', () => {
@@ -85,8 +86,8 @@ describe('after a deletion', () => {
     expect(recordCounts(cluster)).toEqual([0, 1, 0]);
     expect(cluster.replica(2).status().hintBacklog).toBe(1);
     cluster.wipe(3);
-    // First the hint arrives, then the data of member 1, which has removed the tombstone, and only then those of member
-    // 2.
+    // Member 3 first gets the hint, then the data of member 1, which has collected the tombstone, and only then the
+    // data of member 2.
     cluster.cut = (from, to, { type }) => from === 2 && to === 3 && type === 'delta';
     cluster.keep = (from, to, { type }) => from === 1 && to === 3 && type === 'delta';
     cluster.start(3);
@@ -99,7 +100,7 @@ describe('after a deletion', () => {
     expect(readEverywhere(cluster, 'x')).toEqual(['absent', 'absent', 'absent']);
   });
 
-  it('no tombstone is removed because of what a replaced directory reported (REG8, REG9, G8)', () => {
+  it('tombstone collection ignores what a member reported before it was wiped (REG8, REG9, G8)', () => {
     const cluster = new RegistersCluster(3);
     cluster.later(cluster.write(2, 'x', 'a', 'eventual'), 2 * SECOND);
     cluster.partition([2], [1, 3]);
@@ -122,12 +123,13 @@ describe('after a deletion', () => {
 
   it('the tombstone of a retried deletion is removed, even if its two copies arrive in reverse order (REG9)', () => {
     const cluster = new RegistersCluster(3);
-    // Member 3 gets both copies before the write that precedes the first one, so it counts the second copy first.
+    // Member 3 gets both copies of the delete before the earlier write to y, so the retry enters its version vector
+    // before the original.
     cluster.cut = (_, __, { type }) => type === 'delta';
     cluster.keep = (_, to, { type }) => to === 3 && type === 'push';
     cluster.later(cluster.write(1, 'y', 'b', 'eventual'), MS);
     cluster.cut = (_, to, { type }) => type === 'delta' || type === 'stored' || (to === 2 && type === 'store');
-    const tag = tagOfUnknown(cluster, cluster.write(1, 'x', null, 'strong'));
+    const tag = expectUnknownTag(cluster, cluster.write(1, 'x', null, 'strong'));
     cluster.cut = (_, __, { type }) => type === 'delta';
     expect(cluster.later(cluster.write(2, 'x', null, 'strong', { tag }))).toBe('written at strong');
     cluster.keep = () => false;

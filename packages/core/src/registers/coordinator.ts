@@ -27,10 +27,13 @@ import {
 } from './request.ts';
 import { isSameVersion, laterVersion } from './rules.ts';
 import { decodeContext, decodeToken, encodeContext, encodeToken, NOTHING_SEEN, type Seen } from './seen.ts';
-import { SiblingWriter, seenAfterReading, valuesOf } from './siblings.ts';
+import { SiblingWriter, seenAfterReading, siblingValues } from './siblings.ts';
 import { includes, laterTag, type Tag, type Version } from './version.ts';
 
-/** Maximum number of operations in one boot. Operation ids are never reused, so a late reply cannot match a new one. */
+/**
+ * Maximum number of operations in one boot. Operation IDs are never reused, so a late reply cannot match a new
+ * operation.
+ */
 const MAX_OPERATIONS_PER_BOOT = 2 ** 32;
 
 /** Call `onApplied` after every applied record, because requests may be waiting for its versions. */
@@ -43,17 +46,17 @@ export class Coordinator extends Archived {
   #operations = new Map<number, Operation>();
   #lastOperationId = 0;
 
-  constructor(context: RegistersContext, exchange: AntiEntropy, onDurable: OnDurable) {
+  constructor(context: RegistersContext, antiEntropy: AntiEntropy, onDurable: OnDurable) {
     super();
     this.#context = context;
-    this.#antiEntropy = exchange;
+    this.#antiEntropy = antiEntropy;
     this.#onDurable = onDurable;
     this.#siblings = new SiblingWriter(context);
     this.#ranges = new StrongRanges(context, {
       ask: (range) => this.#startQueryPhase(range),
       readKey: (range, newest) => this.#readRangeKey(range, newest),
       isMajority: (range, agreeing) => this.#isMajority(range, agreeing),
-      answer: (range, entries, more, reached) => this.#answerRange(range, entries, more, reached),
+      answer: (range, entries, more, reached) => this.#respondToRange(range, entries, more, reached),
     });
   }
 
@@ -74,8 +77,8 @@ export class Coordinator extends Archived {
 
   onRequest(id: number, request: RegisterRequest): void {
     const isFull = this.underway >= this.#context.limits.requests;
-    const refusal = checkRequest(request, this.#context) ?? (isFull ? 'Contended' : null);
-    if (refusal !== null) return this.#context.answer(id, refused(request, refusal));
+    const rejection = checkRequest(request, this.#context) ?? (isFull ? 'Contended' : null);
+    if (rejection !== null) return this.#context.answer(id, refused(request, rejection));
     let seen: Seen | null = null;
     try {
       if (request.token !== null) seen = decodeToken(this.#context.storeId, request.token);
@@ -147,7 +150,7 @@ export class Coordinator extends Archived {
   }
 
   /** Whether a strong request must wait until this member has joined the current epoch. `onApplied` then starts it. */
-  #waitsForMembers({ level }: RegisterRequest): boolean {
+  #mustWaitForJoin({ level }: RegisterRequest): boolean {
     const { store, votes, waitsForJoin } = this.#context;
     return level === 'strong' && !votes && (store.hasJoined || waitsForJoin);
   }
@@ -155,7 +158,7 @@ export class Coordinator extends Archived {
   #start(operation: Operation): void {
     const { request, seen } = operation;
     const { store, rules } = this.#context;
-    if (this.#waitsForMembers(request)) return;
+    if (this.#mustWaitForJoin(request)) return;
     const respectsSession = request.level === 'causal' || request.level === 'strong';
     if (respectsSession && rules.waitsForToken && seen !== null && !includes(store.vector, seen.dots)) {
       if (!operation.waited) this.#context.counters.waits++;
@@ -178,7 +181,7 @@ export class Coordinator extends Archived {
     }
   }
 
-  // ── weaker levels: this member alone ──────────────────────────────────────────────────────────────────────
+  // ── weaker levels: served by this member alone ────────────────────────────────────────────────────────────
 
   #writeLocally(operation: Operation, request: Extract<RegisterRequest, { type: 'write' }>): void {
     const { key, value, level } = request;
@@ -189,7 +192,7 @@ export class Coordinator extends Archived {
       const version = { key, tag, dot: null, dependencies: VectorClock.empty, value, siblings: null };
       this.#context.store.putWeak(version);
       for (const peer of this.#context.peers) this.#context.send(peer, { type: 'weak', version });
-      return this.#answerWrite(operation, version, 'weak', [this.#context.member]);
+      return this.#respondToWrite(operation, version, 'weak', [this.#context.member]);
     }
     this.#logAndPush(operation, this.#context.createVersion(key, tag, value, seen.dots));
   }
@@ -218,7 +221,7 @@ export class Coordinator extends Archived {
     for (const version of versions) addSeen(operation, version);
     const service = this.#serviceReport(operation, level, [this.#context.member]);
     const context = encodeContext(this.#context.storeId, key, seenAfterReading(versions));
-    this.#context.answer(operation.id, { type: 'siblings', ...service, siblings: valuesOf(versions), context });
+    this.#context.answer(operation.id, { type: 'siblings', ...service, siblings: siblingValues(versions), context });
   }
 
   /** Logs a version. `send` gets the write sequence number, so that its messages wait for durability (zoo rule G7). */
@@ -236,7 +239,7 @@ export class Coordinator extends Archived {
     operation.logged = true;
     if (operation.stage === 'logging') {
       this.#antiEntropy.remember(version);
-      return this.#answerWrite(operation, version, operation.request.level, [this.#context.member]);
+      return this.#respondToWrite(operation, version, operation.request.level, [this.#context.member]);
     }
     this.#countStoreReplies(operation);
   }
@@ -244,13 +247,13 @@ export class Coordinator extends Archived {
   #readLocally(operation: Operation, request: Extract<RegisterRequest, { type: 'read' }>): void {
     const { store } = this.#context;
     const version = request.level === 'causal' ? store.visible(request.key) : store.newest(request.key);
-    this.#answerRead(operation, version, [this.#context.member]);
+    this.#respondToRead(operation, version, [this.#context.member]);
   }
 
   #rangeLocally(operation: Operation, request: Extract<RegisterRequest, { type: 'range' }>): void {
     const { entries, more, looked } = scanLocal(this.#context.store, request);
     for (const version of looked) addSeen(operation, version);
-    this.#answerRange(operation, entries, more, [this.#context.member]);
+    this.#respondToRange(operation, entries, more, [this.#context.member]);
   }
 
   // ── strong, first round: ask a majority for its newest versions ───────────────────────────────────────────
@@ -315,8 +318,8 @@ export class Coordinator extends Archived {
 
   #isMajority({ replies }: Operation, agreeing: number): boolean {
     const { rules, voters, ownVote } = this.#context;
-    const hinted = rules.countsHints ? this.#antiEntropy.away().length : 0;
-    return agreeing + hinted >= rules.majority(voters.length, replies.length + ownVote);
+    const hintedCount = rules.countsHints ? this.#antiEntropy.away().length : 0;
+    return agreeing + hintedCount >= rules.majority(voters.length, replies.length + ownVote);
   }
 
   #countQueryReplies(operation: Operation): void {
@@ -337,7 +340,7 @@ export class Coordinator extends Archived {
     const newest = found.reduce((a, b) => laterVersion(rules, a, b));
     const agreeing = found.slice(1 - ownVote).filter((version) => isSameVersion(rules, version, newest)).length;
     if (!rules.writesBack || this.#isMajority(operation, agreeing)) {
-      return this.#answerRead(operation, newest, participantIds(this.#context, votes));
+      return this.#respondToRead(operation, newest, participantIds(this.#context, votes));
     }
     this.#context.counters.readRepairs++;
     this.#store(operation, defined(newest ?? undefined, 'members can only disagree about a version'));
@@ -369,9 +372,9 @@ export class Coordinator extends Archived {
   }
 
   /**
-   * Retries a write under its original tag, so that later writes stay later (zoo rule G5). If this member already has
-   * that write or a later one, it stores that version instead: a new copy of the retried write could outlive a
-   * deletion.
+   * Retries a write under its original tag, so that it cannot overwrite later writes (zoo rule G5). If this member
+   * already has that write or a later one, it stores that version instead, because a new copy of the retried write
+   * could outlive a deletion.
    */
   #retryWrite(operation: Operation, { key, value }: Extract<RegisterRequest, { type: 'write' }>, tag: Tag): void {
     const { store, rules } = this.#context;
@@ -419,13 +422,13 @@ export class Coordinator extends Archived {
     const votes = countableReplies(this.#context, operation);
     if (request.type === 'write') {
       if (!logged || !this.#isMajority(operation, votes.length + ownVote)) return;
-      return this.#answerWrite(operation, version, 'strong', participantIds(this.#context, votes));
+      return this.#respondToWrite(operation, version, 'strong', participantIds(this.#context, votes));
     }
     const newer = this.#findNewerVersion(version, votes);
     if (newer !== null) return this.#storeNewer(operation, newer);
     const confirming = rules.confirms ? votes.filter((vote) => vote.version === null).length : votes.length;
     if (!logged || !this.#isMajority(operation, confirming + ownVote)) return;
-    this.#answerRead(operation, version, participantIds(this.#context, votes));
+    this.#respondToRead(operation, version, participantIds(this.#context, votes));
   }
 
   #findNewerVersion(version: Version, votes: readonly Reply[]): Version | null {
@@ -472,7 +475,7 @@ export class Coordinator extends Archived {
       assert(version !== null, 'a version is being stored');
       this.#antiEntropy.remember(version);
       const level = degradeTo === 'weak' ? 'eventual' : degradeTo;
-      return this.#answerWrite(
+      return this.#respondToWrite(
         operation,
         version,
         level,
@@ -503,15 +506,15 @@ export class Coordinator extends Archived {
       return this.#context.answer(operation.id, notApplied(reason, reached));
     }
     this.#context.counters.unknownOutcomes++;
-    // A retried sibling write would get another dot and become a second sibling, so the client gets no tag to retry
-    // with.
+    // A retried sibling write would get a new dot (write ID) and become a second sibling, so the client gets no tag to
+    // retry with.
     const tag = request.type === 'write' ? (retryTag ?? version?.tag ?? null) : null;
     this.#context.answer(operation.id, { type: 'Unknown', code: reason, reached, tag });
   }
 
   #timeoutCode(stage: Operation['stage'], request: RegisterRequest): FailureCode {
     if (stage !== 'waiting') return stage === 'logging' ? 'TimedOut' : 'NoMajority';
-    if (!this.#waitsForMembers(request)) return 'BehindToken';
+    if (!this.#mustWaitForJoin(request)) return 'BehindToken';
     return this.#context.store.hasJoined ? 'NoMajority' : 'NotJoined';
   }
 
@@ -532,7 +535,7 @@ export class Coordinator extends Archived {
     }
   }
 
-  #answerWrite(operation: Operation, version: Version, level: Level, reached: readonly number[]): void {
+  #respondToWrite(operation: Operation, version: Version, level: Level, reached: readonly number[]): void {
     this.#operations.delete(operation.number);
     addSeen(operation, version);
     const service = this.#serviceReport(operation, level, reached);
@@ -540,7 +543,7 @@ export class Coordinator extends Archived {
     this.#context.answer(operation.id, { type: 'written', ...service, tag });
   }
 
-  #answerRead(operation: Operation, version: Version | null, reached: readonly number[]): void {
+  #respondToRead(operation: Operation, version: Version | null, reached: readonly number[]): void {
     this.#operations.delete(operation.number);
     if (operation.parent !== null) {
       const range = this.#operations.get(operation.parent);
@@ -552,7 +555,7 @@ export class Coordinator extends Archived {
     this.#context.answer(operation.id, { type: 'read', ...service, tag, value });
   }
 
-  #answerRange(
+  #respondToRange(
     operation: Operation,
     entries: readonly RegisterEntry[],
     more: boolean,

@@ -7,16 +7,19 @@ import type { RegisterRecord } from './record.ts';
 import type { RegisterOutcome, RegisterRequest } from './request.ts';
 
 export interface Moment {
-  /** Never decreases. Used for timeouts. */
+  /** Monotonic time, which never decreases. Used for timeouts. */
   readonly monotonicUs: number;
-  /** May jump. Used for tags, within the drift limit. */
+  /** Wall-clock time, which may jump. Used for tags, within the drift limit. */
   readonly wallMs: number;
 }
 
 export type RegisterEvent =
-  /** `boot`: the number of starts of this directory, including this one. `records`: its log. */
+  /**
+   * `boot`: how many times the member has started on this data directory, including now. `records`: the contents of its
+   * log.
+   */
   | { readonly type: 'start'; readonly boot: number; readonly records: readonly RegisterRecord[] }
-  /** `directory`: the sender's data directory. `addressee`: the receiver's, as the sender knows it. */
+  /** `directory`: the sender's data directory ID. `addressee`: the receiver's directory ID, as the sender knows it. */
   | {
       readonly type: 'receive';
       readonly from: number;

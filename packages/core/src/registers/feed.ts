@@ -18,12 +18,12 @@ export interface FeedPage {
   readonly last: boolean;
 }
 
-/** Number of extra stale positions tolerated before the feed is compacted. */
+/** Number of stale positions, beyond one per key, that are tolerated before the feed is compacted. */
 const COMPACT_SLACK = 64;
 
 export class Feed extends Archived {
   readonly #slots: ReadonlyMap<string, Slot>;
-  /** A key occurs once for each change. Only the position in its slot is current. */
+  /** The keys in change order. A key occurs once per change, and only the position stored in its slot is current. */
   #keys: string[] = [];
   #epoch = 1;
 
@@ -41,7 +41,7 @@ export class Feed extends Archived {
     return this.#epoch;
   }
 
-  /** Returns null if the key has changed again or is gone. */
+  /** Returns the slot of the key at this position, or null if the key has since changed again or been removed. */
   slotAt(at: number): Slot | null {
     const slot = this.#slots.get(this.#keys[at] as string);
     return slot?.at === at ? slot : null;
@@ -86,7 +86,7 @@ export class Feed extends Archived {
   }
 }
 
-/** Returns a slot's versions, the causally visible ones first, because a peer can expose those immediately. */
+/** Returns a slot's versions, the causally visible ones first, because a peer can make those visible immediately. */
 function slotVersions(slot: Slot | null): Version[] {
   if (slot === null) return [];
   const { newest, visible, siblings, visibleSiblings } = slot;
@@ -123,20 +123,23 @@ export class Checkpoint extends Archived {
   #metadata: StoreMetadata | null;
   #awaitingDependencies: readonly Version[];
   #awaitingIndex = 0;
-  /** Unread keys that have changed since, with their old content. */
+  /** The old contents of keys that changed before the checkpoint read them. */
   #preimages: KeyState[] = [];
   /** The next position to read, and the position where the feed ended when the checkpoint started. */
   #at = 0;
   #end: number;
 
-  constructor(standing: StoreMetadata | null, uncovered: readonly Version[], end: number) {
+  constructor(metadata: StoreMetadata | null, uncovered: readonly Version[], end: number) {
     super();
-    this.#metadata = standing;
+    this.#metadata = metadata;
     this.#awaitingDependencies = uncovered;
     this.#end = end;
   }
 
-  /** Must be called before the key at this position of the feed changes or disappears. */
+  /**
+   * Saves a key's old contents if the checkpoint still needs them. Must be called before the key at this feed position
+   * changes or is removed.
+   */
   keep(at: number, held: KeyState): void {
     if (at >= this.#at && at < this.#end) this.#preimages.push(copyKeyState(held));
   }
@@ -161,24 +164,24 @@ export class Checkpoint extends Archived {
 
   /** Returns the next piece, of about `sizeBytes`. */
   read(sizeBytes: number, feed: Feed): CheckpointPiece {
-    const standing = this.#metadata;
+    const metadata = this.#metadata;
     this.#metadata = null;
     const uncovered: Version[] = [];
     const held: KeyState[] = [];
-    let left = sizeBytes;
-    for (; left > 0 && this.#awaitingIndex < this.#awaitingDependencies.length; this.#awaitingIndex++) {
+    let remainingBytes = sizeBytes;
+    for (; remainingBytes > 0 && this.#awaitingIndex < this.#awaitingDependencies.length; this.#awaitingIndex++) {
       const version = this.#awaitingDependencies[this.#awaitingIndex] as Version;
       uncovered.push(version);
-      left -= sizeOfVersion(version);
+      remainingBytes -= sizeOfVersion(version);
     }
-    while (left > 0 && (this.#preimages.length > 0 || this.#at < this.#end)) {
+    while (remainingBytes > 0 && (this.#preimages.length > 0 || this.#at < this.#end)) {
       const next = this.#preimages.pop() ?? feed.slotAt(this.#at++);
-      left -= POSITION_BYTES;
+      remainingBytes -= POSITION_BYTES;
       if (next === null) continue;
       held.push(copyKeyState(next));
-      for (const version of collectVersions(next)) left -= sizeOfVersion(version);
+      for (const version of collectVersions(next)) remainingBytes -= sizeOfVersion(version);
     }
-    return { standing, uncovered, held };
+    return { standing: metadata, uncovered, held };
   }
 
   archive(field: Archive): void {

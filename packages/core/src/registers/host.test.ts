@@ -9,8 +9,8 @@ function startMachine(disk = new SimulatedDisk()): Machine {
   return new Machine(disk, () => nowMs++);
 }
 
-describe('a host of registers that fails', () => {
-  it('after an I/O error settles requests in flight, rejects later ones, and writes nothing more (R24)', () => {
+describe('a failing registers host', () => {
+  it('settles requests in flight after an I/O error, rejects later ones, and stops writing (R24)', () => {
     const machine = startMachine();
     machine.rest();
     machine.write(1, 'k', 'kept');
@@ -26,7 +26,7 @@ describe('a host of registers that fails', () => {
     machine.step();
     expect(machine.answers.get(3)).toEqual({ type: 'NotApplied', code: 'Failed', reached: [] });
     expect(machine.done.length).toBe(submitted);
-    // Only the repetition is rejected. The outcome of the first write stays unknown.
+    // Only the retry is rejected. The outcome of the original write stays unknown.
     const lost = machine.answers.get(2);
     const tag = lost?.type === 'Unknown' ? lost.tag : null;
     const terms = { level: 'strong', degradeTo: null, timeoutUs: 1_000_000, token: null } as const;
@@ -37,7 +37,7 @@ describe('a host of registers that fails', () => {
     expect(machine.host.status()).toMatchObject({ phase: 'failed', failure });
   });
 
-  it('also answers requests that arrive in the same iteration as the failure, before or after it', () => {
+  it('responds to requests that arrive in the same iteration as the failure, before or after it', () => {
     const machine = startMachine();
     machine.rest();
     machine.write(1, 'k', 'lost');
@@ -58,16 +58,16 @@ describe('a host of registers that fails', () => {
       machine.rest();
     }
     machine.disk.corrupt('log-1.wal', 150);
-    const again = startMachine(machine.disk);
-    again.write(1, 'k', 'v');
-    while (again.step()) {}
-    again.write(2, 'k', 'v');
-    again.host.turn();
-    expect(again.host.status().failure).toMatchObject({
+    const restarted = startMachine(machine.disk);
+    restarted.write(1, 'k', 'v');
+    while (restarted.step()) {}
+    restarted.write(2, 'k', 'v');
+    restarted.host.turn();
+    expect(restarted.host.status().failure).toMatchObject({
       code: 'CorruptLog',
       message: expect.stringContaining('log-1'),
     });
-    expect(again.answers.get(2)).toMatchObject({ type: 'NotApplied', code: 'Failed' });
+    expect(restarted.answers.get(2)).toMatchObject({ type: 'NotApplied', code: 'Failed' });
   });
 
   it('does not run with a log that contains unknown records', () => {
@@ -76,18 +76,18 @@ describe('a host of registers that fails', () => {
     let token = 0;
     const log: Log = new Log({
       submit: (operation) => {
-        const own = ++token;
-        queue.push(() => log.onDisk(own, disk.execute(operation)));
-        return own;
+        const ownToken = ++token;
+        queue.push(() => log.onDisk(ownToken, disk.execute(operation)));
+        return ownToken;
       },
     });
-    const rest = (): void => {
+    const drain = (): void => {
       for (let next = queue.shift(); next !== undefined; next = queue.shift()) next();
     };
     log.open();
-    rest();
+    drain();
     log.write([{ type: 'entry', entry: { term: 1, index: 1, origin: null, command: EMPTY_BYTES } }], 1);
-    rest();
+    drain();
     const machine = startMachine(disk);
     while (machine.step()) {}
     expect(machine.host.status()).toMatchObject({ phase: 'failed', failure: { code: 'MalformedBytes' } });

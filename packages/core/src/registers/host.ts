@@ -1,4 +1,4 @@
-/** Runs a replica of the registers on a World, and shortens its log with checkpoints. */
+/** Runs a replica of the registers on a `World` (clock, network and disk), and truncates its log with checkpoints. */
 import { assert } from '../base/assert.ts';
 import { type ByteReader, encodeShortLived } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
@@ -16,7 +16,10 @@ import { REGISTER_RULES } from './rules.ts';
 import type { Memory } from './store.ts';
 import type { Sibling, Tag } from './version.ts';
 
-/** All requests in progress have been answered when `onStopped` is called. Later ones are rejected with `Failed`. */
+/**
+ * When `onStopped` is called, all requests in progress have received a response. Later requests are rejected with
+ * `Failed`.
+ */
 export interface RegistersHostOptions extends RegistersOptions, JournalHostOptions {
   readonly onAnswer: (id: number, outcome: RegisterOutcome) => void;
   readonly checkpoint?: CheckpointOptions;
@@ -61,15 +64,15 @@ const CHECKPOINT = record({ at: varint, count: varint });
 export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Request> {
   readonly #options: RegistersHostOptions;
   readonly #replica: Registers;
-  readonly #growth: LogGrowth;
+  readonly #scheduler: CheckpointScheduler;
   #failure: HostFailure | null = null;
-  /** `at`: the last entry that the current checkpoint covers. `count`: the number of finished checkpoints. */
+  /** `at`: the last log entry that the current checkpoint covers. `count`: the number of finished checkpoints. */
   #checkpoint = { at: 0, count: 0 };
 
   constructor(options: RegistersHostOptions) {
     super(options);
     this.#options = options;
-    this.#growth = new LogGrowth(options.checkpoint ?? {});
+    this.#scheduler = new CheckpointScheduler(options.checkpoint ?? {});
     this.#replica = new Registers(options, this.outbox);
   }
 
@@ -93,7 +96,7 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Re
       phase: this.phase,
       failure: this.#failure,
       malformedFrames: this.malformedFrames,
-      logBytes: this.#growth.logBytes,
+      logBytes: this.#scheduler.logBytes,
       checkpoints: this.#checkpoint.count,
     };
   }
@@ -133,7 +136,7 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Re
   }
 
   protected override onOpen(recovered: Recovered): void {
-    this.step({ type: 'start', boot: recovered.boot, records: this.#growth.recover(recovered) });
+    this.step({ type: 'start', boot: recovered.boot, records: this.#scheduler.recover(recovered) });
   }
 
   protected override onRequest(input: Request): void {
@@ -148,7 +151,8 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Re
   }
 
   protected override decode(from: number, reader: ByteReader): RegisterEvent | null {
-    // A frame from another store almost always decodes to an epoch that is out of range.
+    // The frame starts with store ID + epoch, so a frame from another store almost always decodes to an epoch that is
+    // out of range.
     const epoch = (reader.u32() - this.#replica.storeId) >>> 0;
     const [directory, addressee] = [reader.varint(), reader.varint()];
     const message = readRegisterMessage(reader);
@@ -177,7 +181,7 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Re
       case 'persist': {
         const command = encodeRegisterRecord(effect.record);
         this.journal.append(command, effect.mark);
-        return this.#growth.onLogged(command.length);
+        return this.#scheduler.onLogged(command.length);
       }
       case 'answer':
         assert(effect.after <= this.journal.persisted, 'an answer leaves after its records are durable');
@@ -204,28 +208,28 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Re
     const replica = this.#replica;
     if (!replica.isCheckpointing) {
       // Nothing is being written, so the store matches the log up to this entry.
-      const at = this.#growth.isDue ? this.journal.written : 0;
+      const at = this.#scheduler.isDue ? this.journal.written : 0;
       if (at === 0) return;
       this.#checkpoint.at = at;
       replica.beginCheckpoint();
-      this.#growth.onBegun(this.journal.waitingBytes);
+      this.#scheduler.onBegun(this.journal.waitingBytes);
     }
     const { at } = this.#checkpoint;
-    const { isLast, ...piece } = replica.readCheckpoint(this.#growth.pieceBytes);
+    const { isLast, ...piece } = replica.readCheckpoint(this.#scheduler.pieceBytes);
     const command = encodeRegisterRecord({ type: 'checkpoint', at, ...piece });
     this.journal.append(command);
-    this.#growth.onPiece(command.length);
+    this.#scheduler.onPiece(command.length);
     const { finishesCheckpoints } = this.#options.rules ?? REGISTER_RULES;
     if (finishesCheckpoints ? !isLast : piece.standing === null) return;
     this.journal.beginAfter(at);
     this.#checkpoint.count++;
-    this.#growth.onNamed();
+    this.#scheduler.onNamed();
   }
 
   archive(field: Archive): void {
     archivePart(field, this.#replica);
     archivePart(field, this.journal);
-    archivePart(field, this.#growth);
+    archivePart(field, this.#scheduler);
     this.#checkpoint = field(CHECKPOINT, this.#checkpoint);
     this.phase = field(HOST_PHASE, this.phase);
     this.#failure = field(json(), this.#failure);
@@ -238,8 +242,8 @@ export interface CheckpointOptions {
   /** Minimum growth of the log before a new checkpoint starts. Default: 16 MiB. */
   readonly growthBytesMin?: number;
   /**
-   * Approximate size of a piece of a checkpoint. Each turn writes one piece together with its other records. Default:
-   * 256 KiB.
+   * Approximate size of a piece of a checkpoint. Each iteration writes one piece together with its other records.
+   * Default: 256 KiB.
    */
   readonly pieceBytes?: number;
 }
@@ -251,7 +255,7 @@ const PIECE_BYTES = 256 * 1_024;
  * Schedules a checkpoint when the log has grown by the size of the last one, and by at least `growthBytesMin`. So
  * checkpoints at most double the bytes written, and recovery reads at most about twice the state, or that minimum.
  */
-class LogGrowth extends Archived {
+class CheckpointScheduler extends Archived {
   readonly pieceBytes: number;
   readonly #growthBytesMin: number;
   /** Size of the last complete checkpoint. */
@@ -259,7 +263,7 @@ class LogGrowth extends Archived {
   /** Bytes logged since the position of the last complete checkpoint. */
   #growthBytes = 0;
   /** Bytes written so far for the checkpoint in progress. */
-  #pieceBytes = 0;
+  #inProgressBytes = 0;
   /** Bytes logged after the position that the checkpoint in progress covers. */
   #laterBytes = 0;
 
@@ -272,7 +276,7 @@ class LogGrowth extends Archived {
 
   /** Number of log bytes that recovery would replay. */
   get logBytes(): number {
-    return this.#checkpointBytes + this.#growthBytes + this.#pieceBytes;
+    return this.#checkpointBytes + this.#growthBytes + this.#inProgressBytes;
   }
 
   get isDue(): boolean {
@@ -284,21 +288,21 @@ class LogGrowth extends Archived {
     this.#laterBytes += bytes;
   }
 
-  /** A checkpoint has started. It does not cover the last `laterBytes` of the log. */
+  /** Called when a checkpoint starts. It does not cover the last `laterBytes` of the log. */
   onBegun(laterBytes: number): void {
-    this.#pieceBytes = 0;
+    this.#inProgressBytes = 0;
     this.#laterBytes = laterBytes;
   }
 
   onPiece(bytes: number): void {
-    this.#pieceBytes += bytes;
+    this.#inProgressBytes += bytes;
   }
 
-  /** The checkpoint is complete, and the log starts with it. */
+  /** Called when the checkpoint is complete, so that the log now starts with it. */
   onNamed(): void {
-    this.#checkpointBytes = this.#pieceBytes;
+    this.#checkpointBytes = this.#inProgressBytes;
     this.#growthBytes = this.#laterBytes;
-    this.#pieceBytes = 0;
+    this.#inProgressBytes = 0;
   }
 
   /** Returns the pieces of the last complete checkpoint, and then the records that it does not cover. */
@@ -323,7 +327,7 @@ class LogGrowth extends Archived {
   archive(field: Archive): void {
     this.#checkpointBytes = field(varint, this.#checkpointBytes);
     this.#growthBytes = field(varint, this.#growthBytes);
-    this.#pieceBytes = field(varint, this.#pieceBytes);
+    this.#inProgressBytes = field(varint, this.#inProgressBytes);
     this.#laterBytes = field(varint, this.#laterBytes);
   }
 }

@@ -1,4 +1,4 @@
-/** Initial data: the same at all members, and read only once. */
+/** Tests initial data, which must be the same on all members and is read only once. */
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../base/bytes.ts';
 import { type ClusterSettings, MS, RegistersCluster } from '../verification/protocols/registers/manual-cluster.ts';
@@ -15,11 +15,11 @@ function createCluster(settings: ClusterSettings = {}): RegistersCluster {
   return new RegistersCluster(3, { initial: DATA, buckets: [{ prefix: 'carts/', admits: 'siblings' }], ...settings });
 }
 
-function dataOf(cluster: RegistersCluster, member: number, key: string): string | null {
+function readValue(cluster: RegistersCluster, member: number, key: string): string | null {
   return cluster.told(cluster.read(member, key, 'eventual'));
 }
 
-describe('initial data', () => {
+describe('initial values', () => {
   it('are available at every level and member from the start, without any message (REG17)', () => {
     const cluster = createCluster();
     for (const id of cluster.ids) {
@@ -34,7 +34,7 @@ describe('initial data', () => {
     cluster.slow.add(1);
     cluster.cut = () => true;
     cluster.start(1);
-    expect(dataOf(cluster, 1, 'a')).toBe('one');
+    expect(readValue(cluster, 1, 'a')).toBe('one');
   });
 
   it('are replaced by every write, even a weak one or one from a member with a wrong clock (REG17)', () => {
@@ -45,8 +45,8 @@ describe('initial data', () => {
     expect(cluster.told(cluster.write(2, 'b', 'x', 'eventual'))).toBe('NotApplied: ClockDrift');
     expect(cluster.later(cluster.write(2, 'b', 'strong', 'strong'))).toBe('written at strong');
     cluster.run(20 * SECOND);
-    expect(cluster.ids.map((id) => dataOf(cluster, id, 'a'))).toEqual(['weak', 'weak', 'weak']);
-    expect(cluster.ids.map((id) => dataOf(cluster, id, 'b'))).toEqual(['strong', 'strong', 'strong']);
+    expect(cluster.ids.map((id) => readValue(cluster, id, 'a'))).toEqual(['weak', 'weak', 'weak']);
+    expect(cluster.ids.map((id) => readValue(cluster, id, 'b'))).toEqual(['strong', 'strong', 'strong']);
   });
 
   it('stay deleted after restarts, and at a member that starts again without data (REG17, G8, G13)', () => {
@@ -58,29 +58,29 @@ describe('initial data', () => {
     for (const id of cluster.ids) {
       cluster.crash(id);
       cluster.start(id);
-      expect(dataOf(cluster, id, 'a')).toBe('absent');
+      expect(readValue(cluster, id, 'a')).toBe('absent');
       expect(cluster.siblings(id, 'carts/x').values).toEqual([]);
     }
     cluster.wipe(3);
     cluster.start(3);
     cluster.run(30 * SECOND);
-    expect(cluster.ids.map((id) => dataOf(cluster, id, 'a'))).toEqual(['absent', 'absent', 'absent']);
+    expect(cluster.ids.map((id) => readValue(cluster, id, 'a'))).toEqual(['absent', 'absent', 'absent']);
     expect(cluster.ids.map((id) => cluster.siblings(id, 'carts/x').values)).toEqual([[], [], []]);
     for (const id of cluster.ids) expect(cluster.replica(id).digest()).toEqual(cluster.replica(1).digest());
     expect(cluster.later(cluster.read(3, 'a', 'strong'))).toBe('absent');
   });
 
-  it('a wiped member starts with them, in whatever order they are given, and then gets later writes (REG17)', () => {
+  it('are loaded by a wiped member in any order, and then replaced by later writes (REG17)', () => {
     const cluster = createCluster();
     cluster.later(cluster.write(1, 'a', 'written', 'strong'));
     cluster.wipe(3);
     cluster.settings = { ...cluster.settings, initial: new Map([...DATA].reverse()) };
     cluster.start(3);
-    expect(dataOf(cluster, 3, 'a')).toBe('one');
+    expect(readValue(cluster, 3, 'a')).toBe('one');
     expect(cluster.told(cluster.read(3, 'a', 'strong'))).toBe('NotApplied: NotJoined');
     cluster.run(5 * SECOND);
-    expect(dataOf(cluster, 3, 'a')).toBe('written');
-    expect(dataOf(cluster, 3, 'b')).toBe('two');
+    expect(readValue(cluster, 3, 'a')).toBe('written');
+    expect(readValue(cluster, 3, 'b')).toBe('two');
     expect(cluster.replica(3).digest()).toEqual(cluster.replica(1).digest());
   });
 
@@ -88,16 +88,16 @@ describe('initial data', () => {
     const cluster = createCluster();
     const { log, boot, directory } = cluster.member(1);
     for (const initial of [new Map([['c', utf8('three')]]), new Map<string, Uint8Array>()]) {
-      const again = createCluster({ initial });
-      for (const id of again.ids) again.crash(id);
-      Object.assign(again.member(1), { log, boot, directory });
-      again.start(1);
-      expect(dataOf(again, 1, 'a')).toBe('one');
-      expect(dataOf(again, 1, 'c')).toBe('absent');
+      const otherCluster = createCluster({ initial });
+      for (const id of otherCluster.ids) otherCluster.crash(id);
+      Object.assign(otherCluster.member(1), { log, boot, directory });
+      otherCluster.start(1);
+      expect(readValue(otherCluster, 1, 'a')).toBe('one');
+      expect(readValue(otherCluster, 1, 'c')).toBe('absent');
     }
   });
 
-  it('are loaded again at the next start if a power cut came before they were durable (REG17)', () => {
+  it('are loaded again at the next start if power failed before they were durable (REG17)', () => {
     const cluster = createCluster();
     cluster.wipe(1);
     cluster.slow.add(1);
@@ -108,11 +108,11 @@ describe('initial data', () => {
     cluster.slow.clear();
     cluster.start(1);
     cluster.run(5 * SECOND);
-    expect(dataOf(cluster, 1, 'a')).toBe('one');
+    expect(readValue(cluster, 1, 'a')).toBe('one');
     expect(cluster.replica(1).status()).toMatchObject({ joined: true, bound: true });
   });
 
-  it('a member with different initial data is rejected, and its status says so (REG17)', () => {
+  it('must match on all members: a member with different ones is rejected (REG17)', () => {
     const cluster = createCluster();
     const before = cluster.replica(1).status().vector;
     cluster.wipe(3);
@@ -120,14 +120,14 @@ describe('initial data', () => {
     cluster.start(3);
     cluster.later(cluster.write(3, 'a', 'of the stranger', 'eventual'));
     cluster.run(5 * SECOND);
-    expect(dataOf(cluster, 1, 'a')).toBe('one');
+    expect(readValue(cluster, 1, 'a')).toBe('one');
     expect(cluster.replica(1).status().vector.compare(before)).toBe('equal');
     expect(cluster.replica(1).status().counters.foreignJoins).toBeGreaterThan(0);
     expect(cluster.replica(3).status()).toMatchObject({ bound: false, joined: false });
     expect(cluster.later(cluster.read(2, 'a', 'strong'))).toBe('one');
   });
 
-  it('have a size limit, which one record of the log can hold (REG17)', () => {
+  it('have a size limit, so that they fit into one log record (REG17)', () => {
     const big = new Map(Array.from({ length: 5 }, (_, i) => [`${i}`, new Uint8Array(1_000_000)]));
     const many = new Map(Array.from({ length: MAX_INITIAL_KEYS + 1 }, (_, i) => [`${i}`, utf8('')]));
     expect(5 * 1_000_000).toBeGreaterThan(MAX_INITIAL_BYTES);

@@ -11,7 +11,9 @@ const VALUE_BYTES = 270_000;
 /** Maximum size of a page, including the version that filled it. */
 const BOUND_BYTES = PAGE_BYTES + VALUE_BYTES;
 
-/** Lets member 3 learn of writes only from messages of these types. Returns the size of the largest one. */
+/**
+ * Drops all messages to member 3 except those of `allowedTypes`. Returns the size of the largest message that was sent.
+ */
 function largestMessageBytes(level: 'eventual' | 'weak', allowedTypes: readonly RegisterMessage['type'][]): number {
   const cluster = new RegistersCluster(3);
   let bytes = 0;

@@ -3,7 +3,7 @@ import type { SimulatedDisk } from '../verification/simulation/world/disk.ts';
 import type { DiskOperation, World } from '../world/world.ts';
 import { type RegisterOutcome, RegistersHost } from './index.ts';
 
-/** A cluster of one member with a disk that completes one operation per `step`. */
+/** A single-member cluster whose disk completes one operation per `step`. */
 export class Machine {
   readonly disk: SimulatedDisk;
   readonly host: RegistersHost;
@@ -35,7 +35,7 @@ export class Machine {
     this.host.start();
   }
 
-  /** Returns false when no disk operation is left. */
+  /** Completes one disk operation and runs one iteration of the host. Returns false when no disk operation is left. */
   step(): boolean {
     const next = this.#queue.shift();
     if (next !== undefined) {
@@ -46,7 +46,7 @@ export class Machine {
     return this.#queue.length > 0;
   }
 
-  /** Completes all disk operations without calling the host's `turn`. */
+  /** Completes all pending disk operations without running an iteration of the host. */
   complete(): void {
     for (const { token, operation } of this.#queue.splice(0)) {
       this.host.onDisk(token, this.disk.execute(operation));

@@ -1,4 +1,7 @@
-/** The messages between replicas. The host adds the configuration and the data directories of sender and receiver. */
+/**
+ * The messages between replicas. The host adds the store ID, the epoch, and the data directory IDs of the sender and
+ * the receiver.
+ */
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
 import type { HybridTime, VectorClock } from '../clocks/index.ts';
 import { bool, list, messages, oneOf, orNull, record, string, u32, varint } from '../consensus/codecs.ts';
@@ -6,8 +9,8 @@ import { LIST_MAX } from '../consensus/entry-codec.ts';
 import { HYBRID_TIME, TAG, type Tag, VECTOR_CLOCK, VERSION, type Version } from './version.ts';
 
 /**
- * A position in a peer's feed. `life` is the feed id: if it differs from the feed's current id, the feed has been
- * renumbered and the cursor is invalid.
+ * A position in a peer's change feed. `life` is the feed ID: if it differs from the feed's current ID, the feed has
+ * been renumbered and the cursor is invalid.
  */
 export interface Cursor {
   readonly life: number;
@@ -33,11 +36,12 @@ export interface RangeSum extends TimeRange {
 }
 
 /**
- * Whether the sender counts in quorums: in the current epoch (`now`), only in the previous one (`before`), only in
- * `earlier` ones, or `never`. On the wire, the first two values match the boolean of releases with fixed membership.
+ * The sender's quorum participation: whether it counts in the current epoch (`now`), last counted in the previous one
+ * (`before`) or in an `earlier` one, or has `never` counted. On the wire, the first two values match the boolean that
+ * releases with fixed membership sent.
  */
-const PARTS = ['never', 'now', 'before', 'earlier'] as const;
-export type Part = (typeof PARTS)[number];
+const PARTICIPATIONS = ['never', 'now', 'before', 'earlier'] as const;
+export type Participation = (typeof PARTICIPATIONS)[number];
 
 export type RegisterMessage =
   /**
@@ -47,7 +51,7 @@ export type RegisterMessage =
   | { readonly type: 'join'; readonly initial: number; readonly proof: number }
   /** Requests another `join` that echoes this nonce, because the member is bound to a different directory. */
   | { readonly type: 'prove'; readonly proof: number }
-  | { readonly type: 'bound'; readonly joined: Part }
+  | { readonly type: 'bound'; readonly joined: Participation }
   /** Requests the newest version of a key. */
   | { readonly type: 'query'; readonly operation: number; readonly round: number; readonly key: string }
   | {
@@ -100,7 +104,7 @@ export type RegisterMessage =
       readonly bindings: readonly number[];
       readonly cursor: Cursor;
       readonly wallMs: number;
-      readonly joined: Part;
+      readonly joined: Participation;
     }
   | {
       readonly type: 'delta';
@@ -110,13 +114,16 @@ export type RegisterMessage =
       /** Set only in the last page: a member with all pages has everything that this vector covers. */
       readonly vector: VectorClock | null;
       readonly collected: Tag | null;
-      readonly joined: Part;
+      readonly joined: Participation;
       /** The `wallMs` echoed from the `pull` message, followed by the sender's own wall clock. */
       readonly askedMs: number;
       readonly wallMs: number;
     }
   | { readonly type: 'audit'; readonly collected: Tag | null; readonly ranges: readonly RangeSum[] }
-  /** All versions in a range whose checksums differ. If `wants` is set, the receiver responds with its newer ones. */
+  /**
+   * All versions in a range whose checksums differ. If `wants` is set, the receiver responds with any newer versions
+   * that it has.
+   */
   | {
       readonly type: 'repair';
       readonly range: TimeRange;
@@ -147,7 +154,7 @@ export const REGISTER_MESSAGE_TYPES = [
   'deleted',
 ] as const satisfies readonly RegisterMessage['type'][];
 
-const PART = oneOf(PARTS);
+const PARTICIPATION = oneOf(PARTICIPATIONS);
 const BINDINGS = list(varint, LIST_MAX);
 const VERSIONS = list(VERSION, LIST_MAX);
 const MAYBE_VERSION = orNull(VERSION);
@@ -161,7 +168,7 @@ export const KEY_PAGE = record<KeyPage>({ versions: VERSIONS, through: orNull(st
 const MESSAGES = messages<RegisterMessage>(REGISTER_MESSAGE_TYPES, {
   join: { initial: u32, proof: varint },
   prove: { proof: varint },
-  bound: { joined: PART },
+  bound: { joined: PARTICIPATION },
   query: { ...ROUND, key: string },
   queried: { ...ROUND, version: MAYBE_VERSION, floor: MAYBE_TAG, ...VOTE },
   list: { ...ROUND, prefix: string, after: orNull(string) },
@@ -171,14 +178,14 @@ const MESSAGES = messages<RegisterMessage>(REGISTER_MESSAGE_TYPES, {
   push: { version: VERSION },
   pushed: { origin: string, sequence: varint },
   weak: { version: VERSION },
-  pull: { seen: VECTOR_CLOCK, bindings: BINDINGS, cursor: CURSOR, wallMs: varint, joined: PART },
+  pull: { seen: VECTOR_CLOCK, bindings: BINDINGS, cursor: CURSOR, wallMs: varint, joined: PARTICIPATION },
   delta: {
     from: CURSOR,
     next: CURSOR,
     versions: VERSIONS,
     vector: orNull(VECTOR_CLOCK),
     collected: MAYBE_TAG,
-    joined: PART,
+    joined: PARTICIPATION,
     askedMs: varint,
     wallMs: varint,
   },
@@ -191,7 +198,7 @@ export function writeRegisterMessage(writer: ByteWriter, message: RegisterMessag
   MESSAGES.encode(writer, message);
 }
 
-/** Throws `MalformedBytes` and the errors of the clocks. */
+/** Throws `MalformedBytes`, or a clock codec's error, if the message cannot be decoded. */
 export function readRegisterMessage(reader: ByteReader): RegisterMessage {
   return MESSAGES.decode(reader);
 }

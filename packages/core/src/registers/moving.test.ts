@@ -3,8 +3,8 @@ import { MS, RegistersCluster } from '../verification/protocols/registers/manual
 
 const SECOND = 1_000 * MS;
 
-describe('registers whose members change', () => {
-  it('keep everything, at every level, when all initial members are replaced one after another (REG22)', () => {
+describe('during membership changes, the registers', () => {
+  it('keep all data at every level when all initial members are replaced one by one (REG22)', () => {
     const cluster = new RegistersCluster(3);
     cluster.later(cluster.write(1, 'strong', 'a', 'strong'));
     cluster.later(cluster.write(2, 'causal', 'b', 'causal'));
@@ -25,8 +25,8 @@ describe('registers whose members change', () => {
       expect(cluster.replica(next).status()).toMatchObject({ joined: true });
     }
     for (const level of ['strong', 'causal', 'eventual'] as const) {
-      const told = ['strong', 'causal', 'eventual', 'gone'].map((key) => cluster.later(cluster.read(5, key, level)));
-      expect(told).toEqual(['a', 'b', 'c', 'absent']);
+      const results = ['strong', 'causal', 'eventual', 'gone'].map((key) => cluster.later(cluster.read(5, key, level)));
+      expect(results).toEqual(['a', 'b', 'c', 'absent']);
     }
     expect(cluster.later(cluster.write(6, 'strong', 'new', 'strong'))).toBe('written at strong');
     expect(cluster.later(cluster.read(4, 'strong', 'strong'))).toBe('new');
@@ -50,7 +50,7 @@ describe('registers whose members change', () => {
     const cluster = new RegistersCluster(3);
     cluster.cut = (from, to) => from === 3 || to === 3;
     cluster.later(cluster.write(1, 'x', 'a', 'strong'));
-    // Only members 1 and 2 have the write, and nobody hears from them.
+    // Only members 1 and 2 have the write, and they are unreachable.
     cluster.cut = (from, to) => from < 3 || to < 3;
     cluster.move([3, 4, 5]);
     cluster.run(5 * SECOND);
@@ -59,7 +59,7 @@ describe('registers whose members change', () => {
     expect(cluster.replica(3).status()).toMatchObject({ joined: false, voting: [] });
   });
 
-  it('do not let a member that was removed, and does not know it, read or write strongly (REG22, G16)', () => {
+  it('serve no strong request on a member that does not know that it was removed (REG22, G16)', () => {
     const cluster = new RegistersCluster(3);
     cluster.later(cluster.write(1, 'x', 'old', 'strong'));
     cluster.move([2, 3, 4]);
@@ -70,7 +70,7 @@ describe('registers whose members change', () => {
     expect(cluster.later(cluster.read(2, 'x', 'strong'))).toBe('new');
   });
 
-  it('finish a strong write that a change of the members interrupts (REG22)', () => {
+  it('finish a strong write that a membership change interrupts (REG22)', () => {
     const cluster = new RegistersCluster(3);
     cluster.cut = (from, _, message) => from === 1 && message.type === 'store';
     const write = cluster.write(1, 'x', 'a', 'strong', { timeoutUs: 10 * SECOND });
@@ -98,7 +98,7 @@ describe('registers whose members change', () => {
     expect(cluster.later(cluster.read(4, 'x', 'strong'))).toBe('a');
   });
 
-  it('let a learner serve strong requests, to which it adds no vote (REG22)', () => {
+  it('let a learner coordinate strong requests without counting in their quorums (REG22)', () => {
     const cluster = new RegistersCluster(3);
     cluster.later(cluster.write(1, 'x', 'a', 'strong'));
     cluster.move([1, 2, 3], { learners: [4] });
@@ -130,7 +130,7 @@ describe('registers whose members change', () => {
   it('do not let a wiped member vote after fetching only from the previous epoch’s voters (REG8, REG22)', () => {
     const cluster = new RegistersCluster(3);
     const isVersion = (type: string) => ['store', 'push', 'delta', 'repair'].includes(type);
-    // Member 2 cannot take part yet, because it hears only from member 4.
+    // Member 2 cannot join yet, because it can reach only member 4.
     cluster.cut = (from, to) => (from === 2 && to !== 4) || (to === 2 && from !== 4);
     cluster.move([1, 2, 4], { learners: [3] });
     cluster.run(5 * SECOND);

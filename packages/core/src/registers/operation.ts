@@ -12,7 +12,7 @@ const STAGES = ['waiting', 'asking', 'storing', 'logging', 'gathering'] as const
  *   waiting ──has seen what the session has──► asking ──a majority of tags──► storing ──a majority agrees──► answered
  *      └──── eventual, causal ───────────────► logging ──durable here──► answered
  *
- * A strong range asks page by page. It is `gathering` while some keys of the page have strong reads of their own.
+ * A strong range queries page by page. It is `gathering` while some keys of the page are read by separate strong reads.
  */
 export type Stage = (typeof STAGES)[number];
 
@@ -38,14 +38,14 @@ export interface RangeScan {
   /** The last key of the current page, or null on the last page. */
   through: string | null;
   entries: RegisterEntry[];
-  /** Number of single-key strong reads still in flight. */
+  /** Number of single-key strong reads that are still in flight. */
   open: number;
   reached: number[];
 }
 
 export interface Operation {
   readonly number: number;
-  /** The range operation for which this one reads a key, or null for a client's own request. */
+  /** For a read of one key of a range, the number of the range's operation. Null for a client's own request. */
   readonly parent: number | null;
   /** The client's request id. */
   readonly id: number;

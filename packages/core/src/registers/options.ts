@@ -10,7 +10,7 @@ export interface RegisterTiming {
   readonly retryUs: number;
   /** Time between two audits. Each audit compares this member with the next peer. */
   readonly auditUs: number;
-  /** Time without messages after which a peer counts as away. */
+  /** Time without messages after which a peer is suspected to be down. */
   readonly awayUs: number;
 }
 
@@ -61,11 +61,11 @@ export const REGISTER_LIMITS: RegisterLimits = {
 export interface RegistersOptions {
   readonly member: number;
   /**
-   * The members that the store was created with, which identify it. A member added later learns its membership
-   * afterwards.
+   * The initial members, which identify the store. A member that is added later learns the current membership after it
+   * starts.
    */
   readonly members: readonly number[];
-  /** The random id of this data directory, not 0. */
+  /** The random ID of this data directory. It must not be 0. */
   readonly directory: number;
   /**
    * How far a hybrid clock may be ahead of the wall clock, and this wall clock may differ from the others. Default:
@@ -76,8 +76,8 @@ export interface RegistersOptions {
   readonly limits?: Partial<RegisterLimits>;
   readonly buckets?: readonly Bucket[];
   /**
-   * Initial data, read only when the directory is new. Give the same to all members, also when one restarts without
-   * data.
+   * Initial data, read only when the directory is new. Pass the same data to all members, including one that restarts
+   * with an empty directory.
    */
   readonly initial?: InitialData;
   /**
@@ -85,7 +85,7 @@ export interface RegistersOptions {
    * `NotJoined`.
    */
   readonly waitsForJoin?: boolean;
-  /** For tests that break one rule at a time. */
+  /** Lets tests inject bugs by replacing one rule at a time. */
   readonly rules?: RegisterRules;
 }
 
@@ -99,11 +99,11 @@ export function majoritySize({ length }: readonly number[]): number {
  * Returns the store id: a checksum of the initial members and the sibling buckets. Messages, tokens and contexts with
  * another id are rejected.
  */
-export function configurationId(first: readonly number[], buckets: readonly Bucket[] = []): number {
-  const keeping = buckets.filter(({ admits }) => admits === 'siblings');
+export function configurationId(initialMembers: readonly number[], buckets: readonly Bucket[] = []): number {
+  const siblingBuckets = buckets.filter(({ admits }) => admits === 'siblings');
   const kinds = buckets
-    .filter(({ prefix }) => keeping.some((outer) => prefix.startsWith(outer.prefix)))
+    .filter(({ prefix }) => siblingBuckets.some((outer) => prefix.startsWith(outer.prefix)))
     .map(({ prefix, admits }) => JSON.stringify([prefix, admits === 'siblings']))
     .sort();
-  return crc32c(utf8([[...first].sort((a, b) => a - b).join(), ...kinds].join('\n')));
+  return crc32c(utf8([[...initialMembers].sort((a, b) => a - b).join(), ...kinds].join('\n')));
 }

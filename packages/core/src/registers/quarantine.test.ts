@@ -5,7 +5,7 @@ import { ClockSkewMonitor } from './clock-skew-monitor.ts';
 import type { Level } from './index.ts';
 
 const SECOND = 1_000 * MS;
-const WEAKER: readonly Level[] = ['weak', 'eventual', 'causal'];
+const WEAKER_LEVELS: readonly Level[] = ['weak', 'eventual', 'causal'];
 
 /** Returns how far a write's tag is ahead of another member's wall clock. */
 function aheadMs(cluster: RegistersCluster, write: number, member: number): number | null {
@@ -17,11 +17,11 @@ describe('a member whose wall clock differs too much from the others', () => {
   it.each([
     ['ahead', 60_000],
     ['behind', -60_000],
-  ])('that is %s creates no tags from its clock, and reports it (REG10, G10)', (state, jumpMs) => {
+  ])('creates no tags from a clock that is %s, and reports the skew (REG10, G10)', (state, jumpMs) => {
     const cluster = new RegistersCluster(3);
     cluster.later(cluster.write(1, 'x', 'before', 'eventual'));
     cluster.member(1).wallMs += jumpMs;
-    for (const level of WEAKER)
+    for (const level of WEAKER_LEVELS)
       expect(cluster.told(cluster.write(1, 'x', level, level)), level).toBe('NotApplied: ClockDrift');
     expect(cluster.replica(1).status()).toMatchObject({ clock: state, counters: { driftRefusals: 3 } });
     expect(cluster.replica(2).status().clock).toBe('trusted');
@@ -39,7 +39,7 @@ describe('a member whose wall clock differs too much from the others', () => {
     expect(aheadMs(cluster, write, 2)).toBeLessThanOrEqual(0);
   });
 
-  it('can still write strongly, with tags that follow those of a majority (REG10, G14)', () => {
+  it('can still make strong writes, with tags derived from those of a majority (REG10, G14)', () => {
     const cluster = new RegistersCluster(3);
     const before = cluster.write(2, 'x', 'a', 'strong');
     cluster.later(before);
@@ -68,7 +68,7 @@ describe('a member whose wall clock differs too much from the others', () => {
     expect(cluster.replica(1).status().clock).toBe('trusted');
   });
 
-  it('recovers without waiting for a wrong time that it used before hearing from its peers (REG10)', () => {
+  it('recovers immediately, even if it issued future tags before it heard from its peers (REG10)', () => {
     const cluster = new RegistersCluster(3);
     cluster.crash(1);
     cluster.member(1).wallMs += 3_600_000;
@@ -85,11 +85,11 @@ describe('a member whose wall clock differs too much from the others', () => {
     expect(Math.abs(aheadMs(cluster, write, 2) ?? Number.NaN)).toBeLessThan(1_000);
   });
 
-  it('is trusted until a majority disagrees; of two members, nobody knows which one is wrong (REG10)', () => {
-    const two = new RegistersCluster(2);
-    two.member(1).wallMs += 60_000;
-    two.run(2 * SECOND);
-    expect(two.later(two.write(1, 'x', 'a', 'eventual'))).toBe('written at eventual');
+  it('is trusted in a two-member cluster, where no majority can disagree with it (REG10)', () => {
+    const cluster2 = new RegistersCluster(2);
+    cluster2.member(1).wallMs += 60_000;
+    cluster2.run(2 * SECOND);
+    expect(cluster2.later(cluster2.write(1, 'x', 'a', 'eventual'))).toBe('written at eventual');
   });
 
   it('behaves the same after it was saved and loaded (REG10)', () => {
@@ -104,7 +104,7 @@ describe('a member whose wall clock differs too much from the others', () => {
 });
 
 describe('the comparison of wall clocks', () => {
-  it('leaves out learners, whose clocks may be wrong (REG10)', () => {
+  it('ignores learners, whose clocks may be wrong (REG10)', () => {
     const clockSkew = new ClockSkewMonitor({ majority: 2, maxDriftMs: 500 });
     clockSkew.follow([1, 2, 3], 2);
     const now = { monotonicUs: 1_000, wallMs: 1_000_000 };
@@ -137,11 +137,11 @@ describe('the comparison of wall clocks', () => {
         const clockSkew = new ClockSkewMonitor({ majority: 2, maxDriftMs: 500 });
         const at = (ms: number) => ({ monotonicUs: ms * 1_000, wallMs: 1_000_000 + ms });
         let nowMs = 0;
-        for (const [peer, { thereMs, backMs, skewMs }] of exchanges.entries()) {
+        for (const [peer, { thereMs: outboundMs, backMs, skewMs }] of exchanges.entries()) {
           clockSkew.onAsked(peer, at(nowMs));
           const askedMs = at(nowMs).wallMs;
-          const theirsMs = at(nowMs + thereMs).wallMs + skewMs;
-          nowMs += thereMs + backMs;
+          const theirsMs = at(nowMs + outboundMs).wallMs + skewMs;
+          nowMs += outboundMs + backMs;
           clockSkew.onAnswered(peer, askedMs, theirsMs, at(nowMs));
         }
         expect(clockSkew.stateAt(at(nowMs))).toBe('trusted');

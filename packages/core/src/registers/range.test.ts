@@ -1,4 +1,4 @@
-/** Strong ranges: each key is a strong read, and nothing more is promised. */
+/** Tests strong range reads. Each key is read linearizably, but the range is not a snapshot. */
 import { describe, expect, it } from 'vitest';
 import { type ClusterSettings, MS, RegistersCluster } from '../verification/protocols/registers/manual-cluster.ts';
 import type { RegisterRequest } from './request.ts';
@@ -20,7 +20,7 @@ function createFilledCluster(settings: ClusterSettings = {}): RegistersCluster {
 }
 
 describe('strong ranges', () => {
-  it('return what a majority has, ordered by key, in one round trip if all members agree (REG19)', () => {
+  it('return the majority’s values in key order, in one round trip if all members agree (REG19)', () => {
     const cluster = createFilledCluster();
     cluster.run(2 * SECOND);
     let stores = 0;
@@ -63,10 +63,10 @@ describe('strong ranges', () => {
   it('continue page by page until they have enough keys (REG19)', () => {
     const cluster = createFilledCluster({ limits: { pageKeys: 2 } });
     for (let i = 0; i < 9; i++) cluster.later(cluster.write(2, `c/${i}`, i % 3 === 0 ? null : `${i}`, 'strong'), MS);
-    let [largest, asked] = [0, 0];
+    let [largest, listRequests] = [0, 0];
     cluster.cut = (_, __, message) => {
       if (message.type === 'listed') largest = Math.max(largest, message.page.versions.length);
-      if (message.type === 'list') asked++;
+      if (message.type === 'list') listRequests++;
       return false;
     };
     expect(cluster.later(strongRange(cluster, 3, 'c/'))).toBe('c/1=1 c/2=2 c/4=4 c/5=5 c/7=7 c/8=8');
@@ -81,9 +81,9 @@ describe('strong ranges', () => {
       expect(cluster.answers.get(range)).toMatchObject({ more });
     }
     expect(largest).toBe(2);
-    asked = 0;
+    listRequests = 0;
     cluster.later(strongRange(cluster, 1, 'c/', { limit: 1 }));
-    expect(asked).toBeLessThanOrEqual(2 * 2);
+    expect(listRequests).toBeLessThanOrEqual(2 * 2);
   });
 
   it('limit the size of a page (REG19)', () => {
@@ -101,15 +101,15 @@ describe('strong ranges', () => {
     expect(largest).toBe(2);
   });
 
-  it('fail without a majority, or return a lower level and report it (REG19, REG4, G1)', () => {
+  it('fail without a majority, or degrade to a weaker level and report it (REG19, REG4, G1)', () => {
     const cluster = createFilledCluster();
     cluster.partition([1], [2, 3]);
-    const refused = strongRange(cluster, 1, 'a/');
-    const less = strongRange(cluster, 1, 'a/', { degradeTo: 'eventual' });
+    const rejected = strongRange(cluster, 1, 'a/');
+    const degraded = strongRange(cluster, 1, 'a/', { degradeTo: 'eventual' });
     cluster.run(SECOND);
-    expect(cluster.told(refused)).toBe('NotApplied: NoMajority');
-    expect(cluster.told(less)).toBe('a/1=a/1 a/3=a/3');
-    expect(cluster.answers.get(less)).toMatchObject({ level: 'eventual', reached: [1] });
+    expect(cluster.told(rejected)).toBe('NotApplied: NoMajority');
+    expect(cluster.told(degraded)).toBe('a/1=a/1 a/3=a/3');
+    expect(cluster.answers.get(degraded)).toMatchObject({ level: 'eventual', reached: [1] });
     const cancelled = strongRange(cluster, 1, 'a/');
     cluster.cancel(1, cancelled);
     expect(cluster.told(cancelled)).toBe('NotApplied: Cancelled');
@@ -121,11 +121,11 @@ describe('strong ranges', () => {
     cluster.cut = (from, _, { type }) => from === 1 && type !== 'query' && type !== 'stored' && type !== 'list';
     cluster.later(cluster.write(1, 'a/3', 'new', 'strong'));
     const range = strongRange(cluster, 1, 'a/');
-    const less = strongRange(cluster, 1, 'a/', { degradeTo: 'weak' });
+    const degraded = strongRange(cluster, 1, 'a/', { degradeTo: 'weak' });
     cluster.run(10 * MS);
     expect(cluster.replica(1).status().underway).toBe(4);
     cluster.run(200 * MS);
-    expect(cluster.told(less)).toBe('a/1=a/1 a/3=new');
+    expect(cluster.told(degraded)).toBe('a/1=a/1 a/3=new');
     expect(cluster.replica(1).status().underway).toBe(2);
     cluster.run(SECOND);
     expect(cluster.told(range)).toBe('NotApplied: NoMajority');
@@ -149,7 +149,7 @@ describe('strong ranges', () => {
     expect(cluster.later(strongRange(cluster, 2, 'carts/locks/'))).toBe('carts/locks/a=held');
   });
 
-  it('continue after their member was saved and loaded at any moment (REG19)', () => {
+  it('continue after their coordinator was saved and loaded at any moment (REG19)', () => {
     const cluster = createFilledCluster({ limits: { pageKeys: 1 } });
     cluster.cut = (from, _, { type }) => from === 1 && type !== 'query' && type !== 'stored';
     cluster.later(cluster.write(1, 'a/3', 'new', 'strong'));

@@ -5,7 +5,7 @@ import { addSeen, type Operation, participantIds, type RangeScan, type Reply } f
 import type { RegistersContext } from './registers-context.ts';
 import type { RegisterEntry, RegisterRequest } from './request.ts';
 import { isSameVersion, laterVersion, type RegisterRules } from './rules.ts';
-import { valuesOf } from './siblings.ts';
+import { siblingValues } from './siblings.ts';
 import type { Store } from './store.ts';
 import { PAGE_BYTES, type Version } from './version.ts';
 
@@ -36,7 +36,7 @@ export function scanLocal(
     const siblings = store.siblings(key, isCausal);
     const version = isCausal ? store.visible(key) : store.newest(key);
     looked.push(...siblings, ...(version === null ? [] : [version]));
-    for (const { tag, value } of valuesOf(siblings)) entries.push({ key, tag, value });
+    for (const { tag, value } of siblingValues(siblings)) entries.push({ key, tag, value });
     if (version !== null && version.value !== null) entries.push({ key, tag: version.tag, value: version.value });
     if (entries.length > limit) return { entries: entries.slice(0, limit), more: true, looked };
   }
@@ -52,8 +52,8 @@ export interface MergedPage {
 }
 
 /**
- * Compares the pages from a quorum. A key that is on none of them does not exist. The first page is the local one, and
- * has the weight `ownVote`.
+ * Merges the pages from a quorum. A key that is on none of them does not exist. The first page is the local one; it
+ * counts towards the quorum only if `ownVote` is 1.
  */
 export function mergePages(
   pages: readonly KeyPage[],
@@ -85,7 +85,7 @@ export function mergePages(
 
 type RangeRequest = Extract<RegisterRequest, { type: 'range' }>;
 
-/** What the coordinator does for a range. */
+/** The coordinator's operations that a strong range needs. */
 export interface RangeSteps {
   /** Requests the next page from the voters. */
   readonly ask: (range: Operation) => void;
@@ -118,7 +118,7 @@ export class StrongRanges {
     this.#steps.ask(range);
   }
 
-  /** A majority has sent its pages. */
+  /** Called when a majority has sent its pages. */
   onPages(range: Operation, request: RangeRequest, votes: readonly Reply[]): void {
     const { store, rules, limits } = this.#context;
     const gathering = requireScan(range);

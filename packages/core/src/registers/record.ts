@@ -24,7 +24,7 @@ import {
 export type RegisterRecord =
   /** Adds versions. Afterwards the store has everything that `vector` covers. */
   | { readonly type: 'install'; readonly versions: readonly Version[]; readonly vector: VectorClock | null }
-  /** The initial data; `id` is their checksum. */
+  /** The initial data; `id` is its checksum. */
   | { readonly type: 'initial'; readonly id: number; readonly versions: readonly Version[] }
   /** `member` now uses this data directory. Its previous directory is permanently retired. */
   | { readonly type: 'bind'; readonly member: number; readonly directory: number }
@@ -94,8 +94,8 @@ export interface Slot extends KeyState {
   at: number;
 }
 
-/** Returns null if nothing is held. */
-export function keyOf({ newest, visible, siblings, visibleSiblings }: KeyState): string | null {
+/** Returns the key that a state belongs to, or null if the state has no version. */
+export function findKey({ newest, visible, siblings, visibleSiblings }: KeyState): string | null {
   return (newest ?? visible ?? siblings[0] ?? visibleSiblings[0])?.key ?? null;
 }
 
@@ -112,7 +112,7 @@ export function dotName({ dot }: Pick<Version, 'dot'>): string {
 const VERSIONS = list(VERSION);
 const MAYBE_VERSION = orNull(VERSION);
 
-/** A version that occurs twice is written once. */
+/** The codec for a key's state. A version that occurs twice is written only once. */
 export const KEY_STATE: Codec<KeyState> = {
   encode: (writer, { newest, visible, siblings, visibleSiblings }) => {
     MAYBE_VERSION.encode(writer, newest);
@@ -140,10 +140,10 @@ export const KEY_STATE: Codec<KeyState> = {
 
 // ── the bytes of records ──────────────────────────────────────────────────────────────────────────────────
 
-/** The last field of the metadata. Releases with fixed membership know only the first two values. */
-const NEW = 0;
-const JOINED_FIRST = 1;
-const MOVED = 2;
+/** Values of the metadata's last field. Releases with fixed membership know only the first two. */
+const NEVER_JOINED = 0;
+const JOINED_EPOCH_ZERO = 1;
+const HAS_MEMBERSHIP = 2;
 const EPOCH = orNull(varint);
 
 const COMMON_METADATA = record<Omit<StoreMetadata, 'membership' | 'joinedIn'>>({
@@ -158,23 +158,23 @@ export const STORE_METADATA: Codec<StoreMetadata> = {
   encode: (writer, standing) => {
     COMMON_METADATA.encode(writer, standing);
     const { membership, joinedIn } = standing;
-    if (membership === null) return writer.u8(joinedIn === null ? NEW : JOINED_FIRST);
-    writer.u8(MOVED);
+    if (membership === null) return writer.u8(joinedIn === null ? NEVER_JOINED : JOINED_EPOCH_ZERO);
+    writer.u8(HAS_MEMBERSHIP);
     membershipCodec.encode(writer, membership);
     EPOCH.encode(writer, joinedIn);
   },
   decode: (reader) => {
-    const known = COMMON_METADATA.decode(reader);
-    const end = reader.u8();
-    switch (end) {
-      case NEW:
-        return { ...known, membership: null, joinedIn: null };
-      case JOINED_FIRST:
-        return { ...known, membership: null, joinedIn: 0 };
-      case MOVED:
-        return { ...known, membership: membershipCodec.decode(reader), joinedIn: EPOCH.decode(reader) };
+    const common = COMMON_METADATA.decode(reader);
+    const kind = reader.u8();
+    switch (kind) {
+      case NEVER_JOINED:
+        return { ...common, membership: null, joinedIn: null };
+      case JOINED_EPOCH_ZERO:
+        return { ...common, membership: null, joinedIn: 0 };
+      case HAS_MEMBERSHIP:
+        return { ...common, membership: membershipCodec.decode(reader), joinedIn: EPOCH.decode(reader) };
       default:
-        throw new PolderError('MalformedBytes', `A checkpoint of the registers has an end of unknown type ${end}.`);
+        throw new PolderError('MalformedBytes', `A checkpoint of the registers has an end of unknown type ${kind}.`);
     }
   },
 };
@@ -197,7 +197,7 @@ const RECORDS = messages<RegisterRecord>(
 
 export const REGISTER_RECORD: Codec<RegisterRecord> = RECORDS;
 
-/** Encodes into a shared buffer, so the result should be appended to the log and not retained. */
+/** Encodes into a shared buffer, so append the result to the log and do not retain it. */
 export function encodeRegisterRecord(record: RegisterRecord): Uint8Array {
   return encodeShortLived((writer) => RECORDS.encode(writer, record));
 }
@@ -219,11 +219,11 @@ export const MAX_INITIAL_KEYS = 10_000;
 export const MAX_INITIAL_BYTES = 4 * 1_024 * 1_024;
 
 /** Members are numbered from 1, so no write has this tag. */
-const FIRST_TAG: Tag = { time: { physicalMs: 0, logical: 0 }, member: 0, incarnation: 0, boot: 0 };
+const INITIAL_TAG: Tag = { time: { physicalMs: 0, logical: 0 }, member: 0, incarnation: 0, boot: 0 };
 
 export type InitialRecord = Extract<RegisterRecord, { type: 'initial' }>;
 
-/** Returns null if there are no initial data. Throws `InvalidInitialData`. */
+/** Builds the record for the initial data, or returns null if there is none. Throws `InvalidInitialData`. */
 export function initialRecord(data: InitialData, keepsSiblings: (key: string) => boolean): InitialRecord | null {
   if (data.size === 0) return null;
   const entries = [...data].sort(([a], [b]) => (a < b ? -1 : 1));
@@ -234,22 +234,22 @@ export function initialRecord(data: InitialData, keepsSiblings: (key: string) =>
     }
   });
   if (entries.length > MAX_INITIAL_KEYS || bytes.length > MAX_INITIAL_BYTES) {
-    throw invalid(`have ${entries.length} keys and ${bytes.length} bytes`);
+    throw invalidDataError(`have ${entries.length} keys and ${bytes.length} bytes`);
   }
   const id = crc32c(bytes);
   const origin = `initial#${id}`;
   const versions = entries.map(([key, value], i): Version => {
     if (key.length > MAX_KEY_BYTES || value.length > MAX_VALUE_BYTES)
-      throw invalid(`have a key or value that is too long (${JSON.stringify(key)})`);
-    const common = { key, tag: FIRST_TAG, dot: { origin, sequence: i + 1 }, dependencies: VectorClock.empty };
+      throw invalidDataError(`have a key or value that is too long (${JSON.stringify(key)})`);
+    const common = { key, tag: INITIAL_TAG, dot: { origin, sequence: i + 1 }, dependencies: VectorClock.empty };
     if (!keepsSiblings(key)) return { ...common, value, siblings: null };
-    const siblings = DottedVersionVectorSet.new<Sibling>(VectorClock.empty, origin, { tag: FIRST_TAG, value });
+    const siblings = DottedVersionVectorSet.new<Sibling>(VectorClock.empty, origin, { tag: INITIAL_TAG, value });
     return { ...common, value: null, siblings };
   });
   return { type: 'initial', id, versions };
 }
 
-function invalid(what: string): PolderError {
+function invalidDataError(what: string): PolderError {
   return new PolderError(
     'InvalidInitialData',
     `The initial data ${what}. Give at most ${MAX_INITIAL_KEYS} keys and ${MAX_INITIAL_BYTES} bytes, and write the rest later.`,

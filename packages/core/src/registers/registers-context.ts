@@ -1,4 +1,4 @@
-/** What the parts of one replica share: options, store, clocks, counters, and the outbox for effects. */
+/** The state that all parts of one replica share: options, store, clocks, counters, and the outbox for effects. */
 import { assert, defined } from '../base/assert.ts';
 import type { ByteReader } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
@@ -51,7 +51,7 @@ export interface Counters {
   hintsDropped: number;
   auditRepairs: number;
   malformedTokens: number;
-  /** Join messages of members whose initial data differ; they are rejected. */
+  /** Number of join messages that were rejected because the sender has different initial data. */
   foreignJoins: number;
 }
 
@@ -106,7 +106,7 @@ export class RegistersContext extends Archived {
   #lastMark: Mark = 0;
   #pending: PendingRecord[] = [];
   #lastSequence = 0;
-  /** The latest tag time issued for each key whose version is not durable yet. */
+  /** For each key with a version that is not durable yet, the latest tag time issued. */
   #issuedTimes = new Map<string, HybridTime>();
 
   constructor(options: RegistersOptions, outbox: RegisterOutbox) {
@@ -294,7 +294,8 @@ export class RegistersContext extends Archived {
 
   /**
    * Returns a tag above `causes`, `floor` and every locally known tag of the key, or null if the clock is untrusted. If
-   * the floor comes from a majority, the clock does not matter: the floor's successor is correct (zoo rule G14).
+   * `floor` comes from a majority, an untrusted clock does not matter, because the floor's successor is a correct tag
+   * (zoo rule G14).
    */
   newTag(key: string, causes: HybridTime, floor: Tag | null = null, isFromMajority = false): Tag | null {
     const known = this.rules.compare(floor, this.store.floor(key)) >= 0 ? floor : this.store.floor(key);
@@ -328,7 +329,10 @@ export class RegistersContext extends Archived {
     return new HybridClock({ maxDriftMs: this.rules.boundsDrift ? this.#maxDriftMs : Number.MAX_SAFE_INTEGER });
   }
 
-  /** While its clock is untrusted, this member works normally but derives no tags from the clock. */
+  /**
+   * The state of this member's wall clock. While the clock is untrusted, the member works normally but derives no tags
+   * from it.
+   */
   get clockState(): ClockState {
     return this.rules.boundsDrift ? this.clockSkew.stateAt(this.now) : 'trusted';
   }

@@ -10,16 +10,18 @@ import { TAG, type Tag, type Version } from './version.ts';
 
 const SECOND = 1_000 * MS;
 
-function tokenOf(outcome: RegisterOutcome | undefined): Uint8Array {
+function sessionToken(outcome: RegisterOutcome | undefined): Uint8Array {
   if (outcome === undefined || outcome.type === 'NotApplied' || outcome.type === 'Unknown' || outcome.token === null) {
     throw new Error(`no session in ${JSON.stringify(outcome)}`);
   }
   return outcome.token;
 }
 
-/** Returns the tag of a strong write at member 1 that times out without a majority, and reaches all members later. */
+/**
+ * Makes a strong write on member 1 time out without a majority, lets it reach all members later, and returns its tag.
+ */
 function unknownWrite(cluster: RegistersCluster, key: string, value: string): Tag | null {
-  cluster.cut = (from, _, message) => from === 1 && isStore(message.type);
+  cluster.cut = (from, _, message) => from === 1 && carriesVersion(message.type);
   const write = cluster.write(1, key, value, 'strong');
   expect(cluster.later(write)).toBe('Unknown: NoMajority');
   cluster.heal();
@@ -28,7 +30,7 @@ function unknownWrite(cluster: RegistersCluster, key: string, value: string): Ta
   return outcome?.type === 'Unknown' ? outcome.tag : null;
 }
 
-function isStore(type: RegisterMessage['type']): boolean {
+function carriesVersion(type: RegisterMessage['type']): boolean {
   return type === 'store' || type === 'push' || type === 'delta' || type === 'repair' || type === 'weak';
 }
 
@@ -63,12 +65,12 @@ describe('levels', () => {
     expect(cluster.told(cluster.read(1, 'x', 'eventual'))).toBe('a');
   });
 
-  it('a session that changes to another member waits until that member has seen the same (REG3)', () => {
+  it('a session that moves to another member waits until that member has caught up (REG3)', () => {
     const cluster = new RegistersCluster(3);
     cluster.partition([3], [1, 2]);
     const write = cluster.write(1, 'x', 'a', 'causal', { token: new Uint8Array(0) });
     cluster.run(10 * MS);
-    const token = tokenOf(cluster.answers.get(write));
+    const token = sessionToken(cluster.answers.get(write));
     expect(cluster.later(cluster.read(3, 'x', 'causal', { token }))).toBe('NotApplied: BehindToken');
     const waiting = cluster.read(3, 'x', 'causal', { token, timeoutUs: 5 * SECOND });
     cluster.run(100 * MS);
@@ -80,10 +82,10 @@ describe('levels', () => {
   it('a causal read returns the newest version whose causes have arrived; an eventual read returns the newest (REG3, G11)', () => {
     const cluster = new RegistersCluster(3);
     cluster.cut = (_, to, message) =>
-      to === 3 && isStore(message.type) && JSON.stringify(message).includes('"key":"cause"');
+      to === 3 && carriesVersion(message.type) && JSON.stringify(message).includes('"key":"cause"');
     const cause = cluster.write(1, 'cause', 'a', 'causal', { token: new Uint8Array(0) });
     cluster.run(MS);
-    cluster.write(1, 'effect', 'b', 'causal', { token: tokenOf(cluster.answers.get(cause)) });
+    cluster.write(1, 'effect', 'b', 'causal', { token: sessionToken(cluster.answers.get(cause)) });
     cluster.run(MS);
     expect(cluster.told(cluster.read(3, 'effect', 'eventual'))).toBe('b');
     expect(cluster.told(cluster.read(3, 'effect', 'causal'))).toBe('absent');
@@ -121,7 +123,7 @@ describe('levels', () => {
 
   it('a strong read ensures that a majority holds the version that it returns (REG4, G2)', () => {
     const cluster = new RegistersCluster(3);
-    cluster.cut = (from, _, message) => from === 1 && isStore(message.type);
+    cluster.cut = (from, _, message) => from === 1 && carriesVersion(message.type);
     expect(cluster.later(cluster.write(1, 'x', 'a', 'strong'))).toBe('Unknown: NoMajority');
     cluster.cut = (from, to, message) => from === 3 || to === 3 || (from === 1 && message.type === 'delta');
     expect(cluster.later(cluster.read(2, 'x', 'strong'))).toBe('a');
@@ -129,17 +131,17 @@ describe('levels', () => {
     expect(cluster.later(cluster.read(3, 'x', 'strong'))).toBe('a');
   });
 
-  it('a strong write gets a higher tag than any at a majority, however slow its clock is (REG4, G3)', () => {
+  it('a strong write gets a higher tag than a majority has, even with a slow clock (REG4, G3)', () => {
     const cluster = new RegistersCluster(3);
     cluster.member(1).wallMs -= 400;
-    cluster.cut = (_, to, message) => to === 1 && isStore(message.type);
+    cluster.cut = (_, to, message) => to === 1 && carriesVersion(message.type);
     cluster.later(cluster.write(2, 'x', 'a', 'strong'), MS);
     cluster.later(cluster.write(1, 'x', 'b', 'strong'), MS);
     cluster.heal();
     expect(cluster.later(cluster.read(3, 'x', 'strong'))).toBe('b');
   });
 
-  it('a strong read that meets a newer version continues with it until a majority agrees (REG5, G4)', () => {
+  it('a strong read that finds a newer version restarts with it until a majority agrees (REG5, G4)', () => {
     const cluster = new RegistersCluster(3);
     cluster.later(cluster.write(2, 'x', 'old', 'strong'));
     cluster.member(1).wallMs -= 450;
@@ -148,7 +150,7 @@ describe('levels', () => {
     cluster.keep = (_, to, message) => to === 1 && message.type === 'queried';
     const read = cluster.read(1, 'x', 'strong', { timeoutUs: 10 * SECOND });
     cluster.deliver();
-    cluster.keep = (_, to, message) => to === 1 && isStore(message.type);
+    cluster.keep = (_, to, message) => to === 1 && carriesVersion(message.type);
     const answers = cluster.kept;
     cluster.kept = [];
     expect(cluster.later(cluster.write(2, 'x', 'strong', 'strong'), MS)).toBe('written at strong');
@@ -172,12 +174,12 @@ describe('levels', () => {
     expect(cluster.told(read)).toBe('b');
   });
 
-  it('a degraded request, or one that will degrade when its write is durable, needs no wake-up until then (REG12)', () => {
+  it('a request that is degraded, or waits for the disk to degrade, causes no busy loop (REG12)', () => {
     const cluster = new RegistersCluster(3);
     cluster.partition([1], [2, 3]);
     const write = cluster.write(2, 'x', 'a', 'causal', { token: new Uint8Array(0) });
     cluster.run(MS);
-    const token = tokenOf(cluster.answers.get(write));
+    const token = sessionToken(cluster.answers.get(write));
     const read = cluster.read(1, 'x', 'strong', { token, degradeTo: 'causal' });
     cluster.run(160 * MS);
     expect(cluster.told(read)).toBeNull();
@@ -236,9 +238,9 @@ describe('outcomes', () => {
     cluster.wipe(2);
     cluster.cut = (from, to) => from === 1 || to === 1;
     cluster.start(2);
-    const repetition = cluster.write(2, 'x', 'a', 'strong', { tag });
-    expect(cluster.later(repetition)).toBe('Unknown: NotJoined');
-    expect(cluster.answers.get(repetition)).toMatchObject({ tag });
+    const retry = cluster.write(2, 'x', 'a', 'strong', { tag });
+    expect(cluster.later(retry)).toBe('Unknown: NotJoined');
+    expect(cluster.answers.get(retry)).toMatchObject({ tag });
   });
 
   it('a retried write may not degrade, because it would get a new tag (REG6, G5)', () => {
@@ -247,7 +249,7 @@ describe('outcomes', () => {
     expect(cluster.told(cluster.write(1, 'x', 'a', 'strong', more))).toBe('NotApplied: InvalidRequest');
   });
 
-  it('a write that was sent to nobody is certainly not applied (REG6)', () => {
+  it('a write that was never sent to a peer is reported as NotApplied (REG6)', () => {
     const cluster = new RegistersCluster(3);
     cluster.partition([1], [2, 3]);
     expect(cluster.later(cluster.write(1, 'x', 'a', 'strong'))).toBe('NotApplied: NoMajority');
@@ -256,7 +258,7 @@ describe('outcomes', () => {
     expect(cluster.later(cluster.read(1, 'x', 'strong'))).toBe('absent');
   });
 
-  it('the last possible time is accepted neither in messages nor as a retry’s tag (REG10, G14)', () => {
+  it('the maximum timestamp is rejected in messages and as a retry’s tag (REG10, G14)', () => {
     const last: Tag = { time: { physicalMs: MAX_PHYSICAL_MS, logical: 65_535 }, member: 1, incarnation: 101, boot: 1 };
     const writer = new ByteWriter();
     TAG.encode(writer, last);
@@ -305,22 +307,22 @@ describe('disks and directories', () => {
   it('no write is answered or sent before it is durable, even when it is retransmitted (REG7, G7)', () => {
     const cluster = new RegistersCluster(3);
     cluster.slow.add(1);
-    let told = 0;
+    let leakedMessages = 0;
     cluster.cut = (from, _, message) => {
-      if (from === 1 && JSON.stringify(message).includes('"key":"x"') && message.type !== 'query') told++;
+      if (from === 1 && JSON.stringify(message).includes('"key":"x"') && message.type !== 'query') leakedMessages++;
       return false;
     };
     const eventual = cluster.write(1, 'x', 'a', 'eventual', { timeoutUs: 20 * SECOND });
     const strong = cluster.write(1, 'x', 'b', 'strong', { timeoutUs: 20 * SECOND });
     cluster.run(5 * SECOND);
-    expect([told, cluster.told(eventual), cluster.told(strong)]).toEqual([0, null, null]);
+    expect([leakedMessages, cluster.told(eventual), cluster.told(strong)]).toEqual([0, null, null]);
     cluster.slow.clear();
     cluster.run(SECOND);
     expect([cluster.told(eventual), cluster.told(strong)]).toEqual(['written at eventual', 'written at strong']);
-    expect(told).toBeGreaterThan(0);
+    expect(leakedMessages).toBeGreaterThan(0);
   });
 
-  it('a member with an empty directory votes only after it has what the earlier one may have promised (REG8, G6)', () => {
+  it('a wiped member votes only after it has fetched every write it may have acknowledged (REG8, G6)', () => {
     const cluster = new RegistersCluster(3);
     cluster.cut = (from, to) => from === 3 || to === 3;
     expect(cluster.later(cluster.write(1, 'x', 'a', 'strong'))).toBe('written at strong');
@@ -345,30 +347,30 @@ describe('disks and directories', () => {
       (from === 1 && to === 3) || (from === 3 && to === 1 && message.type === 'stored');
     const write = cluster.write(1, 'x', 'a', 'strong', { timeoutUs: 60 * SECOND });
     cluster.run(MS);
-    const promises = cluster.kept;
-    expect(promises.length).toBeGreaterThan(0);
+    const oldReplies = cluster.kept;
+    expect(oldReplies.length).toBeGreaterThan(0);
     cluster.keep = () => false;
-    cluster.cut = (from, to, message) => message.type === 'store' || (from === 1 && isStore(message.type) && to > 0);
+    cluster.cut = (from, to, message) => message.type === 'store' || (from === 1 && carriesVersion(message.type) && to > 0);
     cluster.wipe(2);
     cluster.start(2);
     cluster.run(10 * SECOND);
-    cluster.kept = promises;
+    cluster.kept = oldReplies;
     cluster.release();
     expect(cluster.told(write)).toBeNull();
   });
 
-  it('data fetched from a member that had not caught up do not count, even if it votes by now (REG8, G6)', () => {
+  it('a fetch from a member that had not caught up does not count, even if it has since joined (REG8, G6)', () => {
     const five = new RegistersCluster(5);
-    const unseen = (to: number, { type }: RegisterMessage) => to >= 4 && isStore(type);
-    five.cut = (from, to, message) => from < 4 && unseen(to, message);
+    const isHiddenFromMinority = (to: number, { type }: RegisterMessage) => to >= 4 && carriesVersion(type);
+    five.cut = (from, to, message) => from < 4 && isHiddenFromMinority(to, message);
     expect(five.later(five.write(1, 'x', 'a', 'strong'))).toBe('written at strong');
     for (const id of [2, 3]) five.wipe(id);
-    five.cut = (from, to, message) => from === 1 || to === 1 || (from < 4 && unseen(to, message));
+    five.cut = (from, to, message) => from === 1 || to === 1 || (from < 4 && isHiddenFromMinority(to, message));
     for (const id of [2, 3]) five.start(id);
     five.run(2 * SECOND);
-    // Member 2 fetches from member 1 and reports this to member 3, which then hears nothing more from either.
+    // Member 2 fetches from member 1 and reports this to member 3, which then receives no versions from either.
     five.cut = (from, to, message) =>
-      (from < 3 && to === 3 && isStore(message.type)) || (from < 4 && unseen(to, message));
+      (from < 3 && to === 3 && carriesVersion(message.type)) || (from < 4 && isHiddenFromMinority(to, message));
     five.run(2 * SECOND);
     expect([2, 3].map((id) => five.replica(id).status().joined)).toEqual([true, false]);
     five.partition([1, 2], [3, 4, 5]);
@@ -402,8 +404,11 @@ describe('disks and directories', () => {
     expect(cluster.replica(3).digest()).toEqual(cluster.replica(1).digest());
   });
 
-  /** Member 1 loses its write of `old`, and starts again. It hears of no vector before it writes, so it uses the same dot. */
-  function afterLostWrite(): RegistersCluster {
+  /**
+   * Member 1 loses its write of `old` from its log and restarts. It receives no version vector before its next write,
+   * so that write reuses the same dot.
+   */
+  function createClusterAfterLostWrite(): RegistersCluster {
     const cluster = new RegistersCluster(3);
     const logged = cluster.member(1).log.length;
     cluster.later(cluster.write(1, 'old', 'a', 'strong'), SECOND);
@@ -414,15 +419,15 @@ describe('disks and directories', () => {
     return cluster;
   }
 
-  it('a strong write is at a majority, even if its member has lost the end of its log and uses a dot again (REG4)', () => {
-    const cluster = afterLostWrite();
+  it('a strong write reaches a majority, even if its member lost its log tail and reuses a dot (REG4)', () => {
+    const cluster = createClusterAfterLostWrite();
     expect(cluster.later(cluster.write(1, 'new', 'b', 'strong'))).toBe('written at strong');
     cluster.crash(1);
     expect(cluster.later(cluster.read(2, 'new', 'strong'))).toBe('b');
   });
 
   it('two writes with the same dot both reach every member (REG14)', () => {
-    const cluster = afterLostWrite();
+    const cluster = createClusterAfterLostWrite();
     expect(cluster.later(cluster.write(1, 'new', 'b', 'eventual'))).toBe('written at eventual');
     cluster.cut = () => false;
     cluster.run(30 * SECOND);
@@ -439,7 +444,7 @@ describe('disks and directories', () => {
     expect(cluster.ids.map((id) => cluster.replica(id).status().records)).toEqual([0, 0, 0]);
     cluster.crash(3);
     cluster.member(3).log.length = logged;
-    // What a single peer says may come from a damaged log.
+    // One peer's report is not enough, because that peer's log may be the damaged one.
     cluster.cut = (from, _, { type }) => from === 2 && type === 'deleted';
     cluster.start(3);
     cluster.run(60 * SECOND);
@@ -465,7 +470,7 @@ describe('disks and directories', () => {
     ]);
   });
 
-  it('continues unchanged after it was saved and loaded at any moment', () => {
+  it('a member continues unchanged after it was saved and loaded during a write', () => {
     const cluster = new RegistersCluster(3);
     cluster.keep = (_, __, message) => message.type === 'stored';
     const write = cluster.write(1, 'x', 'a', 'strong');
@@ -479,7 +484,7 @@ describe('disks and directories', () => {
 });
 
 describe('tombstones', () => {
-  it('stay while a member is down, as the status reports, and are removed when all members have them (REG9, G8, G12)', () => {
+  it('are kept while a member is reported down, and collected once all members have them (REG9, G8, G12)', () => {
     const cluster = new RegistersCluster(3);
     cluster.later(cluster.write(1, 'x', 'a', 'eventual'));
     cluster.run(SECOND);
@@ -494,7 +499,7 @@ describe('tombstones', () => {
     expect(cluster.told(cluster.read(3, 'x', 'eventual'))).toBe('absent');
   });
 
-  it('an old version, even a weak one, that arrives after its tombstone was removed stays deleted (REG9, G13)', () => {
+  it('a delayed version, even a weak one, stays deleted after its tombstone was collected (REG9, G13)', () => {
     const cluster = new RegistersCluster(3);
     cluster.keep = (_, to, message) => to === 3 && (message.type === 'push' || message.type === 'weak');
     cluster.later(cluster.write(1, 'x', 'a', 'eventual'), MS);

@@ -18,7 +18,7 @@ import { readPage } from './range.ts';
 import type { RegisterRecord } from './record.ts';
 import { type Continuation, type Counters, RegistersContext } from './registers-context.ts';
 import { refused } from './request.ts';
-import { valuesOf } from './siblings.ts';
+import { siblingValues } from './siblings.ts';
 import type { Memory } from './store.ts';
 import { compareTags, laterTag, type Sibling, type Tag, type Version } from './version.ts';
 
@@ -85,7 +85,7 @@ export class Registers extends Archived {
         if (!this.#started) return;
         return this.#context.move(event.membership, (record, continuation) => this.#onDurable(record, continuation));
       case 'receive':
-        if (this.#started && this.#isForMe(event)) this.#onReceive(event);
+        if (this.#started && this.#isAddressedToSelf(event)) this.#onReceive(event);
         return;
       case 'request':
         if (this.#started) return this.#coordinator.onRequest(event.id, event.request);
@@ -165,10 +165,10 @@ export class Registers extends Archived {
 
   /** Returns the key's concurrent values at this member, visible or not, latest first. */
   siblings(key: string): readonly Sibling[] {
-    return valuesOf(this.#context.store.siblings(key, false));
+    return siblingValues(this.#context.store.siblings(key, false));
   }
 
-  /** Returns the current versions. Idle members with the same data have the same digest. */
+  /** Returns a serialization of the current versions. Idle members with the same data have the same digest. */
   digest(): Uint8Array {
     return this.#context.store.digest();
   }
@@ -179,7 +179,7 @@ export class Registers extends Archived {
     this.#audit.tick();
   }
 
-  #isForMe({ epoch, addressee, message }: Extract<RegisterEvent, { type: 'receive' }>): boolean {
+  #isAddressedToSelf({ epoch, addressee, message }: Extract<RegisterEvent, { type: 'receive' }>): boolean {
     const { directory, rules, membership } = this.#context;
     if (rules.separatesEpochs && epoch !== membership.epoch) return false;
     return message.type === 'join' || !rules.knowsGoneDirectories || addressee === directory;
@@ -255,15 +255,15 @@ export class Registers extends Archived {
     this.#context.observeTag(version.tag);
     if (store.knows(version)) return this.#sendStored(to, operation, round, version);
     const record = { type: 'install', versions: [version], vector: null } as const;
-    this.#context.persist(record, { type: 'stored', to, operation, round }, (done, continuation) =>
-      this.#onDurable(done, continuation),
+    this.#context.persist(record, { type: 'stored', to, operation, round }, (durableRecord, continuation) =>
+      this.#onDurable(durableRecord, continuation),
     );
   }
 
   #sendStored(to: number, operation: number, round: number, version: Version): void {
     const { store } = this.#context;
-    const here = store.durable(version.key);
-    const newer = compareTags(here?.tag ?? null, version.tag) > 0 ? here : null;
+    const localVersion = store.durable(version.key);
+    const newer = compareTags(localVersion?.tag ?? null, version.tag) > 0 ? localVersion : null;
     const vote = { votes: store.joined, bindings: this.#context.bindings() };
     this.#context.send(to, { type: 'stored', operation, round, newer, ...vote });
   }

@@ -20,6 +20,6 @@ test.each<[name: string, max: number, requestOf: (size: number) => RegisterReque
   ['bytes of a context', 65_536, (bytes) => ({ ...SIBLING, context: new Uint8Array(bytes) })],
   ['entries of a range', 10_000, (limit) => ({ ...RANGE, limit })],
   ['microseconds of a timeout', 86_400_000_000, (timeoutUs) => ({ ...READ, timeoutUs })],
-])('%s: %i is accepted, and one more is rejected', (_, max, requestOf) => {
-  expect([max, max + 1].map((size) => isInvalid(requestOf(size)))).toEqual([false, true]);
+])('the limit on the %s is %i', (_, max, buildRequest) => {
+  expect([max, max + 1].map((size) => isInvalid(buildRequest(size)))).toEqual([false, true]);
 });

@@ -13,6 +13,7 @@ export const DEFAULT_LEVEL: Level = 'eventual';
 export const DEFAULT_TIMEOUT_US = 5_000_000;
 const MAX_TIMEOUT_US = 86_400_000_000;
 
+/** The options that every request has. */
 export interface Terms {
   readonly level: Level;
   /** The fallback level of a strong request if no majority responds, or null for no fallback. */
@@ -22,7 +23,10 @@ export interface Terms {
   readonly token: Uint8Array | null;
 }
 
-/** Keys with siblings have no newest value, so requests for them cannot be strong and cannot degrade. */
+/**
+ * The options of requests for keys with siblings. Such keys have no newest value, so the requests cannot be strong and
+ * cannot degrade.
+ */
 export type SiblingTerms = Omit<Terms, 'level' | 'degradeTo'> & { readonly degradeTo: null };
 
 export type RegisterRequest =
@@ -180,7 +184,7 @@ export function writeRegisterRequest(writer: ByteWriter, request: RegisterReques
   REQUESTS.encode(writer, request);
 }
 
-/** Throws `MalformedBytes`. */
+/** Throws `MalformedBytes` if the request cannot be decoded. */
 export function readRegisterRequest(reader: ByteReader): RegisterRequest {
   return REQUESTS.decode(reader);
 }
@@ -191,7 +195,7 @@ export const REQUEST: Codec<RegisterRequest> = REQUESTS;
 
 const MAX_RANGE_ENTRIES = 10_000;
 
-/** What the buckets allow. */
+/** The bucket rules that decide which requests a key allows. */
 export interface Admission {
   readonly admits: (key: string) => Bucket['admits'];
   /** Whether any key that starts with the prefix keeps siblings. */
@@ -201,10 +205,10 @@ export interface Admission {
 /** Returns why a request is rejected, or null if it may start. */
 export function checkRequest(request: RegisterRequest, buckets: Admission): FailureCode | null {
   const name = request.type === 'range' ? request.prefix : request.key;
-  if (isLongName(name) || !isValidTimeout(request.timeoutUs)) return 'InvalidRequest';
+  if (isNameTooLong(name) || !isValidTimeout(request.timeoutUs)) return 'InvalidRequest';
   switch (request.type) {
     case 'writeSibling':
-      if (isTooLong(request.value) || request.context.length > MAX_CONTEXT_BYTES) return 'InvalidRequest';
+      if (isValueTooLong(request.value) || request.context.length > MAX_CONTEXT_BYTES) return 'InvalidRequest';
       return buckets.admits(name) === 'siblings' ? null : 'NoSiblings';
     case 'readSiblings':
       return buckets.admits(name) === 'siblings' ? null : 'NoSiblings';
@@ -224,7 +228,7 @@ function checkWrite(
   { value, tag, level, degradeTo }: Extract<RegisterRequest, { type: 'write' }>,
   admits: Bucket['admits'],
 ): FailureCode | null {
-  if (isTooLong(value)) return 'InvalidRequest';
+  if (isValueTooLong(value)) return 'InvalidRequest';
   // At a weaker level the retried write would get a new tag and undo later writes (zoo rule G5).
   if (tag !== null && (level !== 'strong' || degradeTo !== null || !isAcceptableTime(tag.time)))
     return 'InvalidRequest';
@@ -232,11 +236,11 @@ function checkWrite(
   return admits === 'strong' && (level !== 'strong' || degradeTo !== null) ? 'LevelRefused' : null;
 }
 
-function isTooLong(value: Uint8Array | null): boolean {
+function isValueTooLong(value: Uint8Array | null): boolean {
   return (value?.length ?? 0) > MAX_VALUE_BYTES;
 }
 
 /** A UTF-16 unit takes at most three bytes in UTF-8, so most names need no encoding to be checked. */
-function isLongName(name: string): boolean {
+function isNameTooLong(name: string): boolean {
   return name.length * 3 > MAX_KEY_BYTES && utf8(name).length > MAX_KEY_BYTES;
 }

@@ -1,6 +1,6 @@
 /**
- * The rules on which the registers' guarantees depend, each with the failure that it prevents. The zoo breaks one rule
- * at a time to demonstrate that failure. Codes such as G1 refer to the zoo's README.
+ * The rules on which the registers' guarantees depend, each with the failure that it prevents. The zoo (the collection
+ * of injected bugs) breaks one rule at a time to demonstrate that failure. Codes such as G1 refer to the zoo's README.
  */
 import { compareTags, type Tag, type Version } from './version.ts';
 
@@ -60,7 +60,9 @@ export interface RegisterRules {
   readonly confirms: boolean;
   /** Pages are compared only up to the end of the shortest one. Keys beyond it are unknown, not absent. */
   readonly pagesEnd: boolean;
-  /** The outcome of an unfinished write that some member may hold is unknown, because later reads may return it (G5, S3). */
+  /**
+   * An unfinished write that some member may hold is reported as `Unknown`, because later reads may return it (G5, S3).
+   */
   readonly reportsUnknown: boolean;
 
   // ── sessions ──────────────────────────────────────────────────────────────────────────────────────────────
@@ -121,8 +123,8 @@ export interface RegisterRules {
   /** A write replaces only the siblings that its client has seen. The others are concurrent and must stay (G9). */
   readonly replacesOnlySeen: boolean;
   /**
-   * A new dot also follows the dots that are not durable yet. Otherwise two values would share a dot, and one would be
-   * lost (G6, G9).
+   * A new dot (write ID) is also higher than the dots that are not durable yet. Otherwise two values would share a dot,
+   * and one would be lost (G6, G9).
    */
   readonly givesDotsOnce: boolean;
   /** Dots belong to a data directory. A wiped member would otherwise reuse the dots of its earlier values (G6). */
@@ -132,7 +134,10 @@ export interface RegisterRules {
    * (G13).
    */
   readonly dotsGoOn: boolean;
-  /** A key has at most `limits.siblings` siblings at one member. Clients that never read would let it grow forever (G9). */
+  /**
+   * A key has at most `limits.siblings` siblings on one member. Otherwise clients that never read would add siblings
+   * forever (G9).
+   */
   readonly boundsSiblings: boolean;
 }
 

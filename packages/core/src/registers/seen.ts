@@ -1,8 +1,8 @@
 /**
  * A client's causal context: a set of writes, and the time of the latest one. It travels between members as bytes, in
- * session tokens and in the contexts of sibling reads. The bytes can come back corrupt or forged, so their format and
- * size are validated. At worst they make a request wait, give a write a later tag, or select the siblings that it
- * replaces.
+ * session tokens and in the contexts of sibling reads. The bytes may come back corrupted or forged, so their format and
+ * size are validated. At worst, forged bytes can make a request wait, give a write a later tag, or change which
+ * siblings it replaces.
  */
 import { ByteReader, encoded, utf8 } from '../base/bytes.ts';
 import { crc32c } from '../base/crc32c.ts';
@@ -34,7 +34,7 @@ export function laterTime(a: HybridTime, b: HybridTime): HybridTime {
 
 export const SEEN = record<Seen>({ latest: HYBRID_TIME, dots: VECTOR_CLOCK });
 
-// ── tokens of sessions ────────────────────────────────────────────────────────────────────────────────────
+// ── session tokens ────────────────────────────────────────────────────────────────────────────────────────
 
 const TOKEN_FORMAT = 1;
 export const MAX_TOKEN_BYTES = 64 * 1_024;
@@ -47,7 +47,7 @@ export function encodeToken(configuration: number, seen: Seen): Uint8Array {
 /** An empty token starts a session. Throws `MalformedToken`, or `ForeignToken` if the token is from another store. */
 export function decodeToken(configuration: number, bytes: Uint8Array): Seen {
   if (bytes.length === 0) return NOTHING_SEEN;
-  if (bytes.length > MAX_TOKEN_BYTES) throw malformed('is too long');
+  if (bytes.length > MAX_TOKEN_BYTES) throw malformedTokenError('is too long');
   let token: ReturnType<typeof TOKEN.decode>;
   try {
     const reader = new ByteReader(bytes);
@@ -55,20 +55,20 @@ export function decodeToken(configuration: number, bytes: Uint8Array): Seen {
     reader.end();
   } catch (cause) {
     if (!(cause instanceof PolderError)) throw cause;
-    throw malformed('cannot be read', cause);
+    throw malformedTokenError('cannot be read', cause);
   }
-  if (token.format !== TOKEN_FORMAT) throw malformed(`has format ${token.format}, not ${TOKEN_FORMAT}`);
+  if (token.format !== TOKEN_FORMAT) throw malformedTokenError(`has format ${token.format}, not ${TOKEN_FORMAT}`);
   if (token.configuration !== configuration) {
     throw new PolderError(
       'ForeignToken',
       'The session token is from another store. Start a new session without a token.',
     );
   }
-  if (!isAcceptableTime(token.seen.latest)) throw malformed('has a time that no member can have given');
+  if (!isAcceptableTime(token.seen.latest)) throw malformedTokenError('has a time that no member can have given');
   return token.seen;
 }
 
-function malformed(what: string, cause?: unknown): PolderError {
+function malformedTokenError(what: string, cause?: unknown): PolderError {
   return new PolderError(
     'MalformedToken',
     `The session token ${what}. Return it unchanged, or start without a token.`,
@@ -78,14 +78,17 @@ function malformed(what: string, cause?: unknown): PolderError {
   );
 }
 
-// ── contexts of siblings ──────────────────────────────────────────────────────────────────────────────────
+// ── sibling contexts ──────────────────────────────────────────────────────────────────────────────────────
 
 const CONTEXT_FORMAT = 2;
 export const MAX_CONTEXT_BYTES = 64 * 1_024;
-/** `key`: the checksum of the key that the context belongs to. */
+/** The codec for contexts. `key` is the checksum of the key that the context belongs to. */
 const CONTEXT = record({ format: varint, configuration: u32, key: u32, seen: SEEN });
 
-/** The client returns these bytes with its next write, which replaces exactly these siblings and gets a later tag. */
+/**
+ * Encodes the context of a read. The client passes it to its next write, which then replaces exactly these siblings and
+ * gets a later tag.
+ */
 export function encodeContext(configuration: number, key: string, seen: Seen): Uint8Array {
   const context = { format: CONTEXT_FORMAT, configuration, key: crc32c(utf8(key)), seen };
   return encoded((writer) => CONTEXT.encode(writer, context));
@@ -99,8 +102,8 @@ export function decodeContext(configuration: number, key: string, bytes: Uint8Ar
     const reader = new ByteReader(bytes);
     const context = CONTEXT.decode(reader);
     reader.end();
-    const isOurs = context.configuration === configuration && context.key === crc32c(utf8(key));
-    return context.format === CONTEXT_FORMAT && isOurs && isAcceptableTime(context.seen.latest) ? context.seen : null;
+    const matchesStoreAndKey = context.configuration === configuration && context.key === crc32c(utf8(key));
+    return context.format === CONTEXT_FORMAT && matchesStoreAndKey && isAcceptableTime(context.seen.latest) ? context.seen : null;
   } catch (cause) {
     if (cause instanceof PolderError) return null;
     throw cause;

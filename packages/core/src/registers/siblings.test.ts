@@ -1,5 +1,6 @@
 /**
- * Keys that keep concurrent values: reads return all of them, writes replace what they have seen, and members agree.
+ * Tests keys that keep concurrent values (siblings): reads return all of them, writes replace those that they have
+ * seen, and members converge.
  */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -24,7 +25,7 @@ function createCluster(settings: ClusterSettings = {}): RegistersCluster {
   return new RegistersCluster(3, { buckets: BUCKETS, ...settings });
 }
 
-function tagOf(cluster: RegistersCluster, request: number): Tag | null {
+function writtenTag(cluster: RegistersCluster, request: number): Tag | null {
   const outcome = cluster.answers.get(request);
   return outcome?.type === 'written' ? outcome.tag : null;
 }
@@ -65,7 +66,7 @@ describe('siblings', () => {
     const { context } = cluster.siblings(1, KEY);
     const second = cluster.writeSibling(2, KEY, 'b', { context });
     cluster.run(MS);
-    expect(compareTags(tagOf(cluster, second), tagOf(cluster, first))).toBeGreaterThan(0);
+    expect(compareTags(writtenTag(cluster, second), writtenTag(cluster, first))).toBeGreaterThan(0);
   });
 
   it('in any order of delivery, all members end with the writes that no later writer had seen (REG15, G9)', () => {
@@ -98,10 +99,10 @@ describe('siblings', () => {
         while (cluster.kept.length > 0) deliverOne(cluster, steps.length * 7);
         cluster.heal();
         cluster.run(3 * SECOND);
-        const left = [...written].filter((value) => !seen.has(value)).sort();
+        const survivors = [...written].filter((value) => !seen.has(value)).sort();
         for (const id of cluster.ids) {
-          expect([...cluster.siblings(id, KEY).values].sort()).toEqual(left);
-          expect([...cluster.siblings(id, KEY, 'causal').values].sort()).toEqual(left);
+          expect([...cluster.siblings(id, KEY).values].sort()).toEqual(survivors);
+          expect([...cluster.siblings(id, KEY, 'causal').values].sort()).toEqual(survivors);
           expect(cluster.replica(id).digest()).toEqual(cluster.replica(1).digest());
         }
       }),
@@ -174,7 +175,7 @@ describe('siblings', () => {
     for (const id of cluster.ids) expect(cluster.siblings(id, KEY).values).toEqual([]);
   });
 
-  it('no dot is used again after a tombstone is removed, even if an older context names some (REG15, G9, G13)', () => {
+  it('dots are not reused after a tombstone is collected, even with an old context (REG15, G9, G13)', () => {
     const cluster = createCluster();
     cluster.later(cluster.writeSibling(1, KEY, 'a'));
     const first = cluster.siblings(1, KEY);
@@ -189,7 +190,7 @@ describe('siblings', () => {
     for (const id of cluster.ids) expect([...cluster.siblings(id, KEY).values].sort()).toEqual(['c', 'd', 'e']);
   });
 
-  it('a key has a maximum number of siblings; then only a write that replaces some is accepted (REG15, G9)', () => {
+  it('a key at the sibling limit accepts only writes that replace some siblings (REG15, G9)', () => {
     const cluster = createCluster({ limits: { siblings: 4 } });
     for (let i = 0; i < 4; i++)
       expect(cluster.later(cluster.writeSibling(1, KEY, `${i}`), MS)).toBe('written at eventual');
@@ -199,7 +200,7 @@ describe('siblings', () => {
     expect(cluster.siblings(1, KEY).values).toEqual(['all']);
   });
 
-  it('the siblings of a key are together no larger than one value may be (REG15, G9)', () => {
+  it('the total size of a key’s siblings is limited to the maximum value size (REG15, G9)', () => {
     const cluster = createCluster();
     const half = 'x'.repeat(600 * 1_024);
     cluster.later(cluster.writeSibling(1, KEY, half), MS);
@@ -238,8 +239,8 @@ describe('siblings', () => {
     ]) {
       expect(cluster.told(cluster.writeSibling(1, KEY, 'b', { context: bad }))).toBe('NotApplied: MalformedContext');
     }
-    const stranger = encodeContext(id, KEY, { ...seen, dots: VectorClock.from([['1#555', 1]]) });
-    expect(cluster.later(cluster.writeSibling(2, KEY, 'b', { context: stranger }))).toBe('NotApplied: BehindToken');
+    const unknownOriginContext = encodeContext(id, KEY, { ...seen, dots: VectorClock.from([['1#555', 1]]) });
+    expect(cluster.later(cluster.writeSibling(2, KEY, 'b', { context: unknownOriginContext }))).toBe('NotApplied: BehindToken');
   });
 
   it('a causal read returns a sibling only when its causes have arrived, from any member (REG3, REG15, G11)', () => {
@@ -311,7 +312,7 @@ describe('siblings', () => {
   });
 });
 
-/** Checks that wrong requests do not compile. It never runs. */
+/** A compile-time test that invalid requests are type errors. It never runs. */
 export function invalidRequests(): RegisterRequest[] {
   const rest = { key: KEY, degradeTo: null, timeoutUs: SECOND, token: null } as const;
   const write = { type: 'writeSibling', value: null, context: new Uint8Array(0), ...rest } as const;
@@ -327,13 +328,13 @@ export function invalidRequests(): RegisterRequest[] {
   ];
 }
 
-/** Picks any message in flight. */
+/** Delivers one of the held messages, chosen by `pick`. */
 function deliverOne(cluster: RegistersCluster, pick: number): void {
   const at = cluster.kept.length === 0 ? 0 : pick % cluster.kept.length;
-  const [flight] = cluster.kept.splice(at, 1);
-  if (flight === undefined) return;
+  const [message] = cluster.kept.splice(at, 1);
+  if (message === undefined) return;
   const others = cluster.kept;
-  cluster.kept = [flight];
+  cluster.kept = [message];
   cluster.release();
   cluster.run(MS);
   cluster.kept.push(...others);

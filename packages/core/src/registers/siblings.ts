@@ -1,6 +1,7 @@
 /**
- * Keys that keep concurrent values, in dotted version vector sets. Each version contains everything that its writer
- * knew of the key. A store keeps the versions that no other one includes; merged, they are the key's state.
+ * Keys that keep concurrent values (siblings), represented as dotted version vector sets. Each version contains
+ * everything that its writer knew about the key. A store keeps the versions that no other version includes; their merge
+ * is the key's state.
  */
 import { PolderError } from '../base/error.ts';
 import { DottedVersionVectorSet, HYBRID_TIME_ZERO, VectorClock } from '../clocks/index.ts';
@@ -50,7 +51,7 @@ export function seenAfterReading(versions: Siblings): Seen {
 }
 
 /** Returns the values, latest first. */
-export function valuesOf(versions: Siblings): Sibling[] {
+export function siblingValues(versions: Siblings): Sibling[] {
   return toSiblingSet(versions)
     .values()
     .sort((a, b) => compareTags(b.tag, a.tag));
@@ -108,18 +109,18 @@ export class SiblingWriter extends Archived {
   /** Returns a version, which must be logged before it is used, or the reason why nothing is written. */
   write({ key, value, replaces, seen }: SiblingWrite): Version | FailureCode {
     const { rules } = this.#context;
-    const base = this.#base(key);
+    const base = this.#baseVersions(key);
     const known = toSiblingSet(base);
     const replaced = rules.replacesOnlySeen ? replaces.dots : replaces.dots.merge(known.join());
-    const left = known.discard(replaced);
-    if (value !== null && rules.boundsSiblings && this.#exceedsLimits(known, left, value)) return 'SiblingLimit';
-    // The new tag follows those of the replaced siblings, or this member could use one of their tags again (zoo rule
-    // G14).
+    const remaining = known.discard(replaced);
+    if (value !== null && rules.boundsSiblings && this.#exceedsLimits(known, remaining, value)) return 'SiblingLimit';
+    // The new tag must be later than those of the replaced siblings, or this member could reuse one of their tags (zoo
+    // rule G14).
     const tag = this.#context.newTag(key, laterTime(seen.latest, replaces.latest));
     if (tag === null) return 'ClockDrift';
     try {
-      const siblings = value === null ? left : known.update(this.#nextDots(left, replaced), this.#id, { tag, value });
-      const version = { ...this.#context.createVersion(key, tag, null, dependenciesOf(base, seen.dots)), siblings };
+      const siblings = value === null ? remaining : known.update(this.#nextDots(remaining, replaced), this.#id, { tag, value });
+      const version = { ...this.#context.createVersion(key, tag, null, collectDependencies(base, seen.dots)), siblings };
       if (rules.givesDotsOnce) this.#pending.set(key, version);
       return version;
     } catch (error) {
@@ -133,29 +134,30 @@ export class SiblingWriter extends Archived {
   }
 
   /**
-   * Returns the versions on which a new one builds: the causally visible ones and the one being logged. Peers expose
-   * all values in a version once they have its dependencies, so it may contain only values that are visible here.
+   * Returns the versions on which a new version builds: the causally visible ones, and the one that is being logged.
+   * Peers make all values in a version visible once they have its dependencies, so it may contain only values that are
+   * visible here.
    */
-  #base(key: string): Siblings {
+  #baseVersions(key: string): Siblings {
     const visible = this.#context.store.siblings(key, true);
     const pending = this.#pending.get(key);
     return pending === undefined ? visible : withVersion(visible, pending);
   }
 
   /**
-   * Returns the dots that the new dot must follow. If none of this member's values is left, tombstones with later dots
-   * may have been collected while old contexts and copies still refer to them. So the new dot follows the member's last
-   * sequence number, which no dot of the key can exceed.
+   * Returns the dots that the new dot must exceed. If none of this member's values remains, tombstones with later dots
+   * may have been collected while old contexts and copies still refer to them. In that case the new dot starts after
+   * the member's last sequence number, which no dot of the key can exceed.
    */
-  #nextDots(left: SiblingSet, replaced: VectorClock): VectorClock {
+  #nextDots(remaining: SiblingSet, replaced: VectorClock): VectorClock {
     const { lastSequence, rules } = this.#context;
-    const hasOwn = left.dots().some(({ id }) => id === this.#id);
+    const hasOwn = remaining.dots().some(({ id }) => id === this.#id);
     if (!rules.dotsGoOn || lastSequence === 0 || hasOwn) return replaced;
     return replaced.merge(VectorClock.from([[this.#id, lastSequence]]));
   }
 
-  #exceedsLimits(known: SiblingSet, left: SiblingSet, value: Uint8Array): boolean {
-    const [before, after] = [known.values(), left.values()];
+  #exceedsLimits(known: SiblingSet, remaining: SiblingSet, value: Uint8Array): boolean {
+    const [before, after] = [known.values(), remaining.values()];
     if (after.length + 1 > Math.max(this.#context.limits.siblings, before.length)) return true;
     const bytes = after.reduce((sum, sibling) => sum + sibling.value.length, 0);
     return after.length > 0 && bytes + value.length > MAX_VALUE_BYTES;
@@ -169,8 +171,8 @@ export class SiblingWriter extends Archived {
   }
 }
 
-/** A version contains other writers' values, so it inherits their dependencies. */
-function dependenciesOf(base: Siblings, seen: VectorClock): VectorClock {
+/** Returns a new version's dependencies. It contains other writers' values, so it inherits their dependencies. */
+function collectDependencies(base: Siblings, seen: VectorClock): VectorClock {
   return base.reduce((all, { dot, dependencies }) => {
     const merged = all.merge(dependencies);
     return dot === null ? merged : merged.merge(VectorClock.from([[dot.origin, dot.sequence]]));

@@ -7,8 +7,8 @@ import { REGISTER_RULES } from './rules.ts';
 import { SortedKeys } from './sorted-keys.ts';
 import { Store } from './store.ts';
 
-describe('sorted keys', () => {
-  it('list the added and not deleted keys in order', () => {
+describe('SortedKeys', () => {
+  it('lists the remaining keys in order after any additions and deletions', () => {
     const step = fc.record({ adds: fc.boolean(), key: fc.integer({ min: 0, max: 2_000 }) });
     fc.assert(
       fc.property(
@@ -30,7 +30,7 @@ describe('sorted keys', () => {
     );
   });
 
-  it('stop a prefix scan at the first key outside the prefix (REG19)', () => {
+  it('lets a prefix scan stop at the first key outside the prefix (REG19)', () => {
     const store = new Store(REGISTER_RULES);
     for (let i = 0; i < 5_000; i++) {
       const tag = { time: { physicalMs: i, logical: 0 }, member: 1, incarnation: 1, boot: 1 };

@@ -20,13 +20,13 @@ import {
 import type { Membership } from '../consensus/epochs.ts';
 import type { Codec } from '../consensus/replica.ts';
 import { CHECKPOINT, Checkpoint, type CheckpointPiece, Feed, type FeedPage } from './feed.ts';
-import type { Part } from './message.ts';
+import type { Participation } from './message.ts';
 import {
   type CollectedTombstone,
   dotName,
   internVersion,
   KEY_STATE,
-  keyOf,
+  findKey,
   type RegisterRecord,
   type Slot,
   STORE_METADATA,
@@ -74,7 +74,7 @@ const SLOT: Codec<Slot> = {
 export class Store extends Archived {
   readonly #rules: RegisterRules;
   readonly #slots = new Map<string, Slot>();
-  /** The keys of `#slots`. */
+  /** The keys of `#slots`, in sorted order. */
   readonly #sorted = new SortedKeys();
   readonly #feed = new Feed(this.#slots);
   #metadata: StoreMetadata = {
@@ -156,7 +156,7 @@ export class Store extends Archived {
   }
 
   /** The epoch in which this directory last counted in quorums, relative to the current epoch. */
-  get part(): Part {
+  get part(): Participation {
     if (this.#metadata.joinedIn === null) return 'never';
     if (this.joined) return 'now';
     return this.#metadata.joinedIn === this.#epoch - 1 ? 'before' : 'earlier';
@@ -170,17 +170,17 @@ export class Store extends Archived {
     return this.#metadata.gone.has(directory);
   }
 
-  /** Returns what weak and eventual reads return. */
+  /** Returns the version that weak and eventual reads see. */
   newest(key: string): Version | null {
     const slot = this.#slots.get(key);
-    return slot === undefined ? null : this.#later(slot.weak, slot.newest);
+    return slot === undefined ? null : this.#laterVersion(slot.weak, slot.newest);
   }
 
   durable(key: string): Version | null {
     return this.#slots.get(key)?.newest ?? null;
   }
 
-  /** Returns what causal reads return. */
+  /** Returns the version that causal reads see. */
   visible(key: string): Version | null {
     const slot = this.#slots.get(key);
     if (slot === undefined) return null;
@@ -196,7 +196,7 @@ export class Store extends Archived {
   /** Returns the newest version or the siblings of each key. */
   current(): Version[] {
     return [...this.#slots.values()].flatMap(({ newest, weak, siblings }) => {
-      const latest = this.#later(weak, newest);
+      const latest = this.#laterVersion(weak, newest);
       return latest === null ? siblings : [latest, ...siblings];
     });
   }
@@ -232,7 +232,7 @@ export class Store extends Archived {
 
   /** Whether the store has, or once had, this version or one that replaced it. */
   knows(version: Version): boolean {
-    if (version.dot === null) return this.#later(this.newest(version.key), version) !== version;
+    if (version.dot === null) return this.#laterVersion(this.newest(version.key), version) !== version;
     if (this.#isCertainlyNew(version)) return false;
     if (this.#rules.guardsResurrection && covers(this.#metadata.vector, version.dot)) return true;
     return this.#awaitingDependencies.has(dotName(version));
@@ -246,9 +246,9 @@ export class Store extends Archived {
   }
 
   /**
-   * Whether a version is missing and no collected tombstone can explain that. It is then new even if its dot is known,
-   * because a member that lost its log's tail can reuse a dot. Always false for a new directory, which may not know yet
-   * what was collected.
+   * Whether a version is missing and no collected tombstone can explain its absence. It is then new even if its dot is
+   * known, because a member that lost its log's tail can reuse a dot. Always false for a new directory, which may not
+   * know yet what was collected.
    */
   #isCertainlyNew(version: Version): boolean {
     return this.hasJoined && this.#compare(version.tag, this.collectedThrough) > 0 && this.#lacks(version);
@@ -265,9 +265,9 @@ export class Store extends Archived {
     return covers(this.#metadata.vector, dot) && this.#lacks(version) && !this.#isCertainlyNew(version);
   }
 
-  /** Returns false if the store has a newer version. */
+  /** Stores a weak version. Returns false if the store has a newer version. */
   putWeak(version: Version): boolean {
-    const slot = this.#slot(version.key);
+    const slot = this.#getOrCreateSlot(version.key);
     if (this.#compare(version.tag, this.newest(version.key)?.tag ?? null) <= 0) return false;
     slot.weak = version;
     this.#digest = null;
@@ -328,13 +328,13 @@ export class Store extends Archived {
   }
 
   /** Adds a piece to a store that contains only other pieces of the same checkpoint. */
-  #restore({ standing, uncovered, held }: CheckpointPiece): void {
-    if (standing !== null) this.#metadata = copyMetadata(standing);
+  #restore({ standing: metadata, uncovered, held }: CheckpointPiece): void {
+    if (metadata !== null) this.#metadata = copyMetadata(metadata);
     for (const version of uncovered) this.#awaitingDependencies.set(dotName(version), version);
     for (const each of held) {
-      const key = defined(keyOf(each) ?? undefined, 'a checkpoint lists keys that have a version');
-      const slot = Object.assign(this.#slot(key), each);
-      this.#touch(key, slot);
+      const key = defined(findKey(each) ?? undefined, 'a checkpoint lists keys that have a version');
+      const slot = Object.assign(this.#getOrCreateSlot(key), each);
+      this.#recordChange(key, slot);
     }
   }
 
@@ -357,7 +357,7 @@ export class Store extends Archived {
   }
 
   /**
-   * Raises `collectedThrough` to a peer's value. It is persisted only once, in the `joined` record: after that, every
+   * Raises `collectedThrough` to a peer's value. This is persisted only once, in the `joined` record. After that, every
    * collection involves this member, which logs it.
    */
   noteCollected(tag: Tag | null): void {
@@ -377,11 +377,11 @@ export class Store extends Archived {
   tombstones(cut: VectorClock): CollectedTombstone[] {
     const found: CollectedTombstone[] = [];
     for (const key of [...this.#tombstoneKeys].sort(compareCodeUnits)) {
-      const { newest, visible, siblings, visibleSiblings } = this.#slot(key);
+      const { newest, visible, siblings, visibleSiblings } = this.#getOrCreateSlot(key);
       if (this.#rules.keepsInitialTombstones && this.#metadata.initial.keys.has(key)) continue;
       for (const version of siblings) {
-        const everywhere = coversVersion(cut, version) && visibleSiblings.includes(version);
-        if (everywhere && isCollectable(siblings, version)) found.push({ key: version.key, tag: version.tag });
+        const isOnAllMembers = coversVersion(cut, version) && visibleSiblings.includes(version);
+        if (isOnAllMembers && isCollectable(siblings, version)) found.push({ key: version.key, tag: version.tag });
       }
       // After a retried deletion, `newest` and `visible` can be different versions with the same tag.
       if (newest === null || newest.value !== null || this.#compare(newest.tag, visible?.tag ?? null) !== 0) continue;
@@ -392,14 +392,14 @@ export class Store extends Archived {
 
   #install(version: Version): void {
     if (version.dot === null || this.knows(version)) return;
-    const slot = this.#slot(version.key);
+    const slot = this.#getOrCreateSlot(version.key);
     this.#checkpoint?.keep(slot.at, slot);
     if (version.siblings !== null) slot.siblings = withVersion(slot.siblings, version);
     else if (this.#compare(version.tag, slot.newest?.tag ?? null) > 0) slot.newest = version;
     else this.#supersededCount++;
     if (slot.weak !== null && this.#compare(slot.newest?.tag ?? null, slot.weak.tag) >= 0) slot.weak = null;
     this.#awaitingDependencies.set(dotName(version), version);
-    this.#touch(version.key, slot);
+    this.#recordChange(version.key, slot);
   }
 
   /**
@@ -428,14 +428,14 @@ export class Store extends Archived {
   }
 
   #makeVisible(version: Version): void {
-    const slot = this.#slot(version.key);
+    const slot = this.#getOrCreateSlot(version.key);
     const isOlder = version.siblings === null && this.#compare(version.tag, slot.visible?.tag ?? null) <= 0;
     if (isOlder) return;
     this.#checkpoint?.keep(slot.at, slot);
-    const shown = internVersion([slot.newest, ...slot.siblings], version);
-    if (shown.siblings === null) slot.visible = shown;
-    else slot.visibleSiblings = withVersion(slot.visibleSiblings, shown);
-    this.#touch(version.key, slot);
+    const interned = internVersion([slot.newest, ...slot.siblings], version);
+    if (interned.siblings === null) slot.visible = interned;
+    else slot.visibleSiblings = withVersion(slot.visibleSiblings, interned);
+    this.#recordChange(version.key, slot);
   }
 
   #bind(member: number, directory: number): void {
@@ -450,7 +450,7 @@ export class Store extends Archived {
       this.#checkpoint?.keep(slot.at, slot);
       this.#remove(key);
       this.#collectedCount++;
-      if (slot.weak !== null) this.#slot(key).weak = slot.weak;
+      if (slot.weak !== null) this.#getOrCreateSlot(key).weak = slot.weak;
     }
     if (slot !== undefined && slot.siblings.length > 0) this.#collectSibling(key, slot, tag);
     this.#metadata.collectedThrough = laterTag(this.#metadata.collectedThrough, tag);
@@ -465,7 +465,7 @@ export class Store extends Archived {
     this.#collectedCount++;
     if (slot.siblings.length === 0) this.#remove(key);
     // A checkpoint in progress must not read the remaining siblings at the old position, so the key moves to the end.
-    else this.#touch(key, slot);
+    else this.#recordChange(key, slot);
   }
 
   #remove(key: string): void {
@@ -474,7 +474,7 @@ export class Store extends Archived {
     this.#tombstoneKeys.delete(key);
   }
 
-  #slot(key: string): Slot {
+  #getOrCreateSlot(key: string): Slot {
     let slot = this.#slots.get(key);
     if (slot === undefined) {
       slot = { newest: null, visible: null, weak: null, siblings: [], visibleSiblings: [], at: -1 };
@@ -484,7 +484,7 @@ export class Store extends Archived {
     return slot;
   }
 
-  #touch(key: string, slot: Slot): void {
+  #recordChange(key: string, slot: Slot): void {
     this.#noteTombstone(key, slot);
     if (this.#feed.needsCompaction) {
       this.#checkpoint?.onFeedCompacted(this.#feed);
@@ -499,7 +499,7 @@ export class Store extends Archived {
     else this.#tombstoneKeys.delete(key);
   }
 
-  #later(a: Version | null, b: Version | null): Version | null {
+  #laterVersion(a: Version | null, b: Version | null): Version | null {
     return this.#compare(a?.tag ?? null, b?.tag ?? null) >= 0 ? a : b;
   }
 
@@ -530,7 +530,7 @@ export class Store extends Archived {
     this.#digest = null;
   }
 
-  /** Returns the current versions by key. Members with the same digest have the same data. */
+  /** Returns a serialization of the current versions, by key. Members with the same digest have the same data. */
   digest(): Uint8Array {
     this.#digest ??= encoded((writer) => this.#writeDigest(writer));
     return this.#digest;
@@ -569,6 +569,6 @@ function compareCodeUnits(a: string, b: string): number {
 }
 
 /** Copies the metadata, including the collections that the store mutates. */
-function copyMetadata(standing: StoreMetadata): StoreMetadata {
-  return { ...standing, bindings: new Map(standing.bindings), gone: new Set(standing.gone) };
+function copyMetadata(metadata: StoreMetadata): StoreMetadata {
+  return { ...metadata, bindings: new Map(metadata.bindings), gone: new Set(metadata.gone) };
 }

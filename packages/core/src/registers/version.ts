@@ -51,13 +51,13 @@ export type SiblingSet = DottedVersionVectorSet<Sibling>;
 export interface Version {
   readonly key: string;
   readonly tag: Tag;
-  /** null for a weak version, which version vectors do not track. */
+  /** The write's dot, or null for a weak version, which version vectors do not track. */
   readonly dot: Dot | null;
-  /** What the writer's session had seen. Causal reads wait for it. */
+  /** The writes that the writer's session had seen. Causal reads return this version only once they have arrived. */
   readonly dependencies: VectorClock;
-  /** null for a tombstone or a version with siblings. */
+  /** The value, or null for a tombstone or a version with siblings. */
   readonly value: Uint8Array | null;
-  /** All siblings known to the writer, including its own. null if the key keeps only its latest value. */
+  /** All siblings known to the writer, including its own. Null if the key keeps only its latest value. */
   readonly siblings: SiblingSet | null;
 }
 
@@ -73,7 +73,7 @@ export function originOf(member: number, incarnation: number): string {
   return `${member}#${incarnation}`;
 }
 
-/** null means "no version" and comes before every tag. */
+/** Compares two tags. Null means "no version" and sorts before every tag. */
 export function compareTags(a: Tag | null, b: Tag | null): number {
   if (a === null || b === null) return (a === null ? 0 : 1) - (b === null ? 0 : 1);
   const byWriter = a.member - b.member || a.incarnation - b.incarnation || a.boot - b.boot;
@@ -99,7 +99,7 @@ export function includes(vector: VectorClock, other: VectorClock): boolean {
   return order === 'after' || order === 'equal';
 }
 
-/** A key with the last possible time could never be written again (zoo rule G14). */
+/** Whether a later tag exists. A key with the maximum timestamp could never be written again (zoo rule G14). */
 function hasSuccessor({ time }: Tag): boolean {
   return time.physicalMs < MAX_PHYSICAL_MS;
 }
@@ -137,7 +137,7 @@ const TOMBSTONE = 0;
 const VALUE = 1;
 const SIBLINGS = 2;
 
-/** Reading throws `MalformedBytes` and the errors of the clocks. */
+/** The codec for versions. Decoding throws `MalformedBytes` or a clock codec's error. */
 export const VERSION: Codec<Version> = {
   encode: (writer, version) => {
     writer.string(version.key);

@@ -1,6 +1,6 @@
 /**
- * Everything that a driver may use of the outside world. The simulator and the server each implement it. No function
- * calls back: results arrive later as events, identified by their token.
+ * A driver's only access to the outside world. The simulator and the server each implement it. There are no callbacks:
+ * results arrive later as events, identified by their token.
  */
 import type { Random } from '../base/random.ts';
 
@@ -42,9 +42,9 @@ export interface Disk {
 
 export type DiskOperation =
   | { readonly type: 'append'; readonly file: string; readonly bytes: Uint8Array }
-  /** After this has completed, the file's earlier bytes survive a power cut. */
+  /** Once this completes, the bytes appended to the file so far survive a power failure. */
   | { readonly type: 'sync'; readonly file: string }
-  /** After this has completed, earlier creations, renames and removals of files survive a power cut. */
+  /** Once this completes, earlier creations, renames and removals of files survive a power failure. */
   | { readonly type: 'syncDirectory' }
   | { readonly type: 'read'; readonly file: string; readonly offset: number; readonly length: number }
   | { readonly type: 'size'; readonly file: string }

@@ -1,4 +1,4 @@
-/** The bugs of the zoo that can be injected into any Raft cluster. */
+/** Looks up a bug from the zoo (the collection of injected bugs) that can be injected into any Raft cluster. */
 import { BUGS, noSabotage } from '@polder/core/simulation';
 import type { Instrumentation } from './engine.ts';
 

@@ -17,11 +17,16 @@ const POLL_US = 4_000;
 const TURN_TIMEOUT_US = 100_000;
 /** The pause between two turns. */
 const TURN_GAP_US = 8_000;
-/** After seeing the counter go backwards, clients do not write for this long, so that visitors notice it too. */
+/**
+ * After seeing the counter go backwards, the clients pause their writes for this long, so that visitors notice it too.
+ */
 const PAUSE_AFTER_LOSS_US = 60_000;
 const TIMEOUT_US = 1_500_000;
 
-/** A lost write must not end the run, and a member that notices the loss in its own data may stop. */
+/**
+ * Creates the Dare's cluster. A lost write must not end the run, and a member that notices the loss in its own data may
+ * stop.
+ */
 export function createDareCluster(members: number, instrumentation: Instrumentation): AnySpec {
   const registers = kv.registers();
   const next: typeof registers.next = (intent, answers) => {
@@ -39,7 +44,7 @@ export function createDareCluster(members: number, instrumentation: Instrumentat
 interface Writer {
   /** The member at which its operation is pending, or 0 between two operations. */
   member: number;
-  /** When its turn began or it last got a response. null between two turns. */
+  /** When the client's turn began or it last got a response. Null between two turns. */
   sinceUs: number | null;
   /** When its last operation began. */
   askedUs: number;
@@ -87,7 +92,7 @@ export class Writers implements Actor<unknown> {
   onTimer(): void {
     const { simulation } = this.#run;
     this.#state.isAwake = false;
-    // Without a running member there are no events, and the engine would never finish looking for the next one.
+    // Stop polling while no member is running. Otherwise the engine would look for the next event forever.
     if (!simulation.ids.some((id) => simulation.member(id).alive)) return;
     this.#processHistory();
     for (const [i, writer] of this.#state.writers.entries()) {
@@ -97,7 +102,7 @@ export class Writers implements Actor<unknown> {
     this.wake();
   }
 
-  /** Outcomes are read from the history instead. */
+  /** Does nothing, because outcomes are read from the history. */
   onOutcome(): void {}
 
   save(writer: ByteWriter): void {
@@ -137,15 +142,15 @@ export class Writers implements Actor<unknown> {
   }
 
   /**
-   * Writes use compare-and-set. Otherwise a write delayed by a partition could arrive late and restore an old value,
-   * even in a cluster without any bug.
+   * Sends the client's next request. Writes use compare-and-set. Otherwise a write delayed by a partition could arrive
+   * late and restore an old value, even in a cluster without any bug.
    */
   #sendRequest(client: number, writer: Writer): void {
-    const side = this.#reachableMembers(client);
-    const [member] = side;
-    if (member === undefined || side.includes(writer.member)) return;
+    const reachable = this.#reachableMembers(client);
+    const [member] = reachable;
+    if (member === undefined || reachable.includes(writer.member)) return;
     const { read } = writer;
-    // A client reads again after abandoning a write, or if the other one has written since its read began.
+    // A client reads again after abandoning a write, or if the other client has written since its read began.
     const shouldWrite = read !== null && writer.member === 0 && writer.askedUs > this.#state.last.atUs;
     if (shouldWrite && this.#run.simulation.nowUs < this.#state.startledUs) return;
     const intent = shouldWrite
@@ -164,12 +169,12 @@ export class Writers implements Actor<unknown> {
     const { ids, network, size } = simulation;
     const home = defined(WRITERS[client], 'there are two clients').homeOf(size);
     const cuts = ids.flatMap((from) => ids.flatMap((to): Link[] => (network.isBlocked(from, to) ? [[from, to]] : [])));
-    const side = partitionGroups(size, cuts).find((group) => group.includes(home)) ?? [];
-    const rankOf = (id: number): number => {
+    const reachable = partitionGroups(size, cuts).find((group) => group.includes(home)) ?? [];
+    const preferenceRank = (id: number): number => {
       const status = simulation.member(id).status() as { readonly leads?: boolean; readonly term?: number } | null;
       const offset = Math.abs(id - home);
       return status?.leads === true ? -1 - (status.term ?? 0) : Math.min(offset, size - offset);
     };
-    return side.filter((id) => simulation.member(id).alive).sort((a, b) => rankOf(a) - rankOf(b));
+    return reachable.filter((id) => simulation.member(id).alive).sort((a, b) => preferenceRank(a) - preferenceRank(b));
   }
 }

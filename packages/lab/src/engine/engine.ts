@@ -2,10 +2,10 @@
 import type { Latency, ProtocolTypes, RaftSimulationOptions, Scenario, Spec } from '@polder/core/simulation';
 import type { ProtocolAdapter, Recorder } from './recorder.ts';
 
-/** Returns the currently attached recorder, or null. */
+/** A hook through which instrumented members reach the currently attached recorder. Returns null if there is none. */
 export type Tap = () => Recorder | null;
 
-/** What the page installs in the members: the recorder's tap, and optionally a bug of the zoo. */
+/** What the page installs in the members: the hook to the recorder, and optionally an injected bug. */
 export interface Instrumentation {
   readonly tap: Tap;
   readonly bug: RaftSimulationOptions['sabotage'];

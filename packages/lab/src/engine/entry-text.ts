@@ -5,20 +5,20 @@ import type { LogEntry } from '../run/recording.ts';
 const EMPTY = new Uint8Array();
 
 export function toLogEntry({ index, term, origin, command }: Entry): LogEntry {
-  return { index, term, text: origin === null ? '' : commandText(command) };
+  return { index, term, text: origin === null ? '' : formatCommand(command) };
 }
 
 /** Returns the label of the first write, with an ellipsis if there are more. */
-export function entriesText(entries: readonly Entry[]): string {
+export function formatEntries(entries: readonly Entry[]): string {
   const [first = '', ...more] = entries.map((entry) => toLogEntry(entry).text).filter((each) => each !== '');
   return more.length === 0 ? first : `${first} …`;
 }
 
-export function commandText(command: Uint8Array): string {
-  return requestText(decodeKvRequest(command));
+export function formatCommand(command: Uint8Array): string {
+  return formatRequest(decodeKvRequest(command));
 }
 
-function requestText(request: KvRequest | RequestOp): string {
+function formatRequest(request: KvRequest | RequestOp): string {
   switch (request.type) {
     case 'put': {
       const value = text(request.value ?? EMPTY);
@@ -28,7 +28,7 @@ function requestText(request: KvRequest | RequestOp): string {
       return `no ${text(request.key)}`;
     case 'txn': {
       const [first] = request.success;
-      return first === undefined ? 'txn' : requestText(first);
+      return first === undefined ? 'txn' : formatRequest(first);
     }
     default:
       return request.type;

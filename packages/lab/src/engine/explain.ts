@@ -7,14 +7,15 @@ const LOOKBACK_EVENTS = 120;
 const MAX_SENTENCES = 3;
 
 /**
- * `timeline` must be a private copy. `changed` lists the events at which the user changed the run. Running forward from
- * an earlier event does not reapply those changes, so the recorder restarts at each of them.
+ * Returns a few sentences about the steps before `event`. `timeline` must be a private copy. `changeEvents` lists the
+ * events at which the user changed the run. Running forward from an earlier event does not reapply those changes, so
+ * the recorder restarts at each of them.
  */
-export function explain(timeline: Timeline<ProtocolTypes>, changed: readonly number[], event: number): string[] {
+export function explain(timeline: Timeline<ProtocolTypes>, changeEvents: readonly number[], event: number): string[] {
   const first = Math.max(0, event - LOOKBACK_EVENTS);
-  const starts = [first, ...new Set(changed.filter((each) => each > first && each < event))];
+  const starts = [first, ...new Set(changeEvents.filter((each) => each > first && each < event))];
   const sentences = starts.flatMap((start, i) => {
-    // Seeking from the start makes the timeline load the checkpoint from after the change.
+    // Seeking from event 0 makes the timeline load the checkpoint that was taken after the change.
     timeline.seek(0);
     timeline.seek(start);
     const { run } = timeline;

@@ -1,4 +1,4 @@
-/** One run in the engine, with its recording. */
+/** A lane: one run in the engine, together with its recording. */
 import { type Fault, type ProtocolTypes, type QueuedFrame, Timeline } from '@polder/core/simulation';
 import type { Change, TimedChange } from '../run/changes.ts';
 import type { Link, RecordingPart } from '../run/recording.ts';
@@ -7,7 +7,7 @@ import { type AnyRun, type ProtocolAdapter, Recorder } from './recorder.ts';
 
 const REQUEST_TIMEOUT_US = 1_500_000;
 
-/** Holds the attached recorder. Lanes share the holder, because a fork keeps the closures of its origin. */
+/** Holds the attached recorder. All lanes share one slot, because a forked run keeps the closures of the original. */
 export interface RecorderSlot {
   recorder: Recorder | null;
 }
@@ -87,7 +87,8 @@ export class Lane {
     const event = timeline.seek(this.#recorder.recording.eventAt(atUs));
     const changesAtEvent = this.#changes.filter((applied) => applied.event === event);
     if (event === 0 || changesAtEvent.every((applied) => applied.atUs <= atUs)) return event;
-    // All changes between two events share one checkpoint. An empty change at the previous event discards it.
+    // All changes between two events share one checkpoint. Making an empty change at the previous event discards that
+    // checkpoint.
     timeline.seek(event - 1);
     timeline.change(() => {});
     timeline.seek(event);
@@ -118,17 +119,17 @@ export class Lane {
     return fork;
   }
 
-  #withRecorder(act: () => void): void {
+  #withRecorder(action: () => void): void {
     this.#recorderSlot.recorder = this.#recorder;
     try {
-      act();
+      action();
     } finally {
       this.#recorderSlot.recorder = null;
     }
   }
 }
 
-/** Lets members process what had arrived by this time. Those steps do not count as events. */
+/** Lets members process the inputs that had arrived by this time. Those steps do not count as events. */
 function catchUp({ simulation }: AnyRun, atUs: number): void {
   while (simulation.nowUs < atUs && simulation.stepBy(atUs));
 }
@@ -150,7 +151,7 @@ function apply(run: AnyRun, change: Change, recorder: Recorder | null): void {
     case 'lie':
       return run.inject({ type: 'control', member: change.member, command: { type: 'equivocate' } });
     case 'cut':
-      return cut(run, change.links, recorder);
+      return cutLinks(run, change.links, recorder);
     case 'write': {
       const { member, value } = change;
       const client = value % CLIENTS;
@@ -194,7 +195,7 @@ function apply(run: AnyRun, change: Change, recorder: Recorder | null): void {
 }
 
 /** Cuts exactly these links. Messages in flight on them are lost. */
-function cut(run: AnyRun, links: readonly Link[], recorder: Recorder | null): void {
+function cutLinks(run: AnyRun, links: readonly Link[], recorder: Recorder | null): void {
   const { ids, network } = run.simulation;
   if (ids.some((from) => ids.some((to) => network.isBlocked(from, to)))) run.inject({ type: 'heal' });
   if (links.length === 0) return;

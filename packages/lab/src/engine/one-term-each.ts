@@ -1,6 +1,9 @@
 import type { Outbox, RaftMessage } from '@polder/core';
 
-/** Sends entries of only one term per message. In real clusters, only the size limit of a message splits them. */
+/**
+ * Makes each AppendEntries message carry entries of only one term. In real clusters, only the message size limit splits
+ * entries.
+ */
 export function splitAppendsByTerm(outbox: Outbox<RaftMessage>): Outbox<RaftMessage> {
   return {
     put: (effect) => {

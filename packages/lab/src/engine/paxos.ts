@@ -1,15 +1,15 @@
-/** Multi-Paxos: the page's cluster, and the labels of its messages. */
+/** The lab's Multi-Paxos cluster, and the labels of its messages. */
 import { decodeFrame, type PaxosMessage, paxosCodec } from '@polder/core';
 import { generalPaxos, kv, type PaxosSimulationOptions, paxos, paxosStorm, scenario } from '@polder/core/simulation';
 import type { MemberState } from '../run/recording.ts';
 import { type AnyScenario, type AnySpec, CLIENTS, type Engine, LATENCY, type Tap, TIMING } from './engine.ts';
-import { commandText, entriesText } from './entry-text.ts';
+import { formatCommand, formatEntries } from './entry-text.ts';
 import type { MessageLabel } from './recorder.ts';
 import { tapOptions } from './tapped-store.ts';
 
 type Bug = NonNullable<PaxosSimulationOptions['sabotage']>;
 
-/** Options of members that report to the tap. */
+/** Returns simulation options with which the members report to the recorder. */
 export const createPaxosOptions = (tap: Tap, bug?: Bug): PaxosSimulationOptions => {
   const isVote = (message: PaxosMessage, role: string): boolean => message.type === 'promise' && role === 'candidate';
   return tapOptions(tap, isVote, bug);
@@ -41,7 +41,7 @@ function labelMessage(message: PaxosMessage, sender: MemberState): MessageLabel 
     case 'preempted':
       return { word: 'no', tone: 'no' };
     case 'accept': {
-      const word = entriesText(message.entries);
+      const word = formatEntries(message.entries);
       return { word, tone: word === '' ? 'lead' : 'entry' };
     }
     case 'accepted': {
@@ -51,7 +51,7 @@ function labelMessage(message: PaxosMessage, sender: MemberState): MessageLabel 
         : { word: '', tone: 'quiet' };
     }
     case 'forward':
-      return { word: message.proposals.map(({ command }) => commandText(command)).join(', '), tone: 'entry' };
+      return { word: message.proposals.map(({ command }) => formatCommand(command)).join(', '), tone: 'entry' };
     case 'takeOver':
       return { word: 'take over', tone: 'ask' };
     case 'snapshotChunk':

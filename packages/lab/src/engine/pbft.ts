@@ -1,4 +1,4 @@
-/** PBFT: the page's cluster, and the labels of its messages. */
+/** The lab's PBFT cluster, and the labels of its messages. */
 import { direct, type Json, kv, longPbft, pbft, scenario } from '@polder/core/simulation';
 import type { LogEntry, MemberState } from '../run/recording.ts';
 import { type AnyScenario, type AnySpec, CLIENTS, type Engine, LATENCY } from './engine.ts';
@@ -53,14 +53,14 @@ function quorumSize(members: number): number {
 }
 
 /**
- * Only the primary's proposal contains the operations. Those of one batch share a sequence number, so they get
- * fractional indexes below it.
+ * Returns the log entries in a message. Only the primary's proposal contains operations. The operations of one batch
+ * share a sequence number, so they get fractional indexes just below it.
  */
 function entriesOf(content: Json): LogEntry[] {
   if (content === null || typeof content !== 'object' || !('batch' in content) || !('view' in content)) return [];
   const { batch, sequence, view } = content as { batch: readonly Json[]; sequence: number; view: number };
-  const texts = batch.map((each) => (Array.isArray(each) ? formatOperation(each) : 'nonsense'));
-  return texts.map((text, i) => ({ index: sequence - 1 + (i + 1) / BATCH_MAX, term: view, text }));
+  const labels = batch.map((each) => (Array.isArray(each) ? formatOperation(each) : 'nonsense'));
+  return labels.map((text, i) => ({ index: sequence - 1 + (i + 1) / BATCH_MAX, term: view, text }));
 }
 
 /** A prepare carries only a digest, so the label shows the operations that it stands for. */

@@ -1,6 +1,6 @@
 /**
- * Protocols that the page has no special drawing for: users' own scenarios, and the registers. Their messages and
- * states are shown as text, and their clients run the scenario's workload.
+ * The engine for protocols without a dedicated visualization: users' own scenarios, and the registers. Their messages
+ * and states are shown as text, and their clients run the scenario's workload.
  */
 import type { AnyScenario, AnySpec, Engine } from './engine.ts';
 
@@ -39,11 +39,11 @@ export async function ownEngine(name: string, code: string | null): Promise<Engi
   const advice = 'Open the address that "polder lab --scenario FILE" prints.';
   if (code === null) throw new Error(`This page does not have the scenario "${name}". ${advice}`);
   let scenario: AnyScenario;
-  // If this were inlined in the next expression, Vite would try to resolve the file at build time.
-  const here = import.meta.url;
+  // Keep this in a variable. If it were inlined below, Vite would try to resolve the file at build time.
+  const scriptUrl = import.meta.url;
   try {
     // The scenario's code is served next to the HTML page, one directory above this script.
-    ({ scenario } = await import(/* @vite-ignore */ new URL(`../${code}`, here).href));
+    ({ scenario } = await import(/* @vite-ignore */ new URL(`../${code}`, scriptUrl).href));
   } catch (cause) {
     throw new Error(`The scenario "${name}" cannot be loaded: ${String(cause)}. ${advice}`, { cause });
   }

@@ -9,7 +9,7 @@ import { engine as raft } from './raft.ts';
 import type { ProtocolAdapter } from './recorder.ts';
 import { withWatcher } from './watch.ts';
 
-/** The length of the fault phase of a fault-free (`calm`) run, which never ends. */
+/** The length of the fault phase of a fault-free (`calm`) run. It is effectively infinite, so the run never ends. */
 const FOREVER_US = 1e12;
 
 const ENGINES: { readonly [protocol in Exclude<ProtocolId, 'own'>]: () => Promise<Engine> } = {
@@ -80,6 +80,6 @@ export async function prepareRun(setup: Setup, engine: Engine, tap: Tap): Promis
 
 /** Returns an empty trace. The user's changes are injected while it runs. */
 function createEmptyTrace({ seed, members }: Setup, scenario: string): Trace {
-  const nothing = { violation: null, hashes: [], script: [], frames: [] };
-  return { polder: 'trace', version: 1, scenario, seed, members, troubleUs: FOREVER_US, ...nothing };
+  const emptyFields = { violation: null, hashes: [], script: [], frames: [] };
+  return { polder: 'trace', version: 1, scenario, seed, members, troubleUs: FOREVER_US, ...emptyFields };
 }

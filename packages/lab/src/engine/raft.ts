@@ -1,4 +1,4 @@
-/** Raft: the page's cluster, and the labels of its messages. */
+/** The lab's Raft cluster, and the labels of its messages. */
 import { decodeFrame, type RaftMessage, raftCodec } from '@polder/core';
 import {
   createSpec,
@@ -10,18 +10,21 @@ import {
 } from '@polder/core/simulation';
 import type { MemberState } from '../run/recording.ts';
 import { type AnySpec, CLIENTS, type Engine, type Instrumentation, LATENCY, TIMING } from './engine.ts';
-import { commandText, entriesText } from './entry-text.ts';
+import { formatCommand, formatEntries } from './entry-text.ts';
 import type { MessageLabel } from './recorder.ts';
 import { tapOptions } from './tapped-store.ts';
 
-/** Options of members that report to the tap. */
+/** Returns simulation options with which the members report to the recorder. */
 export const createRaftOptions = ({ tap, bug }: Instrumentation): RaftSimulationOptions => {
   const isVote = (message: RaftMessage, role: string): boolean =>
     message.type === 'voteReply' && message.granted && role === (message.preVote ? 'precandidate' : 'candidate');
   return tapOptions(tap, isVote, bug);
 };
 
-/** Returns a bare spec, because `Scenario` and `raft` would add search, shrinking and the explorer to the first load. */
+/**
+ * Returns a bare spec. Using `Scenario` and `raft` would add seed search, shrinking and the explorer to the initial
+ * bundle.
+ */
 export function createCluster(
   members: number,
   instrumentation: Instrumentation,
@@ -38,7 +41,7 @@ export function createCluster(
   return { ...spec, workload: kv.registers() };
 }
 
-/** The only invariant that is checked where a lesson breaks the others on purpose. */
+/** The only invariant that is checked when a lesson deliberately breaks the others. */
 export const ONLY_ELECTION_SAFETY: ReadonlySet<string> = new Set(['Election Safety']);
 
 export const engine: Engine = {
@@ -57,7 +60,7 @@ function labelMessage(message: RaftMessage, sender: MemberState, receiver: Membe
     case 'voteReply':
       return message.granted ? { word: 'yes', tone: 'yes' } : { word: 'no', tone: 'no' };
     case 'append': {
-      const word = entriesText(message.entries);
+      const word = formatEntries(message.entries);
       if (word !== '') return { word, tone: 'entry' };
       return { word: hasPendingRead(sender) ? 'do I lead?' : '', tone: 'lead' };
     }
@@ -69,7 +72,7 @@ function labelMessage(message: RaftMessage, sender: MemberState, receiver: Membe
     case 'conflict':
       return { word: 'no match', tone: 'no' };
     case 'forward':
-      return { word: message.proposals.map(({ command }) => commandText(command)).join(', '), tone: 'entry' };
+      return { word: message.proposals.map(({ command }) => formatCommand(command)).join(', '), tone: 'entry' };
     case 'snapshotChunk':
       return { word: 'snapshot', tone: 'entry' };
     case 'timeoutNow':

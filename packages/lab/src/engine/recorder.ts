@@ -34,7 +34,7 @@ export interface ProtocolAdapter {
     content: Json,
     receiver: MemberState,
   ) => MessageLabel;
-  /** The entries in a message, for protocols whose members are not tapped. */
+  /** Returns the entries in a message. Needed for protocols whose members do not report their logs to the recorder. */
   readonly entriesOf?: (content: Json) => readonly LogEntry[];
   /** The quorum rule for a cluster of this size. Default: a majority of votes. */
   readonly quorumRuleOf?: (members: number) => QuorumRule;
@@ -68,7 +68,7 @@ export class Recorder implements Watcher {
   #part = newPart();
   #states: MemberState[];
   #commitIndex = 0;
-  #typicalUs = 1_000;
+  #typicalLatencyUs = 1_000;
   /** How many steps of the run are recorded. */
   #steps = 0;
   #isChanging = false;
@@ -85,7 +85,7 @@ export class Recorder implements Watcher {
       for (const id of run().simulation.ids) this.#recordMember(id);
     } else {
       this.#commitIndex = origin.#commitIndex;
-      this.#typicalUs = origin.#typicalUs;
+      this.#typicalLatencyUs = origin.#typicalLatencyUs;
       this.#steps = origin.#steps;
     }
   }
@@ -105,7 +105,7 @@ export class Recorder implements Watcher {
     this.#steps = simulation.steps;
     this.#part.events.push(simulation.nowUs);
     this.#part.hashes.push(simulation.fingerprint);
-    // A member that stops itself processes no further input, so `onTurn` will not report it.
+    // A member that stops itself processes no further input, so the per-iteration callback will not report it.
     for (const id of simulation.stopped.keys()) this.#recordMember(id);
     this.#recordHistory();
   }
@@ -141,7 +141,7 @@ export class Recorder implements Watcher {
     if (violation !== null) this.#addMoment('violation', 0, violation.sentence);
   }
 
-  /** Discards the recording after the current moment, runs `alter`, which changes the run, and records its effects. */
+  /** Discards the recording after the current time, calls `alter` to change the run, and records the effects. */
   change(alter: () => void): void {
     this.take();
     this.recording.truncate(this.#nowUs);
@@ -157,15 +157,15 @@ export class Recorder implements Watcher {
   /** Records the new arrival times of a frame in flight. */
   onRedirected({ timeUs, event: { from, member } }: QueuedFrame, arrivesUs: readonly number[]): void {
     const atUs = this.#nowUs;
-    const due = this.recording.flights.findLast(
+    const originalFlight = this.recording.flights.findLast(
       (flight) => flight.from === from && flight.to === member && flight.arrivesUs.includes(timeUs),
     );
-    if (due === undefined) return;
-    const share = (atUs - due.sentUs) / Math.max(1, timeUs - due.sentUs);
+    if (originalFlight === undefined) return;
+    const share = (atUs - originalFlight.sentUs) / Math.max(1, timeUs - originalFlight.sentUs);
     const redirectedAt = { atUs, share };
-    const copies = [...due.arrivesUs.filter((each) => each !== timeUs), ...arrivesUs];
+    const copies = [...originalFlight.arrivesUs.filter((each) => each !== timeUs), ...arrivesUs];
     this.#part.redirected.push({
-      ...due,
+      ...originalFlight,
       redirectedAt,
       arrivesUs: copies,
       lost: copies.length === 0 ? redirectedAt : null,
@@ -175,16 +175,16 @@ export class Recorder implements Watcher {
   // ── callbacks from instrumented members ─────────────────────────────────────────────────────────────────────────
 
   onSent(from: number, to: number, frame: Uint8Array): void {
-    if (!this.#isNew) return;
+    if (!this.#isNewStep) return;
     const { network } = this.#run().simulation;
     const sentUs = this.#nowUs;
     const copies = network.inFlight.filter(({ event }) => event.frame === frame && event.member === to);
     const arrivesUs = copies.map(({ timeUs }) => timeUs);
     const [firstUs] = arrivesUs;
-    if (firstUs !== undefined) this.#typicalUs = firstUs - sentUs;
+    if (firstUs !== undefined) this.#typicalLatencyUs = firstUs - sentUs;
     const lost =
       firstUs === undefined
-        ? { atUs: sentUs + Math.round(LOST_AT_FRACTION * this.#typicalUs), share: LOST_AT_FRACTION }
+        ? { atUs: sentUs + Math.round(LOST_AT_FRACTION * this.#typicalLatencyUs), share: LOST_AT_FRACTION }
         : null;
     const id = this.recording.flights.length + this.#part.flights.length;
     const { kind, content } = this.#decode(frame);
@@ -197,7 +197,7 @@ export class Recorder implements Watcher {
 
   onReceived(member: number, frame: Uint8Array): void {
     const { entriesOf } = this.#adapter;
-    if (entriesOf === undefined || !this.#isNew) return;
+    if (entriesOf === undefined || !this.#isNewStep) return;
     for (const entry of entriesOf(this.#decode(frame).content)) this.onEntry(member, entry);
   }
 
@@ -213,19 +213,19 @@ export class Recorder implements Watcher {
   }
 
   onWakeIn(member: number, us: number): void {
-    if (!this.#isNew) return;
+    if (!this.#isNewStep) return;
     const { role } = this.#states[member] ?? NEW_MEMBER;
     const untilUs = role === 'leader' ? Number.POSITIVE_INFINITY : this.#nowUs + us;
     this.#part.timers.push([member, { atUs: this.#nowUs, untilUs }]);
   }
 
   onTurn(member: number): void {
-    if (this.#isNew) this.#recordMember(member);
+    if (this.#isNewStep) this.#recordMember(member);
   }
 
   onFault(fault: Fault): void {
     const atUs = this.#nowUs;
-    if (!this.#isNew && this.#isFaultRecorded(atUs, fault)) return;
+    if (!this.#isNewStep && this.#isFaultRecorded(atUs, fault)) return;
     this.#part.faults.push({ atUs, fault });
     const member = 'member' in fault ? fault.member : 0;
     if (fault.type === 'partition' || fault.type === 'heal') {
@@ -237,7 +237,10 @@ export class Recorder implements Watcher {
     this.#addMoment('fault', member, fault.type === 'control' ? fault.command.type : fault.type);
   }
 
-  /** Whether the fault is already recorded. The final repairs happen between two steps, so `#isNew` cannot tell. */
+  /**
+   * Whether the fault is already recorded. The repairs at the end of the fault phase happen between two steps, so
+   * `#isNewStep` cannot tell.
+   */
   #isFaultRecorded(atUs: number, fault: Fault): boolean {
     const isSameFault = (each: RecordingPart['faults'][number]): boolean =>
       each.atUs === atUs && JSON.stringify(each.fault) === JSON.stringify(fault);
@@ -247,14 +250,14 @@ export class Recorder implements Watcher {
 
   /** Called when a member votes for a candidate whose election is not decided yet. */
   onVote(member: number, voter: number): void {
-    if (!this.#isNew) return;
+    if (!this.#isNewStep) return;
     const { votes } = this.#states[member] ?? NEW_MEMBER;
     if (!votes.includes(voter)) this.#updateState(member, { votes: [...votes, voter] });
   }
 
   /** Called when a member appends an entry to its log, replacing any entries from that index on. */
   onEntry(member: number, entry: LogEntry): void {
-    if (!this.#isNew) return;
+    if (!this.#isNewStep) return;
     const { log } = this.#states[member] ?? NEW_MEMBER;
     if (log.some(({ index, term }) => index === entry.index && term === entry.term)) return;
     const prefix = log.filter(({ index }) => index < entry.index);
@@ -263,7 +266,7 @@ export class Recorder implements Watcher {
 
   /** Called with the log that a member finds on its disk when it starts. */
   onRecovered(member: number, log: readonly LogEntry[]): void {
-    if (this.#isNew) this.#updateState(member, { log: log.slice(-LOG_ENTRIES) });
+    if (this.#isNewStep) this.#updateState(member, { log: log.slice(-LOG_ENTRIES) });
   }
 
   // ── states ──────────────────────────────────────────────────────────────────────────────────────────────────────
@@ -272,8 +275,8 @@ export class Recorder implements Watcher {
     return this.#run().simulation.nowUs;
   }
 
-  /** Whether the present step has not been recorded yet. */
-  get #isNew(): boolean {
+  /** Whether the current step has not been recorded yet. */
+  get #isNewStep(): boolean {
     return this.#isChanging || this.#run().simulation.steps > this.#steps;
   }
 
@@ -322,15 +325,15 @@ export class Recorder implements Watcher {
     );
   }
 
-  /** Returns null in the usual case, in which every member is a voter. */
+  /** Converts a configuration for display. Returns null in the usual case, in which every member is a voter. */
   #toMembership(configuration: Configuration | undefined): Membership | null {
     if (configuration === undefined) return null;
     const known = this.#memberships.get(configuration);
     if (known !== undefined) return known;
     const { members, joint } = configuration;
-    const idsOf = (isIn: (member: (typeof members)[number]) => boolean) => members.filter(isIn).map(({ id }) => id);
-    const voters = [idsOf(({ votes }) => votes), ...(joint ? [idsOf(({ voted }) => voted)] : [])];
-    const learners = idsOf(({ votes, voted }) => !votes && !voted);
+    const selectIds = (isIn: (member: (typeof members)[number]) => boolean) => members.filter(isIn).map(({ id }) => id);
+    const voters = [selectIds(({ votes }) => votes), ...(joint ? [selectIds(({ voted }) => voted)] : [])];
+    const learners = selectIds(({ votes, voted }) => !votes && !voted);
     const isUsual = !joint && voters[0]?.length === this.recording.size;
     const found = isUsual ? null : { voters, learners };
     this.#memberships.set(configuration, found);
