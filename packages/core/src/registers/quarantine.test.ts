@@ -86,10 +86,10 @@ describe('a member whose wall clock differs too much from the others', () => {
   });
 
   it('is trusted in a two-member cluster, where no majority can disagree with it (REG10)', () => {
-    const cluster2 = new RegistersCluster(2);
-    cluster2.member(1).wallMs += 60_000;
-    cluster2.run(2 * SECOND);
-    expect(cluster2.later(cluster2.write(1, 'x', 'a', 'eventual'))).toBe('written at eventual');
+    const twoMembers = new RegistersCluster(2);
+    twoMembers.member(1).wallMs += 60_000;
+    twoMembers.run(2 * SECOND);
+    expect(twoMembers.later(twoMembers.write(1, 'x', 'a', 'eventual'))).toBe('written at eventual');
   });
 
   it('behaves the same after it was saved and loaded (REG10)', () => {

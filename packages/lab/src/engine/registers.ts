@@ -1,4 +1,4 @@
-/** Polder's registers, whose requests choose their consistency level. */
+/** The engine for Polder's leaderless registers, in which each request chooses its consistency level. */
 import { generalRegisters } from '@polder/core/simulation';
 import type { AnyScenario, Engine } from './engine.ts';
 import { createPlainEngine } from './plain.ts';

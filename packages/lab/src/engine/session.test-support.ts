@@ -1,4 +1,4 @@
-/** The engine without a thread: messages are handled when the test says so. */
+/** An in-process engine for tests. It handles messages only when the test calls `settle`. */
 import type { ToEngine, ToPage } from '../run/messages.ts';
 import { type Engine, RunStore } from '../run/store.ts';
 import { Session } from './session.ts';

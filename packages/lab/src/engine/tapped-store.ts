@@ -11,8 +11,8 @@ export type StoreTracer = Pick<Recorder, 'onEntry' | 'onRecovered' | 'onVote'>;
 export type IsVote<Message> = (message: Message, role: string) => boolean;
 
 /**
- * Returns options for simulated members that report to the tap. It uses the zoo's hook for injecting bugs, but changes
- * no behaviour.
+ * Returns options that make simulated members report to the tracer. They use the zoo's bug injection hook, but do not
+ * change behaviour.
  */
 export function tapOptions<Message, Rules>(
   tap: () => StoreTracer | null,

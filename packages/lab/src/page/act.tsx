@@ -6,7 +6,7 @@ export interface ActProps {
   readonly label: string;
   /** The keyboard shortcut, as in `KeyboardEvent.key`. */
   readonly shortcut: string;
-  /** Additional CSS classes. With `idle`, the button stays in the layout but is disabled. */
+  /** Additional CSS classes. The class `idle` disables the button but keeps it in the layout. */
   readonly look?: string;
   readonly onClick: () => void;
 }

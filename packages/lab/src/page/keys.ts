@@ -1,6 +1,6 @@
 /**
- * Keyboard shortcuts: a key clicks the visible button with that `aria-keyshortcuts`. So every shortcut has a button,
- * and no view needs its own key map.
+ * Keyboard shortcuts. A key press clicks the visible button with the matching `aria-keyshortcuts`, so every shortcut
+ * has a button and no view needs its own key map.
  */
 const NAMES: Readonly<Record<string, string>> = { ' ': 'Space' };
 

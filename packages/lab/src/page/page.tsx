@@ -26,7 +26,7 @@ export function Page({ run }: { readonly run: RunStore }): JSX.Element {
   const view = useSignal(DEFAULT_VIEW.id);
   useEffect(() => {
     const onHashChange = (): void => {
-      // Ignores addresses that the page has written itself.
+      // Ignores hash changes that the page made itself.
       if (location.hash !== lastWrittenHash) batch(() => openAddress(run, view));
     };
     onHashChange();
@@ -38,7 +38,7 @@ export function Page({ run }: { readonly run: RunStore }): JSX.Element {
     };
   }, []);
   useSignalEffect(() => {
-    // The Dare view and the Dare's run only work together, so the view follows the run.
+    // The Dare view needs the Dare's run and vice versa, so the view is switched to match the run.
     const matchingView = run.setup.value.variant === 'dare' ? 'dare' : 'cluster';
     if (view.value !== (matchingView === 'dare' ? 'cluster' : 'dare')) return;
     view.value = matchingView;

@@ -27,9 +27,11 @@ export interface ViewEntry {
   readonly load: () => View | Promise<View>;
   /** Whether the header lists the view. Unlisted views can still be opened by URL during development. */
   readonly isReady: boolean;
-  /** Whether it shows a run: the page's own, or one from a file. */
+  /** Whether the view shows a run, either simulated by the page or loaded from a file. */
   readonly hasRun: boolean;
-  /** Whether it shows a real cluster. The simulated run is then paused, and left out of the header and the link. */
+  /**
+   * Whether the view shows a real cluster. The simulated run is then paused, and omitted from the header and the link.
+   */
   readonly isReal?: boolean;
 }
 

@@ -3,7 +3,7 @@ import type { OpenedFile } from '../views/runs/opened.ts';
 import type { ReplayedRun } from '../views/runs/replayed-run.ts';
 
 export interface ReportContent {
-  /** A replayed run, or another kind of file as the page shows it. */
+  /** The report's subject: a replayed run, or another opened file such as a history or a log. */
   readonly shown: { readonly told: ReplayedRun } | { readonly opened: OpenedFile };
   /** Suggested next steps, such as commands. */
   readonly hints: readonly string[];
@@ -28,7 +28,7 @@ export function extractEncodedContent(page: string): string | null {
   return /<script type="text\/plain" id="run">([^<]*)/.exec(page)?.[1] ?? null;
 }
 
-/** Returns null if the file is only the template. */
+/** Decodes the content of a report. Returns null if the file is the empty template. */
 export async function decodeContent(code: string): Promise<ReportContent | null> {
   if (`${code}</script>` === PLACEHOLDER) return null;
   const bytes = Uint8Array.from(atob(code), (character) => character.charCodeAt(0));

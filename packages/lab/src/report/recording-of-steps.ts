@@ -1,5 +1,6 @@
 /**
- * Converts the story of a run to a recording, so that the ring and the strip can show a run that is not simulated here.
+ * Converts the steps of a run's story to a recording, so that the ring and the timeline can show a run that was
+ * simulated elsewhere.
  */
 import type { Json, StoryStep } from '@polder/core/simulation';
 import {
@@ -16,7 +17,7 @@ import {
 import type { ReplayedRun } from '../views/runs/replayed-run.ts';
 
 const ROLES: readonly string[] = ['follower', 'precandidate', 'candidate', 'leader'] satisfies Role[];
-/** The fraction of a link that a lost message travels. */
+/** How far a lost message travels, as a fraction of the link's length. */
 const LOST_AT_FRACTION = 0.4;
 
 type Fields = { readonly [name: string]: Json };

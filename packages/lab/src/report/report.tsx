@@ -115,7 +115,7 @@ function Words({ files, run, story, content: { hints, link } }: WordsProps): JSX
 /** Keeps the playhead and the diagram's selection in sync. */
 function Time({ files, run }: { readonly files: Files; readonly run: RunStore }): JSX.Element {
   useFrames(run, false);
-  /** The mark that playback selected last. A different selection came from the user. */
+  /** The diagram mark that playback selected last. Any other selection was made by the user. */
   const playbackMark = useRef(-1);
   useSignalEffect(() => {
     const chosen = files.chosen.value;

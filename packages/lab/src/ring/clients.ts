@@ -1,4 +1,4 @@
-/** The clients at the edges of the ring. A bubble shows each one's pending request or last response. */
+/** The clients drawn at the edges of the ring. A speech bubble shows each client's pending request or last response. */
 import type { SceneClient } from '../run/scene.ts';
 import { distance, type Layout, lerp, type Point } from './layout.ts';
 
@@ -8,19 +8,21 @@ export interface ClientShape extends Point {
   /** Half of the figure's width. */
   readonly half: number;
   readonly bubble: (Point & { readonly width: number; readonly height: number; readonly text: string }) | null;
-  /** The path to the replica that it talks to, or empty. */
+  /** The SVG path to the replica that the client talks to, or empty. */
   readonly line: string;
   readonly label: string;
 }
 
 const halfWidth = (isNarrow: boolean): number => (isNarrow ? 19 : 27);
 
-/** The first client stands on the left, the second on the right. There is no space for more. */
+/** Returns the shapes of the first two clients, on the left and on the right. There is no space for more. */
 export function clientShapes(clients: readonly SceneClient[], layout: Layout): ClientShape[] {
   return clients.slice(0, 2).map((client, i) => clientShape(client, i === 0 ? -1 : 1, layout));
 }
 
-/** Positions a client beside a neighbour of the first replica, clear of the river and the descriptions. */
+/**
+ * Positions a client beside a neighbour of the first replica, clear of the partition line and the replica descriptions.
+ */
 export function clientPosition(side: number, { isNarrow, centre, positions, width }: Layout): Point {
   const half = halfWidth(isNarrow);
   const [first = centre, second = first] = positions;
@@ -50,7 +52,10 @@ function clientShape({ name, mood, says, member }: SceneClient, side: number, la
   };
 }
 
-/** In a wide picture the line to a far replica bends inwards, so that it does not seem to end at a near one. */
+/**
+ * Returns the path from a client to a replica. In a wide picture the path to a far replica bends inwards, so that it
+ * does not appear to end at a nearer one.
+ */
 function linePath(from: Point, half: number, to: Point, { isNarrow, centre, halo }: Layout): string {
   const isAbove = to.y < from.y && Math.abs(to.x - from.x) >= Math.abs(centre.x - from.x) - 1;
   const via = isAbove && !isNarrow ? { x: centre.x + (from.x - centre.x) * 0.2, y: from.y } : lerp(from, to, 0.5);

@@ -1,4 +1,4 @@
-/** The positions of the replicas: on a ring, with the first at the top. */
+/** Lays out the replicas on a ring, with the first at the top. */
 import type { Size } from '../page/size.ts';
 
 export interface Point {
@@ -10,7 +10,7 @@ export interface ReplicaPosition extends Point {
   readonly id: number;
   /** Direction from the centre, clockwise from the top, in radians. */
   readonly angle: number;
-  /** Where its description is drawn. */
+  /** Where the replica's description is drawn. */
   readonly side: 'left' | 'right' | 'below';
 }
 
@@ -27,7 +27,7 @@ export interface Layout extends Size {
 
 /** Below this picture width, descriptions are drawn under the replicas. */
 const NARROW_WIDTH = 720;
-/** In a narrow picture, the bubbles of clients have a row of this height above the replicas. */
+/** The height of the row reserved for the clients' speech bubbles in a narrow picture. */
 const BUBBLES_ROW = 26;
 
 export function computeLayout(members: number, { width, height }: Size, hasClients = false): Layout {

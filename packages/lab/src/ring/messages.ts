@@ -2,7 +2,7 @@
 import type { Pen as Surface } from '../page/drawings.ts';
 import type { ArcShape, MessageShape } from './shapes.ts';
 
-/** Colours and the font of the style sheet, by their names. */
+/** The style sheet's colours and font, by CSS variable name. */
 export type Palette = Readonly<Record<(typeof COLOURS)[number], string>>;
 
 const COLOURS = [

@@ -1,4 +1,4 @@
-/** The static parts of the picture: replicas, links and the river. */
+/** The static parts of the picture: replicas, links, and the river that represents a partition. */
 import type { JSX } from 'preact';
 import type { Link } from '../run/recording.ts';
 import type { ClientShape } from './clients.ts';
@@ -183,7 +183,7 @@ export function Chord({ chord, onPress }: ChordProps): JSX.Element {
   );
 }
 
-/** A short piece of water across a single cut link, near its receiving end. */
+/** Marks an individually cut link with a short strip of water near its receiving end. */
 function Canal({ from, to }: { readonly from: Point; readonly to: Point }): JSX.Element {
   const x = from.x + (to.x - from.x) * 0.62;
   const y = from.y + (to.y - from.y) * 0.62;

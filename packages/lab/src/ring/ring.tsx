@@ -34,7 +34,10 @@ export interface RingProps extends RingActions {
   readonly picked?: string;
   /** Whether the picture is paused, in which case each message can be focused with the keyboard. */
   readonly isStill?: boolean;
-  /** Whether each side of a partition shows if it has a quorum. Lessons turn this off, because users must guess it. */
+  /**
+   * Whether to label each side of a partition with its quorum status. Lessons turn this off, so that users must work it
+   * out.
+   */
   readonly labelsSides?: boolean;
 }
 

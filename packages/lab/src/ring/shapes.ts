@@ -19,13 +19,13 @@ export interface ReplicaShape extends ReplicaPosition {
   readonly look: Look;
   readonly lies: boolean;
   readonly isMarked: boolean;
-  /** Its role in a word, and its term. */
+  /** The replica's role and term, as label text. */
   readonly role: string;
   readonly term: string;
   /** One arc for each member's vote; null unless the replica is a candidate. */
   readonly votes: readonly VoteShape[] | null;
   readonly cells: readonly CellShape[];
-  /** Its state, as text below its role. */
+  /** The replica's state, as lines of text below its role. */
   readonly lines: readonly string[];
   /** The bubble with a pending read or its response. */
   readonly read: ReadShape | null;
@@ -74,7 +74,7 @@ export interface MessageShape extends Point {
   readonly word: string;
   readonly tone: Tone;
   readonly isLost: boolean;
-  /** From 0, invisible, to 1. */
+  /** From 0 (invisible) to 1 (opaque). */
   readonly opacity: number;
 }
 
@@ -105,7 +105,7 @@ const LINES = { beside: { count: 4, length: 24 }, below: { count: 2, length: 13 
 /** Width in pixels for the entries under a replica, in a ring of up to five replicas and in a larger one. */
 const NARROW_CELLS = { few: 118, many: 82 } as const;
 const ELLIPSIS = { text: '…', look: 'earlier', width: 12 } as const;
-/** In a narrow picture, a client takes this much of the space beside the first replica. */
+/** The width that a client occupies beside the first replica in a narrow picture. */
 const CLIENT_WIDTH = 44;
 /** Half the width of the role and term label under a replica. */
 const ROLE_HALF_WIDTH = 64;
@@ -209,7 +209,7 @@ function readLabel(read: Read | undefined): string {
   return read.answer === null ? ' A client asks it for x.' : ` A client has heard from it: ${read.answer}.`;
 }
 
-/** A bubble at the outer side of the replica, where no messages pass. */
+/** Returns a speech bubble on the outer side of the replica, where no messages pass. */
 function readShape(
   text: string,
   isAnswered: boolean,
@@ -322,7 +322,7 @@ function isMember(id: number, membership: Membership | null | undefined): boolea
 function messageShape(flight: SceneFlight, layout: Layout, river: River | null, showsLabels: boolean): MessageShape {
   const { id, copy, from, to, isLost, share, tone, word } = flight;
   const [start, end] = chordEndpoints(layout, from, to);
-  // The engine does not know about the river, so a lost message's path is scaled to end at the bank.
+  // The engine does not know where the partition is drawn, so a lost message's path is scaled to end at the river bank.
   const bank = flight.lost !== null && river !== null ? fractionToBank(river, start, end) / flight.lost.share : 1;
   const length = Math.max(1, Math.hypot(end.x - start.x, end.y - start.y));
   // A label needs some space before the river.

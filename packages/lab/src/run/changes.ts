@@ -12,7 +12,7 @@ export type Change =
   | { readonly type: 'cut'; readonly links: readonly Link[] }
   /** A client asks this member to write `x = value`. */
   | { readonly type: 'write'; readonly member: number; readonly value: number }
-  /** A client asks this member for `x`. */
+  /** A client asks this member to read `x`. */
   | { readonly type: 'read'; readonly member: number }
   /** From now on the member's clock runs at this percentage of the true speed. */
   | { readonly type: 'clock'; readonly member: number; readonly percent: number }

@@ -1,4 +1,4 @@
-/** The clients' operations in a run, and how the two figures beside the ring display them. */
+/** The client operations of a run, and how the two client figures beside the ring display them. */
 import type { HistoryEvent } from '@polder/core/checkers';
 import type { Recording } from './recording.ts';
 import type { SceneClient } from './scene.ts';
@@ -17,7 +17,7 @@ export interface ClientOperation {
   readonly end: { readonly atUs: number; readonly type: HistoryEvent['type'] } | null;
 }
 
-/** Returns the operations in order of invocation. `members` has the replica that received each one. */
+/** Returns the operations in invocation order. `members` lists the replica that received each operation. */
 export function listOperations({ history }: Recording, members: readonly number[]): readonly ClientOperation[] {
   const invocations = history.filter(({ type }) => type === 'invoke');
   return invocations.map(({ index, process, f, key, value, time }, i) => {
@@ -54,7 +54,7 @@ export function assignFigures(operations: readonly ClientOperation[], members: n
   for (const { process, member, beganUs } of operations) {
     const isWaiting = (figure: number): boolean =>
       operations.some((other, i) => figures[i] === figure && endTime(other) > beganUs);
-    // The first replica is in the middle, so it yields the nearer figure to a simultaneous request.
+    // The first replica is in the middle, so its client takes the figure that a simultaneous request does not need.
     const rival = operations.find((other) => other.beganUs === beganUs && other.member !== 1);
     const near = member !== 1 ? sideOf(member) : rival === undefined ? 0 : 1 - sideOf(rival.member);
     const known = figures[operations.findIndex((other) => other.process === process)];

@@ -9,5 +9,5 @@ export const WRITERS = [
 
 export const DARE_SETUP: Setup = { protocol: 'raft', members: 5, seed: 14, course: 'calm', variant: 'dare' };
 
-/** The bug of the zoo that visitors can switch on. */
+/** The zoo bug that visitors can switch on. */
 export const DARE_BUG = 's1-confirms-before-copying';

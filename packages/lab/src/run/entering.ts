@@ -1,4 +1,4 @@
-/** Chooses the run that a view shows when its address names no moment. */
+/** Chooses the run that a view shows when the URL does not specify a time. */
 import { DARE_SETUP } from './dare.ts';
 import type { Setup } from './setup.ts';
 import type { RunStore } from './store.ts';

@@ -7,7 +7,7 @@ import type { Setup } from './setup.ts';
 export interface Plan {
   readonly setup: Setup;
   readonly changes: readonly TimedChange[];
-  /** The original run, which continues without the changes made since the fork. null if there is no fork. */
+  /** The original run, which continues without the changes made since the fork, or null if there is no fork. */
   readonly first: { readonly forkUs: number; readonly changes: readonly TimedChange[] } | null;
 }
 

@@ -15,7 +15,7 @@ export interface OwnScenario {
 
 const CODE_PATH = /^scenario-[\w-]+\.js$/;
 
-/** null if the page was opened without a scenario. */
+/** The user's scenario, or null if the page was opened without one. */
 export const ownScenario = signal<OwnScenario | null>(null);
 
 export function rememberScenario(own: OwnScenario): void {

@@ -22,14 +22,14 @@ export interface MemberState {
   readonly paused: boolean;
   readonly role: Role;
   readonly term: number;
-  /** The member that it follows, or 0. */
+  /** The leader that this member follows, or 0. */
   readonly leader: number;
-  /** The members that have voted for it in its current campaign. */
+  /** The members that have voted for this member in its current campaign. */
   readonly votes: readonly number[];
-  /** The newest entries of its log. */
+  /** The newest entries of the member's log. */
   readonly log: readonly LogEntry[];
   readonly commitIndex: number;
-  /** Its state as lines such as `last: 1`. Only set for protocols that the page shows as text. */
+  /** The member's state as lines such as `last: 1`. Only set for protocols that the page shows as text. */
   readonly state?: readonly string[];
   /** The last read that the user sent to this member. */
   readonly read?: Read;
@@ -40,7 +40,7 @@ export interface MemberState {
 }
 
 export interface QuorumRule {
-  /** What a candidate collects from the others in order to lead. */
+  /** What a candidate must collect from a quorum to become leader. */
   readonly by: 'vote' | 'promise';
   /** The quorum size under Byzantine faults. Default: a majority. */
   readonly quorum?: number;
@@ -92,11 +92,14 @@ export interface Flight {
   readonly sentUs: number;
   /** When each copy arrives. Empty if the message is lost. */
   readonly arrivesUs: readonly number[];
-  /** When it is lost, and how far it got: from 0 at the sender to 1 at the receiver. */
+  /** When the message is lost, and how far it got: from 0 at the sender to 1 at the receiver. */
   readonly lost: { readonly atUs: number; readonly share: number } | null;
-  /** Its position when the user delayed, duplicated or dropped it. Until then it moved as originally scheduled. */
+  /**
+   * The message's position when the user delayed, duplicated or dropped it. Until then it moves as originally
+   * scheduled.
+   */
   readonly redirectedAt: { readonly atUs: number; readonly share: number } | null;
-  /** Its name in the protocol, such as `requestVote`. */
+  /** The message type in the protocol, such as `requestVote`. */
   readonly kind: string;
   /** A label of one or two words. Empty for heartbeats and other routine messages. */
   readonly word: string;
@@ -278,8 +281,8 @@ export class Recording {
   }
 
   /**
-   * Returns the length of the gap without messages around this time. 0 if one is in flight, or the next one is not
-   * known yet.
+   * Returns the length of the message-free gap around this time. Returns 0 if a message is in flight or the next one is
+   * not known yet.
    */
   silenceAt(atUs: number): number {
     const sent = countUntil(this.flights, atUs, ({ sentUs }) => sentUs);

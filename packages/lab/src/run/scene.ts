@@ -14,24 +14,24 @@ export interface SceneMember extends Omit<MemberState, 'log'> {
   readonly name: string;
   /** The entries that write something, oldest first. */
   readonly log: readonly SceneEntry[];
-  /** The running members to which it has links in both directions, including itself. */
+  /** The running members that this member can reach in both directions, including itself. */
   readonly reaches: readonly number[];
-  /** Whether it is the leader and reaches a quorum. */
+  /** Whether this member is the leader and can reach a quorum. */
   readonly hasQuorum: boolean;
-  /** The remaining fraction of its election timeout, from 1 to 0. null if the timer is not running. */
+  /** The remaining fraction of the election timeout, from 1 to 0, or null if the timer is not running. */
   readonly timeoutLeft: number | null;
-  /** Whether it equivocates. */
+  /** Whether this member is Byzantine and equivocates. */
   readonly lies?: boolean;
-  /** A label that replaces its role in the picture, unless it is empty. */
+  /** If not empty, a label that replaces the member's role in the picture. */
   readonly title?: string;
   /** A pending write, such as `x=1`, that is not in the current leader's log. */
   readonly waiting?: string;
 }
 
 export interface SceneFlight extends Flight {
-  /** Its progress, from 0 at the sender to 1 at the receiver. */
+  /** The message's progress, from 0 at the sender to 1 at the receiver. */
   readonly share: number;
-  /** Its number among the copies of the same message. */
+  /** The index of this copy, if the message was duplicated. */
   readonly copy: number;
   readonly isLost: boolean;
 }
@@ -41,7 +41,7 @@ export interface SceneClient {
   readonly name: string;
   /** The text of its speech bubble, at most 24 characters. Empty for no bubble. */
   readonly says: string;
-  /** `waits` is hollow, `leaders` dark, `committed` green, and `protests` red. */
+  /** The bubble's style: `waits` is hollow, `heard` dark, `saved` green, and `protests` red. */
   readonly mood: 'waits' | 'heard' | 'saved' | 'protests';
   /** The member that it talks to, or 0. */
   readonly member: number;

@@ -8,7 +8,7 @@ export const PROTOCOLS = {
   paxos: { name: 'Paxos', members: [3, 5, 7], isPlain: false },
   pbft: { name: 'PBFT', members: [4], isPlain: false },
   registers: { name: 'Registers', members: [3, 5], isPlain: true },
-  /** The scenario of `polder lab --scenario`, which decides how many members it has. */
+  /** The scenario passed to `polder lab --scenario`, which sets its own cluster size. */
   own: { name: 'Your scenario', members: [], isPlain: true },
 } as const satisfies Record<string, { name: string; members: readonly number[]; isPlain: boolean }>;
 
@@ -23,7 +23,7 @@ export interface Setup {
    * `trace-…`: those of the encoded trace; see trace-link.ts.
    */
   readonly course: 'calm' | 'hunt' | `trace-${string}`;
-  /** A bug of the zoo that is injected into all Raft members, by its ID in `BUGS`. */
+  /** The ID in `BUGS` of a zoo bug to inject into all Raft members. */
   readonly bug?: string;
   /** Whether this zoo trace runs without its bug, for comparison. Never encoded in links. */
   readonly keepsRule?: true;

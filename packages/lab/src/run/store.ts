@@ -68,7 +68,7 @@ export class RunStore {
   #seenUs = 0;
   #narrator: Narrator | null = null;
   readonly #readingTimer = new ReadingTimer();
-  /** The moment at which a link opened this run. null if the user started or changed the run. */
+  /** The time at which a link opened this run, or null if the user started or changed the run. */
   readonly linkedUs = signal<number | null>(null);
 
   /** The selected replica's letter or message's flight ID. Empty if nothing is selected. */
@@ -77,7 +77,7 @@ export class RunStore {
   readonly viewState = signal('');
   /** An error message for the user. Empty if there is none. */
   readonly notice = signal('');
-  /** What the members did just before the moment for which `explain` was called last. */
+  /** The result of the last `explain` call: what the members did just before that moment. */
   readonly explained: ReadonlySignal<readonly string[]>;
   readonly #explained = signal<readonly string[]>([]);
   readonly setup: ReadonlySignal<Setup> = computed(() => this.#plan.value.setup);
@@ -112,7 +112,7 @@ export class RunStore {
     return this.#recordings.value[0] ?? null;
   }
 
-  /** The run from which the present one was forked, or null. */
+  /** The original run from which the current one was forked, or null. */
   get first(): Recording | null {
     return this.#recordings.value[1] ?? null;
   }

@@ -12,6 +12,6 @@ export function writeStored(key: string, text: string): void {
   try {
     localStorage.setItem(key, text);
   } catch {
-    // Each caller also keeps its choice in memory, until the page is closed.
+    // Ignored: callers also keep the value in memory until the page is closed.
   }
 }

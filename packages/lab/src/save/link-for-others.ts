@@ -10,18 +10,19 @@ export function linkForOthers(address: string): string {
   return address === '' ? '' : linkTo(address, location.origin + location.pathname, publicAddress());
 }
 
-/** Returns where the lab is published, if the build knew that. */
+/** Returns the lab's public URL, or null if none was configured at build time. */
 export function publicAddress(): string | null {
   return document.querySelector<HTMLLinkElement>('link[rel=canonical]')?.href ?? null;
 }
 
-/** `here` is this page's URL. `published` is that of its public copy, if the build knew it. */
+/** Returns the full link to an address. `here` is this page's URL, and `published` the lab's public URL, if any. */
 export function linkTo(address: string, here: string, published: string | null): string {
   const home = published === null || isOwnScenario(address) ? here : published;
   const [, path] = /^#lessons\b\/?([^?]*)/.exec(address) ?? [];
   const viewState = path === undefined ? '' : (parseFields(address).get('view') ?? path);
   const [, lesson, step = '1'] = /^([\w-]+)(?:\/(\d+))?$/.exec(viewState) ?? [];
-  // Servers never see fragments, so only the lesson's own page can give a link preview the lesson's title and picture.
+  // Servers never see URL fragments, so a link preview can only show a lesson's title and picture if the link points to
+  // the lesson's own page.
   return lesson === undefined ? home + address : new URL(`lessons/${lesson}.html#${step}`, home).href;
 }
 
