@@ -2,7 +2,7 @@
 import { rmSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { defineConfig, type Plugin } from 'vite';
-import { publicAddressOf, renderPages } from './src/site/pages.ts';
+import { githubPagesUrl, renderPages } from './src/site/pages.ts';
 
 const folder = fileURLToPath(new URL('.', import.meta.url));
 
@@ -58,7 +58,7 @@ function plainPages(): Plugin {
       const [lab, lesson] = [bundle['index.html'], bundle['lessons/index.html']];
       if (lab?.type !== 'asset' || lesson?.type !== 'asset') throw new Error('The lab has no page.');
       const templates = { lab: String(lab.source), lesson: String(lesson.source) };
-      for (const [fileName, source] of renderPages(templates, publicAddressOf(process.env['GITHUB_REPOSITORY']))) {
+      for (const [fileName, source] of renderPages(templates, githubPagesUrl(process.env['GITHUB_REPOSITORY']))) {
         const built = bundle[fileName];
         if (built?.type === 'asset') built.source = source;
         else this.emitFile({ type: 'asset', fileName, source });

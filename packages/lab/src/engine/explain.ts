@@ -1,6 +1,6 @@
 /** Explains what the members did just before a moment, using the simulator's `StoryRecorder`. */
 import { type ProtocolTypes, StoryRecorder, type Timeline, tell } from '@polder/core/simulation';
-import { withNames } from '../run/scene.ts';
+import { replaceIdsWithNames } from '../run/scene.ts';
 
 /** Number of events that are replayed before the moment, so that the recorder learns the members' states. */
 const LOOKBACK_EVENTS = 120;
@@ -26,7 +26,7 @@ export function explain(timeline: Timeline<ProtocolTypes>, changeEvents: readonl
     const end = starts[i + 1] ?? event;
     while (run.simulation.events < end && run.step());
     recorder.observe();
-    return tell(recorder.steps.slice(skippedSteps)).map(({ text }) => withNames(text));
+    return tell(recorder.steps.slice(skippedSteps)).map(({ text }) => replaceIdsWithNames(text));
   });
   return sentences.slice(-MAX_SENTENCES);
 }

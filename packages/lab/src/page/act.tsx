@@ -1,7 +1,7 @@
 import type { JSX } from 'preact';
 import { Icon, type IconName } from './icons.tsx';
 
-export interface ActProps {
+export interface ActionButtonProps {
   readonly icon: IconName;
   readonly label: string;
   /** The keyboard shortcut, as in `KeyboardEvent.key`. */
@@ -12,7 +12,7 @@ export interface ActProps {
 }
 
 /** One of the large buttons under a caption. */
-export function Act({ icon, label, shortcut, look = '', onClick }: ActProps): JSX.Element {
+export function ActionButton({ icon, label, shortcut, look = '', onClick }: ActionButtonProps): JSX.Element {
   return (
     <button
       type="button"

@@ -4,7 +4,7 @@
  */
 const NAMES: Readonly<Record<string, string>> = { ' ': 'Space' };
 
-export function nameOfKey({ key, shiftKey }: Pick<KeyboardEvent, 'key' | 'shiftKey'>): string {
+export function shortcutName({ key, shiftKey }: Pick<KeyboardEvent, 'key' | 'shiftKey'>): string {
   const name = NAMES[key] ?? (key.length === 1 ? key.toUpperCase() : key);
   return shiftKey && key.length > 1 ? `Shift+${name}` : name;
 }
@@ -13,7 +13,7 @@ export function onKey(event: KeyboardEvent): void {
   if (event.ctrlKey || event.metaKey || event.altKey || event.defaultPrevented) return;
   const target = event.target instanceof Element ? event.target : null;
   if (target?.closest('input:not([type=radio], [type=range]), select, textarea, [contenteditable]')) return;
-  const name = nameOfKey(event);
+  const name = shortcutName(event);
   // Sliders and radio buttons use the arrow keys and Space, but no letters.
   if (name.length > 1 && target?.closest('input')) return;
   // These keys belong to the focused element.

@@ -5,7 +5,7 @@ import { useEffect, useRef, useState } from 'preact/hooks';
 import { parseAddress } from '../run/address.ts';
 import { enterView } from '../run/entering.ts';
 import { rememberScenario } from '../run/own-scenario.ts';
-import { titleOf } from '../run/setup.ts';
+import { setupTitle } from '../run/setup.ts';
 import type { RunStore } from '../run/store.ts';
 import { isOwnScenario, publicAddress } from '../save/link-for-others.ts';
 import { Strip } from '../strip/strip.tsx';
@@ -162,7 +162,7 @@ function Header({ run, view }: HeaderProps): JSX.Element {
   const openSetup = async (): Promise<void> => {
     SetupDialog.value = (await import('./setup-dialog.tsx')).SetupDialog;
   };
-  const send = async (): Promise<void> => {
+  const shareLink = async (): Promise<void> => {
     writeHash(run.address(view.id));
     if (view.hasRun && isOwnScenario(location.hash)) return save(OWN_SCENARIO_NOTICE);
     // A view without a run needs no scenario.
@@ -180,14 +180,14 @@ function Header({ run, view }: HeaderProps): JSX.Element {
         <>
           <button type="button" class="text setup" aria-keyshortcuts="S" onClick={() => void openSetup()}>
             <span>
-              {titleOf(run.setup.value)}
+              {setupTitle(run.setup.value)}
               <span class="detail">
                 , {run.recording?.size ?? members} replicas, {runLabel}
               </span>
               {bug !== undefined && ', with a bug'}
             </span>
           </button>
-          <button type="button" class="text share" aria-keyshortcuts="L" onClick={() => void send()}>
+          <button type="button" class="text share" aria-keyshortcuts="L" onClick={() => void shareLink()}>
             <Icon name={isCopied.value ? 'done' : 'link'} />
             <span aria-live="polite">{isCopied.value ? 'Copied' : hasShareSheet() ? 'Share' : 'Copy link'}</span>
           </button>

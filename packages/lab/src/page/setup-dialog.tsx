@@ -5,7 +5,7 @@ import { useEffect, useRef } from 'preact/hooks';
 import { ownScenario } from '../run/own-scenario.ts';
 import { PROTOCOLS, type ProtocolId, type Setup } from '../run/setup.ts';
 import type { RunStore } from '../run/store.ts';
-import { setupOfTrace } from '../run/trace-link.ts';
+import { traceToSetup } from '../run/trace-link.ts';
 import { HEAD_BYTES, rejectForeignFile } from '../views/runs/file-kind.ts';
 
 export interface SetupDialogProps {
@@ -19,14 +19,14 @@ export function SetupDialog({ run, onClose }: SetupDialogProps): JSX.Element {
   const submit = (event: Event): void => {
     event.preventDefault();
     const { elements } = event.currentTarget as HTMLFormElement;
-    const valueOf = (name: string): string => (elements.namedItem(name) as HTMLInputElement | HTMLSelectElement).value;
-    const protocol = valueOf('protocol') as ProtocolId;
+    const fieldValue = (name: string): string => (elements.namedItem(name) as HTMLInputElement | HTMLSelectElement).value;
+    const protocol = fieldValue('protocol') as ProtocolId;
     const own = protocol === 'own' ? ownScenario.peek() : null;
     run.begin({
       protocol,
-      members: Number(valueOf('members')),
-      seed: Number(valueOf('seed')),
-      course: valueOf('course') === 'hunt' ? 'hunt' : 'calm',
+      members: Number(fieldValue('members')),
+      seed: Number(fieldValue('seed')),
+      course: fieldValue('course') === 'hunt' ? 'hunt' : 'calm',
       ...(own === null ? {} : { scenario: own.name }),
     });
     onClose();
@@ -36,7 +36,7 @@ export function SetupDialog({ run, onClose }: SetupDialogProps): JSX.Element {
     if (file === undefined) return;
     try {
       rejectForeignFile(file.name, file.size, new Uint8Array(await file.slice(0, HEAD_BYTES).arrayBuffer()));
-      run.begin(await setupOfTrace(await file.text(), ownScenario.peek()));
+      run.begin(await traceToSetup(await file.text(), ownScenario.peek()));
     } catch (error) {
       run.notice.value = error instanceof Error ? error.message : String(error);
     }

@@ -22,7 +22,7 @@ const LOST_AT_FRACTION = 0.4;
 
 type Fields = { readonly [name: string]: Json };
 
-export function recordingOfSteps({ steps, members, history, violation }: ReplayedRun): RecordingPart {
+export function stepsToRecording({ steps, members, history, violation }: ReplayedRun): RecordingPart {
   const ids = Array.from({ length: members }, (_, i) => i + 1);
   // For protocols without roles, the members' states are shown as text.
   const hasRoles = steps.some(

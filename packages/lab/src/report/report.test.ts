@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { sceneAt } from '../run/scene.ts';
-import { setupOfTrace } from '../run/trace-link.ts';
+import { traceToSetup } from '../run/trace-link.ts';
 import { replay } from '../views/runs/replay.ts';
 import type { ReplayedRun } from '../views/runs/replayed-run.ts';
 import { decodeContent, renderReport } from './content.ts';
@@ -13,7 +13,7 @@ describe('a saved run', () => {
   let told: ReplayedRun;
 
   beforeAll(async () => {
-    const setup = { ...(await setupOfTrace(TRACE, null)), bug: 'r9-leader-reads-unconfirmed' };
+    const setup = { ...(await traceToSetup(TRACE, null)), bug: 'r9-leader-reads-unconfirmed' };
     const replayed = await replay({ setup, code: null, changes: [], untilUs: null }, () => {});
     told = { ...replayed, name: 'a run', broken: null };
   });

@@ -14,7 +14,7 @@ import { Transport } from '../strip/transport.tsx';
 import type { Files } from '../views/runs/files.ts';
 import { Controls, Diagram, FindingView, Overview, SelectedEvent } from '../views/runs/viewer.tsx';
 import type { ReportContent } from './content.ts';
-import { findLastMark, loadReport, type ReportState, timeOfMark } from './saved-run.ts';
+import { findLastMark, loadReport, type ReportState, getMarkTime } from './saved-run.ts';
 
 export function Report({ content }: { readonly content: ReportContent }): JSX.Element {
   const [{ files, run, story }] = useState<ReportState>(() => loadReport(content));
@@ -119,7 +119,7 @@ function Time({ files, run }: { readonly files: Files; readonly run: RunStore })
   const playbackMark = useRef(-1);
   useSignalEffect(() => {
     const chosen = files.chosen.value;
-    const atUs = timeOfMark(files, chosen);
+    const atUs = getMarkTime(files, chosen);
     if (atUs === null || chosen === playbackMark.current) return;
     playbackMark.current = chosen;
     run.pause();
@@ -127,7 +127,7 @@ function Time({ files, run }: { readonly files: Files; readonly run: RunStore })
   });
   useSignalEffect(() => {
     const atUs = run.atUs.value;
-    if (timeOfMark(files, files.chosen.peek()) === atUs) return;
+    if (getMarkTime(files, files.chosen.peek()) === atUs) return;
     playbackMark.current = findLastMark(files, atUs);
     files.choose(playbackMark.current);
   });

@@ -8,7 +8,7 @@ import { LAST_MOMENTS, type ReplayedRun, renumberSteps, toOpenedFile } from '../
 import { narrateSteps } from '../views/runs/trace-chart.ts';
 import type { ReportContent } from './content.ts';
 import { createRecordedEngine } from './recorded-engine.ts';
-import { recordingOfSteps } from './recording-of-steps.ts';
+import { stepsToRecording } from './recording-of-steps.ts';
 
 export interface ReportState {
   readonly files: Files;
@@ -42,14 +42,14 @@ export function loadReport({ shown }: ReportContent): ReportState {
 }
 
 function createRunStore(told: ReplayedRun): RunStore {
-  const recording = recordingOfSteps(told);
+  const recording = stepsToRecording(told);
   const run = new RunStore(createRecordedEngine(told.members, recording));
   run.open({ setup: FIRST_SETUP, changes: [], first: null }, recording.endUs, '');
   return run;
 }
 
 /** Returns the time of a mark in the current chart, or null if there is no such mark. */
-export function timeOfMark(files: Files, mark: number): number | null {
+export function getMarkTime(files: Files, mark: number): number | null {
   const chart = files.chart.peek();
   const x = chart?.marks[mark]?.x;
   return x === undefined || chart?.clock == null ? null : Math.round(timeAt(chart.clock, x));
@@ -58,5 +58,5 @@ export function timeOfMark(files: Files, mark: number): number | null {
 /** Returns the last mark of a replica at or before this time, or -1. */
 export function findLastMark(files: Files, atUs: number): number {
   const marks = files.chart.peek()?.marks ?? [];
-  return marks.findLastIndex(({ id }, i) => id >= 0 && (timeOfMark(files, i) ?? 0) <= atUs);
+  return marks.findLastIndex(({ id }, i) => id >= 0 && (getMarkTime(files, i) ?? 0) <= atUs);
 }

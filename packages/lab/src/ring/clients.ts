@@ -33,12 +33,12 @@ export function clientPosition(side: number, { isNarrow, centre, positions, widt
 }
 
 function clientShape({ name, mood, says, member }: SceneClient, side: number, layout: Layout): ClientShape {
-  const { isNarrow, positions, width: stage } = layout;
+  const { isNarrow, positions, width: stageWidth } = layout;
   const half = halfWidth(isNarrow);
   const { x, y } = clientPosition(side, layout);
   const height = isNarrow ? 24 : 32;
   const width = Math.round(says.length * (isNarrow ? 6.9 : 8.2) + (isNarrow ? 16 : 24));
-  const corner = { x: Math.max(1, Math.min(stage - width - 1, x - width / 2)), y: y - half - height - 10 };
+  const corner = { x: Math.max(1, Math.min(stageWidth - width - 1, x - width / 2)), y: y - half - height - 10 };
   const position = positions[member - 1];
   return {
     name,

@@ -1,7 +1,7 @@
 /** Names of replicas in sentences. Pointing at one dims the other replicas. */
 import { signal } from '@preact/signals';
 import type { JSX } from 'preact';
-import { nameOf, type Scene } from '../run/scene.ts';
+import { memberName, type Scene } from '../run/scene.ts';
 import { memberLook } from './shapes.ts';
 
 /** A sentence: strings, and member numbers where names go. */
@@ -9,7 +9,7 @@ export type Words = readonly (string | number)[];
 
 /** Returns a sentence as plain text. */
 export function toPlainText(words: Words): string {
-  return words.map((part) => (typeof part === 'number' ? nameOf(part) : part)).join('');
+  return words.map((part) => (typeof part === 'number' ? memberName(part) : part)).join('');
 }
 
 /** The replica whose name is hovered, or 0. */
@@ -45,7 +45,7 @@ function Name({ member, scene }: { readonly member: number; readonly scene: Scen
       onPointerEnter={() => (hoveredMember.value = member)}
       onPointerLeave={() => (hoveredMember.value = 0)}
     >
-      {nameOf(member)}
+      {memberName(member)}
     </span>
   );
 }

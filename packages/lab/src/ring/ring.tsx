@@ -79,11 +79,11 @@ type PointerEvents = Pick<
 /** Handles dragging a line through the ring, and clicking a message. `drawn` is the line dragged so far. */
 function usePointer(shapes: RingShapes, actions: RingActions): { drawn: Line | null; events: PointerEvents } {
   const line = useSignal<Line | null>(null);
-  const hasDrawn = useRef(false);
+  const wasDragged = useRef(false);
   const drawn =
-    line.value !== null && lengthOf(line.value) > DRAG_THRESHOLD && actions.onCut !== undefined ? line.value : null;
+    line.value !== null && lineLength(line.value) > DRAG_THRESHOLD && actions.onCut !== undefined ? line.value : null;
   const onUp = (): void => {
-    hasDrawn.current = drawn !== null;
+    wasDragged.current = drawn !== null;
     const links = drawn === null ? [] : findCrossedLinks(shapes, drawn);
     if (links.length > 0) actions.onCut?.(links);
     line.value = null;
@@ -93,12 +93,12 @@ function usePointer(shapes: RingShapes, actions: RingActions): { drawn: Line | n
     const at = eventPoint(event);
     const hit = shapes.messages.find(({ x, y }) => Math.hypot(x - at.x, y - at.y) < HIT_RADIUS);
     const isMessage = hit !== undefined && actions.onMessage !== undefined;
-    if (hasDrawn.current || isMessage) event.stopPropagation();
-    if (isMessage && !hasDrawn.current) actions.onMessage?.(hit.id);
-    hasDrawn.current = false;
+    if (wasDragged.current || isMessage) event.stopPropagation();
+    if (isMessage && !wasDragged.current) actions.onMessage?.(hit.id);
+    wasDragged.current = false;
   };
   const onPointerDown = (event: PointerEvent): void => {
-    hasDrawn.current = false;
+    wasDragged.current = false;
     if (event.button === 0) line.value = [eventPoint(event), eventPoint(event)];
   };
   const onPointerMove = (event: PointerEvent): void => {
@@ -173,7 +173,7 @@ function eventPoint(event: MouseEvent): Point {
   return { x: event.clientX - left, y: event.clientY - top };
 }
 
-function lengthOf([a, b]: Line): number {
+function lineLength([a, b]: Line): number {
   return Math.hypot(b.x - a.x, b.y - a.y);
 }
 

@@ -66,17 +66,17 @@ function newRiver(layout: Layout, cuts: readonly Link[]): River | null {
   if (in1 === undefined || in2 === undefined || gaps.length !== 2) return null;
   // The river bends around the smaller group.
   const larger = a.length > b.length ? a : b;
-  const inside = bendPoint(layout, larger);
+  const bend = bendPoint(layout, larger);
   // The river ends outside the picture.
-  const far = layout.isNarrow ? 3.2 : Math.max(3.2, 800 / layout.radiusY);
+  const outerScale = layout.isNarrow ? 3.2 : Math.max(3.2, 800 / layout.radiusY);
   const anchors = [
-    onRing(layout, in1, far + 1.8),
-    onRing(layout, in1, far),
+    onRing(layout, in1, outerScale + 1.8),
+    onRing(layout, in1, outerScale),
     onRing(layout, in1, 1),
-    inside,
+    bend,
     onRing(layout, in2, 1),
-    onRing(layout, in2, far),
-    onRing(layout, in2, far + 1.8),
+    onRing(layout, in2, outerScale),
+    onRing(layout, in2, outerScale + 1.8),
   ];
   const course = smooth(anchors);
   const width = layout.isNarrow ? 22 : 50;

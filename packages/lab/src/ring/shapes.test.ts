@@ -87,7 +87,7 @@ describe('the ring', () => {
   });
 });
 
-describe('a client that reads', () => {
+describe('a reading client', () => {
   const readAt = (id: number, answer: string | null, size = WIDE) => {
     const members = scene().members.map((each) => (each.id === id ? { ...each, read: { process: 9, answer } } : each));
     return (

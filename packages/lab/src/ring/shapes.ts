@@ -1,6 +1,6 @@
 /** Converts a scene to the shapes of its picture. */
 import type { Link, Membership, Read, Tone } from '../run/recording.ts';
-import { isCut, nameOf, type Scene, type SceneFlight, type SceneMember } from '../run/scene.ts';
+import { isCut, memberName, type Scene, type SceneFlight, type SceneMember } from '../run/scene.ts';
 import { type ClientShape, clientShapes } from './clients.ts';
 import { chordEndpoints, type Layout, lerp, type Point, type ReplicaPosition } from './layout.ts';
 import { fractionToBank, getRiver, type River } from './river.ts';
@@ -172,8 +172,8 @@ function replicaShape(member: SceneMember, position: ReplicaPosition, scene: Sce
   const { halo } = layout;
   const { side, x, y } = position;
   const isCandidate = role === 'candidate' || role === 'precandidate';
-  const inside = scene.showsTerms === true ? Math.max(ROLE_HALF_WIDTH, Math.min(layout.width - ROLE_HALF_WIDTH, x)) : x;
-  const textX = side === 'below' ? inside : side === 'right' ? x + halo + 18 : x - halo - 18;
+  const clampedX = scene.showsTerms === true ? Math.max(ROLE_HALF_WIDTH, Math.min(layout.width - ROLE_HALF_WIDTH, x)) : x;
+  const textX = side === 'below' ? clampedX : side === 'right' ? x + halo + 18 : x - halo - 18;
   const lift = log.length > 0 ? 8 : 0;
   const textY = side === 'below' ? y + halo + 17 : y + 5 - lift;
   const isPlain = member.state !== undefined;
@@ -214,17 +214,17 @@ function readShape(
   text: string,
   isAnswered: boolean,
   { x, y, angle }: ReplicaPosition,
-  { disc, isNarrow, width: stage }: Layout,
+  { disc, isNarrow, width: stageWidth }: Layout,
 ): ReadShape {
   const height = isNarrow ? 20 : 26;
   const width = Math.round(text.length * (isNarrow ? 6.8 : 7.6) + (isNarrow ? 14 : 20));
   const side = Math.sin(angle) > -0.01 ? 1 : -1;
   const tip = { x: x + side * disc * 0.66, y: y - disc * 0.72 };
   const left = side > 0 ? tip.x + 2 : tip.x - 2 - width;
-  const inside = Math.max(0, Math.min(stage - width, left));
-  const root = Math.max(inside + 12, Math.min(inside + width - 12, tip.x + side * 14));
+  const clampedX = Math.max(0, Math.min(stageWidth - width, left));
+  const root = Math.max(clampedX + 12, Math.min(clampedX + width - 12, tip.x + side * 14));
   const top = Math.max(0, tip.y - height - 4);
-  return { x: inside, y: top, width, height, text, isAnswered, tip, root };
+  return { x: clampedX, y: top, width, height, text, isAnswered, tip, root };
 }
 
 /** Shows the newest entries that fit, after an ellipsis if there are more. */
@@ -238,17 +238,17 @@ function cellShapes(
   const { isNarrow, width, positions } = layout;
   const edge = isNarrow && hasClients ? CLIENT_WIDTH : 0;
   const gap = isNarrow ? 4 : 5;
-  const widthOf = (text: string): number => Math.round(text.length * (isNarrow ? 6.6 : 7.4) + (isNarrow ? 11 : 14));
+  const cellWidth = (text: string): number => Math.round(text.length * (isNarrow ? 6.6 : 7.4) + (isNarrow ? 11 : 14));
   const below = NARROW_CELLS[positions.length > 5 ? 'many' : 'few'];
   const space = side === 'below' ? below : (side === 'right' ? width - corner.x : corner.x) - edge;
   const newest = log.slice(-CELLS_MAX).map(({ text, isSaved, isLost }): Omit<CellShape, keyof Point> => {
     const short = truncate(text, TEXT_MAX);
-    return { text: short, look: isLost === true ? 'lost' : isSaved ? 'saved' : 'waiting', width: widthOf(short) };
+    return { text: short, look: isLost === true ? 'lost' : isSaved ? 'saved' : 'waiting', width: cellWidth(short) };
   });
-  const lengthOf = (row: typeof newest): number => row.reduce((sum, { width }) => sum + width + gap, -gap);
+  const rowWidth = (row: typeof newest): number => row.reduce((sum, { width }) => sum + width + gap, -gap);
   const rows = newest.map((_, i) => (newest.length - i < log.length ? [ELLIPSIS, ...newest.slice(i)] : newest));
-  const cells = rows.find((row) => lengthOf(row) <= space) ?? (log.length === 0 ? [] : [ELLIPSIS]);
-  const used = lengthOf(cells);
+  const cells = rows.find((row) => rowWidth(row) <= space) ?? (log.length === 0 ? [] : [ELLIPSIS]);
+  const used = rowWidth(cells);
   const centred = Math.max(0, Math.min(width - used, corner.x - used / 2));
   let x = side === 'right' ? corner.x : side === 'left' ? corner.x - used : centred;
   return cells.map((cell) => {
@@ -308,7 +308,7 @@ function chordShapes(scene: Scene, layout: Layout, river: River | null): ChordSh
   return [...links, ...cuts].map(({ link, tone }) => {
     const [from, to] = chordEndpoints(layout, ...link);
     const cut = isCut(scene.cuts, ...link);
-    const direction = `from ${nameOf(link[0])} to ${nameOf(link[1])}`;
+    const direction = `from ${memberName(link[0])} to ${memberName(link[1])}`;
     const label = cut ? `The link ${direction} is cut.` : `Link ${direction}.`;
     return { link, from, to, tone, isCut: cut, label, hint: `Press Enter to ${cut ? 'heal' : 'cut'} it.` };
   });
@@ -349,7 +349,7 @@ function messageShape(flight: SceneFlight, layout: Layout, river: River | null, 
 
 /** Returns the screen reader label of a message. */
 export function messageLabel({ from, to, word }: SceneFlight): string {
-  return `Message from ${nameOf(from)} to ${nameOf(to)}: ${word === '' ? 'heartbeat' : word}`;
+  return `Message from ${memberName(from)} to ${memberName(to)}: ${word === '' ? 'heartbeat' : word}`;
 }
 
 function ringLabel({ members, cuts }: Scene): string {

@@ -1,3 +1,11 @@
+/**
+ * The page's URL encodes everything that is shown, so a link reproduces it. All of it is in the fragment, which
+ * browsers never send to a server:
+ *
+ * #cluster?raft=5&seed=7&do=400000:stop2~410000:start2&at=512000&pick=B&engine=k3f9
+ *
+ * A view with its own steps has short links, whose path names the step: #lessons/quorums/2.
+ */
 import type { Change, TimedChange } from './changes.ts';
 import type { Plan } from './messages.ts';
 import type { Link } from './recording.ts';

@@ -35,7 +35,7 @@ export function listOperations({ history }: Recording, members: readonly number[
 }
 
 /** Formats a value as `x = 1`, or as `nothing` for a missing key. */
-export function valueText(value: unknown, key = 'x'): string {
+export function formatKeyValue(value: unknown, key = 'x'): string {
   return value === null || value === undefined ? 'nothing' : `${key} = ${JSON.stringify(value)}`;
 }
 
@@ -50,13 +50,13 @@ const endTime = ({ end }: ClientOperation): number => end?.atUs ?? Number.POSITI
  */
 export function assignFigures(operations: readonly ClientOperation[], members: number): number[] {
   const figures: number[] = [];
-  const sideOf = (member: number): number => (member > members / 2 + 1 ? 0 : 1);
+  const nearestFigure = (member: number): number => (member > members / 2 + 1 ? 0 : 1);
   for (const { process, member, beganUs } of operations) {
     const isWaiting = (figure: number): boolean =>
       operations.some((other, i) => figures[i] === figure && endTime(other) > beganUs);
     // The first replica is in the middle, so its client takes the figure that a simultaneous request does not need.
-    const rival = operations.find((other) => other.beganUs === beganUs && other.member !== 1);
-    const near = member !== 1 ? sideOf(member) : rival === undefined ? 0 : 1 - sideOf(rival.member);
+    const simultaneous = operations.find((other) => other.beganUs === beganUs && other.member !== 1);
+    const near = member !== 1 ? nearestFigure(member) : simultaneous === undefined ? 0 : 1 - nearestFigure(simultaneous.member);
     const known = figures[operations.findIndex((other) => other.process === process)];
     figures.push(known ?? (isWaiting(near) && !isWaiting(1 - near) ? 1 - near : near));
   }
@@ -89,8 +89,8 @@ export function clientsAt(
 function describeResponse(operations: ClientOperation | undefined): Omit<SceneClient, 'name'> {
   if (operations === undefined) return { says: '', mood: 'heard', member: 0 };
   const { f, key, value, member, end } = operations;
-  if (end?.type === 'ok' && f === 'read') return { says: `I get ${valueText(value, key)}`, mood: 'heard', member };
-  if (end?.type === 'ok') return { says: `${valueText(value, key)} is saved`, mood: 'saved', member };
+  if (end?.type === 'ok' && f === 'read') return { says: `I get ${formatKeyValue(value, key)}`, mood: 'heard', member };
+  if (end?.type === 'ok') return { says: `${formatKeyValue(value, key)} is saved`, mood: 'saved', member };
   const hasFailed = end?.type === 'fail' && f === 'write';
-  return { says: hasFailed ? `${valueText(value, key)} has failed` : 'No answer', mood: 'heard', member: 0 };
+  return { says: hasFailed ? `${formatKeyValue(value, key)} has failed` : 'No answer', mood: 'heard', member: 0 };
 }

@@ -63,14 +63,14 @@ export interface Scene {
 }
 
 /** Members are called A, B, C, … in the page and in links to it. */
-export function nameOf(member: number): string {
+export function memberName(member: number): string {
   return String.fromCharCode(64 + member);
 }
 
 /** Replaces the members' numbers by the names that they have in the picture. */
-export function withNames(text: string): string {
+export function replaceIdsWithNames(text: string): string {
   return text.replace(/\b[Mm]embers? (\d+(?:(?:, | and )\d+)*)/g, (_, numbers: string) =>
-    numbers.replace(/\d+/g, (number) => nameOf(Number(number))),
+    numbers.replace(/\d+/g, (number) => memberName(Number(number))),
   );
 }
 
@@ -162,7 +162,7 @@ export function sceneAt(recording: Recording, atUs: number, lingerUs: number): S
     return {
       ...state,
       id,
-      name: nameOf(id),
+      name: memberName(id),
       log: state.log
         .filter(({ text }) => text !== '')
         .map((entry) => ({ ...entry, isSaved: committed.has(entryKey(entry)) })),

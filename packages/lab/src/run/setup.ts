@@ -45,6 +45,6 @@ export type Variant = (typeof VARIANTS)[number];
 
 export const FIRST_SETUP: Setup = { protocol: 'raft', members: 5, seed: 14, course: 'calm' };
 
-export function titleOf({ protocol, scenario }: Pick<Setup, 'protocol' | 'scenario'>): string {
+export function setupTitle({ protocol, scenario }: Pick<Setup, 'protocol' | 'scenario'>): string {
   return scenario ?? PROTOCOLS[protocol].name;
 }

@@ -7,7 +7,7 @@ import { FIRST_OPENING } from './opening.ts';
 import type { Scene } from './scene.ts';
 import { FIRST_SETUP, type Setup } from './setup.ts';
 import type { RunStore } from './store.ts';
-import { setupOfTrace } from './trace-link.ts';
+import { traceToSetup } from './trace-link.ts';
 
 const CALM = { protocol: 'raft', members: 5, seed: 1, course: 'calm' } as const;
 
@@ -233,7 +233,7 @@ test('a link that names a nonexistent replica falls back to the default run', as
 
 test('a trace is played, and its link contains it', async () => {
   const text = readFileSync('test/traces/a-peer-that-started-anew.trace.json', 'utf8');
-  const setup = await setupOfTrace(text, null);
+  const setup = await traceToSetup(text, null);
   const { run } = await openRun(setup);
   expect(run.notice.value).toBe('');
   expect(run.recording?.size).toBe(JSON.parse(text).members);
@@ -242,7 +242,7 @@ test('a trace is played, and its link contains it', async () => {
 });
 
 test.each(['raft', 'paxos', 'pbft', 'registers'] as const)(
-  'a hunted run of %s is recorded to its end',
+  'a %s run with the faults of a hunt is recorded to its end',
   async (protocol) => {
     const { run, settle } = newRun();
     run.begin({ protocol, members: 3, seed: 4, course: 'hunt' });

@@ -65,7 +65,7 @@ export class RunStore {
   /** Whether playing stopped because the run was over. */
   #stoppedAtEnd = false;
   /** The furthest moment that the user has seen in the current run. */
-  #seenUs = 0;
+  #furthestSeenUs = 0;
   #narrator: Narrator | null = null;
   readonly #readingTimer = new ReadingTimer();
   /** The time at which a link opened this run, or null if the user started or changed the run. */
@@ -79,7 +79,7 @@ export class RunStore {
   readonly notice = signal('');
   /** The result of the last `explain` call: what the members did just before that moment. */
   readonly explained: ReadonlySignal<readonly string[]>;
-  readonly #explained = signal<readonly string[]>([]);
+  readonly #explanation = signal<readonly string[]>([]);
   readonly setup: ReadonlySignal<Setup> = computed(() => this.#plan.value.setup);
   readonly changes: ReadonlySignal<readonly TimedChange[]> = computed(() => this.#plan.value.changes);
   readonly isPlaying: ReadonlySignal<boolean> = this.#isPlaying;
@@ -98,7 +98,7 @@ export class RunStore {
 
   constructor(engine: Engine) {
     this.#engine = engine;
-    this.explained = this.#explained;
+    this.explained = this.#explanation;
     engine.listen((message) => this.#onMessage(message));
   }
 
@@ -140,7 +140,7 @@ export class RunStore {
       this.linkedUs.value = engine === '' ? null : atUs;
     });
     this.#requestedUs = 0;
-    this.#seenUs = 0;
+    this.#furthestSeenUs = 0;
     this.#isReplayed = false;
     this.#isOpening = atUs === null;
     this.#target = atUs === null ? null : { atUs, engine, plays: false };
@@ -189,7 +189,7 @@ export class RunStore {
   seek(atUs: number): void {
     const endUs = this.#recordings.value[0]?.endUs ?? 0;
     this.#atUs.value = Math.round(Math.max(0, Math.min(atUs, endUs)));
-    this.#seenUs = Math.max(this.#seenUs, this.#atUs.value);
+    this.#furthestSeenUs = Math.max(this.#furthestSeenUs, this.#atUs.value);
     this.#runAheadTo(this.#atUs.value);
   }
 
@@ -247,8 +247,8 @@ export class RunStore {
       return;
     }
     // Changing the past forks the run, so that what the user has seen is kept.
-    if (atUs < this.#seenUs) this.fork();
-    this.#seenUs = this.#atUs.peek();
+    if (atUs < this.#furthestSeenUs) this.fork();
+    this.#furthestSeenUs = this.#atUs.peek();
     this.linkedUs.value = null;
     const { changes, ...plan } = this.#plan.peek();
     const before = changes.filter((each) => each.atUs <= atUs);
@@ -258,7 +258,7 @@ export class RunStore {
 
   /** Whether the user has not yet seen the moment of this change. */
   isPlanned({ atUs }: TimedChange): boolean {
-    return atUs > Math.max(this.#atUs.value, this.#seenUs);
+    return atUs > Math.max(this.#atUs.value, this.#furthestSeenUs);
   }
 
   stop(member: number): void {
@@ -306,10 +306,10 @@ export class RunStore {
         return;
       case 'replayed':
         this.#isReplayed = true;
-        return this.#onGrown();
+        return this.#onRecordingGrown();
       case 'part':
         this.#recordings.value[message.lane]?.add(message.part);
-        return this.#onGrown();
+        return this.#onRecordingGrown();
       case 'changed':
         this.#recordings.value[0]?.truncate(message.atUs);
         // Playback had stopped at an end that the change has removed.
@@ -321,7 +321,7 @@ export class RunStore {
         return;
       }
       case 'explained':
-        if (message.atUs === this.#atUs.peek()) this.#explained.value = message.sentences;
+        if (message.atUs === this.#atUs.peek()) this.#explanation.value = message.sentences;
         return;
       case 'failed':
         if (message.opening !== null && message.opening !== this.#openCount) return;
@@ -334,7 +334,7 @@ export class RunStore {
     }
   }
 
-  #onGrown(): void {
+  #onRecordingGrown(): void {
     batch(() => {
       this.#recordings.value = [...this.#recordings.value];
       if (!this.#isReplayed) return;

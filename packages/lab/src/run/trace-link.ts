@@ -7,7 +7,7 @@ import { PROTOCOLS } from './setup.ts';
  * Returns the setup that replays this trace. `own` is the user's own scenario, if any. Throws an error with a message
  * for the user.
  */
-export async function setupOfTrace(text: string, own: OwnScenario | null): Promise<Setup> {
+export async function traceToSetup(text: string, own: OwnScenario | null): Promise<Setup> {
   const { scenario, members, seed } = parseHeader(text);
   const course = `trace-${await encodeTrace(text)}` as const;
   if (scenario === own?.name) return { protocol: 'own', members, seed, course, scenario };

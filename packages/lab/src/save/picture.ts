@@ -5,7 +5,7 @@ import { SvgPen } from './svg-pen.ts';
 
 export interface PictureText {
   readonly title: string;
-  /** What the picture shows, such as the protocol and the seed. */
+  /** A description of the picture, such as the protocol and the seed. */
   readonly about: string;
   /** A link to the run in the lab, or empty. */
   readonly link: string;
@@ -16,7 +16,7 @@ const OMITTED_SELECTOR = '.unseen, .grip, .gap, .controls, .overview, input, sel
 const MARGIN = 32;
 const TITLE = { size: 22, line: 30 } as const;
 const SMALL = { size: 12, line: 18 } as const;
-/** A longer link would need more space than the picture. */
+/** The maximum number of lines for the printed link. A longer one would take more space than the picture. */
 const LINK_LINES = 24;
 const TOO_LONG =
   'The link to this run is too long to print. Save the picture as SVG to click it, or the run as a page.';
@@ -38,8 +38,8 @@ export function renderPicture(stage: Element, text: PictureText): SVGElement {
     height: totalHeight,
     viewBox: `0 0 ${round(totalWidth)} ${round(totalHeight)}`,
   });
-  const paper = (y: number, tall: number): SVGElement =>
-    svgElement('rect', { y, width: totalWidth, height: tall, fill: colour('paper') });
+  const paper = (y: number, rectHeight: number): SVGElement =>
+    svgElement('rect', { y, width: totalWidth, height: rectHeight, fill: colour('paper') });
   const content = svgElement('g', { transform: `translate(${round(MARGIN - left)} ${round(above - top)})` });
   copyElement(stage, content);
   // The river extends beyond the stage, so the title and the footer get an opaque background.

@@ -2,7 +2,7 @@
 import { useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
-import { Act } from '../page/act.tsx';
+import { ActionButton } from '../page/act.tsx';
 import type { RunStore } from '../run/store.ts';
 import { type SavedView, savePicture } from './save-picture.ts';
 import { saveRun } from './save-run.ts';
@@ -10,7 +10,7 @@ import { saveRun } from './save-run.ts';
 export interface SaveDialogProps {
   readonly run: RunStore;
   readonly view: SavedView;
-  /** Why the dialog opened, if the user asked for something else. Otherwise empty. */
+  /** An explanation to show if the dialog opened in place of another action. Otherwise empty. */
   readonly reason: string;
   readonly onClose: () => void;
 }
@@ -43,26 +43,26 @@ export function SaveDialog({ run, view, reason, onClose }: SaveDialogProps): JSX
       <p>{isBusy.value ? 'Preparing the file…' : reason || 'Each file opens without the lab.'}</p>
       <div class="acts">
         {view.hasRun && (
-          <Act
+          <ActionButton
             icon="clock"
             label="The run, as a page"
             shortcut="R"
             onClick={() => void save(() => saveRun(run, view.id))}
           />
         )}
-        <Act
+        <ActionButton
           icon="write"
           label="The picture, as SVG"
           shortcut="V"
           onClick={() => void save(() => savePicture(run, view, 'svg'))}
         />
-        <Act
+        <ActionButton
           icon="write"
           label="The picture, as PNG"
           shortcut="P"
           onClick={() => void save(() => savePicture(run, view, 'png'))}
         />
-        <Act icon="back" label="Cancel" shortcut="Escape" onClick={() => dialog.current?.close()} />
+        <ActionButton icon="back" label="Cancel" shortcut="Escape" onClick={() => dialog.current?.close()} />
       </div>
     </dialog>
   );

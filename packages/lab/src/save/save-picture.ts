@@ -1,6 +1,6 @@
 /** Saves what the view shows as a picture. */
 
-import { titleOf } from '../run/setup.ts';
+import { setupTitle } from '../run/setup.ts';
 import type { RunStore } from '../run/store.ts';
 import { currentLink, openFiles } from '../views/runs/open-files.ts';
 import { download, toFileName } from './download.ts';
@@ -14,7 +14,7 @@ const SCALE = 2;
 export interface SavedView {
   readonly id: string;
   readonly name: string;
-  /** Whether it shows the run of the page. */
+  /** Whether the view shows the page's run. */
   readonly hasRun: boolean;
 }
 
@@ -38,8 +38,8 @@ export async function savePicture(run: RunStore, view: SavedView, format: 'svg' 
 
 function describeView(run: RunStore, { id, name, hasRun }: SavedView): string {
   if (id === 'runs') return `Polder lab: ${openFiles.opened.peek()?.name ?? name}`;
-  // A lesson with a picture of its own does not show the run of the page.
+  // A lesson with its own picture does not show the page's run.
   if (!hasRun || (id === 'lessons' && document.querySelector('.stage .ring') === null)) return `Polder lab, ${name}`;
   const { setup, recording, atUs } = run;
-  return `Polder lab: ${titleOf(setup.value)}, ${recording?.size ?? 0} replicas, seed ${setup.value.seed}, after ${(atUs.value / 1e6).toFixed(3)} s`;
+  return `Polder lab: ${setupTitle(setup.value)}, ${recording?.size ?? 0} replicas, seed ${setup.value.seed}, after ${(atUs.value / 1e6).toFixed(3)} s`;
 }

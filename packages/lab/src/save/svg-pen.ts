@@ -85,7 +85,7 @@ export class SvgPen implements Pen {
     this.#path += `L${this.#point(x, y)}`;
   }
 
-  /** All arcs of the page are whole circles. */
+  /** Always draws a full circle: the start and end angles are ignored. */
   arc(x: number, y: number, radius: number): void {
     const half = `A${radius} ${radius} 0 1 1 `;
     this.#path += `M${this.#point(x - radius, y)}${half}${this.#point(x + radius, y)}${half}${this.#point(x - radius, y)}Z`;
@@ -137,7 +137,7 @@ export class SvgPen implements Pen {
     const anchor = ANCHORS[this.textAlign];
     const attributes = {
       x: this.#x + x,
-      // Not every SVG viewer supports other baselines than the default.
+      // Not every SVG viewer supports non-default baselines.
       y: this.#y + y + (this.textBaseline === 'middle' ? Number(size) * 0.35 : 0),
       fill: toColour(this.fillStyle),
       'font-family': family,

@@ -5,7 +5,7 @@ import { renderPages } from './pages.ts';
 const TEMPLATES = { lab: '<!-- about -->', lesson: '<title></title><!-- about --><!-- text -->' };
 const MARKUP = '"><script>&';
 
-/** Replaces fields of the catalogue until the test ends. */
+/** Overrides fields of the lesson catalogue until the test ends. */
 function override(target: object, fields: Readonly<Record<string, unknown>>): void {
   const before = Object.fromEntries(Object.keys(fields).map((name) => [name, Reflect.get(target, name)]));
   Object.assign(target, fields);

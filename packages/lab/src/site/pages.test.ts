@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { LESSONS } from '../views/lessons/catalog.ts';
-import { publicAddressOf, renderPages } from './pages.ts';
+import { githubPagesUrl, renderPages } from './pages.ts';
 
 const read = (path: string): string => readFileSync(new URL(path, import.meta.url), 'utf8');
 const TEMPLATES = { lab: read('../../index.html'), lesson: read('../../lessons/index.html') };
@@ -11,10 +11,10 @@ const stripTags = (html = ''): string =>
   html.replace(/<[^>]*>/g, '').replace(/&#(\d+);/g, (_, code) => String.fromCharCode(Number(code)));
 
 test('the public address is derived from the repository, and omitted without one', () => {
-  expect(publicAddressOf('Owner/Name')).toBe('https://owner.github.io/Name/');
-  expect(publicAddressOf('Owner/Owner.github.io')).toBe('https://owner.github.io/');
-  expect(publicAddressOf(undefined)).toBeNull();
-  expect(() => publicAddressOf('a/b"><script>')).toThrow('Set it to OWNER/NAME');
+  expect(githubPagesUrl('Owner/Name')).toBe('https://owner.github.io/Name/');
+  expect(githubPagesUrl('Owner/Owner.github.io')).toBe('https://owner.github.io/');
+  expect(githubPagesUrl(undefined)).toBeNull();
+  expect(() => githubPagesUrl('a/b"><script>')).toThrow('Set it to OWNER/NAME');
   const pages = renderPages(TEMPLATES, null);
   expect([...pages.values()].join()).not.toMatch(/https?:|canonical/);
   expect(pages.has('sitemap.xml')).toBe(false);

@@ -4,12 +4,12 @@
  */
 import { escapeMarkup } from '@polder/core/clocks';
 import type { Words } from '../ring/names.tsx';
-import { nameOf } from '../run/scene.ts';
+import { memberName } from '../run/scene.ts';
 import { LESSONS } from '../views/lessons/catalog.ts';
 import { type AnyLesson, lessonTitle } from '../views/lessons/lesson.ts';
 
-/** Returns where GitHub Pages publishes a repository, given as OWNER/NAME, or null if there is none. */
-export function publicAddressOf(repository = ''): string | null {
+/** Returns the GitHub Pages URL of a repository given as OWNER/NAME, or null if none is given. */
+export function githubPagesUrl(repository = ''): string | null {
   if (repository === '') return null;
   const [, owner, name] = /^([\w-]+)\/([\w.-]+)$/.exec(repository) ?? [];
   if (owner === undefined || name === undefined) {
@@ -42,7 +42,7 @@ const LAB: Page = {
   description: 'Raft in your browser: stop replicas, cut the network, and see why a majority matters.',
 };
 
-/** Returns the content of each file by its path. `home` is the public address. */
+/** Returns the content of each file, by path. `home` is the lab's public URL. */
 export function renderPages(templates: Templates, home: string | null): Map<string, string> {
   const files = new Map<string, string>();
   const urls: string[] = [];
@@ -72,7 +72,7 @@ function renderMetaTags({ title, description }: Page, url: string | null): strin
     '<meta property="og:site_name" content="Polder lab">',
     `<meta property="og:title" content="${escapeMarkup(title)}">`,
     `<meta property="og:description" content="${escapeMarkup(description)}">`,
-    // "Copy link" reads the canonical address, too.
+    // The "Copy link" button also reads the canonical URL.
     ...(url === null ? [] : [`<meta property="og:url" content="${url}">`, `<link rel="canonical" href="${url}">`]),
   ].join('\n    ');
 }
@@ -125,5 +125,5 @@ function renderList(items: readonly string[]): string {
 }
 
 function renderSentence(words: Words): string {
-  return words.map((part) => (typeof part === 'string' ? escapeMarkup(part) : nameOf(part))).join('');
+  return words.map((part) => (typeof part === 'string' ? escapeMarkup(part) : memberName(part))).join('');
 }

@@ -1,4 +1,4 @@
-/** The leadership over a whole run, as coloured bands. */
+/** Computes the coloured bands that show who leads over the course of a run. */
 import { latest, type Recording } from '../run/recording.ts';
 import { leadsQuorum } from '../run/scene.ts';
 

@@ -3,7 +3,7 @@ import { newRun } from '../engine/session.test-support.ts';
 import { cutBetween } from '../ring/river.ts';
 import { FIRST_SETUP } from '../run/setup.ts';
 import { computeBands } from './bands.ts';
-import { stripShapes, timeText, windowEnd } from './shapes.ts';
+import { stripShapes, formatTime, windowEnd } from './shapes.ts';
 import { nextStep } from './steps.ts';
 
 /** Returns a forked run in which the leader is partitioned off, and the majority elects another one. */
@@ -43,7 +43,7 @@ describe('the strip', () => {
   });
 
   test('has round tick labels, and doubles its span when the run nears its end', () => {
-    expect([0, 300_000, 1_200_000].map((atUs) => timeText(atUs, 300_000))).toEqual(['0', '0.3', '1.2']);
+    expect([0, 300_000, 1_200_000].map((atUs) => formatTime(atUs, 300_000))).toEqual(['0', '0.3', '1.2']);
     expect(windowEnd(0, 13_000)).toBe(1_200_000);
     expect(windowEnd(1_100_000, 13_000)).toBe(2_400_000);
   });

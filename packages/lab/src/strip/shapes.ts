@@ -1,11 +1,11 @@
 /** Converts a recording to the shapes of the timeline strip under the picture. */
 import type { Moment, Recording } from '../run/recording.ts';
-import { nameOf } from '../run/scene.ts';
+import { memberName } from '../run/scene.ts';
 import { type Band, computeBands } from './bands.ts';
 
 export interface StripInput {
   readonly recording: Recording;
-  /** The run from which the present one was forked, or null. */
+  /** The original run from which the current one was forked, or null. */
   readonly first: Recording | null;
   readonly forkUs: number | null;
   readonly partedUs: number | null;
@@ -56,9 +56,9 @@ export function stripShapes(input: StripInput): StripShapes {
     .map((band) => ({ ...band, fromUs: Math.max(ownUs, band.fromUs) }))
     .filter((band) => band.toUs > band.fromUs && isVisible(band.fromUs, band.toUs));
   const rows = assignRows(bands);
-  // For plain protocols, the page does not know what leadership means.
+  // For protocols shown as plain text, the page cannot interpret leadership.
   const isPlain = recording.members.some(([state]) => state?.state !== undefined);
-  const pools = findPartitions(recording).filter((span) => span.toUs > ownUs && isVisible(span.fromUs, span.toUs));
+  const partitions = findPartitions(recording).filter((span) => span.toUs > ownUs && isVisible(span.fromUs, span.toUs));
   return {
     ticks: computeTicks(input),
     bands: bands
@@ -70,7 +70,7 @@ export function stripShapes(input: StripInput): StripShapes {
         : computeBands(first)
             .filter((band) => isVisible(band.fromUs, band.toUs))
             .map((band) => bandShape(band, x, 0)),
-    pools: pools.map((span) => ({ x: x(span.fromUs), width: x(span.toUs) - x(span.fromUs) })),
+    pools: partitions.map((span) => ({ x: x(span.fromUs), width: x(span.toUs) - x(span.fromUs) })),
     marks: markedMoments(recording.moments)
       .filter(({ type, atUs }) => type !== 'asks' && type !== 'elected' && atUs >= ownUs && isVisible(atUs, atUs + 1))
       .map(({ type, atUs, text, member }) => ({
@@ -83,7 +83,7 @@ export function stripShapes(input: StripInput): StripShapes {
   };
 }
 
-/** In a long run, the markers of committed writes would crowd out everything else. */
+/** Returns the moments to mark. Commits are omitted in a long run, where they would crowd out everything else. */
 function markedMoments(moments: readonly Moment[]): readonly Moment[] {
   const saved = moments.filter(({ type }) => type === 'saved').length;
   return saved > COMMIT_MARKS_MAX ? moments.filter(({ type }) => type !== 'saved') : moments;
@@ -103,33 +103,33 @@ function bandShape(band: Band, x: (atUs: number) => number, y: number): BandShap
   const left = x(band.fromUs);
   const width = Math.max(1, x(band.toUs) - left - GAP);
   const long = bandLabel(band);
-  const short = band.member === 0 ? '' : nameOf(band.member);
+  const short = band.member === 0 ? '' : memberName(band.member);
   const text = width > long.length * 6.4 + 12 ? long : width > 18 ? short : '';
   return { x: left, y, width, type: band.type, text };
 }
 
 function bandLabel({ type, member }: Band): string {
-  if (type === 'leads') return `${nameOf(member)} leads`;
-  if (type === 'alone') return `${nameOf(member)}, unheard`;
+  if (type === 'leads') return `${memberName(member)} leads`;
+  if (type === 'alone') return `${memberName(member)}, unheard`;
   return type === 'none' ? 'no leader' : '';
 }
 
 function findPartitions({ cuts, endUs }: Recording): { readonly fromUs: number; readonly toUs: number }[] {
-  const pools: { fromUs: number; toUs: number }[] = [];
+  const partitions: { fromUs: number; toUs: number }[] = [];
   let fromUs: number | null = null;
   for (const { atUs, links } of cuts) {
     if (links.length > 0) fromUs ??= atUs;
     else if (fromUs !== null) {
-      if (atUs > fromUs) pools.push({ fromUs, toUs: atUs });
+      if (atUs > fromUs) partitions.push({ fromUs, toUs: atUs });
       fromUs = null;
     }
   }
-  if (fromUs !== null) pools.push({ fromUs, toUs: endUs });
-  return pools;
+  if (fromUs !== null) partitions.push({ fromUs, toUs: endUs });
+  return partitions;
 }
 
 function faultText(type: string, member: number): string {
-  const name = member === 0 ? '' : nameOf(member);
+  const name = member === 0 ? '' : memberName(member);
   if (type === 'crash') return `${name} stops`;
   if (type === 'equivocate') return `${name} lies`;
   return type === 'restart' ? `${name} starts` : type;
@@ -148,15 +148,15 @@ function computeTicks({ fromUs, toUs, width }: StripInput): StripShapes['ticks']
     const isLast = atUs + stepUs > toUs;
     ticks.push({
       x,
-      text: timeText(atUs, stepUs) + (isLast ? ' s' : ''),
+      text: formatTime(atUs, stepUs) + (isLast ? ' s' : ''),
       anchor: x < 10 ? 'start' : x > width - 20 ? 'end' : 'middle',
     });
   }
   return ticks;
 }
 
-/** Writes a time in seconds, with as many digits as the step needs. */
-export function timeText(atUs: number, stepUs: number): string {
+/** Formats a time in seconds, with as many decimals as the tick step needs. */
+export function formatTime(atUs: number, stepUs: number): string {
   const digits = Math.max(0, Math.min(6, Math.ceil(-Math.log10(stepUs / 1e6) - 1e-9)));
   return atUs === 0 ? '0' : (atUs / 1e6).toFixed(digits);
 }

@@ -72,16 +72,16 @@ function useSpan(run: RunStore): Zoom {
   const atUs = run.atUs.value;
   if (reached.current.recording !== recording) reached.current = { recording, atUs: 0 };
   reached.current.atUs = Math.max(reached.current.atUs, atUs);
-  const wholeUs =
+  const totalUs =
     recording === null ? 1 : (finalDurationUs(recording) ?? windowEnd(reached.current.atUs, recording.typicalUs));
-  const span = zoomedSpan.value === null ? { fromUs: 0, toUs: wholeUs } : scrollSpanTo(zoomedSpan.value, atUs);
+  const span = zoomedSpan.value === null ? { fromUs: 0, toUs: totalUs } : scrollSpanTo(zoomedSpan.value, atUs);
   const zoomBy = (factor: number, centreUs: number): void => {
-    zoomedSpan.value = zoomSpan(span, centreUs, factor, wholeUs, recording?.typicalUs ?? 1);
+    zoomedSpan.value = zoomSpan(span, centreUs, factor, totalUs, recording?.typicalUs ?? 1);
   };
   return { span, zoomBy };
 }
 
-/** Recordings grow in place, so their end times show whether there is something new to draw. */
+/** Memoizes the shapes. Recordings grow in place, so their end times are used as dependencies. */
 function useShapes(run: RunStore, { fromUs, toUs }: Span, width: number): StripShapes | null {
   const { recording, first } = run;
   const forkUs = run.forkUs.value;
@@ -121,13 +121,13 @@ function Drawing({
       {past.map((band) => (
         <rect key={band.x} class={`band past ${band.type}`} x={band.x} y={2} width={band.width} height={6} rx={3} />
       ))}
-      {pools.map(({ x, width: wide }) => (
+      {pools.map(({ x, width: bandWidth }) => (
         <rect
           key={x}
           class="pool"
           x={x}
           y={top - 5}
-          width={Math.max(0, Math.min(wide, atX - x))}
+          width={Math.max(0, Math.min(bandWidth, atX - x))}
           height={rows * 18 + 6}
         />
       ))}
@@ -180,7 +180,7 @@ function Branch({
   );
 }
 
-/** The part after the playhead is already simulated, and is drawn pale. */
+/** Draws a band up to the playhead. The rest is already simulated, but stays hidden. */
 function BandPart({
   band,
   top,

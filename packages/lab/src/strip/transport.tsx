@@ -5,12 +5,12 @@ import type { RunStore } from '../run/store.ts';
 import { nextStep } from './steps.ts';
 
 /** Below this typical latency, the clock shows milliseconds instead of seconds. */
-const QUICK_US = 2_000;
+const MILLISECOND_CLOCK_US = 2_000;
 
 export function Transport({ run }: { readonly run: RunStore }): JSX.Element {
   const isPlaying = run.isPlaying.value;
-  const isQuick = (run.recording?.typicalUs ?? 0) < QUICK_US;
-  const clock = isQuick
+  const showsMilliseconds = (run.recording?.typicalUs ?? 0) < MILLISECOND_CLOCK_US;
+  const clock = showsMilliseconds
     ? `${(run.atUs.value / 1e3).toFixed(isPlaying ? 1 : 3)} ms`
     : `${(run.atUs.value / 1e6).toFixed(isPlaying ? 2 : 3)} s`;
   const step = (direction: 1 | -1, isImportant: boolean): void => {

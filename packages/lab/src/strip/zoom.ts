@@ -12,13 +12,13 @@ export function zoomSpan(
   span: Span,
   centreUs: number,
   factor: number,
-  wholeUs: number,
+  totalUs: number,
   typicalUs: number,
 ): Span | null {
   const lengthUs = Math.max(MIN_SPAN_LATENCIES * typicalUs, (span.toUs - span.fromUs) * factor);
-  if (lengthUs >= wholeUs) return null;
+  if (lengthUs >= totalUs) return null;
   const fraction = (centreUs - span.fromUs) / (span.toUs - span.fromUs);
-  const fromUs = Math.max(0, Math.min(wholeUs - lengthUs, centreUs - fraction * lengthUs));
+  const fromUs = Math.max(0, Math.min(totalUs - lengthUs, centreUs - fraction * lengthUs));
   return { fromUs, toUs: fromUs + lengthUs };
 }
 

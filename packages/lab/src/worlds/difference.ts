@@ -1,6 +1,6 @@
 /** Finds the first visible event that occurs in one of two worlds but not in the other. */
 import type { Words } from '../ring/names.tsx';
-import { type ClientOperation, listOperations, valueText } from '../run/client-operations.ts';
+import { type ClientOperation, listOperations, formatKeyValue } from '../run/client-operations.ts';
 import { latest, type MemberState, type Recording } from '../run/recording.ts';
 
 /** Two runs with the same clients and the same faults. The replicas of one keep a rule, and those of the other do not. */
@@ -87,7 +87,7 @@ function listVisibleEvents(recording: Recording): VisibleEvent[] {
 
 function responseEvents({ f, key, value, end }: ClientOperation, request: number, messageUs: number): VisibleEvent[] {
   if (end === null) return [];
-  const text = valueText(value, key);
+  const text = formatKeyValue(value, key);
   const read = value === null ? `hears that ${key} has no value` : `reads ${text}`;
   const result = end.type === 'ok' ? 'is saved' : 'has failed';
   const written = end.type === 'info' ? 'gets no answer' : `hears that ${text} ${result}`;

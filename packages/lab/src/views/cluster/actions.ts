@@ -58,7 +58,7 @@ function writeActions(scene: Scene, value: number): Action[] {
     .sort((a, b) => a.length - b.length);
   const shown = sides.length < 2 ? [scene.members] : [sides[0] ?? [], sides.at(-1) ?? []];
   return shown.map((members, i) => {
-    // Candidates change often, so the button keeps a steadier target.
+    // Candidates change often, so the button targets the leader or the first member instead.
     const target = members.find(({ role }) => role === 'leader') ?? members[0];
     const { id, name } = shown.length > 1 && target !== undefined ? target : focusedMember(scene);
     const label = `Write x = ${value}${shown.length > 1 ? ` to ${name}` : ''}`;

@@ -49,7 +49,7 @@ describe('the caption', () => {
     ]);
   });
 
-  test('speaks of promises in Paxos, never of votes', async () => {
+  test('says promises instead of votes for Paxos', async () => {
     const told = (await collectCaptions(() => {}, { ...FIRST_SETUP, protocol: 'paxos' })).join(' ');
     expect(told).toMatch(/has three promises, a majority/);
     expect(told).not.toMatch(/vote/);

@@ -1,9 +1,9 @@
-/** The caption of the current moment: at most two sentences, and what the user can do. */
+/** Builds the caption for the current moment: at most two sentences, and a hint about what the user can do. */
 import { toPlainText, type Words } from '../../ring/names.tsx';
 import { partitionGroups } from '../../ring/river.ts';
 import type { Narration } from '../../run/pace.ts';
 import { countUntil, type Recording } from '../../run/recording.ts';
-import { findLeader, nameOf, type Scene, type SceneMember } from '../../run/scene.ts';
+import { findLeader, memberName, type Scene, type SceneMember } from '../../run/scene.ts';
 
 export interface Caption {
   readonly main: Words;
@@ -17,7 +17,9 @@ export const NUMBERS = ['no', 'one', 'two', 'three', 'four', 'five', 'six', 'sev
 /** Number of recent history events that are searched for pending writes. */
 const RECENT_EVENTS = 64;
 
-/** Marks each pending write that is stuck at a member: one that no leader with a quorum has in its log yet. */
+/**
+ * Marks the pending writes that are stuck at a member, meaning that no leader with a quorum has them in its log yet.
+ */
 export function withWaitingWrites(scene: Scene, recording: Recording | null): Scene {
   const history = recording?.history ?? [];
   const count = countUntil(history, scene.atUs, ({ time }) => time);
@@ -28,13 +30,13 @@ export function withWaitingWrites(scene: Scene, recording: Recording | null): Sc
     const texts = open
       .filter((event) => event.member === member.id)
       .map(({ key, value }) => `${key}=${JSON.stringify(value)}`);
-    const waiting = texts.find((text) => !inLeaderLog.includes(text));
-    return waiting === undefined || !member.up || member.hasQuorum ? member : { ...member, waiting };
+    const describeWaiting = texts.find((text) => !inLeaderLog.includes(text));
+    return describeWaiting === undefined || !member.up || member.hasQuorum ? member : { ...member, waiting: describeWaiting };
   });
   return { ...scene, members };
 }
 
-/** Returns what playback waits for: the main sentence, and a short pause after an election. */
+/** Returns the narration that playback waits for: the main sentence, with a short pause after an election. */
 export function buildNarration(scene: Scene, recording: Recording): Narration {
   const { main, isWin } = buildCaption(withWaitingWrites(scene, recording));
   return { text: toPlainText(main), stillS: isWin === true ? 2 : 0 };
@@ -43,14 +45,14 @@ export function buildNarration(scene: Scene, recording: Recording): Narration {
 export function buildCaption(scene: Scene): Caption {
   const { members, majority } = scene;
   const up = members.filter((member) => member.up);
-  const isolated = members.find(({ up: runs, role, hasQuorum }) => runs && role === 'leader' && !hasQuorum);
+  const isolated = members.find(({ up: isUp, role, hasQuorum }) => isUp && role === 'leader' && !hasQuorum);
   const leader = findLeader(scene);
   if (up.length < majority) return describeNoQuorum(scene, up);
   if (isolated !== undefined) return describeIsolatedLeader(scene, isolated, leader);
   if (leader !== null) return describeLeader(scene, leader);
   const candidate = leadingCandidate(scene);
   if (candidate !== null) return describeCampaign(scene, candidate);
-  return waiting(scene);
+  return describeWaiting(scene);
 }
 
 /** Returns the candidate with the most votes. */
@@ -134,7 +136,7 @@ function describeLeader(scene: Scene, leader: SceneMember): Caption {
 /** Describes a partition in which the leader keeps its quorum, and any write that waits at another member. */
 function describePartition({ members, cuts }: Scene, leader: SceneMember): Caption | null {
   const unreachable = members.filter(({ id, up }) => up && !leader.reaches.includes(id));
-  const holder = members.find(({ waiting }) => waiting !== undefined);
+  const holder = members.find(({ waiting: describeWaiting }) => describeWaiting !== undefined);
   const write = formatWrite(holder?.waiting ?? '');
   if (holder !== undefined && holder.id !== leader.id && !unreachable.includes(holder)) {
     return {
@@ -187,10 +189,10 @@ function describeCampaign({ majority, members }: Scene, candidate: SceneMember):
       ? [...listNames(rivals), ` ${rivals.length === 2 ? 'both' : 'all'} ask for ${vote}s. ${rule}`]
       : ['Nobody leads yet. ', id, ` asks the others for their ${vote}.`];
   const has = `${votes.length} ${vote}${votes.length === 1 ? '' : 's'}`;
-  return { main, more: [rivals.length > 1 ? nameOf(id) : 'It', ` has ${has} and needs ${majority}.`] };
+  return { main, more: [rivals.length > 1 ? memberName(id) : 'It', ` has ${has} and needs ${majority}.`] };
 }
 
-function waiting({ members }: Scene): Caption {
+function describeWaiting({ members }: Scene): Caption {
   const stopped = members.filter(({ up }) => !up);
   const main =
     stopped.length === 0

@@ -7,14 +7,14 @@ import type { ToSearch, ToSearcher } from '../zoo/search.ts';
 import type { ShrunkRun } from '../zoo/trials.ts';
 import type { HuntTarget } from './seed-hunt.ts';
 
-/** More attempts hardly shrink a run further, but keep the user waiting. */
+/** The maximum number of shrink attempts. More hardly shrink a run further, but keep the user waiting. */
 const ATTEMPTS_MAX = 300;
 
 let scenario: Promise<AnyScenario> | null = null;
 
-onmessage = async ({ data: { type, bug: hunted, seed } }: MessageEvent<ToSearcher>): Promise<void> => {
+onmessage = async ({ data: { type, bug: target, seed } }: MessageEvent<ToSearcher>): Promise<void> => {
   try {
-    scenario ??= loadScenario(JSON.parse(hunted));
+    scenario ??= loadScenario(JSON.parse(target));
     postMessage(handleRequest(type, await scenario, seed));
   } catch (error) {
     // Rethrown outside the promise, so that the page gets the worker's error event.

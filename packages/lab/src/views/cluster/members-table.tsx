@@ -1,7 +1,7 @@
 /** The picture as a table, for screen readers. */
 import type { JSX } from 'preact';
 import { memberLook } from '../../ring/shapes.ts';
-import { nameOf, type Scene, type SceneMember } from '../../run/scene.ts';
+import { memberName, type Scene, type SceneMember } from '../../run/scene.ts';
 
 function describeRole(member: SceneMember): string {
   if (member.title !== undefined && member.title !== '') return member.title;
@@ -10,7 +10,8 @@ function describeRole(member: SceneMember): string {
 
 export function MembersTable({ scene }: { readonly scene: Scene }): JSX.Element {
   return (
-    // A table is always as wide as its content, and would make a narrow page scroll sideways.
+    // The wrapper is needed because a table is always as wide as its content, which would make a narrow page scroll
+    // sideways.
     <div class="unseen">
       <table class="unseen">
         <caption>All replicas</caption>
@@ -29,7 +30,7 @@ export function MembersTable({ scene }: { readonly scene: Scene }): JSX.Element 
               <th scope="row">{member.name}</th>
               <td>{describeRole(member)}</td>
               <td>{member.term}</td>
-              <td>{member.leader === 0 ? 'nobody' : nameOf(member.leader)}</td>
+              <td>{member.leader === 0 ? 'nobody' : memberName(member.leader)}</td>
               <td>
                 {member.log.map(({ text, isSaved }) => `${text} ${isSaved ? 'saved' : 'waiting'}`).join(', ') ||
                   'empty'}

@@ -1,9 +1,9 @@
 /** The panel for a selected message: its content, its sender's state, and four ways to change its delivery. */
 import type { JSX } from 'preact';
-import { Act } from '../../page/act.tsx';
+import { ActionButton } from '../../page/act.tsx';
 import { Sentence } from '../../ring/names.tsx';
 import { type Fact, latest } from '../../run/recording.ts';
-import { nameOf, type Scene, type SceneFlight } from '../../run/scene.ts';
+import { memberName, type Scene, type SceneFlight } from '../../run/scene.ts';
 import type { RunStore } from '../../run/store.ts';
 import { formatWrite } from './caption.ts';
 
@@ -25,13 +25,13 @@ export function MessagePanel({ run, scene, flight }: MessagePanelProps): JSX.Ele
         <table class="facts">
           <tbody>
             <FieldRows title="Message" facts={[['name', flight.kind], ...facts]} />
-            <FieldRows title={`${nameOf(from)} when it sent this`} facts={senderFields(run, flight)} />
+            <FieldRows title={`${memberName(from)} when it sent this`} facts={senderFields(run, flight)} />
           </tbody>
         </table>
       </div>
       <div class="acts">
         {deliveryActions(run, flight).map(({ icon, label, shortcut, arrivesUs }) => (
-          <Act
+          <ActionButton
             key={shortcut}
             icon={icon}
             label={label}
@@ -39,7 +39,7 @@ export function MessagePanel({ run, scene, flight }: MessagePanelProps): JSX.Ele
             onClick={() => overrideDelivery(run, flight, arrivesUs)}
           />
         ))}
-        <Act icon="back" label="Back" shortcut="Escape" onClick={() => (run.pick.value = '')} />
+        <ActionButton icon="back" label="Back" shortcut="Escape" onClick={() => (run.pick.value = '')} />
       </div>
     </>
   );

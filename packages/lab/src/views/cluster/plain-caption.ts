@@ -1,4 +1,4 @@
-/** The caption for plain protocols, which only describes what their clients see. */
+/** The caption for protocols shown as plain text. It only describes what the clients see. */
 import type { HistoryEvent } from '@polder/core/checkers';
 import { countUntil } from '../../run/recording.ts';
 import { printableText, valueText } from '../runs/words.ts';

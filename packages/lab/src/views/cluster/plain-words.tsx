@@ -2,7 +2,7 @@
 import './plain.css';
 import type { JSX } from 'preact';
 import { useEffect } from 'preact/hooks';
-import { Act } from '../../page/act.tsx';
+import { ActionButton } from '../../page/act.tsx';
 import type { ViewProps } from '../../page/views.ts';
 import type { Scene } from '../../run/scene.ts';
 import { focusedMember, listActions } from './actions.ts';
@@ -33,17 +33,17 @@ export function PlainWords({ run, scene }: ViewProps & { readonly scene: Scene }
       </div>
       <div class="acts">
         {isHunting ? (
-          <Act icon="stop" label="Stop the hunt" shortcut="G" onClick={() => hunt.search.stop()} />
+          <ActionButton icon="stop" label="Stop the hunt" shortcut="G" onClick={() => hunt.search.stop()} />
         ) : (
-          <Act icon="repeat" label="Hunt for a broken promise" shortcut="G" onClick={() => hunt.find()} />
+          <ActionButton icon="repeat" label="Hunt for a broken promise" shortcut="G" onClick={() => hunt.find()} />
         )}
         {listActions(scene, 0)
           .filter(({ change }) => change.type !== 'write')
           .map(({ change, ...act }) => (
-            <Act key={act.shortcut} {...act} onClick={() => run.change(change)} />
+            <ActionButton key={act.shortcut} {...act} onClick={() => run.change(change)} />
           ))}
         {up && (
-          <Act
+          <ActionButton
             icon="drop"
             label={`Cut the power of ${name}`}
             shortcut="O"

@@ -3,19 +3,19 @@ import { signal } from '@preact/signals';
 import { findCodePath, ownScenario } from '../../run/own-scenario.ts';
 import type { Setup } from '../../run/setup.ts';
 import type { RunStore } from '../../run/store.ts';
-import { setupOfTrace } from '../../run/trace-link.ts';
+import { traceToSetup } from '../../run/trace-link.ts';
 import { Search, type Searcher } from '../zoo/search.ts';
 import type { ShrunkRun } from '../zoo/trials.ts';
 
-/** What the workers run. A `Search` passes it on as JSON. */
+/** The scenario that the workers run. `Search` passes it to them as JSON. */
 export interface HuntTarget {
   readonly setup: Setup;
   readonly code: string | null;
 }
 
-/** More workers would barely speed up the search. */
-const SEARCHERS_MAX = 4;
-/** Later than the end of any failing run. */
+/** The maximum number of workers. More would barely speed up the search. */
+const WORKERS_MAX = 4;
+/** A time later than the end of any failing run. */
 const FAR_FUTURE_US = 1e10;
 
 export class SeedHunt {
@@ -41,7 +41,7 @@ export class SeedHunt {
         end: () => worker.terminate(),
       };
     };
-    const count = Math.min(SEARCHERS_MAX, navigator.hardwareConcurrency);
+    const count = Math.min(WORKERS_MAX, navigator.hardwareConcurrency);
     this.search = new Search(newSearcher, count, (shrunk) => void this.#onFound(shrunk));
   }
 
@@ -69,7 +69,7 @@ export class SeedHunt {
     }
     this.found.value = shrunk.seed;
     this.#run.open(
-      { setup: await setupOfTrace(shrunk.trace, ownScenario.peek()), changes: [], first: null },
+      { setup: await traceToSetup(shrunk.trace, ownScenario.peek()), changes: [], first: null },
       FAR_FUTURE_US,
       '',
     );

@@ -1,10 +1,10 @@
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { Act } from '../../page/act.tsx';
+import { ActionButton } from '../../page/act.tsx';
 import type { ViewProps } from '../../page/views.ts';
 import { Sentence } from '../../ring/names.tsx';
 import type { Recording } from '../../run/recording.ts';
-import { type Scene, withNames } from '../../run/scene.ts';
+import { type Scene, replaceIdsWithNames } from '../../run/scene.ts';
 import { PROTOCOLS } from '../../run/setup.ts';
 import { listActions } from './actions.ts';
 import { buildCaption, buildNarration, withWaitingWrites } from './caption.ts';
@@ -14,7 +14,7 @@ import { MessagePanel } from './message-panel.tsx';
 export function Words({ run }: ViewProps): JSX.Element | null {
   const scene = run.scene.value;
   const { course, protocol } = run.setup.value;
-  // Runs with their own faults change too often for playback to wait for each caption.
+  // Runs with generated faults change too often for playback to wait for each caption.
   const isNarrated = course === 'calm' && !PROTOCOLS[protocol].isPlain;
   useEffect(() => (isNarrated ? run.narrate(buildNarration) : undefined), [isNarrated]);
   if (scene === null || scene.members.length === 0) return <div class="caption" />;
@@ -38,7 +38,7 @@ export function Words({ run }: ViewProps): JSX.Element | null {
       </div>
       <div class="acts">
         {listActions(scene, writeCount + 1).map(({ change, ...act }) => (
-          <Act key={act.shortcut} {...act} onClick={() => run.change(change)} />
+          <ActionButton key={act.shortcut} {...act} onClick={() => run.change(change)} />
         ))}
       </div>
       {!run.isPlaying.value && <Explanation run={run} />}
@@ -87,10 +87,10 @@ function Ending({ run, ending }: ViewProps & { readonly ending: NonNullable<Reco
     <>
       <div class="caption" aria-live="polite">
         <h1 class={violation === null ? '' : 'broken'}>{main}</h1>
-        {violation !== null && <p class="more">{withNames(violation.sentence)}</p>}
+        {violation !== null && <p class="more">{replaceIdsWithNames(violation.sentence)}</p>}
       </div>
       <div class="acts">
-        <Act
+        <ActionButton
           icon="clock"
           label="Watch it from the beginning"
           shortcut="Home"
@@ -100,7 +100,7 @@ function Ending({ run, ending }: ViewProps & { readonly ending: NonNullable<Reco
           }}
         />
         {violation !== null && (
-          <Act icon="link" label="See why" shortcut="Enter" onClick={() => (location.hash = run.address('runs'))} />
+          <ActionButton icon="link" label="See why" shortcut="Enter" onClick={() => (location.hash = run.address('runs'))} />
         )}
       </div>
       <Explanation run={run} />

@@ -3,7 +3,7 @@ import { useEffect, useRef } from 'preact/hooks';
 import type { ViewProps } from '../../page/views.ts';
 
 /** Replaces the timeline in views that do not show the page's run. Pauses that run until the user leaves the view. */
-export function OwnTime({ run }: ViewProps): null {
+export function PauseRun({ run }: ViewProps): null {
   const wasPlaying = useRef(false);
   useSignalEffect(() => {
     if (!run.isPlaying.value) return;

@@ -137,7 +137,10 @@ describe('without the bug', () => {
 
 type Visit = Awaited<ReturnType<typeof visit>>;
 
-/** Presses the main button until a write is confirmed. It may offer a stop only while writes are being confirmed. */
+/**
+ * Presses the main button until a write is confirmed. The button may offer a stop only while writes are being
+ * confirmed.
+ */
 async function followMainButton({ run, view, moves, wait }: Visit, story: string): Promise<void> {
   const pressed: string[] = [];
   const where = () => `${story}, then [${pressed.join('; ')}]: ${run.address('dare')}`;
@@ -155,7 +158,7 @@ async function followMainButton({ run, view, moves, wait }: Visit, story: string
       }
     } else {
       main.onClick();
-      // No time passes here, so the button alone must end each wait.
+      // No time passes here, so only the button can end a wait.
       await wait(0);
     }
     expect(pressed.push(main.label), `the main button leads nowhere: ${where()}`).toBeLessThan(10);

@@ -1,5 +1,5 @@
 /** The buttons available in the Dare, the lab's opening challenge. */
-import type { ActProps } from '../../page/act.tsx';
+import type { ActionButtonProps } from '../../page/act.tsx';
 import { partitionGroups } from '../../ring/river.ts';
 import { DARE_BUG, DARE_SETUP, WRITERS } from '../../run/dare.ts';
 import { findLeader, type Scene } from '../../run/scene.ts';
@@ -7,7 +7,7 @@ import type { RunStore } from '../../run/store.ts';
 import { findUnreplicatedAck } from './score.ts';
 import { choosePartition } from './story.ts';
 
-export interface Move extends ActProps {
+export interface Move extends ActionButtonProps {
   readonly look: string;
 }
 
@@ -15,7 +15,7 @@ const MOVES_BEFORE_BUG = 2;
 /** If there is no leader this long after the last move, the main button offers a repair instead of waiting. */
 const STALLED_US = 700_000;
 
-/** How often the visitor has skipped a wait. That counts as a move, but leaves no change in the run. */
+/** How many times the visitor has skipped ahead. A skip counts as a move, but does not change the run. */
 const skips = new WeakMap<RunStore, number>();
 
 /** Returns the member of a scheduled stop, or null. */
@@ -113,7 +113,10 @@ function canConfirm({ members, cuts, majority }: Scene): boolean {
   });
 }
 
-/** A majority is not always enough for an election: a new cluster needs four of five members for its first one. */
+/**
+ * Whether no leader has been elected for too long. A majority is not always enough: a new cluster needs four of five
+ * members for its first election.
+ */
 function isStalled(run: RunStore, scene: Scene): boolean {
   const changedUs = run.changes.value.findLast(({ atUs }) => atUs <= scene.atUs)?.atUs ?? 0;
   return findLeader(scene) === null && scene.atUs > changedUs + STALLED_US;

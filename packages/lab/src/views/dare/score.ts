@@ -6,13 +6,13 @@ import { countUntil, latest, type Recording } from '../../run/recording.ts';
 export interface Write {
   readonly writer: number;
   readonly value: number;
-  /** When it was confirmed, and by which member. */
+  /** When the write was confirmed. `member` is the member that confirmed it. */
   readonly atUs: number;
   readonly member: number;
 }
 
 export interface Loss extends Write {
-  /** When a client read a smaller number. `read` is that number. */
+  /** When a client read a smaller number, revealing the loss. `read` is that number. */
   readonly seenUs: number;
   readonly read: number;
 }

@@ -6,9 +6,9 @@ import type { Link, Recording } from '../../run/recording.ts';
 import { findLeader, type Scene, type SceneClient, type SceneMember } from '../../run/scene.ts';
 import type { Loss, Score } from './score.ts';
 
-/** How long a client's bubble protests about a lost write. */
+/** How long a client's speech bubble complains about a lost write. */
 const PROTEST_US = 200_000;
-/** The caption reports an election's winner, or a member that stops itself, for this long. */
+/** How long the caption reports an election's winner, or a member that has stopped itself. */
 const NEWS_US = 60_000;
 
 /** Adds Ann and Ben to the scene, and reduces each member's log to its highest number. */
@@ -136,7 +136,7 @@ export function choosePartition(scene: Scene): readonly Link[] {
   return cutBetween(minorities.findLast((group) => group.includes(leader)) ?? minorities[0] ?? [leader], size);
 }
 
-/** Returns the result line: for the visitor, for a shared message, or for its recipients. */
+/** Returns the result line, worded for the visitor (`You`), a shared message (`I`), or its recipient (`Somebody`). */
 export function formatResult(who: 'You' | 'I' | 'Somebody', leaders: number, score: Score, hasBug: boolean): string {
   const { lost, confirmed } = score;
   const stopped = `${hasBug ? 'gave them a bug and ' : ''}stopped ${leaders} ${leaders === 1 ? 'leader' : 'leaders'}`;

@@ -1,7 +1,7 @@
 /** The first screen: five computers keep one number, and the visitor tries to make them lose it. */
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { Act } from '../../page/act.tsx';
+import { ActionButton } from '../../page/act.tsx';
 import { share } from '../../page/share.ts';
 import type { View, ViewProps } from '../../page/views.ts';
 import { Sentence, toPlainText } from '../../ring/names.tsx';
@@ -36,13 +36,13 @@ function Words({ run }: ViewProps): JSX.Element {
   const score = recording === null || scene === null ? null : scoreAt(recording, scene.atUs);
   const [confirmed, lost] = [score?.confirmed.length ?? 0, score?.lost.length ?? 0];
   const hasBug = run.setup.value.bug !== undefined;
-  // Once the visitor has seen the bug, its button stays in later runs.
+  // Once the visitor has seen the bug, its button remains visible in later runs.
   const [knowsBug, setKnowsBug] = useState(false);
   useEffect(() => setKnowsBug(knowsBug || hasBug), [hasBug]);
   useEffect(
     () =>
-      run.narrate((now, whole) => {
-        const { words, stillS = 0 } = captionAt(whole, now, scoreAt(whole, now.atUs), hasBug);
+      run.narrate((now, fullRecording) => {
+        const { words, stillS = 0 } = captionAt(fullRecording, now, scoreAt(fullRecording, now.atUs), hasBug);
         return { text: toPlainText(words), stillS };
       }),
     [hasBug],
@@ -99,7 +99,7 @@ function Play({ run, recording, scene, knowsBug }: PlayProps): JSX.Element {
       {caption}
       <div class="acts">
         {listMoves(run, scene, knowsBug).map((move, i) => (
-          <Act key={i} {...move} />
+          <ActionButton key={i} {...move} />
         ))}
       </div>
       {(leaders > 0 || score.lost.length > 0) && (
@@ -117,18 +117,18 @@ const COPIED_MS = 2_000;
 
 function Share({ run, text }: ViewProps & { readonly text: string }): JSX.Element {
   const [isCopied, setCopied] = useState(false);
-  const send = async (): Promise<void> => {
+  const shareRun = async (): Promise<void> => {
     setCopied(await share(run, run.address('dare'), text));
     setTimeout(() => setCopied(false), COPIED_MS);
   };
   return (
-    <button type="button" aria-live="polite" onClick={() => void send()}>
+    <button type="button" aria-live="polite" onClick={() => void shareRun()}>
       {isCopied ? 'Copied' : 'Share this run'}
     </button>
   );
 }
 
-/** What the recipient of a shared link sees. */
+/** The prompt shown to the recipient of a shared link. */
 function Invitation({
   run,
   recording,
@@ -145,14 +145,14 @@ function Invitation({
         {formatResult('Somebody', countStoppedLeaders(recording, atUs), scoreAt(recording, atUs), hasBug)}
       </p>
       <div class="acts">
-        <Act
+        <ActionButton
           icon="start"
           label="Try it in a new run"
           shortcut="N"
           look="main"
           onClick={() => startNewRun(run, false)}
         />
-        <Act icon="clock" label="Watch what they did" shortcut="Home" onClick={watch} />
+        <ActionButton icon="clock" label="Watch what they did" shortcut="Home" onClick={watch} />
       </div>
     </>
   );

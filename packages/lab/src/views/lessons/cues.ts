@@ -2,7 +2,7 @@
 import { cutBetween } from '../../ring/river.ts';
 import type { MemberChanges } from '../../run/changes.ts';
 import type { Flight, Moment, Recording } from '../../run/recording.ts';
-import { nameOf, type Scene, type SceneMember, sceneAt } from '../../run/scene.ts';
+import { memberName, type Scene, type SceneMember, sceneAt } from '../../run/scene.ts';
 import type { Cue, Observation } from './lesson.ts';
 
 export const stop = (member: number): Cue => ({ type: 'change', change: { type: 'stop', member } });
@@ -12,7 +12,7 @@ export const write = (member: number, value: number): Cue => ({
   change: { type: 'write', member, value },
 });
 export const read = (member: number): Cue => ({ type: 'change', change: { type: 'read', member } });
-/** Makes a member's clock run at this percentage of the true speed. */
+/** Makes a member's clock run at this percentage of real time. */
 export const slowClock = (member: number, percent: number): Cue => ({
   type: 'change',
   change: { type: 'clock', member, percent },
@@ -41,18 +41,18 @@ function untilMoment(name: string, predicate: (untilMoment: Moment) => boolean):
 export const someoneCampaigns = untilMoment('a replica asks for votes', ({ type }) => type === 'asks');
 export const someoneLeads = untilMoment('a leader is elected', ({ type }) => type === 'elected');
 export const leads = (member: number): Cue =>
-  untilMoment(`${nameOf(member)} is elected`, (each) => each.type === 'elected' && each.member === member);
+  untilMoment(`${memberName(member)} is elected`, (each) => each.type === 'elected' && each.member === member);
 export const saved = (value: number): Cue =>
-  untilMoment(`x = ${value} is saved`, ({ type, text }) => type === 'saved' && text === `x=${value}`);
+  untilMoment(`x = ${value} is saved`, ({ type, text: entryText }) => type === 'saved' && entryText === `x=${value}`);
 
 /** Waits until the scene satisfies `predicate`. `name` describes the condition. */
-export function until(name: string, predicate: (states: Scene) => boolean): Cue {
+export function until(name: string, predicate: (scene: Scene) => boolean): Cue {
   return { type: 'event', name, find: (recording, afterUs) => findFirstMatch(recording, afterUs, predicate) };
 }
 
 /** Waits until these followers' acknowledgements have reached the leader. */
 export function confirmed(leader: number, followers: readonly number[]): Cue {
-  const name = `${followers.map(nameOf).join(' and ')} confirm their copies to ${nameOf(leader)}`;
+  const name = `${followers.map(memberName).join(' and ')} confirm their copies to ${memberName(leader)}`;
   const find = (recording: Recording, afterUs: number): number | null => {
     const times = followers.map((follower) => {
       const arrivals = recording.flights
@@ -71,7 +71,7 @@ export function confirmed(leader: number, followers: readonly number[]): Cue {
  * changes.
  */
 function findFirstMatch(recording: Recording, afterUs: number, predicate: (scene: Scene) => boolean): number | null {
-  const times = recording.members.flatMap((states) => states.map(({ atUs }) => atUs)).filter((atUs) => atUs > afterUs);
+  const times = recording.members.flatMap((scene) => scene.map(({ atUs }) => atUs)).filter((atUs) => atUs > afterUs);
   return [...new Set(times)].sort((a, b) => a - b).find((atUs) => predicate(sceneAt(recording, atUs, 0))) ?? null;
 }
 
@@ -80,24 +80,24 @@ export const allFollow = until('all replicas follow a leader', ({ members }) =>
   members.every(({ leader, up }) => !up || (leader !== 0 && members[leader - 1]?.hasQuorum === true)),
 );
 
-const text = (value: number): string => `x=${value}`;
+const entryText = (value: number): string => `x=${value}`;
 
 export function member({ members }: Scene, id: number): SceneMember {
   return members[id - 1] as SceneMember;
 }
 
-/** The replicas whose log has this value. */
+/** Returns the replicas whose log contains this value. */
 export function replicasWith({ members }: Scene, value: number): number[] {
-  return members.filter(({ log }) => log.some((entry) => entry.text === text(value))).map(({ id }) => id);
+  return members.filter(({ log }) => log.some((entry) => entry.text === entryText(value))).map(({ id }) => id);
 }
 
 export function isSaved({ members }: Scene, value: number): boolean {
-  return members.some(({ log }) => log.some((entry) => entry.text === text(value) && entry.isSaved));
+  return members.some(({ log }) => log.some((entry) => entry.text === entryText(value) && entry.isSaved));
 }
 
 /** Returns when a value was saved, or infinity if it was not. */
 export function savedAtUs({ moments }: Recording, value: number): number {
-  return moments.find((each) => each.type === 'saved' && each.text === text(value))?.atUs ?? Number.POSITIVE_INFINITY;
+  return moments.find((each) => each.type === 'saved' && each.text === entryText(value))?.atUs ?? Number.POSITIVE_INFINITY;
 }
 
 /** Whether the write of this value has been acknowledged to its client. */

@@ -7,7 +7,7 @@ const STORAGE_KEY = 'polder-lessons';
 /** The steps whose answers were seen, such as "quorums/1". Without storage they last until the page is closed. */
 const seenSteps = new Set<string>();
 
-/** Records that the user has guessed in this step, and has seen the answer. */
+/** Records that the user has answered this step's question and seen the result. */
 export function remember({ id }: AnyLesson, index: number): void {
   load();
   seenSteps.add(`${id}/${index + 1}`);

@@ -11,11 +11,11 @@ import type { Setup } from '../../run/setup.ts';
 import type { Worlds } from '../../worlds/difference.ts';
 import type { FrameOf, PartOf, PictureId } from './pictures/pictures.ts';
 
-/** What happens next in the run. Cues follow each other in time. */
+/** One action or wait in a lesson's script. Cues run in order. */
 export type Cue =
   | { readonly type: 'change'; readonly change: Change }
   | { readonly type: 'wait'; readonly ms: number }
-  /** Waits until the two worlds of the step differ. */
+  /** Waits until the step's two side-by-side runs (worlds) diverge. */
   | { readonly type: 'difference' }
   /** Waits until the event that `find` locates. */
   | {
@@ -24,7 +24,7 @@ export type Cue =
       readonly find: (recording: Recording, afterUs: number) => number | null;
     };
 
-/** What the user has seen of a step. */
+/** The part of the run that the user has seen during a step. */
 export interface Observation {
   readonly recording: Recording;
   /** The moment of the question. */
@@ -62,10 +62,10 @@ interface BaseStep<Part, Observed> {
 
 /** Further reading. */
 export interface Source {
-  /** Authors, title and year. */
+  /** The paper's authors, title and year. */
   readonly paper: string;
   readonly section: string;
-  /** The code that runs in the lesson, from the root of the repository. */
+  /** The source file that the lesson exercises, relative to the repository root. */
   readonly file: string;
 }
 
@@ -91,11 +91,11 @@ interface BaseLesson<Step> {
 export interface Step extends BaseStep<Cue, Observation> {
   /** Starts a new run at this step. Default: the previous step's run continues. */
   readonly setup?: Setup;
-  /** A committed value that the step loses. The answer marks its remaining copies. */
+  /** A committed value that is lost during the step. The answer highlights its remaining copies. */
   readonly loses?: number;
   /**
-   * The two worlds that the step shows side by side. One has the setup of the step's run, which the checks see. The
-   * other gets the same changes at the same times. The cue `differ` stops a step at their first difference.
+   * Two runs (worlds) that the step shows side by side. One uses the step's setup and is the one that the checks see.
+   * The other gets the same changes at the same times. The `differ` cue stops a step at their first difference.
    */
   readonly worlds?: Worlds<{ readonly setup: Setup; readonly note: string }>;
 }
@@ -109,7 +109,7 @@ export interface Lesson extends BaseLesson<Step> {
   readonly showsTerms?: true;
 }
 
-/** What the user has seen of a step with its own picture. */
+/** The frames that the user has seen during a step with its own picture. */
 export interface ShownFrames<Frame> {
   /** The moment of the question. */
   readonly start: Frame;

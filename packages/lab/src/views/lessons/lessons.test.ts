@@ -9,7 +9,7 @@ import { ringShapes } from '../../ring/shapes.ts';
 import type { Plan } from '../../run/messages.ts';
 import { paceAt } from '../../run/pace.ts';
 import type { Recording } from '../../run/recording.ts';
-import { isCut, nameOf, type Scene, sceneAt } from '../../run/scene.ts';
+import { isCut, memberName, type Scene, sceneAt } from '../../run/scene.ts';
 import { firstDifference } from '../../worlds/difference.ts';
 import { LESSONS } from './catalog.ts';
 import { member, readResultAt } from './cues.ts';
@@ -44,12 +44,12 @@ const rehearsals = new Map(ringLessons.map((lesson) => [lesson, rehearseLesson(l
 
 /** Returns the playback time of this part of a run, in seconds. */
 function playbackSeconds(recording: Recording, fromUs: number, toUs: number): number {
-  let watched = 0;
-  for (let atUs = fromUs; atUs < toUs; atUs += paceAt(recording, atUs) / 30) watched += 1 / 30;
-  return watched;
+  let seconds = 0;
+  for (let atUs = fromUs; atUs < toUs; atUs += paceAt(recording, atUs) / 30) seconds += 1 / 30;
+  return seconds;
 }
 
-const text = (words: Words): string => words.map((part) => (typeof part === 'number' ? nameOf(part) : part)).join('');
+const text = (words: Words): string => words.map((part) => (typeof part === 'number' ? memberName(part) : part)).join('');
 const countSentences = (words: string): number => words.split(/[.?!](?: |$)/).filter((each) => each !== '').length;
 
 /** The size of the picture in windows that are 1440, 1024 and 390 pixels wide. */
@@ -228,7 +228,7 @@ test('steps with two worlds stop at the first difference, and name it', async ()
   `);
 });
 
-/** Says who leads in a picture, which writes it shows as saved or lost, and what its clients say. */
+/** Summarizes a picture: the leaders, the writes shown as saved or lost, and the clients' speech bubbles. */
 function summarize({ members, clients = [] }: Scene): string {
   const entries = members.flatMap(({ log }) => log).filter(({ isSaved, isLost }) => isSaved || isLost === true);
   return [

@@ -1,6 +1,6 @@
 /** The timeline of a lesson. Every step has the same width, whatever its duration. */
 import type { Moment, Recording } from '../../run/recording.ts';
-import { nameOf } from '../../run/scene.ts';
+import { memberName } from '../../run/scene.ts';
 import { type Band, computeBands } from '../../strip/bands.ts';
 import type { AnyLesson } from './lesson.ts';
 import { findRun, type PicturePosition, type RingPosition, stepTimes } from './position.ts';
@@ -74,8 +74,8 @@ export function lessonStrip(recording: Recording, place: RingPosition, atUs: num
       (stops, { atUs: stopUs, member }) => {
         const last = stops.at(-1);
         // Replicas that crash at almost the same time share one marker.
-        if (last !== undefined && x(stopUs) - last.x < MERGE_DISTANCE) last.name += `, ${nameOf(member)}`;
-        else stops.push({ x: x(stopUs), name: nameOf(member) });
+        if (last !== undefined && x(stopUs) - last.x < MERGE_DISTANCE) last.name += `, ${memberName(member)}`;
+        else stops.push({ x: x(stopUs), name: memberName(member) });
         return stops;
       },
       [],
@@ -92,8 +92,8 @@ function findCrashes({ moments }: Recording, fromUs: number, toUs: number): read
 
 function bandLabel({ type, member }: Band, width: number): string {
   if (member === 0 || width < 18) return '';
-  const text = type === 'leads' ? `${nameOf(member)} leads` : `${nameOf(member)}, unheard`;
-  return width > text.length * 6.4 + 12 ? text : nameOf(member);
+  const text = type === 'leads' ? `${memberName(member)} leads` : `${memberName(member)}, unheard`;
+  return width > text.length * 6.4 + 12 ? text : memberName(member);
 }
 
 function findPartitions({ cuts }: Recording, atUs: number): [fromUs: number, toUs: number][] {

@@ -4,7 +4,7 @@ import { Icon, PauseIcon } from '../../page/icons.tsx';
 import { useSize } from '../../page/size.ts';
 import type { ViewProps } from '../../page/views.ts';
 import type { RunStore } from '../../run/store.ts';
-import { OwnTime } from '../controls/own-time.tsx';
+import { PauseRun } from '../controls/own-time.tsx';
 import { picturePlayer } from './pictures/show.ts';
 import { ringPlayer } from './play.ts';
 import { type LessonPosition, linkTo, type PicturePosition, parsePosition, type RingPosition } from './position.ts';
@@ -13,7 +13,7 @@ import { type LessonStrip, lessonStrip, pictureStrip } from './strip-shapes.ts';
 
 export function Time({ run }: ViewProps): JSX.Element {
   const position = parsePosition(run.viewState.value);
-  if (position === null) return <OwnTime run={run} />;
+  if (position === null) return <PauseRun run={run} />;
   const player = position.schedule === null ? picturePlayer(position) : ringPlayer(run, position);
   return (
     <>
@@ -100,7 +100,7 @@ function PictureTime({ run, position }: LessonTimeProps<PicturePosition>): JSX.E
   const { width } = size.value;
   return (
     <div class="strip lesson-strip" ref={box}>
-      <OwnTime run={run} />
+      <PauseRun run={run} />
       {width > 0 && <Drawing position={position} strip={pictureStrip(position, width)} width={width} />}
     </div>
   );

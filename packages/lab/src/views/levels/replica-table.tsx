@@ -1,7 +1,7 @@
 /** Each replica's version, and below it what a read at each consistency level would return there. */
 import { LEVELS, type Level } from '@polder/core/registers';
 import type { JSX } from 'preact';
-import { nameOf } from '../../run/scene.ts';
+import { memberName } from '../../run/scene.ts';
 import { client } from './client.ts';
 import type { Answer, Moment, StoredVersion } from './world.ts';
 
@@ -35,7 +35,7 @@ export function ReplicaTable(props: TableProps): JSX.Element {
           {!isNarrow && <td class="corner">has {!isStill && <small>its tag: time and writer</small>}</td>}
           {held.map((version, i) => (
             <th key={i} scope="col">
-              {isStill ? <span class="replica-disc">{nameOf(i + 1)}</span> : <Replica member={i + 1} />}
+              {isStill ? <span class="replica-disc">{memberName(i + 1)}</span> : <Replica member={i + 1} />}
               <Version
                 held={version}
                 isSaved={held.filter(({ value }) => value === version.value).length > half}
@@ -89,10 +89,10 @@ function Replica({ member }: { readonly member: number }): JSX.Element {
       type="button"
       class="replica-disc"
       aria-pressed={isHere}
-      aria-label={`${nameOf(member)}: write here`}
+      aria-label={`${memberName(member)}: write here`}
       onClick={() => (client.value = { ...client.value, member })}
     >
-      {nameOf(member)}
+      {memberName(member)}
     </button>
   );
 }
@@ -109,7 +109,7 @@ function Version({ held, isSaved, hasTag }: VersionProps): JSX.Element {
       <b>x = {held.value}</b>
       {hasTag && (
         <small>
-          {held.writtenMs} ms<span class="writer">, {nameOf(held.writer)}</span>
+          {held.writtenMs} ms<span class="writer">, {memberName(held.writer)}</span>
         </small>
       )}
     </span>

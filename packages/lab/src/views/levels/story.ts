@@ -1,6 +1,6 @@
 /** Says in one or two sentences which levels answer what at this moment. */
 import { LEVELS, type Level } from '@polder/core/registers';
-import { nameOf } from '../../run/scene.ts';
+import { memberName } from '../../run/scene.ts';
 import type { Action } from './acts.ts';
 import type { Answer, Moment } from './world.ts';
 
@@ -18,12 +18,12 @@ export function describeMoment(moment: Moment, act: Action | undefined): Story {
     return { main: 'Nobody can tell yet whether the write counts.', more: 'It may take effect now, later or never.' };
   }
   if (behind.length > 0) {
-    const names = behind.map((i) => nameOf(i + 1));
+    const names = behind.map((i) => memberName(i + 1));
     const lack = names.length === 1 ? 'lacks' : 'lack';
     return { main: `${formatList(names)} ${lack} x = ${newest}.`, more: describeLaggingReads(answers, behind, left) };
   }
   if (left > 0) {
-    const minorityNames = minority(held.length, left).map(nameOf);
+    const minorityNames = minority(held.length, left).map(memberName);
     const who = `${formatList(minorityNames)} ${minorityNames.length === 1 ? 'is' : 'are'} a minority.`;
     return {
       main: `The network is cut. All replicas still have x = ${newest}.`,
@@ -41,7 +41,7 @@ function describeRejection(act: Extract<Action, { type: 'write' }>, { held, left
   const reached = act.member <= left ? left : held.length - left;
   const needed = Math.floor(held.length / 2) + 1;
   return {
-    main: `${nameOf(act.member)} refuses the ${act.level} write.`,
+    main: `${memberName(act.member)} refuses the ${act.level} write.`,
     more: `It reaches ${reached} of ${held.length} replicas and needs ${needed}. Nothing was written.`,
   };
 }
@@ -66,7 +66,7 @@ function describeLaggingReads(answers: Moment['answers'], behind: readonly numbe
     const outcomes = outcomesAt(levels[0] as Level);
     const kinds = (['newest', 'waits', 'old', 'refused'] as const).filter((outcome) => outcomes.includes(outcome));
     const where = (outcome: ReadOutcome): string =>
-      formatList(behind.filter((_, i) => outcomes[i] === outcome).map((i) => nameOf(i + 1)));
+      formatList(behind.filter((_, i) => outcomes[i] === outcome).map((i) => memberName(i + 1)));
     const parts = kinds.map((outcome) =>
       kinds.length > 1
         ? `${OUTCOME_TEXTS[outcome]} at ${where(outcome)}`

@@ -1,8 +1,8 @@
 /** One register, and what each consistency level answers at each replica. */
 import type { View } from '../../page/views.ts';
-import { OwnTime } from '../controls/own-time.tsx';
+import { PauseRun } from '../controls/own-time.tsx';
 import { Stage } from './stage.tsx';
 import { Words } from './words.tsx';
 import './levels.css';
 
-export const view: View = { Words, Stage, Time: OwnTime };
+export const view: View = { Words, Stage, Time: PauseRun };

@@ -3,7 +3,7 @@
  */
 import type { JSX } from 'preact';
 import { Icon } from '../../page/icons.tsx';
-import { nameOf } from '../../run/scene.ts';
+import { memberName } from '../../run/scene.ts';
 
 export interface WaterProps {
   /** How many replicas are left of the partition, or 0 if there is none. */
@@ -48,7 +48,7 @@ export function Water({ left, members, from, width, height, isTight, onCut }: Wa
           class={gap === left ? 'gap is-cut' : 'gap'}
           style={{ left: `${xOf(gap)}px` }}
           aria-label={
-            gap === left ? 'Heal the network' : `Cut the network between ${nameOf(gap)} and ${nameOf(gap + 1)}`
+            gap === left ? 'Heal the network' : `Cut the network between ${memberName(gap)} and ${memberName(gap + 1)}`
           }
           onClick={() => onCut?.(gap === left ? 0 : gap)}
         >

@@ -1,10 +1,10 @@
 import { LEVELS } from '@polder/core/registers';
 import type { JSX } from 'preact';
 import { useEffect } from 'preact/hooks';
-import { Act } from '../../page/act.tsx';
+import { ActionButton } from '../../page/act.tsx';
 import { Icon, PauseIcon } from '../../page/icons.tsx';
 import type { ViewProps } from '../../page/views.ts';
-import { nameOf } from '../../run/scene.ts';
+import { memberName } from '../../run/scene.ts';
 import { addAction, client, getPlan } from './client.ts';
 import { isPlaying, momentIndex, moments, play, step } from './show.ts';
 import { describeMoment } from './story.ts';
@@ -25,22 +25,22 @@ export function Words({ run }: ViewProps): JSX.Element {
         {moment !== undefined && <Caption {...describeMoment(moment, plan.acts.at(-1))} />}
       </div>
       <div class="acts">
-        <Act
+        <ActionButton
           icon="write"
-          label={`Write x = ${next} at ${nameOf(member)}`}
+          label={`Write x = ${next} at ${memberName(member)}`}
           shortcut="W"
           onClick={() => addAction(run, { type: 'write', member, level })}
         />
         <LevelChoice />
         {left === 0 ? (
-          <Act
+          <ActionButton
             icon="cut"
             label="Cut the network"
             shortcut="P"
             onClick={() => addAction(run, { type: 'cut', left: Math.floor(plan.members / 2) })}
           />
         ) : (
-          <Act
+          <ActionButton
             icon="heal"
             label="Heal the network"
             shortcut="H"

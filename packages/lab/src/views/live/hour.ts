@@ -1,6 +1,6 @@
 /** Converts the last hour of a real cluster to the shapes of its strip. */
 import type { LiveState } from '../../../live-api.d.ts';
-import { nameOf } from '../../run/scene.ts';
+import { memberName } from '../../run/scene.ts';
 
 export interface HourShapes {
   readonly ticks: readonly { readonly x: number; readonly text: string; readonly anchor: 'start' | 'middle' | 'end' }[];
@@ -38,7 +38,7 @@ export function hourShapes(
   const x = (ms: number): number => Math.max(0, ((ms - fromMs) / (atMs - fromMs)) * width);
   const nameOfMember = (name: string): string => {
     const position = members.findIndex((member) => member.name === name) + 1;
-    return position === 0 ? name : nameOf(position);
+    return position === 0 ? name : memberName(position);
   };
   const bands = reigns
     .filter(({ toMs }) => toMs > fromMs)

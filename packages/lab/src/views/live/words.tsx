@@ -1,7 +1,7 @@
 /** The left column: the cluster's health, the available actions, and its data. */
 import { useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
-import { Act } from '../../page/act.tsx';
+import { ActionButton } from '../../page/act.tsx';
 import { Sentence } from '../../ring/names.tsx';
 import type { Change } from '../../run/changes.ts';
 import { listActions } from '../cluster/actions.ts';
@@ -45,7 +45,7 @@ export function Words({ connection, onChange }: WordsProps): JSX.Element {
       {actions.length > 0 && (
         <div class="acts">
           {actions.map(({ change, ...act }) => (
-            <Act key={act.shortcut} {...act} onClick={() => onChange(change)} />
+            <ActionButton key={act.shortcut} {...act} onClick={() => onChange(change)} />
           ))}
         </div>
       )}

@@ -1,8 +1,8 @@
 /** The Load view: how retries amplify a short outage, and what jitter and bulkheads do. */
 import type { View } from '../../page/views.ts';
-import { OwnTime } from '../controls/own-time.tsx';
+import { PauseRun } from '../controls/own-time.tsx';
 import { Stage } from './stage.tsx';
 import { Words } from './words.tsx';
 import './load.css';
 
-export const view: View = { Words, Stage, Time: OwnTime };
+export const view: View = { Words, Stage, Time: PauseRun };

@@ -4,9 +4,9 @@ import { decodeText } from '@polder/core';
 import { formatAddress } from '../../run/address.ts';
 import type { Plan } from '../../run/messages.ts';
 import { findCodePath } from '../../run/own-scenario.ts';
-import { titleOf } from '../../run/setup.ts';
+import { setupTitle } from '../../run/setup.ts';
 import type { RunStore } from '../../run/store.ts';
-import { setupOfTrace } from '../../run/trace-link.ts';
+import { traceToSetup } from '../../run/trace-link.ts';
 import { timeAt } from './axis.ts';
 import { Files, type ReaderWorker } from './files.ts';
 import type { ToWorker } from './opened.ts';
@@ -29,7 +29,7 @@ export async function currentPlan(): Promise<{ readonly plan: Plan; readonly atU
 
 async function buildPlan({ source, bug, own }: ToWorker): Promise<Plan> {
   const isFile = source instanceof Uint8Array;
-  const setup = isFile ? await setupOfTrace(decodeText(source), own) : source.setup;
+  const setup = isFile ? await traceToSetup(decodeText(source), own) : source.setup;
   return { setup: bug === null ? setup : { ...setup, bug }, changes: isFile ? [] : source.changes, first: null };
 }
 
@@ -46,7 +46,7 @@ export async function currentLink(): Promise<string> {
 export function currentRun(run: RunStore): ToWorker {
   const { setup, changes } = run.plan;
   const { course, seed } = setup;
-  const title = titleOf(setup);
+  const title = setupTitle(setup);
   const name = course.startsWith('trace-')
     ? `${title}, a trace`
     : `${title}, seed ${seed}${course === 'hunt' ? ' of polder hunt' : ''}`;

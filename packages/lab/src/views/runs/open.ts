@@ -7,7 +7,7 @@ import { parseTrace } from '@polder/core/simulation';
 import { decodeContent, extractEncodedContent } from '../../report/content.ts';
 import { parseAddress } from '../../run/address.ts';
 import type { Plan } from '../../run/messages.ts';
-import { setupOfTrace } from '../../run/trace-link.ts';
+import { traceToSetup } from '../../run/trace-link.ts';
 import { historyChart, logChart } from './file-charts.ts';
 import { ADVICE, rejectForeignFile } from './file-kind.ts';
 import { checkHistory } from './history-finding.ts';
@@ -50,7 +50,7 @@ async function openFile({ name, bug, own }: ToWorker, bytes: Uint8Array, post: P
   if (CLOCK.test(start)) return openLog(name, text, post);
   if (!TRACE.test(start)) return openHistory(name, text, post);
   const { violation } = parseTrace(text);
-  const setup = await setupOfTrace(text, own);
+  const setup = await traceToSetup(text, own);
   const replayed = {
     setup: bug === null ? setup : { ...setup, bug },
     code: own?.code ?? null,

@@ -2,7 +2,7 @@
 
 import { checkLinearizable, type HistoryEvent, pairOperations } from '@polder/core/checkers';
 import { causalSlice, type StoryStep, type TracedViolation } from '@polder/core/simulation';
-import { nameOf, withNames } from '../../run/scene.ts';
+import { memberName, replaceIdsWithNames } from '../../run/scene.ts';
 import { describeViolation } from './history-finding.ts';
 import type { Finding, OpenedFile, Step } from './opened.ts';
 import { answerId, computeSpans, momentId, storyText, traceChart } from './trace-chart.ts';
@@ -48,11 +48,11 @@ export function toOpenedFile(told: ReplayedRun): OpenedFile {
 }
 
 function describeRun({ violation, unplayed, history, steps, members, broken }: ReplayedRun, slice: Steps): Finding {
-  const notes = unplayed.map((sentence) => withNames(sentence));
+  const notes = unplayed.map((sentence) => replaceIdsWithNames(sentence));
   if (violation === null) return passingFinding(broken, notes);
   const told = violation.rule === 'Linearizability' ? historyFinding(history, steps, members) : null;
   if (told !== null) return { ...told, notes };
-  const title = `${capitalize(withNames(violation.sentence)).replace(/\.$/, '')}.`;
+  const title = `${capitalize(replaceIdsWithNames(violation.sentence)).replace(/\.$/, '')}.`;
   const last = slice.findLast(({ event, member }) => event.type !== 'violation' && member > 0);
   return {
     result: 'broken',
@@ -66,7 +66,7 @@ function describeRun({ violation, unplayed, history, steps, members, broken }: R
 
 function passingFinding(before: ReplayedRun['broken'], notes: readonly string[]): Finding {
   const title = before === null ? 'This run keeps every promise.' : `This run no longer breaks "${before.rule}".`;
-  const then = before === null ? '' : `When the trace was made: ${withNames(before.sentence)}.`;
+  const then = before === null ? '' : `When the trace was made: ${replaceIdsWithNames(before.sentence)}.`;
   if (notes.length === 0) return { result: 'kept', title, more: then, focus: null, order: null, notes };
   const more = `${then} This does not show that the bug is gone, because some of what the trace names did not happen:`;
   return { result: 'unknown', title, more: more.trim(), focus: null, order: null, notes };
@@ -134,10 +134,10 @@ function explainResponse(steps: readonly StoryStep[], answer: StoryStep, members
   const hasHeard = steps.some((step) => {
     return step.event.type === 'received' && step.member === member && step.atUs >= begunUs && step.atUs <= atUs;
   });
-  const name = nameOf(member);
+  const name = memberName(member);
   if (!isCut && hasHeard) return '';
   const answered = hasHeard ? `${name} answered.` : `${name} answered from its own copy, without asking the others.`;
-  const other = leader === undefined ? '' : ` and did not know that ${nameOf(leader.member)} had taken over`;
+  const other = leader === undefined ? '' : ` and did not know that ${memberName(leader.member)} had taken over`;
   if (isCut) return `${answered} It was cut off${other}.`;
-  return leader === undefined ? answered : `${answered} By then, ${nameOf(leader.member)} led.`;
+  return leader === undefined ? answered : `${answered} By then, ${memberName(leader.member)} led.`;
 }

@@ -2,7 +2,7 @@
 
 import { type Chart, ChartBuilder, type ChartSpan, type ChartTone } from '@polder/core/clocks';
 import { type Fault, type StoryMoment, type StoryStep, tell } from '@polder/core/simulation';
-import { nameOf, withNames } from '../../run/scene.ts';
+import { memberName, replaceIdsWithNames } from '../../run/scene.ts';
 import { Axis } from './axis.ts';
 import { type ClientLanes, clientLanes } from './file-charts.ts';
 import { formatOperation, truncate, valueText } from './words.ts';
@@ -48,7 +48,7 @@ class TraceChart {
   build(): Chart {
     const { lanes } = this.#builder;
     lanes.push(...this.#clients.lanes);
-    for (let member = 1; member <= this.#members; member++) lanes.push({ name: nameOf(member), type: 'process' });
+    for (let member = 1; member <= this.#members; member++) lanes.push({ name: memberName(member), type: 'process' });
     this.#addMarks();
     for (const step of this.#steps) this.#connect(step);
     for (const client of [...this.#pending.keys()]) this.#endOperation(client, -1, this.#axis.length, 'info', null);
@@ -103,7 +103,7 @@ class TraceChart {
     const x = this.#axis.at(atUs);
     switch (event.type) {
       case 'asked': {
-        const text = `Client ${event.client} asks ${nameOf(member)}: ${formatOperation({ ...event.operation, outcome: 'info' })}.`;
+        const text = `Client ${event.client} asks ${memberName(member)}: ${formatOperation({ ...event.operation, outcome: 'info' })}.`;
         const lane = this.#clients.laneOf.get(event.client) as number;
         const begin = this.#builder.mark({ id: -1, lane, x: x - CLIENT_OFFSET, text, label: '', tone: 'plain' });
         this.#pending.set(event.client, { mark: begin, step });
@@ -179,7 +179,7 @@ export function storyText(steps: readonly StoryStep[]): string {
 export function narrateSteps(steps: readonly StoryStep[], maxMoments?: number): StoryMoment[] {
   return tell(steps, maxMoments).map(({ atUs, text }) => ({
     atUs,
-    text: withNames(text)
+    text: replaceIdsWithNames(text)
       .replaceAll(/\b([Cc])lient p(\d+)/g, '$1lient $2')
       .replaceAll('is told: equivocate', 'begins to lie'),
   }));
@@ -188,12 +188,12 @@ export function narrateSteps(steps: readonly StoryStep[], maxMoments?: number): 
 function stepLabel({ member, event }: StoryStep): string {
   switch (event.type) {
     case 'leads':
-      return `${nameOf(member)} ${event.leads ? 'leads' : 'stops leading'}`;
+      return `${memberName(member)} ${event.leads ? 'leads' : 'stops leading'}`;
     case 'stopped':
-      return `${nameOf(member)} stops by itself`;
+      return `${memberName(member)} stops by itself`;
     case 'fault':
       return truncate(
-        withNames(storyText([{ member, event, id: 0, atUs: 0, causes: [], asked: -1 }])).replace(/\.$/, ''),
+        replaceIdsWithNames(storyText([{ member, event, id: 0, atUs: 0, causes: [], asked: -1 }])).replace(/\.$/, ''),
         40,
       );
     default:

@@ -2,7 +2,7 @@
 import './runs.css';
 import type { JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
-import { Act } from '../../page/act.tsx';
+import { ActionButton } from '../../page/act.tsx';
 import type { View, ViewProps } from '../../page/views.ts';
 import { formatAddress } from '../../run/address.ts';
 import { ownScenario } from '../../run/own-scenario.ts';
@@ -111,9 +111,9 @@ function FileWords({ files, onWatch }: FileWordsProps): JSX.Element {
         <Progress files={files} />
         <div class="acts">
           {opened?.told != null && opened.plan !== null && (
-            <Act icon="clock" label="Watch it on the cluster" shortcut="Enter" onClick={onWatch} />
+            <ActionButton icon="clock" label="Watch it on the cluster" shortcut="Enter" onClick={onWatch} />
           )}
-          <Act icon="write" label="Open a file" shortcut="O" onClick={() => input.current?.click()} />
+          <ActionButton icon="write" label="Open a file" shortcut="O" onClick={() => input.current?.click()} />
           <input
             ref={input}
             type="file"

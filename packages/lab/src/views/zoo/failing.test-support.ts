@@ -3,7 +3,7 @@ import { expect } from 'vitest';
 import { newRun } from '../../engine/session.test-support.ts';
 import { sceneAt } from '../../run/scene.ts';
 import type { Setup } from '../../run/setup.ts';
-import { setupOfTrace } from '../../run/trace-link.ts';
+import { traceToSetup } from '../../run/trace-link.ts';
 import { firstDifference } from '../../worlds/difference.ts';
 import { loadBugScenario } from './bug-scenario.ts';
 import { findBug, type ZooBug } from './bugs.ts';
@@ -29,7 +29,7 @@ export async function findFailingRun(id: string, after = 0) {
   for (let seed = after + 1; seed <= after + 100; seed++) {
     const short = runTrial(bugScenario, bug, seed).isFailure ? shrinkRun(bugScenario, bug, seed) : null;
     if (short === null) continue;
-    const setup = await setupOfTrace(short.trace, null);
+    const setup = await traceToSetup(short.trace, null);
     const { recording, run, settle } = await playSetup(setup, 1e10);
     const story = buildStory(recording, { bug, asked: short.asked });
     const drawn = (atUs: number) => decorateScene(sceneAt(recording, atUs, 0), story);

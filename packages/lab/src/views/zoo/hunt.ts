@@ -2,7 +2,7 @@
 
 import { computed, effect, type ReadonlySignal, signal, untracked } from '@preact/signals';
 import type { RunStore } from '../../run/store.ts';
-import { setupOfTrace } from '../../run/trace-link.ts';
+import { traceToSetup } from '../../run/trace-link.ts';
 import { firstDifference } from '../../worlds/difference.ts';
 import { otherWorld } from '../../worlds/other-world.ts';
 import {
@@ -256,7 +256,7 @@ export class Hunt {
       return;
     }
     const { bug, isSecret } = this.#wanted;
-    const setup = await setupOfTrace(shrunk.trace, null);
+    const setup = await traceToSetup(shrunk.trace, null);
     this.#isNew = true;
     this.#run.open({ setup, changes: [], first: null }, FAR_FUTURE_US, '');
     this.#run.viewState.value = formatFailingRun({ ...shrunk, bug, isSecret, guess: '' });

@@ -4,7 +4,7 @@ import {
   type ClientOperation,
   clientsAt,
   listOperations,
-  valueText,
+  formatKeyValue,
 } from '../../run/client-operations.ts';
 import type { Recording } from '../../run/recording.ts';
 import { markLost, type Scene, type SceneClient } from '../../run/scene.ts';
@@ -21,7 +21,7 @@ export function decorateScene(scene: Scene, story: readonly Stop[], operations =
   const victim = read === undefined ? -1 : figures[operations.findIndex((each) => isSame(each, read))];
   const clients = sceneClients(scene, operations, figures).map((client, figure): SceneClient => {
     if (figure !== victim) return client;
-    const says = lost === '' ? `I get ${valueText(read?.value)}` : `You said ${lost.slice('x='.length)} was saved!`;
+    const says = lost === '' ? `I get ${formatKeyValue(read?.value)}` : `You said ${lost.slice('x='.length)} was saved!`;
     return { ...client, says, mood: 'protests', member: read?.member ?? 0 };
   });
   return { ...scene, members, clients };

@@ -4,9 +4,9 @@ import type { HistoryEvent } from '@polder/core/checkers';
 import type { TracedViolation } from '@polder/core/simulation';
 import type { Words } from '../../ring/names.tsx';
 import { partitionGroups } from '../../ring/river.ts';
-import { type ClientOperation, listOperations, valueText } from '../../run/client-operations.ts';
+import { type ClientOperation, listOperations, formatKeyValue } from '../../run/client-operations.ts';
 import { countUntil, latest, type MemberState, type Moment, type Recording } from '../../run/recording.ts';
-import { nameOf } from '../../run/scene.ts';
+import { memberName } from '../../run/scene.ts';
 import type { ZooBug } from './bugs.ts';
 
 interface MomentText {
@@ -103,7 +103,7 @@ function explainLossUntilRead(recording: Recording, asked: readonly ClientOperat
     main: [
       `The client that wrote ${formatWrite(lost)} asks `,
       read.member,
-      ` for x, and gets ${valueText(read.value)}.`,
+      ` for x, and gets ${formatKeyValue(read.value)}.`,
     ],
     more: [`Nobody wrote anything later to replace ${formatWrite(lost)}. A saved write is gone.`],
   };
@@ -131,7 +131,7 @@ function explainSelfStop(
   return [
     {
       atUs,
-      title: stopped.length === 1 ? `${nameOf(stopped[0] ?? 0)} stops` : `${stopped.length} replicas stop`,
+      title: stopped.length === 1 ? `${memberName(stopped[0] ?? 0)} stops` : `${stopped.length} replicas stop`,
       main: joinWords(cutText(recording, fromUs, atUs), main),
       more: [
         `The log of the leader lacks ${formatWrite(lost)}, which was saved. A replica that sees this stops rather than go on.`,
@@ -204,7 +204,7 @@ function leaderStops(
         savedAt >= 0 && all.indexOf(outcome) > savedAt && !holdersOf(recording, lost, atUs).includes(leader);
       const lead = i === 0 ? ['The leader takes what clients write, and copies it to the others.'] : [];
       const more = lacks ? [leader, ` does not have ${formatWrite(lost)}.`] : lead;
-      return { ...stop, title: `${nameOf(leader)} leads`, main: joinWords(before, elected), more };
+      return { ...stop, title: `${memberName(leader)} leads`, main: joinWords(before, elected), more };
     }
     if (outcomes.slice(0, i).some((each) => each.saved.includes(text))) {
       const main = joinWords(before, [`${formatWrite(text)} arrives again, and is written a second time.`]);
@@ -387,7 +387,7 @@ function describeResponse(
   { member, f, value, atUs, type }: CompletedOperation,
   before: Words,
 ): MomentText {
-  const text = valueText(value);
+  const text = formatKeyValue(value);
   const at: Words = member === 0 ? [] : [' at ', member];
   if (f === 'read') {
     const main = joinWords(before, ['A client reads x', ...at, ` and gets ${text}.`]);
@@ -406,7 +406,7 @@ function describeResponse(
 function wrongAnswer(asked: readonly ClientOperation[], before: Words): End {
   const read = asked.findLast(({ f, end }) => f === 'read' && end?.type === 'ok');
   if (read === undefined) return { title: 'A wrong answer', main: before, more: [] };
-  const got = valueText(read.value);
+  const got = formatKeyValue(read.value);
   const who: Words = read.member === 0 ? ['Now a client reads x'] : ['Now a client asks ', read.member, ' for x'];
   const main = joinWords(before, [...who, ` and gets ${got}.`]);
   const write = asked.find(({ f, value }) => f === 'write' && value === read.value);
@@ -432,7 +432,7 @@ function wrongAnswer(asked: readonly ClientOperation[], before: Words): End {
     .at(-1);
   const how = known?.f === 'read' ? 'another client had read' : '';
   const more =
-    how === '' ? `But ${valueText(known?.value)} was saved before.` : `But ${how} ${valueText(known?.value)} before.`;
+    how === '' ? `But ${formatKeyValue(known?.value)} was saved before.` : `But ${how} ${formatKeyValue(known?.value)} before.`;
   return {
     title: 'An old answer',
     asked: known === undefined ? [read] : [known, read],

@@ -2,7 +2,7 @@
 import './zoo.css';
 import type { JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
-import { Act } from '../../page/act.tsx';
+import { ActionButton } from '../../page/act.tsx';
 import { useSize } from '../../page/size.ts';
 import type { View, ViewProps } from '../../page/views.ts';
 import { Sentence } from '../../ring/names.tsx';
@@ -49,7 +49,7 @@ function Words({ run }: ViewProps): JSX.Element {
         <Question hunt={hunt} found={found} />
       ) : (
         <div class="acts">
-          <Act icon="right" label="What happens next" shortcut="Enter" onClick={() => hunt.next()} />
+          <ActionButton icon="right" label="What happens next" shortcut="Enter" onClick={() => hunt.next()} />
         </div>
       )}
       <MembersTable scene={scene} />
@@ -85,7 +85,7 @@ function Choice({ hunt }: { readonly hunt: Hunt }): JSX.Element {
           </p>
         </div>
         <div class="acts">
-          <Act icon="back" label="Choose another bug" shortcut="Escape" onClick={() => hunt.leave()} />
+          <ActionButton icon="back" label="Choose another bug" shortcut="Escape" onClick={() => hunt.leave()} />
         </div>
       </>
     );
@@ -156,21 +156,21 @@ function Cause({ hunt, found }: { readonly hunt: Hunt; readonly found: FailingRu
       </div>
       <div class="acts">
         {hasEnd && (
-          <Act
+          <ActionButton
             icon={isOver ? 'leftMost' : 'rightMost'}
             label={isOver ? 'See the first difference' : 'See how both worlds end'}
             shortcut="Enter"
             onClick={() => (isOver ? hunt.toDifference() : hunt.toEnd())}
           />
         )}
-        <Act
+        <ActionButton
           icon="right"
           label={hunt.search.isWaiting.value ? 'Looking for the next failure…' : 'Next failure'}
           shortcut="N"
           onClick={() => hunt.findNext()}
         />
-        <Act icon="repeat" label="Watch it again" shortcut="W" onClick={() => hunt.again()} />
-        <Act icon="back" label="Another bug" shortcut="B" onClick={() => hunt.leave()} />
+        <ActionButton icon="repeat" label="Watch it again" shortcut="W" onClick={() => hunt.again()} />
+        <ActionButton icon="back" label="Another bug" shortcut="B" onClick={() => hunt.leave()} />
       </div>
     </>
   );

@@ -15,7 +15,7 @@ const begin = (...worlds: readonly Setting[]): readonly Part[] => [
 ];
 const toTheEnd: Part = { type: 'run', untilS: 18 };
 
-/** The world that the question is about. */
+/** Returns the simulation that the question asks about. */
 const askedWorld = ({ end }: ShownFrames<Frame>): World => end.worlds.at(-1) as World;
 const countAnswered = (seen: ShownFrames<Frame>): number =>
   countAt(askedWorld(seen), seen.end.atMs, 'call', 'answered');
@@ -24,11 +24,11 @@ const countCrashes = (world: World | undefined): number =>
   world === undefined
     ? Number.NaN
     : statesAt(world, 'service', Infinity).filter(({ state }) => state === 'down').length - 1;
-const comesBack = (seen: ShownFrames<Frame>): boolean =>
+const recovers = (seen: ShownFrames<Frame>): boolean =>
   countCrashes(askedWorld(seen)) === 0 && countAnswered(seen) === 40;
 const staysDown = (seen: ShownFrames<Frame>): boolean =>
   countCrashes(askedWorld(seen)) > 1 && countAnswered(seen) === 0;
-const helpsSome = (seen: ShownFrames<Frame>): boolean => !comesBack(seen) && countAnswered(seen) > 0;
+const partlyRecovers = (seen: ShownFrames<Frame>): boolean => !recovers(seen) && countAnswered(seen) > 0;
 /** The distinct times of all calls in seconds, comma-separated. */
 const callTimes = ({ calls }: World): string => [...new Set(calls.map(({ fromMs }) => fromMs / 1_000))].join();
 
@@ -52,10 +52,10 @@ export const backoff: PictureLesson<'calls'> = {
       question: {
         asks: 'The service starts again. What happens?',
         options: [
-          ['It answers all of them', comesBack, 'It could do 40 calls in a second, but not 40 in the same moment.'],
+          ['It answers all of them', recovers, 'It could do 40 calls in a second, but not 40 in the same moment.'],
           [
             'It answers ten each second',
-            helpsSome,
+            partlyRecovers,
             'Nothing holds the other 30 back, and the breakdown ends the first ten calls, too.',
           ],
           ['It breaks down again and again', staysDown],
@@ -77,12 +77,12 @@ export const backoff: PictureLesson<'calls'> = {
         options: [
           [
             'Yes, it has time to recover',
-            comesBack,
+            recovers,
             'It does recover between the waves, and stands idle until the next one.',
           ],
           [
             'It answers more with each wave',
-            helpsSome,
+            partlyRecovers,
             'No wave is smaller than the one before: each has all 40 calls.',
           ],
           ['No, it still breaks down', staysDown],
@@ -102,10 +102,10 @@ export const backoff: PictureLesson<'calls'> = {
       question: {
         asks: 'The clients now wait less on average. Does the lower service come back?',
         options: [
-          ['Yes, and it answers all', comesBack],
+          ['Yes, and it answers all', recovers],
           [
             'Only after more breakdowns',
-            helpsSome,
+            partlyRecovers,
             'That takes eleven calls at once, and chance seldom brings so many together.',
           ],
           ['No, it gets even more calls', staysDown, 'What breaks it is the calls at one moment, not their total.'],
@@ -126,8 +126,8 @@ export const backoff: PictureLesson<'calls'> = {
       question: {
         asks: 'Does the lower service come back?',
         options: [
-          ['Yes, the calls are spread out', comesBack, 'They are spread evenly, but over too short a time.'],
-          ['Only after more breakdowns', helpsSome, 'The waits never grow, so each new start meets the same crowd.'],
+          ['Yes, the calls are spread out', recovers, 'They are spread evenly, but over too short a time.'],
+          ['Only after more breakdowns', partlyRecovers, 'The waits never grow, so each new start meets the same crowd.'],
           ['No, it breaks down each time', staysDown],
         ],
       },

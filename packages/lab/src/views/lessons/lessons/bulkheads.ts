@@ -12,18 +12,18 @@ const begin = (...worlds: readonly Setting[]): readonly Part[] => [
 ];
 const toTheEnd: Part = { type: 'run', untilS: 12 };
 
-/** The world that the question is about. */
+/** Returns the simulation that the question asks about. */
 const askedWorld = ({ end }: ShownFrames<Frame>): World => end.worlds.at(-1) as World;
 const upperWorld = ({ end }: ShownFrames<Frame>): World => end.worlds[0] as World;
 const count = (world: World, kind: Call['kind'], outcome: 'refused' | 'waiting'): number =>
   countAt(world, 12_000, kind, outcome);
-/** The second from which all payments are refused, or Infinity. */
+/** Returns the time in seconds from which all payments are refused, or Infinity. */
 function stopsAtS({ calls }: World): number {
   const payments = calls.filter(({ kind }) => kind === 'payment');
   const last = payments.findLastIndex(({ outcome }) => outcome === 'answered');
   return (payments[last + 1]?.fromMs ?? Infinity) / 1_000;
 }
-const paymentsGoOn = (seen: ShownFrames<Frame>): boolean => count(askedWorld(seen), 'payment', 'refused') === 0;
+const paymentsContinue = (seen: ShownFrames<Frame>): boolean => count(askedWorld(seen), 'payment', 'refused') === 0;
 
 export const bulkheads: PictureLesson<'calls'> = {
   id: 'bulkheads',
@@ -45,13 +45,13 @@ export const bulkheads: PictureLesson<'calls'> = {
       question: {
         asks: 'The service for payments is healthy. What happens to payments?',
         options: [
-          ['They go on', paymentsGoOn, 'They do not need the reviews, but they need a free worker.'],
+          ['They go on', paymentsContinue, 'They do not need the reviews, but they need a free worker.'],
           [
             'They stop at once',
             (seen) => stopsAtS(askedWorld(seen)) < 3,
             'At first most workers are free, so the trouble shows only later.',
           ],
-          ['They stop after some seconds', (seen) => stopsAtS(askedWorld(seen)) >= 3 && !paymentsGoOn(seen)],
+          ['They stop after some seconds', (seen) => stopsAtS(askedWorld(seen)) >= 3 && !paymentsContinue(seen)],
         ],
       },
       shows: [toTheEnd],
@@ -67,10 +67,10 @@ export const bulkheads: PictureLesson<'calls'> = {
       question: {
         asks: 'What happens to payments there?',
         options: [
-          ['They go on', paymentsGoOn, 'Nothing keeps the new workers free for payments.'],
+          ['They go on', paymentsContinue, 'Nothing keeps the new workers free for payments.'],
           [
             'They stop a little later',
-            (seen) => !paymentsGoOn(seen) && stopsAtS(askedWorld(seen)) > stopsAtS(upperWorld(seen)),
+            (seen) => !paymentsContinue(seen) && stopsAtS(askedWorld(seen)) > stopsAtS(upperWorld(seen)),
           ],
           [
             'They stop at the same time',
@@ -94,7 +94,7 @@ export const bulkheads: PictureLesson<'calls'> = {
       question: {
         asks: 'What happens to payments there?',
         options: [
-          ['They go on', paymentsGoOn],
+          ['They go on', paymentsContinue],
           [
             'They stop sooner',
             (seen) => stopsAtS(askedWorld(seen)) < stopsAtS(upperWorld(seen)),
@@ -102,7 +102,7 @@ export const bulkheads: PictureLesson<'calls'> = {
           ],
           [
             'They stop later',
-            (seen) => !paymentsGoOn(seen) && stopsAtS(askedWorld(seen)) >= stopsAtS(upperWorld(seen)),
+            (seen) => !paymentsContinue(seen) && stopsAtS(askedWorld(seen)) >= stopsAtS(upperWorld(seen)),
             'The fourth call for reviews is refused at once, so it never takes a worker.',
           ],
         ],

@@ -15,7 +15,7 @@ const DISK_CUTS: Test = { title: 'With the disk bug, and random cuts', bug: DISK
 const DISK_POWER: Test = { title: 'With the disk bug, and power failures', bug: DISK_BUG, trouble: 'power' };
 const FAILING = { ...CUTS, title: `Seed ${SEED}, with the bug`, seed: SEED };
 
-/** How many runs of this search fail, or NaN if not all 20 have run. */
+/** Counts the failing runs of this search. Returns NaN unless all 20 have finished. */
 function countFailures({ end }: ShownFrames<Frame>, { title }: Test): number {
   const failed = end.searches.find(({ test }) => test.title === title)?.failed;
   return failed?.length === 20 ? failed.filter(Boolean).length : Number.NaN;

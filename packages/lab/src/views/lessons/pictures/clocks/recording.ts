@@ -1,6 +1,6 @@
 /** Events at three computers, timestamped by a wall clock and by Polder's logical clocks. */
 import { type Causality, LamportClock, VectorClock } from '@polder/core/clocks';
-import { nameOf } from '../../../../run/scene.ts';
+import { memberName } from '../../../../run/scene.ts';
 import type { Sorting } from './log.ts';
 
 export type Clock = 'wall' | 'lamport' | 'vector';
@@ -116,7 +116,7 @@ function createEvent(events: readonly ClockEvent[], part: Extract<Part, EventNam
   const sentBy = type === 'receive' ? events.findIndex((each) => each.type === 'send' && each.text === text) : null;
   const message = sentBy === null ? undefined : events[sentBy];
   const lamport = new LamportClock(before?.lamport ?? 0);
-  const vector = vectorOf(before).merge(vectorOf(message)).tick(nameOf(at));
+  const vector = vectorOf(before).merge(vectorOf(message)).tick(memberName(at));
   return {
     type,
     at,
@@ -124,11 +124,11 @@ function createEvent(events: readonly ClockEvent[], part: Extract<Part, EventNam
     sentBy,
     wall: `12:${String(minute + (CLOCK_OFFSETS[at - 1] ?? 0)).padStart(2, '0')}`,
     lamport: message === undefined ? lamport.tick() : lamport.receive(message.lamport),
-    vector: COMPUTERS.map((computer) => vector.get(nameOf(computer))),
+    vector: COMPUTERS.map((computer) => vector.get(memberName(computer))),
     causes: events.flatMap((event, i) => (vectorOf(event).compare(vector) === 'before' ? [i] : [])),
   };
 }
 
 export function vectorOf(event: ClockEvent | undefined): VectorClock {
-  return VectorClock.from((event?.vector ?? []).map((count, i) => [nameOf(i + 1), count]));
+  return VectorClock.from((event?.vector ?? []).map((count, i) => [memberName(i + 1), count]));
 }

@@ -1,6 +1,6 @@
 /** Converts events to the shapes of a space-time diagram: one line per computer, with time from left to right. */
 import type { Size } from '../../../../page/size.ts';
-import { nameOf } from '../../../../run/scene.ts';
+import { memberName } from '../../../../run/scene.ts';
 import { type Clock, type ClockEvent, COMPUTERS, type Frame } from './recording.ts';
 
 export interface EventShape {
@@ -50,7 +50,7 @@ export function diagramShapes(
   };
   return {
     left: isNarrow ? 16 : left - 18,
-    lanes: COMPUTERS.map((computer) => ({ y: y(computer), name: nameOf(computer) })),
+    lanes: COMPUTERS.map((computer) => ({ y: y(computer), name: memberName(computer) })),
     messages: events.flatMap(({ sentBy, at }, i) => {
       const from = events[sentBy ?? -1];
       if (sentBy === null || from === undefined) return [];

@@ -1,7 +1,7 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { useSize } from '../../../../page/size.ts';
-import { nameOf } from '../../../../run/scene.ts';
+import { memberName } from '../../../../run/scene.ts';
 import type { Stage } from '../pictures.ts';
 import { type Sorting, sortLog } from './log.ts';
 import type { Frame } from './recording.ts';
@@ -114,7 +114,7 @@ function Log({ frame, sortedBy }: { readonly frame: Frame; readonly sortedBy: So
           {sortLog(frame, by).map(({ event, index, isEarly }) => (
             <tr key={index} class={rowClass(index)}>
               <td>
-                <b>{nameOf(event.at)}</b> {VERBS[event.type]} {event.text}
+                <b>{memberName(event.at)}</b> {VERBS[event.type]} {event.text}
                 {isEarly && <em>too early</em>}
               </td>
               {columns.map(([clock]) => (
@@ -157,7 +157,7 @@ function Events({ frame: { events, clock, isLastAsked } }: { readonly frame: Fra
       <tbody>
         {events.map((event, i) => (
           <tr key={i}>
-            <th scope="row">{nameOf(event.at)}</th>
+            <th scope="row">{memberName(event.at)}</th>
             <td>
               {event.type === 'event' ? '' : `${event.type}s`} {event.text}
             </td>

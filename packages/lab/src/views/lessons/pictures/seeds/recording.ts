@@ -12,7 +12,7 @@ import {
 import { LATENCY, TIMING } from '../../../../engine/engine.ts';
 import { type StoreTracer, tapOptions } from '../../../../engine/tapped-store.ts';
 import type { LogEntry } from '../../../../run/recording.ts';
-import { nameOf } from '../../../../run/scene.ts';
+import { memberName } from '../../../../run/scene.ts';
 import { FAULT_MIXES } from '../../../zoo/scenarios/faults.ts';
 import { SLOW_DISKS, WRITES } from '../../../zoo/scenarios/store.ts';
 import { type Band, type Call, framesUntil, type State, type Timeline, type World } from '../timeline/timeline.ts';
@@ -158,7 +158,7 @@ function traceSeed(test: Test, seed: number): { readonly world: World; readonly 
     violation === null
       ? '✓ Nothing saved is lost.'
       : `✕ ${(atMs / 1_000).toFixed(3)} s: a new leader lacks what was saved.`;
-  const bands = [...states].map(([id, own]) => ({ name: nameOf(id), states: own }));
+  const bands = [...states].map(([id, own]) => ({ name: memberName(id), states: own }));
   const verdict = { atMs, text, isBroken: violation !== null };
   const { hash, history } = run.report();
   const termOf = (id: number): number => run.simulation.member(id).status()?.term ?? 0;
