@@ -30,8 +30,8 @@ export function withWaitingWrites(scene: Scene, recording: Recording | null): Sc
     const texts = open
       .filter((event) => event.member === member.id)
       .map(({ key, value }) => `${key}=${JSON.stringify(value)}`);
-    const describeWaiting = texts.find((text) => !inLeaderLog.includes(text));
-    return describeWaiting === undefined || !member.up || member.hasQuorum ? member : { ...member, waiting: describeWaiting };
+    const waiting = texts.find((text) => !inLeaderLog.includes(text));
+    return waiting === undefined || !member.up || member.hasQuorum ? member : { ...member, waiting };
   });
   return { ...scene, members };
 }
@@ -136,7 +136,7 @@ function describeLeader(scene: Scene, leader: SceneMember): Caption {
 /** Describes a partition in which the leader keeps its quorum, and any write that waits at another member. */
 function describePartition({ members, cuts }: Scene, leader: SceneMember): Caption | null {
   const unreachable = members.filter(({ id, up }) => up && !leader.reaches.includes(id));
-  const holder = members.find(({ waiting: describeWaiting }) => describeWaiting !== undefined);
+  const holder = members.find(({ waiting }) => waiting !== undefined);
   const write = formatWrite(holder?.waiting ?? '');
   if (holder !== undefined && holder.id !== leader.id && !unreachable.includes(holder)) {
     return {

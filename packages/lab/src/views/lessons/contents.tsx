@@ -3,7 +3,7 @@ import type { JSX } from 'preact';
 import { Icon } from '../../page/icons.tsx';
 import { LESSONS } from './catalog.ts';
 import { isFinished } from './finished.ts';
-import { linkTo } from './position.ts';
+import { stepLinkTo } from './position.ts';
 
 /** The first lessons have the keyboard shortcuts 1 to 9. */
 const SHORTCUT_COUNT = 9;
@@ -22,7 +22,7 @@ export function Welcome(): JSX.Element {
           : `You have finished ${finished} of ${LESSONS.length} lessons. Only this browser knows that.`}
       </p>
       {next !== undefined && (
-        <a class="act main" href={linkTo(next, 0)}>
+        <a class="act main" href={stepLinkTo(next, 0)}>
           <span>
             {finished === 0 ? 'Begin' : 'Continue'} with lesson {LESSONS.indexOf(next) + 1}
           </span>
@@ -38,7 +38,7 @@ export function Contents(): JSX.Element {
     <ol class="contents" aria-label="Lessons">
       {LESSONS.map((lesson, i) => (
         <li key={lesson.id}>
-          <a href={linkTo(lesson, 0)} aria-keyshortcuts={i < SHORTCUT_COUNT ? String(i + 1) : undefined}>
+          <a href={stepLinkTo(lesson, 0)} aria-keyshortcuts={i < SHORTCUT_COUNT ? String(i + 1) : undefined}>
             <span class="number">{i + 1}</span>
             <span>
               <strong>

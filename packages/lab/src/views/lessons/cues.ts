@@ -32,7 +32,7 @@ export const cutOff = (group: readonly number[], members: number): Cue => ({
 });
 export const heal: Cue = { type: 'change', change: { type: 'cut', links: [] } };
 
-function untilMoment(name: string, predicate: (untilMoment: Moment) => boolean): Cue {
+function untilMoment(name: string, predicate: (moment: Moment) => boolean): Cue {
   const find: Extract<Cue, { type: 'event' }>['find'] = (recording, afterUs) =>
     recording.moments.find((each) => each.atUs > afterUs && predicate(each))?.atUs ?? null;
   return { type: 'event', name, find };
@@ -43,7 +43,7 @@ export const someoneLeads = untilMoment('a leader is elected', ({ type }) => typ
 export const leads = (member: number): Cue =>
   untilMoment(`${memberName(member)} is elected`, (each) => each.type === 'elected' && each.member === member);
 export const saved = (value: number): Cue =>
-  untilMoment(`x = ${value} is saved`, ({ type, text: entryText }) => type === 'saved' && entryText === `x=${value}`);
+  untilMoment(`x = ${value} is saved`, ({ type, text }) => type === 'saved' && text === `x=${value}`);
 
 /** Waits until the scene satisfies `predicate`. `name` describes the condition. */
 export function until(name: string, predicate: (scene: Scene) => boolean): Cue {
@@ -71,7 +71,7 @@ export function confirmed(leader: number, followers: readonly number[]): Cue {
  * changes.
  */
 function findFirstMatch(recording: Recording, afterUs: number, predicate: (scene: Scene) => boolean): number | null {
-  const times = recording.members.flatMap((scene) => scene.map(({ atUs }) => atUs)).filter((atUs) => atUs > afterUs);
+  const times = recording.members.flatMap((states) => states.map(({ atUs }) => atUs)).filter((atUs) => atUs > afterUs);
   return [...new Set(times)].sort((a, b) => a - b).find((atUs) => predicate(sceneAt(recording, atUs, 0))) ?? null;
 }
 

@@ -10,13 +10,13 @@ import type { AnyLesson, AnyPictureLesson, Lesson, Question, Step } from './less
 import type { Schedule } from './rehearse.ts';
 import { SCHEDULES } from './schedules.ts';
 
-interface PositionIn<AnyOf extends AnyLesson> {
-  readonly lesson: AnyOf;
+interface PositionIn<LessonType extends AnyLesson> {
+  readonly lesson: LessonType;
   /** The lesson's 1-based number. */
   readonly number: number;
   /** The step's 0-based index. One past the last step is the summary, which has no question. */
   readonly index: number;
-  readonly step: AnyOf['steps'][number] | null;
+  readonly step: LessonType['steps'][number] | null;
 }
 
 /** A step of a lesson about a cluster in the ring. */
@@ -35,7 +35,7 @@ export type LessonPosition = RingPosition | PicturePosition;
 /** Playback starts this long before a question, to give some context. */
 const LEAD_IN_US = 40_000;
 
-/** Returns null for the table of contents. */
+/** Parses a position. Returns null for the table of contents. */
 export function parsePosition(viewState: string): LessonPosition | null {
   const [id, count = '1'] = viewState.split('/');
   const found = LESSONS.findIndex((each) => each.id === id);
@@ -49,7 +49,7 @@ export function parsePosition(viewState: string): LessonPosition | null {
   return schedule === undefined ? null : { lesson, schedule, number, index, step: lesson.steps[index] ?? null };
 }
 
-export function linkTo(lesson: AnyLesson, index: number): string {
+export function stepLinkTo(lesson: AnyLesson, index: number): string {
   return `#lessons/${lesson.id}/${index + 1}`;
 }
 
@@ -104,7 +104,7 @@ export function decorateScene(
   return { ...drawn, clients: clientsAt(listOperations(recording, receivers), recording.size, scene.atUs, beforeUs) };
 }
 
-/** Returns the index of the option that the run makes right. */
+/** Returns the index of the option that is correct for the run. */
 export function findCorrectOption({ options }: Question, recording: Recording, { startUs, endUs }: Times): number {
   const seen = { recording, start: sceneAt(recording, startUs, 0), end: sceneAt(recording, endUs, 0) };
   return options.findIndex(([, isRight]) => isRight(seen));

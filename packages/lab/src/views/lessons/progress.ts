@@ -42,8 +42,8 @@ export interface Player {
   readonly isPlaying: boolean;
   readonly play: () => void;
   readonly pause: () => void;
-  /** Shows the answer again from the question on. */
+  /** Replays the answer, starting from the question. */
   readonly again: () => void;
-  /** Returns the index of the option that the run makes right. */
+  /** Returns the index of the option that is correct for the run. */
   readonly answer: () => number | null;
 }

@@ -1,5 +1,6 @@
 /**
- * Computes when everything in a lesson happens. The result is stored in schedules.ts, so that the page need not search.
+ * Computes the time of every cue in a lesson. The result is stored in schedules.ts, so that the page need not compute
+ * it.
  */
 import type { TimedChange } from '../../run/changes.ts';
 import type { Plan } from '../../run/messages.ts';
@@ -19,7 +20,7 @@ export type RecordRun = (plan: Plan, untilUs: number) => Promise<Recording>;
 
 /** The gap before each list of cues, so that it starts after the previous question or answer. */
 const PAUSE_US = 1_000;
-/** The maximum wait for a cue's event, because the user has to watch it. */
+/** The maximum wait for a cue's event. It is short because the user has to watch the wait. */
 const MAX_WAIT_US = 2_000_000;
 
 export async function rehearse(lesson: Lesson, recordRun: RecordRun): Promise<Schedule> {

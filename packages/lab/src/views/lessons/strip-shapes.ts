@@ -34,18 +34,18 @@ function layOutSteps({ steps }: AnyLesson, width: number): LessonStrip['steps'] 
   return names.map((name, i) => ({ x: (width / names.length) * (i + 0.5), name, index: i }));
 }
 
-/** Shows only what has happened until now: the rest would give the answers away. */
+/** Returns the timeline up to the current moment. The rest would give the answers away. */
 export function lessonStrip(recording: Recording, place: RingPosition, atUs: number, width: number): LessonStrip {
   const { lesson, schedule, index } = place;
   const steps = layOutSteps(lesson, width);
   const stepWidth = width / steps.length;
-  // Only the steps of the present run have something to show.
+  // Only the steps of the current run have anything to show.
   const { first, last } = findRun(lesson, schedule, index);
   const firstUs = stepTimes(schedule, first).fromUs;
-  const borders = [firstUs, ...schedule.steps.slice(first, last + 1).map(([, endUs]) => endUs)];
+  const boundaries = [firstUs, ...schedule.steps.slice(first, last + 1).map(([, endUs]) => endUs)];
   const x = (us: number): number => {
-    const step = borders.findLastIndex((border) => border <= us);
-    const [fromUs = 0, toUs] = borders.slice(Math.max(0, step));
+    const step = boundaries.findLastIndex((border) => border <= us);
+    const [fromUs = 0, toUs] = boundaries.slice(Math.max(0, step));
     if (step < 0) return stepWidth * first;
     // Times after the last step all map to that step's end.
     return stepWidth * (first + step + (toUs === undefined ? 0 : (us - fromUs) / (toUs - fromUs)));

@@ -7,7 +7,7 @@ import type { RunStore } from '../../run/store.ts';
 import { PauseRun } from '../controls/own-time.tsx';
 import { picturePlayer } from './pictures/show.ts';
 import { ringPlayer } from './play.ts';
-import { type LessonPosition, linkTo, type PicturePosition, parsePosition, type RingPosition } from './position.ts';
+import { type LessonPosition, stepLinkTo, type PicturePosition, parsePosition, type RingPosition } from './position.ts';
 import { getProgress, type Player } from './progress.ts';
 import { type LessonStrip, lessonStrip, pictureStrip } from './strip-shapes.ts';
 
@@ -69,7 +69,7 @@ function StepLink({ position: { lesson }, index, icon, label, shortcut }: StepLi
   const isAvailable = index >= 0 && index <= lesson.steps.length;
   if (!isAvailable) return <span class="round quiet" />;
   return (
-    <a class="round quiet" href={linkTo(lesson, index)} aria-label={label} aria-keyshortcuts={shortcut}>
+    <a class="round quiet" href={stepLinkTo(lesson, index)} aria-label={label} aria-keyshortcuts={shortcut}>
       <Icon name={icon} />
     </a>
   );
@@ -120,9 +120,9 @@ function Drawing({ position: { lesson, index }, strip, width }: DrawingProps): J
           <rect key={pool.x} class="pool" x={pool.x} y={14} width={pool.width} height={40} rx={4} />
         ))}
         <path class="base" d={`M0 29H${width}`} />
-        {strip.bands.map(({ x, y, width: long, type, text }) => (
+        {strip.bands.map(({ x, y, width: bandWidth, type, text }) => (
           <g key={`${x}:${y}:${type}`}>
-            <rect class={`band ${type}`} x={x} y={22 + y} width={long} height={14} rx={3} />
+            <rect class={`band ${type}`} x={x} y={22 + y} width={bandWidth} height={14} rx={3} />
             <text class={`band-text ${type}`} x={x + 7} y={33 + y}>
               {text}
             </text>
@@ -142,7 +142,7 @@ function Drawing({ position: { lesson, index }, strip, width }: DrawingProps): J
       <ol aria-label="Steps">
         {strip.steps.map(({ name, index: step }) => (
           <li key={name}>
-            <a href={linkTo(lesson, step)} aria-current={step === index ? 'step' : undefined}>
+            <a href={stepLinkTo(lesson, step)} aria-current={step === index ? 'step' : undefined}>
               {name}
             </a>
           </li>

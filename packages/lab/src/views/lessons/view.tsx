@@ -56,7 +56,7 @@ function WorldsStage({ run, position, worlds }: WorldsStageProps): JSX.Element {
     () => recordings && firstDifference(recordings, endUs),
     [recording, otherRecording, ...lengths],
   );
-  // A second world would hint at the answer to a question that comes before the difference.
+  // If the question comes before the runs diverge, showing the second one would hint at the answer.
   if (position.step?.shows.includes(differ) === true && getProgress(run.viewState.value).guess === null) {
     return <RingStage run={run} position={position} />;
   }

@@ -16,7 +16,7 @@ import { enterPicture, picturePlayer } from './pictures/show.ts';
 import { enterStep, isOtherRun, pauseAtStepTarget, ringPlayer } from './play.ts';
 import {
   type LessonPosition,
-  linkTo,
+  stepLinkTo,
   type PicturePosition,
   parsePosition,
   type RingPosition,
@@ -47,7 +47,7 @@ interface PositionProps<Position extends LessonPosition> {
 
 function PictureWords({ run, position }: PositionProps<PicturePosition>): JSX.Element {
   const viewState = run.viewState.value;
-  useEffect(() => enterPicture(viewState, position), [linkTo(position.lesson, position.index)]);
+  useEffect(() => enterPicture(viewState, position), [stepLinkTo(position.lesson, position.index)]);
   return (
     <Texts
       viewState={viewState}
@@ -63,7 +63,7 @@ function RingWords({ run, position }: PositionProps<RingPosition>): JSX.Element 
   const { recording } = run;
   const scene = run.scene.value;
   const { startUs } = stepTimes(position.schedule, position.index);
-  const stepLink = linkTo(position.lesson, position.index);
+  const stepLink = stepLinkTo(position.lesson, position.index);
   useEffect(() => enterStep(run, position), [stepLink]);
   // The text describes the moment of the question, even when the picture shows a later one.
   const isRecorded = recording !== null && recording.endUs >= startUs;
@@ -88,10 +88,10 @@ interface TextsProps {
 
 function Texts(props: TextsProps): JSX.Element {
   const { lesson, index, number, step } = props.position;
-  // On a phone, the user has scrolled past the picture to reach the link to this step.
+  // Scrolls to the top, because on a phone the user has scrolled past the picture to reach the link to this step.
   useEffect(() => scrollTo({ top: 0 }), [lesson, index]);
   return (
-    <div class="lesson" key={linkTo(lesson, index)}>
+    <div class="lesson" key={stepLinkTo(lesson, index)}>
       <p class="where">
         <a href="#lessons">Lesson {number}</a> · {lessonTitle(lesson)}
       </p>
@@ -118,7 +118,7 @@ function Quiz(props: QuizProps): JSX.Element {
     if (!usesKeyboard) showPicture();
   }, [isSeen]);
   useEffect(() => {
-    // In a small window, the user has scrolled past the picture to reach the answers.
+    // Scrolls back, because in a small window the user has scrolled past the picture to reach the answers.
     if (guessed !== null) showPicture();
   }, [guessed]);
   return (
@@ -178,7 +178,7 @@ function Answer({ viewState, position, player, step, scene }: QuizProps): JSX.El
         )}
       </p>
       {isSeen && (
-        <a class="act main" href={linkTo(lesson, index + 1)} aria-keyshortcuts="Enter">
+        <a class="act main" href={stepLinkTo(lesson, index + 1)} aria-keyshortcuts="Enter">
           <span>{next === undefined ? 'What to remember' : `Next: ${next.name}`}</span>
           <Icon name="right" />
         </a>
@@ -205,7 +205,7 @@ function End({ position: { lesson, number } }: { readonly position: LessonPositi
       </ol>
       <div class="acts">
         {next !== undefined && (
-          <a class="act main" href={linkTo(next, 0)} aria-keyshortcuts="Enter">
+          <a class="act main" href={stepLinkTo(next, 0)} aria-keyshortcuts="Enter">
             <span>Next lesson: {next.name}</span>
             <Icon name="right" />
           </a>

@@ -1,4 +1,4 @@
-/** The two worlds of a step. The run of the page is one of them. */
+/** The two side-by-side runs (worlds) of a step. The page's own run is one of them. */
 
 import type { Plan } from '../../run/messages.ts';
 import type { Recording } from '../../run/recording.ts';
@@ -15,12 +15,12 @@ export function planOtherWorld({ lesson, schedule, index }: RingPosition, worlds
   // Later steps may name a replica that the other world does not have.
   const changes = plan.changes.filter(({ atUs }) => atUs <= stepTimes(schedule, index).endUs);
   const other: Plan = { ...plan, changes, setup: (keepsRule ? worlds.withoutRule : worlds.withRule).setup };
-  const recordingsOf = (own: Recording, otherRun: Recording): Worlds<Recording> =>
+  const labelRecordings = (own: Recording, otherRun: Recording): Worlds<Recording> =>
     keepsRule ? { withRule: own, withoutRule: otherRun } : { withRule: otherRun, withoutRule: own };
-  return { plan: other, recordingsOf };
+  return { plan: other, recordingsOf: labelRecordings };
 }
 
-/** Returns a moment of both worlds. Only the one without the rule loses a write. */
+/** Returns the scenes of both worlds at this time. Only the world without the rule marks a write as lost. */
 export function decorateWorlds(
   position: RingPosition,
   { withRule, withoutRule }: Worlds<Recording>,

@@ -21,7 +21,7 @@ export const MEMBERS = { min: 3, max: 7, step: 2 } as const;
 const ACTIONS_MAX = 200;
 const AFTER_MAX_US = 10_000_000;
 
-/** The default plan: a majority writes a value that the other replicas cannot know. */
+/** The default plan: during a partition, the majority writes a value that the minority cannot see. */
 export const DEFAULT_PLAN: Plan = {
   members: 5,
   reads: 1,

@@ -16,7 +16,7 @@ const last = ({ end }: ShownFrames<Frame>): ClockEvent | undefined => end.events
 const vector = (frame: Frame, at: number, text: string): string | undefined =>
   findEvent(frame, at, text)?.vector.join(' ');
 
-/** Returns which of the two messages comes first when sorted by wall clock. */
+/** Returns which of the two messages sorts first by wall clock time. */
 function firstByWall({ end }: ShownFrames<Frame>): string {
   const [question = '', answer = ''] = [findEvent(end, A, 'Lunch?')?.wall, findEvent(end, B, 'Yes')?.wall];
   return question === answer ? 'none' : question < answer ? 'question' : 'answer';

@@ -25,7 +25,7 @@ const BUGGY = { ...SETUP, bug: 'r14-new-voters-decide' } as const;
 const untilFollowing = until('A and B follow C', (scene) => [A, B].every((id) => member(scene, id).leader === C));
 const untilHas = (id: number, value: number): Cue =>
   until(`the new replica has x = ${value}`, (scene) => replicasWith(scene, value).includes(id));
-/** Waits until each of these members knows that they are the voters. */
+/** Waits until each of these members sees exactly this set as the voters. */
 const untilVoters = (ids: readonly number[]): Cue =>
   until(`${ids.length} replicas vote`, (scene) => ids.every((id) => votersFor(scene, id) === ids.join()));
 
@@ -56,7 +56,7 @@ const WRITES: readonly Cue[] = [
 
 const savesLeft: Check = ({ end }) => isSaved(end, 2);
 const savesRight: Check = ({ end }) => isSaved(end, 3);
-const whoSaves = (whyNot: { left?: string; right?: string; both?: string }): Question['options'] => [
+const whoSavesOptions = (whyNot: { left?: string; right?: string; both?: string }): Question['options'] => [
   ['Only A and B', (seen) => savesLeft(seen) && !savesRight(seen), whyNot.left],
   ['Only C, D and E', (seen) => !savesLeft(seen) && savesRight(seen), whyNot.right],
   ['Both sides', (seen) => savesLeft(seen) && savesRight(seen), whyNot.both],
@@ -132,7 +132,7 @@ export const membership: Lesson = {
       says: say`Another start, with a mistake: ${C} gave ${D} and ${E} a vote at once, and counts five votes now. ${A} and ${B} could not hear of it, and know of three.`,
       question: {
         asks: 'Each side gets a write. Who can save it?',
-        options: whoSaves({
+        options: whoSavesOptions({
           left: 'C counts by the new list, in which C, D and E are enough.',
           right: 'A and B count by the old list, in which two are enough.',
         }),
@@ -156,7 +156,7 @@ export const membership: Lesson = {
       says: say`The same again, beside a world with the rule. There, to change the votes, ${C} needed a majority of the old three, and one of the new five.`,
       question: {
         asks: 'Each side gets a write. Who can save it with the rule?',
-        options: whoSaves({
+        options: whoSavesOptions({
           right: 'They are more, but the votes of D and E do not count alone until the old majority agrees.',
           both: 'Both sides now need two of the old three, and only one side can have them.',
         }),

@@ -30,7 +30,7 @@ const contradiction: Cue = {
   find: ({ ending, endUs }) => (ending?.violation?.rule === 'Agreement' ? endUs : null),
 };
 
-/** The writes that this replica has saved. */
+/** Returns the writes that this replica has committed, comma-separated. */
 const savedBy = (scene: Scene, id: number): string =>
   member(scene, id)
     .log.filter(({ isSaved }) => isSaved)
@@ -46,7 +46,7 @@ function repliesTo(at: number, { recording, start, end }: Observation): { from: 
     .sort((a, b) => a.atUs - b.atUs);
 }
 
-/** Counts the replicas behind the reply that D's client accepted. D's own reply is local, so it adds one. */
+/** Counts the replicas that sent the reply that D's client accepted, including D, whose reply is local. */
 function countReplies(seen: Observation): number {
   const acceptedUs = acceptedAtUs(seen.recording, seen);
   const answer = readResultAt(seen.end, D);

@@ -25,7 +25,7 @@ const BUGGY = { ...CORRECT, bug: 'r9-any-member-answers-reads' } as const;
 const LEASES = { ...SETUP, seed: 43, variant: 'leases' } as const;
 
 const FIRST_WRITE: readonly Cue[] = [allFollow, wait(30), write(C, 1), saved(1), wait(45)];
-/** C is cut off, and the others elect A and save x = 2. */
+/** C is partitioned off, and the others elect A and commit x = 2. */
 const DEPOSE_C: readonly Cue[] = [cutOff([B, C], 5), leads(A), wait(5), write(A, 2), saved(2), wait(15)];
 const READ_AT_C: readonly Cue[] = [read(C), wait(50)];
 const untilAnswered = until('C answers', (scene) => readResultAt(scene, C) !== null);
@@ -36,7 +36,7 @@ const readReturns =
     const heard = recording.history.find(({ f, type, time }) => f === 'read' && type === 'ok' && time > start.atUs);
     return (heard !== undefined && heard.time <= end.atUs ? `x=${String(heard.value)}` : null) === answer;
   };
-const whatCSays = (whyNot: { old?: string; fresh?: string; nothing?: string }): Question['options'] => [
+const readResultOptions = (whyNot: { old?: string; fresh?: string; nothing?: string }): Question['options'] => [
   ['x = 1', readReturns('x=1'), whyNot.old],
   ['x = 2', readReturns('x=2'), whyNot.fresh],
   ['Nothing yet', readReturns(null), whyNot.nothing],
@@ -96,7 +96,7 @@ export const reads: Lesson = {
       says: say`The network is cut, and only ${B} can hear ${C}. Yet ${C} still thinks that it leads.`,
       question: {
         asks: 'A client asks C for x. What does it hear?',
-        options: whatCSays({
+        options: readResultOptions({
           old: 'x = 1 is still the newest value, but C cannot know that.',
           fresh: 'Nobody has written x = 2, and no news would cross the water.',
         }),
@@ -120,7 +120,7 @@ export const reads: Lesson = {
       says: say`The others soon elected ${A} and saved x = 2. Here, ${C} breaks the rule: it asks nobody, and answers from its own copy.`,
       question: {
         asks: 'A client asks C for x. What does it hear?',
-        options: whatCSays({
+        options: readResultOptions({
           fresh: 'x = 2 is saved, but only behind the water.',
           nothing: 'C would wait only if it asked a majority, and here it does not.',
         }),
@@ -166,7 +166,7 @@ export const reads: Lesson = {
       says: say`The clock of ${C} breaks: it runs five times too slowly. Then the network is cut, and the others elect ${A} and save x = 2.`,
       question: {
         asks: 'A client asks C for x. What does it hear?',
-        options: whatCSays({
+        options: readResultOptions({
           fresh: 'x = 2 is saved, but only behind the water.',
           nothing: 'With a correct clock, the lease would have ended and C would wait.',
         }),

@@ -21,7 +21,7 @@ function recoveryS({ end: { samples } }: ShownFrames<Frame>): number {
   return last === undefined ? 0 : last.atMs / 1_000 - OUTAGE_ENDS_S;
 }
 
-const neverBack = (seen: ShownFrames<Frame>): boolean => recoveryS(seen) > 40;
+const neverRecovers = (seen: ShownFrames<Frame>): boolean => recoveryS(seen) > 40;
 
 export const retries: PictureLesson<'fleet'> = {
   id: 'retries',
@@ -44,8 +44,8 @@ export const retries: PictureLesson<'fleet'> = {
         asks: 'The outage is over. When are calls answered in time again?',
         options: [
           ['At once', (seen) => recoveryS(seen) < 1, 'New calls stand in line behind all those that have piled up.'],
-          ['After some seconds', (seen) => recoveryS(seen) >= 1 && !neverBack(seen)],
-          ['Never', neverBack, 'The service can do 200 calls a second more than arrive, so the line shrinks.'],
+          ['After some seconds', (seen) => recoveryS(seen) >= 1 && !neverRecovers(seen)],
+          ['Never', neverRecovers, 'The service can do 200 calls a second more than arrive, so the line shrinks.'],
         ],
       },
       shows: [toTheEnd],
@@ -71,10 +71,10 @@ export const retries: PictureLesson<'fleet'> = {
           ],
           [
             'A little later',
-            (seen) => recoveryS(seen) >= 6 && !neverBack(seen),
+            (seen) => recoveryS(seen) >= 6 && !neverRecovers(seen),
             'The line shrinks only while fewer than 1,000 calls a second arrive.',
           ],
-          ['Never', neverBack],
+          ['Never', neverRecovers],
         ],
       },
       shows: [toTheEnd],
@@ -98,8 +98,8 @@ export const retries: PictureLesson<'fleet'> = {
             (seen) => recoveryS(seen) < 1,
             'A budget stops the line from growing, but the calls in it must still be answered.',
           ],
-          ['Yes, after some seconds', (seen) => recoveryS(seen) >= 1 && !neverBack(seen)],
-          ['No', neverBack, 'Callers still retry, but too seldom to use up what the service has to spare.'],
+          ['Yes, after some seconds', (seen) => recoveryS(seen) >= 1 && !neverRecovers(seen)],
+          ['No', neverRecovers, 'Callers still retry, but too seldom to use up what the service has to spare.'],
         ],
       },
       shows: [toTheEnd],
@@ -119,12 +119,12 @@ export const retries: PictureLesson<'fleet'> = {
           ['Less', (seen) => recoveryS(seen) < 8],
           [
             'More',
-            (seen) => recoveryS(seen) > 12 && !neverBack(seen),
+            (seen) => recoveryS(seen) > 12 && !neverRecovers(seen),
             'The pause is short, and during it the service works only on the old calls.',
           ],
           [
             'The service never comes back',
-            neverBack,
+            neverRecovers,
             'A breaker tries again after its pause, and lets calls through if that works.',
           ],
         ],

@@ -11,7 +11,7 @@ const RECORDINGS: { readonly [Id in PictureId]: () => Promise<RecordFrames<Id>> 
 };
 
 export async function computeFrames({ picture, past, before, shows }: Script): Promise<Frames> {
-  // The lesson's type makes sure that its parts belong to its picture.
+  // The cast is safe, because a lesson's type guarantees that its parts belong to its picture.
   const recording = (await RECORDINGS[picture]()) as (
     past: readonly unknown[],
     next: readonly unknown[],

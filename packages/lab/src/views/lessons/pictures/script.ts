@@ -2,10 +2,10 @@
 import type { AnyPictureLesson } from '../lesson.ts';
 import type { PictureId } from './pictures.ts';
 
-/** A step without its text. */
+/** The parts of a step that the worker needs to compute its frames. */
 export interface Script {
   readonly picture: PictureId;
-  /** What happened in the steps before. */
+  /** The parts of all earlier steps. */
   readonly past: readonly unknown[];
   readonly before: readonly unknown[];
   readonly shows: readonly unknown[];
@@ -13,7 +13,7 @@ export interface Script {
 
 export interface Frames {
   readonly frames: readonly unknown[];
-  /** The index of the frame shown at the question, with which the answer begins. */
+  /** The index of the frame shown at the question, which is also the first frame of the answer. */
   readonly asked: number;
 }
 

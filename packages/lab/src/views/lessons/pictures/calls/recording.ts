@@ -74,7 +74,7 @@ export function worldOf(setting: Setting): World {
 type WorldResult = Omit<World, 'title'>;
 type States = Band['states'][number][];
 
-/** Calls `callback` every `gapMs`, from `fromMs` until before `toMs`. */
+/** Calls `callback` every `gapMs` in the half-open interval from `fromMs` to `toMs`. */
 function scheduleEvery(
   clock: VirtualPlatform,
   gapMs: number,
@@ -216,7 +216,7 @@ function simulateShop({ workers, forReviews = Infinity, trouble }: Shop): WorldR
       calls.push({ row: workers + (kind === 'payment' ? 0 : 1), kind, fromMs, toMs: fromMs, outcome: 'refused' });
       return;
     }
-    // Payments take workers from the other end, so that the two kinds are easy to tell apart.
+    // Payments take workers from the opposite end, so that the two kinds of call are easy to tell apart in the picture.
     const row = kind === 'review' ? isBusy.indexOf(false) : isBusy.lastIndexOf(false);
     const hangs = kind === 'review' && trouble === 'hangs' && fromMs >= SHOP.troubleMs;
     const durationMs = hangs ? UNTIL_MS.shop : SHOP.callMs;

@@ -18,7 +18,7 @@ export type Part =
   | { readonly type: 'clock'; readonly clock: Clock }
   /**
    * An event at a computer, `minute` minutes after noon: a send, the receipt of the message with this text, or a local
-   * event. If `isAsked`, its timestamp is hidden until the next part.
+   * event. If `isAsked` is set, its timestamp is hidden until the next part.
    */
   | (EventName & {
       readonly type: 'event' | 'send' | 'receive';
@@ -47,7 +47,7 @@ export interface Frame {
   /** The events in true order, which no computer can observe. */
   readonly events: readonly ClockEvent[];
   readonly isLastAsked: boolean;
-  /** The indexes of the highlighted events. `known` has those of their causal history. */
+  /** The indexes of the highlighted events. `known` holds the indexes of their causal history. */
   readonly marked: readonly number[];
   readonly known: readonly number[];
   /** The causal relation of the first highlighted event to the second, if there are two. */

@@ -77,7 +77,7 @@ function Event({
   );
 }
 
-/** The columns of the log. It shows those up to and including the current clock's. */
+/** The log's timestamp columns. Those up to and including the current clock's are shown. */
 const COLUMNS = [
   ['wall', 'time'],
   ['lamport', 'Lamport'],
@@ -85,7 +85,7 @@ const COLUMNS = [
 ] as const;
 const VERBS = { event: 'makes a', send: 'sends', receive: 'gets' } as const;
 
-/** The user can re-sort the log until the lesson changes its order. */
+/** The merged log. The user can re-sort it until the lesson changes its order. */
 function Log({ frame, sortedBy }: { readonly frame: Frame; readonly sortedBy: Sorting }): JSX.Element {
   const [by, setBy] = useState(sortedBy);
   const columns = COLUMNS.slice(0, COLUMNS.findIndex(([clock]) => clock === frame.clock) + 1);

@@ -4,7 +4,7 @@ import type { Action } from '../../../levels/acts.ts';
 import { type Moment, RegisterWorld } from '../../../levels/world.ts';
 
 export type Part =
-  /** A partition, a heal or a write. With `moments`, the animation pauses after that many moments. */
+  /** A partition, a heal or a write. If `moments` is set, the animation pauses after that many moments. */
   | (Action & { readonly moments?: number })
   /** Resumes the last action's animation where it paused. */
   | { readonly type: 'continue' }
@@ -23,7 +23,7 @@ let world: RegisterWorld | null = null;
 let cached: { readonly name: string; readonly moments: readonly Moment[] } | null = null;
 
 export function recording(past: readonly Part[], next: readonly Part[]): Frame[] {
-  const acts = past.filter(isAct);
+  const acts = past.filter(isAction);
   let shownCount = countShownMoments(
     past.findLast(({ type }) => type !== 'read'),
     acts,
@@ -35,7 +35,7 @@ export function recording(past: readonly Part[], next: readonly Part[]): Frame[]
   if (next.length === 0) return [frame(past.at(-1))];
   return next.flatMap((part) => {
     if (part.type === 'read') return [frame(part)];
-    if (isAct(part)) {
+    if (isAction(part)) {
       acts.push(part);
       shownCount = 0;
     }
@@ -61,7 +61,7 @@ function play(acts: readonly Action[]): readonly Moment[] {
   return cached.moments;
 }
 
-function isAct(part: Part): part is Extract<Part, Action> {
+function isAction(part: Part): part is Extract<Part, Action> {
   return part.type === 'write' || part.type === 'cut';
 }
 

@@ -53,7 +53,7 @@ const UNTIL_MS = 4_000;
 const EMPTY_FRAME: Frame = { searches: [], timeline: null, hashes: [] };
 
 export function recording(past: readonly Part[], next: readonly Part[]): Frame[] {
-  // Skips the parts before the last `searches`: they are no longer shown, and are slow to run.
+  // Skips the parts before the last `searches` part, which are no longer shown and are slow to run.
   const first = next[0]?.type === 'searches' ? past.length : past.findLastIndex(({ type }) => type === 'searches');
   let frame = past.slice(first).reduce((before, part) => applyPart(before, part).at(-1) ?? before, EMPTY_FRAME);
   if (next.length === 0) return [frame];
@@ -161,9 +161,9 @@ function traceSeed(test: Test, seed: number): { readonly world: World; readonly 
   const bands = [...states].map(([id, own]) => ({ name: memberName(id), states: own }));
   const verdict = { atMs, text, isBroken: violation !== null };
   const { hash, history } = run.report();
-  const termOf = (id: number): number => run.simulation.member(id).status()?.term ?? 0;
+  const getTerm = (id: number): number => run.simulation.member(id).status()?.term ?? 0;
   const leaders = run.simulation.ids.filter((id) => run.simulation.member(id).status()?.leads === true);
-  const [newLeader = 0] = leaders.sort((a, b) => termOf(b) - termOf(a));
+  const [newLeader = 0] = leaders.sort((a, b) => getTerm(b) - getTerm(a));
   const isLost = (value: unknown): boolean =>
     violation !== null && logs.get(newLeader)?.some((entry) => entry.text === `x=${String(value)}`) !== true;
   const groups = [{ name: 'writes', rows: CLIENTS }];

@@ -20,13 +20,13 @@ export function Timelines({ timeline }: { readonly timeline: Timeline }): JSX.El
   return (
     <>
       {timeline.worlds.map((world, i) => (
-        <OneWorld key={i} world={world} timeline={timeline} />
+        <WorldTimeline key={i} world={world} timeline={timeline} />
       ))}
     </>
   );
 }
 
-function OneWorld({ world, timeline }: { readonly world: World; readonly timeline: Timeline }): JSX.Element {
+function WorldTimeline({ world, timeline }: { readonly world: World; readonly timeline: Timeline }): JSX.Element {
   const { box, size } = useSize();
   const { atMs } = timeline;
   const { verdict } = world;

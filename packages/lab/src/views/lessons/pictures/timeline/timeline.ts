@@ -1,4 +1,4 @@
-/** Worlds on one time axis: the state of each component, and the outcome of each call. */
+/** Simulations (worlds) on a shared time axis: the state of each component, and the outcome of each call. */
 
 export type State =
   | 'runs'
@@ -29,11 +29,11 @@ export interface Call {
   readonly fromMs: number;
   readonly toMs: number;
   readonly outcome: Outcome;
-  /** Whether it is a confirmed write that the world's verdict finds missing. */
+  /** Whether this is an acknowledged write that the final check found missing. */
   readonly isLost?: boolean;
 }
 
-/** A kind of call that the world counts in its heading. */
+/** A category of calls that is counted in the world's heading. */
 export interface Count {
   readonly kind: Call['kind'];
   readonly outcome: Outcome | 'waiting';
@@ -79,7 +79,7 @@ export function statesAt({ bands }: World, name: string, atMs: number): Band['st
   return bands.find((band) => band.name === name)?.states.filter(({ fromMs }) => fromMs <= atMs) ?? [];
 }
 
-/** The whole axis takes this many frames. */
+/** The number of animation frames for the whole time axis. */
 const FRAMES = 150;
 
 /** Returns the animation frames from the timeline's current moment until `toMs`. */
