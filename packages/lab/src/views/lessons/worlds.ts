@@ -15,9 +15,9 @@ export function planOtherWorld({ lesson, schedule, index }: RingPosition, worlds
   // Later steps may name a replica that the other world does not have.
   const changes = plan.changes.filter(({ atUs }) => atUs <= stepTimes(schedule, index).endUs);
   const other: Plan = { ...plan, changes, setup: (keepsRule ? worlds.withoutRule : worlds.withRule).setup };
-  const labelRecordings = (own: Recording, otherRun: Recording): Worlds<Recording> =>
+  const recordingsOf = (own: Recording, otherRun: Recording): Worlds<Recording> =>
     keepsRule ? { withRule: own, withoutRule: otherRun } : { withRule: otherRun, withoutRule: own };
-  return { plan: other, recordingsOf: labelRecordings };
+  return { plan: other, recordingsOf };
 }
 
 /** Returns the scenes of both worlds at this time. Only the world without the rule marks a write as lost. */

@@ -105,7 +105,7 @@ describe('quorums', () => {
   });
 });
 
-describe('a plan in an address', () => {
+describe('a plan in the URL', () => {
   test('round-trips', () => {
     expect(parsePlan(formatPlan(DEFAULT_PLAN))).toEqual(DEFAULT_PLAN);
   });

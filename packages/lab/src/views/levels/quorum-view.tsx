@@ -66,7 +66,7 @@ interface MapProps {
   readonly onPick: (sizes: Pick<Plan, 'reads' | 'writes'>) => void;
 }
 
-/** The size of a cell: normal, and with many replicas. */
+/** The cell size in pixels: by default, and with many replicas. */
 const CELL = 34;
 const SMALL_CELL = 28;
 const MANY = 6;
@@ -74,7 +74,7 @@ const GAP = 3;
 const AXIS = 22;
 const TITLE = 22;
 
-/** A map for pointer users. With the keyboard, the sliders do the same. */
+/** A clickable grid of all quorum sizes. Keyboard users set the same values with the sliders. */
 function QuorumMap({ cells, plan, onPick }: MapProps): JSX.Element {
   const cell = cells.length > MANY ? SMALL_CELL : CELL;
   const side = cells.length * cell;

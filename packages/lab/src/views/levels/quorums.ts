@@ -1,4 +1,4 @@
-/** The guarantees and the cost of waiting for R and W of N replicas. */
+/** Computes the guarantees and latencies of read and write quorums (R and W of N replicas). */
 import { missProbability, WarsTrials } from '@polder/core/simulation';
 import { LATENCY } from './world.ts';
 
@@ -45,7 +45,7 @@ export function quorumCells(members: number): QuorumCell[][] {
 
 export function describeQuorums(members: number, reads: number, writes: number): { main: string; more: string } {
   const cell = quorumCells(members)[reads - 1]?.[writes - 1];
-  // Formulas stay on one line.
+  // Non-breaking spaces keep each formula on one line.
   const sum = `R + W = ${reads + writes}`.replaceAll(' ', '\u00a0');
   const all = `N\u00a0=\u00a0${members}`;
   if (cell === undefined || cell.isSure) {

@@ -81,7 +81,7 @@ function Label({ level, span }: { readonly level: Level; readonly span: number }
   );
 }
 
-/** Pressing a replica moves the client there. */
+/** A button that moves the client to this replica. */
 function Replica({ member }: { readonly member: number }): JSX.Element {
   const isHere = client.value.member === member;
   return (

@@ -4,10 +4,10 @@ import { useSize } from '../../page/size.ts';
 import { ReplicaTable, type TableProps } from './replica-table.tsx';
 import { Water, type WaterProps } from './water.tsx';
 
-/** Below this width, the names of the levels go above their results. */
+/** Below this width, the level names are placed above their results. */
 const NARROW = 600;
 const LABELS = 168;
-/** Columns below this width have no space between the replicas. */
+/** Columns narrower than this leave no space between the replicas. */
 const TIGHT = 60;
 
 export type ReplicasProps = Omit<TableProps, 'moment' | 'isNarrow'> &

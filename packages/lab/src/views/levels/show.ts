@@ -1,4 +1,4 @@
-/** Playback of the registers: the moments since the last action. */
+/** Playback state of the Consistency view: the moments since the user's last action. */
 import { signal } from '@preact/signals';
 import { formatPlan, type Plan } from './acts.ts';
 import type { Latencies } from './quorums.ts';
@@ -15,7 +15,7 @@ export const waits = signal<(Latencies & { readonly members: number }) | null>(n
 let worker: Worker | null = null;
 let [id, requestedPlan] = [0, ''];
 
-/** Plays a plan, unless it is the one that is shown. */
+/** Starts playing a plan, unless it was already requested. */
 export function play(plan: Plan): void {
   // The quorum sizes do not affect the registers.
   const text = formatPlan({ ...plan, reads: 1, writes: 1 });
@@ -57,5 +57,5 @@ export function nowUs(): number {
   return Math.round((moment?.sinceUs ?? 0) + (isLast ? SETTLED_US : 0));
 }
 
-/** An action after the last moment waits this long, so that messages in flight arrive first. */
+/** The delay of an action added after the last moment, which lets messages in flight arrive first. */
 const SETTLED_US = 50_000;

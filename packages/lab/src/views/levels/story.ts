@@ -1,4 +1,4 @@
-/** Says in one or two sentences which levels answer what at this moment. */
+/** Describes in one or two sentences what each consistency level returns at this moment. */
 import { LEVELS, type Level } from '@polder/core/registers';
 import { memberName } from '../../run/scene.ts';
 import type { Action } from './acts.ts';
@@ -84,7 +84,7 @@ function classifyRead(answer: Answer | undefined): ReadOutcome {
   return answer.afterUs > 0 ? 'waits' : 'newest';
 }
 
-/** Returns the members on the smaller side of the cut. */
+/** Returns the members on the smaller side of the partition. */
 function minority(members: number, left: number): number[] {
   const ids = Array.from({ length: members }, (_, i) => i + 1);
   return left <= members / 2 ? ids.slice(0, left) : ids.slice(left);
@@ -92,7 +92,7 @@ function minority(members: number, left: number): number[] {
 
 function formatList(words: readonly string[]): string {
   if (words.length < 2) return words.join('');
-  // The last two words stay on one line.
+  // A non-breaking space keeps the last two words on one line.
   return `${words.slice(0, -1).join(', ')} and\u00a0${words.at(-1)}`;
 }
 

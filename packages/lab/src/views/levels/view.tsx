@@ -1,4 +1,4 @@
-/** One register, and what each consistency level answers at each replica. */
+/** The Consistency view: one register, and what each consistency level returns at each replica. */
 import type { View } from '../../page/views.ts';
 import { PauseRun } from '../controls/own-time.tsx';
 import { Stage } from './stage.tsx';

@@ -1,5 +1,6 @@
 /**
- * Draws the partition as a canal through the table. The other gaps between replicas are buttons that partition there.
+ * Draws the partition as a strip of water through the table. The other gaps between replicas are buttons that move the
+ * partition there.
  */
 import type { JSX } from 'preact';
 import { Icon } from '../../page/icons.tsx';
@@ -26,11 +27,11 @@ const NARROW = 90;
 const RIPPLE_EVERY = 46;
 
 export function Water({ left, members, from, width, height, isTight, onCut }: WaterProps): JSX.Element {
-  const xOf = (gap: number): number => from + (gap * (width - from)) / members;
+  const gapX = (gap: number): number => from + (gap * (width - from)) / members;
   const gaps = Array.from({ length: members - 1 }, (_, i) => i + 1);
   const ripples = Array.from({ length: Math.floor(height / RIPPLE_EVERY) }, (_, i) => (i + 0.6) * RIPPLE_EVERY);
-  const x = xOf(left);
-  const canal = isTight ? TIGHT_CANAL : xOf(1) - from < NARROW ? NARROW_CANAL : CANAL;
+  const x = gapX(left);
+  const canal = isTight ? TIGHT_CANAL : gapX(1) - from < NARROW ? NARROW_CANAL : CANAL;
   return (
     <>
       {left > 0 && (
@@ -46,7 +47,7 @@ export function Water({ left, members, from, width, height, isTight, onCut }: Wa
           key={gap}
           type="button"
           class={gap === left ? 'gap is-cut' : 'gap'}
-          style={{ left: `${xOf(gap)}px` }}
+          style={{ left: `${gapX(gap)}px` }}
           aria-label={
             gap === left ? 'Heal the network' : `Cut the network between ${memberName(gap)} and ${memberName(gap + 1)}`
           }

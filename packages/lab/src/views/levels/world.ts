@@ -10,17 +10,17 @@ import type { Action } from './acts.ts';
 /** The result of a read at a replica. */
 export interface Answer {
   readonly type: 'newest' | 'old' | 'refused';
-  /** null if the request is rejected. */
+  /** The value read, or null if the request was rejected. */
   readonly value: string | null;
   readonly afterUs: number;
 }
 
 export interface StoredVersion {
   readonly value: string;
-  /** The version's tag: its write time since the store started, and its `writer`. */
+  /** The version's write time, measured from the start of the store. With `writer`, it forms the version's tag. */
   readonly writtenMs: number;
   readonly writer: number;
-  /** Whether this is the newest version of all replicas. */
+  /** Whether this is the newest version across all replicas. */
   readonly isNewest: boolean;
 }
 
@@ -38,7 +38,7 @@ export interface Moment {
 
 type World = Simulation<RegistersTypes>;
 
-/** What a world needs to continue, besides the simulation itself. */
+/** The state needed to resume from a checkpoint, including the serialized simulation. */
 interface State {
   readonly bytes: Uint8Array;
   readonly token: Uint8Array;
@@ -51,7 +51,7 @@ interface State {
 export const LATENCY = { type: 'uniform', minUs: 10_000, maxUs: 16_000 } as const;
 const KEY = 'x';
 const TIMEOUT_US = 150_000;
-/** After this long without a change, none will follow, because anti-entropy runs more often. */
+/** After this long without a change the replicas have settled, because the anti-entropy interval is shorter. */
 const QUIET_US = 160_000;
 const START_LIMIT_US = 10_000_000;
 
@@ -89,7 +89,7 @@ export class RegisterWorld {
     const sinceUs = world.nowUs;
     let lastChangeUs = world.nowUs;
     let [known, write] = ['', this.#state.write];
-    // A write changes nothing before it has arrived.
+    // Yields no moment for a write until it has reached a replica.
     if (acts.at(-1)?.type === 'write') known = this.#tags();
     while (this.#state.write === 'waits' || world.nowUs < lastChangeUs + QUIET_US) {
       this.#recordWriteOutcome();
@@ -222,7 +222,7 @@ interface ReadRequest {
 
 interface Reply {
   readonly tag: Tag | null;
-  /** null if the request was rejected. */
+  /** The value read, or null if the request was rejected. */
   readonly value: string | null;
   readonly afterUs: number;
 }

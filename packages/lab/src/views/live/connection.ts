@@ -52,7 +52,7 @@ export class Connection {
     this.open();
   }
 
-  /** Throws an error with a message for the user. */
+  /** Sends a GET request and returns its JSON response. Throws an error with a message for the user. */
   async ask<Answer>(path: string, fields: Readonly<Record<string, string>> = {}): Promise<Answer> {
     return (await this.#request(`${path}?${new URLSearchParams(fields)}`)).json() as Promise<Answer>;
   }

@@ -5,7 +5,7 @@ import { findLeader, type Scene, type SceneMember } from '../../run/scene.ts';
 import { type Caption, NUMBERS } from '../cluster/caption.ts';
 import { computeLag, formatCount } from './live-scene.ts';
 
-/** Members may appear to lag this far, because they are not polled at the same instant. */
+/** Lag up to this many entries is ignored, because members are not polled at the same instant. */
 const LAG_TOLERANCE = 100;
 
 export function describeHealth(state: LiveState, scene: Scene): Caption {
@@ -24,10 +24,10 @@ export function describeHealth(state: LiveState, scene: Scene): Caption {
   const full = state.members.findIndex(({ whyNoSpace }) => whyNoSpace !== null);
   if (full >= 0)
     return { main: [full + 1, ' has no space left, so nothing can be written.'], more: [noSpaceReason(state, full)] };
-  const cutOff = up.filter(({ id }) => !leader.reaches.includes(id));
-  if (cutOff.length > 0) {
-    const main = [leader.id, ' leads, but cannot reach ', ...listNames(cutOff), '.'];
-    return { main, more: [describeTolerance(up.length - cutOff.length, majority)] };
+  const partitioned = up.filter(({ id }) => !leader.reaches.includes(id));
+  if (partitioned.length > 0) {
+    const main = [leader.id, ' leads, but cannot reach ', ...listNames(partitioned), '.'];
+    return { main, more: [describeTolerance(up.length - partitioned.length, majority)] };
   }
   if (unreachable.length > 0) {
     const main = [
@@ -62,7 +62,7 @@ function describeTolerance(reached: number, majority: number): string {
   return `Writes still reach a majority, even if ${left === 1 ? 'one more fails' : `${left} more fail`}.`;
 }
 
-/** Names the members that lag, or else says how long the leader has led. */
+/** Names the member that lags most, or else says how long the leader has led. */
 function describeProgress(state: LiveState, leader: SceneMember): Words {
   const lags = state.members.map((member, i) => ({ id: i + 1, behind: computeLag(state, member) ?? 0 }));
   const [last] = lags.sort((a, b) => b.behind - a.behind);

@@ -1,4 +1,4 @@
-/** Converts the last hour of a real cluster to the shapes of its strip. */
+/** Converts the last hour of a real cluster's history to the shapes of its timeline. */
 import type { LiveState } from '../../../live-api.d.ts';
 import { memberName } from '../../run/scene.ts';
 
@@ -36,20 +36,20 @@ export function hourShapes(
   const minutes = SPANS_MIN.find((span) => atMs - firstMs <= span * MINUTE_MS) ?? 60;
   const fromMs = atMs - minutes * MINUTE_MS;
   const x = (ms: number): number => Math.max(0, ((ms - fromMs) / (atMs - fromMs)) * width);
-  const nameOfMember = (name: string): string => {
+  const displayName = (name: string): string => {
     const position = members.findIndex((member) => member.name === name) + 1;
     return position === 0 ? name : memberName(position);
   };
   const bands = reigns
     .filter(({ toMs }) => toMs > fromMs)
     .map((period) => {
-      const wide = Math.max(2, x(period.toMs) - x(period.fromMs) - GAP);
-      const name = nameOfMember(period.leader);
+      const bandWidth = Math.max(2, x(period.toMs) - x(period.fromMs) - GAP);
+      const name = displayName(period.leader);
       const long = period.leader === '' ? 'no leader' : `${name} leads`;
-      const text = wide > long.length * 6.4 + 12 ? long : wide > name.length * 9 + 9 ? name : '';
+      const text = bandWidth > long.length * 6.4 + 12 ? long : bandWidth > name.length * 9 + 9 ? name : '';
       return {
         x: x(period.fromMs),
-        width: wide,
+        width: bandWidth,
         type: period.leader === '' ? ('none' as const) : ('leads' as const),
         text,
       };
@@ -68,7 +68,7 @@ export function hourShapes(
       .filter(({ toMs }) => toMs > fromMs)
       .map(
         ({ leader, fromMs: beganMs }) =>
-          `${formatTime(beganMs, true)} ${leader === '' ? 'nobody' : nameOfMember(leader)} leads`,
+          `${formatTime(beganMs, true)} ${leader === '' ? 'nobody' : displayName(leader)} leads`,
       )
       .join(', '),
   };

@@ -47,41 +47,41 @@ describe('the health summary', () => {
   };
 
   test.each<[string, LiveState, RegExp, RegExp]>([
-    ['all is well', stateWith(), /^All five members are up\. 3 leads/, /^3 has led for at least 2 minutes\.$/],
-    ['one is behind', stateWith({ 5: { applied: 4 } }), /^All five/, /^5 is 1,200 entries behind\.$/],
-    ['one is silent', stateWith({ 5: UNREACHABLE }), /^5 does not answer\. 3 leads\.$/, /even if one more fails\.$/],
+    ['all members are healthy', stateWith(), /^All five members are up\. 3 leads/, /^3 has led for at least 2 minutes\.$/],
+    ['one member lags', stateWith({ 5: { applied: 4 } }), /^All five/, /^5 is 1,200 entries behind\.$/],
+    ['one member is unreachable', stateWith({ 5: UNREACHABLE }), /^5 does not answer\. 3 leads\.$/, /even if one more fails\.$/],
     [
-      'two are silent',
+      'two members are unreachable',
       stateWith({ 4: UNREACHABLE, 5: UNREACHABLE }),
       /^4 and 5 do not answer/,
       /If one more fails, they stop\.$/,
     ],
     [
-      'the leader is silent',
+      'the leader is unreachable',
       stateWith({ 3: UNREACHABLE }),
       /^Nobody leads at the moment\.$/,
       /^The others notice within seconds/,
     ],
     [
-      'a majority is silent',
+      'a majority is unreachable',
       stateWith({ 1: UNREACHABLE, 2: UNREACHABLE, 3: UNREACHABLE }),
       /^Nobody leads, so nothing can be written\.$/,
       /^2 members answer, and a decision needs 3\.$/,
     ],
     [
-      'the leader cannot reach some',
+      'the leader cannot reach two members',
       stateWith({ 3: { reaches: [1, 2, 3] } }),
       /^3 leads, but cannot reach 4 and 5\.$/,
       /If one more fails/,
     ],
     [
-      'there is no space',
+      'a member’s disk is full',
       stateWith({ 2: { whyNoSpace: 'The disk is full.' } }),
       /^2 has no space left/,
       /disk is full/,
     ],
     [
-      'nobody answers',
+      'all members are unreachable',
       stateWith({ 1: UNREACHABLE, 2: UNREACHABLE, 3: UNREACHABLE, 4: UNREACHABLE, 5: UNREACHABLE }),
       /^No member answers/,
       /./,
@@ -144,13 +144,13 @@ describe('the connection', () => {
   /** Returns a connection that gets these responses in order. Further requests hang. */
   function connectionWith(...responses: readonly Response[]) {
     const left = [...responses];
-    const asked: RequestInit[] = [];
+    const requests: RequestInit[] = [];
     const connection = new Connection((_, options) => {
-      asked.push(options ?? {});
+      requests.push(options ?? {});
       const response = left.shift();
       return response === undefined ? new Promise(() => undefined) : Promise.resolve(response);
     }, 'secret');
-    return { connection, asked };
+    return { connection, asked: requests };
   }
 
   test('enters the phase "absent" behind a static file server', async () => {
@@ -160,10 +160,10 @@ describe('the connection', () => {
   });
 
   test('sends the secret in a header, and enters the phase "closed" if it is wrong', async () => {
-    const { connection, asked } = connectionWith(new Response('{}', { status: 403 }));
+    const { connection, asked: requests } = connectionWith(new Response('{}', { status: 403 }));
     connection.open();
     await expect.poll(() => connection.phase.value).toBe('closed');
-    expect(asked[0]?.headers).toEqual({ 'x-polder-lab': 'secret' });
+    expect(requests[0]?.headers).toEqual({ 'x-polder-lab': 'secret' });
   });
 
   test('reassembles a chunked state event, and clears the state after a 401', async () => {
@@ -173,7 +173,7 @@ describe('the connection', () => {
         for (const chunk of [text.slice(0, 50), text.slice(50) + text.slice(0, 9)]) stream.enqueue(Buffer.from(chunk));
       },
     });
-    const { connection, asked } = connectionWith(
+    const { connection, asked: requests } = connectionWith(
       new Response('{"error":"This cluster requires a login."}', { status: 401 }),
       new Response(chunks, { headers: { 'content-type': 'text/event-stream' } }),
       new Response('{"error":"The user or the password is wrong."}', { status: 401 }),
@@ -182,7 +182,7 @@ describe('the connection', () => {
     await expect.poll(() => connection.phase.value).toBe('locked');
     connection.logIn('zoë', 'a:b');
     await expect.poll(() => connection.state.value?.members).toHaveLength(5);
-    expect(asked[1]?.headers).toMatchObject({ authorization: `Polder ${encodeBase64Url('["zoë","a:b"]')}` });
+    expect(requests[1]?.headers).toMatchObject({ authorization: `Polder ${encodeBase64Url('["zoë","a:b"]')}` });
     await expect(connection.ask('keys')).rejects.toThrow('The user or the password is wrong.');
     expect(connection.state.value).toBeNull();
     connection.close();

@@ -47,7 +47,7 @@ export function Members({ state, scene }: { readonly state: LiveState; readonly 
 interface ProgressProps {
   readonly state: LiveState;
   readonly member: LiveMember;
-  /** Whether the leader reaches it. If not, the last measured round trip is stale. */
+  /** Whether the leader can reach this member. If not, the last measured round trip is stale. */
   readonly isReached: boolean;
 }
 

@@ -1,4 +1,4 @@
-/** The curves of a fleet, with their values at one moment. */
+/** Charts a simulated fleet's metrics, with their values at one moment. */
 import { BROWNOUT, type FleetSample } from '@polder/resilience/fleet';
 import type { ComponentChildren, JSX } from 'preact';
 import { CAPACITY } from './settings.ts';
@@ -6,10 +6,10 @@ import {
   type ChartInput,
   type ChartShapes,
   chartShapes,
-  countText,
+  formatCount,
   type PanelShape,
   sampleAt,
-  secondsText,
+  formatDuration,
   type Tone,
 } from './shapes.ts';
 
@@ -64,7 +64,7 @@ export function Chart(props: ChartProps): JSX.Element {
           outage
         </text>
         <text class="tick" x={6} y={(panels[1]?.full ?? 0) - 6}>
-          at most {countText(CAPACITY)}
+          at most {formatCount(CAPACITY)}
         </text>
       </svg>
       {sample !== undefined && <Values {...props} sample={sample} panels={panels} />}
@@ -128,17 +128,17 @@ function Values({ sample, panels, settings, atMs, beforeName, ...props }: Values
   return (
     <>
       <Row top={sent} title="Sent each second">
-        <Value tone="offered" name="new calls" text={countText(offered)} />
-        <Value tone="retries" name="retries" text={countText(retries)} />
-        {settings.breaker && <Value tone="refused" name="held back by breakers" text={countText(refused)} />}
+        <Value tone="offered" name="new calls" text={formatCount(offered)} />
+        <Value tone="retries" name="retries" text={formatCount(retries)} />
+        {settings.breaker && <Value tone="refused" name="held back by breakers" text={formatCount(refused)} />}
       </Row>
       <Row top={done} title="Finished each second">
-        <Value tone="useful" name="in time" text={countText(goodput)} />
-        <Value tone="useless" name="too late" text={countText(Math.max(0, served - goodput))} />
-        {before !== undefined && <Value tone="before" name={beforeName} text={countText(before)} />}
+        <Value tone="useful" name="in time" text={formatCount(goodput)} />
+        <Value tone="useless" name="too late" text={formatCount(Math.max(0, served - goodput))} />
+        {before !== undefined && <Value tone="before" name={beforeName} text={formatCount(before)} />}
       </Row>
       <Row top={latency} title="Time for an answer">
-        <Value tone="latency" name="at the service" text={secondsText(latencyMs)} />
+        <Value tone="latency" name="at the service" text={formatDuration(latencyMs)} />
         <Value tone="limit" name="until callers give up" text="1 s" />
       </Row>
     </>

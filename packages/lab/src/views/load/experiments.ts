@@ -14,7 +14,7 @@ export interface Shop {
   readonly bulkhead: boolean;
   /** Whether reviews are in high demand for a while, instead of hanging. */
   readonly rush: boolean;
-  /** How many workers the bulkhead lets wait for reviews. */
+  /** The bulkhead's limit on workers that wait for reviews. */
   readonly limit: number;
 }
 

@@ -1,4 +1,4 @@
-/** The fleet that the page shows. A worker recomputes it when the settings change. */
+/** The fleet simulation that the page shows. A worker recomputes it when the settings change. */
 
 import type { FleetSample } from '@polder/resilience/fleet';
 import { signal } from '@preact/signals';

@@ -2,7 +2,7 @@ import { simulateFleet } from '@polder/resilience/fleet';
 import { describe, expect, test } from 'vitest';
 import { formatExperiment, parseExperiment, runExperiment } from './experiments.ts';
 import { DEFAULT_SETTINGS, formatSettings, parseSettings, type Settings, toFleetOptions } from './settings.ts';
-import { chartShapes, countText, secondsText } from './shapes.ts';
+import { chartShapes, formatCount, formatDuration } from './shapes.ts';
 import { describeOutage } from './story.ts';
 
 const run = (settings: Settings) => simulateFleet(toFleetOptions(settings));
@@ -49,7 +49,7 @@ describe('the experiments on jitter and bulkheads', () => {
   });
 });
 
-describe('settings in an address', () => {
+describe('settings in the URL', () => {
   test('round-trip', () => {
     const settings = { retries: false, budget: true, breaker: true, load: 450, outageS: 3 };
     expect(parseSettings(formatSettings(settings))).toEqual(settings);
@@ -87,6 +87,6 @@ describe('the curves', () => {
   });
 
   test('have rounded labels', () => {
-    expect([countText(2_356.4), secondsText(49.7), secondsText(2_040)]).toEqual(['2,356', '50 ms', '2 s']);
+    expect([formatCount(2_356.4), formatDuration(49.7), formatDuration(2_040)]).toEqual(['2,356', '50 ms', '2 s']);
   });
 });

@@ -10,11 +10,11 @@ export interface ChartInput {
   readonly width: number;
   /** The available height. On phones the picture takes what it needs. */
   readonly height: number;
-  /** The maximum of the scale of messages sent per second. Default: fitted to the samples. */
+  /** The upper end of the requests-per-second scale. Default: fitted to the samples. */
   readonly maxSent?: number;
 }
 
-/** What a shape means. The style sheet gives each its colour. */
+/** The meaning of a shape, which determines its colour in the style sheet. */
 export type Tone =
   | 'first'
   | 'retries'
@@ -29,7 +29,7 @@ export type Tone =
 
 export interface PanelShape {
   readonly id: 'sent' | 'done' | 'latency';
-  /** The y coordinate of its zero. */
+  /** The y coordinate of the panel's zero line. */
   readonly bottom: number;
   readonly top: number;
   readonly areas: readonly { readonly tone: Tone; readonly path: string }[];
@@ -75,7 +75,7 @@ export function chartShapes(input: ChartInput): ChartShapes {
   const free = Math.max(MIN_HEIGHT, Math.min(MAX_HEIGHT, height - 3 * title - AXIS));
   const heights = isNarrow ? NARROW_HEIGHTS : SHARES.map((share) => Math.floor(share * free));
   const panelBounds = (panel: number): PanelBounds => {
-    const bottom = heights.slice(0, panel + 1).reduce((sum, tall) => sum + tall + title, 0);
+    const bottom = heights.slice(0, panel + 1).reduce((sum, panelHeight) => sum + panelHeight + title, 0);
     return { top: bottom - (heights[panel] ?? 0), bottom, width };
   };
   const outageX = timeToX(OUTAGE_FROM_MS, width);
@@ -100,7 +100,7 @@ function sentPanel(bounds: PanelBounds, { samples, maxSent }: ChartInput): Panel
   return {
     id: 'sent',
     ...bounds,
-    marks: [max / 2, max].map((value) => ({ y: y(value), text: countText(value) })),
+    marks: [max / 2, max].map((value) => ({ y: y(value), text: formatCount(value) })),
     areas: [
       { tone: 'first', path: area(samples, first) },
       { tone: 'retries', path: area(samples, all, first) },
@@ -139,7 +139,7 @@ function latencyPanel(bounds: PanelBounds, samples: readonly FleetSample[]): Pan
   return {
     id: 'latency',
     ...bounds,
-    marks: [{ y: y(max), text: secondsText(max) }],
+    marks: [{ y: y(max), text: formatDuration(max) }],
     areas: [],
     lines: [
       { tone: 'limit', path: `M0 ${y(timeoutMs)}H${bounds.width}` },
@@ -163,16 +163,16 @@ class Plot {
     return round(bottom - (Math.min(value, this.#max) / this.#max) * (bottom - top));
   };
 
-  readonly line = (samples: readonly FleetSample[], of: Curve): string => `M${this.#points(samples, of).join('L')}`;
+  readonly line = (samples: readonly FleetSample[], curve: Curve): string => `M${this.#points(samples, curve).join('L')}`;
 
-  readonly area = (samples: readonly FleetSample[], of: Curve, above: Curve = () => 0): string =>
-    `${this.line(samples, of)}L${this.#points(samples, above).toReversed().join('L')}Z`;
+  readonly area = (samples: readonly FleetSample[], curve: Curve, above: Curve = () => 0): string =>
+    `${this.line(samples, curve)}L${this.#points(samples, above).toReversed().join('L')}Z`;
 
   /** The first and the last sample are extended to the ends of the axis. */
-  #points(samples: readonly FleetSample[], of: Curve): string[] {
+  #points(samples: readonly FleetSample[], curve: Curve): string[] {
     return samples.map((sample, i) => {
       const atMs = i === 0 ? 0 : i === samples.length - 1 ? untilMs : sample.atMs + sampleMs / 2;
-      return `${timeToX(atMs, this.#bounds.width)} ${this.y(of(sample))}`;
+      return `${timeToX(atMs, this.#bounds.width)} ${this.y(curve(sample))}`;
     });
   }
 }
@@ -198,10 +198,10 @@ function round(value: number): number {
   return Math.round(value * 10) / 10;
 }
 
-export function countText(value: number): string {
+export function formatCount(value: number): string {
   return Math.round(value).toLocaleString('en');
 }
 
-export function secondsText(ms: number): string {
+export function formatDuration(ms: number): string {
   return ms < 1_000 ? `${Math.round(ms)} ms` : `${Number((ms / 1_000).toFixed(1))} s`;
 }

@@ -1,4 +1,4 @@
-/** Says in one sentence what happened to the fleet. */
+/** Describes in one sentence whether and when the service recovered. */
 import type { FleetSample } from '@polder/resilience/fleet';
 import { CAPACITY, OUTAGE_FROM_MS, type Settings } from './settings.ts';
 
@@ -28,12 +28,12 @@ export function recoveryMs(samples: readonly FleetSample[], { load, outageS }: S
 
 export function describeOutage(samples: readonly FleetSample[], settings: Settings): Story {
   const recovered = recoveryMs(samples, settings);
-  const outage = `The outage lasts ${secondsText(settings.outageS)}.`;
+  const outage = `The outage lasts ${formatSeconds(settings.outageS)}.`;
   if (recovered === null) {
     return { main: `${outage} The service never comes back.`, more: explainCollapse(settings), isBroken: true };
   }
   const seconds = Math.round(recovered / 1_000);
-  const when = seconds < 1 ? 'as soon as it ends' : `${secondsText(seconds)} later`;
+  const when = seconds < 1 ? 'as soon as it ends' : `${formatSeconds(seconds)} later`;
   return { main: `${outage} The service is back ${when}.`, more: explainRecovery(settings), isBroken: false };
 }
 
@@ -50,6 +50,6 @@ function explainRecovery({ retries, budget, breaker, load }: Settings): string {
   return `It was lucky: ${load} of ${CAPACITY} possible calls left room for the retries.`;
 }
 
-function secondsText(seconds: number): string {
+function formatSeconds(seconds: number): string {
   return seconds === 1 ? 'one second' : `${seconds} seconds`;
 }

@@ -6,7 +6,7 @@ import { HerdControls, ShopControls } from './experiment-controls.tsx';
 import { type Experiment, formatExperiment, parseExperiment, runExperiment } from './experiments.ts';
 import { show, shown } from './fleet.ts';
 import { formatSettings, LOAD, OUTAGE, parseSettings, type Settings } from './settings.ts';
-import { countText } from './shapes.ts';
+import { formatCount } from './shapes.ts';
 import { describeOutage, type Story } from './story.ts';
 
 /** The view's experiments, each with the prefix of its view state. */
@@ -97,7 +97,7 @@ function OutageWords({ run }: ViewProps): JSX.Element {
           label="New calls"
           {...LOAD}
           value={load}
-          text={`${countText(load)} a second`}
+          text={`${formatCount(load)} a second`}
           onChange={(value) => change({ load: value })}
         />
         <Slider

@@ -1,8 +1,8 @@
-/** A nonlinear time axis, on which every moment gets space, however soon it follows the previous one. */
+/** A nonlinear time axis that gives every event its own space, however soon it follows the previous one. */
 
 import type { ChartClock } from '@polder/core/clocks';
 
-/** Longer silences take more space, but never more than this many steps. */
+/** Longer gaps take more space, up to this many steps. */
 const MAX_GAP_STEPS = 4;
 /** The margin on both sides of a highlighted moment. */
 const MARGIN_STEPS = 3.6;

@@ -127,8 +127,8 @@ function laneEnds(log: EventLog, depths: Float64Array): number[] {
 // ── Lanes of clients ─────────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * Up to this many clients get a lane each. Beyond that they share lanes, because every unknown outcome gives a client a
- * new process number.
+ * Up to this many clients get their own lane. Beyond that they share lanes, because every unknown outcome gives a
+ * client a new process number.
  */
 const MAX_DEDICATED_LANES = 8;
 const MAX_NAMES_PER_LANE = 2;
@@ -140,7 +140,8 @@ export interface ClientLanes {
 }
 
 /**
- * `moments` has the client of each event, in order. `noun` prefixes the lane names, and `names` replaces the numbers.
+ * Assigns clients to lanes. `moments` lists the client of each event, in order. `noun` prefixes the lane names, and
+ * `names` replaces the client numbers.
  */
 export function clientLanes(
   moments: readonly number[],
@@ -165,10 +166,10 @@ export function clientLanes(
     members[lane]?.push(client);
     laneOf.set(client, lane);
   }
-  const nameOf = (numbers: readonly number[]): string =>
+  const laneName = (numbers: readonly number[]): string =>
     `${noun} ${numbers
       .slice(0, MAX_NAMES_PER_LANE)
       .map((client) => names?.get(client) ?? client)
       .join(', ')}${numbers.length > MAX_NAMES_PER_LANE ? '…' : ''}`;
-  return { lanes: members.map((numbers) => ({ name: nameOf(numbers), type: 'client' })), laneOf };
+  return { lanes: members.map((numbers) => ({ name: laneName(numbers), type: 'client' })), laneOf };
 }

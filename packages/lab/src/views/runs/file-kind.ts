@@ -1,4 +1,4 @@
-/** Rejects files that cannot be a run by their size and first bytes, without reading them in full. */
+/** Rejects unsupported files by their size and first bytes, without reading them in full. */
 
 /** The number of leading bytes that `rejectForeignFile` examines. */
 export const HEAD_BYTES = 4_096;
@@ -30,7 +30,10 @@ export function rejectForeignFile(name: string, size: number, head: Uint8Array):
   }
 }
 
-/** Text has hardly any control characters besides white space and colour codes, but UTF-16 has a NUL in most characters. */
+/**
+ * Detects binary data. Text has hardly any control characters besides white space and colour codes, except that UTF-16
+ * has a NUL in most characters.
+ */
 function isBinary(start: string): boolean {
   // A byte-order mark.
   if (/^(\xff\xfe|\xfe\xff|\0\0\xfe\xff)/.test(start)) return false;

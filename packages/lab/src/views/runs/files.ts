@@ -34,7 +34,7 @@ export class Files {
   /** Where the open file came from. */
   origin: ToWorker | null = null;
   readonly progress = signal<Progress | null>(null);
-  /** Why the last file could not be opened. Empty if it was. */
+  /** Why the last file could not be opened, or empty if it opened. */
   readonly problem = signal('');
   readonly viewNumber = signal(0);
   /** The selected mark of the current chart, or -1. */
@@ -269,7 +269,10 @@ export class Files {
     });
   }
 
-  /** The user may already be looking around, so the diagram only moves if the finding has a focus. */
+  /**
+   * Shows the checker's result. The user may already be exploring the diagram, so it only moves if the finding has a
+   * focus.
+   */
   #onFound(finding: Finding, view: NamedChart | null): void {
     const opened = this.opened.peek();
     if (opened === null) return;
@@ -289,8 +292,8 @@ export class Files {
 // ── Causes and effects ───────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * Returns the causal past and future of a mark (Lamport 1978): what the same process did before, the messages that it
- * had received, and what led to those. Without messages, only the clock tells the order: what ended before it began.
+ * Returns the causal past and future of a mark (Lamport 1978). The past is the process's earlier events, the messages
+ * it received, and their causes. In a chart without messages, it is the operations that ended before this one began.
  */
 export function causalCone({ lanes, marks, arrows, bars }: Chart, mark: number): Cone {
   if (arrows.length === 0) {
@@ -307,7 +310,7 @@ export function causalCone({ lanes, marks, arrows, bars }: Chart, mark: number):
   }
   const byLane: number[][] = lanes.map(() => []);
   for (const [i, { lane }] of marks.entries()) byLane[lane]?.push(i);
-  const xOf = (each: number | undefined, fallback: number): number => marks[each ?? -1]?.x ?? fallback;
+  const markX = (each: number | undefined, fallback: number): number => marks[each ?? -1]?.x ?? fallback;
   const past = findReachable(byLane, marks, mark, into);
   const future = findReachable(
     byLane.map((each) => each.toReversed()),
@@ -316,8 +319,8 @@ export function causalCone({ lanes, marks, arrows, bars }: Chart, mark: number):
     outOf,
   );
   return {
-    before: past.map((each) => xOf(each, Number.NEGATIVE_INFINITY)),
-    after: future.map((each) => xOf(each, Number.POSITIVE_INFINITY)),
+    before: past.map((each) => markX(each, Number.NEGATIVE_INFINITY)),
+    after: future.map((each) => markX(each, Number.POSITIVE_INFINITY)),
   };
 }
 
@@ -335,9 +338,9 @@ function findReachable(
   for (let mark = open.pop(); mark !== undefined; mark = open.pop()) {
     const { lane } = marks[mark] as ChartMark;
     const until = (positions[mark] as number) + 1;
-    const ofLane = byLane[lane] as readonly number[];
+    const laneMarks = byLane[lane] as readonly number[];
     for (let position = covered[lane] as number; position < until; position++) {
-      open.push(...(steps.get(ofLane[position] as number) ?? []));
+      open.push(...(steps.get(laneMarks[position] as number) ?? []));
     }
     covered[lane] = Math.max(covered[lane] as number, until);
   }

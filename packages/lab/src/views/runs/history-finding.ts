@@ -103,7 +103,7 @@ function checkTransactionHistory(events: readonly HistoryEvent[], where: CheckIn
   return { result: 'broken', title, more, focus, order: describeCycle(violation), notes: [] };
 }
 
-/** Each transaction of a cycle must come before the next one, and the last one before the first. */
+/** Lists the transactions of a dependency cycle: each must precede the next, and the last must precede the first. */
 function describeCycle({ transactions, cycle }: TransactionViolation): Finding['order'] {
   if (cycle.length === 0) return null;
   const steps = cycle.map(({ from }, i): Step => {

@@ -91,14 +91,14 @@ const TITLE_HEIGHT = 34;
 const CLIENT = { min: 26, max: 54 } as const;
 const PROCESS = { min: 34, max: 96 } as const;
 const TICK_SPACING = 120;
-/** Dots that are closer than this hide each other. */
+/** Dots closer than this overlap, so only one is drawn. */
 const MIN_DOT_SPACING = 1.5;
 /** In a bar narrower than this, the text is drawn beside it instead of being truncated. */
 const MIN_TRUNCATE_WIDTH = 80;
 
 export function laneNamesWidth({ lanes }: Pick<Chart, 'lanes'>, width: number): number {
   const longest = Math.max(...lanes.slice(0, 200).map(({ name }) => textWidth(name)), 0);
-  // Names are bold.
+  // The factor allows for the bold font of the names.
   return Math.min(width < 500 ? 92 : 160, longest * 1.25 + 18);
 }
 
@@ -106,16 +106,16 @@ export function layOut(chart: Chart, frame: Frame, cone: Cone | null): Shapes {
   const left = laneNamesWidth(chart, frame.width);
   const { window, width, height } = frame;
   const scale = (width - left) / (window.to - window.from);
-  const xOf = (x: number): number => left + (x - window.from) * scale;
+  const toX = (x: number): number => left + (x - window.from) * scale;
   const { lanes: all, titles, contentHeight } = layOutLanes(chart, frame);
   const isVisible = (lane: number): boolean => {
     const { y, height: own } = all[lane] as LaneShape;
     return y + own > 0 && y - own < height - TICKS_HEIGHT;
   };
-  const yOf = (lane: number): number => (all[lane] as LaneShape).y;
-  const bars = layOutBars(chart, window, xOf, all);
-  const dots = layOutDots(chart, window, xOf, all, isVisible);
-  const arrows = layOutArrows(chart, window, xOf, yOf, isVisible);
+  const laneY = (lane: number): number => (all[lane] as LaneShape).y;
+  const bars = layOutBars(chart, window, toX, all);
+  const dots = layOutDots(chart, window, toX, all, isVisible);
+  const arrows = layOutArrows(chart, window, toX, laneY, isVisible);
   const labels = placeLabels({ chart, dots, arrows, bars, left, right: width });
   return {
     left,
@@ -124,15 +124,15 @@ export function layOut(chart: Chart, frame: Frame, cone: Cone | null): Shapes {
     bars,
     arrows,
     dots,
-    spans: layOutSpans(chart, window, xOf, all, isVisible),
-    cone: cone === null ? [] : coneShapes(cone, all, xOf, left, width),
+    spans: layOutSpans(chart, window, toX, all, isVisible),
+    cone: cone === null ? [] : coneShapes(cone, all, toX, left, width),
     labels,
-    ticks: layOutTicks(chart, window, xOf, scale),
+    ticks: layOutTicks(chart, window, toX, scale),
     contentHeight,
   };
 }
 
-/** Clients need less space than replicas, between which messages travel. */
+/** Lays out the lanes. Client lanes are lower than replica lanes, which need space for message arrows. */
 function layOutLanes(
   { lanes }: Chart,
   { height, top }: Frame,
@@ -170,7 +170,7 @@ function layOutLanes(
 function layOutBars(
   { bars }: Chart,
   window: Window,
-  xOf: (x: number) => number,
+  toX: (x: number) => number,
   lanes: readonly LaneShape[],
 ): BarShape[] {
   const shapes: BarShape[] = [];
@@ -179,14 +179,14 @@ function layOutBars(
     if (x > window.to) break;
     if (endX < window.from) continue;
     const { y, height } = lanes[lane] as LaneShape;
-    const [start, end] = [xOf(x), xOf(endX)];
+    const [start, end] = [toX(x), toX(endX)];
     // When zoomed out, skips bars that the previous one would cover.
     if (end < (drawn.get(lane) ?? Number.NEGATIVE_INFINITY) + MIN_DOT_SPACING) continue;
     drawn.set(lane, end);
     const own = Math.min(30, height - 6);
     const width = Math.max(2, end - start);
     // The text starts at the visible part of a long bar.
-    const space = own < 17 ? 0 : end - Math.max(start, xOf(window.from)) - 14;
+    const space = own < 17 ? 0 : end - Math.max(start, toX(window.from)) - 14;
     const hasIcon = space > textWidth(text) + 26;
     const whole = fitText(text, hasIcon ? space - 18 : space);
     const inside = whole === text || space > MIN_TRUNCATE_WIDTH ? whole : '';
@@ -198,7 +198,7 @@ function layOutBars(
 function layOutDots(
   { marks }: Chart,
   window: Window,
-  xOf: (x: number) => number,
+  toX: (x: number) => number,
   lanes: readonly LaneShape[],
   isVisible: (lane: number) => boolean,
 ): DotShape[] {
@@ -208,7 +208,7 @@ function layOutDots(
     const { lane, x, tone } = marks[i] as ChartMark;
     if (x > window.to + 1) break;
     const { type, y } = lanes[lane] as LaneShape;
-    const at = xOf(x);
+    const at = toX(x);
     if (type === 'client' || !isVisible(lane) || at < (drawn.get(lane) ?? Number.NEGATIVE_INFINITY) + MIN_DOT_SPACING)
       continue;
     drawn.set(lane, at);
@@ -234,16 +234,16 @@ const MAX_ARROWS = 4_000;
 function layOutArrows(
   { arrows }: Chart,
   window: Window,
-  xOf: (x: number) => number,
-  yOf: (lane: number) => number,
+  toX: (x: number) => number,
+  laneY: (lane: number) => number,
   isVisible: (lane: number) => boolean,
 ): ArrowShape[] {
   const shapes: ArrowShape[] = [];
   for (const { x, endX, lane, toLane, from, to, type } of arrows) {
     if (x > window.to) break;
     if (endX < window.from || !(isVisible(lane) || isVisible(toLane))) continue;
-    const [x1, y1] = [xOf(x), yOf(lane)];
-    const [x2, y2] = [xOf(endX), yOf(toLane)];
+    const [x1, y1] = [toX(x), laneY(lane)];
+    const [x2, y2] = [toX(endX), laneY(toLane)];
     // The line of a lost message ends before its receiver.
     const share = type === 'lost' ? 0.6 : 1;
     shapes.push({ from, to, type, x1, y1, x2: x1 + (x2 - x1) * share, y2: y1 + (y2 - y1) * share });
@@ -255,22 +255,22 @@ function layOutArrows(
 function layOutSpans(
   { spans }: Chart,
   window: Window,
-  xOf: (x: number) => number,
+  toX: (x: number) => number,
   lanes: readonly LaneShape[],
   isVisible: (lane: number) => boolean,
 ): SpanShape[] {
   return spans.flatMap(({ lane, x, endX, type }) => {
     if (endX < window.from || x > window.to || !isVisible(lane)) return [];
     const { y, height } = lanes[lane] as LaneShape;
-    const start = xOf(Math.max(x, window.from));
-    return { type, x: start, width: xOf(Math.min(endX, window.to)) - start, y, height };
+    const start = toX(Math.max(x, window.from));
+    return { type, x: start, width: toX(Math.min(endX, window.to)) - start, y, height };
   });
 }
 
 function coneShapes(
   { before, after }: Cone,
   lanes: readonly LaneShape[],
-  xOf: (x: number) => number,
+  toX: (x: number) => number,
   left: number,
   right: number,
 ): ConeShape[] {
@@ -278,21 +278,21 @@ function coneShapes(
   return lanes.map(({ lane, y, height }) => ({
     y: y - height / 2,
     height,
-    beforeX: inside(xOf(before[lane] as number)),
-    afterX: inside(xOf(after[lane] as number)),
+    beforeX: inside(toX(before[lane] as number)),
+    afterX: inside(toX(after[lane] as number)),
   }));
 }
 
 function layOutTicks(
   { clock, length }: Chart,
   window: Window,
-  xOf: (x: number) => number,
+  toX: (x: number) => number,
   scale: number,
 ): Shapes['ticks'] {
   const step = roundStep(TICK_SPACING / scale);
   const ticks: { x: number; text: string }[] = [];
   for (let x = Math.ceil(Math.max(0, window.from) / step) * step; x <= Math.min(length, window.to); x += step) {
-    ticks.push({ x: xOf(x), text: clock === null ? x.toLocaleString('en') : timeText(timeAt(clock, x)) });
+    ticks.push({ x: toX(x), text: clock === null ? x.toLocaleString('en') : formatTime(timeAt(clock, x)) });
   }
   return ticks.filter(({ text }, i) => text !== ticks[i - 1]?.text);
 }
@@ -302,7 +302,7 @@ function roundStep(min: number): number {
   return ([1, 2, 5, 10].find((factor) => factor * power >= min) ?? 10) * power;
 }
 
-export function timeText(us: number): string {
+export function formatTime(us: number): string {
   return us < 10_000_000
     ? `${(us / 1_000).toLocaleString('en', { maximumFractionDigits: 1 })} ms`
     : `${(us / 1e6).toFixed(2)} s`;

@@ -16,7 +16,9 @@ import { type ReplayRequest, replay } from './replay.ts';
 import { type ReplayedRun, renumberSteps, toOpenedFile } from './replayed-run.ts';
 import { plural, valueText } from './words.ts';
 
-/** Matches a line with a process and its vector clock, or a log's header line with the pattern for the clocks. */
+/**
+ * Matches a line with a process and its vector clock, or a ShiViz header line with the regular expression for clocks.
+ */
 const CLOCK = /^(?:\d+ )?\S+ \{\s*\\?"[^{}\n]*\\?":\s*\d+[^{}\n]*\}|^.*\(\?<clock>/m;
 const TRACE = /^\s*\{\s*"polder":\s*"trace"/;
 /** Every history format contains this word. */

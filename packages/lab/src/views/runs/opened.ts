@@ -38,7 +38,7 @@ export interface OpenedFile {
   readonly name: string;
   readonly views: readonly NamedChart[];
   readonly finding: Finding;
-  /** The run, which the page can show in its ring of replicas. null if the file is not a run. */
+  /** The replayed run, which the page can show in the ring, or null if the file is not a run. */
   readonly told: ReplayedRun | null;
   /** How to replay the run of a saved page, or null if the page has no link. Absent for other files. */
   readonly plan?: Plan | null;
@@ -65,7 +65,7 @@ export interface ToWorker {
   readonly name: string;
   /** The content of a file, or a run of the page. */
   readonly source: Uint8Array | ReplayRequest;
-  /** A bug of the zoo to inject into all members, by its ID in `BUGS`, or null. */
+  /** The ID in `BUGS` of a zoo bug to inject into all members, or null. */
   readonly bug: string | null;
   /** The user's own scenario, to which a trace may belong, or null. */
   readonly own: OwnScenario | null;

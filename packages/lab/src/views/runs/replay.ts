@@ -52,7 +52,7 @@ export async function replay(
   };
 }
 
-/** Runs up to a change, as the engine did, so that it is applied after the same event. */
+/** Runs up to the time of a change, as the engine did, so that the change is applied after the same event. */
 function runLaneUntil(lane: Lane, atUs: number): void {
   while (!lane.isOver && lane.endUs <= atUs) lane.run(atUs + 1, EVENTS_PER_PROGRESS);
 }

@@ -8,7 +8,7 @@ import type { Finding, OpenedFile, Step } from './opened.ts';
 import { answerId, computeSpans, momentId, storyText, traceChart } from './trace-chart.ts';
 
 const SHOWN_MOMENTS = 5;
-/** The title of a finding's steps if no order of client operations explains the violation better. */
+/** The title of a finding's steps when the violation is not explained by an order of client operations. */
 export const LAST_MOMENTS = 'What happened last';
 
 type Steps = readonly StoryStep[];
@@ -83,21 +83,21 @@ function historyFinding(history: readonly HistoryEvent[], steps: Steps, members:
       return 'client' in event ? [[`${event.client} ${event.type === 'asked'} ${atUs}`, step] as const] : [];
     }),
   );
-  const endOf = (position: number | null): StoryStep | undefined => {
+  const findStep = (position: number | null): StoryStep | undefined => {
     const event = history[position ?? -1];
     return event && ends.get(`${event.process} ${event.type === 'invoke'} ${event.time}`);
   };
-  const idOf = (position: number | null): number => {
-    const step = endOf(position);
+  const findMarkId = (position: number | null): number => {
+    const step = findStep(position);
     if (step === undefined) return -1;
     return step.event.type === 'asked' ? momentId(step) : answerId(step.id);
   };
   const { order } = finding;
   const remapped =
-    order === null ? null : { ...order, steps: order.steps.map((each) => ({ ...each, id: idOf(each.id) })) };
-  const end = endOf(finding.focus);
+    order === null ? null : { ...order, steps: order.steps.map((each) => ({ ...each, id: findMarkId(each.id) })) };
+  const end = findStep(finding.focus);
   const more = end === undefined ? finding.more : explainResponse(steps, end, members) || finding.more;
-  return { ...finding, more, focus: idOf(finding.focus), order: remapped };
+  return { ...finding, more, focus: findMarkId(finding.focus), order: remapped };
 }
 
 function lastMoments(slice: Steps): Finding['order'] {
@@ -111,7 +111,7 @@ function lastMoments(slice: Steps): Finding['order'] {
   const shown = groups.slice(-SHOWN_MOMENTS);
   const steps = shown.map((group): Step => {
     const [first] = group as [StoryStep];
-    // Network events have no mark of their own, so the next member event stands in.
+    // Network events have no mark of their own, so the next member event is used instead.
     const anchor = slice.find(({ id, member }) => id >= first.id && member > 0) ?? first;
     return { id: momentId(anchor), text: storyText(group), after: `${(first.atUs / 1_000).toFixed(1)} ms` };
   });
@@ -122,7 +122,7 @@ function capitalize(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1);
 }
 
-/** Returns one to three sentences about the replica that gave this response. Empty if nothing is remarkable. */
+/** Returns one to three sentences about the replica that gave this response, or '' if there is nothing notable. */
 function explainResponse(steps: readonly StoryStep[], answer: StoryStep, members: number): string {
   const { member, atUs, asked } = answer;
   const begunUs = steps[asked]?.atUs ?? atUs;

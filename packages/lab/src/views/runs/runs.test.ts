@@ -21,7 +21,7 @@ const BUG = 'r9-leader-reads-unconfirmed';
 const example = (file: string): string => readFileSync(new URL(`./examples/${file}`, import.meta.url), 'utf8');
 
 /** Opens a file, and returns the view's final state. */
-async function opened(content: string | Uint8Array, bug: string | null = null): Promise<OpenedFile> {
+async function openContent(content: string | Uint8Array, bug: string | null = null): Promise<OpenedFile> {
   let shown: OpenedFile | null = null;
   const source = typeof content === 'string' ? new TextEncoder().encode(content) : content;
   await open({ name: 'file', source, bug, own: null }, (message) => {
@@ -60,31 +60,31 @@ describe('a saved page', () => {
     renderReport(TEMPLATE, { shown, hints, link });
 
   test('shows its run again, and can play it only if it has a link', async () => {
-    const { told, finding } = await opened(example('stale-read.trace.json'), BUG);
+    const { told, finding } = await openContent(example('stale-read.trace.json'), BUG);
     if (told === null) expect.fail('it is a run');
-    const linked = await opened(await renderPage({ told }, 'https://example.org/lab/#cluster?raft=3&seed=9&at=5'));
+    const linked = await openContent(await renderPage({ told }, 'https://example.org/lab/#cluster?raft=3&seed=9&at=5'));
     expect(linked.finding).toEqual(finding);
     expect(linked.plan?.setup).toMatchObject({ protocol: 'raft', members: 3, seed: 9 });
-    const end = await opened(await renderPage({ told: { ...told, steps: told.steps.slice(-40) } }, '', ['Replay it.']));
+    const end = await openContent(await renderPage({ told: { ...told, steps: told.steps.slice(-40) } }, '', ['Replay it.']));
     expect(end).toMatchObject({ plan: null, finding: { title: finding.title, notes: ['Replay it.'] } });
   });
 
   test('shows a log again', async () => {
-    const log = await opened(example('orders.shiviz'));
-    expect(await opened(await renderPage({ opened: log }))).toEqual(log);
+    const log = await openContent(example('orders.shiviz'));
+    expect(await openContent(await renderPage({ opened: log }))).toEqual(log);
   });
 
   test('is rejected if it is truncated or contains no run', async () => {
-    const page = await renderPage({ opened: await opened(example('orders.shiviz')) });
-    await expect(opened(page.slice(0, page.indexOf('id="run"') + 200))).rejects.toThrow('is damaged');
+    const page = await renderPage({ opened: await openContent(example('orders.shiviz')) });
+    await expect(openContent(page.slice(0, page.indexOf('id="run"') + 200))).rejects.toThrow('is damaged');
     for (const other of [TEMPLATE, '<!DOCTYPE html><p>Hello', '<svg xmlns="http://www.w3.org/2000/svg"/>'])
-      await expect(opened(other)).rejects.toThrow('contains no run');
+      await expect(openContent(other)).rejects.toThrow('contains no run');
   });
 });
 
 describe('a trace', () => {
-  test('says which replica gave the wrong answer, and what it did not know', async () => {
-    const file = await opened(example('stale-read.trace.json'), BUG);
+  test('names the replica that served a stale read, and the leader change that it missed', async () => {
+    const file = await openContent(example('stale-read.trace.json'), BUG);
     const { result, title, more, order } = file.finding;
     expect(result).toBe('broken');
     expect(title.replaceAll('\u00a0', ' ')).toBe('Client 3 read x = 1, but x = 2 was already written.');
@@ -101,7 +101,7 @@ describe('a trace', () => {
   });
 
   test('that no longer fails is reported as passing', async () => {
-    const { result, title } = (await opened(example('stale-read.trace.json'))).finding;
+    const { result, title } = (await openContent(example('stale-read.trace.json'))).finding;
     expect({ result, title }).toEqual({ result: 'kept', title: 'This run no longer breaks "Linearizability".' });
   });
 
@@ -151,7 +151,7 @@ describe('a trace', () => {
 
   test('of an unknown scenario is rejected with advice', async () => {
     const text = example('stale-read.trace.json').replace('"raft-steady"', '"constructor"');
-    await expect(opened(text)).rejects.toThrow(/scenario "constructor", which the page does not have. .*--scenario/);
+    await expect(openContent(text)).rejects.toThrow(/scenario "constructor", which the page does not have. .*--scenario/);
   });
 });
 
@@ -159,13 +159,13 @@ describe('a history', () => {
   test('with named clients shows their names', async () => {
     const event = (type: string, value: number | null) => JSON.stringify({ process: 'alice', type, f: 'read', value });
     const write = ['invoke', 'ok'].map((type) => JSON.stringify({ process: 'bob', type, f: 'write', value: 1 }));
-    const file = await opened([...write, event('invoke', null), event('ok', 2)].join('\n'));
+    const file = await openContent([...write, event('invoke', null), event('ok', 2)].join('\n'));
     expect(file.finding.title).toMatch(/^Process alice read 2/);
     expect(getChart(file).lanes.map(({ name }) => name)).toEqual(['process bob', 'process alice']);
   });
 
   test('that is not linearizable names the offending read, and shows its key first', async () => {
-    const file = await opened(example('register.edn'));
+    const file = await openContent(example('register.edn'));
     expect(file.finding.title.replaceAll('\u00a0', ' ')).toBe('Process 2 read x = 2, which no order explains.');
     expect(file.views.map(({ name }) => name)).toEqual(['Only x', 'All keys']);
     const bad = getChart(file).marks.find(({ id }) => id === file.finding.focus);
@@ -173,13 +173,13 @@ describe('a history', () => {
   });
 
   test.each<[string, readonly Partial<HistoryEvent>[], Finding['result'], RegExp]>([
-    ['without a contradiction', [{ type: 'invoke' }, {}], 'kept', /^One order explains/],
-    ['with a value from nowhere', [{ type: 'invoke' }, { value: 7 }], 'broken', /which nobody had written/],
-    ['without an answer', [{ type: 'invoke' }, { type: 'info' }], 'unknown', /cannot decide/],
+    ['that is linearizable', [{ type: 'invoke' }, {}], 'kept', /^One order explains/],
+    ['with a value that was never written', [{ type: 'invoke' }, { value: 7 }], 'broken', /which nobody had written/],
+    ['with only an unknown outcome', [{ type: 'invoke' }, { type: 'info' }], 'unknown', /cannot decide/],
     ['without operations', [], 'unknown', /no operations/],
   ])('%s', async (_, events, result, title) => {
     const text = events.length === 0 ? '[]' : history(events);
-    const { finding } = await opened(text);
+    const { finding } = await openContent(text);
     expect(finding.result).toBe(result);
     expect(finding.title.replaceAll('\u00a0', ' ')).toMatch(title);
   });
@@ -193,7 +193,7 @@ describe('a history', () => {
     const events = steps.flatMap((step) =>
       (['invoke', 'ok'] as const).map((type) => ({ type, f: 'txn', key: '', value: [step] })),
     );
-    const { finding } = await opened(history(events));
+    const { finding } = await openContent(history(events));
     expect(finding).toMatchObject({ result: 'kept', more: expect.stringContaining('serializability') });
     expect(finding.notes[0]).toContain('not strictly serializable');
   });
@@ -238,7 +238,7 @@ describe('a history', () => {
         ['r', 'y', [1]],
       ],
     );
-    const { finding } = await opened(
+    const { finding } = await openContent(
       history([a[0] as object, b[0] as object, a[1] as object, b[1] as object, ...last]),
     );
     expect(finding.title).toBe('No order explains these 2 transactions.');
@@ -247,7 +247,7 @@ describe('a history', () => {
 
   test('reports the assumed initial value, even if its reads are named "get"', async () => {
     const { title, notes } = (
-      await opened(
+      await openContent(
         history([
           { type: 'invoke', f: 'get' },
           { f: 'get', value: 7 },
@@ -261,8 +261,8 @@ describe('a history', () => {
   });
 
   test('that cannot be parsed is rejected with the reason and the line number', async () => {
-    await expect(opened('{:process 0 :type :invoke :value 1}')).rejects.toThrow(/^line 1 has no :f/);
-    await expect(opened('  ')).rejects.toThrow('This file is empty.');
+    await expect(openContent('{:process 0 :type :invoke :value 1}')).rejects.toThrow(/^line 1 has no :f/);
+    await expect(openContent('  ')).rejects.toThrow('This file is empty.');
   });
 });
 
@@ -285,22 +285,22 @@ describe('a file that is not a run', () => {
     ['a binary file', new Uint8Array(10_000)],
     ...[1, 2, 3].map((seed) => ['a binary file', noise(seed)] as const),
   ])('is identified as %s (%#)', async (kind, bytes) => {
-    await expect(opened(bytes)).rejects.toThrow(`file is ${kind}, not a run.`);
+    await expect(openContent(bytes)).rejects.toThrow(`file is ${kind}, not a run.`);
   });
 
   test.each(['# Notes\n\nDear diary', '{ "name": "shop" }', 'a,b\n1,2\n'])('is rejected: %j', async (text) => {
-    await expect(opened(text)).rejects.toThrow('file is not a run. Open a saved run,');
+    await expect(openContent(text)).rejects.toThrow('file is not a run. Open a saved run,');
   });
 
   test('is not confused with a history in another encoding', async () => {
     const text = example('register.edn');
-    const { finding } = await opened(text);
+    const { finding } = await openContent(text);
     for (const mark of ['', '\ufeff']) {
       const littleEndian = Buffer.from(mark + text, 'utf16le');
-      expect((await opened(littleEndian)).finding).toEqual(finding);
-      expect((await opened(littleEndian.swap16())).finding).toEqual(finding);
+      expect((await openContent(littleEndian)).finding).toEqual(finding);
+      expect((await openContent(littleEndian.swap16())).finding).toEqual(finding);
     }
-    await expect(opened(latin1(`; caf\xe9\n${text}`))).rejects.toThrow('iconv');
+    await expect(openContent(latin1(`; caf\xe9\n${text}`))).rejects.toThrow('iconv');
   });
 
   test('is rejected unread if it is too large', async () => {
@@ -316,7 +316,7 @@ describe('a file that is not a run', () => {
 
 describe('a log with vector clocks', () => {
   test('puts each event right of its causes', async () => {
-    const chart = getChart(await opened(example('orders.shiviz')));
+    const chart = getChart(await openContent(example('orders.shiviz')));
     expect(chart.lanes.map(({ name }) => name)).toEqual(['shop', 'stock', 'payments', 'mail']);
     expect(chart.arrows.length).toBeGreaterThan(5);
     for (const { x, endX } of chart.arrows) expect(endX).toBeGreaterThan(x);
@@ -329,12 +329,12 @@ describe('a log with vector clocks', () => {
       '\\[(?<host>\\S*)\\] (?<clock>{.*}) (?<event>.*)\n\n[a] {"a":1} asks\n[b] {"a":1,"b":1} hears\n',
     ],
   ])('%s is recognized', async (_, text) => {
-    expect((await opened(text)).finding.title).toBe('2 events of 2 processes.');
+    expect((await openContent(text)).finding.title).toBe('2 events of 2 processes.');
   });
 
-  test('with a wrong clock says which line, and what it should have been', async () => {
+  test('with an invalid clock reports the line and the expected clock', async () => {
     const text = example('orders.shiviz').replace('"stock":1}', '"stock":3}');
-    await expect(opened(text)).rejects.toThrow(/^Line \d+ has a wrong clock: stock: .* It says .*, and should say/);
+    await expect(openContent(text)).rejects.toThrow(/^Line \d+ has a wrong clock: stock: .* It says .*, and should say/);
   });
 });
 
@@ -343,7 +343,7 @@ test.each(['stale-read.trace.json', 'register.edn', 'orders.shiviz'])(
   async (name) => {
     const text = example(name);
     const saved = new Uint8Array(Buffer.from(`\ufeff${text.replaceAll('\n', '\r\n')}`, 'utf16le'));
-    expect((await opened(saved, BUG)).finding).toEqual((await opened(text, BUG)).finding);
+    expect((await openContent(saved, BUG)).finding).toEqual((await openContent(text, BUG)).finding);
   },
 );
 
@@ -376,8 +376,8 @@ describe('the diagram', () => {
     { process: i % 20, f: 'write', value: i },
   ]).flat();
 
-  test('of many events draws no more than the pixels can show', async () => {
-    const chart = getChart(await opened(history(events)));
+  test('of many events draws at most one bar per pixel and lane', async () => {
+    const chart = getChart(await openContent(history(events)));
     expect(chart.marks).toHaveLength(20_000);
     const whole = layOut(chart, frame(chart), null);
     expect(whole.bars.length).toBeLessThan(20 * 900);
@@ -385,8 +385,8 @@ describe('the diagram', () => {
     expect(part.bars.length).toBeLessThanOrEqual(12);
   });
 
-  test('finds what the user clicks', async () => {
-    const chart = getChart(await opened(example('orders.shiviz')));
+  test('finds the mark under a click', async () => {
+    const chart = getChart(await openContent(example('orders.shiviz')));
     const shapes = layOut(chart, frame(chart), null);
     for (const { mark, x, y } of shapes.dots) expect(markAt(shapes, x + 2, y - 3)).toBe(mark);
     expect(markAt(shapes, -100, -100)).toBe(-1);
