@@ -5,7 +5,7 @@ import page from './vite.config.ts';
 
 export default defineConfig({
   ...page,
-  plugins: [inOneFile()],
+  plugins: [singleFilePlugin()],
   build: {
     ...page.build,
     cssCodeSplit: false,
@@ -14,7 +14,7 @@ export default defineConfig({
 });
 
 /** Inlines scripts and styles into the page, and allows only those in its Content-Security-Policy. */
-function inOneFile(): Plugin {
+function singleFilePlugin(): Plugin {
   return {
     name: 'in-one-file',
     enforce: 'post',
@@ -27,7 +27,7 @@ function inOneFile(): Plugin {
       }
       const html = bundle['report.html'];
       if (html?.type !== 'asset') throw new Error('The report has no page.');
-      const policy = `default-src 'none'; script-src '${hashOf(script)}'; style-src '${hashOf(style)}'; base-uri 'none'; form-action 'none'`;
+      const policy = `default-src 'none'; script-src '${cspHash(script)}'; style-src '${cspHash(style)}'; base-uri 'none'; form-action 'none'`;
       const head = `<meta http-equiv="Content-Security-Policy" content="${policy}">\n    <style>${style}</style>`;
       html.source = String(html.source)
         .replace(/\s*<(script type="module"|link rel="stylesheet")[^>]*>(<\/script>)?/g, '')
@@ -37,6 +37,6 @@ function inOneFile(): Plugin {
   };
 }
 
-function hashOf(text: string): string {
+function cspHash(text: string): string {
   return `sha256-${createHash('sha256').update(text).digest('base64')}`;
 }

@@ -1,16 +1,16 @@
-/** Finds the first visible event that occurs in one of two worlds but not in the other. */
+/** Finds the first visible event that occurs in only one of two side-by-side runs (worlds). */
 import type { Words } from '../ring/names.tsx';
 import { type ClientOperation, listOperations, formatKeyValue } from '../run/client-operations.ts';
 import { latest, type MemberState, type Recording } from '../run/recording.ts';
 
-/** Two runs with the same clients and the same faults. The replicas of one keep a rule, and those of the other do not. */
+/** Two runs with the same clients and faults. The replicas follow a rule in one run, and break it in the other. */
 export interface Worlds<Each> {
   readonly withRule: Each;
   readonly withoutRule: Each;
 }
 
 export interface Difference {
-  /** The moment at which it becomes visible. */
+  /** The time at which the difference becomes visible. */
   readonly atUs: number;
   readonly words: Words;
   /** The replica that acts differently, or 0. */
@@ -22,18 +22,18 @@ export interface Difference {
 /** A visible event of a run. */
 interface VisibleEvent {
   readonly atUs: number;
-  /** When the picture shows it best, if that is later. */
+  /** The time at which the picture shows the event best, if that is later than `atUs`. */
   readonly seenUs?: number;
-  /** What the event is about, such as one request. Two events with the same subject exclude each other. */
+  /** What the event is about, such as one request. Events are matched across the two runs by subject. */
   readonly subject: string;
   readonly member: number;
   readonly request?: number;
-  /** Who acts, and what it does. */
+  /** The subject of the sentence. `does` is its predicate. */
   readonly who: Words;
   readonly does: Words;
   /** Details that may differ between the worlds without counting as a difference. */
   readonly detail?: string;
-  /** The phrase for what the actor does in the world without this event. */
+  /** The predicate to use for the run in which this event does not occur. */
   readonly otherwise: string;
 }
 
@@ -98,7 +98,7 @@ function responseEvents({ f, key, value, end }: ClientOperation, request: number
   return [{ atUs: end.atUs, seenUs, subject: `request ${request}`, member: 0, request, ...answer }];
 }
 
-/** Returns the won elections and the commits. */
+/** Returns the events for elections won and entries committed. */
 function decisionEvents({ moments, members, size }: Recording): VisibleEvent[] {
   return moments.flatMap(({ atUs, type, member, text }): VisibleEvent[] => {
     const common = { atUs, member, who: [member], subject: `${type} ${type === 'saved' ? text : member}` };

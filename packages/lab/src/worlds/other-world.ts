@@ -1,4 +1,7 @@
-/** Runs the second world in its own engine. It has no playhead: views show it at the time of the page's run. */
+/**
+ * Runs the second of two side-by-side runs (worlds) in its own engine. It has no playhead: views show it at the same
+ * time as the page's run.
+ */
 import { effect } from '@preact/signals';
 import type { Plan } from '../run/messages.ts';
 import type { Recording } from '../run/recording.ts';
@@ -9,11 +12,12 @@ let otherStore: RunStore | null = null;
 let openedKey = '';
 
 /**
- * Returns the recording of this plan, or null until it reaches `untilUs`; the calling component is then re-rendered.
- * There is one other world at a time, so all views must ask for the same one. Its failures become notices of `run`.
+ * Returns the recording of this plan, or null until it reaches `untilUs`, at which point the calling component
+ * re-renders. Only one such run exists at a time, so all views must request the same plan. Its errors are shown as
+ * notices of `run`.
  */
 export function otherWorld(run: RunStore, plan: Plan, untilUs: number): Recording | null {
-  otherStore ??= start(run);
+  otherStore ??= createStore(run);
   const store = otherStore;
   const key = JSON.stringify([plan, untilUs]);
   const { recording } = store;
@@ -34,7 +38,7 @@ export function isRecordedUntil({ endUs, ending }: Recording, untilUs: number): 
   return endUs >= untilUs || ending !== null;
 }
 
-function start(run: RunStore): RunStore {
+function createStore(run: RunStore): RunStore {
   const store = createWorkerStore();
   effect(() => {
     if (store.notice.value !== '') run.notice.value = store.notice.value;

@@ -54,7 +54,10 @@ function preventLineBreaks(part: Words[number]): Words[number] {
   return typeof part === 'number' ? part : part.replaceAll(' = ', '\u00a0=\u00a0');
 }
 
-/** In a small ring, the labels of all the lost messages at the river's bank would cover the replicas. */
+/**
+ * Hides a lost message's label. In a small ring, the labels of all the messages dropped at the partition would cover
+ * the replicas.
+ */
 function hideLostLabel(flight: SceneFlight): SceneFlight {
   return flight.isLost ? { ...flight, word: '' } : flight;
 }

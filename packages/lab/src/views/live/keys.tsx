@@ -153,18 +153,18 @@ function Values({
   );
 }
 
-function Value({ value, isPresent: isCurrent }: { readonly value: LiveValue; readonly isPresent: boolean }): JSX.Element {
+function Value({ value, isPresent }: { readonly value: LiveValue; readonly isPresent: boolean }): JSX.Element {
   const { text, isText, sizeBytes, revision, lease } = value;
   const shownBytes = isText ? new TextEncoder().encode(text).length : text.length / 2;
   const facts = [
-    isCurrent ? 'now' : '',
+    isPresent ? 'now' : '',
     `revision ${formatCount(revision)}`,
     isText ? '' : 'no text, in hexadecimal',
     shownBytes < sizeBytes ? `the first ${formatCount(shownBytes)} of ${formatCount(sizeBytes)} bytes` : '',
     lease === null ? '' : `lease ${lease}`,
   ];
   return (
-    <li class={isCurrent ? 'present' : ''}>
+    <li class={isPresent ? 'present' : ''}>
       <pre>{text === '' ? <i>empty</i> : text}</pre>
       <small>{facts.filter((fact) => fact !== '').join(', ')}</small>
     </li>

@@ -150,7 +150,7 @@ describe('the connection', () => {
       const response = left.shift();
       return response === undefined ? new Promise(() => undefined) : Promise.resolve(response);
     }, 'secret');
-    return { connection, asked: requests };
+    return { connection, requests };
   }
 
   test('enters the phase "absent" behind a static file server', async () => {
@@ -160,7 +160,7 @@ describe('the connection', () => {
   });
 
   test('sends the secret in a header, and enters the phase "closed" if it is wrong', async () => {
-    const { connection, asked: requests } = connectionWith(new Response('{}', { status: 403 }));
+    const { connection, requests } = connectionWith(new Response('{}', { status: 403 }));
     connection.open();
     await expect.poll(() => connection.phase.value).toBe('closed');
     expect(requests[0]?.headers).toEqual({ 'x-polder-lab': 'secret' });
@@ -173,7 +173,7 @@ describe('the connection', () => {
         for (const chunk of [text.slice(0, 50), text.slice(50) + text.slice(0, 9)]) stream.enqueue(Buffer.from(chunk));
       },
     });
-    const { connection, asked: requests } = connectionWith(
+    const { connection, requests } = connectionWith(
       new Response('{"error":"This cluster requires a login."}', { status: 401 }),
       new Response(chunks, { headers: { 'content-type': 'text/event-stream' } }),
       new Response('{"error":"The user or the password is wrong."}', { status: 401 }),

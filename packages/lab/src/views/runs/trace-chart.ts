@@ -7,7 +7,7 @@ import { Axis } from './axis.ts';
 import { type ClientLanes, clientLanes } from './file-charts.ts';
 import { formatOperation, truncate, valueText } from './words.ts';
 
-/** How far a client's operation is drawn before its replica receives it, and after the response, in axis steps. */
+/** How far a client's operation extends before its replica receives it and after the response, in axis steps. */
 const CLIENT_OFFSET = 3.4;
 
 /** Returns the mark ID that all steps of one replica at one time share, whether or not all are drawn. */
@@ -29,7 +29,7 @@ class TraceChart {
   readonly #clients: ClientLanes;
   /** The mark of each step at a replica. */
   readonly #marks = new Map<number, number>();
-  readonly #memberOf = new Map<number, number>();
+  readonly #memberByStep = new Map<number, number>();
   /** The client's mark of each operation in progress, by client. */
   readonly #pending = new Map<number, { readonly mark: number; readonly step: StoryStep }>();
 
@@ -55,7 +55,7 @@ class TraceChart {
     for (const span of computeSpans(this.#steps, this.#members)) {
       const endX = span.toUs === null ? this.#axis.length : this.#axis.at(span.toUs);
       this.#builder.spans.push({
-        lane: this.#laneOf(span.member),
+        lane: this.#memberLane(span.member),
         x: this.#axis.at(span.fromUs),
         endX,
         type: span.type,
@@ -64,7 +64,7 @@ class TraceChart {
     return this.#builder.finish(this.#axis.length, this.#axis.clock);
   }
 
-  #laneOf(member: number): number {
+  #memberLane(member: number): number {
     return this.#clients.lanes.length + member - 1;
   }
 
@@ -84,7 +84,7 @@ class TraceChart {
       const labels = group.map(stepLabel).filter((label) => label !== '');
       const mark = this.#builder.mark({
         id: momentId(first),
-        lane: this.#laneOf(first.member),
+        lane: this.#memberLane(first.member),
         x: this.#axis.at(first.atUs),
         text,
         label: labels[0] ?? '',
@@ -92,7 +92,7 @@ class TraceChart {
       });
       for (const { id, member } of group) {
         this.#marks.set(id, mark);
-        this.#memberOf.set(id, member);
+        this.#memberByStep.set(id, member);
       }
     }
   }
@@ -123,25 +123,25 @@ class TraceChart {
         const sent = this.#marks.get(causes[0] ?? -1);
         if (sent === undefined) return;
         if (event.type === 'received') this.#builder.arrow(sent, mark, event.message.kind);
-        else this.#builder.lost(sent, this.#laneOf(member), x, event.message.kind);
+        else this.#builder.lost(sent, this.#memberLane(member), x, event.message.kind);
         return;
       }
       case 'did': {
         const sent = this.#marks.get(event.sent);
-        const isBetweenMembers = sent !== undefined && this.#memberOf.get(event.sent) !== member;
+        const isBetweenMembers = sent !== undefined && this.#memberByStep.get(event.sent) !== member;
         if (isBetweenMembers) this.#builder.arrow(sent, mark, event.deed.type === 'request' ? event.deed.line : '');
         return;
       }
       case 'sent':
         if (event.arrivesUs.length > 0) return;
-        this.#builder.lost(mark, this.#laneOf(event.to), x + 1, event.message.kind);
+        this.#builder.lost(mark, this.#memberLane(event.to), x + 1, event.message.kind);
         return;
       default:
         return;
     }
   }
 
-  /** Returns the client's mark, or -1 if the operation began before the chart. */
+  /** Ends a client's operation. Returns the client's mark, or -1 if the operation began before the chart starts. */
   #endOperation(client: number, id: number, x: number, outcome: 'ok' | 'fail' | 'info', value: unknown): number {
     const pending = this.#pending.get(client);
     this.#pending.delete(client);

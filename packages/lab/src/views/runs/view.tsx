@@ -44,8 +44,8 @@ function Stage(): JSX.Element {
 }
 
 /**
- * Opens the file or example in the address, else the page's run if it is hunted, replayed or has a violation. Falls
- * back to an example.
+ * Opens the file or example named in the URL. Otherwise opens the page's run if it comes from a hunt or a trace, or has
+ * a violation. Falls back to an example.
  */
 async function openInitial(run: RunStore): Promise<void> {
   const [, path, name] = SERVED_FILE.exec(run.viewState.peek()) ?? [];

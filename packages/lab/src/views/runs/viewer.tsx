@@ -1,4 +1,7 @@
-/** The parts that show an open file: verdict, controls, diagram and overview. The view and the saved page share them. */
+/**
+ * The components that show an open file: verdict, controls, diagram and overview. The Runs view and saved reports share
+ * them.
+ */
 
 import type { Chart } from '@polder/core/clocks';
 import { useComputed, useSignal, useSignalEffect } from '@preact/signals';
@@ -20,7 +23,7 @@ const ICONS: Readonly<Record<Finding['result'], string>> = {
   read: '',
 };
 
-/** The verdict, with what led to it. */
+/** The verdict and its explanation. */
 export function FindingView({ finding, files }: { readonly finding: Finding; readonly files: Files }): JSX.Element {
   const { result, title, more, order, notes } = finding;
   return (
@@ -220,7 +223,7 @@ export function Diagram({ files }: { readonly files: Files }): JSX.Element {
     const max = (shapes.peek()?.contentHeight ?? 0) - size.peek().height;
     top.value = Math.max(0, Math.min(max, top.peek() + by));
   };
-  const perPx = (): number => {
+  const stepsPerPx = (): number => {
     const { from, to } = files.window.peek();
     return (to - from) / (size.peek().width - (shapes.peek()?.left ?? 0));
   };
@@ -228,8 +231,8 @@ export function Diagram({ files }: { readonly files: Files }): JSX.Element {
     event.preventDefault();
     const left = shapes.peek()?.left ?? 0;
     if (event.offsetX < left || event.shiftKey) return scroll(event.deltaY + event.deltaX);
-    if (Math.abs(event.deltaX) > Math.abs(event.deltaY)) return files.move(event.deltaX * perPx());
-    files.zoom(event.deltaY > 0 ? 1.2 : 1 / 1.2, files.window.peek().from + (event.offsetX - left) * perPx());
+    if (Math.abs(event.deltaX) > Math.abs(event.deltaY)) return files.move(event.deltaX * stepsPerPx());
+    files.zoom(event.deltaY > 0 ? 1.2 : 1 / 1.2, files.window.peek().from + (event.offsetX - left) * stepsPerPx());
   };
   return (
     <div class="diagram" ref={box}>
@@ -247,7 +250,7 @@ export function Diagram({ files }: { readonly files: Files }): JSX.Element {
           if (last === null) return;
           const [x, y] = [event.clientX - last.x, event.clientY - last.y];
           press.current = { x: event.clientX, y: event.clientY, moved: last.moved + Math.abs(x) + Math.abs(y) };
-          files.move(-x * perPx());
+          files.move(-x * stepsPerPx());
           scroll(-y);
         }}
         onPointerUp={(event) => {
@@ -355,12 +358,12 @@ function computeOverview({ marks, spans, length }: Chart, width: number, height:
   }
   for (const [column, count] of columns.entries()) {
     if (count === 0) continue;
-    const high = Math.max(2, (count / max) * (middle - 6));
+    const barHeight = Math.max(2, (count / max) * (middle - 6));
     blocks.push({
       x: column * COLUMN,
       width: COLUMN - 1,
-      y: middle - high,
-      height: high,
+      y: middle - barHeight,
+      height: barHeight,
       colour: hasFault[column] === 1 ? 'bad' : 'line-2',
     });
   }

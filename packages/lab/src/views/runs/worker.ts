@@ -1,4 +1,4 @@
-/** Reads and checks one file. The page ends this worker if the user does not want to wait. */
+/** Web Worker that reads and checks one file. The page terminates it if the user cancels. */
 import { open } from './open.ts';
 import type { ToView, ToWorker } from './opened.ts';
 

@@ -1,6 +1,6 @@
 /**
- * The scenarios of the zoo view: a cluster with one injected bug. The engine and the search workers load those of a
- * protocol only when the user searches for one of its bugs.
+ * The scenarios of the zoo view: a cluster with one injected bug. The engine and the search workers load a protocol's
+ * scenarios only when the user searches for one of its bugs.
  */
 import type { RunReport } from '@polder/core/simulation';
 import type { AnyScenario, Instrumentation, Tap } from '../../engine/engine.ts';
@@ -12,8 +12,8 @@ export type WriteIndexes = Map<string, number>;
 
 export interface BugScenario {
   /**
-   * Returns the scenario that exposes a bug. The replicas report to the tap, and record their writes in `written`. With
-   * `untilRead`, a lost write does not end the run until a client's read reveals it.
+   * Returns the scenario that exposes a bug. The replicas report to the `tap` tracer, and record their writes in
+   * `written`. With `untilRead`, a lost write does not end the run until a client's read reveals it.
    */
   readonly scenarioOf: (bug: ZooBug, tap: Tap, written: WriteIndexes, untilRead: boolean) => AnyScenario;
   /** Whether the violation is visible in the picture. */
@@ -41,8 +41,8 @@ export function loadBugScenario({ protocol }: ZooBug): Promise<BugScenario> {
 }
 
 /**
- * Returns the scenario of a trace, for the engine, or null if it belongs to no bug. With `keepsRule`, it is the same
- * scenario without the bug.
+ * Returns the scenario that a trace names, or null if it is not a zoo scenario. With `keepsRule`, the bug is not
+ * injected.
  */
 export async function campaignOfTrace(
   name: string,

@@ -14,7 +14,7 @@ export type Guarantee =
 export type FaultMix = keyof typeof FAULT_MIXES;
 
 export interface Paper {
-  /** The text after "Read it in". */
+  /** The paper's name as it appears after "Read it in". */
   readonly name: string;
   readonly url: string;
 }
@@ -25,12 +25,12 @@ export interface ZooBug {
   readonly id: string;
   /** What the broken replicas do, in plain words. */
   readonly name: string;
-  /** The rule that they break, and the reason for that rule. */
+  /** The rule that the bug breaks. `why` is the reason for that rule. */
   readonly rule: string;
   readonly why: string;
   /** The section of the paper that states the rule. */
   readonly section: string;
-  /** The paper, if it is not the one of the protocol. */
+  /** The paper that states the rule, if it is not the protocol's main paper. */
   readonly paper?: Paper;
   /** Three other bugs, whose rules are the quiz's wrong answers. Those rules hold in this bug's runs. */
   readonly others: readonly [string, string, string];
@@ -42,7 +42,7 @@ const PAPERS: Readonly<Record<ZooProtocol, Paper>> = {
   raft: { name: 'the Raft paper', url: 'https://raft.github.io/raft.pdf' },
   paxos: { name: '“Paxos Made Simple”', url: 'https://lamport.azurewebsites.net/pubs/paxos-simple.pdf' },
   pbft: { name: 'the PBFT paper', url: 'https://pmg.csail.mit.edu/papers/osdi99.pdf' },
-  // “Sharing Memory Robustly in Message-Passing Systems”, which everybody calls by its authors' initials.
+  // “Sharing Memory Robustly in Message-Passing Systems”, commonly known by its authors' initials.
   registers: { name: 'the ABD paper', url: 'https://doi.org/10.1145/200836.200869' },
 };
 

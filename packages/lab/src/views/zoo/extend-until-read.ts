@@ -9,7 +9,8 @@ type Script = readonly ScriptStep[];
 /** The delays to try between the loss and healing the network. If it heals too soon, the lost write may reappear. */
 const HEAL_DELAYS_US = [40_000, 600_000] as const;
 /**
- * Delays after the healing. Replicas that detect the contradiction stop, so they are restarted before the client reads.
+ * Delays after the network heals. Replicas that detect the inconsistency stop, so they are restarted before the client
+ * reads.
  */
 const AFTER_HEALING = { startsUs: 160_000, readsUs: [360_000, 1_160_000], waitsUs: 1_000_000 } as const;
 
@@ -36,7 +37,7 @@ export function extendUntilRead(bugScenario: BugScenario, bug: ZooBug, trace: Tr
  * with an unknown outcome may take effect at any time, and a later one may overwrite the value.
  */
 function candidateScripts({ trace, faultTimes, healedAtUs, history }: RunReport, lost: readonly unknown[]): Script[] {
-  // The simulator's own final repairs are not in every trace.
+  // Adds the simulator's own final repairs, which not every trace contains.
   const healedUs = healedAtUs ?? Number.POSITIVE_INFINITY;
   const all = [
     ...(trace?.script ?? []).filter((step) => step.do === 'operation' || step.atUs < healedUs),
@@ -65,12 +66,12 @@ function fault(atUs: number, what: Fault): ScriptStep {
 }
 
 /**
- * Adds a read by the client with the last acknowledged write of `x`. Returns the trace if the checker rejects the
- * result.
+ * Adds a read by the client that made the last acknowledged write of `x`. Returns the trace if the checker rejects the
+ * result, or else null.
  */
 function withRead(spec: AnyScenario['spec'], lossy: Trace, healedUs: number): Trace | null {
   const runUntil = (script: Script, endUs: number) => {
-    // At the end of the fault phase, the simulator would repair everything by itself.
+    // Extends the fault phase, because at its end the simulator would repair everything itself.
     const troubleUs = endUs + AFTER_HEALING.waitsUs;
     const trace: Trace = { ...lossy, script, troubleUs, complete: true, hashes: [] };
     const run = new Run(spec, trace.seed, { trace });

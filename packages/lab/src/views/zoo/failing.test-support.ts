@@ -22,7 +22,7 @@ async function playSetup(setup: Setup, untilUs: number) {
   return { run, settle, recording: run.recording ?? expect.fail(run.notice.value) };
 }
 
-/** Returns the first run that the view shows after this seed. */
+/** Returns the first failing run after this seed that the view would show. */
 export async function findFailingRun(id: string, after = 0) {
   const bug = getBug(id);
   const bugScenario = await loadBugScenario(bug);

@@ -24,7 +24,7 @@ export interface FailingRun {
   /** Whether the page chose the bug at random and hides its name. */
   readonly isSecret: boolean;
   readonly seed: number;
-  /** The replica that received each request, in order. Older links have only the last ones. */
+  /** The replica that received each request, in order. Older links list only the last requests. */
   readonly asked: readonly number[];
   /** The bug whose rule the user has guessed, or empty. */
   readonly guess: string;
@@ -34,7 +34,7 @@ export function formatFailingRun({ bug, isSecret, seed, asked, guess }: FailingR
   return [bug.id, isSecret ? 1 : 0, seed, asked.join('-'), guess].join('.');
 }
 
-/** Returns null if the address has no failing run. */
+/** Parses a failing run from the view state. Returns null if there is none. */
 export function parseFailingRun(viewState: string): FailingRun | null {
   const [, id = '', secret, seed, asked = '', guess = ''] =
     /^([\w-]+)\.([01])\.(\d{1,9})\.([\d-]*)\.([\w-]*)$/.exec(viewState) ?? [];
@@ -56,7 +56,7 @@ export function quizOptions({ bug, seed }: FailingRun): readonly ZooBug[] {
   return [...answers.slice(0, position), bug, ...answers.slice(position)];
 }
 
-const HARM: { readonly [guarantee in Guarantee]: string } = {
+const VIOLATION_PHRASES: { readonly [guarantee in Guarantee]: string } = {
   'one leader': 'had two leaders at once',
   'saved writes stay': 'lost a saved write',
   'reads are up to date': 'gave an old answer',
@@ -64,23 +64,23 @@ const HARM: { readonly [guarantee in Guarantee]: string } = {
   'replicas agree': 'had two truths at once',
 };
 
-/** Says which guarantee the run violates, but not why. */
+/** Returns a headline that names the violated guarantee, but not the cause. */
 export function formatHeadline({ bug, seed }: FailingRun): string {
-  return `Run ${seed} ${HARM[bug.guarantee]}.`;
+  return `Run ${seed} ${VIOLATION_PHRASES[bug.guarantee]}.`;
 }
 
-/** Says how both worlds end, or returns null if the run with the rule also has a violation. */
+/** Describes how the runs with and without the rule end. Returns null if the run with the rule also has a violation. */
 export function describeOutcome(
   { bug }: FailingRun,
   { withRule, withoutRule }: WorldComparison['recordings'],
 ): string | null {
   if ((withRule.ending?.violation?.atUs ?? Number.POSITIVE_INFINITY) <= withoutRule.endUs) return null;
-  return `The run without the rule ${HARM[bug.guarantee]}; the same run with the rule did not.`;
+  return `The run without the rule ${VIOLATION_PHRASES[bug.guarantee]}; the same run with the rule did not.`;
 }
 
 /** Later than the end of any failing run. */
 const FAR_FUTURE_US = 1e10;
-/** Playback starts this many message latencies before the next moment, and stops there. */
+/** Playback starts this many message latencies before the next moment of the story, and pauses at that moment. */
 const APPROACH_FLIGHTS = 3;
 
 export class Hunt {
@@ -88,10 +88,10 @@ export class Hunt {
   readonly search: Search;
   /** The bug of the current or last search. */
   #wanted: { readonly bug: ZooBug; readonly isSecret: boolean } | null = null;
-  /** Whether a new run waits to be shown from its first moment. */
+  /** Whether a newly found run has yet to be shown from its first moment. */
   #isNew = false;
-  /** Whether the user has just guessed, and is waiting for the two worlds. */
-  readonly #hasGuessed = signal(false);
+  /** Whether the user has just guessed, and is waiting for the side-by-side comparison. */
+  readonly #hasJustGuessed = signal(false);
   /** The time at which playback will stop, or null. */
   readonly #target = signal<number | null>(null);
   /** The protocol whose bugs are offered. */
@@ -143,14 +143,14 @@ export class Hunt {
     const { found, story } = this;
     const disposers = [
       effect(() => {
-        // A link shows one moment, but the story needs all of them.
+        // A link opens the run at one moment, but the story needs the whole run.
         if (found.value !== null && story.value.length === 0 && this.#run.recording !== null) this.#run.finish();
         if (story.value.length > 0 && this.#isNew) this.show(0);
       }),
       effect(() => {
-        // Reading `compared` starts the other world as soon as there is a story, so that it is ready after the guess.
-        if (this.compared.value === null || !this.#hasGuessed.value) return;
-        this.#hasGuessed.value = false;
+        // Reading `compared` starts the bug-free run as soon as there is a story, so that it is ready after the guess.
+        if (this.compared.value === null || !this.#hasJustGuessed.value) return;
+        this.#hasJustGuessed.value = false;
         untracked(() => this.toDifference());
       }),
       effect(() => {
@@ -200,7 +200,7 @@ export class Hunt {
     const found = this.found.peek();
     if (found === null) return;
     this.#run.viewState.value = formatFailingRun({ ...found, guess: id });
-    this.#hasGuessed.value = id !== '';
+    this.#hasJustGuessed.value = id !== '';
   }
 
   /** Replays the story and clears the guess. */
@@ -228,18 +228,18 @@ export class Hunt {
     if (stop !== undefined) this.#approach(stop.atUs, now);
   }
 
-  /** Lets both worlds run until their first difference. */
+  /** Plays both runs up to their first difference. */
   toDifference(): void {
     const atUs = this.compared.peek()?.difference?.atUs;
     if (atUs !== undefined) this.#approach(atUs, 0);
   }
 
-  /** Plays both worlds until one of them has its violation. */
+  /** Plays both runs up to the violation. */
   toEnd(): void {
     this.#approach(this.story.peek().at(-1)?.atUs ?? 0, this.#run.atUs.peek());
   }
 
-  /** Plays the last moments before `atUs`, but none before `earliestUs`. */
+  /** Plays the short stretch leading up to `atUs`, starting no earlier than `earliestUs`. */
   #approach(atUs: number, earliestUs: number): void {
     const run = this.#run;
     const isApproaching = this.#target.peek() === atUs;

@@ -26,7 +26,7 @@ export interface Picture {
 export const PICTURE = { width: 160, height: 124, disc: 13, river: 12 } as const;
 const RADIUS = { x: 44, y: 40 } as const;
 
-/** `lost` is the label of a committed entry that is lost at this moment, or empty. */
+/** Builds a thumbnail of a scene. `lost` is the label of a committed entry that is lost at this moment, or empty. */
 export function buildThumbnail(scene: Scene, lost = ''): Picture {
   const layout = smallLayout(scene.members.length);
   const members = scene.members.map((member): PictureMember => {
@@ -90,13 +90,13 @@ export interface SeedStrip {
 
 export interface SeedStripInput {
   readonly trials: ReadonlyMap<number, Trial>;
-  /** The run that is in the picture, or 0. */
+  /** The seed of the run that is displayed, or 0. */
   readonly shown: number;
   readonly width: number;
   readonly height: number;
 }
 
-/** Number of lines that fit before they must move closer together. */
+/** The strip has space for at least this many lines. With more, they move closer together. */
 const LINES_MIN = 100;
 
 export function seedStrip({ trials, shown, width, height }: SeedStripInput): SeedStrip {
@@ -104,7 +104,7 @@ export function seedStrip({ trials, shown, width, height }: SeedStripInput): See
   const spacing = width / Math.max(LINES_MIN, all.at(-1)?.seed ?? 0);
   const max = Math.max(1, ...all.map(({ events }) => events));
   const lines = all.map(({ seed, events, isFailure }): SeedShape => {
-    // Failing runs end early, and would be the shortest.
+    // Failing runs are drawn at full length. They end early, so they would otherwise be the shortest.
     const share = isFailure ? 1 : 0.25 + (0.5 * events) / max;
     return { seed, x: (seed - 0.5) * spacing, length: share * height, isFailure, isShown: seed === shown };
   });

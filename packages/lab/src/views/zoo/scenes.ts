@@ -1,4 +1,4 @@
-/** Adds the story's clients to a scene, and marks the write that is lost. */
+/** Decorates scenes for the zoo view. */
 import {
   assignFigures,
   type ClientOperation,
@@ -11,7 +11,10 @@ import { markLost, type Scene, type SceneClient } from '../../run/scene.ts';
 import type { Difference, Worlds } from '../../worlds/difference.ts';
 import type { Stop } from './story.ts';
 
-/** `operations` are the ones that the client figures display. */
+/**
+ * Adds the story's clients to a scene, and marks the lost write. `operations` are those that the client figures
+ * display.
+ */
 export function decorateScene(scene: Scene, story: readonly Stop[], operations = storyRequests(story)): Scene {
   const { lost = '', isEnd = false } = story.findLast(({ atUs }) => atUs <= scene.atUs) ?? {};
   const { members } = markLost(scene, lost);
@@ -35,7 +38,7 @@ export interface WorldComparison {
   readonly requests: readonly ClientOperation[];
 }
 
-/** Returns a moment of both worlds. The same figure makes the same request in both. */
+/** Decorates the same moment of both runs. Each client figure makes the same request in both. */
 export function decorateWorlds(
   scenes: Worlds<Scene>,
   story: readonly Stop[],
@@ -43,8 +46,8 @@ export function decorateWorlds(
 ): Worlds<Scene> {
   const { recordings, difference, requests } = compared;
   const { withRule, withoutRule } = scenes;
-  const isOnTheWay = withRule.atUs <= (difference?.atUs ?? 0) && difference?.atUs !== recordings.withoutRule.endUs;
-  const differing = isOnTheWay ? requests[difference?.request ?? -1] : undefined;
+  const isBeforeDifference = withRule.atUs <= (difference?.atUs ?? 0) && difference?.atUs !== recordings.withoutRule.endUs;
+  const differing = isBeforeDifference ? requests[difference?.request ?? -1] : undefined;
   const operations = differing === undefined ? storyRequests(story) : [differing];
   const drawn = decorateScene(withoutRule, story, operations);
   if (operations.length === 0) return { withRule, withoutRule: drawn };
@@ -65,7 +68,10 @@ function isSame(a: ClientOperation, b: ClientOperation): boolean {
   return a.beganUs === b.beganUs && a.member === b.member && a.f === b.f && a.value === b.value;
 }
 
-/** Hides the clients' lines during a partition: a line across the river would suggest that the partition leaks. */
+/**
+ * Returns the scene's clients. Their lines are hidden during a partition, because a line across it would suggest that
+ * it leaks.
+ */
 function sceneClients(
   { members, atUs, cuts }: Scene,
   operations: readonly ClientOperation[],

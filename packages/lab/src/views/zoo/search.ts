@@ -36,7 +36,7 @@ export class Search {
   #bug = '';
   /** The last seed that was dispatched. */
   #lastSeed = 0;
-  /** The search wants the first failing run after this seed. */
+  /** The search looks for the first failing run after this seed. */
   #after = 0;
   #isShrinking = false;
 
@@ -107,8 +107,8 @@ export class Search {
   }
 }
 
-/** More workers would barely speed up the search. */
-const SEARCHERS_MAX = 4;
+/** The maximum number of workers. More would barely speed up the search. */
+const WORKERS_MAX = 4;
 
 export function searchInWorkers(
   onFound: (shrunk: ShrunkRun | null) => void,
@@ -125,7 +125,7 @@ export function searchInWorkers(
       end: () => worker.terminate(),
     };
   };
-  return new Search(newSearcher, Math.min(SEARCHERS_MAX, navigator.hardwareConcurrency), onFound);
+  return new Search(newSearcher, Math.min(WORKERS_MAX, navigator.hardwareConcurrency), onFound);
 }
 
 /** Returns the first failing seed after this one, or null while it is not known. */

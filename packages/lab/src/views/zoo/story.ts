@@ -39,10 +39,10 @@ interface Outcome {
   saved: string[];
 }
 
-/** What a link says about a run, besides the run itself. */
+/** The information that a link carries about a run, besides the run itself. */
 interface RunInfo {
   readonly bug: Pick<ZooBug, 'guarantee'>;
-  /** The replica that received each request, in order. Older links have only some, up to the last read. */
+  /** The replica that received each request, in order. Older links list only some requests, up to the last read. */
   readonly asked: readonly number[];
 }
 
@@ -55,7 +55,7 @@ export function listRequests(
   return listOperations(recording, [...Array<number>(Math.max(0, reads - members.length)).fill(0), ...members]);
 }
 
-/** Returns an empty story while the end of the run is not known. */
+/** Builds the story of a failing run. It is empty until the end of the run is known. */
 export function buildStory(recording: Recording, known: RunInfo): readonly Stop[] {
   const violation = recording.ending?.violation ?? null;
   if (violation === null) return [];
@@ -132,7 +132,7 @@ function explainSelfStop(
     {
       atUs,
       title: stopped.length === 1 ? `${memberName(stopped[0] ?? 0)} stops` : `${stopped.length} replicas stop`,
-      main: joinWords(cutText(recording, fromUs, atUs), main),
+      main: joinWords(describePartitionChange(recording, fromUs, atUs), main),
       more: [
         `The log of the leader lacks ${formatWrite(lost)}, which was saved. A replica that sees this stops rather than go on.`,
       ],
@@ -143,12 +143,12 @@ function explainSelfStop(
   ];
 }
 
-/** Describes what has become of the copies of a lost write. */
+/** Describes what has happened to the copies of a lost write. */
 function describeCopies(recording: Recording, reader: number, lost: string, fromUs: number, atUs: number): MomentText {
-  const { role, leader: followed = 0 } = stateOf(recording, reader, atUs) ?? {};
+  const { role, leader: followed = 0 } = stateAt(recording, reader, atUs) ?? {};
   const leader = role === 'leader' ? reader : followed;
-  const holders = holdersOf(recording, lost, atUs);
-  const had = holdersOf(recording, lost, fromUs);
+  const holders = findHolders(recording, lost, atUs);
+  const had = findHolders(recording, lost, fromUs);
   const dropped = had.filter((id) => !holders.includes(id));
   const main =
     dropped.length === 0 || leader === 0 || holders.includes(leader)
@@ -160,16 +160,16 @@ function describeCopies(recording: Recording, reader: number, lost: string, from
           leader,
           `, which has no ${formatWrite(lost)}.`,
         ];
-  const more = copiesText(holders, reader, lost);
-  const back = membersOf(recording).filter((id) => !isUp(recording, id, fromUs) && isUp(recording, id, atUs));
+  const more = describeHolders(holders, reader, lost);
+  const back = memberIds(recording).filter((id) => !isUp(recording, id, fromUs) && isUp(recording, id, atUs));
   return {
     title: `${formatWrite(lost)} is ${holders.length === 0 ? 'replaced' : 'ignored'}`,
-    main: joinWords(cutText(recording, fromUs, atUs), phrase(back, 'starts again', 'start again'), main),
+    main: joinWords(describePartitionChange(recording, fromUs, atUs), phrase(back, 'starts again', 'start again'), main),
     more,
   };
 }
 
-function copiesText(holders: readonly number[], reader: number, lost: string): Words {
+function describeHolders(holders: readonly number[], reader: number, lost: string): Words {
   if (holders.length === 0) return [`Now no replica has ${formatWrite(lost)}.`];
   if (holders.includes(reader)) return [reader, ' has it in its log, but has not carried it out.'];
   return phrase(holders, 'still has it, so the replicas differ', 'still have it, so the replicas differ');
@@ -197,11 +197,11 @@ function leaderStops(
     const atUs = answeredUs < (outcomes[i + 1]?.atUs ?? endUs) ? Math.max(answeredUs, outcome.atUs) : outcome.atUs;
     const before = describeFaults(recording, beforeUs, atUs);
     beforeUs = atUs;
-    const elected = leader === 0 ? [] : electedText(recording, leader, outcome.atUs);
+    const elected = leader === 0 ? [] : describeElection(recording, leader, outcome.atUs);
     const stop = { atUs, asked: write !== undefined && (text === lost || answeredUs <= atUs) ? [write] : [] };
     if (text === undefined) {
       const lacks =
-        savedAt >= 0 && all.indexOf(outcome) > savedAt && !holdersOf(recording, lost, atUs).includes(leader);
+        savedAt >= 0 && all.indexOf(outcome) > savedAt && !findHolders(recording, lost, atUs).includes(leader);
       const lead = i === 0 ? ['The leader takes what clients write, and copies it to the others.'] : [];
       const more = lacks ? [leader, ` does not have ${formatWrite(lost)}.`] : lead;
       return { ...stop, title: `${memberName(leader)} leads`, main: joinWords(before, elected), more };
@@ -253,26 +253,26 @@ function listOutcomes(recording: Recording, endUs: number, lost: string): Outcom
 
 type Details = NonNullable<TracedViolation['details']>;
 
-/** What the last moment shows. If a client got a wrong answer, its read is the last of `asked`. */
+/** The story's last moment. If a client got a wrong response, its read is the last element of `asked`. */
 type End = MomentText & Partial<Pick<Stop, 'lost' | 'asked'>>;
 
-/** `before` describes the faults since the previous moment of the story. */
+/** Describes the violation. `before` describes the faults since the story's previous moment. */
 function describeEnd(
   recording: Recording,
   { rule, details = {} }: TracedViolation,
   asked: readonly ClientOperation[],
   before: Words,
 ): End {
-  if (rule === 'Election Safety') return twoLeaders(recording, details, before);
-  if (rule === 'Leader Completeness') return lostWrite(recording, details, before);
-  if (rule === 'One value chosen') return replacedWrite(recording, details, before);
-  if (rule === 'Agreement') return contradiction(recording, details, before);
-  return wrongAnswer(asked, before);
+  if (rule === 'Election Safety') return describeTwoLeaders(recording, details, before);
+  if (rule === 'Leader Completeness') return describeLostWrite(recording, details, before);
+  if (rule === 'One value chosen') return describeReplacedWrite(recording, details, before);
+  if (rule === 'Agreement') return describeDisagreement(recording, details, before);
+  return describeWrongAnswer(asked, before);
 }
 
-function twoLeaders(recording: Recording, { members = [], term }: Details, before: Words): End {
+function describeTwoLeaders(recording: Recording, { members = [], term }: Details, before: Words): End {
   const [first = 0, second = 0] = members;
-  const votes = [first, second].map((id) => votesOf(recording, id, recording.endUs));
+  const votes = [first, second].map((id) => votersAt(recording, id, recording.endUs));
   const both = (votes[0] ?? []).filter((id) => votes[1]?.includes(id));
   const counted: Words = [
     first,
@@ -287,10 +287,10 @@ function twoLeaders(recording: Recording, { members = [], term }: Details, befor
   };
 }
 
-function lostWrite(recording: Recording, details: Details, before: Words): End {
+function describeLostWrite(recording: Recording, details: Details, before: Words): End {
   const { members: [leader = 0] = [], index: from = Number.POSITIVE_INFINITY } = details;
   const text = recording.moments.findLast(({ type, index }) => type === 'saved' && index >= from)?.text ?? 'a write';
-  const votes = votesOf(recording, leader, recording.endUs).filter((id) => id !== leader);
+  const votes = votersAt(recording, leader, recording.endUs).filter((id) => id !== leader);
   return {
     lost: text,
     title: `${formatWrite(text)} is lost`,
@@ -303,10 +303,10 @@ function lostWrite(recording: Recording, details: Details, before: Words): End {
   };
 }
 
-function replacedWrite(recording: Recording, { index = 0 }: Details, before: Words): End {
+function describeReplacedWrite(recording: Recording, { index = 0 }: Details, before: Words): End {
   const text = acknowledgedAt(recording, index);
   const leader = newestLeader(recording);
-  const votes = stateOf(recording, leader, recording.endUs)?.votes.filter((id) => id !== leader) ?? [];
+  const votes = stateAt(recording, leader, recording.endUs)?.votes.filter((id) => id !== leader) ?? [];
   const elected =
     votes.length === 0
       ? [leader, ' leads.']
@@ -331,22 +331,22 @@ function acknowledgedAt({ members, history }: Recording, index: number): string 
 /** Returns the member that campaigned last. The run may end before it is known as the leader. */
 function newestLeader(recording: Recording): number {
   const terms = recording.members.map((_, id) => {
-    const state = stateOf(recording, id, recording.endUs);
+    const state = stateAt(recording, id, recording.endUs);
     return state === null || state.role === 'follower' ? -1 : state.term;
   });
   return Math.max(0, terms.indexOf(Math.max(...terms)));
 }
 
-function contradiction(recording: Recording, details: Details, before: Words): End {
+function describeDisagreement(recording: Recording, details: Details, before: Words): End {
   const { members: [member = 0] = [], index: sequence = 0 } = details;
   const savedBy = (id: number): string =>
-    stateOf(recording, id, recording.endUs)
+    stateAt(recording, id, recording.endUs)
       ?.log.filter(({ index, text }) => index > sequence - 1 && index <= sequence && text !== '')
       .map(({ text }) => formatWrite(text))
       .join(' and ') ?? '';
   const own = savedBy(member);
   const other = recording.members.findIndex((_, id) => {
-    const state = stateOf(recording, id, recording.endUs);
+    const state = stateAt(recording, id, recording.endUs);
     return id !== member && state !== null && state.commitIndex >= sequence && savedBy(id) !== own;
   });
   return {
@@ -403,7 +403,7 @@ function describeResponse(
 }
 
 /** Explains why the last response is wrong. */
-function wrongAnswer(asked: readonly ClientOperation[], before: Words): End {
+function describeWrongAnswer(asked: readonly ClientOperation[], before: Words): End {
   const read = asked.findLast(({ f, end }) => f === 'read' && end?.type === 'ok');
   if (read === undefined) return { title: 'A wrong answer', main: before, more: [] };
   const got = formatKeyValue(read.value);
@@ -445,7 +445,7 @@ function wrongAnswer(asked: readonly ClientOperation[], before: Words): End {
 function describeFaults(recording: Recording, fromUs: number, toUs: number): Words {
   const faults = recording.faults.filter(({ atUs }) => atUs > fromUs && atUs <= toUs).map(({ fault }) => fault);
   const crashed = new Set(faults.flatMap((fault) => (fault.type === 'crash' ? [fault.member] : [])));
-  const members = membersOf(recording);
+  const members = memberIds(recording);
   const stopped = members.filter(
     (id) => (crashed.has(id) || isUp(recording, id, fromUs)) && !isUp(recording, id, toUs),
   );
@@ -457,7 +457,7 @@ function describeFaults(recording: Recording, fromUs: number, toUs: number): Wor
     (a, b) => a - b,
   );
   return joinWords(
-    cutText(recording, fromUs, toUs),
+    describePartitionChange(recording, fromUs, toUs),
     isPower
       ? phrase(restarted, 'loses power for a moment', 'lose power for a moment')
       : phrase(restarted, 'restarts', 'restart'),
@@ -472,7 +472,7 @@ function phrase(members: readonly number[], one: string, many: string): Words {
   return members.length === 0 ? [] : [...listNames(members), ` ${members.length === 1 ? one : many}.`];
 }
 
-function cutText(recording: Recording, fromUs: number, toUs: number): Words {
+function describePartitionChange(recording: Recording, fromUs: number, toUs: number): Words {
   const groupsAt = (atUs: number): number[][] =>
     partitionGroups(recording.size, latest(recording.cuts, atUs)?.links ?? []);
   const [before, now] = [groupsAt(fromUs), groupsAt(toUs)];
@@ -482,39 +482,39 @@ function cutText(recording: Recording, fromUs: number, toUs: number): Words {
   return ['The network is cut: ', ...listNames(smallest), ` cannot reach the others.`];
 }
 
-function electedText(recording: Recording, leader: number, atUs: number): Words {
-  const votes = votesOf(recording, leader, atUs).filter((id) => id !== leader);
+function describeElection(recording: Recording, leader: number, atUs: number): Words {
+  const votes = votersAt(recording, leader, atUs).filter((id) => id !== leader);
   if (votes.length === 0) return [leader, ' leads.'];
   const [verb, whom] =
-    stateOf(recording, leader, atUs)?.decides?.by === 'promise' ? ['promise', 'to follow'] : ['vote', 'for'];
+    stateAt(recording, leader, atUs)?.decides?.by === 'promise' ? ['promise', 'to follow'] : ['vote', 'for'];
   return [...listNames(votes), ` ${verb}${votes.length === 1 ? 's' : ''} ${whom} `, leader, ', which now leads.'];
 }
 
-/** Says which replicas have a write. */
+/** Returns a sentence that lists the replicas with this write. */
 function savedBy(recording: Recording, text: string, atUs: number): Words {
-  return phrase(holdersOf(recording, text, atUs), `has ${formatWrite(text)}`, `have ${formatWrite(text)}`);
+  return phrase(findHolders(recording, text, atUs), `has ${formatWrite(text)}`, `have ${formatWrite(text)}`);
 }
 
-function holdersOf(recording: Recording, text: string, atUs: number): number[] {
+function findHolders(recording: Recording, text: string, atUs: number): number[] {
   return recording.members.flatMap((_, id) =>
-    stateOf(recording, id, atUs)?.log.some((entry) => entry.text === text) ? [id] : [],
+    stateAt(recording, id, atUs)?.log.some((entry) => entry.text === text) ? [id] : [],
   );
 }
 
-function membersOf({ size }: Recording): number[] {
+function memberIds({ size }: Recording): number[] {
   return Array.from({ length: size }, (_, i) => i + 1);
 }
 
 function isUp(recording: Recording, member: number, atUs: number): boolean {
-  return stateOf(recording, member, atUs)?.up !== false;
+  return stateAt(recording, member, atUs)?.up !== false;
 }
 
-function stateOf(recording: Recording, member: number, atUs: number): MemberState | null {
+function stateAt(recording: Recording, member: number, atUs: number): MemberState | null {
   return latest(recording.members[member] ?? [], atUs);
 }
 
 /** Returns the members that elected this leader, itself included. */
-function votesOf(recording: Recording, leader: number, atUs: number): readonly number[] {
+function votersAt(recording: Recording, leader: number, atUs: number): readonly number[] {
   const states = recording.members[leader] ?? [];
   const known = states.slice(
     0,

@@ -23,7 +23,7 @@ export interface ShrunkRun {
   readonly asked: readonly number[];
 }
 
-/** More attempts hardly shrink a run further, but keep the user waiting. */
+/** The maximum number of shrink attempts. More hardly shrink a run further, but keep the user waiting. */
 const ATTEMPTS_MAX = 300;
 
 /**
@@ -46,7 +46,7 @@ export function runTrial(bugScenario: BugScenario, bug: ZooBug, seed: number): T
   return { seed, events, isFailure: violation !== null };
 }
 
-/** Returns null if the run loses a write, but no client can notice that. */
+/** Shrinks a failing run. Returns null if it loses a write that no client can observe. */
 export function shrinkRun(bugScenario: BugScenario, bug: ZooBug, seed: number): ShrunkRun | null {
   const { trace: recorded } = runSeed(bugScenario, bug, seed, { record: true });
   const search = shrinking(defined(recorded ?? undefined, 'the run was recorded'), { maxRuns: ATTEMPTS_MAX });
@@ -91,7 +91,7 @@ function runSeed(bugScenario: BugScenario, bug: ZooBug, seed: number, options: R
   return isShown ? report : { ...report, violation: null };
 }
 
-/** The picture can draw a partition with two sides, but not with more. */
+/** Whether every partition has at most two sides, which is all that the picture can draw. */
 function isDrawable({ faultTimes, members }: RunReport): boolean {
   let cuts: readonly Link[] = [];
   return faultTimes.every(({ fault }) => {

@@ -138,7 +138,7 @@ function Cause({ hunt, found }: { readonly hunt: Hunt; readonly found: FailingRu
   const isOver = hunt.isOver.value;
   // A stale read is often both the first difference and the end.
   const hasEnd = hunt.compared.value?.difference?.atUs !== hunt.story.value.at(-1)?.atUs;
-  // On a phone, the user has scrolled down to reach the answers.
+  // Scrolls to the top, because on a phone the user has scrolled down to reach the answers.
   useEffect(() => scrollTo({ top: 0 }), []);
   return (
     <>
@@ -180,7 +180,7 @@ function Stage({ run }: ViewProps): JSX.Element {
   const hunt = getHunt(run);
   const found = hunt.found.value;
   if (found === null) return hunt.search.isWaiting.value ? <Seeds hunt={hunt} found={null} /> : <BugList hunt={hunt} />;
-  // The world with the rule would give the answer away.
+  // The comparison is shown only after the guess, because the run with the rule would give the answer away.
   if (found.guess !== '') return <Comparison run={run} found={found} />;
   const scene = run.scene.value;
   return (
@@ -291,7 +291,7 @@ function Story({ run }: ViewProps): JSX.Element {
   const at = hunt.at.value;
   const list = useRef<HTMLOListElement>(null);
   useEffect(() => {
-    // On narrow screens the pictures do not fit beside each other.
+    // Scrolls to the current thumbnail, because they do not all fit on a narrow screen.
     const current = list.current?.children[at] as HTMLElement | undefined;
     if (current !== undefined) list.current?.scrollTo({ left: current.offsetLeft - list.current.offsetLeft });
   }, [at]);

@@ -11,7 +11,7 @@ import { stopAt } from './story.ts';
 import type { Trial } from './trials.ts';
 
 describe('the list of bugs', () => {
-  test.each(ZOO_BUGS.map((bug) => [bug.id, bug] as const))('%s is a bug of the zoo', (id, bug) => {
+  test.each(ZOO_BUGS.map((bug) => [bug.id, bug] as const))('%s exists in the zoo, cites the same section, and has three wrong answers', (id, bug) => {
     const inZoo = BUGS.find((each) => each.id === id) ?? expect.fail('the zoo has no such bug');
     if (bug.protocol === 'raft') expect(inZoo.caughtBy).toHaveProperty('raft');
     const [section = ''] = /§[\d.]+|Figure 2/.exec(bug.section) ?? [];
@@ -212,10 +212,10 @@ describe('the search', () => {
   });
 });
 
-describe('the link', () => {
+describe('a link to a failing run', () => {
   const FOUND: FailingRun = { bug: getBug('s1-half-elects'), isSecret: true, seed: 12, asked: [1, 3], guess: '' };
 
-  test('keeps the bug and the guess', () => {
+  test('round-trips the bug and the guess', () => {
     for (const found of [FOUND, { ...FOUND, isSecret: false, guess: 's1-half-commits' }]) {
       expect(parseFailingRun(formatFailingRun(found))).toEqual(found);
     }
@@ -227,7 +227,7 @@ describe('the link', () => {
     expect(parseFailingRun('s1-half-elects.1.12.3.')).toEqual({ ...FOUND, asked: [3] });
   });
 
-  test('the question has four answers, one of them right, at a position that depends on the seed', () => {
+  test('the quiz has four options, and the seed determines the position of the correct one', () => {
     const positions = [1, 2, 3, 4].map((seed) => quizOptions({ ...FOUND, seed }).indexOf(FOUND.bug));
     expect(positions.toSorted()).toEqual([0, 1, 2, 3]);
     expect(quizOptions(FOUND)).toHaveLength(4);

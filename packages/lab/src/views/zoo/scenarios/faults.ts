@@ -16,7 +16,7 @@ const CRASHES: FaultSource = {
   ],
 };
 
-/** Neighbours on the ring are partitioned from the others, so that a river can separate them. */
+/** Partitions off a group of neighbours on the ring, so that the picture can draw one line between the sides. */
 const CUTS: FaultSource = {
   name: 'the network is cut',
   weight: 3,
@@ -33,8 +33,8 @@ const CUTS: FaultSource = {
 };
 
 /**
- * The leader and a neighbour are cut off. When the others have elected a new leader, one of its voters restarts, and is
- * then on the other side of the cut.
+ * The leader and a neighbour are partitioned off. Once the others have elected a new leader, one of its voters restarts
+ * on the other side of the partition.
  */
 const SIDES: FaultSource = {
   name: 'a voter changes sides',

@@ -20,7 +20,7 @@ type Rules = NonNullable<PaxosSimulationOptions['sabotage']>['rules'];
 /** Turns off extensions to the papers, which would mask some of the bugs. */
 const AS_IN_THE_PAPERS: Rules = { sticksToLeader: () => false, checksQuorum: () => false };
 
-/** A leader's opening no-op is compared correctly, because losing it is harmless but would end the run. */
+/** Injects the bug except for a leader's initial no-op entry, whose loss is harmless but would end the run. */
 const LAST_PROMISE_WINS: Rules = {
   binds: (reported, known) => known.entry.origin !== null || reported.ballot > known.ballot,
 };
@@ -59,7 +59,7 @@ function scenarioOf(bug: ZooBug, tap: Tap, written: WriteIndexes, untilRead: boo
 
 function isVisible(_: unknown, report: RunReport, written: WriteIndexes): boolean {
   if (report.violation?.rule !== RULE.rule) return true;
-  // A violation without a ballot was found by the final sweep, so it has no moment that the view could show.
+  // A violation without a ballot was found by the end-of-run check, so there is no moment for the view to show.
   if (report.violation.details?.term === undefined) return false;
   return lostWrites(report, written).length > 0;
 }

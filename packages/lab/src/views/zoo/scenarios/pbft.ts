@@ -8,7 +8,7 @@ import { ONE_KEY } from './store.ts';
 
 const BASE_WORKLOAD = direct(ONE_KEY.name, ONE_KEY.model, (choice) => ONE_KEY.begin(choice));
 
-/** A forged response to a write proves nothing; only the results of reads count. */
+/** Ignores the values in write responses, because a forged one proves nothing. Only read results are checked. */
 const WORKLOAD: typeof BASE_WORKLOAD = {
   ...BASE_WORKLOAD,
   next: (intent, answers) => {

@@ -66,8 +66,8 @@ function createSabotage({ id }: ZooBug, written: WriteIndexes, untilRead: boolea
 }
 
 /**
- * As in the paper, a member forgets its commit index at a restart. Polder's members persist it, and would keep stopping
- * rather than overwrite a committed write.
+ * Makes a member forget its commit index on restart, as in the paper. Polder's members persist it, and would keep
+ * stopping rather than overwrite a committed write.
  */
 function forgetCommitOnRestart(replica: Replica<RaftMessage>): Replica<RaftMessage> {
   const step = replica.step.bind(replica);
@@ -76,7 +76,7 @@ function forgetCommitOnRestart(replica: Replica<RaftMessage>): Replica<RaftMessa
   return replica;
 }
 
-/** Two leaders are only visible if both still lead. */
+/** Whether the picture can show the violation. Two leaders are only visible if both are still leading. */
 function isVisible({ simulation }: AnyRun, report: RunReport, written: WriteIndexes): boolean {
   const { violation } = report;
   if (violation?.rule === 'Election Safety') {

@@ -120,7 +120,7 @@ const ADAPTER: ProtocolAdapter = {
   },
 };
 
-/** Anti-entropy is slow enough that requests encounter stale replicas. */
+/** Timing with anti-entropy slow enough that requests encounter stale replicas. */
 const SLOW = { exchangeUs: 1_000_000, retryUs: 300_000, auditUs: 4_000_000, awayUs: 1_000_000 };
 const REQUEST_OPTIONS = { level: 'strong', degradeTo: null, timeoutUs: 150_000, token: null } as const;
 

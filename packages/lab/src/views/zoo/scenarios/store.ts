@@ -4,7 +4,7 @@ import { kv, type RaftTypes, type RunReport, type Workload } from '@polder/core/
 import { toLogEntry } from '../../../engine/entry-text.ts';
 import type { WriteIndexes } from '../bug-scenario.ts';
 
-/** A disk write takes as long as a message, so that their order matters. */
+/** Makes a disk write as slow as a message, so that their relative order matters. */
 export const SLOW_DISKS = { minLatencyUs: 8_000, maxLatencyUs: 16_000 } as const;
 
 const REGISTERS: Workload<RaftTypes['request']> = kv.registers({ keys: 1, mix: { reads: 35, writes: 65 } });
