@@ -67,7 +67,7 @@ describe.each(ZOO_BUGS)('$id', ({ id, guarantee, protocol }) => {
   });
 
   if (guarantee !== 'saved writes stay') return;
-  test('its first two failing runs end with a read that misses an acknowledged write, and the client protests', async () => {
+  test('its first two failing runs end with a read that misses an acknowledged write', async () => {
     const run = await first();
     expectProtest(run);
     expectProtest(await findFailingRun(id, run.seed));
