@@ -4,15 +4,15 @@ import { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { DottedVersionVectorSet, MAX_SIBLINGS_PER_ID } from './dotted-version-vector-set.ts';
 import { VectorClock } from './vector-clock.ts';
 
-type Set_ = DottedVersionVectorSet<number>;
+type NumberSet = DottedVersionVectorSet<number>;
 
 /** The reference model: every dot seen so far, and the values that are still live. */
-class Histories {
+class CausalHistoryModel {
   seen = new Set<string>();
   live = new Map<string, number>();
 
-  copy(): Histories {
-    const copy = new Histories();
+  copy(): CausalHistoryModel {
+    const copy = new CausalHistoryModel();
     copy.seen = new Set(this.seen);
     copy.live = new Map(this.live);
     return copy;
@@ -30,7 +30,7 @@ class Histories {
     this.live.set(`${id}:${count}`, value);
   }
 
-  sync(other: Histories): void {
+  sync(other: CausalHistoryModel): void {
     const kept = new Map<string, number>();
     for (const [dot, value] of this.live) if (other.live.has(dot) || !other.seen.has(dot)) kept.set(dot, value);
     for (const [dot, value] of other.live) if (!this.seen.has(dot)) kept.set(dot, value);
@@ -50,15 +50,15 @@ const step = fc.record({
 const sorted = (values: Iterable<number>): number[] => [...values].sort((x, y) => x - y);
 
 function run(steps: readonly { type: string; at: number; from: number; client: number }[]): {
-  sets: Set_[];
-  models: Histories[];
+  sets: NumberSet[];
+  models: CausalHistoryModel[];
 } {
   const sets = IDS.map(() => DottedVersionVectorSet.empty<number>());
-  const models = IDS.map(() => new Histories());
+  const models = IDS.map(() => new CausalHistoryModel());
   const contexts = IDS.map(() => ({ clock: VectorClock.empty, dots: new Set<string>() as ReadonlySet<string> }));
   let value = 0;
   for (const { type, at, from, client } of steps) {
-    const [set, model, context] = [sets[at] as Set_, models[at] as Histories, contexts[client]];
+    const [set, model, context] = [sets[at] as NumberSet, models[at] as CausalHistoryModel, contexts[client]];
     if (context === undefined) throw new Error('a client has a context');
     if (type === 'write') {
       value++;
@@ -66,20 +66,20 @@ function run(steps: readonly { type: string; at: number; from: number; client: n
       model.write(context.dots, IDS[at] as string, value);
     } else if (type === 'read') contexts[client] = { clock: set.join(), dots: new Set(model.seen) };
     else {
-      sets[at] = set.sync(sets[from] as Set_);
-      model.sync((models[from] as Histories).copy());
+      sets[at] = set.sync(sets[from] as NumberSet);
+      model.sync((models[from] as CausalHistoryModel).copy());
     }
   }
   return { sets, models };
 }
 
 describe('dotted version vector sets', () => {
-  test('keep exactly the values that no later write has superseded, like explicit causal histories (DV1)', () => {
+  test('a set keeps exactly the values that are not superseded, like explicit causal histories (DV1)', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
         const { sets, models } = run(steps);
         sets.forEach((set, i) => {
-          const model = models[i] as Histories;
+          const model = models[i] as CausalHistoryModel;
           expect(sorted(set.values())).toEqual(sorted(model.live.values()));
           expect(
             set
@@ -99,15 +99,15 @@ describe('dotted version vector sets', () => {
     );
   });
 
-  test('sync is idempotent, commutative and associative, equal states give equal bytes, and includes gives its order (DV2)', () => {
-    const bytes = (set: Set_): string => {
+  test('sync() is idempotent, commutative and associative on encoded sets, and agrees with includes() (DV2)', () => {
+    const bytes = (set: NumberSet): string => {
       const writer = new ByteWriter();
       set.write(writer, (value) => writer.varint(value));
       return writer.finish().join();
     };
     fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
-        const [a, b, c] = run(steps).sets as [Set_, Set_, Set_];
+        const [a, b, c] = run(steps).sets as [NumberSet, NumberSet, NumberSet];
         expect(bytes(a.sync(a))).toBe(bytes(a));
         expect(bytes(a.sync(b))).toBe(bytes(b.sync(a)));
         for (const other of [a, b, c]) expect(a.includes(other)).toBe(bytes(a.sync(other)) === bytes(a));
@@ -116,7 +116,7 @@ describe('dotted version vector sets', () => {
     );
   });
 
-  test('can be written and read (DV3)', () => {
+  test('a set round-trips through its binary encoding (DV3)', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
         for (const set of run(steps).sets) {
@@ -132,7 +132,7 @@ describe('dotted version vector sets', () => {
     );
   });
 
-  test('match the paper’s example: two clients write concurrently at one member, and a third resolves the conflict (DV4)', () => {
+  test('the paper’s example: two clients write concurrently at one member, and a third resolves the conflict (DV4)', () => {
     const first = DottedVersionVectorSet.new(VectorClock.empty, 'a', 'v1');
     const both = first.update(VectorClock.empty, 'a', 'v2');
     expect(both.values()).toEqual(['v2', 'v1']);
@@ -142,7 +142,7 @@ describe('dotted version vector sets', () => {
     expect(both.update(both.join(), 'b', 'v4').values()).toEqual(['v4']);
   });
 
-  test('reject malformed bytes, too many values and too many ids with a code (DV5)', () => {
+  test('malformed bytes, too many values and too many ids are rejected with an error code (DV5)', () => {
     const read = (...numbers: (number | string)[]): (() => unknown) => {
       const writer = new ByteWriter();
       for (const each of numbers) {

@@ -2,7 +2,10 @@
 import { ByteReader, ByteWriter, utf8 } from '../base/bytes.ts';
 import type { Effect, Entry, LogRecord, Outbox, Recovered, Replica, ReplicaEvent, ReplicaStatus } from './replica.ts';
 
-/** The defaults of both protocols. The bench's random draws are all 0, so an election is due after exactly one timeout. */
+/**
+ * The default timing of both protocols. Random values in the bench are always 0, so an election starts after exactly
+ * one timeout.
+ */
 export const ELECTION_US = 1_000_000;
 export const HEARTBEAT_US = 100_000;
 export const PROPOSAL_US = 5_000_000;
@@ -117,9 +120,9 @@ export abstract class Bench<Message extends Typed> {
     return this.status().lastIndex;
   }
 
-  /** Returns all messages of this type that the replica ever sent, to everybody or to one member. */
+  /** Returns all messages of this type that the replica has sent, optionally only those sent to member `to`. */
   sent<T extends Message['type']>(type: T, to?: number): Extract<Message, { type: T }>[] {
-    return sends(this.effects, type, to).map((send) => send.message);
+    return sendEffects(this.effects, type, to).map((send) => send.message);
   }
 
   protected expectLeader(): void {
@@ -141,28 +144,28 @@ export abstract class Bench<Message extends Typed> {
   }
 }
 
-export function of<Message, T extends Effect<Message>['type']>(
+export function effectsOfType<Message, T extends Effect<Message>['type']>(
   effects: readonly Effect<Message>[],
   type: T,
 ): OfType<Effect<Message>, T>[] {
   return effects.filter((effect): effect is OfType<Effect<Message>, T> => effect.type === type);
 }
 
-export function sends<Message extends Typed, T extends Message['type']>(
+export function sendEffects<Message extends Typed, T extends Message['type']>(
   effects: readonly Effect<Message>[],
   type: T,
   to?: number,
 ): Send<Message, T>[] {
-  return of(effects, 'send').filter(
+  return effectsOfType(effects, 'send').filter(
     (send): send is Send<Message, T> => send.message.type === type && (to === undefined || send.to === to),
   );
 }
 
-export function persists<T extends LogRecord['type']>(
+export function persistEffects<T extends LogRecord['type']>(
   effects: readonly Effect<unknown>[],
   type: T,
 ): { readonly mark: number; readonly record: OfType<LogRecord, T> }[] {
-  return of(effects, 'persist').filter(
+  return effectsOfType(effects, 'persist').filter(
     (persist): persist is typeof persist & { readonly record: OfType<LogRecord, T> } => persist.record.type === type,
   );
 }

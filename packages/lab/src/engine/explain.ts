@@ -1,20 +1,21 @@
 /** Explains what the members did just before a moment, using the simulator's `StoryRecorder`. */
 import { type ProtocolTypes, StoryRecorder, type Timeline, tell } from '@polder/core/simulation';
-import { withNames } from '../run/scene.ts';
+import { replaceIdsWithNames } from '../run/scene.ts';
 
 /** Number of events that are replayed before the moment, so that the recorder learns the members' states. */
 const LOOKBACK_EVENTS = 120;
 const MAX_SENTENCES = 3;
 
 /**
- * `timeline` must be a private copy. `changed` lists the events at which the user changed the run. Running forward from
- * an earlier event does not reapply those changes, so the recorder restarts at each of them.
+ * Returns a few sentences about the steps before `event`. `timeline` must be a private copy. `changeEvents` lists the
+ * events at which the user changed the run. Running forward from an earlier event does not reapply those changes, so
+ * the recorder restarts at each of them.
  */
-export function explain(timeline: Timeline<ProtocolTypes>, changed: readonly number[], event: number): string[] {
+export function explain(timeline: Timeline<ProtocolTypes>, changeEvents: readonly number[], event: number): string[] {
   const first = Math.max(0, event - LOOKBACK_EVENTS);
-  const starts = [first, ...new Set(changed.filter((each) => each > first && each < event))];
+  const starts = [first, ...new Set(changeEvents.filter((each) => each > first && each < event))];
   const sentences = starts.flatMap((start, i) => {
-    // Seeking from the start makes the timeline load the checkpoint from after the change.
+    // Seeking from event 0 makes the timeline load the checkpoint that was taken after the change.
     timeline.seek(0);
     timeline.seek(start);
     const { run } = timeline;
@@ -25,7 +26,7 @@ export function explain(timeline: Timeline<ProtocolTypes>, changed: readonly num
     const end = starts[i + 1] ?? event;
     while (run.simulation.events < end && run.step());
     recorder.observe();
-    return tell(recorder.steps.slice(skippedSteps)).map(({ text }) => withNames(text));
+    return tell(recorder.steps.slice(skippedSteps)).map(({ text }) => replaceIdsWithNames(text));
   });
   return sentences.slice(-MAX_SENTENCES);
 }

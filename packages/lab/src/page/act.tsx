@@ -1,18 +1,18 @@
 import type { JSX } from 'preact';
 import { Icon, type IconName } from './icons.tsx';
 
-export interface ActProps {
+export interface ActionButtonProps {
   readonly icon: IconName;
   readonly label: string;
   /** The keyboard shortcut, as in `KeyboardEvent.key`. */
   readonly shortcut: string;
-  /** Additional CSS classes. With `idle`, the button stays in the layout but is disabled. */
+  /** Additional CSS classes. The class `idle` disables the button but keeps it in the layout. */
   readonly look?: string;
   readonly onClick: () => void;
 }
 
 /** One of the large buttons under a caption. */
-export function Act({ icon, label, shortcut, look = '', onClick }: ActProps): JSX.Element {
+export function ActionButton({ icon, label, shortcut, look = '', onClick }: ActionButtonProps): JSX.Element {
   return (
     <button
       type="button"

@@ -5,7 +5,7 @@ import { useEffect, useRef, useState } from 'preact/hooks';
 import { parseAddress } from '../run/address.ts';
 import { enterView } from '../run/entering.ts';
 import { rememberScenario } from '../run/own-scenario.ts';
-import { titleOf } from '../run/setup.ts';
+import { setupTitle } from '../run/setup.ts';
 import type { RunStore } from '../run/store.ts';
 import { isOwnScenario, publicAddress } from '../save/link-for-others.ts';
 import { Strip } from '../strip/strip.tsx';
@@ -26,7 +26,7 @@ export function Page({ run }: { readonly run: RunStore }): JSX.Element {
   const view = useSignal(DEFAULT_VIEW.id);
   useEffect(() => {
     const onHashChange = (): void => {
-      // Ignores addresses that the page has written itself.
+      // Ignores hash changes that the page made itself.
       if (location.hash !== lastWrittenHash) batch(() => openAddress(run, view));
     };
     onHashChange();
@@ -38,7 +38,7 @@ export function Page({ run }: { readonly run: RunStore }): JSX.Element {
     };
   }, []);
   useSignalEffect(() => {
-    // The Dare view and the Dare's run only work together, so the view follows the run.
+    // The Dare view needs the Dare's run and vice versa, so the view is switched to match the run.
     const matchingView = run.setup.value.variant === 'dare' ? 'dare' : 'cluster';
     if (view.value !== (matchingView === 'dare' ? 'cluster' : 'dare')) return;
     view.value = matchingView;
@@ -162,7 +162,7 @@ function Header({ run, view }: HeaderProps): JSX.Element {
   const openSetup = async (): Promise<void> => {
     SetupDialog.value = (await import('./setup-dialog.tsx')).SetupDialog;
   };
-  const send = async (): Promise<void> => {
+  const shareLink = async (): Promise<void> => {
     writeHash(run.address(view.id));
     if (view.hasRun && isOwnScenario(location.hash)) return save(OWN_SCENARIO_NOTICE);
     // A view without a run needs no scenario.
@@ -180,14 +180,14 @@ function Header({ run, view }: HeaderProps): JSX.Element {
         <>
           <button type="button" class="text setup" aria-keyshortcuts="S" onClick={() => void openSetup()}>
             <span>
-              {titleOf(run.setup.value)}
+              {setupTitle(run.setup.value)}
               <span class="detail">
                 , {run.recording?.size ?? members} replicas, {runLabel}
               </span>
               {bug !== undefined && ', with a bug'}
             </span>
           </button>
-          <button type="button" class="text share" aria-keyshortcuts="L" onClick={() => void send()}>
+          <button type="button" class="text share" aria-keyshortcuts="L" onClick={() => void shareLink()}>
             <Icon name={isCopied.value ? 'done' : 'link'} />
             <span aria-live="polite">{isCopied.value ? 'Copied' : hasShareSheet() ? 'Share' : 'Copy link'}</span>
           </button>

@@ -1,5 +1,5 @@
 /**
- * The page's address encodes everything that is shown, so a link reproduces it. All of it is in the fragment, which
+ * The page's URL encodes everything that is shown, so a link reproduces it. All of it is in the fragment, which
  * browsers never send to a server:
  *
  * #cluster?raft=5&seed=7&do=400000:stop2~410000:start2&at=512000&pick=B&engine=k3f9

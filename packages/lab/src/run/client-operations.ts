@@ -1,4 +1,4 @@
-/** The clients' operations in a run, and how the two figures beside the ring display them. */
+/** The client operations of a run, and how the two client figures beside the ring display them. */
 import type { HistoryEvent } from '@polder/core/checkers';
 import type { Recording } from './recording.ts';
 import type { SceneClient } from './scene.ts';
@@ -17,7 +17,7 @@ export interface ClientOperation {
   readonly end: { readonly atUs: number; readonly type: HistoryEvent['type'] } | null;
 }
 
-/** Returns the operations in order of invocation. `members` has the replica that received each one. */
+/** Returns the operations in invocation order. `members` lists the replica that received each operation. */
 export function listOperations({ history }: Recording, members: readonly number[]): readonly ClientOperation[] {
   const invocations = history.filter(({ type }) => type === 'invoke');
   return invocations.map(({ index, process, f, key, value, time }, i) => {
@@ -35,7 +35,7 @@ export function listOperations({ history }: Recording, members: readonly number[
 }
 
 /** Formats a value as `x = 1`, or as `nothing` for a missing key. */
-export function valueText(value: unknown, key = 'x'): string {
+export function formatKeyValue(value: unknown, key = 'x'): string {
   return value === null || value === undefined ? 'nothing' : `${key} = ${JSON.stringify(value)}`;
 }
 
@@ -50,13 +50,13 @@ const endTime = ({ end }: ClientOperation): number => end?.atUs ?? Number.POSITI
  */
 export function assignFigures(operations: readonly ClientOperation[], members: number): number[] {
   const figures: number[] = [];
-  const sideOf = (member: number): number => (member > members / 2 + 1 ? 0 : 1);
+  const nearestFigure = (member: number): number => (member > members / 2 + 1 ? 0 : 1);
   for (const { process, member, beganUs } of operations) {
     const isWaiting = (figure: number): boolean =>
       operations.some((other, i) => figures[i] === figure && endTime(other) > beganUs);
-    // The first replica is in the middle, so it yields the nearer figure to a simultaneous request.
-    const rival = operations.find((other) => other.beganUs === beganUs && other.member !== 1);
-    const near = member !== 1 ? sideOf(member) : rival === undefined ? 0 : 1 - sideOf(rival.member);
+    // The first replica is in the middle, so its client takes the figure that a simultaneous request does not need.
+    const simultaneous = operations.find((other) => other.beganUs === beganUs && other.member !== 1);
+    const near = member !== 1 ? nearestFigure(member) : simultaneous === undefined ? 0 : 1 - nearestFigure(simultaneous.member);
     const known = figures[operations.findIndex((other) => other.process === process)];
     figures.push(known ?? (isWaiting(near) && !isWaiting(1 - near) ? 1 - near : near));
   }
@@ -89,8 +89,8 @@ export function clientsAt(
 function describeResponse(operations: ClientOperation | undefined): Omit<SceneClient, 'name'> {
   if (operations === undefined) return { says: '', mood: 'heard', member: 0 };
   const { f, key, value, member, end } = operations;
-  if (end?.type === 'ok' && f === 'read') return { says: `I get ${valueText(value, key)}`, mood: 'heard', member };
-  if (end?.type === 'ok') return { says: `${valueText(value, key)} is saved`, mood: 'saved', member };
+  if (end?.type === 'ok' && f === 'read') return { says: `I get ${formatKeyValue(value, key)}`, mood: 'heard', member };
+  if (end?.type === 'ok') return { says: `${formatKeyValue(value, key)} is saved`, mood: 'saved', member };
   const hasFailed = end?.type === 'fail' && f === 'write';
-  return { says: hasFailed ? `${valueText(value, key)} has failed` : 'No answer', mood: 'heard', member: 0 };
+  return { says: hasFailed ? `${formatKeyValue(value, key)} has failed` : 'No answer', mood: 'heard', member: 0 };
 }

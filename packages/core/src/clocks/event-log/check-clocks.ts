@@ -36,7 +36,7 @@ export type CheckedClocks =
 
 export function checkClocks(table: EventTable): CheckedClocks {
   const bySequence = table.defects.size === 0 ? eventsBySequence(table) : null;
-  if (bySequence === null || !allAreClosed(table, bySequence)) {
+  if (bySequence === null || !areAllClocksClosed(table, bySequence)) {
     return { type: 'malformed', problem: diagnose(table) };
   }
   return { type: 'valid', bySequence };
@@ -61,11 +61,11 @@ function eventsBySequence(table: EventTable): Uint32Array[] | null {
     events[sequence - 1] = event;
     seen[event] = 1;
   }
-  // There are as many different counts as events, so none is missing.
+  // The number of distinct counts equals the number of events, so no count is missing.
   return bySequence;
 }
 
-function allAreClosed(table: EventTable, bySequence: readonly Uint32Array[]): boolean {
+function areAllClocksClosed(table: EventTable, bySequence: readonly Uint32Array[]): boolean {
   for (let slot = 0; slot < bySequence.length; slot++) {
     const events = bySequence[slot] as Uint32Array;
     for (let i = 0; i < events.length; i++) {
@@ -76,8 +76,8 @@ function allAreClosed(table: EventTable, bySequence: readonly Uint32Array[]): bo
 }
 
 /**
- * Whether an event's clock includes the clocks of all events that it counts. Only the newest event of each process
- * needs a check, and only if no event that was already checked counts it too.
+ * Returns whether an event's clock is transitively closed, that is, includes the clock of every event that it covers.
+ * Only the newest covered event of each process is checked, and it is skipped if an already checked event covers it.
  */
 function isClosed(
   table: EventTable,

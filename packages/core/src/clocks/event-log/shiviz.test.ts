@@ -24,7 +24,7 @@ function listEvents(log: EventLog): LoggedEvent[] {
   });
 }
 
-const comparable = (events: readonly LoggedEvent[]): unknown =>
+const toComparable = (events: readonly LoggedEvent[]): unknown =>
   events.map((event) => ({ ...event, clock: event.clock.toString() }));
 
 function catchCode(action: () => unknown): string {
@@ -38,8 +38,8 @@ function catchCode(action: () => unknown): string {
 }
 
 describe('Polder’s output', () => {
-  test('can be read again with kinds, keys and any text, in several traces (SV1)', () => {
-    const nasty = fc.constantFrom(
+  test('several traces round-trip with their kinds, keys and arbitrary text (SV1)', () => {
+    const trickyText = fc.constantFrom(
       '',
       '=== b ===',
       'x\ny',
@@ -58,7 +58,7 @@ describe('Polder’s output', () => {
     const trace = fc.record({
       label,
       run: randomRun,
-      texts: fc.array(nasty),
+      texts: fc.array(trickyText),
       keys: fc.array(fc.constantFrom(null, '-', '', 'a b', '%', '}', '\n')),
     });
     fc.assert(
@@ -69,13 +69,13 @@ describe('Polder’s output', () => {
         }));
         const read = readLogs(writeShiViz(written));
         expect(read.map((each) => each.label)).toEqual(written.map((each) => each.label.replace(/^=/, ' =')));
-        read.forEach(({ log }, i) => expect(comparable(listEvents(log))).toEqual(comparable(written[i]?.events ?? [])));
+        read.forEach(({ log }, i) => expect(toComparable(listEvents(log))).toEqual(toComparable(written[i]?.events ?? [])));
       }),
       { numRuns: 60 },
     );
   });
 
-  test('in the default format keeps processes and clocks, and each text as one line (SV2)', () => {
+  test('the default format preserves processes and clocks, and flattens each text to one line (SV2)', () => {
     fc.assert(
       fc.property(randomRun, ({ events }) => {
         const written = events.map((event, i) => ({ ...event, text: i % 3 === 0 ? 'two\nlines' : event.text }));
@@ -86,13 +86,13 @@ describe('Polder’s output', () => {
           key: null,
           text: event.text.replace('\n', ' '),
         }));
-        expect(comparable(listEvents(read?.log as EventLog))).toEqual(comparable(expected));
+        expect(toComparable(listEvents(read?.log as EventLog))).toEqual(toComparable(expected));
       }),
       { numRuns: 60 },
     );
   });
 
-  test('starts with the patterns, where ShiViz expects them in a file (SV3)', () => {
+  test('a file starts with the patterns, as ShiViz expects (SV3)', () => {
     const event: LoggedEvent = { process: 'a', clock: [] as never, kind: 'send', key: 'k 1', text: 'asks\nb' };
     const clock = VectorClock.empty.tick('a');
     expect(formatShiViz({ ...event, clock }, 'polder')).toBe('a {"a":1} send k%201\nasks\\nb\n');
@@ -112,12 +112,12 @@ describe('logs of other tools', () => {
     ['the default pattern, without a header', DEFAULT_BODY],
     ['the process first, as GoVector does', `${HOST_FIRST_PARSER}\n\n${HOST_FIRST_BODY}`],
     ['the process first, without a header', HOST_FIRST_BODY],
-    ['lines that end as on Windows', DEFAULT_BODY.replaceAll('\n', '\r\n')],
+    ['CRLF line endings', DEFAULT_BODY.replaceAll('\n', '\r\n')],
     ['blank lines between events', DEFAULT_BODY.replace('hears', '\n\nhears')],
-    ['zero counts for those that are not known yet', DEFAULT_BODY.replace('"a":1}', '"a":1, "b":0}')],
+    ['zero counts for processes that are not known yet', DEFAULT_BODY.replace('"a":1}', '"a":1, "b":0}')],
   ])('%s (SV4)', (_, text) => {
     const [read] = readLogs(text);
-    expect(comparable(listEvents(read?.log as EventLog))).toEqual([
+    expect(toComparable(listEvents(read?.log as EventLog))).toEqual([
       { process: 'a', clock: '{"a":1}', kind: null, key: null, text: 'asks' },
       { process: 'b', clock: '{"a":1,"b":1}', kind: null, key: null, text: 'hears' },
     ]);
@@ -127,7 +127,7 @@ describe('logs of other tools', () => {
     ['an empty line above', `\n${HOST_FIRST_BODY}`],
     ['two empty lines above', `\n\n${HOST_FIRST_BODY}`],
     ['a title and an empty line above', `Run 7\n\n${HOST_FIRST_BODY}`],
-    ['a line after the events, which stand above', `\n\n${DEFAULT_BODY}end\n`],
+    ['a trailing line, when texts are above their clocks', `\n\n${DEFAULT_BODY}end\n`],
     ['blanks after the clocks', HOST_FIRST_BODY.replaceAll('}\n', '} \t\n')],
     ['a clock as TLA+ prints it', DEFAULT_BODY.replace('{"a":1}', '{\\"a\\":1}')],
     ['a byte-order mark, in bytes', utf8(`\ufeff${HOST_FIRST_BODY}`)],
@@ -141,7 +141,7 @@ describe('logs of other tools', () => {
     expect(log && listEvents(log).map(({ process, text }) => `${process} ${text}`)).toEqual(['a asks', 'b hears']);
   });
 
-  test('a log is rejected, with the patterns, if its events could be above or below their clocks (SV14)', () => {
+  test('a log with an ambiguous layout is rejected, and the error suggests patterns (SV14)', () => {
     for (const text of [`Run 7\n${HOST_FIRST_BODY}`, `${DEFAULT_BODY}end\n`]) {
       expect(catchCode(() => readShiViz(text))).toBe('UnknownPattern');
       expect(() => readShiViz(text)).toThrow(HOST_FIRST_PARSER);
@@ -227,7 +227,7 @@ describe('malformed logs', () => {
     ['{"b":1, "a":"1"}', 'it counts "1" events of "a"'],
     ['{"b":1, "a":1e99}', 'it counts 1e+99 events of "a"'],
     ['{"b":1, "a":{}}', 'it counts {} events of "a"'],
-  ])('an error names the line of a clock %s (SV8, C4)', (clock, says) => {
+  ])('the error for the invalid clock %s names its line (SV8, C4)', (clock, says) => {
     const [line, reason] = findProblem(`asks\na {"a":1}\nhears\nb ${clock}\n`);
     expect(line).toBe(4);
     expect(reason).toContain(says);

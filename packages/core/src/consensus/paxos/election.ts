@@ -3,7 +3,7 @@ import { type Archive, Archived, oneOf, orNull, part, varint, varintOr } from '.
 import { decodeConfiguration, isConfiguration, memberOf } from '../configuration.ts';
 import type { Configuration, Mark, Role } from '../replica.ts';
 import type { ReplicaContext } from '../replica-context.ts';
-import { drawElectionTimeoutUs, drawHintDelayUs } from '../timing.ts';
+import { randomElectionTimeoutUs, randomEarlyCampaignDelayUs } from '../timing.ts';
 import { ballotAbove, FIRST_STABLE_BALLOT, ownerOf } from './ballots.ts';
 import { Candidacy } from './candidacy.ts';
 import { configurationsIn, type Membership, mayCampaign } from './membership.ts';
@@ -82,7 +82,7 @@ export class Election extends Archived {
     return this.#promised;
   }
 
-  /** 0 if this member knows no leader. */
+  /** The current leader, or 0 if this member knows none. */
   get leader(): number {
     return this.#leader;
   }
@@ -115,7 +115,7 @@ export class Election extends Archived {
     if (ballot < minBallot)
       return context.send(from, { type: 'preempted', ballot: minBallot, leader: this.#liveLeader });
     const isNew = ballot > this.#promised;
-    if (isNew && this.#ignores(from, handover)) return;
+    if (isNew && this.#shouldIgnore(from, handover)) return;
     if (!this.#rules.canTell(fromIndex, this.#slots.firstIndex)) return context.send(from, { type: 'behind', ballot });
     if (isNew) {
       this.#backOff();
@@ -127,7 +127,7 @@ export class Election extends Archived {
   }
 
   /** Whether to ignore the candidate because another leader is live. */
-  #ignores(candidate: number, handover: number): boolean {
+  #shouldIgnore(candidate: number, handover: number): boolean {
     if (!this.#rules.sticksToLeader()) return false;
     // Only the leader that requested the transfer has given up its lease. A leader with a higher ballot has not.
     if (handover > 0 && (!this.#leaseReads || handover >= this.#promised)) return false;
@@ -147,7 +147,7 @@ export class Election extends Archived {
     assert(from !== this.#context.member, 'nobody else has this member’s ballots');
     const isNew = ballot > this.#promised;
     if (this.#role !== 'follower' || this.#leader !== from) this.#becomeFollower(from);
-    // The leader did not accept proposals between its two ballots, so they must be sent again.
+    // The same leader has a new ballot. It dropped proposals while it campaigned, so they must be resent.
     else if (isNew) this.#callbacks.onLeaderChanged();
     if (isNew) this.#promise(ballot);
     this.#heardLeaderUs = this.#context.nowUs;
@@ -180,14 +180,14 @@ export class Election extends Archived {
     else this.#backOff();
   }
 
-  /** This member may take part from now on. If nobody has ever led, it need not wait for a leader. */
+  /** Called when this member's registration completes. If there has never been a leader, it campaigns early. */
   onRegistered(): void {
     if (this.#promised === 0) this.#campaignSoon();
   }
 
   /**
-   * The leader's process seems to have died, so campaigns early. With leases the full timeout must pass, because
-   * leaders rely on it.
+   * Campaigns early if the leader's process seems to have died. With leases the full timeout must pass, because leaders
+   * rely on it.
    */
   onUnreachable(peer: number): void {
     if (this.#role !== 'follower' || this.#leader === 0 || this.#leader !== peer || this.#leaseReads) return;
@@ -198,10 +198,10 @@ export class Election extends Archived {
   #campaignSoon(): void {
     const { nowUs, timing } = this.#context;
     const { random, reluctance } = this.#options;
-    this.#deadlineUs = Math.min(this.#deadlineUs, nowUs + drawHintDelayUs(timing, random, reluctance));
+    this.#deadlineUs = Math.min(this.#deadlineUs, nowUs + randomEarlyCampaignDelayUs(timing, random, reluctance));
   }
 
-  /** The leader asks this member to take over. */
+  /** Handles the leader's request that this member take over leadership. */
   onTakeOver(from: number, { ballot }: MessageOf<'takeOver'>): void {
     if (from === this.#leader && ballot === this.#promised) this.#campaign(this.#leaseReads ? ballot : 1);
   }
@@ -215,7 +215,8 @@ export class Election extends Archived {
     if (!mayCampaign(configurations, member)) return this.#askWhetherRemoved();
     this.#becomeFollower(0);
     this.#role = 'candidate';
-    // Unlike in §2.5, this ballot need not be recorded: nothing is proposed in it before this member has durably promised it.
+    // Unlike in §2.5, this ballot need not be persisted yet: nothing is proposed in it before this member has durably
+    // promised it.
     this.#highestSeenBallot = ballotAbove(this.#highestSeenBallot, member, this.#membership.ids);
     this.#candidacy = new Candidacy(this.#highestSeenBallot, commitIndex + 1, handover, own);
     // The candidate retransmits its prepare in the same ballot, and needs a higher one only if it is pre-empted. In a
@@ -261,8 +262,8 @@ export class Election extends Archived {
   }
 
   /**
-   * Whether others are bootstrapping a cluster with a different member list. If the list includes this member, adopts
-   * it.
+   * Returns whether other members are bootstrapping a cluster with a different member list. Adopts that list if it
+   * includes this member.
    */
   #adoptOtherList(candidacy: Candidacy): boolean {
     const firstEntry = candidacy.reportedAt(candidacy.fromIndex)?.entry;
@@ -315,14 +316,14 @@ export class Election extends Archived {
   }
 
   /**
-   * The peer has compacted entries that this candidate needs. Others may still have them; if not, a more up-to-date
-   * member will lead.
+   * Handles a reply that the peer has compacted entries that this candidate needs. Other peers may still have them; if
+   * not, a more up-to-date member will lead.
    */
   onBehind({ ballot }: MessageOf<'behind'>): void {
     if (this.#candidacy?.ballot === ballot && this.#deadlineUs === NEVER) this.#resetDeadline();
   }
 
-  /** Lets another candidate win. */
+  /** Reverts to follower and waits a random timeout, so that another candidate can win. */
   #backOff(): void {
     this.#becomeFollower(0);
     this.#deadlineUs = this.#context.nowUs + this.#rules.backOffUs(this.#randomTimeoutUs());
@@ -349,7 +350,7 @@ export class Election extends Archived {
 
   #randomTimeoutUs(): number {
     const { random, reluctance } = this.#options;
-    return drawElectionTimeoutUs(this.#context.timing, random, reluctance);
+    return randomElectionTimeoutUs(this.#context.timing, random, reluctance);
   }
 
   archive(field: Archive): void {

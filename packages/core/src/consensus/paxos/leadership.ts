@@ -38,8 +38,9 @@ export interface LeadershipOptions {
 const PROGRESS = part(() => new Progress(0, 0));
 
 /**
- * Phase 2 of one ballot (PMS §2.2, §3), for every index from the first one that was not known to be chosen. An instance exists from
- * when a majority has promised until this member stops leading.
+ * The leader's state for phase 2 of one ballot ("Paxos Made Simple" §2.2, §3). It covers every index from the first one
+ * not known to be chosen. An instance is created when a majority has promised, and dropped when this member stops
+ * leading.
  */
 export class Leadership extends Archived implements ReadLeader {
   readonly #context: ReplicaContext<PaxosMessage>;
@@ -49,11 +50,11 @@ export class Leadership extends Archived implements ReadLeader {
   #progress = new Map<number, Progress>();
   /** For each index that is not chosen yet, a bitmask of the members that have accepted the proposal. */
   #acceptedBy = new Map<number, number>();
-  #bits = new Map<number, number>();
+  #memberBits = new Map<number, number>();
   /** Up to this index, this member's own accepts are durable and counted. */
   #ownIndex: number;
   #pendingBytes = 0;
-  /** Index of this ballot's first own entry. Everything before it was proposed by earlier leaders. */
+  /** Index of the first new entry of this ballot. All entries before it were proposed by earlier leaders. */
   openedAt = 0;
   /** The current heartbeat round. Replies from a majority confirm that this member led when the round began. */
   round = NO_REPLY + 1;
@@ -62,7 +63,7 @@ export class Leadership extends Archived implements ReadLeader {
   #configurationIndex = 0;
   /** A member that replies to this round or a later one has learned that the current configuration is chosen. */
   #configurationRound = NO_REPLY + 1;
-  /** The membership change in progress, whose client waits for its outcome. 0 if there is none. */
+  /** Request ID of the membership change in progress, or 0 if there is none. */
   #changeId = 0;
   #cachedAccept: {
     readonly message: MessageOf<'accept'>;
@@ -84,29 +85,29 @@ export class Leadership extends Archived implements ReadLeader {
   /** Stops sending to removed members, and begins to send to new ones. */
   #trackPeers(): void {
     const { membership } = this.#options;
-    for (const member of this.#bits.keys()) if (!membership.has(member)) this.#forget(member);
+    for (const member of this.#memberBits.keys()) if (!membership.has(member)) this.#forget(member);
     for (const peer of membership.others) {
       if (!this.#progress.has(peer)) this.#progress.set(peer, new Progress(peer, this.#context.commitIndex));
     }
-    for (const member of membership.ids) if (!this.#bits.has(member)) this.#bits.set(member, this.#freeBit());
+    for (const member of membership.ids) if (!this.#memberBits.has(member)) this.#memberBits.set(member, this.#findFreeBit());
   }
 
   #forget(member: number): void {
     this.#discountAccepts(member, 0);
-    this.#bits.delete(member);
+    this.#memberBits.delete(member);
     this.#progress.delete(member);
     this.#sender.end(member);
   }
 
-  #freeBit(): number {
+  #findFreeBit(): number {
     let bit = 1;
-    for (const taken = new Set(this.#bits.values()); taken.has(bit); ) bit <<= 1;
+    for (const taken = new Set(this.#memberBits.values()); taken.has(bit); ) bit <<= 1;
     return bit;
   }
 
   // ── proposing ─────────────────────────────────────────────────────────────────────────────────────────────
 
-  /** Returns false if too many proposals are pending. The originating member then retransmits later. */
+  /** Returns false if too many proposals are pending. The member that originated the proposal retransmits it later. */
   hasRoomFor({ command }: Proposal): boolean {
     return this.#acceptedBy.size < MAX_PENDING_ENTRIES && this.#pendingBytes + command.length <= MAX_PENDING_BYTES;
   }
@@ -146,7 +147,9 @@ export class Leadership extends Archived implements ReadLeader {
     }
   }
 
-  /** Returns false if the peer needs compacted entries. It then gets a snapshot. */
+  /**
+   * Sends the next batch of entries. Returns false if the peer needs compacted entries, and so gets a snapshot instead.
+   */
   #sendAccept(progress: Progress): boolean {
     const { peer, nextIndex } = progress;
     if (this.#sender.sendsTo(peer)) return false;
@@ -154,14 +157,14 @@ export class Leadership extends Archived implements ReadLeader {
       this.#sender.start(peer);
       return false;
     }
-    const message = this.#acceptFrom(nextIndex);
+    const message = this.#buildAccept(nextIndex);
     progress.onSent(nextIndex + message.entries.length - 1, commandBytes(message.entries), this.#context.nowUs);
     this.#sendTo(progress, message);
     return true;
   }
 
   /** Returns the same object for all peers that need the same message, so that it is encoded once. */
-  #acceptFrom(fromIndex: number): MessageOf<'accept'> {
+  #buildAccept(fromIndex: number): MessageOf<'accept'> {
     const chosenIndex = this.#context.commitIndex;
     const { slots, ballot } = this.#options;
     const { lastIndex } = slots;
@@ -214,12 +217,15 @@ export class Leadership extends Archived implements ReadLeader {
 
   #count(member: number, index: number): void {
     const accepted = this.#acceptedBy.get(index);
-    if (accepted !== undefined) this.#acceptedBy.set(index, accepted | (this.#bits.get(member) ?? 0));
+    if (accepted !== undefined) this.#acceptedBy.set(index, accepted | (this.#memberBits.get(member) ?? 0));
   }
 
-  /** A member that may have lost its accepts counts only once it has accepted again (raft/SPEC.md, "Lost confirmations"). */
+  /**
+   * Discards a member's accepts above `throughIndex`, because it may have lost them (raft/SPEC.md, "Lost
+   * confirmations").
+   */
   #discountAccepts(member: number, throughIndex: number): void {
-    const others = ~(this.#bits.get(member) ?? 0);
+    const others = ~(this.#memberBits.get(member) ?? 0);
     for (const [index, accepted] of this.#acceptedBy) {
       if (index > throughIndex) this.#acceptedBy.set(index, accepted & others);
     }
@@ -231,7 +237,7 @@ export class Leadership extends Archived implements ReadLeader {
    */
   chosenIndex(): number {
     const { slots, membership } = this.#options;
-    const voters = membership.voters.reduce((bits, voter) => bits | (this.#bits.get(voter) ?? 0), 0);
+    const voters = membership.voters.reduce((bits, voter) => bits | (this.#memberBits.get(voter) ?? 0), 0);
     const majority = this.#majority('choose');
     let chosen = this.#context.commitIndex;
     for (let accepted = this.#acceptedBy.get(chosen + 1); accepted !== undefined; ) {
@@ -286,7 +292,7 @@ export class Leadership extends Archived implements ReadLeader {
     return member === this.#context.member;
   }
 
-  /** Whether a majority of the voters has answered since the last call. */
+  /** Whether a majority of the voters has responded since the last call. */
   hearsMajority(): boolean {
     const { voters } = this.#options.membership;
     const heard = voters.filter((voter) => this.#isSelf(voter) || this.#progress.get(voter)?.active === true);
@@ -302,8 +308,8 @@ export class Leadership extends Archived implements ReadLeader {
     if (!this.#isSettled || membership.configuration.joint || this.#changeId !== 0) {
       return this.#context.reject(id, 'ChangeUnderWay');
     }
-    const throughOf = (member: number): number => this.#progress.get(member)?.throughIndex ?? 0;
-    const next = membership.next(changes, (learner) => rules.isCaughtUp(throughOf(learner), commitIndex, slots));
+    const throughIndexOf = (member: number): number => this.#progress.get(member)?.throughIndex ?? 0;
+    const next = membership.next(changes, (learner) => rules.isCaughtUp(throughIndexOf(learner), commitIndex, slots));
     if (typeof next === 'string') return this.#context.reject(id, next);
     this.#changeId = id;
     this.#configurationIndex = this.#options.propose(next);
@@ -389,7 +395,7 @@ export class Leadership extends Archived implements ReadLeader {
   /** Called when this member stops leading. */
   close(): void {
     this.#sender.endAll();
-    // This member does not know whether the next leader has the change.
+    // The outcome is unknown, because the next leader may or may not complete the change.
     if (this.#changeId !== 0) this.#context.reject(this.#changeId, 'Unknown');
   }
 
@@ -402,7 +408,7 @@ export class Leadership extends Archived implements ReadLeader {
     this.#configurationIndex = field(varint, this.#configurationIndex);
     this.#configurationRound = field(varint, this.#configurationRound);
     this.#changeId = field(varint, this.#changeId);
-    this.#bits = field(map(varint, varint), this.#bits);
+    this.#memberBits = field(map(varint, varint), this.#memberBits);
     this.#acceptedBy = field(map(varint, varint), this.#acceptedBy);
     this.#progress = field(map(varint, PROGRESS), this.#progress);
     this.#sender.archive(field);

@@ -1,4 +1,4 @@
-import { Bench, type BenchOptions, directoryOf, ELECTION_US, entry, of } from '../bench.test-support.ts';
+import { Bench, type BenchOptions, directoryOf, ELECTION_US, entry, effectsOfType } from '../bench.test-support.ts';
 import type { Accepted, Effect, Entry, Recovered } from '../replica.ts';
 import { PAXOS_RULES, Paxos, type PaxosMessage, type PaxosRules } from './index.ts';
 
@@ -9,7 +9,7 @@ export interface PaxosBenchOptions extends BenchOptions {
   readonly leaseReads?: boolean;
   /** The log contents that the replica recovers at start. */
   readonly recovered?: Partial<Recovered>;
-  /** The configuration in its state machine. */
+  /** The encoded configuration that the state machine holds at start. */
   readonly configuration?: Uint8Array;
 }
 
@@ -72,9 +72,11 @@ export class PaxosBench extends Bench<PaxosMessage> {
   }
 }
 
-/** Returns what the state machine receives, as text. A no-op or a configuration is empty. */
-export function applied(effects: readonly PaxosEffect[]): [index: number, command: string][] {
-  return of(effects, 'apply').map(({ entry: { index, origin, command } }) => [
+/**
+ * Returns the index and command of each applied entry. The command of a no-op or a configuration is an empty string.
+ */
+export function appliedCommands(effects: readonly PaxosEffect[]): [index: number, command: string][] {
+  return effectsOfType(effects, 'apply').map(({ entry: { index, origin, command } }) => [
     index,
     origin === null ? '' : new TextDecoder().decode(command),
   ]);

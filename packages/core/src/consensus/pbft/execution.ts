@@ -1,4 +1,4 @@
-/** Executes batches. Owns the service, the last reply to each client, and snapshots of both (§4.1, §4.3). */
+/** The timestamp and result of a client's last executed request (§4.1). */
 import { ByteReader, type ByteWriter, encoded } from '../../base/bytes.ts';
 import { bytes, list, record, sortedMap, varint } from '../codecs.ts';
 import type { Executed, Service, Signer } from './contract.ts';
@@ -68,7 +68,7 @@ export class Execution {
 
   /** Drops snapshots from before a stable checkpoint, once this member has reached it. */
   release(stable: number): void {
-    this.#snapshots = this.#snapshots.filter(({ sequence }) => sequence >= stable || sequence === this.#newest());
+    this.#snapshots = this.#snapshots.filter(({ sequence }) => sequence >= stable || sequence === this.#newestSnapshotSequence());
   }
 
   install(sequence: number, state: Uint8Array): void {
@@ -98,7 +98,7 @@ export class Execution {
     this.#snapshots = SNAPSHOTS.decode(reader).map(({ sequence, state }) => this.#toSnapshot(sequence, state));
   }
 
-  #newest(): number {
+  #newestSnapshotSequence(): number {
     return this.#snapshots.at(-1)?.sequence ?? 0;
   }
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { ELECTION_US, of, persists, sends } from '../bench.test-support.ts';
+import { ELECTION_US, effectsOfType, persistEffects, sendEffects } from '../bench.test-support.ts';
 import type { RaftRules } from './index.ts';
 import type { MessageOf } from './message.ts';
 import { RaftBench, type RaftBenchOptions } from './raft-bench.test-support.ts';
@@ -12,16 +12,16 @@ describe('a vote', () => {
   it('is sent only once it is durable (R2, RI1)', () => {
     const member = new RaftBench({ term: 4 });
     const effects = member.receive(2, voteRequest());
-    const [reply] = sends(effects, 'voteReply', 2);
-    const vote = persists(effects, 'vote').at(-1);
+    const [reply] = sendEffects(effects, 'voteReply', 2);
+    const vote = persistEffects(effects, 'vote').at(-1);
     expect(vote?.record).toEqual({ type: 'vote', term: 5, votedFor: 2 });
     expect(reply?.message.granted).toBe(true);
     expect(reply?.after).toBe(vote?.mark);
   });
 
-  it('for itself must be durable before a candidate counts it or requests others (R2, RI1)', () => {
+  it('is durable before a candidate counts it for itself or requests other votes (R2, RI1)', () => {
     const member = new RaftBench();
-    const requests = sends(member.campaign([2]), 'requestVote').filter((send) => !send.message.preVote);
+    const requests = sendEffects(member.campaign([2]), 'requestVote').filter((send) => !send.message.preVote);
     expect(requests.map((send) => send.after)).toEqual([member.lastMark, member.lastMark]);
     member.vote(2);
     expect(member.role).toBe('candidate');
@@ -32,14 +32,14 @@ describe('a vote', () => {
   });
 
   it('is given to one candidate per term, also after a restart (R2, RI1)', () => {
-    const grantedToThird = (rules: Partial<RaftRules>): boolean | undefined => {
-      const restarted = new RaftBench({ term: 5, votedFor: 2, rules });
-      return sends(restarted.receive(3, voteRequest()), 'voteReply')[0]?.message.granted;
+    const isGrantedToMember3 = (rules: Partial<RaftRules>): boolean | undefined => {
+      const roleAfterRestart = new RaftBench({ term: 5, votedFor: 2, rules });
+      return sendEffects(roleAfterRestart.receive(3, voteRequest()), 'voteReply')[0]?.message.granted;
     };
-    expect(grantedToThird({})).toBe(false);
-    expect(grantedToThird({ mayGrantVote: () => true })).toBe(true);
-    const again = new RaftBench({ term: 5, votedFor: 2 });
-    expect(sends(again.receive(2, voteRequest()), 'voteReply')[0]?.message.granted).toBe(true);
+    expect(isGrantedToMember3({})).toBe(false);
+    expect(isGrantedToMember3({ mayGrantVote: () => true })).toBe(true);
+    const sameVoter = new RaftBench({ term: 5, votedFor: 2 });
+    expect(sendEffects(sameVoter.receive(2, voteRequest()), 'voteReply')[0]?.message.granted).toBe(true);
   });
 
   it.each([
@@ -47,16 +47,16 @@ describe('a vote', () => {
     { lastLogTerm: 1, lastLogIndex: 9, granted: false, why: 'a longer log of a lower last term loses' },
     { lastLogTerm: 2, lastLogIndex: 2, granted: false, why: 'a shorter log of the same last term loses' },
     { lastLogTerm: 2, lastLogIndex: 3, granted: true, why: 'an equal log is enough' },
-  ])('goes by last term, then last index: $why (R3, RI2)', ({ lastLogTerm, lastLogIndex, granted }) => {
-    const answer = (preVote: boolean, rules: Partial<RaftRules> = {}): boolean | undefined => {
+  ])('is decided by last term, then last index: $why (R3, RI2)', ({ lastLogTerm, lastLogIndex, granted }) => {
+    const isGranted = (preVote: boolean, rules: Partial<RaftRules> = {}): boolean | undefined => {
       const voter = new RaftBench({ log: [1, 2, 2], rules });
-      return sends(voter.receive(2, voteRequest({ preVote, lastLogTerm, lastLogIndex })), 'voteReply')[0]?.message
+      return sendEffects(voter.receive(2, voteRequest({ preVote, lastLogTerm, lastLogIndex })), 'voteReply')[0]?.message
         .granted;
     };
-    expect([answer(false), answer(true)]).toEqual([granted, granted]);
+    expect([isGranted(false), isGranted(true)]).toEqual([granted, granted]);
     // Voters that compared only the term or only the index would decide otherwise.
-    const byIndex = answer(false, { isUpToDate: (candidate, voter) => candidate.index >= voter.index });
-    const byTerm = answer(false, { isUpToDate: (candidate, voter) => candidate.term >= voter.term });
+    const byIndex = isGranted(false, { isUpToDate: (candidate, voter) => candidate.index >= voter.index });
+    const byTerm = isGranted(false, { isUpToDate: (candidate, voter) => candidate.term >= voter.term });
     expect(byIndex === granted && byTerm === granted).toBe(lastLogIndex === 3);
   });
 
@@ -86,7 +86,7 @@ describe('a vote', () => {
     expect(candidate.role).toBe('leader');
   });
 
-  it('of an earlier term does not count in this one (R4, RI3)', () => {
+  it('is not counted if it is from an earlier term (R4, RI3)', () => {
     const candidate = new RaftBench();
     candidate.campaign([2]);
     candidate.campaign([2]);
@@ -103,8 +103,8 @@ describe('a pre-vote', () => {
   it("changes neither the voter's term or vote nor the candidate's term (RI23)", () => {
     const voter = new RaftBench({ term: 4 });
     const effects = voter.receive(2, voteRequest({ preVote: true }));
-    expect(sends(effects, 'voteReply')[0]?.message).toMatchObject({ term: 5, granted: true });
-    expect(of(effects, 'persist')).toEqual([]);
+    expect(sendEffects(effects, 'voteReply')[0]?.message).toMatchObject({ term: 5, granted: true });
+    expect(effectsOfType(effects, 'persist')).toEqual([]);
     expect(voter.term).toBe(4);
     const alone = new RaftBench({ term: 4 });
     for (let i = 0; i < 10; i++) alone.campaign();
@@ -114,15 +114,15 @@ describe('a pre-vote', () => {
 
 describe('a restarted member', () => {
   it('leads without waiting if it is the only voter, unless another leader may hold a lease', () => {
-    const restarted = (options: RaftBenchOptions): string => {
+    const roleAfterRestart = (options: RaftBenchOptions): string => {
       const member = new RaftBench({ log: [1, 1], ...options });
       member.pass(0);
       member.persisted();
       return member.role;
     };
-    expect(restarted({ members: 1 })).toBe('leader');
-    expect(restarted({ members: 1, leaseReads: true })).toBe('follower');
-    expect(restarted({ members: 2 })).toBe('follower');
+    expect(roleAfterRestart({ members: 1 })).toBe('leader');
+    expect(roleAfterRestart({ members: 1, leaseReads: true })).toBe('follower');
+    expect(roleAfterRestart({ members: 2 })).toBe('follower');
   });
 });
 
@@ -133,13 +133,13 @@ describe('disruption', () => {
     follower.nowUs += ELECTION_US - 1;
     expect(follower.receive(3, voteRequest({ term: 9 }))).toEqual([]);
     expect(follower.status()).toMatchObject({ term: 4, leader: 2 });
-    const preVote = sends(follower.receive(3, voteRequest({ term: 5, preVote: true })), 'voteReply')[0];
+    const preVote = sendEffects(follower.receive(3, voteRequest({ term: 5, preVote: true })), 'voteReply')[0];
     expect(preVote?.message).toMatchObject({ term: 4, granted: false });
     follower.nowUs += 1;
-    expect(sends(follower.receive(3, voteRequest({ term: 9 })), 'voteReply')[0]?.message.granted).toBe(true);
+    expect(sendEffects(follower.receive(3, voteRequest({ term: 9 })), 'voteReply')[0]?.message.granted).toBe(true);
   });
 
-  it('a leader steps down for a RequestVote of a higher term only if it asked for that election (R12, RI4)', () => {
+  it('a RequestVote of a higher term deposes a leader only during a leadership transfer (R12, RI4)', () => {
     const leader = new RaftBench().leadCommitted();
     leader.receive(3, voteRequest({ term: 9 }));
     expect(leader.role).toBe('leader');
@@ -147,16 +147,16 @@ describe('disruption', () => {
     expect(leader.status()).toMatchObject({ role: 'follower', term: 9 });
   });
 
-  it('an older leader steps down when a member of a higher term answers it (R11, RI5)', () => {
-    const cutOff = new RaftBench({ term: 7 });
-    const [reply] = sends(cutOff.append(2, { term: 3 }), 'conflict', 2);
+  it('a stale leader steps down on a response with a higher term (R11, RI5)', () => {
+    const newerMember = new RaftBench({ term: 7 });
+    const [reply] = sendEffects(newerMember.append(2, { term: 3 }), 'conflict', 2);
     expect(reply?.message.term).toBe(7);
     const leader = new RaftBench().leadCommitted();
     if (reply !== undefined) leader.receive(2, reply.message);
     expect(leader.status()).toMatchObject({ role: 'follower', term: 7 });
   });
 
-  it('a leader that hears from no majority for a whole time-out steps down (R11, RI5)', () => {
+  it('a leader that does not hear from a majority for an election timeout steps down (R11, RI5)', () => {
     const leader = new RaftBench({ members: 5 }).leadCommitted();
     leader.pass(ELECTION_US);
     leader.appended(2);
@@ -168,7 +168,7 @@ describe('disruption', () => {
     expect(leader.role).not.toBe('leader');
   });
 
-  it('a leader hands over only to a member that has every entry, and appends nothing meanwhile (R22, RI19)', () => {
+  it('leadership transfer waits until the target has every entry, and blocks appends (R22, RI19)', () => {
     const leader = new RaftBench().leadCommitted();
     leader.propose(1);
     leader.persisted();
@@ -178,7 +178,7 @@ describe('disruption', () => {
     leader.propose(2);
     expect(leader.lastIndex).toBe(2);
     expect(leader.sent('timeoutNow')).toEqual([]);
-    expect(sends(leader.appended(2), 'timeoutNow').map((send) => send.to)).toEqual([2]);
+    expect(sendEffects(leader.appended(2), 'timeoutNow').map((send) => send.to)).toEqual([2]);
     // The target never campaigned, so the leader continues after a timeout.
     for (let i = 0; i < 2; i++) {
       leader.appended(2);

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { ELECTION_US, HEARTBEAT_US, of, sends } from '../bench.test-support.ts';
+import { ELECTION_US, HEARTBEAT_US, effectsOfType, sendEffects } from '../bench.test-support.ts';
 import { RaftBench } from './raft-bench.test-support.ts';
 
-/** Returns the leader of a three-member cluster whose newest round member 2 has acknowledged. */
+/** Returns the leader of a three-member cluster, after member 2 has acknowledged its latest heartbeat round. */
 function leaderWithLease(): RaftBench {
   const leader = new RaftBench({ leaseReads: true }).leadCommitted();
   leader.pass(HEARTBEAT_US);
@@ -11,28 +11,28 @@ function leaderWithLease(): RaftBench {
 }
 
 describe('lease reads', () => {
-  it('are off by default, so each read needs a round', () => {
+  it('are off by default, so each read needs a heartbeat round', () => {
     const leader = new RaftBench().leadCommitted();
     leader.pass(HEARTBEAT_US);
     leader.appended(2);
-    expect(of(leader.read(1), 'readReady')).toEqual([]);
+    expect(effectsOfType(leader.read(1), 'readReady')).toEqual([]);
   });
 
   it('a leader serves reads immediately if a majority has just acknowledged a round (RI30)', () => {
     const leader = leaderWithLease();
     const effects = leader.read(1);
-    expect(of(effects, 'readReady')).toMatchObject([{ id: 1, index: leader.commitIndex }]);
-    expect(sends(effects, 'append')).toEqual([]);
+    expect(effectsOfType(effects, 'readReady')).toMatchObject([{ id: 1, index: leader.commitIndex }]);
+    expect(sendEffects(effects, 'append')).toEqual([]);
   });
 
-  it('a lease ends nine tenths of an election time-out after its round was sent, however late the replies came (R10, RI30)', () => {
+  it('a lease expires 0.9 election timeouts after its heartbeat was sent, not acknowledged (R10, RI30)', () => {
     const leader = new RaftBench({ leaseReads: true }).leadCommitted();
     leader.pass(HEARTBEAT_US);
     leader.nowUs += ELECTION_US * 0.9 - 1;
     leader.appended(2);
-    expect(of(leader.read(1), 'readReady')).toHaveLength(1);
+    expect(effectsOfType(leader.read(1), 'readReady')).toHaveLength(1);
     leader.nowUs += 1;
-    expect(of(leader.read(2), 'readReady')).toEqual([]);
+    expect(effectsOfType(leader.read(2), 'readReady')).toEqual([]);
   });
 
   it('a leader that has asked another member to campaign has no lease for the rest of its term (R25, RI30)', () => {
@@ -40,15 +40,15 @@ describe('lease reads', () => {
     leader.appended(3);
     leader.step({ type: 'control', command: { type: 'transferLeadership', to: 2 } });
     expect(leader.sent('timeoutNow')).toHaveLength(1);
-    expect(of(leader.read(1), 'readReady')).toEqual([]);
+    expect(effectsOfType(leader.read(1), 'readReady')).toEqual([]);
     leader.pass(ELECTION_US - 1);
     leader.appended(2);
     leader.pass(HEARTBEAT_US);
     leader.appended(2);
-    expect(of(leader.read(2), 'readReady')).toEqual([]);
+    expect(effectsOfType(leader.read(2), 'readReady')).toEqual([]);
   });
 
-  it('a member votes for nobody within an election time-out after it started (R25, RI30)', () => {
+  it('a member grants no vote for an election timeout after it starts (R25, RI30)', () => {
     const voteRequest = {
       type: 'requestVote',
       term: 9,
@@ -59,34 +59,34 @@ describe('lease reads', () => {
     } as const;
     const started = new RaftBench({ leaseReads: true });
     started.nowUs = ELECTION_US - 1;
-    expect(sends(started.receive(2, voteRequest), 'voteReply')[0]?.message.granted).toBe(false);
+    expect(sendEffects(started.receive(2, voteRequest), 'voteReply')[0]?.message.granted).toBe(false);
     started.nowUs = ELECTION_US;
-    expect(sends(started.receive(2, voteRequest), 'voteReply')[0]?.message.granted).toBe(true);
+    expect(sendEffects(started.receive(2, voteRequest), 'voteReply')[0]?.message.granted).toBe(true);
   });
 
-  it('a member that answered a leader votes for nobody within an election time-out, even if its term has risen (R25, RI30)', () => {
+  it('a member grants no vote for an election timeout after a heartbeat, even in a later term (R25, RI30)', () => {
     const voter = new RaftBench({ leaseReads: true, term: 3 });
     voter.nowUs = ELECTION_US;
     voter.append(2, { round: 1 });
     // A late rejection of this member's own pre-vote tells it of the later term in which member 3 campaigns.
     voter.receive(3, { type: 'voteReply', term: 7, preVote: true, granted: false });
-    const asks = (preVote: boolean) => {
+    const isGranted = (preVote: boolean) => {
       const request = { type: 'requestVote', transfer: false, lastLogIndex: 9, lastLogTerm: 9 } as const;
       const effects = voter.receive(3, { ...request, preVote, term: preVote ? 8 : 7 });
-      return sends(effects, 'voteReply')[0]?.message.granted ?? false;
+      return sendEffects(effects, 'voteReply')[0]?.message.granted ?? false;
     };
     voter.nowUs += ELECTION_US - 1;
-    expect([asks(true), asks(false)]).toEqual([false, false]);
+    expect([isGranted(true), isGranted(false)]).toEqual([false, false]);
     voter.nowUs += 1;
-    expect([asks(true), asks(false)]).toEqual([true, true]);
+    expect([isGranted(true), isGranted(false)]).toEqual([true, true]);
   });
 });
 
-describe('reluctance', () => {
-  it('makes a member campaign later by half a time-out per step', () => {
+describe('the reluctance option', () => {
+  it('delays a member’s campaign by half an election timeout per unit', () => {
     const [eager, reluctant] = [new RaftBench(), new RaftBench({ reluctance: 2 })];
     expect(eager.campaign()).not.toEqual([]);
-    expect(sends(reluctant.campaign(), 'requestVote')).toEqual([]);
-    expect(sends(reluctant.campaign(), 'requestVote')).not.toEqual([]);
+    expect(sendEffects(reluctant.campaign(), 'requestVote')).toEqual([]);
+    expect(sendEffects(reluctant.campaign(), 'requestVote')).not.toEqual([]);
   });
 });

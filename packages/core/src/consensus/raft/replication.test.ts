@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { entry, HEARTBEAT_US, of, persists, sends } from '../bench.test-support.ts';
+import { entry, HEARTBEAT_US, effectsOfType, persistEffects, sendEffects } from '../bench.test-support.ts';
 import { ReplicaContext } from '../replica-context.ts';
 import { DEFAULT_TIMING } from '../timing.ts';
 import { RAFT_RULES, type RaftRules } from './index.ts';
@@ -8,7 +8,7 @@ import { RaftBench, type RaftEffect } from './raft-bench.test-support.ts';
 import { RaftLog } from './raft-log.ts';
 
 describe('commitment', () => {
-  it('does not count replicas of entries from earlier terms (Figure 8) (R1, RI6)', () => {
+  it('the leader does not count replicas of entries from earlier terms (Figure 8) (R1, RI6)', () => {
     const withOldEntryEverywhere = (rules: Partial<RaftRules>): RaftBench => {
       const leader = new RaftBench({ log: [1, 2], term: 3, rules }).lead();
       expect(leader.status()).toMatchObject({ term: 4, lastIndex: 3 });
@@ -38,29 +38,29 @@ describe('commitment', () => {
     expect(leader.commitIndex).toBe(1);
   });
 
-  it('lets a member apply an entry only once it is durable there (R28, RI15)', () => {
+  it('a member applies an entry only once its own copy is durable (R28, RI15)', () => {
     const leader = new RaftBench().lead();
     leader.propose(1);
-    // Both followers have it before this member does.
+    // Both followers persist the entry before the leader does.
     leader.appended(2);
-    const applied = of(leader.appended(3), 'apply');
-    const marks = persists(leader.effects, 'entry').map((persist) => persist.mark);
+    const applied = effectsOfType(leader.appended(3), 'apply');
+    const marks = persistEffects(leader.effects, 'entry').map((persist) => persist.mark);
     expect(applied.map((apply) => apply.after)).toEqual(marks);
     expect(applied.map((apply) => apply.entry.index)).toEqual([1, 2]);
 
     const follower = new RaftBench({ term: 1 });
     const effects = follower.append(2, { entries: [entry(1, 1), entry(2, 1)], commitIndex: 1 });
-    const [first, second] = persists(effects, 'entry');
-    expect(of(effects, 'apply').map((apply) => apply.after)).toEqual([first?.mark]);
+    const [first, second] = persistEffects(effects, 'entry');
+    expect(effectsOfType(effects, 'apply').map((apply) => apply.after)).toEqual([first?.mark]);
     expect(first?.mark).not.toBe(second?.mark);
   });
 });
 
 describe('a new commit index', () => {
   const sentCommitIndexes = (effects: readonly RaftEffect[], to: number): number[] =>
-    sends(effects, 'append', to).map(({ message }) => (message as MessageOf<'append'>).commitIndex);
+    sendEffects(effects, 'append', to).map(({ message }) => (message as MessageOf<'append'>).commitIndex);
 
-  it('reaches a peer immediately if its client waits, and others with the next entry or after a while', () => {
+  it('is sent immediately to a peer with a waiting client, and to others with the next entry or after a delay', () => {
     const leader = new RaftBench().leadCommitted();
     leader.pass(HEARTBEAT_US);
     const origin = { member: 2, boot: 1, sequence: 1, acknowledgedThrough: 0 };
@@ -74,13 +74,13 @@ describe('a new commit index', () => {
     ]);
     expect(sentCommitIndexes(leader.propose(1), 3)).toEqual([2]);
     leader.persisted();
-    const own = leader.appended(2);
-    expect([leader.commitIndex, sentCommitIndexes(own, 2), sentCommitIndexes(own, 3)]).toEqual([3, [], []]);
+    const localCommitEffects = leader.appended(2);
+    expect([leader.commitIndex, sentCommitIndexes(localCommitEffects, 2), sentCommitIndexes(localCommitEffects, 3)]).toEqual([3, [], []]);
     const later = leader.pass(HEARTBEAT_US / 20);
     expect([sentCommitIndexes(later, 2), sentCommitIndexes(later, 3)]).toEqual([[3], [3]]);
   });
 
-  it('reaches a peer immediately if its client reads', () => {
+  it('is sent immediately to a peer that requests a read index', () => {
     const leader = new RaftBench({ leaseReads: true }).leadCommitted();
     leader.pass(HEARTBEAT_US);
     leader.appended(2);
@@ -96,10 +96,10 @@ describe('a follower', () => {
   it('acknowledges entries only once the last of them is durable (R2, RI7)', () => {
     const follower = new RaftBench({ term: 1 });
     const effects = follower.append(2, { entries: [entry(1, 1), entry(2, 1)] });
-    const [reply] = sends(effects, 'appended', 2);
-    expect(reply?.after).toBe(persists(effects, 'entry').at(-1)?.mark);
-    // The second copy adds nothing, but its acknowledgement must also wait until the first copy is durable.
-    expect(sends(follower.append(2, { entries: [entry(1, 1)] }), 'appended')[0]?.after).toBe(follower.lastMark);
+    const [reply] = sendEffects(effects, 'appended', 2);
+    expect(reply?.after).toBe(persistEffects(effects, 'entry').at(-1)?.mark);
+    // The duplicate appends nothing, but its acknowledgement must also wait until the original is durable.
+    expect(sendEffects(follower.append(2, { entries: [entry(1, 1)] }), 'appended')[0]?.after).toBe(follower.lastMark);
   });
 
   it('truncates nothing for a stale or reordered append (R5, RI8)', () => {
@@ -111,7 +111,7 @@ describe('a follower', () => {
     expect(afterStale({})).toBe(3);
     expect(afterStale({ mayTruncate: (existing) => existing > 0 })).toBe(1);
     const follower = new RaftBench({ log: [1, 1, 1] });
-    expect(of(follower.append(2, { entries: [entry(1, 1), entry(2, 1)] }), 'persist')).toEqual([]);
+    expect(effectsOfType(follower.append(2, { entries: [entry(1, 1), entry(2, 1)] }), 'persist')).toEqual([]);
   });
 
   it('replaces an entry only if its term differs, together with all later entries (R5, RI8)', () => {
@@ -122,9 +122,9 @@ describe('a follower', () => {
     };
     const follower = afterConflict({});
     expect(follower.lastIndex).toBe(2);
-    expect(of(follower.effects, 'apply').map((apply) => apply.entry.term)).toEqual([1, 2]);
+    expect(effectsOfType(follower.effects, 'apply').map((apply) => apply.entry.term)).toEqual([1, 2]);
     const broken = afterConflict({ conflicts: () => false, mayTruncate: () => false });
-    expect(of(broken.effects, 'apply').map((apply) => apply.entry.term)).toEqual([1, 1]);
+    expect(effectsOfType(broken.effects, 'apply').map((apply) => apply.entry.term)).toEqual([1, 1]);
   });
 
   it('stops rather than truncate committed entries (R5, RI8)', () => {
@@ -151,7 +151,7 @@ describe('a follower', () => {
     const acknowledged = (rules: Partial<RaftRules>): number | undefined => {
       const follower = new RaftBench({ log: [1, 1, 1, 1], rules });
       const effects = follower.append(2, { previousIndex: 1, previousTerm: 1, entries: [entry(2, 1)] });
-      return sends(effects, 'appended')[0]?.message.matchIndex;
+      return sendEffects(effects, 'appended')[0]?.message.matchIndex;
     };
     expect(acknowledged({})).toBe(2);
     expect(acknowledged({ matchIndex: (previous, length) => previous + length + 2 })).toBe(4);
@@ -160,7 +160,7 @@ describe('a follower', () => {
   it('returns a conflict hint if the previous entry is missing or of another term (R7, RI10)', () => {
     const follower = new RaftBench({ log: [1, 2, 2], term: 4 });
     const hint = (previousIndex: number, previousTerm: number) =>
-      sends(follower.append(2, { previousIndex, previousTerm }), 'conflict')[0]?.message;
+      sendEffects(follower.append(2, { previousIndex, previousTerm }), 'conflict')[0]?.message;
     expect(hint(7, 4)).toMatchObject({ previousIndex: 7, hintTerm: 0, hintIndex: 4 });
     expect(hint(3, 3)).toMatchObject({ previousIndex: 3, hintTerm: 2, hintIndex: 2 });
     expect(follower.lastIndex).toBe(3);
@@ -172,20 +172,20 @@ describe('a follower', () => {
     follower.step({ type: 'applied', index: 3 });
     follower.step({ type: 'compacted', index: 3, term: 1, through: 3 });
     const effects = follower.append(2, { previousIndex: 1, previousTerm: 1, entries: [entry(2, 1), entry(3, 1)] });
-    expect(sends(effects, 'conflict')).toEqual([]);
-    expect(sends(effects, 'appended')[0]?.message.matchIndex).toBe(3);
+    expect(sendEffects(effects, 'conflict')).toEqual([]);
+    expect(sendEffects(effects, 'appended')[0]?.message.matchIndex).toBe(3);
     expect(follower.status()).toMatchObject({ firstIndex: 4, lastIndex: 4 });
   });
 });
 
 describe('a leader', () => {
-  it('ignores a late conflict (R7, RI10)', () => {
+  it('ignores a stale conflict reply (R7, RI10)', () => {
     const leader = new RaftBench({ log: [1, 1, 1] }).leadCommitted();
-    expect(sends(leader.propose(1), 'append', 2)[0]?.message).toMatchObject({ previousIndex: 4 });
+    expect(sendEffects(leader.propose(1), 'append', 2)[0]?.message).toMatchObject({ previousIndex: 4 });
     // The entry is in flight, so the leader does not retransmit it and pipelines the next one.
     const late = { round: 0, previousIndex: 3, hintTerm: 0, hintIndex: 1 };
     expect(leader.receive(2, { type: 'conflict', term: leader.term, ...late })).toEqual([]);
-    const [next] = sends(leader.propose(2), 'append', 2);
+    const [next] = sendEffects(leader.propose(2), 'append', 2);
     expect(next?.message).toMatchObject({ previousIndex: 5, entries: [{ index: 6 }] });
   });
 
@@ -210,14 +210,14 @@ describe('a leader', () => {
       hintTerm: 0,
       hintIndex: 2,
     });
-    const [probe] = sends(effects, 'append', 2);
+    const [probe] = sendEffects(effects, 'append', 2);
     expect(probe?.message).toMatchObject({ previousIndex: 1, previousTerm: 1 });
     leader.appended(2, 4);
-    const again = sends(leader.appended(2, 4), 'append', 2);
-    expect(again.every((send) => send.message.previousIndex >= 4)).toBe(true);
+    const restarted = sendEffects(leader.appended(2, 4), 'append', 2);
+    expect(restarted.every((send) => send.message.previousIndex >= 4)).toBe(true);
   });
 
-  it('sends everything again to a follower that lost confirmed entries, and warns (RI34)', () => {
+  it('warns about a follower that lost acknowledged entries, and resends them (RI34)', () => {
     const leader = new RaftBench({ members: 5, log: [1, 1, 1, 1] }).leadCommitted();
     leader.propose(1);
     leader.persisted();
@@ -228,12 +228,12 @@ describe('a leader', () => {
     };
     for (let beats = 0; beats < 10; beats++) {
       leader.pass(HEARTBEAT_US);
-      expect(of(deliverRejection(), 'warning')).toEqual([]);
+      expect(effectsOfType(deliverRejection(), 'warning')).toEqual([]);
     }
     leader.pass(HEARTBEAT_US);
     const effects = deliverRejection();
-    expect(of(effects, 'warning')).toMatchObject([{ code: 'LostEntries', member: 2 }]);
-    expect(sends(effects, 'append', 2)[0]?.message).toMatchObject({ previousIndex: 3, previousTerm: 1 });
+    expect(effectsOfType(effects, 'warning')).toMatchObject([{ code: 'LostEntries', member: 2 }]);
+    expect(sendEffects(effects, 'append', 2)[0]?.message).toMatchObject({ previousIndex: 3, previousTerm: 1 });
     // The lost copy must not count towards the majority, even if the network duplicates its old acknowledgement.
     leader.appended(3, 6);
     leader.receive(2, { type: 'appended', term: 2, round: 1, matchIndex: 6 });
@@ -242,7 +242,7 @@ describe('a leader', () => {
     expect(leader.commitIndex).toBe(6);
   });
 
-  it('does not mistake repeated late rejections for lost entries (R7, RI34)', () => {
+  it('does not mistake duplicated stale rejections for lost entries (R7, RI34)', () => {
     const leader = new RaftBench({ log: [1, 1, 1, 1] }).leadCommitted();
     const { round } = leader.sent('append', 2).at(-1) as MessageOf<'append'>;
     for (let times = 0; times < 20; times++) {
@@ -250,7 +250,7 @@ describe('a leader', () => {
       leader.receive(2, late);
       leader.pass(HEARTBEAT_US);
     }
-    expect(of(leader.effects, 'warning')).toEqual([]);
+    expect(effectsOfType(leader.effects, 'warning')).toEqual([]);
     expect(leader.sent('append', 2).at(-1)).toMatchObject({ previousIndex: 5 });
   });
 
@@ -262,8 +262,8 @@ describe('a leader', () => {
     behind.step({ type: 'compacted', index: 4, term: behind.term, through: 4 });
     const conflict = { round: 0, previousIndex: 3, hintTerm: 0, hintIndex: 1 };
     const effects = behind.receive(3, { type: 'conflict', term: behind.term, ...conflict });
-    expect(of(effects, 'readSnapshot')).toMatchObject([{ to: 3, index: 0, offset: 0 }]);
-    const heartbeats = sends(behind.pass(100_000), 'append', 3);
+    expect(effectsOfType(effects, 'readSnapshot')).toMatchObject([{ to: 3, index: 0, offset: 0 }]);
+    const heartbeats = sendEffects(behind.pass(100_000), 'append', 3);
     expect(heartbeats.map(({ message }) => [message.previousIndex, message.entries.length])).toEqual([[0, 0]]);
   });
 });
@@ -284,16 +284,16 @@ describe('the log in memory', () => {
   });
 });
 
-describe('a restart', () => {
+describe('a restarted member', () => {
   it('immediately applies up to the commit index recorded with the last write', () => {
     const follower = new RaftBench({ log: [1, 1] });
     const append = (index: number, commitIndex: number) =>
       follower.append(2, { previousIndex: index - 1, previousTerm: 1, entries: [entry(index, 1)], commitIndex });
-    expect(persists(append(3, 2), 'chosen')).toEqual([]);
-    expect(persists(append(4, 3), 'chosen').map(({ record }) => record.index)).toEqual([2]);
-    const again = new RaftBench({ log: [1, 1, 1, 1], chosenIndex: 2 });
-    expect(of(again.effects, 'apply').map((each) => each.entry.index)).toEqual([1, 2]);
-    expect([again.role, again.commitIndex]).toEqual(['follower', 2]);
+    expect(persistEffects(append(3, 2), 'chosen')).toEqual([]);
+    expect(persistEffects(append(4, 3), 'chosen').map(({ record }) => record.index)).toEqual([2]);
+    const restarted = new RaftBench({ log: [1, 1, 1, 1], chosenIndex: 2 });
+    expect(effectsOfType(restarted.effects, 'apply').map((each) => each.entry.index)).toEqual([1, 2]);
+    expect([restarted.role, restarted.commitIndex]).toEqual(['follower', 2]);
   });
 
   it('caps the recorded commit index at the end of the recovered log', () => {

@@ -1,18 +1,18 @@
 import { describe, expect, it } from 'vitest';
 import { equalBytes, utf8 } from '../../base/bytes.ts';
 import { draw, scaled } from '../../base/random.ts';
-import { directoryOf, ELECTION_US, entry, HEARTBEAT_US, of, sends } from '../bench.test-support.ts';
+import { directoryOf, ELECTION_US, entry, HEARTBEAT_US, effectsOfType, sendEffects } from '../bench.test-support.ts';
 import type { SnapshotTransferOptions } from '../snapshot-transfer.ts';
 import { RaftBench, type RaftEffect } from './raft-bench.test-support.ts';
 
-const NONE_SETTLED = () => false;
+const containsNoProposal = () => false;
 
-const NONE = new Uint8Array(0);
+const EMPTY_BYTES = new Uint8Array(0);
 
-describe('a snapshot of the leader', () => {
+describe('a snapshot received from the leader', () => {
   const chunk = { type: 'snapshotChunk', term: 3, index: 9, snapshotTerm: 2 } as const;
   const stored = { type: 'snapshotStored', index: 9, term: 2, whole: false } as const;
-  const installed = { type: 'snapshotInstalled', configuration: NONE, settled: NONE_SETTLED } as const;
+  const installed = { type: 'snapshotInstalled', configuration: EMPTY_BYTES, settled: containsNoProposal } as const;
 
   /** Receives the whole snapshot, so that its installation begins. */
   function receiveWhole(follower: RaftBench, index = 9, term = 2): RaftEffect[] {
@@ -23,17 +23,17 @@ describe('a snapshot of the leader', () => {
   it('is stored in chunks, and acknowledged once it is installed (R17, RI18)', () => {
     const follower = new RaftBench({ log: [1, 1], term: 3 });
     const first = follower.receive(2, { ...chunk, offset: 0, data: utf8('ab'), done: false });
-    expect(of(first, 'storeSnapshot')).toMatchObject([{ index: 9, term: 2, offset: 0, done: false }]);
-    expect(sends(first, 'snapshotReply')).toEqual([]);
-    const some = follower.step({ ...stored, nextOffset: 2 });
-    expect(sends(some, 'snapshotReply', 2)[0]?.message).toMatchObject({ nextOffset: 2, installed: false });
-    expect(of(some, 'installSnapshot')).toEqual([]);
+    expect(effectsOfType(first, 'storeSnapshot')).toMatchObject([{ index: 9, term: 2, offset: 0, done: false }]);
+    expect(sendEffects(first, 'snapshotReply')).toEqual([]);
+    const afterFirstChunk = follower.step({ ...stored, nextOffset: 2 });
+    expect(sendEffects(afterFirstChunk, 'snapshotReply', 2)[0]?.message).toMatchObject({ nextOffset: 2, installed: false });
+    expect(effectsOfType(afterFirstChunk, 'installSnapshot')).toEqual([]);
     follower.receive(2, { ...chunk, offset: 2, data: utf8('c'), done: true });
-    const all = follower.step({ ...stored, nextOffset: 3, whole: true });
-    expect(of(all, 'installSnapshot')).toEqual([{ type: 'installSnapshot', index: 9, term: 2 }]);
+    const afterLastChunk = follower.step({ ...stored, nextOffset: 3, whole: true });
+    expect(effectsOfType(afterLastChunk, 'installSnapshot')).toEqual([{ type: 'installSnapshot', index: 9, term: 2 }]);
     // During the installation this member changes nothing else, but answers its leader's heartbeats.
     expect(follower.append(2, { previousIndex: 2, previousTerm: 1, entries: [entry(3, 3)] })).toEqual([]);
-    expect(sends(follower.append(2, { round: 7 }), 'appended', 2)[0]?.message).toMatchObject({
+    expect(sendEffects(follower.append(2, { round: 7 }), 'appended', 2)[0]?.message).toMatchObject({
       round: 7,
       matchIndex: 0,
     });
@@ -41,9 +41,9 @@ describe('a snapshot of the leader', () => {
     expect(follower.status()).toMatchObject({ lastIndex: 2, commitIndex: 0 });
     const effects = follower.step({ ...installed, index: 9, term: 2 });
     expect(follower.status()).toMatchObject({ firstIndex: 10, lastIndex: 9, commitIndex: 9 });
-    expect(sends(effects, 'snapshotReply', 2)[0]?.message).toMatchObject({ index: 9, installed: true });
+    expect(sendEffects(effects, 'snapshotReply', 2)[0]?.message).toMatchObject({ index: 9, installed: true });
     follower.append(2, { previousIndex: 9, previousTerm: 2, entries: [entry(10, 3)], commitIndex: 10 });
-    expect(of(follower.effects, 'apply').map((apply) => apply.entry.index)).toEqual([10]);
+    expect(effectsOfType(follower.effects, 'apply').map((apply) => apply.entry.index)).toEqual([10]);
   });
 
   it('changes nothing if it is not ahead of the commit index, even if it was when the transfer began (R17, RI18)', () => {
@@ -51,11 +51,11 @@ describe('a snapshot of the leader', () => {
     follower.receive(2, { ...chunk, index: 3, snapshotTerm: 1, offset: 0, data: utf8('a'), done: true });
     follower.append(2, { previousIndex: 3, previousTerm: 1, commitIndex: 3 });
     const late = follower.step({ ...stored, index: 3, term: 1, nextOffset: 1, whole: true });
-    expect(of(late, 'installSnapshot')).toEqual([]);
-    expect(sends(late, 'snapshotReply', 2)[0]?.message).toMatchObject({ index: 3, installed: true });
+    expect(effectsOfType(late, 'installSnapshot')).toEqual([]);
+    expect(sendEffects(late, 'snapshotReply', 2)[0]?.message).toMatchObject({ index: 3, installed: true });
     const again = follower.receive(2, { ...chunk, index: 3, snapshotTerm: 1, offset: 0, data: utf8('a'), done: true });
-    expect(of(again, 'storeSnapshot')).toEqual([]);
-    expect(sends(again, 'snapshotReply', 2)[0]?.message).toMatchObject({ index: 3, installed: true });
+    expect(effectsOfType(again, 'storeSnapshot')).toEqual([]);
+    expect(sendEffects(again, 'snapshotReply', 2)[0]?.message).toMatchObject({ index: 3, installed: true });
     expect(follower.lastIndex).toBe(3);
   });
 
@@ -63,19 +63,19 @@ describe('a snapshot of the leader', () => {
     const follower = new RaftBench({ log: [1, 1], term: 3 });
     receiveWhole(follower);
     const refused = follower.step({ ...stored, nextOffset: 0 });
-    expect(sends(refused, 'snapshotReply', 2)[0]?.message).toMatchObject({ nextOffset: 0, installed: false });
+    expect(sendEffects(refused, 'snapshotReply', 2)[0]?.message).toMatchObject({ nextOffset: 0, installed: false });
     follower.append(2, { previousIndex: 2, previousTerm: 1, entries: [entry(3, 3)] });
     expect(follower.lastIndex).toBe(3);
   });
 
   it("keeps later entries only if the log contains the snapshot's last entry (R17, RI18)", () => {
-    const after = (term: number): number => {
+    const lastIndexAfterInstall = (term: number): number => {
       const follower = new RaftBench({ log: [1, 1, 1], term: 3 });
       receiveWhole(follower, 2, term);
       follower.step({ ...installed, index: 2, term });
       return follower.lastIndex;
     };
-    expect([after(1), after(2)]).toEqual([3, 2]);
+    expect([lastIndexAfterInstall(1), lastIndexAfterInstall(2)]).toEqual([3, 2]);
   });
 
   it('is not installed by a member that has begun to campaign (R17, RI18)', () => {
@@ -89,17 +89,17 @@ describe('a snapshot of the leader', () => {
     candidate.receive(2, { type: 'timeoutNow', term: 3 });
     expect(candidate.role).toBe('candidate');
     const late = candidate.step({ ...stored, index: 2, term: 1, nextOffset: 3, whole: true });
-    expect(of(late, 'installSnapshot')).toEqual([]);
+    expect(effectsOfType(late, 'installSnapshot')).toEqual([]);
   });
 
-  it('ends a proposal that it contains as Unknown, because its result is not known here (R23, RI13)', () => {
+  it('rejects the local proposals that it contains with Unknown, since their results are lost (R23, RI13)', () => {
     const follower = new RaftBench({ log: [1, 1], term: 3 });
     follower.append(2);
     follower.propose(1);
     follower.propose(2);
     receiveWhole(follower);
     const effects = follower.step({ ...installed, index: 9, term: 2, settled: (id) => id === 1 });
-    expect(of(effects, 'rejected')).toEqual([{ type: 'rejected', id: 1, reason: 'Unknown' }]);
+    expect(effectsOfType(effects, 'rejected')).toEqual([{ type: 'rejected', id: 1, reason: 'Unknown' }]);
   });
 });
 
@@ -107,9 +107,12 @@ describe('a leader that sends a snapshot', () => {
   const SIZE = 10;
   const STALLED_US = ELECTION_US;
   const requestedChunks = (effects: readonly RaftEffect[]) =>
-    of(effects, 'readSnapshot').map(({ index, offset }) => [index, offset]);
+    effectsOfType(effects, 'readSnapshot').map(({ index, offset }) => [index, offset]);
 
-  /** Member 3 needs snapshot 4, which has ten bytes. A chunk has two, and three may be in flight. The first chunk was read. */
+  /**
+   * Starts sending snapshot 4 (10 bytes) to member 3, in chunks of 2 bytes with a window of 3 chunks. The first chunk
+   * has been read.
+   */
   function startSending(options: Partial<SnapshotTransferOptions> = {}) {
     const snapshots = { chunkBytes: 2, windowChunks: 3, ...options };
     const leader = new RaftBench({ log: [1, 1, 1], snapshots }).lead();
@@ -127,23 +130,23 @@ describe('a leader that sends a snapshot', () => {
     return { leader, read, reply, first: read(0) };
   }
 
-  it('reads the newest one, keeps a window of chunks in flight, and continues with the entries after it (R18, RI17, RI31)', () => {
+  it('reads the newest snapshot, keeps a window of chunks in flight, then resumes the log (R18, RI17, RI31)', () => {
     const { leader, read, reply, first } = startSending();
     expect(requestedChunks(leader.effects)).toEqual([
       [0, 0],
       [4, 2],
       [4, 4],
     ]);
-    expect(sends(first, 'snapshotChunk', 3)[0]?.message).toMatchObject({ index: 4, offset: 0, done: false });
+    expect(sendEffects(first, 'snapshotChunk', 3)[0]?.message).toMatchObject({ index: 4, offset: 0, done: false });
     expect(requestedChunks(read(2))).toEqual([]);
     expect(requestedChunks(reply(2))).toEqual([[4, 6]]);
     expect(requestedChunks(reply(6))).toEqual([[4, 8]]);
-    expect(sends(read(8), 'snapshotChunk', 3)[0]?.message).toMatchObject({ offset: 8, done: true });
+    expect(sendEffects(read(8), 'snapshotChunk', 3)[0]?.message).toMatchObject({ offset: 8, done: true });
     expect(requestedChunks(reply(10))).toEqual([]);
     leader.propose(1);
     const installed = reply(0, true);
-    expect(of(installed, 'closeSnapshot')).toEqual([{ type: 'closeSnapshot', to: 3 }]);
-    expect(sends(installed, 'append', 3)[0]?.message).toMatchObject({ previousIndex: 4, entries: [{ index: 5 }] });
+    expect(effectsOfType(installed, 'closeSnapshot')).toEqual([{ type: 'closeSnapshot', to: 3 }]);
+    expect(sendEffects(installed, 'append', 3)[0]?.message).toMatchObject({ previousIndex: 4, entries: [{ index: 5 }] });
   });
 
   it("resends from the peer's offset once after a gap, and again when the transfer stalls (R18, RI31)", () => {
@@ -174,7 +177,7 @@ describe('a leader that sends a snapshot', () => {
     ]);
   });
 
-  it('goes back to what a restarted peer still has when the transfer stalls (seed 77952) (R18, RI31)', () => {
+  it('rewinds to a restarted peer’s offset when the transfer stalls (seed 77952) (R18, RI31)', () => {
     const { leader, reply } = startSending();
     reply(6);
     // The peer lost everything, then received a late first chunk and continues after it.
@@ -186,17 +189,17 @@ describe('a leader that sends a snapshot', () => {
     ]);
   });
 
-  it('sends the newer snapshot if a repeated request returns another one (seed 4925) (R18, RI31)', () => {
+  it('sends the newer snapshot if a retried read returns one (seed 4925) (R18, RI31)', () => {
     const { leader, read, reply } = startSending();
     reply(6);
     const later = read(0, 6);
-    expect(sends(later, 'snapshotChunk', 3)[0]?.message).toMatchObject({ index: 6, offset: 0 });
+    expect(sendEffects(later, 'snapshotChunk', 3)[0]?.message).toMatchObject({ index: 6, offset: 0 });
     expect(requestedChunks(later)).toEqual([
       [6, 2],
       [6, 4],
     ]);
     expect(requestedChunks(reply(8))).toEqual([]);
-    expect(sends(read(2, 4), 'snapshotChunk', 3)).toEqual([]);
+    expect(sendEffects(read(2, 4), 'snapshotChunk', 3)).toEqual([]);
     expect(requestedChunks(leader.pass(0))).toEqual([]);
   });
 
@@ -222,7 +225,7 @@ describe('a leader that sends a snapshot', () => {
     expect(leader.status().firstIndex).toBe(5);
     expect(requestedChunks(reply(2))).toEqual([[4, 6]]);
     const installed = reply(0, true);
-    expect(sends(installed, 'append', 3)[0]?.message).toMatchObject({ previousIndex: 4 });
+    expect(sendEffects(installed, 'append', 3)[0]?.message).toMatchObject({ previousIndex: 4 });
     leader.step({ type: 'compacted', index: 9, term: leader.term, through: 9 });
     expect(leader.status().firstIndex).toBe(5);
     leader.appended(3);
@@ -242,28 +245,31 @@ describe('a leader that sends a snapshot', () => {
   it('closes the snapshot when it stops leading (RI32)', () => {
     const { leader } = startSending();
     const deposed = leader.append(2, { term: leader.term + 1 });
-    expect(of(deposed, 'closeSnapshot')).toEqual([{ type: 'closeSnapshot', to: 3 }]);
+    expect(effectsOfType(deposed, 'closeSnapshot')).toEqual([{ type: 'closeSnapshot', to: 3 }]);
   });
 });
 
 describe('a saved member', () => {
-  /** Runs three members on a network that loses and reorders messages, with random proposals, reads, compactions and time. */
+  /**
+   * Runs three members on a network that loses and reorders messages, with random proposals, reads, compactions and
+   * clock advances.
+   */
   function run(seed: number, reloadEvery: number): Uint8Array[] {
     let draws = 0;
     const below = (bound: number): number => scaled(draw(seed, 1, 0, draws++), bound);
     const benches = [1, 2, 3].map((member) => new RaftBench({ member }));
-    const taken = [0, 0, 0];
+    const deliveredCounts = [0, 0, 0];
     const wire: { to: number; from: number; message: Parameters<RaftBench['receive']>[1] }[] = [];
     for (let step = 1; step <= 600; step++) {
-      const at = below(3);
-      const bench = benches[at] as RaftBench;
+      const memberIndex = below(3);
+      const bench = benches[memberIndex] as RaftBench;
       act(bench, below, step);
       bench.persisted(Math.max(0, bench.lastMark - (below(4) === 0 ? 1 : 0)));
-      for (const send of of(bench.effects.slice(taken[at]), 'send')) {
-        if (below(10) > 0) wire.push({ to: send.to, from: at + 1, message: send.message });
+      for (const send of effectsOfType(bench.effects.slice(deliveredCounts[memberIndex]), 'send')) {
+        if (below(10) > 0) wire.push({ to: send.to, from: memberIndex + 1, message: send.message });
       }
-      taken[at] = bench.effects.length;
-      for (let left = below(6); left > 0 && wire.length > 0; left--) {
+      deliveredCounts[memberIndex] = bench.effects.length;
+      for (let remaining = below(6); remaining > 0 && wire.length > 0; remaining--) {
         const [frame] = wire.splice(below(Math.min(3, wire.length)), 1);
         if (frame === undefined) continue;
         benches[frame.to - 1]?.step({ type: 'receive', directory: directoryOf(frame.from), ...frame });
@@ -275,32 +281,32 @@ describe('a saved member', () => {
   }
 
   function act(bench: RaftBench, below: (bound: number) => number, step: number): void {
-    const what = below(8);
-    if (what === 0) bench.propose(step);
-    else if (what === 1) bench.read(step);
-    else if (what === 2 && bench.commitIndex >= bench.status().firstIndex && below(4) === 0) {
+    const action = below(8);
+    if (action === 0) bench.propose(step);
+    else if (action === 1) bench.read(step);
+    else if (action === 2 && bench.commitIndex >= bench.status().firstIndex && below(4) === 0) {
       const through = bench.status().firstIndex;
       bench.step({ type: 'compacted', index: through, term: bench.term, through });
     } else bench.pass(1 + below(150_000));
   }
 
   it.each([1, 2, 3, 4, 5])('behaves the same after each save and load (seed %i) (RI21)', (seed) => {
-    const straight = run(seed, Number.POSITIVE_INFINITY);
-    for (const every of [1, 7]) {
-      const reloaded = run(seed, every);
-      straight.forEach((bytes, i) => {
-        expect(equalBytes(bytes, reloaded[i] as Uint8Array), `member ${i + 1}, reloaded every ${every}`).toBe(true);
+    const withoutReloads = run(seed, Number.POSITIVE_INFINITY);
+    for (const reloadInterval of [1, 7]) {
+      const reloaded = run(seed, reloadInterval);
+      withoutReloads.forEach((bytes, i) => {
+        expect(equalBytes(bytes, reloaded[i] as Uint8Array), `member ${i + 1}, reloaded every ${reloadInterval}`).toBe(true);
       });
     }
   });
 });
 
-it("stops if a batch of entries contradicts the snapshot's last one, as when only this member was restored", () => {
+it("a member stops if an append conflicts with its snapshot's last entry, as after restoring only that member", () => {
   const receive = (firstTerm: number): RaftEffect[] =>
     new RaftBench({ snapshotIndex: 1, entries: [], term: 7 }).append(2, {
       entries: [entry(1, firstTerm), entry(2, 7)],
     });
-  // The bench's snapshots end in term 0.
-  expect(of(receive(0), 'persist')).not.toEqual([]);
+  // In the test harness, the last entry of a recovered snapshot has term 0.
+  expect(effectsOfType(receive(0), 'persist')).not.toEqual([]);
   expect(() => receive(7)).toThrow(expect.objectContaining({ code: 'DataDiffers' }));
 });

@@ -1,6 +1,6 @@
 /**
- * The leases of the replicated state and their keys. It does not know the time; the leader's lessor decides when a
- * lease expires.
+ * The leases in the replicated state, and their keys. The table has no clock; the leader's lessor decides when a lease
+ * expires.
  */
 import { assert } from '../../base/assert.ts';
 import { ByteReader, ByteWriter, EMPTY_BYTES } from '../../base/bytes.ts';
@@ -9,7 +9,7 @@ import type { KeyIntervals } from '../key-intervals.ts';
 import { MemoryStore } from '../memory-store.ts';
 import type { OrderedStore } from '../ordered-store.ts';
 import type { ValueCodec } from '../overlay-store.ts';
-import { smallBytes } from '../small-bytes.ts';
+import { allocateSmall } from '../small-bytes.ts';
 import { LEASE, LEASE_ID_BYTES, type Lease, type LeaseId, leaseIdBytes, NO_LEASE } from './lease.ts';
 
 export interface LeaseStores {
@@ -102,7 +102,7 @@ export class LeaseTable {
     return true;
   }
 
-  /** The lease must not have keys any more. */
+  /** Removes a lease. All its keys must already have been detached. */
   remove(id: LeaseId): void {
     assert(this.#stores.leases.delete(leaseIdBytes(id)), 'only existing leases are removed');
   }
@@ -116,7 +116,10 @@ export class LeaseTable {
     this.#stores.leased.put(bytes, bytes.subarray(LEASE_ID_BYTES));
   }
 
-  /** Returns the leases as they are now; the caller closes the result. Their keys follow from the versions. */
+  /**
+   * Returns a snapshot of the leases, which the caller must close. It omits their keys, which can be derived from the
+   * key versions.
+   */
   view(): OrderedStore<Lease> {
     return this.#stores.leases.snapshot();
   }
@@ -151,7 +154,7 @@ export class LeaseTable {
 }
 
 function leasedKey(id: LeaseId, key: Uint8Array): Uint8Array {
-  const bytes = smallBytes(LEASE_ID_BYTES + key.length);
+  const bytes = allocateSmall(LEASE_ID_BYTES + key.length);
   bytes.set(leaseIdBytes(id));
   bytes.set(key, LEASE_ID_BYTES);
   return bytes;

@@ -1,4 +1,4 @@
-/** The two worlds of a step. The run of the page is one of them. */
+/** The two side-by-side runs (worlds) of a step. The page's own run is one of them. */
 
 import type { Plan } from '../../run/messages.ts';
 import type { Recording } from '../../run/recording.ts';
@@ -20,7 +20,7 @@ export function planOtherWorld({ lesson, schedule, index }: RingPosition, worlds
   return { plan: other, recordingsOf };
 }
 
-/** Returns a moment of both worlds. Only the one without the rule loses a write. */
+/** Returns the scenes of both worlds at this time. Only the world without the rule marks a write as lost. */
 export function decorateWorlds(
   position: RingPosition,
   { withRule, withoutRule }: Worlds<Recording>,

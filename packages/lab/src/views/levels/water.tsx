@@ -1,9 +1,10 @@
 /**
- * Draws the partition as a canal through the table. The other gaps between replicas are buttons that partition there.
+ * Draws the partition as a strip of water through the table. The other gaps between replicas are buttons that move the
+ * partition there.
  */
 import type { JSX } from 'preact';
 import { Icon } from '../../page/icons.tsx';
-import { nameOf } from '../../run/scene.ts';
+import { memberName } from '../../run/scene.ts';
 
 export interface WaterProps {
   /** How many replicas are left of the partition, or 0 if there is none. */
@@ -26,11 +27,11 @@ const NARROW = 90;
 const RIPPLE_EVERY = 46;
 
 export function Water({ left, members, from, width, height, isTight, onCut }: WaterProps): JSX.Element {
-  const xOf = (gap: number): number => from + (gap * (width - from)) / members;
+  const gapX = (gap: number): number => from + (gap * (width - from)) / members;
   const gaps = Array.from({ length: members - 1 }, (_, i) => i + 1);
   const ripples = Array.from({ length: Math.floor(height / RIPPLE_EVERY) }, (_, i) => (i + 0.6) * RIPPLE_EVERY);
-  const x = xOf(left);
-  const canal = isTight ? TIGHT_CANAL : xOf(1) - from < NARROW ? NARROW_CANAL : CANAL;
+  const x = gapX(left);
+  const canal = isTight ? TIGHT_CANAL : gapX(1) - from < NARROW ? NARROW_CANAL : CANAL;
   return (
     <>
       {left > 0 && (
@@ -46,9 +47,9 @@ export function Water({ left, members, from, width, height, isTight, onCut }: Wa
           key={gap}
           type="button"
           class={gap === left ? 'gap is-cut' : 'gap'}
-          style={{ left: `${xOf(gap)}px` }}
+          style={{ left: `${gapX(gap)}px` }}
           aria-label={
-            gap === left ? 'Heal the network' : `Cut the network between ${nameOf(gap)} and ${nameOf(gap + 1)}`
+            gap === left ? 'Heal the network' : `Cut the network between ${memberName(gap)} and ${memberName(gap + 1)}`
           }
           onClick={() => onCut?.(gap === left ? 0 : gap)}
         >

@@ -7,7 +7,7 @@ import { parseTrace } from '@polder/core/simulation';
 import { decodeContent, extractEncodedContent } from '../../report/content.ts';
 import { parseAddress } from '../../run/address.ts';
 import type { Plan } from '../../run/messages.ts';
-import { setupOfTrace } from '../../run/trace-link.ts';
+import { traceToSetup } from '../../run/trace-link.ts';
 import { historyChart, logChart } from './file-charts.ts';
 import { ADVICE, rejectForeignFile } from './file-kind.ts';
 import { checkHistory } from './history-finding.ts';
@@ -16,7 +16,9 @@ import { type ReplayRequest, replay } from './replay.ts';
 import { type ReplayedRun, renumberSteps, toOpenedFile } from './replayed-run.ts';
 import { plural, valueText } from './words.ts';
 
-/** Matches a line with a process and its vector clock, or a log's header line with the pattern for the clocks. */
+/**
+ * Matches a line with a process and its vector clock, or a ShiViz header line with the regular expression for clocks.
+ */
 const CLOCK = /^(?:\d+ )?\S+ \{\s*\\?"[^{}\n]*\\?":\s*\d+[^{}\n]*\}|^.*\(\?<clock>/m;
 const TRACE = /^\s*\{\s*"polder":\s*"trace"/;
 /** Every history format contains this word. */
@@ -50,7 +52,7 @@ async function openFile({ name, bug, own }: ToWorker, bytes: Uint8Array, post: P
   if (CLOCK.test(start)) return openLog(name, text, post);
   if (!TRACE.test(start)) return openHistory(name, text, post);
   const { violation } = parseTrace(text);
-  const setup = await setupOfTrace(text, own);
+  const setup = await traceToSetup(text, own);
   const replayed = {
     setup: bug === null ? setup : { ...setup, bug },
     code: own?.code ?? null,

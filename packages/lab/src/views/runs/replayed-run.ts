@@ -2,13 +2,13 @@
 
 import { checkLinearizable, type HistoryEvent, pairOperations } from '@polder/core/checkers';
 import { causalSlice, type StoryStep, type TracedViolation } from '@polder/core/simulation';
-import { nameOf, withNames } from '../../run/scene.ts';
+import { memberName, replaceIdsWithNames } from '../../run/scene.ts';
 import { describeViolation } from './history-finding.ts';
 import type { Finding, OpenedFile, Step } from './opened.ts';
 import { answerId, computeSpans, momentId, storyText, traceChart } from './trace-chart.ts';
 
 const SHOWN_MOMENTS = 5;
-/** The title of a finding's steps if no order of client operations explains the violation better. */
+/** The title of a finding's steps when the violation is not explained by an order of client operations. */
 export const LAST_MOMENTS = 'What happened last';
 
 type Steps = readonly StoryStep[];
@@ -48,11 +48,11 @@ export function toOpenedFile(told: ReplayedRun): OpenedFile {
 }
 
 function describeRun({ violation, unplayed, history, steps, members, broken }: ReplayedRun, slice: Steps): Finding {
-  const notes = unplayed.map((sentence) => withNames(sentence));
+  const notes = unplayed.map((sentence) => replaceIdsWithNames(sentence));
   if (violation === null) return passingFinding(broken, notes);
   const told = violation.rule === 'Linearizability' ? historyFinding(history, steps, members) : null;
   if (told !== null) return { ...told, notes };
-  const title = `${capitalize(withNames(violation.sentence)).replace(/\.$/, '')}.`;
+  const title = `${capitalize(replaceIdsWithNames(violation.sentence)).replace(/\.$/, '')}.`;
   const last = slice.findLast(({ event, member }) => event.type !== 'violation' && member > 0);
   return {
     result: 'broken',
@@ -66,7 +66,7 @@ function describeRun({ violation, unplayed, history, steps, members, broken }: R
 
 function passingFinding(before: ReplayedRun['broken'], notes: readonly string[]): Finding {
   const title = before === null ? 'This run keeps every promise.' : `This run no longer breaks "${before.rule}".`;
-  const then = before === null ? '' : `When the trace was made: ${withNames(before.sentence)}.`;
+  const then = before === null ? '' : `When the trace was made: ${replaceIdsWithNames(before.sentence)}.`;
   if (notes.length === 0) return { result: 'kept', title, more: then, focus: null, order: null, notes };
   const more = `${then} This does not show that the bug is gone, because some of what the trace names did not happen:`;
   return { result: 'unknown', title, more: more.trim(), focus: null, order: null, notes };
@@ -83,21 +83,21 @@ function historyFinding(history: readonly HistoryEvent[], steps: Steps, members:
       return 'client' in event ? [[`${event.client} ${event.type === 'asked'} ${atUs}`, step] as const] : [];
     }),
   );
-  const endOf = (position: number | null): StoryStep | undefined => {
+  const findStep = (position: number | null): StoryStep | undefined => {
     const event = history[position ?? -1];
     return event && ends.get(`${event.process} ${event.type === 'invoke'} ${event.time}`);
   };
-  const idOf = (position: number | null): number => {
-    const step = endOf(position);
+  const findMarkId = (position: number | null): number => {
+    const step = findStep(position);
     if (step === undefined) return -1;
     return step.event.type === 'asked' ? momentId(step) : answerId(step.id);
   };
   const { order } = finding;
   const remapped =
-    order === null ? null : { ...order, steps: order.steps.map((each) => ({ ...each, id: idOf(each.id) })) };
-  const end = endOf(finding.focus);
+    order === null ? null : { ...order, steps: order.steps.map((each) => ({ ...each, id: findMarkId(each.id) })) };
+  const end = findStep(finding.focus);
   const more = end === undefined ? finding.more : explainResponse(steps, end, members) || finding.more;
-  return { ...finding, more, focus: idOf(finding.focus), order: remapped };
+  return { ...finding, more, focus: findMarkId(finding.focus), order: remapped };
 }
 
 function lastMoments(slice: Steps): Finding['order'] {
@@ -111,7 +111,7 @@ function lastMoments(slice: Steps): Finding['order'] {
   const shown = groups.slice(-SHOWN_MOMENTS);
   const steps = shown.map((group): Step => {
     const [first] = group as [StoryStep];
-    // Network events have no mark of their own, so the next member event stands in.
+    // Network events have no mark of their own, so the next member event is used instead.
     const anchor = slice.find(({ id, member }) => id >= first.id && member > 0) ?? first;
     return { id: momentId(anchor), text: storyText(group), after: `${(first.atUs / 1_000).toFixed(1)} ms` };
   });
@@ -122,7 +122,7 @@ function capitalize(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1);
 }
 
-/** Returns one to three sentences about the replica that gave this response. Empty if nothing is remarkable. */
+/** Returns one to three sentences about the replica that gave this response, or '' if there is nothing notable. */
 function explainResponse(steps: readonly StoryStep[], answer: StoryStep, members: number): string {
   const { member, atUs, asked } = answer;
   const begunUs = steps[asked]?.atUs ?? atUs;
@@ -134,10 +134,10 @@ function explainResponse(steps: readonly StoryStep[], answer: StoryStep, members
   const hasHeard = steps.some((step) => {
     return step.event.type === 'received' && step.member === member && step.atUs >= begunUs && step.atUs <= atUs;
   });
-  const name = nameOf(member);
+  const name = memberName(member);
   if (!isCut && hasHeard) return '';
   const answered = hasHeard ? `${name} answered.` : `${name} answered from its own copy, without asking the others.`;
-  const other = leader === undefined ? '' : ` and did not know that ${nameOf(leader.member)} had taken over`;
+  const other = leader === undefined ? '' : ` and did not know that ${memberName(leader.member)} had taken over`;
   if (isCut) return `${answered} It was cut off${other}.`;
-  return leader === undefined ? answered : `${answered} By then, ${nameOf(leader.member)} led.`;
+  return leader === undefined ? answered : `${answered} By then, ${memberName(leader.member)} led.`;
 }

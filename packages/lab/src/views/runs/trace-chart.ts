@@ -2,12 +2,12 @@
 
 import { type Chart, ChartBuilder, type ChartSpan, type ChartTone } from '@polder/core/clocks';
 import { type Fault, type StoryMoment, type StoryStep, tell } from '@polder/core/simulation';
-import { nameOf, withNames } from '../../run/scene.ts';
+import { memberName, replaceIdsWithNames } from '../../run/scene.ts';
 import { Axis } from './axis.ts';
 import { type ClientLanes, clientLanes } from './file-charts.ts';
 import { formatOperation, truncate, valueText } from './words.ts';
 
-/** How far a client's operation is drawn before its replica receives it, and after the response, in axis steps. */
+/** How far a client's operation extends before its replica receives it and after the response, in axis steps. */
 const CLIENT_OFFSET = 3.4;
 
 /** Returns the mark ID that all steps of one replica at one time share, whether or not all are drawn. */
@@ -29,7 +29,7 @@ class TraceChart {
   readonly #clients: ClientLanes;
   /** The mark of each step at a replica. */
   readonly #marks = new Map<number, number>();
-  readonly #memberOf = new Map<number, number>();
+  readonly #memberByStep = new Map<number, number>();
   /** The client's mark of each operation in progress, by client. */
   readonly #pending = new Map<number, { readonly mark: number; readonly step: StoryStep }>();
 
@@ -48,14 +48,14 @@ class TraceChart {
   build(): Chart {
     const { lanes } = this.#builder;
     lanes.push(...this.#clients.lanes);
-    for (let member = 1; member <= this.#members; member++) lanes.push({ name: nameOf(member), type: 'process' });
+    for (let member = 1; member <= this.#members; member++) lanes.push({ name: memberName(member), type: 'process' });
     this.#addMarks();
     for (const step of this.#steps) this.#connect(step);
     for (const client of [...this.#pending.keys()]) this.#endOperation(client, -1, this.#axis.length, 'info', null);
     for (const span of computeSpans(this.#steps, this.#members)) {
       const endX = span.toUs === null ? this.#axis.length : this.#axis.at(span.toUs);
       this.#builder.spans.push({
-        lane: this.#laneOf(span.member),
+        lane: this.#memberLane(span.member),
         x: this.#axis.at(span.fromUs),
         endX,
         type: span.type,
@@ -64,7 +64,7 @@ class TraceChart {
     return this.#builder.finish(this.#axis.length, this.#axis.clock);
   }
 
-  #laneOf(member: number): number {
+  #memberLane(member: number): number {
     return this.#clients.lanes.length + member - 1;
   }
 
@@ -84,7 +84,7 @@ class TraceChart {
       const labels = group.map(stepLabel).filter((label) => label !== '');
       const mark = this.#builder.mark({
         id: momentId(first),
-        lane: this.#laneOf(first.member),
+        lane: this.#memberLane(first.member),
         x: this.#axis.at(first.atUs),
         text,
         label: labels[0] ?? '',
@@ -92,7 +92,7 @@ class TraceChart {
       });
       for (const { id, member } of group) {
         this.#marks.set(id, mark);
-        this.#memberOf.set(id, member);
+        this.#memberByStep.set(id, member);
       }
     }
   }
@@ -103,7 +103,7 @@ class TraceChart {
     const x = this.#axis.at(atUs);
     switch (event.type) {
       case 'asked': {
-        const text = `Client ${event.client} asks ${nameOf(member)}: ${formatOperation({ ...event.operation, outcome: 'info' })}.`;
+        const text = `Client ${event.client} asks ${memberName(member)}: ${formatOperation({ ...event.operation, outcome: 'info' })}.`;
         const lane = this.#clients.laneOf.get(event.client) as number;
         const begin = this.#builder.mark({ id: -1, lane, x: x - CLIENT_OFFSET, text, label: '', tone: 'plain' });
         this.#pending.set(event.client, { mark: begin, step });
@@ -123,25 +123,25 @@ class TraceChart {
         const sent = this.#marks.get(causes[0] ?? -1);
         if (sent === undefined) return;
         if (event.type === 'received') this.#builder.arrow(sent, mark, event.message.kind);
-        else this.#builder.lost(sent, this.#laneOf(member), x, event.message.kind);
+        else this.#builder.lost(sent, this.#memberLane(member), x, event.message.kind);
         return;
       }
       case 'did': {
         const sent = this.#marks.get(event.sent);
-        const isBetweenMembers = sent !== undefined && this.#memberOf.get(event.sent) !== member;
+        const isBetweenMembers = sent !== undefined && this.#memberByStep.get(event.sent) !== member;
         if (isBetweenMembers) this.#builder.arrow(sent, mark, event.deed.type === 'request' ? event.deed.line : '');
         return;
       }
       case 'sent':
         if (event.arrivesUs.length > 0) return;
-        this.#builder.lost(mark, this.#laneOf(event.to), x + 1, event.message.kind);
+        this.#builder.lost(mark, this.#memberLane(event.to), x + 1, event.message.kind);
         return;
       default:
         return;
     }
   }
 
-  /** Returns the client's mark, or -1 if the operation began before the chart. */
+  /** Ends a client's operation. Returns the client's mark, or -1 if the operation began before the chart starts. */
   #endOperation(client: number, id: number, x: number, outcome: 'ok' | 'fail' | 'info', value: unknown): number {
     const pending = this.#pending.get(client);
     this.#pending.delete(client);
@@ -179,7 +179,7 @@ export function storyText(steps: readonly StoryStep[]): string {
 export function narrateSteps(steps: readonly StoryStep[], maxMoments?: number): StoryMoment[] {
   return tell(steps, maxMoments).map(({ atUs, text }) => ({
     atUs,
-    text: withNames(text)
+    text: replaceIdsWithNames(text)
       .replaceAll(/\b([Cc])lient p(\d+)/g, '$1lient $2')
       .replaceAll('is told: equivocate', 'begins to lie'),
   }));
@@ -188,12 +188,12 @@ export function narrateSteps(steps: readonly StoryStep[], maxMoments?: number): 
 function stepLabel({ member, event }: StoryStep): string {
   switch (event.type) {
     case 'leads':
-      return `${nameOf(member)} ${event.leads ? 'leads' : 'stops leading'}`;
+      return `${memberName(member)} ${event.leads ? 'leads' : 'stops leading'}`;
     case 'stopped':
-      return `${nameOf(member)} stops by itself`;
+      return `${memberName(member)} stops by itself`;
     case 'fault':
       return truncate(
-        withNames(storyText([{ member, event, id: 0, atUs: 0, causes: [], asked: -1 }])).replace(/\.$/, ''),
+        replaceIdsWithNames(storyText([{ member, event, id: 0, atUs: 0, causes: [], asked: -1 }])).replace(/\.$/, ''),
         40,
       );
     default:

@@ -2,7 +2,7 @@
 import './zoo.css';
 import type { JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
-import { Act } from '../../page/act.tsx';
+import { ActionButton } from '../../page/act.tsx';
 import { useSize } from '../../page/size.ts';
 import type { View, ViewProps } from '../../page/views.ts';
 import { Sentence } from '../../ring/names.tsx';
@@ -49,7 +49,7 @@ function Words({ run }: ViewProps): JSX.Element {
         <Question hunt={hunt} found={found} />
       ) : (
         <div class="acts">
-          <Act icon="right" label="What happens next" shortcut="Enter" onClick={() => hunt.next()} />
+          <ActionButton icon="right" label="What happens next" shortcut="Enter" onClick={() => hunt.next()} />
         </div>
       )}
       <MembersTable scene={scene} />
@@ -85,7 +85,7 @@ function Choice({ hunt }: { readonly hunt: Hunt }): JSX.Element {
           </p>
         </div>
         <div class="acts">
-          <Act icon="back" label="Choose another bug" shortcut="Escape" onClick={() => hunt.leave()} />
+          <ActionButton icon="back" label="Choose another bug" shortcut="Escape" onClick={() => hunt.leave()} />
         </div>
       </>
     );
@@ -138,7 +138,7 @@ function Cause({ hunt, found }: { readonly hunt: Hunt; readonly found: FailingRu
   const isOver = hunt.isOver.value;
   // A stale read is often both the first difference and the end.
   const hasEnd = hunt.compared.value?.difference?.atUs !== hunt.story.value.at(-1)?.atUs;
-  // On a phone, the user has scrolled down to reach the answers.
+  // Scrolls to the top, because on a phone the user has scrolled down to reach the answers.
   useEffect(() => scrollTo({ top: 0 }), []);
   return (
     <>
@@ -156,21 +156,21 @@ function Cause({ hunt, found }: { readonly hunt: Hunt; readonly found: FailingRu
       </div>
       <div class="acts">
         {hasEnd && (
-          <Act
+          <ActionButton
             icon={isOver ? 'leftMost' : 'rightMost'}
             label={isOver ? 'See the first difference' : 'See how both worlds end'}
             shortcut="Enter"
             onClick={() => (isOver ? hunt.toDifference() : hunt.toEnd())}
           />
         )}
-        <Act
+        <ActionButton
           icon="right"
           label={hunt.search.isWaiting.value ? 'Looking for the next failure…' : 'Next failure'}
           shortcut="N"
           onClick={() => hunt.findNext()}
         />
-        <Act icon="repeat" label="Watch it again" shortcut="W" onClick={() => hunt.again()} />
-        <Act icon="back" label="Another bug" shortcut="B" onClick={() => hunt.leave()} />
+        <ActionButton icon="repeat" label="Watch it again" shortcut="W" onClick={() => hunt.again()} />
+        <ActionButton icon="back" label="Another bug" shortcut="B" onClick={() => hunt.leave()} />
       </div>
     </>
   );
@@ -180,7 +180,7 @@ function Stage({ run }: ViewProps): JSX.Element {
   const hunt = getHunt(run);
   const found = hunt.found.value;
   if (found === null) return hunt.search.isWaiting.value ? <Seeds hunt={hunt} found={null} /> : <BugList hunt={hunt} />;
-  // The world with the rule would give the answer away.
+  // The comparison is shown only after the guess, because the run with the rule would give the answer away.
   if (found.guess !== '') return <Comparison run={run} found={found} />;
   const scene = run.scene.value;
   return (
@@ -291,7 +291,7 @@ function Story({ run }: ViewProps): JSX.Element {
   const at = hunt.at.value;
   const list = useRef<HTMLOListElement>(null);
   useEffect(() => {
-    // On narrow screens the pictures do not fit beside each other.
+    // Scrolls to the current thumbnail, because they do not all fit on a narrow screen.
     const current = list.current?.children[at] as HTMLElement | undefined;
     if (current !== undefined) list.current?.scrollTo({ left: current.offsetLeft - list.current.offsetLeft });
   }, [at]);

@@ -1,6 +1,6 @@
 /** Events at three computers, timestamped by a wall clock and by Polder's logical clocks. */
 import { type Causality, LamportClock, VectorClock } from '@polder/core/clocks';
-import { nameOf } from '../../../../run/scene.ts';
+import { memberName } from '../../../../run/scene.ts';
 import type { Sorting } from './log.ts';
 
 export type Clock = 'wall' | 'lamport' | 'vector';
@@ -18,7 +18,7 @@ export type Part =
   | { readonly type: 'clock'; readonly clock: Clock }
   /**
    * An event at a computer, `minute` minutes after noon: a send, the receipt of the message with this text, or a local
-   * event. If `isAsked`, its timestamp is hidden until the next part.
+   * event. If `isAsked` is set, its timestamp is hidden until the next part.
    */
   | (EventName & {
       readonly type: 'event' | 'send' | 'receive';
@@ -47,7 +47,7 @@ export interface Frame {
   /** The events in true order, which no computer can observe. */
   readonly events: readonly ClockEvent[];
   readonly isLastAsked: boolean;
-  /** The indexes of the highlighted events. `known` has those of their causal history. */
+  /** The indexes of the highlighted events. `known` holds the indexes of their causal history. */
   readonly marked: readonly number[];
   readonly known: readonly number[];
   /** The causal relation of the first highlighted event to the second, if there are two. */
@@ -116,7 +116,7 @@ function createEvent(events: readonly ClockEvent[], part: Extract<Part, EventNam
   const sentBy = type === 'receive' ? events.findIndex((each) => each.type === 'send' && each.text === text) : null;
   const message = sentBy === null ? undefined : events[sentBy];
   const lamport = new LamportClock(before?.lamport ?? 0);
-  const vector = vectorOf(before).merge(vectorOf(message)).tick(nameOf(at));
+  const vector = vectorOf(before).merge(vectorOf(message)).tick(memberName(at));
   return {
     type,
     at,
@@ -124,11 +124,11 @@ function createEvent(events: readonly ClockEvent[], part: Extract<Part, EventNam
     sentBy,
     wall: `12:${String(minute + (CLOCK_OFFSETS[at - 1] ?? 0)).padStart(2, '0')}`,
     lamport: message === undefined ? lamport.tick() : lamport.receive(message.lamport),
-    vector: COMPUTERS.map((computer) => vector.get(nameOf(computer))),
+    vector: COMPUTERS.map((computer) => vector.get(memberName(computer))),
     causes: events.flatMap((event, i) => (vectorOf(event).compare(vector) === 'before' ? [i] : [])),
   };
 }
 
 export function vectorOf(event: ClockEvent | undefined): VectorClock {
-  return VectorClock.from((event?.vector ?? []).map((count, i) => [nameOf(i + 1), count]));
+  return VectorClock.from((event?.vector ?? []).map((count, i) => [memberName(i + 1), count]));
 }

@@ -1,6 +1,6 @@
 /** Converts events to the shapes of a space-time diagram: one line per computer, with time from left to right. */
 import type { Size } from '../../../../page/size.ts';
-import { nameOf } from '../../../../run/scene.ts';
+import { memberName } from '../../../../run/scene.ts';
 import { type Clock, type ClockEvent, COMPUTERS, type Frame } from './recording.ts';
 
 export interface EventShape {
@@ -50,7 +50,7 @@ export function diagramShapes(
   };
   return {
     left: isNarrow ? 16 : left - 18,
-    lanes: COMPUTERS.map((computer) => ({ y: y(computer), name: nameOf(computer) })),
+    lanes: COMPUTERS.map((computer) => ({ y: y(computer), name: memberName(computer) })),
     messages: events.flatMap(({ sentBy, at }, i) => {
       const from = events[sentBy ?? -1];
       if (sentBy === null || from === undefined) return [];
@@ -87,9 +87,9 @@ function arrow(x1: number, y1: number, x2: number, y2: number): string {
   const [along, down] = [(x2 - x1) / length, (y2 - y1) / length];
   const [fromX, fromY] = [x1 + along * GAP, y1 + down * GAP];
   const [toX, toY] = [x2 - along * GAP, y2 - down * GAP];
-  const wing = (side: 1 | -1): string => {
+  const arrowhead = (side: 1 | -1): string => {
     return `L${(toX - along * 9 - side * down * 5).toFixed(1)} ${(toY - down * 9 + side * along * 5).toFixed(1)}`;
   };
   const end = `${toX.toFixed(1)} ${toY.toFixed(1)}`;
-  return `M${fromX.toFixed(1)} ${fromY.toFixed(1)}L${end}M${end}${wing(1)}M${end}${wing(-1)}`;
+  return `M${fromX.toFixed(1)} ${fromY.toFixed(1)}L${end}M${end}${arrowhead(1)}M${end}${arrowhead(-1)}`;
 }

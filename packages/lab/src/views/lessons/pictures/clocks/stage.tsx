@@ -1,7 +1,7 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { useSize } from '../../../../page/size.ts';
-import { nameOf } from '../../../../run/scene.ts';
+import { memberName } from '../../../../run/scene.ts';
 import type { Stage } from '../pictures.ts';
 import { type Sorting, sortLog } from './log.ts';
 import type { Frame } from './recording.ts';
@@ -77,7 +77,7 @@ function Event({
   );
 }
 
-/** The columns of the log. It shows those up to and including the current clock's. */
+/** The log's timestamp columns. Those up to and including the current clock's are shown. */
 const COLUMNS = [
   ['wall', 'time'],
   ['lamport', 'Lamport'],
@@ -85,7 +85,7 @@ const COLUMNS = [
 ] as const;
 const VERBS = { event: 'makes a', send: 'sends', receive: 'gets' } as const;
 
-/** The user can re-sort the log until the lesson changes its order. */
+/** The merged log. The user can re-sort it until the lesson changes its order. */
 function Log({ frame, sortedBy }: { readonly frame: Frame; readonly sortedBy: Sorting }): JSX.Element {
   const [by, setBy] = useState(sortedBy);
   const columns = COLUMNS.slice(0, COLUMNS.findIndex(([clock]) => clock === frame.clock) + 1);
@@ -114,7 +114,7 @@ function Log({ frame, sortedBy }: { readonly frame: Frame; readonly sortedBy: So
           {sortLog(frame, by).map(({ event, index, isEarly }) => (
             <tr key={index} class={rowClass(index)}>
               <td>
-                <b>{nameOf(event.at)}</b> {VERBS[event.type]} {event.text}
+                <b>{memberName(event.at)}</b> {VERBS[event.type]} {event.text}
                 {isEarly && <em>too early</em>}
               </td>
               {columns.map(([clock]) => (
@@ -157,7 +157,7 @@ function Events({ frame: { events, clock, isLastAsked } }: { readonly frame: Fra
       <tbody>
         {events.map((event, i) => (
           <tr key={i}>
-            <th scope="row">{nameOf(event.at)}</th>
+            <th scope="row">{memberName(event.at)}</th>
             <td>
               {event.type === 'event' ? '' : `${event.type}s`} {event.text}
             </td>

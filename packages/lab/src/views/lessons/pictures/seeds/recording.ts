@@ -12,7 +12,7 @@ import {
 import { LATENCY, TIMING } from '../../../../engine/engine.ts';
 import { type StoreTracer, tapOptions } from '../../../../engine/tapped-store.ts';
 import type { LogEntry } from '../../../../run/recording.ts';
-import { nameOf } from '../../../../run/scene.ts';
+import { memberName } from '../../../../run/scene.ts';
 import { FAULT_MIXES } from '../../../zoo/scenarios/faults.ts';
 import { SLOW_DISKS, WRITES } from '../../../zoo/scenarios/store.ts';
 import { type Band, type Call, framesUntil, type State, type Timeline, type World } from '../timeline/timeline.ts';
@@ -53,7 +53,7 @@ const UNTIL_MS = 4_000;
 const EMPTY_FRAME: Frame = { searches: [], timeline: null, hashes: [] };
 
 export function recording(past: readonly Part[], next: readonly Part[]): Frame[] {
-  // Skips the parts before the last `searches`: they are no longer shown, and are slow to run.
+  // Skips the parts before the last `searches` part, which are no longer shown and are slow to run.
   const first = next[0]?.type === 'searches' ? past.length : past.findLastIndex(({ type }) => type === 'searches');
   let frame = past.slice(first).reduce((before, part) => applyPart(before, part).at(-1) ?? before, EMPTY_FRAME);
   if (next.length === 0) return [frame];
@@ -158,12 +158,12 @@ function traceSeed(test: Test, seed: number): { readonly world: World; readonly 
     violation === null
       ? '✓ Nothing saved is lost.'
       : `✕ ${(atMs / 1_000).toFixed(3)} s: a new leader lacks what was saved.`;
-  const bands = [...states].map(([id, own]) => ({ name: nameOf(id), states: own }));
+  const bands = [...states].map(([id, own]) => ({ name: memberName(id), states: own }));
   const verdict = { atMs, text, isBroken: violation !== null };
   const { hash, history } = run.report();
-  const termOf = (id: number): number => run.simulation.member(id).status()?.term ?? 0;
+  const getTerm = (id: number): number => run.simulation.member(id).status()?.term ?? 0;
   const leaders = run.simulation.ids.filter((id) => run.simulation.member(id).status()?.leads === true);
-  const [newLeader = 0] = leaders.sort((a, b) => termOf(b) - termOf(a));
+  const [newLeader = 0] = leaders.sort((a, b) => getTerm(b) - getTerm(a));
   const isLost = (value: unknown): boolean =>
     violation !== null && logs.get(newLeader)?.some((entry) => entry.text === `x=${String(value)}`) !== true;
   const groups = [{ name: 'writes', rows: CLIENTS }];
