@@ -22,10 +22,10 @@ describe.each(pages)('%s', (path) => {
   const code = codeOf(page);
 
   test('names files that exist', () => {
-    const named = code.flatMap(
+    const mentioned = code.flatMap(
       (line) => line.match(/(?<![\w./-])(?:packages|test|bench|examples|docs)\/[\w./-]*\w/g) ?? [],
     );
-    expect(named.filter((file) => !existsSync(join(root, file)))).toEqual([]);
+    expect(mentioned.filter((file) => !existsSync(join(root, file)))).toEqual([]);
   });
 
   test('links to headings that exist', () => {
@@ -48,24 +48,24 @@ test('the README has at most 800 words, and links to every page of the manual', 
   expect(pages.filter((path) => path.startsWith('docs/') && !readme.includes(`](${path}`))).toEqual([]);
 });
 
-describe('GitHub shows', () => {
-  const texts = walk().filter((path) => path.endsWith('.md'));
-  const found = (find: (page: string) => string[]) =>
-    texts.flatMap((path) => find(text(path)).map((lost) => `${path}: ${lost}`));
+describe('Markdown on GitHub', () => {
+  const markdownFiles = walk().filter((path) => path.endsWith('.md'));
+  const findInAllPages = (find: (page: string) => string[]) =>
+    markdownFiles.flatMap((path) => find(text(path)).map((lost) => `${path}: ${lost}`));
 
-  test('every cell of every table (if not, put a backslash before the bar, also inside code)', () => {
+  test('loses no table cells (if it does, escape the pipe with a backslash, even inside code)', () => {
     const table = '| a | b |\n|---|---|\n| `x | y` | z |\n| `x \\| y` | z |\n\n| no | head |\n';
     expect(brokenRows(table)).toEqual(['| `x | y` | z |', '| no | head |']);
-    expect(found(brokenRows)).toEqual([]);
+    expect(findInAllPages(brokenRows)).toEqual([]);
   });
 
-  test('every word in angle brackets (if not, write it as code)', () => {
+  test('loses no words in angle brackets (if it does, write it as code)', () => {
     const page = 'From <key>, `<end>`, \\<file> or Map<K>, if a < b > c: <https://example.org><br>\n```\n<x>\n```\n';
     expect(lostTags(page)).toEqual(['<key>', '<K>']);
-    expect(found(lostTags)).toEqual([]);
+    expect(findInAllPages(lostTags)).toEqual([]);
   });
 
-  test('bars and angle brackets in generated tables', () => {
+  test('generated tables escape pipes and angle brackets', () => {
     const table = tableOf(['a', 'b'], [['`x | <y>`', '<key> | z'], ['short']]);
     expect(table).toContain('| `x \\| <y>` | \\<key> \\| z |');
     expect([...brokenRows(table), ...lostTags(table)]).toEqual([]);
@@ -74,10 +74,10 @@ describe('GitHub shows', () => {
 
 test('docs/LEARN.md names files of Raft that exist', () => {
   const [, section = ''] = text('docs/LEARN.md').split('\n## Read Raft\n');
-  const named = [...(section.split('\n## ')[0] ?? '').matchAll(/`([\w-]+\.ts)`/g)].map(([, name = '']) => name);
+  const mentioned = [...(section.split('\n## ')[0] ?? '').matchAll(/`([\w-]+\.ts)`/g)].map(([, name = '']) => name);
   const folder = join(root, 'packages/core/src/consensus');
-  const missing = named.filter((name) => !existsSync(join(folder, 'raft', name)) && !existsSync(join(folder, name)));
-  expect(named.length).toBeGreaterThan(0);
+  const missing = mentioned.filter((name) => !existsSync(join(folder, 'raft', name)) && !existsSync(join(folder, name)));
+  expect(mentioned.length).toBeGreaterThan(0);
   expect(missing).toEqual([]);
 });
 

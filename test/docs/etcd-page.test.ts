@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 import { FIELDS, FLAGS, type Note, RPCS } from '../etcd/notes.ts';
 import { EXPECTED_FAILURES } from '../etcd/results.ts';
 
-/** Returns a table of the notes that say something about a difference. */
+/** Returns a Markdown table of the notes that describe a difference from etcd. */
 function differences(head: string, notes: readonly Note[], prefix = ''): string {
   const rows = notes
     .filter(([, verdict, note]) => verdict === 'different' || verdict === 'absent' || note !== undefined)

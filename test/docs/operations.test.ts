@@ -1,4 +1,4 @@
-/** docs/MONITORING.md and the alert rules against a real member: what they name exists, and what exists they name. */
+/** Checks that docs/MONITORING.md and the alert rules match the metrics that a real member exports. */
 
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -9,9 +9,9 @@ import { freePort } from '@polder/test-support/ports';
 import { root, text } from '@polder/test-support/tree';
 import { beforeAll, describe, expect, test } from 'vitest';
 
-const NAME = /\b(?:etcd|polder|grpc|process|os|nodejs)_[a-z_]+[a-z]\b/g;
+const METRIC_NAME = /\b(?:etcd|polder|grpc|process|os|nodejs)_[a-z_]+[a-z]\b/g;
 
-let served: Set<string>;
+let servedMetrics: Set<string>;
 
 beforeAll(async () => {
   const directory = temporaryDirectory();
@@ -25,17 +25,17 @@ beforeAll(async () => {
     cluster: 'test',
     members: [self],
     dataDirectory: join(directory, 'data'),
-    // Some series are there only with certificates.
+    // Some metrics are exported only when TLS is configured.
     peerTls: { ...(await authority.issue('m1')), trustedCaFile: authority.caFile, crlFile },
     breakable: false,
     logLevel: 'silent',
   });
   const metrics = await (await fetch(`${member.clientUrl}/metrics`)).text();
   await member.close();
-  served = new Set([...metrics.matchAll(/^# TYPE (\S+)/gm)].map(([, name = '']) => name));
+  servedMetrics = new Set([...metrics.matchAll(/^# TYPE (\S+)/gm)].map(([, name = '']) => name));
 });
 
-/** Returns the text under a heading of the second level. */
+/** Returns the text under a level-2 heading. */
 function section(heading: string): string {
   const [, rest = ''] = text('docs/MONITORING.md').split(`\n## ${heading}\n`);
   expect(rest).not.toBe('');
@@ -49,11 +49,11 @@ function metricsIn(heading: string): string[] {
 
 describe('docs/MONITORING.md', () => {
   test('has a line for every metric that a member serves, and for no other', () => {
-    expect(metricsIn('Metrics').toSorted()).toEqual([...served].toSorted());
+    expect(metricsIn('Metrics').toSorted()).toEqual([...servedMetrics].toSorted());
   });
 
-  test('lists as absent nothing that is served', () => {
-    expect(metricsIn('Metrics that only etcd has').filter((name) => served.has(name))).toEqual([]);
+  test('does not list a served metric as etcd-only', () => {
+    expect(metricsIn('Metrics that only etcd has').filter((name) => servedMetrics.has(name))).toEqual([]);
   });
 
   test('names every alert of the rules', async () => {
@@ -66,10 +66,10 @@ describe('docs/MONITORING.md', () => {
 });
 
 describe('the alert rules', () => {
-  test('read series that a member serves', async () => {
+  test('use only metrics that a member serves', async () => {
     const rules = await readFile(join(root, 'examples/operations/alerts.yml'), 'utf8');
-    const read = new Set([...rules.matchAll(NAME)].map(([name]) => name.replace(/_bucket$/, '')));
+    const read = new Set([...rules.matchAll(METRIC_NAME)].map(([name]) => name.replace(/_bucket$/, '')));
     expect(read.size).toBeGreaterThan(8);
-    expect([...read].filter((name) => !served.has(name))).toEqual([]);
+    expect([...read].filter((name) => !servedMetrics.has(name))).toEqual([]);
   });
 });

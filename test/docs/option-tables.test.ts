@@ -1,9 +1,11 @@
-/** The hand-written tables of options name every option, with the default that its comment in the source has. */
+/** Checks that the hand-written option tables list every option, with the default from its doc comment. */
 
 import { text } from '@polder/test-support/tree';
 import { expect, test } from 'vitest';
 
-/** The page, the head of the table's first column, the source, its declarations, and what the table calls their options. */
+/**
+ * Each entry maps a table in the docs, identified by its first column header, to the type that declares its options.
+ */
 const TABLES: readonly (readonly [page: string, head: string, source: string, declaration: string, prefix?: string])[] =
   [
     ['CLIENT', 'option of `connect`', 'client/src/transport/remote/connect-options', 'ConnectOptions'],
@@ -16,22 +18,22 @@ const TABLES: readonly (readonly [page: string, head: string, source: string, de
     ['EMBEDDING', 'option', 'server/src/embed/state-machine/replicated', 'SnapshotOptions', 'snapshots.'],
   ];
 
-/** Returns the default of each option that the table names. An option with fields may have a row for each. */
-function defaultsIn(page: string, head: string): Map<string, string> {
+/** Returns the documented default of each option in a table. Nested options may have one row per field. */
+function parseDefaults(page: string, head: string): Map<string, string> {
   const [, table = ''] = text(`docs/${page}.md`).split(`\n| ${head} | default |`);
   const rows = (table.split('\n\n')[0] ?? '').split('\n').map((row) => row.split('|'));
   return new Map(
-    rows.flatMap(([, names = '', shown = '']) =>
+    rows.flatMap(([, names = '', documented = '']) =>
       [...names.matchAll(/`((\w+)[\w.]*)`/g)].flatMap(([, name = '', outer = '']) => [
-        [name, shown] as const,
-        [outer, shown] as const,
+        [name, documented] as const,
+        [outer, documented] as const,
       ]),
     ),
   );
 }
 
-/** The parts of a default that page and comment must share: numbers, and fixed values. */
-function valuesIn(words: string): string[] {
+/** Extracts the numbers and literals from a default. The table and the doc comment must agree on these. */
+function extractValues(words: string): string[] {
   const values = words.matchAll(/\d+(?:,\d{3})*(?: MiB| s\b)?|\b(?:true|false|off)\b|(?<=^["`])\w+/g);
   return [...values].map(([value]) => value);
 }
@@ -40,12 +42,12 @@ test.each(TABLES)('docs/%s.md, "%s", agrees with %s, %s', (page, head, source, d
   const pattern = new RegExp(`^export (?:interface|type) ${declaration}\\b.*?\\{\\n(.*?)^ {0,2}\\};?$`, 'ms');
   const [, body = ''] = pattern.exec(text(`packages/${source}.ts`)) ?? [];
   const options = [...body.matchAll(/(?:\/\*\*((?:(?!\*\/).)*)\*\/\s*)?^ +readonly (\w+)/gms)];
-  const shown = defaultsIn(page, head);
+  const documented = parseDefaults(page, head);
   expect(options.length).toBeGreaterThan(2);
   for (const [, comment = '', name = ''] of options) {
-    expect([...shown.keys()]).toContain(prefix + name);
-    const [, byDefault = ''] = comment.replace(/\s*\n\s*\*?\s*/g, ' ').split('Default: ');
-    for (const value of valuesIn(byDefault))
-      expect(shown.get(prefix + name)?.split(/[`;]|, | (?!MiB|s\b)/), name).toContain(value);
+    expect([...documented.keys()]).toContain(prefix + name);
+    const [, declaredDefault = ''] = comment.replace(/\s*\n\s*\*?\s*/g, ' ').split('Default: ');
+    for (const value of extractValues(declaredDefault))
+      expect(documented.get(prefix + name)?.split(/[`;]|, | (?!MiB|s\b)/), name).toContain(value);
   }
 });

@@ -11,7 +11,10 @@ const TIMEOUT_MS = 1_200_000;
 
 type Step = { readonly command: string } | { readonly file: string; readonly code: string };
 
-/** What the README says about a command. A server is ready once it prints `staysUp`. Only the samples' cluster is left running. */
+/**
+ * The expected behavior of each README command. A server is ready once its output matches `staysUp`. Only the cluster
+ * that the samples use is left running.
+ */
 const EXPECTED: [command: RegExp, expected: { prints?: RegExp; exitCode?: number; staysUp?: RegExp }][] = [
   [/^(mkdir|npm (ci|init|install))\b/, {}],
   [/^npm start$/, { prints: /elect a leader[^]*kill -9[^]*cut off[^]*tour PASSED/, staysUp: /stays up/ }],
@@ -24,8 +27,10 @@ const EXPECTED: [command: RegExp, expected: { prints?: RegExp; exitCode?: number
   [/^npx polder hunt --scenario /, { prints: /loses power[^]*visits\.json[^]*holds nothing/, exitCode: 1 }],
 ];
 
-/** Returns the samples, whose first line names their file, and the commands in blocks and in the prose. */
-function stepsOf(page: string): Step[] {
+/**
+ * Extracts the README's steps: code samples, whose first line names their file, and commands in blocks or inline code.
+ */
+function parseSteps(page: string): Step[] {
   return [...page.matchAll(/^```(\w*)\n(.*?)^```|`((?:npm|npx|node|export) [^`]+)`/gms)].flatMap(
     ([, language, block, span]): Step[] => {
       const code = block ?? span ?? '';
@@ -48,7 +53,7 @@ function publishTo(repository: string): void {
 }
 
 describe.runIf(canIsolateNetwork)('the README', () => {
-  const steps = stepsOf(text('README.md'));
+  const steps = parseSteps(text('README.md'));
   const gitInstall = steps.findIndex((step) => 'command' in step && step.command.includes('git+'));
   let scratch: string;
   let terminal: Terminal;
@@ -63,7 +68,7 @@ describe.runIf(canIsolateNetwork)('the README', () => {
 
   afterAll(() => terminal.close());
 
-  async function type(command: string): Promise<void> {
+  async function runCommand(command: string): Promise<void> {
     const [, expected] =
       EXPECTED.find(([pattern]) => pattern.test(command)) ?? expect.fail(`Unknown command: ${command}`);
     const { prints = /^/, exitCode = 0, staysUp } = expected;
@@ -75,12 +80,12 @@ describe.runIf(canIsolateNetwork)('the README', () => {
     if (staysUp !== undefined && !command.includes('polder up')) await terminal.interruptAll();
   }
 
-  async function follow(some: readonly Step[]): Promise<void> {
-    for (const step of some) {
+  async function follow(selectedSteps: readonly Step[]): Promise<void> {
+    for (const step of selectedSteps) {
       if ('file' in step) writeFileSync(join(terminal.directory, step.file), step.code);
       else if (step.command.startsWith('cd ')) terminal.directory = resolve(terminal.directory, step.command.slice(3));
       else if (step.command.startsWith('export PATH=')) await terminal.exportPath(step.command);
-      else await type(step.command);
+      else await runCommand(step.command);
     }
   }
 

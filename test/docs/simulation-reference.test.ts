@@ -1,4 +1,4 @@
-/** The references of the simulator have every option with the default of its declaration, and every search. */
+/** Checks that the simulator's reference pages list every option with its declared default, and every protocol. */
 import * as simulation from '@polder/core/simulation';
 import { SEARCHES } from '@polder/core/simulation';
 import { text } from '@polder/test-support/tree';
@@ -8,17 +8,17 @@ import { expect, test } from 'vitest';
 const VERIFICATION = 'packages/core/src/verification';
 const TESTING = 'packages/testing/src';
 
-/** The files of the interfaces that options extend. */
+/** The file that declares each base interface of the option types. */
 const BASES: Readonly<Record<string, string>> = {
   LoadOptions: `${TESTING}/node/modules/application.ts`,
   SearchOptions: `${TESTING}/runner/simulate.ts`,
 };
 
-/** The current fields of an interface, each with the figure or name after "Default:" in its comment. */
-function optionsOf(file: string, name: string): [option: string, byDefault: string | undefined][] {
+/** Returns the non-deprecated fields of an interface, each with the value after "Default:" in its comment. */
+function parseOptions(file: string, name: string): [option: string, byDefault: string | undefined][] {
   const [, head = '', body = ''] =
     new RegExp(`^(?:export )?interface ${name}\\b(.*)\n([^]*?)^}`, 'm').exec(text(file)) ?? [];
-  const inherited = Object.entries(BASES).flatMap(([base, path]) => (head.includes(base) ? optionsOf(path, base) : []));
+  const inherited = Object.entries(BASES).flatMap(([base, path]) => (head.includes(base) ? parseOptions(path, base) : []));
   const fields = [...body.matchAll(/([^]*?)^ {2}readonly (\w+)/gm)].filter(([field]) => !field.includes('@deprecated'));
   const own = fields.map(([, comment = '', option = '']): [string, string | undefined] => [
     option,
@@ -27,8 +27,8 @@ function optionsOf(file: string, name: string): [option: string, byDefault: stri
   return [...inherited, ...own];
 }
 
-/** The defaults in the first table of options after this heading, by the names in the first column. */
-function tableOf(page: string, heading: string): Map<string, string> {
+/** Returns the defaults in the first option table under `heading`, keyed by option name. */
+function parseTable(page: string, heading: string): Map<string, string> {
   const [, section = ''] = text(`docs/${page}.md`).split(`# ${heading}\n`);
   const [, table = ''] = section.split('| default |');
   const rows = (table.split('\n\n')[0] ?? '').split('\n').map((row) => row.split('|'));
@@ -47,11 +47,11 @@ test.each([
   ['PostgresOptions', `${TESTING}/databases/postgres/postgres.ts`, 'DATABASES', 'PostgreSQL'],
   ['RedisOptions', `${TESTING}/databases/redis/redis.ts`, 'DATABASES', 'Redis'],
 ])('the manual lists %s with their defaults', (name, file, page, heading) => {
-  const options = optionsOf(file, name);
-  const table = tableOf(page, heading);
+  const options = parseOptions(file, name);
+  const table = parseTable(page, heading);
   expect(options).not.toEqual([]);
   expect([...table.keys()].toSorted()).toEqual(options.map(([option]) => option).toSorted());
-  const stated = options.filter(([, byDefault]) => byDefault !== undefined);
+  const stated = options.filter(([, defaultValue]) => defaultValue !== undefined);
   expect(stated.map(([option]) => [option, table.get(option)])).toEqual(stated);
 });
 

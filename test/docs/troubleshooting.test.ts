@@ -1,17 +1,20 @@
-/** docs/TROUBLESHOOTING.md against the source: each code has a row, and each row has a code and its real message. */
+/** Checks that docs/TROUBLESHOOTING.md has a row for each error code, and that each row matches the source. */
 
 import { text, walk } from '@polder/test-support/tree';
 import { expect, test } from 'vitest';
 
-/** The code of a member and of the client. SQLite, event logs and the simulator explain their codes on their own pages. */
-const SERVING =
+/**
+ * Matches the source files of the server and the client. SQLite, event logs and the simulator document their error
+ * codes on separate pages.
+ */
+const SERVER_AND_CLIENT =
   /^packages\/(core\/src\/(base\/assert|consensus|driver|kv|log|registers)|server\/src\/(?!sqlite|causality)|client\/src)/;
 const sources = walk()
-  .filter((path) => SERVING.test(path) && path.endsWith('.ts') && !/\/testing\/|\.test|\.fixture/.test(path))
+  .filter((path) => SERVER_AND_CLIENT.test(path) && path.endsWith('.ts') && !/\/testing\/|\.test|\.fixture/.test(path))
   .map(text);
 
-/** Codes that neither an operator nor a user of the client meets. */
-const OTHERS = {
+/** Error codes that operators and client users never see, grouped by reason. */
+const EXEMPT_CODES = {
   embedding: [
     'ApplyFailed',
     'CommandRefused',
@@ -30,20 +33,20 @@ const OTHERS = {
   ],
   // Members reject such data earlier, with `InvalidRegisters`.
   coreAlone: ['InvalidInitialData'],
-  // Callers get only the text.
+  // Callers get only the message, not the code.
   neverShown: ['DuplicateWatch', 'EmptyRange', 'InvalidLinks', 'Refused'],
 };
 
-/** Where the source names a code: in an error, an effect, a warning, or a union of codes. */
-const NAMED =
+/** Matches an error code in an error, an effect or a warning. `CODE_UNION` matches union types of codes. */
+const CODE_USE =
   /(?:Error\(\s*|code: |super\(\s*|(?:unfit|failed)\(\s*|onWarning\?\.\(|name = (?='Assertion))'([A-Z][a-z]\w+)'/g;
-const UNION = /^export type \w*Code =[^]*?';$/gm;
+const CODE_UNION = /^export type \w*Code =[^]*?';$/gm;
 
 const codes = new Set(
   sources.flatMap((source) =>
     [
-      ...source.matchAll(NAMED),
-      ...(source.match(UNION) ?? []).flatMap((union) => [...union.matchAll(/'([A-Z][a-z]\w+)'/g)]),
+      ...source.matchAll(CODE_USE),
+      ...(source.match(CODE_UNION) ?? []).flatMap((union) => [...union.matchAll(/'([A-Z][a-z]\w+)'/g)]),
     ].map(([, code = '']) => code),
   ),
 );
@@ -52,18 +55,18 @@ const rows = [...text('docs/TROUBLESHOOTING.md').matchAll(/^\| `([A-Z]\w+)` \| (
   ([, code = '', message = '']) => ({ code, message }),
 );
 
-test('each code that an operator or a user of the client can meet has a row', () => {
-  const known = [...rows.map(({ code }) => code), ...Object.values(OTHERS).flat()];
+test('each code that an operator or a user of the client can see has a row', () => {
+  const known = [...rows.map(({ code }) => code), ...Object.values(EXEMPT_CODES).flat()];
   expect([...codes].filter((code) => !known.includes(code))).toEqual([]);
 });
 
-test('each row, and each exception, has a code of the source', () => {
-  const named = [...rows.map(({ code }) => code), ...Object.values(OTHERS).flat()];
+test('each documented or exempt code exists in the source', () => {
+  const named = [...rows.map(({ code }) => code), ...Object.values(EXEMPT_CODES).flat()];
   expect(named.filter((code) => !codes.has(code))).toEqual([]);
 });
 
-test('each message stands in the source word for word', () => {
-  // Long messages are sums of several literals.
+test('each message appears verbatim in the source', () => {
+  // Join long messages that are concatenated from several literals.
   const all = sources.join('\n').replaceAll(/['`] \+\s+['`]/g, '');
   // A cell in parentheses describes a message that has no fixed words.
   const quoted = rows.filter(({ message }) => !message.startsWith('('));

@@ -1,6 +1,6 @@
 /**
- * How Polder compares with etcd 3.4 to 3.6: the notes from which `test/docs/etcd-page.test.ts` generates docs/ETCD.md. A
- * test of the server fails if an RPC or a field has no line here, and a test of the command if a flag has none.
+ * Notes on how Polder compares with etcd 3.4 to 3.6. `test/docs/etcd-page.test.ts` generates docs/ETCD.md from them.
+ * Tests fail if an RPC, a field or a flag is missing here.
  */
 export type Verdict = 'same' | 'different' | 'absent' | 'only Polder';
 
@@ -56,7 +56,7 @@ export const RPCS: readonly Note[] = [
   ['Election.Campaign Election.Proclaim Election.Leader Election.Observe Election.Resign', 'same'],
 ];
 
-/** Names are `Message.field`. Fields that are not listed have the verdict of `SAME_FIELDS`. */
+/** Names are `Message.field`. Fields that behave as in etcd are listed in `SAME_FIELDS`. */
 export const FIELDS: readonly Note[] = [
   [
     'CompactionRequest.physical',
@@ -70,7 +70,7 @@ export const FIELDS: readonly Note[] = [
   ['MemberAddRequest.peerURLs MemberUpdateRequest.peerURLs', 'different', 'Exactly one URL'],
 ];
 
-/** Fields with etcd's meaning, one message a line. */
+/** Fields that behave as in etcd, one message type per line. */
 export const SAME_FIELDS = `
 UserAddOptions: no_password
 Permission: permType key range_end
@@ -174,7 +174,10 @@ UnlockRequest: key
 UnlockResponse: header
 `;
 
-/** Flags of `etcd` and `polder serve`, without `--`. Names that etcd 3.5 begins with `experimental-` have their later name. */
+/**
+ * Flags of `etcd` and `polder serve`, without `--`. Flags that etcd 3.5 prefixes with `experimental-` are listed
+ * without the prefix.
+ */
 export const FLAGS: readonly Note[] = [
   ['name auto-compaction-mode auto-compaction-retention max-txn-ops watch-progress-notify-interval', 'same'],
   ['experimental-watch-progress-notify-interval', 'same'],

@@ -21,7 +21,7 @@ const CONCURRENCY = 2;
 const scratch = temporaryDirectory();
 const program = process.env['ETCD_TESTS'] ?? join(scratch, 'e2e.test');
 
-/** Compiles the tests, and arranges the folders as they expect them. */
+/** Compiles the tests and creates the directory layout that they expect. */
 function prepare(): void {
   if (!existsSync(program)) {
     const env = { ...process.env, GO111MODULE: 'off', GOPATH: '/usr/share/gocode', GOCACHE: join(scratch, 'cache') };
@@ -38,7 +38,7 @@ function prepare(): void {
 }
 
 /** Returns why Polder does not pass a test, or null if it should. */
-function whyNot(name: string): string | null {
+function expectedFailureReason(name: string): string | null {
   return EXPECTED_FAILURES.find(([tests]) => new RegExp(`^Test(${tests})$`).test(name))?.[1] ?? null;
 }
 
@@ -86,7 +86,7 @@ const work = async (): Promise<void> => {
   for (let name = names.shift(); name !== undefined; name = names.shift()) {
     const { outcome, output } = await runTest(name);
     counts.set(outcome, (counts.get(outcome) ?? 0) + 1);
-    const reason = whyNot(name);
+    const reason = expectedFailureReason(name);
     const note = reason === null ? '' : outcome === 'pass' ? '\tpasses, but is listed' : `\t${reason}`;
     console.log(`${outcome}\t${name}${note}`);
     if (reason !== null || outcome === 'pass' || outcome === 'skip') continue;

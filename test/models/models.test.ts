@@ -1,4 +1,4 @@
-/** Compares the explorer with published numbers of states, on complete models. */
+/** Checks the model checker against published state counts of fully explored models. */
 import { explore, type Model } from '@polder/core/explore';
 import { describe, expect, test } from 'vitest';
 import { paxos } from './paxos.ts';
@@ -12,7 +12,7 @@ import {
   twoPhaseCommit,
 } from './two-phase-commit.ts';
 
-/** Walks depth first, without the explorer's code. Returns the encodings of the representatives of all states. */
+/** An independent depth-first search. Returns the encoded symmetry representative of every reachable state. */
 function naiveWalk(
   model: Model<TwoPhaseState, TwoPhaseAction>,
   representative: (state: TwoPhaseState) => TwoPhaseState,
@@ -48,7 +48,7 @@ describe('two-phase commit', () => {
     expect(naiveWalk(twoPhaseCommit({ managers: 5 }), bySorting).size).toBe(314);
   });
 
-  test('representatives that leave classes split are valid, too: stateright counts 665 depth first, nearest first gives 508 (E9)', () => {
+  test('a partial symmetry reduction gives 665 states depth-first, as in stateright, and 508 breadth-first (E9)', () => {
     expect(naiveWalk(twoPhaseCommit({ managers: 5 }), bySortingStates).size).toBe(665);
     const walk = explore(twoPhaseCommit({ managers: 5, symmetry: bySortingStates }));
     expect(walk).toMatchObject({ states: 508, complete: true, violation: null, unreached: [] });

@@ -26,7 +26,7 @@ type PaxosMessage =
 interface PaxosServer {
   readonly ballot: Ballot;
   readonly proposal: Proposal | null;
-  /** In the order of the servers, so that equal states have equal encodings. */
+  /** Sorted by server, so that equal states have equal encodings. */
   readonly prepares: readonly { readonly server: number; readonly accepted: Accepted | null }[];
   readonly accepts: readonly number[];
   readonly accepted: Accepted | null;

@@ -1,8 +1,10 @@
 /**
- * Servers that keep a register, and clients that each write once and then read once. The network reorders messages but
- * neither loses nor repeats them. This follows the actor models in stateright's examples, whose numbers of states are
- * published. A state consists of the actors, the messages in flight and the history. A message that changes nothing at
- * its receiver is not delivered.
+ * A model of servers that replicate a register, and of clients that each write once and then read once. The network
+ * reorders messages but neither drops nor duplicates them. This follows the actor models in stateright's examples,
+ * whose state counts are published.
+ *
+ * A state consists of the actors, the messages in flight and the history. A message that its receiver would ignore is
+ * not delivered.
  */
 import type { Model } from '@polder/core/explore';
 
@@ -50,7 +52,7 @@ interface Client {
 export interface RegisterState<Server> {
   readonly servers: readonly Server[];
   readonly clients: readonly Client[];
-  /** Messages in flight as text, in ascending order. The same message may occur more than once. */
+  /** The encoded messages in flight, sorted. The same message may occur more than once. */
   readonly network: readonly string[];
 }
 
@@ -67,7 +69,7 @@ export function registerSystem<Server, Internal>(
     next: (state, envelope) => {
       const at = state.network.indexOf(encode(envelope));
       const without = { ...state, network: state.network.filter((_, i) => i !== at) };
-      return envelope.to < serverCount ? toServer(protocol, without, envelope) : toClient(without, envelope);
+      return envelope.to < serverCount ? deliverToServer(protocol, without, envelope) : deliverToClient(without, envelope);
     },
     encode,
     describe: ({ from, to, message }) =>
@@ -102,14 +104,14 @@ function start<Server, Internal>(
   return {
     servers: Array.from({ length: serverCount }, (_, id) => protocol.start(id)),
     clients: ids.map((id) => ({ awaits: id, open: { value: valueOf(id), after: ids.map(() => 0) }, completed: [] })),
-    network: sent<Internal>(
+    network: withMessages<Internal>(
       [],
       ids.map((id) => ({ from: id, to: id % serverCount, message: { type: 'put', request: id, value: valueOf(id) } })),
     ),
   };
 }
 
-function toServer<Server, Internal>(
+function deliverToServer<Server, Internal>(
   protocol: RegisterProtocol<Server, Internal>,
   state: RegisterState<Server>,
   { from, to, message }: Envelope<Internal>,
@@ -118,13 +120,13 @@ function toServer<Server, Internal>(
   if (step === null) return null;
   const servers = state.servers.map((server, id) => (id === to ? step.server : server));
   const sends = step.sends.map((send) => ({ from: to, ...send }));
-  return { ...state, servers, network: sent(state.network, sends) };
+  return { ...state, servers, network: withMessages(state.network, sends) };
 }
 
 /**
  * Delivers a message to a client. After its write, a client reads at the next server. After its read, it has finished.
  */
-function toClient<Server, Internal>(
+function deliverToClient<Server, Internal>(
   state: RegisterState<Server>,
   { to, message }: Envelope<Internal>,
 ): RegisterState<Server> | null {
@@ -139,10 +141,10 @@ function toClient<Server, Internal>(
   const reading: Client = { ...done, awaits: 2 * to, open: { value: null, after } };
   const server = (to + 1) % state.servers.length;
   const get: Envelope<Internal> = { from: to, to: server, message: { type: 'get', request: 2 * to } };
-  return { ...state, clients: replace(reading), network: sent(state.network, [get]) };
+  return { ...state, clients: replace(reading), network: withMessages(state.network, [get]) };
 }
 
-function sent<Internal>(network: readonly string[], envelopes: readonly Envelope<Internal>[]): string[] {
+function withMessages<Internal>(network: readonly string[], envelopes: readonly Envelope<Internal>[]): string[] {
   return [...network, ...envelopes.map(encode)].sort();
 }
 

@@ -1,6 +1,7 @@
 /**
  * Two-phase commit as in J. Gray and L. Lamport, "Consensus on Transaction Commit" (2006), §3 and the TLA+ module
- * TwoPhase: one transaction manager, resource managers that prepare or abort by themselves, messages that stay.
+ * TwoPhase. There is one transaction manager, resource managers prepare or abort spontaneously, and messages are never
+ * removed from the network.
  */
 import type { Model } from '@polder/core/explore';
 
@@ -8,9 +9,9 @@ type ManagerState = 'working' | 'prepared' | 'committed' | 'aborted';
 
 interface Manager {
   readonly state: ManagerState;
-  /** Whether the manager's "prepared" is among the messages. */
+  /** Whether this resource manager has sent "prepared". */
   readonly sentPrepared: boolean;
-  /** Whether the transaction manager has received it. */
+  /** Whether the transaction manager has received that message. */
   readonly heardPrepared: boolean;
 }
 
@@ -38,7 +39,7 @@ export function twoPhaseCommit(options: TwoPhaseOptions): Model<TwoPhaseState, T
   const all = (state: TwoPhaseState, is: ManagerState) => state.managers.every((manager) => manager.state === is);
   return {
     initial: () => [{ managers: Array.from({ length: options.managers }, () => working), decision: 'none' }],
-    actions: (state) => actionsIn(state, options.hasty === true),
+    actions: (state) => enabledActions(state, options.hasty === true),
     next,
     encode: ({ managers, decision }) =>
       decision +
@@ -67,7 +68,7 @@ export function twoPhaseCommit(options: TwoPhaseOptions): Model<TwoPhaseState, T
   };
 }
 
-function actionsIn({ managers, decision }: TwoPhaseState, hasty: boolean): TwoPhaseAction[] {
+function enabledActions({ managers, decision }: TwoPhaseState, hasty: boolean): TwoPhaseAction[] {
   const actions: TwoPhaseAction[] = [];
   if (decision === 'none') {
     if (managers.every((each) => (hasty ? each.sentPrepared || each.state === 'aborted' : each.heardPrepared))) {
@@ -111,7 +112,7 @@ const sorted = (state: TwoPhaseState, order: (manager: Manager) => number): TwoP
   managers: [...state.managers].sort((a, b) => order(a) - order(b)),
 });
 
-/** Sorts resource managers by everything that is known about them, which leaves one representative for each class. */
+/** Sorts resource managers by all their fields, which leaves one representative per symmetry class. */
 export function bySorting(state: TwoPhaseState): TwoPhaseState {
   return sorted(
     state,
@@ -120,7 +121,7 @@ export function bySorting(state: TwoPhaseState): TwoPhaseState {
 }
 
 /**
- * Sorts resource managers only by their own states, as stateright's example does, so a class may keep several
+ * Sorts resource managers by `state` only, as stateright's example does, so a symmetry class may have several
  * representatives.
  */
 export function bySortingStates(state: TwoPhaseState): TwoPhaseState {

@@ -1,5 +1,5 @@
-/** The tests of Node that end differently in the simulator without a rejection, by the reason. */
-export const ACCEPTED: Readonly<Record<string, readonly string[]>> = {
+/** Node tests that are known to behave differently in the simulator, grouped by reason. */
+export const KNOWN_DIFFERENCES: Readonly<Record<string, readonly string[]>> = {
   'Wrong arguments and calls are not rejected, or in other words.': [
     ...['dgram-close-signal', 'dgram-connect', 'dgram-send-address-types', 'dgram-send-bad-arguments', 'dgram-setTTL'],
     ...['net-connect-options-invalid', 'net-connect-options-port', 'net-dns-custom-lookup', 'net-options-lookup'],
@@ -48,8 +48,8 @@ export const ACCEPTED: Readonly<Record<string, readonly string[]>> = {
   ],
 };
 
-/** The tests that are not run, by the reason. */
-export const LEFT_OUT: Readonly<Record<string, readonly string[]>> = {
+/** Node tests that are skipped, grouped by reason. */
+export const SKIPPED: Readonly<Record<string, readonly string[]>> = {
   'It waits in a loop for the time to change, which stands still while code runs.': ['timers-immediate-queue'],
   "It changes a parser in Node's pool, which all runs of a process share.": ['http-server-connection-list-when-close'],
   'A loop writes to a socket until it is full, which takes more than a minute.': [

@@ -1,19 +1,19 @@
-/** Chooses those of Node's tests that are about simulated modules, and keep to loopback and temporary files. */
+/** Selects the Node tests that cover simulated modules and use only loopback and temporary files. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 /** The files of `common` that common.fixture.ts replaces. */
 export const COMMON = ['index', 'countdown', 'duplexpair', 'fixtures', 'tmpdir'];
 
-const SUBJECT = /^test-(?:async-local-storage|dgram|dns|fs|http|net|path|process|timers|zlib)(?:-.*)?\.js$/;
+const TEST_FILE_NAME = /^test-(?:async-local-storage|dgram|dns|fs|http|net|path|process|timers|zlib)(?:-.*)?\.js$/;
 const MODULES = new Set([
   ...['assert', 'async_hooks', 'buffer', 'crypto', 'dgram', 'dns', 'dns/promises', 'events', 'fs', 'fs/promises'],
   ...['http', 'net', 'os', 'path', 'path/posix', 'path/win32', 'process', 'stream', 'stream/promises', 'timers'],
   ...['timers/promises', 'url', 'util', 'zlib', '../common', ...COMMON.map((name) => `../common/${name}`)],
 ]);
 
-/** What a test must not contain. */
-const OUTSIDE = [
+/** Tests that match any of these patterns are excluded. */
+const FORBIDDEN_PATTERNS = [
   // Other hosts, by address or by name, and the system's resolver.
   /\b(?!127\.|0\.0\.0\.0)\d{1,3}(?:\.\d{1,3}){3}\b|[\w-]\.(?:com|org|net|io|invalid|test)\b|Membership|Multicast|Broadcast/,
   /\b(?:resolve(?:[A-Z46]\w*)|reverse|lookupService|dns\w*\.resolve|resolver\.resolve)\(/i,
@@ -21,9 +21,9 @@ const OUTSIDE = [
   /['"`]\/(?:dev|etc|proc|sys|tmp|usr|bin)\b|process\.(?:_?kill|abort|set[a-z]*[ug]id|setgroups|initgroups)/,
 ];
 
-export function chosenIn(folder: string): string[] {
+export function selectTests(folder: string): string[] {
   return readdirSync(join(folder, 'parallel'))
-    .filter((name) => SUBJECT.test(name))
+    .filter((name) => TEST_FILE_NAME.test(name))
     .filter((name) => {
       const text = readFileSync(join(folder, 'parallel', name), 'utf8');
       const code = text.replace(/^\s*(?:\/\/|\/?\*).*$/gm, '');
@@ -31,6 +31,6 @@ export function chosenIn(folder: string): string[] {
         given.replace(/'|node:/g, ''),
       );
       const isPlain = !/^\/\/ Flags:/m.test(text) && required.includes('../common');
-      return isPlain && required.every((each) => MODULES.has(each)) && !OUTSIDE.some((sign) => sign.test(code));
+      return isPlain && required.every((each) => MODULES.has(each)) && !FORBIDDEN_PATTERNS.some((pattern) => pattern.test(code));
     });
 }

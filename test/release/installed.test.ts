@@ -1,4 +1,4 @@
-/** What a user installs, on every Node that is supported, and members inside other runtimes. npm fetches them all. */
+/** Tests the installed packages on every supported Node version, and embedded members in Bun and Deno. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
@@ -6,33 +6,33 @@ import { root } from '@polder/test-support/tree';
 import { expect, type TestContext, test } from 'vitest';
 import { NO_REGISTRY } from './install.mjs';
 
-/** npm has other versions of Node for Linux only: elsewhere the packages are tried with this one. */
+/** npm provides other Node versions only for Linux. Elsewhere, only the current Node is tested. */
 const nodes =
   process.platform === 'linux'
     ? ['22.23.3', '24.21.0', '26.10.0'].map((version) => `node-linux-${process.arch}@${version}`)
     : ['this'];
 
-/** What the first script wrote that did not reach npm's registry. The next ones need not try. */
-let noRegistry = '';
+/** The output of the first script that could not reach the npm registry. Once it is set, later tests are skipped. */
+let registryFailure = '';
 
-/** Ends well, or shows what the script wrote. */
-async function expectDone({ signal, skip }: TestContext, script: string, ...words: string[]): Promise<void> {
-  skip(noRegistry !== '', noRegistry);
+/** Runs a script and expects exit code 0. On failure, the assertion shows the script's output. */
+async function expectScriptSucceeds({ signal, skip }: TestContext, script: string, ...args: string[]): Promise<void> {
+  skip(registryFailure !== '', registryFailure);
   const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('VITEST')));
-  const child = spawn(process.execPath, [join(root, 'test/release', script), ...words], {
+  const child = spawn(process.execPath, [join(root, 'test/release', script), ...args], {
     env,
     signal,
     stdio: ['ignore', 'pipe', 'pipe'],
   });
-  let written = '';
-  for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk) => (written += chunk));
+  let output = '';
+  for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk) => (output += chunk));
   const [code] = await once(child, 'close');
-  if (code === NO_REGISTRY) noRegistry = `npm's registry did not answer: ${written}`;
-  skip(noRegistry !== '', noRegistry);
-  expect(code, written).toBe(0);
+  if (code === NO_REGISTRY) registryFailure = `npm's registry did not answer: ${output}`;
+  skip(registryFailure !== '', registryFailure);
+  expect(code, output).toBe(0);
 }
 
 test(`packed packages compile and serve in an empty project, with ${nodes.join(', ')}`, (context) =>
-  expectDone(context, 'packages.mjs', ...nodes));
+  expectScriptSucceeds(context, 'packages.mjs', ...nodes));
 
-test('embedded members run inside Bun and Deno', (context) => expectDone(context, 'runtimes.mjs'));
+test('embedded members run inside Bun and Deno', (context) => expectScriptSucceeds(context, 'runtimes.mjs'));

@@ -9,11 +9,11 @@ import { repositoryOf } from '../../scripts/repository.ts';
 import { install } from './install.mjs';
 
 const nodePackages = process.argv.length > 2 ? process.argv.slice(2) : ['this'];
-// TypeScript 5 still knows how projects that compile to CommonJS, NestJS's among them, look modules up.
+// TypeScript 5 still supports the `node10` module resolution that CommonJS projects, such as NestJS apps, use.
 const compilers = ['typescript@7.0.2', 'typescript-5@npm:typescript@5.7.3', '@types/node@24.19.2'];
 const limitMs = 480_000;
 
-/** Core asks for nothing: no types of Node, no DOM. */
+/** Core must compile without Node or DOM types. */
 const coreTypes = `
 import * as core from '@polder/core';
 import { checkLinearizable, parseHistory, type HistoryEvent, type Verdict } from '@polder/core/checkers';
@@ -72,7 +72,7 @@ export const report: Promise<RunReport> = record(echoing.workload(direct('echo',
 export const wrong = (node: Node) => node.sleep('1s');
 `;
 
-/** Resilience asks for AbortSignal, which Node's types and the DOM's both have; `using` needs the disposables. */
+/** Resilience needs AbortSignal, from either Node or DOM types. `using` also needs `esnext.disposable`. */
 const resilienceTypes = `
 import { breaker, bulkhead, fallback, isResilienceError, pipeline, retry, timeout, type Outcome } from '@polder/resilience';
 import { BreakerCore } from '@polder/resilience/cores';
@@ -128,7 +128,7 @@ if (new VirtualPlatform().now() !== 0) throw new Error('virtual time does not be
 console.log('resilience runs on', process.version);
 `;
 
-/** The page is there without the repository. */
+/** Checks that the installed package serves the lab without the repository. */
 const runLab = `
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -140,7 +140,7 @@ if (!page.includes('<title>Polder lab</title>')) throw new Error('polder lab ser
 console.log('polder lab: ok');
 `;
 
-/** Members start although nothing can be written where they are installed. */
+/** Checks that members start when the installation directory is read-only. */
 const runUp = `
 import { spawn, execFileSync } from 'node:child_process';
 import { once } from 'node:events';

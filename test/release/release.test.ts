@@ -1,4 +1,4 @@
-/** What a release publishes. `test/release/installed.test.ts` packs the packages and installs them. */
+/** Checks the metadata and docs of a release. `test/release/installed.test.ts` packs and installs the packages. */
 import { cpSync, existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
@@ -18,25 +18,25 @@ interface Manifest {
 }
 
 const REPOSITORY = { url: 'https://git.example/owner/name', commit: 'abc' };
-const manifestOf = (folder: string) => JSON.parse(text(`${folder}/package.json`)) as Manifest;
-const { version } = manifestOf('.');
-const packages = PACKAGES.map((name) => manifestOf(`packages/${name}`));
-const own = (needed: Record<string, string> = {}) =>
+const readManifest = (folder: string) => JSON.parse(text(`${folder}/package.json`)) as Manifest;
+const { version } = readManifest('.');
+const packages = PACKAGES.map((name) => readManifest(`packages/${name}`));
+const internalDependencies = (needed: Record<string, string> = {}) =>
   Object.entries(needed).filter(([name]) => name.startsWith('@polder/'));
-const linksIn = (page: string) =>
+const extractLinks = (page: string) =>
   [...withoutBlocks(page).matchAll(/\]\(([^)\s#]+)[^)\s]*\)/g)].map(([, link = '']) => link);
 
-test('all packages, their needs of each other, the lock file and the changelog have one version', () => {
+test('all packages, their internal dependencies, the lock file and the changelog have one version', () => {
   const lock = JSON.parse(text('package-lock.json')) as { packages: Record<string, Manifest> };
   const locked = ['', ...PACKAGES.map((name) => `packages/${name}`)].map((folder) => lock.packages[folder]?.version);
   const needed = packages.flatMap((each) =>
-    own({ ...each.dependencies, ...each.devDependencies }).map(([, wanted]) => wanted),
+    internalDependencies({ ...each.dependencies, ...each.devDependencies }).map(([, wanted]) => wanted),
   );
   const newest = /^## (\d.+)$/m.exec(text('CHANGELOG.md'))?.[1];
   expect([...new Set([...packages.map((each) => each.version), ...locked, ...needed, newest])]).toEqual([version]);
 });
 
-test('the deployment examples name the image of this version, and use a copy that the node has', () => {
+test('the deployment examples name the image of this version, and prefer a local copy', () => {
   for (const file of ['kubernetes', 'campaign']) {
     const manifests = parseAllDocuments(text(`examples/deploy/${file}.yaml`)).map((document) => document.toJS());
     const containers = manifests.flatMap((manifest) => manifest.spec?.template?.spec.containers ?? []);
@@ -57,11 +57,11 @@ test('the changelog of a version has at most 500 words', () => {
   for (const section of text('CHANGELOG.md').split('\n## ')) expect(wordsIn(section)).toBeLessThanOrEqual(500);
 });
 
-test('every package is published, after those that it needs', () => {
+test('every package is published, after its dependencies', () => {
   expect(PACKAGES.toSorted()).toEqual(readdirSync(join(root, 'packages')).toSorted());
   for (const [index, { dependencies }] of packages.entries()) {
     const earlier = packages.slice(0, index).map(({ name }) => name);
-    expect(own(dependencies).filter(([name]) => !earlier.includes(name))).toEqual([]);
+    expect(internalDependencies(dependencies).filter(([name]) => !earlier.includes(name))).toEqual([]);
   }
 });
 
@@ -72,7 +72,7 @@ test('the address of the repository comes only from the environment', () => {
   expect(() => repositoryOf({ GITHUB_REPOSITORY: 'name' })).toThrow('OWNER/NAME');
 });
 
-test('relative links get other targets; anchors, full links and code stay', () => {
+test('relative links are rewritten; anchors, absolute links and code are unchanged', () => {
   const same = '[c](#top) [d](https://example.org/x) `calls[0](x)`\n```\nlist[1](y)\n```\n';
   const page = relinked(
     'docs/A.md',
@@ -82,16 +82,16 @@ test('relative links get other targets; anchors, full links and code stay', () =
   expect(page).toBe(`[\`a\`](/false/src/a.ts#L3) ![b](/true/docs/b.svg) [b](/false/docs/b.svg) ${same}`);
 });
 
-test.each(PACKAGES)('the published package %s names its repository, and its README has only full links', (name) => {
+test.each(PACKAGES)('the published package %s names its repository, and its README has only absolute links', (name) => {
   const [copy, directory] = [temporaryDirectory(), `packages/${name}`];
   for (const file of ['package.json', 'README.md']) cpSync(join(root, directory, file), join(copy, file));
   addAddresses(copy, directory, REPOSITORY);
   const repository = { type: 'git', url: 'git+https://git.example/owner/name.git', directory };
   expect(JSON.parse(readFileSync(join(copy, 'package.json'), 'utf8'))).toEqual({
-    ...manifestOf(directory),
+    ...readManifest(directory),
     repository,
   });
-  const links = linksIn(readFileSync(join(copy, 'README.md'), 'utf8'));
+  const links = extractLinks(readFileSync(join(copy, 'README.md'), 'utf8'));
   expect(links.some((link) => link.startsWith(`${REPOSITORY.url}/blob/abc/docs/`))).toBe(true);
   expect(links.filter((link) => !link.startsWith('https://'))).toEqual([]);
 });
@@ -100,7 +100,7 @@ test('the website has every page and picture to which its pages link, and leads 
   const folder = temporaryDirectory();
   const titles = copyPages(folder, REPOSITORY);
   expect(titles).toMatchObject({ index: 'Polder', CONFIGURATION: 'Configuration' });
-  const links = Object.keys(titles).flatMap((name) => linksIn(readFileSync(join(folder, `${name}.md`), 'utf8')));
+  const links = Object.keys(titles).flatMap((name) => extractLinks(readFileSync(join(folder, `${name}.md`), 'utf8')));
   expect(links).toContain(`${REPOSITORY.url}/blob/abc/test/etcd/README.md`);
   expect(links.filter((link) => !/^https?:/.test(link) && !existsSync(join(folder, link)))).toEqual([]);
 });

@@ -28,7 +28,7 @@ export function launch(executablePath: string): Promise<Browser> {
   return chromium.launch({ executablePath, headless: true, args: FLAGS, timeout: LAUNCH_MS });
 }
 
-/** An empty page in which `entry` and all that it imports has run; `before` runs first, in the page. */
+/** Opens a blank page, runs `before` in it, and then loads `entry` with all its imports. */
 export async function openPage(browser: Browser, entry: URL, before?: () => void): Promise<Page> {
   const page = await browser.newPage();
   page.setDefaultTimeout(LAUNCH_MS);
@@ -37,7 +37,7 @@ export async function openPage(browser: Browser, entry: URL, before?: () => void
   return page;
 }
 
-/** One classic script, from the sources and never from `dist`. */
+/** Bundles `entry` into one non-module script, resolving imports to the sources instead of `dist`. */
 async function bundle(entry: URL): Promise<string> {
   const source = fileURLToPath(sourceOf('@polder/core/simulation') as URL);
   const bundler = await rolldown({

@@ -1,4 +1,4 @@
-/** The first screen, as a visitor plays it in the page that `polder lab` serves. */
+/** Plays the Dare, the lab's opening challenge, in the page that `polder lab` serves. */
 import type { Page } from 'playwright-core';
 import { describe, expect, test } from 'vitest';
 import { expectAccessible, lacksChromium, PHONE, serveLab } from './lab-page.ts';
@@ -46,7 +46,7 @@ describe.skipIf(lacksChromium)('the dare', () => {
     await other.close();
   });
 
-  test('after a stop and a cut, offers the bug, and the main button leads to further writes', async () => {
+  test('offers the bug after a crash and a partition, and resumes writes after healing', async () => {
     const page = await lab.open();
     await stopLeader(page);
     await page.getByRole('button', { name: 'Bring back A' }).waitFor();

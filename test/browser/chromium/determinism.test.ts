@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { chromiumPath, launch, openPage } from './chromium.ts';
 import { type Name, type Run, run, stepsOf } from './runs.ts';
 
-/** What page.ts puts there. */
+/** The global that page.ts defines in the browser. */
 declare const polder: { readonly run: typeof run; readonly stepsOf: typeof stepsOf };
 
 const ENTRY = new URL('./page.ts', import.meta.url);
@@ -12,8 +12,8 @@ const ENTRY = new URL('./page.ts', import.meta.url);
 const path = chromiumPath();
 if (path === null) console.warn('skipped: chromium is not installed (apt-get install chromium)');
 
-/** Events `after` + 1 to `after` + n of a run, from their steps. */
-function stretch(after: number, steps: readonly (readonly Step[])[]): Strand {
+/** Wraps the steps of the events that follow event number `after` in the form that `firstDivergence` compares. */
+function toStrand(after: number, steps: readonly (readonly Step[])[]): Strand {
   const at = (event: number): readonly Step[] => steps[event - after - 1] ?? [];
   const hashes = [0];
   for (const each of steps) hashes.push(each.at(-1)?.fingerprint ?? (hashes.at(-1) as number));
@@ -24,16 +24,16 @@ function stretch(after: number, steps: readonly (readonly Step[])[]): Strand {
   };
 }
 
-/** The first event at which the page's run is another than Node's, told in a sentence. */
-async function whereTheyPart(page: Page, name: Name, seed: number, here: Run, there: Run): Promise<string> {
-  const last = { after: HASH_EVERY * here.hashes.length, upTo: Math.max(here.events, there.events) + 1 };
-  const { after, upTo } = divergentStretch(here.hashes, there.hashes, HASH_EVERY) ?? last;
+/** Describes the first event at which the run in Chromium diverges from the run in Node. */
+async function describeDivergence(page: Page, name: Name, seed: number, inNode: Run, inBrowser: Run): Promise<string> {
+  const last = { after: HASH_EVERY * inNode.hashes.length, upTo: Math.max(inNode.events, inBrowser.events) + 1 };
+  const { after, upTo } = divergentStretch(inNode.hashes, inBrowser.hashes, HASH_EVERY) ?? last;
   const question = { name, seed, after, upTo };
-  const theirs = await page.evaluate(
-    (asked) => polder.stepsOf(asked.name, asked.seed, asked.after, asked.upTo),
+  const browserSteps = await page.evaluate(
+    (args) => polder.stepsOf(args.name, args.seed, args.after, args.upTo),
     question,
   );
-  const found = firstDivergence(stretch(after, stepsOf(name, seed, after, upTo)), stretch(after, theirs));
+  const found = firstDivergence(toStrand(after, stepsOf(name, seed, after, upTo)), toStrand(after, browserSteps));
   return `${name}, seed ${seed}, Node (one) and Chromium (other): ${found?.sentence ?? 'the second time they agree'}`;
 }
 
@@ -49,33 +49,33 @@ describe.skipIf(path === null)('Chromium', () => {
   afterAll(() => browser?.close());
 
   async function compare(name: Name, seed: number): Promise<Run> {
-    const here = run(name, seed);
-    const there = await page.evaluate((asked) => polder.run(asked.name, asked.seed), { name, seed });
-    if (there.hash !== here.hash) expect.fail(await whereTheyPart(page, name, seed, here, there));
-    expect(there).toEqual(here);
-    return there;
+    const inNode = run(name, seed);
+    const inBrowser = await page.evaluate((args) => polder.run(args.name, args.seed), { name, seed });
+    if (inBrowser.hash !== inNode.hash) expect.fail(await describeDivergence(page, name, seed, inNode, inBrowser));
+    expect(inBrowser).toEqual(inNode);
+    return inBrowser;
   }
 
-  it.each([1, 2])('D3: lives through the same run of Raft as Node, to the last bit (seed %i)', async (seed) => {
+  it.each([1, 2])('D3: produces a Raft run that is bit-identical to Node’s (seed %i)', async (seed) => {
     const { events, hashes } = await compare('raft', seed);
     expect(hashes).toHaveLength(Math.floor(events / HASH_EVERY));
     expect(hashes.length).toBeGreaterThan(0);
   });
 
-  it.each([1, 2, 3])('lives through the same run of a protocol of one’s own (seed %i)', async (seed) => {
+  it.each([1, 2, 3])('produces the same run of a custom protocol as Node (seed %i)', async (seed) => {
     const { operations } = await compare('two-phase commit', seed);
     expect(operations.ok).toBeGreaterThan(3);
   });
 
-  it('tells the first event at which its run is another, were it another engine', async () => {
-    const odd = await openPage(browser, ENTRY, roundDifferently);
-    const there = await odd.evaluate(() => polder.run('raft', 1));
-    const sentence = await whereTheyPart(odd, 'raft', 1, run('raft', 1), there);
+  it('reports the first divergent event if the engine rounds differently', async () => {
+    const patchedPage = await openPage(browser, ENTRY, roundDifferently);
+    const inBrowser = await patchedPage.evaluate(() => polder.run('raft', 1));
+    const sentence = await describeDivergence(patchedPage, 'raft', 1, run('raft', 1), inBrowser);
     expect(sentence).toMatch(/^raft, seed 1, .*: at event [0-9]+ they differ in .*\n {2}one: .* member [1-5]: /);
   });
 });
 
-/** What an engine might do whose numbers have a bit less. */
+/** Patches `Math.floor` to imitate a JavaScript engine with slightly lower precision. */
 function roundDifferently(): void {
   const { floor } = Math;
   Math.floor = (x) => floor(x > 300 && x % 1 > 0.999 ? x + 0.001 : x);

@@ -1,11 +1,11 @@
-/** The row of buttons around the clock, in the page that `polder lab` serves. */
+/** Checks the layout of the playback controls around the clock, in the page that `polder lab` serves. */
 import { describe, expect, test } from 'vitest';
 import { lacksChromium, serveLab } from './lab-page.ts';
 
 const WIDTHS = [320, 360, 390, 600, 760, 761, 900, 1100, 1101, 1280, 1440, 1920];
 const TIMES = ['0.282 s', '282.073 ms', '9999.999 ms', '3600.000 s', '123456.789 ms'];
 
-/** Puts each time into the clock, and returns what overlaps, or leaves the window. */
+/** A page script that shows each of `TIMES` in the clock and lists the elements that overlap or overflow the window. */
 const OVERLAPS = `${JSON.stringify(TIMES)}.flatMap((time) => {
   const clock = document.querySelector('.clock');
   clock.firstChild.data = time;

@@ -1,4 +1,4 @@
-/** People bring their own scenario into the lab, and take runs and pictures out of it. */
+/** Tests loading a custom scenario into the lab, and exporting runs and pictures. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -10,10 +10,10 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { chromiumPath, launch } from './chromium.ts';
 import { expectAccessible, lacksChromium, PHONE, WIDE } from './lab-page.ts';
 
-const fileOf = (name: string): string => fileURLToPath(new URL(name, import.meta.url));
-const COMMAND = fileOf('../../../packages/cli/bin/polder.js');
-const SCENARIO = fileOf('./tickets.fixture.ts');
-/** People's own text, as they see it. */
+const resolvePath = (name: string): string => fileURLToPath(new URL(name, import.meta.url));
+const COMMAND = resolvePath('../../../packages/cli/bin/polder.js');
+const SCENARIO = resolvePath('./tickets.fixture.ts');
+/** Markup in the scenario's strings, which the page must display as plain text. */
 const MARKUP = '</script><img src=x onerror=';
 
 describe.skipIf(lacksChromium)('the lab', () => {
@@ -24,7 +24,7 @@ describe.skipIf(lacksChromium)('the lab', () => {
 
   beforeAll(async () => {
     const args = [COMMAND, 'lab', '--scenario', SCENARIO, '--export', 'tickets'];
-    // In a state directory of its own, the page finds no cluster that others have started.
+    // A separate state directory keeps the page from discovering clusters that other tests started.
     const env = { ...process.env, XDG_STATE_HOME: directory, POLDER_ENDPOINTS: '', POLDER_DATA: '' };
     server = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'], env });
     const [line] = (await once(server.stdout as NodeJS.ReadableStream, 'data')) as [Buffer];
@@ -37,7 +37,7 @@ describe.skipIf(lacksChromium)('the lab', () => {
     server?.kill('SIGTERM');
   });
 
-  /** Fails the test if the page has an error, shows a dialog, or asks for anything elsewhere. */
+  /** Opens a page. The test fails if the page throws, shows a dialog or makes a cross-origin request. */
   async function open(address: string, colorScheme: 'light' | 'dark' = 'light'): Promise<Page> {
     const context = await browser.newContext({ viewport: WIDE, colorScheme, acceptDownloads: true });
     const page = await context.newPage();
@@ -45,27 +45,27 @@ describe.skipIf(lacksChromium)('the lab', () => {
     page.on('pageerror', (error) => expect.fail(error.stack ?? error.message));
     page.on('dialog', (dialog) => expect.fail(`a dialog says ${dialog.message()}`));
     const { origin } = new URL(address);
-    const own = origin === 'null' ? 'file:' : origin;
-    page.on('request', (request) => expect(request.url(), request.url()).toMatch(new RegExp(`^(blob:)?${own}`)));
+    const allowedOrigin = origin === 'null' ? 'file:' : origin;
+    page.on('request', (request) => expect(request.url(), request.url()).toMatch(new RegExp(`^(blob:)?${allowedOrigin}`)));
     await page.goto(address);
     return page;
   }
 
-  /** The address that the command prints beside a real cluster. Saved files must not contain its secret. */
+  /** Adds the secret that the URL carries when a real cluster is running. Saved files must not contain it. */
   const withSecret = (address: string): string => address.replace('#', '?secret=hidden#');
-  const caption = (page: Page, text: RegExp) => page.locator('.words h1').filter({ hasText: text }).waitFor();
+  const waitForCaption = (page: Page, text: RegExp) => page.locator('.words h1').filter({ hasText: text }).waitFor();
 
   async function save(page: Page, what: string): Promise<string> {
     await page.keyboard.press('e');
-    const begun = page.waitForEvent('download');
+    const downloadStarted = page.waitForEvent('download');
     await page.getByRole('button', { name: what }).click();
-    const download = await begun;
+    const download = await downloadStarted;
     const file = join(directory, download.suggestedFilename());
     await download.saveAs(file);
     return file;
   }
 
-  async function expectAccessibleInEachLook(page: Page): Promise<void> {
+  async function expectAccessibleInAllLayouts(page: Page): Promise<void> {
     for (const [colorScheme, viewport] of [
       ['light', WIDE],
       ['dark', PHONE],
@@ -81,72 +81,72 @@ describe.skipIf(lacksChromium)('the lab', () => {
     await page.setViewportSize(WIDE);
   }
 
-  test("shows people's own protocol, finds the run that breaks it, and says why", async () => {
+  test("shows a custom protocol, finds a failing run and explains it", async () => {
     const page = await open(url);
-    await caption(page, /^Client \d (asks|has its answer)/);
+    await waitForCaption(page, /^Client \d (asks|has its answer)/);
     await page.getByRole('button', { name: 'tickets <b>, 3 replicas, seed 1' }).waitFor();
     await page.locator('.states tr').first().filter({ hasText: MARKUP }).waitFor();
     await page.getByRole('button', { name: 'Cut the power of A' }).click();
     await page.getByRole('button', { name: 'Replica A, stopped' }).waitFor();
     await page.keyboard.press('Space');
-    await expectAccessibleInEachLook(page);
+    await expectAccessibleInAllLayouts(page);
     await page.keyboard.press('g');
-    await caption(page, /^Unique is broken/);
+    await waitForCaption(page, /^Unique is broken/);
     await page.keyboard.press('Enter');
-    await caption(page, /^Ticket 1 was given out twice/);
+    await waitForCaption(page, /^Ticket 1 was given out twice/);
     await page.context().close();
   });
 
-  test('opens a link to an own scenario only where that is served', async () => {
+  test('opens a link to a custom scenario only in a browser that has loaded it', async () => {
     const page = await open(url);
-    await caption(page, /^Client/);
+    await waitForCaption(page, /^Client/);
     await page.keyboard.press('Space');
     await expect.poll(() => new URL(page.url()).hash).toMatch(/^#cluster\?own=3&seed=1&scenario=[^&]+&at=\d+/);
     const link = page.url();
     const other = await page.context().newPage();
     await other.goto(link);
-    await caption(other, /^Client/);
+    await waitForCaption(other, /^Client/);
     await page.context().close();
-    const stranger = await open(link);
-    await stranger
+    const freshPage = await open(link);
+    await freshPage
       .getByRole('status')
       .filter({ hasText: 'This page does not have the scenario "tickets <b>"' })
       .waitFor();
-    await stranger.context().close();
+    await freshPage.context().close();
   });
 
   test('offers the saved page instead of a link that nobody else could open', async () => {
     const page = await open(url);
-    await caption(page, /^Client/);
+    await waitForCaption(page, /^Client/);
     await page.getByRole('button', { name: 'Copy link' }).click();
     await page.getByRole('dialog').getByText('Only your computer has this scenario').waitFor();
     await page.getByRole('button', { name: 'The run, as a page' }).waitFor();
     await page.context().close();
   });
 
-  test('saves a run as a file that opens by itself, in which time can be moved', async () => {
+  test('saves a run as a standalone page with a working timeline', async () => {
     const page = await open(withSecret(url));
-    await caption(page, /^Client/);
+    await waitForCaption(page, /^Client/);
     await page.keyboard.press('g');
-    await caption(page, /^Unique is broken/);
+    await waitForCaption(page, /^Unique is broken/);
     const file = await save(page, 'The run, as a page');
     await page.context().close();
     expect(readFileSync(file, 'utf8')).not.toContain('alert(1)');
     const saved = await open(pathToFileURL(file).href);
-    await caption(saved, /^Ticket 1 was given out twice <\/script>/);
+    await waitForCaption(saved, /^Ticket 1 was given out twice <\/script>/);
     expect(await saved.title()).toContain('Ticket 1 was given out twice </script>');
     const link = saved.getByRole('link', { name: 'Open this run in the lab' });
     expect(await link.getAttribute('href')).toMatch(/^http:\/\/127\.0\.0\.1:\d+\/#cluster\?own=3/);
     await saved.getByRole('img', { name: /^Replica A, running/ }).waitFor();
     await saved.getByRole('button', { name: /^A loses power/ }).click();
     await saved.getByRole('img', { name: /^Replica A, stopped/ }).waitFor();
-    await expectAccessibleInEachLook(saved);
+    await expectAccessibleInAllLayouts(saved);
     await saved.context().close();
   });
 
-  test('saves what a room shows as SVG and PNG, with its title and link', async () => {
+  test('saves the current view as SVG and PNG, with its title and link', async () => {
     const page = await open(withSecret(url), 'dark');
-    await caption(page, /^Client/);
+    await waitForCaption(page, /^Client/);
     await page.keyboard.press('Space');
     const svg = await save(page, 'The picture, as SVG');
     const png = readFileSync(await save(page, 'The picture, as PNG'));
@@ -159,7 +159,7 @@ describe.skipIf(lacksChromium)('the lab', () => {
     expect(await shown.evaluate('document.documentElement.textContent')).toContain(MARKUP);
     expect(await shown.locator('a').getAttribute('href')).toMatch(/^http:\/\/127\.0\.0\.1:\d+\/#cluster\?own=3/);
     await shown.context().close();
-    // The colour of the dark page.
+    // The background color of the dark theme.
     expect(readFileSync(svg, 'utf8')).toContain('fill="#0f171d"');
     expect(png.subarray(1, 4).toString()).toBe('PNG');
     expect(png.readUInt32BE(16)).toBeGreaterThan(1_500);

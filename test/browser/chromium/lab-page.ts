@@ -1,4 +1,4 @@
-/** The page that `polder lab` serves, in a browser, for the tests of one file. */
+/** Test harness that runs `polder lab` and opens its page in Chromium. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
@@ -11,7 +11,7 @@ export const WIDE = { width: 1440, height: 900 };
 export const PHONE = { width: 390, height: 844 };
 
 const COMMAND = fileURLToPath(new URL('../../../packages/cli/bin/polder.js', import.meta.url));
-/** For a page that hangs: on a busy machine one takes its time. */
+/** Timeout for page actions. It is generous because pages are slow on a busy machine. */
 const WAIT_MS = 120_000;
 
 /** Speeds up the clocks that the lab's animations follow. Playwright's own clock can jump, but not run faster. */
@@ -26,19 +26,19 @@ const FAST_FORWARD = `{
 const path = chromiumPath();
 if (path === null) console.warn('skipped: chromium is not installed (apt-get install chromium)');
 
-/** For `describe.skipIf`. */
+/** Whether Chromium is missing. Pass it to `describe.skipIf`. */
 export const lacksChromium = path === null;
 
 export interface ServedLab {
   readonly browser: Browser;
   readonly url: string;
-  /** Opens the page. It fails the test if the page has an error, or asks for anything elsewhere. */
+  /** Opens the lab. The test fails if the page throws or makes a cross-origin request. */
   open(hash?: string, options?: BrowserContextOptions): Promise<Page>;
-  /** Opens the page with animations that play many times faster, for tests that only wait for their ends. */
+  /** Opens the lab with accelerated animations, for tests that only wait for animations to finish. */
   openFastForwarded(hash?: string, options?: BrowserContextOptions): Promise<Page>;
 }
 
-/** Serves the page from before the first to after the last test of the `describe` that calls this. */
+/** Registers hooks that start and stop the lab server and a browser for the enclosing `describe` block. */
 export function serveLab(): ServedLab {
   let browser: Browser;
   let server: ChildProcess;
@@ -78,7 +78,7 @@ export function serveLab(): ServedLab {
   };
 }
 
-/** Checks the page by the rules of axe, such as contrasts and names for screen readers. */
+/** Runs axe's accessibility checks, such as contrast and screen reader labels. */
 export async function expectAccessible(page: Page): Promise<void> {
   if (!(await page.evaluate("'axe' in globalThis"))) await page.evaluate(axe.source);
   const { violations } = await page.evaluate(() =>
@@ -90,7 +90,7 @@ export async function expectAccessible(page: Page): Promise<void> {
   expect(found).toEqual([]);
 }
 
-const LOOKS = [
+const LAYOUTS = [
   ['light', WIDE],
   ['dark', PHONE],
   ['dark', WIDE],
@@ -98,8 +98,8 @@ const LOOKS = [
 ] as const;
 
 /** Checks the page as it is now in both color schemes, on a desktop and on a phone. */
-export async function expectAccessibleInEachLook(page: Page): Promise<void> {
-  for (const [colorScheme, viewport] of LOOKS) {
+export async function expectAccessibleInAllLayouts(page: Page): Promise<void> {
+  for (const [colorScheme, viewport] of LAYOUTS) {
     await page.emulateMedia({ colorScheme });
     await page.setViewportSize(viewport);
     await expectAccessible(page);

@@ -1,4 +1,4 @@
-/** People open files in the lab and find out what went wrong in them, by mouse and by keyboard alone. */
+/** Tests opening traces, histories and logs in the lab, with the mouse and with the keyboard. */
 import { readFileSync } from 'node:fs';
 import type { BrowserContextOptions, Page } from 'playwright-core';
 import { describe, expect, test } from 'vitest';
@@ -16,15 +16,15 @@ const HISTORY = `{:process 0, :type :invoke, :f :write, :value 3}
 describe.skipIf(lacksChromium)('files in the lab', () => {
   const lab = serveLab();
 
-  /** Opens the room with its example. */
+  /** Opens the Runs view and waits for its built-in example. */
   async function open(options: BrowserContextOptions = {}): Promise<Page> {
     const page = await lab.open('#runs', options);
-    await title(page, /^Client 3 read x\s=\s1, but x\s=\s2 was already written/);
+    await waitForTitle(page, /^Client 3 read x\s=\s1, but x\s=\s2 was already written/);
     return page;
   }
 
-  const title = (page: Page, text: RegExp) => page.locator('.about-file h1').filter({ hasText: text }).waitFor();
-  const chosen = (page: Page, text: RegExp) => page.locator('.event-text').filter({ hasText: text }).waitFor();
+  const waitForTitle = (page: Page, text: RegExp) => page.locator('.about-file h1').filter({ hasText: text }).waitFor();
+  const waitForSelectedEvent = (page: Page, text: RegExp) => page.locator('.event-text').filter({ hasText: text }).waitFor();
 
   async function drop(page: Page, name: string, text: string): Promise<void> {
     const file = `new File([${JSON.stringify(text)}], ${JSON.stringify(name)})`;
@@ -33,62 +33,62 @@ describe.skipIf(lacksChromium)('files in the lab', () => {
     await page.dispatchEvent('main', 'drop', { dataTransfer });
   }
 
-  test('are understood by mouse', async () => {
+  test('files can be opened and explored with the mouse', async () => {
     const page = await open();
     await page.getByText('C answered from its own copy').waitFor();
     await page.getByRole('button', { name: 'write x = 2' }).click();
-    await chosen(page, /^Client 2: write x = 2/);
+    await waitForSelectedEvent(page, /^Client 2: write x = 2/);
     await drop(page, 'old.trace.json', TRACE);
-    await title(page, /^This run no longer breaks "No stop"/);
+    await waitForTitle(page, /^This run no longer breaks "No stop"/);
     await drop(page, 'history.edn', HISTORY);
-    await title(page, /^Process 1 read nothing, but 3 was already written/);
-    await chosen(page, /^Process 1: read → nothing/);
+    await waitForTitle(page, /^Process 1 read nothing, but 3 was already written/);
+    await waitForSelectedEvent(page, /^Process 1: read → nothing/);
     await drop(page, 'shop.log', LOG);
-    await title(page, /^16 events of 4 processes/);
+    await waitForTitle(page, /^16 events of 4 processes/);
     await page.getByRole('button', { name: 'Next event' }).click();
-    await chosen(page, /^shop, event 1: order 17 arrives/);
+    await waitForSelectedEvent(page, /^shop, event 1: order 17 arrives/);
     await drop(page, '<b>notes</b>.txt', 'Dear diary');
     await page.getByRole('alert').filter({ hasText: 'none of the known formats' }).waitFor();
-    await title(page, /^16 events/);
+    await waitForTitle(page, /^16 events/);
     await page.close();
   });
 
-  test('include the pages that the lab has saved, whose run can be watched on the cluster', async () => {
+  test('a page saved by the lab can be reopened and replayed in the cluster view', async () => {
     const page = await open();
     await page.keyboard.press('e');
-    const begun = page.waitForEvent('download');
+    const downloadStarted = page.waitForEvent('download');
     await page.getByRole('button', { name: 'The run, as a page' }).click();
-    const saved = readFileSync(await (await begun).path(), 'utf8');
+    const saved = readFileSync(await (await downloadStarted).path(), 'utf8');
     await drop(page, 'shop.log', LOG);
-    await title(page, /^16 events/);
+    await waitForTitle(page, /^16 events/);
     await drop(page, 'run.html', saved);
-    await title(page, /^Client 3 read x\s=\s1/);
+    await waitForTitle(page, /^Client 3 read x\s=\s1/);
     await page.getByRole('button', { name: 'Watch it on the cluster' }).click();
     await page.getByRole('button', { name: /^Replica C, lead/ }).waitFor();
     await page.close();
   });
 
-  test('open in whichever room somebody drops them', async () => {
+  test('a file can be dropped on any view', async () => {
     const page = await lab.browser.newPage();
     page.setDefaultTimeout(120_000);
     await page.goto(lab.url);
     await page.getByRole('button', { name: /^Replica A/ }).waitFor();
     await drop(page, 'history.edn', HISTORY);
-    await title(page, /^Process 1 read nothing, but 3 was already written/);
+    await waitForTitle(page, /^Process 1 read nothing, but 3 was already written/);
     await page.close();
   });
 
-  test('are understood by keys alone', async () => {
+  test('a file can be explored with the keyboard', async () => {
     const page = await open();
-    await chosen(page, /^Client 3: read x → 1/);
+    await waitForSelectedEvent(page, /^Client 3: read x → 1/);
     await page.keyboard.press('ArrowLeft');
-    await chosen(page, /^C .*answers client 3: 1/);
+    await waitForSelectedEvent(page, /^C .*answers client 3: 1/);
     await page.keyboard.press('/');
     await page.keyboard.type('becomes the leader');
     await page.keyboard.press('Shift+Enter');
-    await chosen(page, /^B receives voteReply/);
+    await waitForSelectedEvent(page, /^B receives voteReply/);
     await page.keyboard.press('Shift+Enter');
-    await chosen(page, /^C receives voteReply/);
+    await waitForSelectedEvent(page, /^C receives voteReply/);
     await page.close();
   });
 
@@ -97,7 +97,7 @@ describe.skipIf(lacksChromium)('files in the lab', () => {
     { colorScheme: 'dark', viewport: WIDE },
     { colorScheme: 'light', viewport: PHONE },
     { colorScheme: 'dark', viewport: PHONE },
-  ] as const)('everyone can use them: $colorScheme, $viewport.width pixels wide', async (options) => {
+  ] as const)('the view is accessible: $colorScheme, $viewport.width pixels wide', async (options) => {
     const page = await open(options);
     await expectAccessible(page);
     const isWider = await page.evaluate('document.documentElement.scrollWidth > innerWidth');

@@ -1,4 +1,4 @@
-/** The lab as people send it to each other: on a plain host below a path, with links, previews and a header that fits. */
+/** Tests sharing the lab: static hosting under a subpath, links, link previews and the responsive header. */
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
@@ -13,11 +13,11 @@ import { makeSite } from '../../../scripts/site.ts';
 import { expectAccessible, lacksChromium, PHONE, serveLab, WIDE } from './lab-page.ts';
 
 const TYPES: Record<string, string> = { '.html': 'text/html', '.js': 'text/javascript', '.css': 'text/css' };
-const BELOW = '/some/where/';
+const BASE_PATH = '/some/where/';
 const TOUCH = { viewport: PHONE, isMobile: true, hasTouch: true };
 const CLIPBOARD = { permissions: ['clipboard-read', 'clipboard-write'] };
 
-describe.skipIf(lacksChromium)('a page that people can send', () => {
+describe.skipIf(lacksChromium)('sharing the lab', () => {
   const lab = serveLab();
   let folder = '';
   let home = '';
@@ -33,8 +33,8 @@ describe.skipIf(lacksChromium)('a page that people can send', () => {
   beforeAll(async () => {
     folder = temporaryDirectory();
     await once(host.listen(0, '127.0.0.1'), 'listening');
-    home = `http://127.0.0.1:${(host.address() as AddressInfo).port}${BELOW}`;
-    await makeSite(lab.browser, lab.url, join(folder, BELOW), ['lessons/elections.html']);
+    home = `http://127.0.0.1:${(host.address() as AddressInfo).port}${BASE_PATH}`;
+    await makeSite(lab.browser, lab.url, join(folder, BASE_PATH), ['lessons/elections.html']);
   });
 
   afterAll(() => {
@@ -49,7 +49,7 @@ describe.skipIf(lacksChromium)('a page that people can send', () => {
     return page;
   }
 
-  /** Gives the page the public address that a build would. Links then never leave this machine. */
+  /** Sets the canonical URL as a public build would. Tests pass a local URL, so links never leave this machine. */
   async function publish(page: Page, address: string | null): Promise<void> {
     await page.locator('.replica').first().waitFor();
     const link = address === null ? '' : `<link rel="canonical" href="${address}">`;
@@ -63,10 +63,10 @@ describe.skipIf(lacksChromium)('a page that people can send', () => {
     return page.evaluate<string>('navigator.clipboard.readText()');
   }
 
-  test('each room opens on a plain host below a path, and Live is not offered', async () => {
+  test('each view opens on a static host under a subpath, and Live is not offered', async () => {
     const page = await visit(home);
     await page.locator('.replica').first().waitFor();
-    // A build with a public address also links the manual, which is no room.
+    // A public build also links to the manual, so select only the links to views.
     const names = await page.locator('nav a[href^="#"]').allTextContents();
     expect(names).toContain('Lessons');
     expect(names).not.toContain('Live');
@@ -114,7 +114,7 @@ describe.skipIf(lacksChromium)('a page that people can send', () => {
     await page.getByRole('heading', { name: 'What to remember' }).waitFor();
     expect(await page.locator('[property="og:image"]').getAttribute('content')).toMatch(/elections\.png$/);
     await page.close();
-    const png = readFileSync(join(folder, BELOW, 'lessons/elections.png'));
+    const png = readFileSync(join(folder, BASE_PATH, 'lessons/elections.png'));
     expect(png.readUInt32BE(16) / png.readUInt32BE(20)).toBeCloseTo(1200 / 630, 1);
     const phone = await visit(`${home}lessons/elections.html`, { ...TOUCH, colorScheme: 'dark' });
     expect(await phone.evaluate('document.querySelector("img").naturalWidth')).toBe(2400);
@@ -124,7 +124,7 @@ describe.skipIf(lacksChromium)('a page that people can send', () => {
     await phone.close();
   });
 
-  test('a phone opens its share sheet, and can choose the room and the protocol', async () => {
+  test('a phone opens its share sheet, and can choose the view and the protocol', async () => {
     const page = await visit('about:blank', TOUCH);
     await page.addInitScript('navigator.share = async (data) => { globalThis.shared = data; }');
     await page.goto(`${home}#cluster`);
@@ -142,7 +142,7 @@ describe.skipIf(lacksChromium)('a page that people can send', () => {
     await page.close();
   });
 
-  test('the header fits into each window, with Live and a long name of the run', async () => {
+  test('the header fits at every width, even with the Live link and a long run name', async () => {
     const page = await visit(`${home}?secret=any#levels?raft=5&seed=4000000000&bug=r1-commits-by-counting`);
     await page.getByRole('link', { name: 'Live' }).waitFor();
     for (const width of [1440, 1361, 1101, 1024, 1000, 999, 761, 390, 320]) {
@@ -154,15 +154,15 @@ describe.skipIf(lacksChromium)('a page that people can send', () => {
     await page.close();
   });
 
-  test('water stays out of the header, and out of the title of a saved picture', async () => {
+  test('the water that depicts a partition covers neither the header nor a saved picture’s title', async () => {
     const page = await visit(`${home}#cluster`);
     await page.getByRole('heading', { name: /Its messages keep/ }).waitFor();
     await page.keyboard.press('p');
     await page.locator('.water').waitFor({ state: 'attached' });
-    const isWet = (y: number) =>
+    const hasWaterAt = (y: number) =>
       page.evaluate(`Array.from({ length: innerWidth / 8 }, (_, i) => document.elementsFromPoint(8 * i, ${y}))
         .flat().some((element) => element.closest('.water'))`);
-    expect([await isWet(32), await isWet(70)]).toEqual([false, true]);
+    expect([await hasWaterAt(32), await hasWaterAt(70)]).toEqual([false, true]);
     await page.keyboard.press('e');
     const [saved] = await Promise.all([page.waitForEvent('download'), page.getByText('as SVG').click()]);
     await saved.saveAs(join(folder, 'cut.svg'));

@@ -1,11 +1,11 @@
-/** What people do in the lab, by mouse and by keyboard alone, in the page that `polder lab` serves. */
+/** Tests the page that `polder lab` serves, with the mouse and with the keyboard. */
 import { gzipSync } from 'node:zlib';
 import type { BrowserContextOptions, Locator, Page } from 'playwright-core';
 import { describe, expect, test } from 'vitest';
-import { expectAccessible, expectAccessibleInEachLook, lacksChromium, PHONE, serveLab, WIDE } from './lab-page.ts';
+import { expectAccessible, expectAccessibleInAllLayouts, lacksChromium, PHONE, serveLab, WIDE } from './lab-page.ts';
 
 /** A caption that names a leader. */
-const LED = /^[A-E] leads/;
+const LEADER_CAPTION = /^[A-E] leads/;
 
 describe.skipIf(lacksChromium)('the lab', () => {
   const lab = serveLab();
@@ -16,16 +16,16 @@ describe.skipIf(lacksChromium)('the lab', () => {
     return page;
   }
 
-  /** The state of all replicas, as screen readers tell it. */
+  /** Returns the state of all replicas from the table for screen readers. */
   const rows = (page: Page): Promise<string[]> => page.locator('table.unseen tbody tr').allInnerTexts();
-  const caption = (page: Page, text: RegExp) => page.locator('.caption h1').filter({ hasText: text }).waitFor();
-  const leader = async (page: Page): Promise<string> => {
+  const waitForCaption = (page: Page, text: RegExp) => page.locator('.caption h1').filter({ hasText: text }).waitFor();
+  const currentLeader = async (page: Page): Promise<string> => {
     const row = page.locator('table.unseen tbody tr').filter({ has: page.locator('td', { hasText: /^leader$/ }) });
     return (await row.first().innerText()).charAt(0);
   };
 
-  /** Moves on event by event until such a message is on its way. */
-  async function messageInFlight(page: Page, name: RegExp): Promise<Locator> {
+  /** Steps through events until a message that matches `name` is in flight. */
+  async function stepUntilInFlight(page: Page, name: RegExp): Promise<Locator> {
     const found = page.getByRole('button', { name }).first();
     while ((await found.count()) === 0) await page.keyboard.press('ArrowRight');
     return found;
@@ -43,24 +43,24 @@ describe.skipIf(lacksChromium)('the lab', () => {
     await page.close();
   });
 
-  test('shows an election at once, and another one when the leader is stopped', async () => {
+  test('shows an election on load, and another one when the leader is stopped', async () => {
     const page = await open();
-    await caption(page, /^Nobody leads/);
-    await caption(page, LED);
-    const first = await leader(page);
+    await waitForCaption(page, /^Nobody leads/);
+    await waitForCaption(page, LEADER_CAPTION);
+    const first = await currentLeader(page);
     await page.getByRole('button', { name: `Stop ${first}` }).click();
-    await caption(page, /has stopped/);
-    await caption(page, LED);
-    expect(await leader(page)).not.toBe(first);
+    await waitForCaption(page, /has stopped/);
+    await waitForCaption(page, LEADER_CAPTION);
+    expect(await currentLeader(page)).not.toBe(first);
     await page.getByRole('button', { name: `Replica ${first}, stopped` }).click();
     await page.getByRole('button', { name: `Replica ${first}, follower` }).waitFor();
     await page.close();
   });
 
-  test('is used by mouse: a line cuts the network, and messages are dropped', async () => {
+  test('lets the mouse partition the network and drop messages', async () => {
     const page = await open();
-    await caption(page, LED);
-    // Around the replica, from one gap to the next.
+    await waitForCaption(page, LEADER_CAPTION);
+    // Drag a line across the ring to partition the network.
     const ring = await page.locator('.ring').boundingBox();
     if (ring === null) expect.fail('there is no picture');
     const [x, y] = [ring.x + ring.width / 2, ring.y + ring.height * 0.52];
@@ -69,37 +69,37 @@ describe.skipIf(lacksChromium)('the lab', () => {
     await page.mouse.move(x, y, { steps: 5 });
     await page.mouse.move(x + 250, ring.y + ring.height - 10, { steps: 5 });
     await page.mouse.up();
-    await caption(page, /^The network is cut/);
+    await waitForCaption(page, /^The network is cut/);
     await page.getByRole('button', { name: 'Heal the network' }).click();
-    await caption(page, LED);
+    await waitForCaption(page, LEADER_CAPTION);
     // The cut may have lasted long enough for an election, and followers send nothing to each other.
-    const first = await leader(page);
+    const first = await currentLeader(page);
     const link = page.getByRole('button', { name: new RegExp(`^Link from ${first} to`) }).first();
-    // Sent to the link itself, because a message may just pass over it.
+    // Dispatch the click directly to the link, because a passing message may cover it.
     await link.locator('.reach').dispatchEvent('click');
     const cut = page.getByRole('button', { name: new RegExp(`^The link from ${first} to . is cut`) });
-    const [way = ''] = /from . to ./.exec((await cut.getAttribute('aria-label')) ?? '') ?? [];
-    // While time stands still, no message arrives before it is clicked.
+    const [direction = ''] = /from . to ./.exec((await cut.getAttribute('aria-label')) ?? '') ?? [];
+    // Pause so that the message is not delivered before it is clicked.
     await page.getByRole('button', { name: 'Pause' }).click();
-    await (await messageInFlight(page, new RegExp(`^Message ${way}`))).click();
+    await (await stepUntilInFlight(page, new RegExp(`^Message ${direction}`))).click();
     await page.getByText('It never arrives.').waitFor();
     await page.getByRole('button', { name: 'Back' }).click();
     await page.getByRole('button', { name: 'Heal the network' }).click();
     await page.getByRole('button', { name: 'Write x = 1' }).click();
-    await (await messageInFlight(page, /^Message from . to .: x=1$/)).click();
+    await (await stepUntilInFlight(page, /^Message from . to .: x=1$/)).click();
     await page.getByText('when it sent this').waitFor();
     await page.getByRole('button', { name: 'Drop it' }).click();
-    await caption(page, /^x = 1 is saved/);
+    await waitForCaption(page, /^x = 1 is saved/);
     await page.close();
   });
 
-  test('is used by keys alone', async () => {
+  test('can be used with the keyboard alone', async () => {
     const page = await open();
-    await caption(page, LED);
+    await waitForCaption(page, LEADER_CAPTION);
     await page.keyboard.press('w');
-    await caption(page, /^x = 1 is saved/);
+    await waitForCaption(page, /^x = 1 is saved/);
     await page.keyboard.press('p');
-    await caption(page, /^The network is cut/);
+    await waitForCaption(page, /^The network is cut/);
     await page.keyboard.press('Space');
     await page.getByRole('button', { name: 'Play' }).waitFor();
     const before = await rows(page);
@@ -112,7 +112,7 @@ describe.skipIf(lacksChromium)('the lab', () => {
     await page.getByText('your fork').waitFor();
     await page.keyboard.press('h');
     await page.keyboard.press('Space');
-    await caption(page, /leads\.$/);
+    await waitForCaption(page, /leads\.$/);
     await page.getByRole('button', { name: /^Replica C/ }).focus();
     await page.keyboard.press('Enter');
     await page.getByRole('button', { name: /^Replica C, stopped/ }).waitFor();
@@ -121,9 +121,9 @@ describe.skipIf(lacksChromium)('the lab', () => {
 
   test('a link shows the same moment to others', async () => {
     const page = await open();
-    await caption(page, LED);
+    await waitForCaption(page, LEADER_CAPTION);
     await page.keyboard.press('k');
-    await caption(page, /has stopped/);
+    await waitForCaption(page, /has stopped/);
     await page.keyboard.press('Space');
     await page.getByRole('button', { name: 'Play' }).waitFor();
     await expect.poll(() => new URL(page.url()).hash).toMatch(/at=\d+/);
@@ -140,18 +140,18 @@ describe.skipIf(lacksChromium)('the lab', () => {
     { colorScheme: 'dark', viewport: WIDE },
     { colorScheme: 'light', viewport: PHONE },
     { colorScheme: 'dark', viewport: PHONE },
-  ] as const)('everyone can use it: $colorScheme, $viewport.width pixels wide', async (options) => {
+  ] as const)('is accessible: $colorScheme, $viewport.width pixels wide', async (options) => {
     const page = await open(options);
     await page.keyboard.press('Space');
     await expectAccessible(page);
     await page.keyboard.press('Space');
-    await caption(page, LED);
+    await waitForCaption(page, LEADER_CAPTION);
     await page.keyboard.press('p');
     await page.keyboard.press('w');
-    await caption(page, /^The network is cut/);
+    await waitForCaption(page, /^The network is cut/);
     await page.keyboard.press('Space');
     await page.getByRole('button', { name: 'Play' }).waitFor();
-    await (await messageInFlight(page, /^Message from/)).focus();
+    await (await stepUntilInFlight(page, /^Message from/)).focus();
     await page.keyboard.press('Enter');
     await page.getByText('when it sent this').waitFor();
     await expectAccessible(page);
@@ -159,8 +159,8 @@ describe.skipIf(lacksChromium)('the lab', () => {
   });
 
   describe('the bug zoo', () => {
-    /** Opens the list of mistakes. */
-    async function choose(): Promise<Page> {
+    /** Opens the list of injected bugs. */
+    async function openZoo(): Promise<Page> {
       const page = await lab.browser.newPage({ viewport: WIDE, reducedMotion: 'reduce' });
       page.setDefaultTimeout(120_000);
       page.on('pageerror', (error) => expect.fail(error.stack ?? error.message));
@@ -169,17 +169,17 @@ describe.skipIf(lacksChromium)('the lab', () => {
       return page;
     }
 
-    test('by mouse: choose a mistake, see what it does, guess the rule', async () => {
-      const page = await choose();
-      await expectAccessibleInEachLook(page);
+    test('lets the user pick a bug, watch its effect and guess the violated rule', async () => {
+      const page = await openZoo();
+      await expectAccessibleInAllLayouts(page);
       await page.getByText('Answers reads from its own copy').click();
       await page.getByRole('button', { name: 'Find it' }).click();
       await page.getByRole('button', { name: 'An old answer' }).click();
-      await caption(page, /Now a client asks [A-E] for x/);
+      await waitForCaption(page, /Now a client asks [A-E] for x/);
       await page.getByText('Which rule did they break?').waitFor();
-      await expectAccessibleInEachLook(page);
+      await expectAccessibleInAllLayouts(page);
       const { hash } = new URL(page.url());
-      // The world with the rule would give the answer away.
+      // The correct run stays hidden, because it would reveal the answer.
       expect(await page.getByRole('region', { name: 'With the rule' }).count()).toBe(0);
       await page.getByRole('button', { name: 'A write is saved only when' }).click();
       await page.getByText(/Without the rule, a client (reads|hears) .*; with the rule, it /).waitFor();
@@ -190,17 +190,17 @@ describe.skipIf(lacksChromium)('the lab', () => {
           .waitFor();
       }
       await page.getByText('That rule held.').waitFor();
-      await caption(page, /^A replica that does not lead asks the leader/);
-      await expectAccessibleInEachLook(page);
+      await waitForCaption(page, /^A replica that does not lead asks the leader/);
+      await expectAccessibleInAllLayouts(page);
       await page.close();
       const other = await lab.browser.newPage({ viewport: WIDE });
       await other.goto(lab.url + hash);
-      await caption(other, /Now a client asks [A-E] for x/);
+      await waitForCaption(other, /Now a client asks [A-E] for x/);
       await other.close();
     });
 
-    test('finds mistakes of other protocols, and shows the rule with its paper', async () => {
-      const page = await choose();
+    test('finds bugs in other protocols, and shows the rule with its paper', async () => {
+      const page = await openZoo();
       for (const [protocol, mistake, end] of [
         ['Registers', 'Takes a majority of the reachable replicas only', 'An old answer'],
         ['PBFT', 'Believes the first answer', 'A lie'],
@@ -217,8 +217,8 @@ describe.skipIf(lacksChromium)('the lab', () => {
       await page.close();
     });
 
-    test('by keys alone', async () => {
-      const page = await choose();
+    test('works with the keyboard alone', async () => {
+      const page = await openZoo();
       const radio = page.locator('input[name=mistake]:focus');
       while ((await radio.count()) === 0) await page.keyboard.press('Tab');
       for (let i = 0; i < 3; i++) await page.keyboard.press('ArrowDown');

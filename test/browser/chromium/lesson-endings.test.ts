@@ -1,11 +1,11 @@
-/** Where each lesson ends, and what a phone shows at the end of a step, in the page that `polder lab` serves. */
+/** Tests where each lesson links to at its end, and what a phone shows at the end of a step. */
 import { describe, expect, test } from 'vitest';
 import { expectAccessible, lacksChromium, PHONE, serveLab, WIDE } from './lab-page.ts';
 
 const CLUSTER = /Write x = \d/;
 const LOG = /Example: orders\.shiviz/;
 
-/** For each lesson, what the view at its end must offer. */
+/** For each lesson, text that must appear in the view that its last step links to. */
 const ENDINGS: Readonly<Record<string, RegExp>> = {
   quorums: CLUSTER,
   elections: CLUSTER,
@@ -29,7 +29,7 @@ const ENDINGS: Readonly<Record<string, RegExp>> = {
 describe.skipIf(lacksChromium)('the end of a lesson', () => {
   const lab = serveLab();
 
-  test('is checked here for every lesson', async () => {
+  test('ENDINGS lists every lesson', async () => {
     const page = await lab.open('#lessons');
     await page.locator('.contents').waitFor();
     const links = await Promise.all((await page.locator('.contents a').all()).map((a) => a.getAttribute('href')));
@@ -37,7 +37,7 @@ describe.skipIf(lacksChromium)('the end of a lesson', () => {
     await page.close();
   });
 
-  test.each(Object.entries(ENDINGS))('"%s" leads to a view that has its subject', async (lesson, subject) => {
+  test.each(Object.entries(ENDINGS))('"%s" links to a view on the same topic', async (lesson, subject) => {
     const page = await lab.open(`#lessons/${lesson}/99`);
     await page.locator('.lesson a[aria-keyshortcuts="B"]').click();
     await page.locator('.view:not(.view-lessons) .words').getByText(subject).first().waitFor();

@@ -1,14 +1,14 @@
-/** The lesson about a lying replica, and those with pictures of their own, to their ends, in the page that `polder lab` serves. */
+/** Plays the PBFT lesson and the lessons with custom illustrations to the end, in the page that `polder lab` serves. */
 import type { Page } from 'playwright-core';
 import { describe, expect, test } from 'vitest';
-import { expectAccessibleInEachLook, lacksChromium, serveLab } from './lab-page.ts';
+import { expectAccessibleInAllLayouts, lacksChromium, serveLab } from './lab-page.ts';
 
-describe.skipIf(lacksChromium)('the lessons with other pictures, and the one with a liar', () => {
+describe.skipIf(lacksChromium)('the PBFT lesson and lessons with custom illustrations', () => {
   const lab = serveLab();
   const open = lab.openFastForwarded;
 
-  /** The texts of the right answers, step by step. A person guesses, and is wrong most of the time. */
-  async function rightAnswers(page: Page): Promise<string[]> {
+  /** Plays a lesson by always picking the first option, and returns the correct answer of each step. */
+  async function collectCorrectAnswers(page: Page): Promise<string[]> {
     const answers: string[] = [];
     for (let step = 1; (await page.getByText('What to remember').count()) === 0; step++) {
       await page.getByText(`step ${step} of`).waitFor();
@@ -24,7 +24,7 @@ describe.skipIf(lacksChromium)('the lessons with other pictures, and the one wit
 
   test('a lying replica is caught, two are not', async () => {
     const page = await open('#lessons/pbft');
-    expect(await rightAnswers(page)).toEqual([
+    expect(await collectCorrectAnswers(page)).toEqual([
       'Each what it has heard',
       'Nothing',
       'They follow another leader',
@@ -59,7 +59,7 @@ describe.skipIf(lacksChromium)('the lessons with other pictures, and the one wit
     ['chaos', ['None', 'Some', 'It fails at the same moment', 'It passes', 'No']],
   ])('"%s" can be watched to its end', async (lesson, answers) => {
     const page = await open(`#lessons/${lesson}`);
-    expect(await rightAnswers(page)).toEqual(answers);
+    expect(await collectCorrectAnswers(page)).toEqual(answers);
     await page.locator('.act.main').click();
     await page.getByRole('link', { name: /yourself|real log/ }).click();
     await page.locator('.lesson').waitFor({ state: 'detached' });
@@ -80,15 +80,15 @@ describe.skipIf(lacksChromium)('the lessons with other pictures, and the one wit
     await page.close();
   });
 
-  test('people sort the log themselves, and see which lines stand above their causes', async () => {
+  test('log lines that precede their causes are highlighted until the log is sorted', async () => {
     const page = await open('#lessons/causality/3');
-    const early = () => page.locator('.joined tr:has(em) td:first-child').allInnerTexts();
+    const outOfOrderLines = () => page.locator('.joined tr:has(em) td:first-child').allInnerTexts();
     await page.getByRole('button', { name: 'Sort by Lamport' }).waitFor();
     await expect
-      .poll(early)
+      .poll(outOfOrderLines)
       .toEqual([expect.stringMatching(/^B gets customer/), expect.stringMatching(/^B sends order/)]);
     await page.getByRole('button', { name: 'Sort by Lamport' }).click();
-    await expect.poll(early).toEqual([]);
+    await expect.poll(outOfOrderLines).toEqual([]);
     await page.close();
   });
 
@@ -123,7 +123,7 @@ describe.skipIf(lacksChromium)('the lessons with other pictures, and the one wit
   ])('the picture is in sight while it shows the answer, in a window of $width × $height', async (viewport) => {
     const page = await lab.open('#lessons/quorums/1', { viewport });
     await page.locator('.replica').first().waitFor();
-    // When the answer has been seen, the focus moves on to its explanation. So the last frame before that counts.
+    // The focus moves to the explanation when the animation ends, so measure in the last frame before that.
     await page.evaluate(`(function look() {
       const isWatching = document.querySelector('.answer').textContent === 'Watch what happens.';
       const { top, bottom } = document.querySelector('.stage').getBoundingClientRect();
@@ -149,12 +149,12 @@ describe.skipIf(lacksChromium)('the lessons with other pictures, and the one wit
   });
 
   test.each(['pbft/2', 'clocks/5', 'levels/3', 'retries/2', 'causality/4', 'backoff/3', 'bulkheads/3', 'chaos/2'])(
-    'everyone can use %s, light and dark, on a desktop and on a phone',
+    '%s is accessible, light and dark, on a desktop and on a phone',
     async (step) => {
       const page = await open(`#lessons/${step}`, { reducedMotion: 'reduce' });
       await page.locator('.option').first().click();
       await page.locator('.option.right').waitFor();
-      await expectAccessibleInEachLook(page);
+      await expectAccessibleInAllLayouts(page);
       await page.close();
     },
   );

@@ -1,4 +1,4 @@
-/** What people do with a real cluster in the lab, in the page that `polder up` serves. */
+/** Tests the lab's Live view of a real cluster, in the page that `polder up` serves. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
@@ -23,9 +23,9 @@ describe.skipIf(path === null)('a real cluster in the lab', () => {
   let browser: Browser;
   let directory: string;
   let cluster: ChildProcess;
-  /** Of the page, and of a member. */
+  /** The URL of the lab page, and the client URL of one member. */
   let url = '';
-  let member = '';
+  let memberUrl = '';
 
   beforeAll(async () => {
     directory = temporaryDirectory();
@@ -38,7 +38,7 @@ describe.skipIf(path === null)('a real cluster in the lab', () => {
       },
     );
     cluster.stdout?.on('data', (text: Buffer) => {
-      member ||= /http:\S+/.exec(text.toString())?.[0] ?? '';
+      memberUrl ||= /http:\S+/.exec(text.toString())?.[0] ?? '';
     });
     for await (const line of createInterface({ input: cluster.stderr as NodeJS.ReadableStream })) {
       url ||= /simulated one: (\S+)#live/.exec(line)?.[1] ?? '';
@@ -51,15 +51,15 @@ describe.skipIf(path === null)('a real cluster in the lab', () => {
   afterAll(async () => {
     await browser?.close();
     if (cluster?.exitCode === null) {
-      const ended = once(cluster, 'exit');
+      const exited = once(cluster, 'exit');
       cluster.kill('SIGTERM');
-      await ended;
+      await exited;
     }
   });
 
-  /** Uses etcd's JSON API of a member. */
+  /** Calls a member's etcd JSON API. */
   async function call(method: string, body: object): Promise<void> {
-    const response = await fetch(`${member}/v3/${method}`, { method: 'POST', body: JSON.stringify(body) });
+    const response = await fetch(`${memberUrl}/v3/${method}`, { method: 'POST', body: JSON.stringify(body) });
     expect(response.ok, await response.text()).toBe(true);
   }
   const base64 = (text: string): string => Buffer.from(text).toString('base64');
@@ -89,7 +89,7 @@ describe.skipIf(path === null)('a real cluster in the lab', () => {
     await page.setViewportSize(SIZES[0] ?? { width: 0, height: 0 });
   }
 
-  test('is watched and broken, shows its keys, and requires a login if it has users', async () => {
+  test('can stop a member and browse keys, and requires a login once auth is enabled', async () => {
     await call('kv/put', { key: base64('shop/greeting'), value: base64('<b>hello</b>') });
     const page = await open();
     const leader = page.getByRole('button', { name: /^Replica ., leader/ });
@@ -107,7 +107,7 @@ describe.skipIf(path === null)('a real cluster in the lab', () => {
     await page.getByRole('button', { name: 'Keys' }).click();
     await page.getByRole('button', { name: 'shop/' }).click();
     await page.getByRole('button', { name: 'greeting' }).click();
-    // As text, not as a part of the page.
+    // The value must be shown as text, not rendered as HTML.
     await page.getByText('<b>hello</b>').waitFor();
     await expectAccessible(page);
 
@@ -128,7 +128,7 @@ describe.skipIf(path === null)('a real cluster in the lab', () => {
     await page.close();
   });
 
-  test('is offered by `polder lab` only while it runs', async () => {
+  test('`polder lab` offers the Live view only while the cluster runs', async () => {
     const address = async (): Promise<string> => {
       const env = { ...process.env, XDG_STATE_HOME: join(directory, 'state') };
       const lab = spawn(process.execPath, [COMMAND, 'lab'], { env, stdio: ['ignore', 'pipe', 'ignore'] });
@@ -136,11 +136,11 @@ describe.skipIf(path === null)('a real cluster in the lab', () => {
       lab.kill('SIGTERM');
       return line.toString();
     };
-    // The header lists Live exactly if the address has the secret.
+    // The header shows the Live link only if the URL carries the secret.
     expect(await address()).toContain('?secret=');
-    const ended = once(cluster, 'exit');
+    const exited = once(cluster, 'exit');
     cluster.kill('SIGTERM');
-    await ended;
+    await exited;
     expect(await address()).not.toContain('?secret=');
   });
 });

@@ -1,4 +1,4 @@
-/** What only a browser can show of the queue page: its forms, its script, and that another site gets nowhere. */
+/** Browser tests of the queue page: its forms, its script, and its protection against cross-site requests. */
 import { once } from 'node:events';
 import { createServer, type RequestListener, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -45,7 +45,7 @@ describe.skipIf(path === null)('the queue page in a browser', () => {
     await member.close();
   });
 
-  test('cancels a job after asking, and keeps the counts up to date while the list stays still', async () => {
+  test('cancels a job after confirmation, and refreshes the counts but not the list', async () => {
     const queue = store.queue('mail');
     await queue.addAll([{ value: 1 }, { value: 2 }]);
     await page.goto(url);
@@ -62,7 +62,7 @@ describe.skipIf(path === null)('the queue page in a browser', () => {
     isAllowed = true;
   });
 
-  test('in a route of Fastify, finds a job, and retries, expires and discards failed jobs after asking', async () => {
+  test('mounted in Fastify, finds a job, and retries, expires and discards failed jobs', async () => {
     const handler = queuePage(store, { allow: () => true });
     const app = fastify({ forceCloseConnections: true });
     app.all('/jobs', (request, reply) => handler(request.raw, reply.hijack().raw));
@@ -107,7 +107,7 @@ describe.skipIf(path === null)('the queue page in a browser', () => {
   test.each([
     [1440, 'light'],
     [390, 'dark'],
-  ] as const)('everybody can use it at %i px, %s, also with long names', async (width, colorScheme) => {
+  ] as const)('is accessible at %i px, %s, also with long names', async (width, colorScheme) => {
     const long = 'x'.repeat(300);
     await store.queue(long).add(long, { id: long });
     await store.put(`queues/${long}/failed/${long}`, JSON.stringify({ value: long, error: long }));

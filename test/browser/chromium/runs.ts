@@ -1,4 +1,4 @@
-/** What Node and Chromium both run: the same sources, so that only the engine differs. */
+/** Simulations that run in both Node and Chromium, from the same sources, so that only the engine differs. */
 import { generalRaft, type ProtocolTypes, type RunReport, type Scenario, type Step } from '@polder/core/simulation';
 import { twoPhaseCommit } from '../../../examples/simulation/two-phase-commit.ts';
 
@@ -13,17 +13,17 @@ export interface Run {
 }
 
 export function run(name: Name, seed: number): Run {
-  const { hash, hashes, events, operations, violation } = scenarioOf(name).record(seed);
+  const { hash, hashes, events, operations, violation } = createScenario(name).record(seed);
   return { hash, hashes, events, operations, violation };
 }
 
-/** Of each event of a stretch, everything that was hashed for it. */
+/** Returns the hashed steps of each event from `after` + 1 to `upTo`. */
 export function stepsOf(name: Name, seed: number, after: number, upTo: number): readonly (readonly Step[])[] {
-  const timeline = scenarioOf(name).timeline(seed);
+  const timeline = createScenario(name).timeline(seed);
   return Array.from({ length: upTo - after }, (_, i) => timeline.stepsAt(after + 1 + i));
 }
 
-function scenarioOf(name: Name): Scenario<ProtocolTypes> {
+function createScenario(name: Name): Scenario<ProtocolTypes> {
   switch (name) {
     case 'raft':
       return generalRaft() as unknown as Scenario<ProtocolTypes>;

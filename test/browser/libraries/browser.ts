@@ -1,11 +1,11 @@
-/** What page tests share: Debian's Chromium if it is there, and a bundle of sources served with a few answers. */
+/** Helpers for browser tests: find Chromium, bundle a module, and serve it next to stub endpoints. */
 import { accessSync, constants } from 'node:fs';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { delimiter, join } from 'node:path';
 import { build } from 'rolldown';
 
-/** The browser's path, or null; then whoever asked has been told so, loudly. */
+/** Returns the path of Chromium. If it is not installed, prints a warning and returns null. */
 export function findChromium(): string | null {
   const names = ['chromium', 'chromium-browser', 'google-chrome'];
   for (const folder of (process.env['PATH'] ?? '').split(delimiter)) {
@@ -32,10 +32,12 @@ export async function bundle(entry: string): Promise<string> {
   return output[0].code;
 }
 
-/** Serves an empty page with the script, and for each other path what `answer` says; null never answers. */
+/**
+ * Serves a blank page that loads `script`. Other paths get the status that `statusFor` returns, or hang if it is null.
+ */
 export async function serve(
   script: string,
-  answer: (path: string) => number | null,
+  statusFor: (path: string) => number | null,
 ): Promise<{ url: string; server: Server }> {
   const server = createServer((request, response) => {
     const path = request.url ?? '/';
@@ -44,7 +46,7 @@ export async function serve(
     } else if (path === '/page.js') {
       response.setHeader('content-type', 'text/javascript').end(script);
     } else {
-      const status = answer(path);
+      const status = statusFor(path);
       if (status !== null) response.writeHead(status).end();
     }
   });

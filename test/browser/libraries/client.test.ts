@@ -37,8 +37,8 @@ async function useStore([url, refusing, user]: readonly [string, string, typeof 
 
 async function enableUsers(url: string): Promise<void> {
   const post = async (path: string, body: object): Promise<void> => {
-    const answer = await fetch(`${url}/v3/auth/${path}`, { method: 'POST', body: JSON.stringify(body) });
-    expect(answer.status, path).toBe(200);
+    const response = await fetch(`${url}/v3/auth/${path}`, { method: 'POST', body: JSON.stringify(body) });
+    expect(response.status, path).toBe(200);
   };
   await post('user/add', ROOT);
   await post('role/add', { name: 'root' });

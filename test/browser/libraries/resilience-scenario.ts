@@ -1,4 +1,4 @@
-/** Runs in the page: a pipeline around real fetches, and a simulation whose samples Node computes as well. */
+/** Runs in the browser: a pipeline around real fetches, and a simulation whose output is compared with Node's. */
 
 import { breaker, bulkhead, isResilienceError, isTransient, pipeline, retry, timeout } from '@polder/resilience';
 import { BROWNOUT, simulateFleet } from '@polder/resilience/fleet';
@@ -40,9 +40,9 @@ export async function runInPage(): Promise<PageReport> {
   await guard.run(() => fetch('/down'));
   const open = await guard.tryRun(() => fetch('/down'));
   const controller = new AbortController();
-  const leaving = users.tryRun((context) => fetch('/hang', { signal: context.signal }), { signal: controller.signal });
+  const pendingCall = users.tryRun((context) => fetch('/hang', { signal: context.signal }), { signal: controller.signal });
   controller.abort('the user left');
-  const aborted = await leaving;
+  const aborted = await pendingCall;
   const slot = users.tryAcquire();
   if (slot.ok) slot.release();
   return {

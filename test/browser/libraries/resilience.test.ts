@@ -4,16 +4,16 @@ import { expect, test } from 'vitest';
 import { bundle, findChromium, serve } from './browser.ts';
 import { fleetSamples, type PageReport } from './resilience-scenario.ts';
 
-/** For a browser that hangs: on a busy machine one takes its time. */
+/** Launch timeout. It is generous because Chromium starts slowly on a busy machine. */
 const LAUNCH_MS = 120_000;
 
 const executablePath = findChromium();
 
 test.skipIf(executablePath === null)('@polder/resilience works in a page as it does in Node', async () => {
   const script = await bundle(fileURLToPath(new URL('resilience-scenario.ts', import.meta.url)));
-  let asked = 0;
+  let flakyRequests = 0;
   const { url, server } = await serve(script, (path) => {
-    if (path === '/flaky') return ++asked < 3 ? 503 : 200;
+    if (path === '/flaky') return ++flakyRequests < 3 ? 503 : 200;
     return path === '/hang' ? null : 503;
   });
   const browser = await chromium.launch({
@@ -32,7 +32,7 @@ test.skipIf(executablePath === null)('@polder/resilience works in a page as it d
       aborted: 'the user left',
       slotTaken: true,
     });
-    // The same seed gives the same samples in both engines' processes.
+    // The same seed must give the same samples in Chromium and in Node.
     expect(report.samples === fleetSamples()).toBe(true);
   } finally {
     await browser.close();
