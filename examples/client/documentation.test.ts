@@ -4,7 +4,7 @@ import { freePort, loopbackMembers } from '@polder/test-support/ports';
 import { expect, it } from 'vitest';
 import { runSamples, samplesOf } from './run-samples.test-support.ts';
 
-/** A web server at `address`, whose first answer is a 503. */
+/** Code that starts a web server at `address`, whose first response is a 503. */
 const SERVER = `
 import { createServer } from 'node:http';
 let requests = 0;
@@ -13,7 +13,7 @@ await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
 const address = '127.0.0.1:' + (server.address() as { port: number }).port;
 `;
 
-/** What the client's samples take for granted. `signal` is aborted after a while, because some of them would run for ever. */
+/** Definitions that the samples assume. `signal` aborts after 3 s, because some samples never end. */
 const CLIENT = `
 import { ClientError, inProcess, key, put, type RemoteStore } from '@polder/client';
 import { connect } from '@polder/client';
@@ -47,7 +47,7 @@ async function sample(work: (store: RemoteStore, signal: AbortSignal) => Promise
 }
 `;
 
-/** Returns code that starts a cluster of one member, and has its endpoints as its value. */
+/** Returns an expression that starts a single-member cluster and evaluates to its endpoints. */
 async function cluster(name: string): Promise<string> {
   const options = { name: 'm1', cluster: name, members: await loopbackMembers(1), dataDirectory: name };
   return `await start(${JSON.stringify(options)})`;

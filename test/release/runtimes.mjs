@@ -8,7 +8,7 @@ import { install } from './install.mjs';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const runtimes = [
-  // Vitest's other pool, of processes, asks Bun for something that it does not have.
+  // Vitest's default process pool needs an API that Bun lacks, so use threads.
   { name: 'bun', version: '1.5.0', before: ['--bun'], after: ['--pool=threads'] },
   { name: 'deno', version: '2.9.6', before: ['run', '--allow-all'], after: [] },
 ];

@@ -1,6 +1,6 @@
 /**
- * Rules that distributed code often breaks. Test titles, comments ("zoo rule R1") and the names of known mistakes refer to
- * their ids, so the ids never change. `zoo-page.test.ts` makes the table of the zoo's README from them.
+ * Rules that distributed code often breaks. Test titles, comments ("zoo rule R1") and the names of injected bugs refer
+ * to their ids, so the ids never change. `zoo-page.test.ts` generates the table in the zoo's README from them.
  */
 interface Family {
   readonly title: string;

@@ -17,12 +17,12 @@ function relativeImportsOf(path: string): string[] {
 }
 
 describe('the tree', () => {
-  // Functions over 70 lines are the linter's: max-lines-per-function knows the syntax, a brace counter only guesses.
+  // The 70-line limit for functions is left to the linter's max-lines-per-function rule, which parses the code.
   test('no source file is longer than 600 lines', () => {
     expect(sources.filter((path) => text(path).split('\n').length > 601)).toEqual([]);
   });
 
-  test('no folder has a name that says nothing', () => {
+  test('no folder has a generic name such as utils', () => {
     expect(tree.filter((path) => /(^|\/)(utils?|helpers?|common|misc)\/$/.test(path))).toEqual([]);
   });
 
@@ -36,15 +36,15 @@ describe('the tree', () => {
     expect(sources.map((path) => path.split('/').at(-1) ?? '').filter((name) => /[A-Z_ ]/.test(name))).toEqual([]);
   });
 
-  test('no test is switched off or run alone', () => {
-    const switched = /\b(?:test|it|describe)\.(?:only|skip|todo)\(/;
-    expect(testFiles.filter((path) => path !== 'test/repository/tidy.test.ts' && switched.test(text(path)))).toEqual(
+  test('no test uses .skip, .todo or .only', () => {
+    const skipOrOnly = /\b(?:test|it|describe)\.(?:only|skip|todo)\(/;
+    expect(testFiles.filter((path) => path !== 'test/repository/tidy.test.ts' && skipOrOnly.test(text(path)))).toEqual(
       [],
     );
   });
 });
 
-/** Folders, highest row first. A folder imports only from rows below its own; docs/ARCHITECTURE.md says what is in each. */
+/** The layers of each package, top row first. A folder may import only from lower rows. See docs/ARCHITECTURE.md. */
 const ROWS = {
   core: [['verification'], ['driver', 'registers'], ['log', 'kv'], ['clocks', 'consensus'], ['world'], ['base']],
   server: [
@@ -67,11 +67,11 @@ describe.each(Object.entries(ROWS))('the folders of %s', (name, rows) => {
       path.startsWith(source) && path.slice(source.length).includes('/') && !/\/testing\/|\.test|\.fixture/.test(path),
   );
 
-  test('each has a row', () => {
+  test('each folder is assigned to a row', () => {
     expect(production.filter((path) => rowOf(path) < 0)).toEqual([]);
   });
 
-  test('stand in docs/ARCHITECTURE.md with their rows', () => {
+  test('are listed in docs/ARCHITECTURE.md with their rows', () => {
     const [, table = ''] = text('docs/ARCHITECTURE.md').split(`\`packages/${name}/src\`, highest row first:`);
     const listed = [...(table.split('\n\n')[1] ?? '').matchAll(/^\| (\d) \| `(\w+)` \|/gm)];
     expect(listed.map(([, row, folder]) => `${row} ${folder}`)).toEqual(
@@ -94,12 +94,12 @@ describe.each(Object.entries(ROWS))('the folders of %s', (name, rows) => {
 describe('the SPECs', () => {
   const specs = tree.filter((path) => path.endsWith('/SPEC.md'));
 
-  test('the machines of core have one', () => {
+  test('each state machine in core has a SPEC.md', () => {
     for (const folder of ['consensus/raft', 'consensus/paxos', 'log', 'kv'])
       expect(specs).toContain(`packages/core/src/${folder}/SPEC.md`);
   });
 
-  test.each(specs)('every invariant of %s is named by a test or says what it awaits', (path) => {
+  test.each(specs)('every invariant of %s is named by a test or is marked as pending with "awaits"', (path) => {
     const invariants = text(path)
       .split('\n')
       .map((line) => ({ line, id: /^(?:\s*[-|*]?\s*\*\*|\| )([A-Z]+-?\d+)\b/.exec(line)?.[1] }))
@@ -142,11 +142,11 @@ describe('dependencies', () => {
   test('an installation from git, for which npm reads only the root’s package.json, brings what every package needs', () => {
     const read = (path: string) =>
       JSON.parse(text(path)) as Partial<Record<'dependencies' | 'peerDependencies', Record<string, string>>>;
-    const theirs = manifests
+    const packageDependencies = manifests
       .filter((path) => path.startsWith('packages/'))
       .flatMap((path) => {
         const { dependencies = {}, peerDependencies = {} } = read(path);
-        // What only one function or entrance needs is installed already where it is used.
+        // These peers are needed only by a single function or entry point, whose users install them anyway.
         const peers = Object.keys(peerDependencies)
           .filter(
             (name) =>
@@ -164,7 +164,7 @@ describe('dependencies', () => {
         return [...Object.entries(dependencies), ...peers];
       });
     expect(read('package.json').dependencies).toMatchObject(
-      Object.fromEntries(theirs.filter(([name]) => !name.startsWith('@polder/'))),
+      Object.fromEntries(packageDependencies.filter(([name]) => !name.startsWith('@polder/'))),
     );
   });
 
@@ -178,10 +178,10 @@ describe('dependencies', () => {
   });
 });
 
-describe('the texts', () => {
-  const texts = tree.filter((path) => path.endsWith('.md'));
+describe('Markdown files', () => {
+  const markdownFiles = tree.filter((path) => path.endsWith('.md'));
 
-  test.each(texts)('every relative link in %s leads somewhere', (path) => {
+  test.each(markdownFiles)('every relative link in %s points to an existing file', (path) => {
     const links = [...text(path).matchAll(/\]\(([^)\s]+)\)/g)].map((match) => match[1] ?? '');
     const broken = links
       .filter((link) => !/^([a-z]+:|#)/.test(link))

@@ -1,4 +1,4 @@
-/** What the scenarios of the services share. */
+/** Helpers shared by the scenarios in this folder. */
 import type { Json } from '@polder/core/simulation';
 import type { Client } from '@polder/testing';
 
@@ -8,7 +8,7 @@ export function invalid(sentence: string): { result: 'invalid'; sentence: string
   return { result: 'invalid', sentence };
 }
 
-/** Calls the service at the client's member. After a status from 500 nobody knows what has happened. */
+/** Sends a request such as `GET /path` to the client's member. Throws on a 5xx status, whose outcome is unknown. */
 export async function call<Body = Json>(
   { fetch }: Client,
   line: string,

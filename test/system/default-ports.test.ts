@@ -1,9 +1,9 @@
-/** `polder up` on etcd's ports, in a network of its own. Needs Linux and iproute2. */
+/** Tests `polder up` on etcd's default ports, in a separate network namespace. Needs Linux and iproute2. */
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { root } from '@polder/test-support/tree';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { canIsolateNetwork, type Running, Terminal } from './terminal.test-support.ts';
+import { canIsolateNetwork, type RunningCommand, Terminal } from './terminal.test-support.ts';
 
 const POLDER = `exec node '${join(root, 'packages/cli/bin/polder.js')}'`;
 
@@ -20,7 +20,7 @@ describe.runIf(canIsolateNetwork)('polder up', () => {
     await terminal.close();
   });
 
-  async function up(data: string): Promise<Running> {
+  async function up(data: string): Promise<RunningCommand> {
     const cluster = terminal.start(`${POLDER} up --members 1 --data ${data}`);
     await cluster.printed(/stays up/);
     return cluster;
@@ -31,19 +31,19 @@ describe.runIf(canIsolateNetwork)('polder up', () => {
     return { code: await ended, output: output() };
   }
 
-  test('gives port 2379 to one of several clusters that start together, and the others say so', async () => {
+  test('gives port 2379 to one of several clusters that start together, and the others report it', async () => {
     const outputs = (await Promise.all(['a', 'b', 'c'].map(up))).map(({ output }) => output());
     expect(outputs.filter((output) => /http:\/\/127\.0\.0\.1:2379 +127\.0\.0\.1:2380 /.test(output))).toHaveLength(1);
     expect(outputs.filter((output) => output.includes('does not use the default port 2379'))).toHaveLength(2);
   });
 
-  test('takes other ports if another program has one that follows 2379', async () => {
+  test('uses other ports if another program listens on 2380', async () => {
     await terminal.start(`exec node -e "net.createServer().listen(2380, () => console.log('up'))"`).printed(/up/);
     expect((await up('a')).output()).toContain('does not use the default port 2379');
   });
 
   test.each(['SIGTERM', 'SIGKILL'] as const)(
-    'keeps writes for a cluster that %s stopped out of the next one on its ports',
+    'after %s stops a cluster, its writes do not reach a new cluster on the same ports',
     async (signal) => {
       const first = await up('first');
       first.signal(signal);

@@ -17,11 +17,11 @@ const canRun =
   ['jsonnet', 'prometheus'].every((program) => spawnSync(program, ['--version']).status === 0);
 if (!canRun) console.warn('SKIPPED: etcd’s alerts run only on Linux, as root, after `bash .ci/install`');
 
-/** A busy machine really is slow, and these say so. */
-const ABOUT_SPEED = /Slow|Duration/;
+/** These latency alerts may legitimately fire on a busy machine. */
+const LATENCY_ALERTS = /Slow|Duration/;
 
 test.runIf(canRun)(
-  'etcd’s alerts are quiet on a healthy cluster, fire when something is wrong, and end with it',
+  'etcd’s alerts are quiet on a healthy cluster, fire on a fault, and resolve after it',
   () => {
     const scratch = temporaryDirectory();
     const fixture = fileURLToPath(new URL('../etcd/alerts.fixture.ts', import.meta.url));
@@ -34,7 +34,7 @@ test.runIf(canRun)(
       .map((line) => JSON.parse(line));
     const alerts = (situation) => lines.find((line) => line.situation === situation)?.alerts;
 
-    expect(alerts('healthy').filter((name) => !ABOUT_SPEED.test(name))).toEqual([]);
+    expect(alerts('healthy').filter((name) => !LATENCY_ALERTS.test(name))).toEqual([]);
     // Only the query for failed calls finds nothing.
     const { queries, empty } = lines.find((line) => line.situation === 'dashboard');
     expect(queries).toBeGreaterThan(10);

@@ -1,6 +1,6 @@
 /**
- * Simulated hosts, for tests that follow the docs word for word. The calling process has a network, mounts and process numbers
- * of its own. Each host has its own address, /etc, /opt, /var/lib and /usr/local/bin.
+ * Simulated hosts, for tests that follow the docs word for word. The calling process must run in its own network, mount
+ * and PID namespaces. Each host has its own address, /etc, /opt, /var/lib and /usr/local/bin.
  */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { chmodSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url';
 
 export const project = fileURLToPath(new URL('../..', import.meta.url));
 
-/** Stands for systemd: runs what the unit says, as the unit's user. */
+/** A fake `systemctl` that runs the unit's command as the unit's user. */
 const SYSTEMCTL = `#!/bin/bash
 for last; do :; done
 field() { sed -n "s/^$1=//p" "/etc/systemd/system/$last.service"; }
@@ -29,7 +29,7 @@ while read -r line; do export "\${line?}"; done < <(field Environment)
 cd / && setsid bash -c "echo \\$\\$ > /run/$last.pid; exec setpriv --reuid=$user --regid=$user --init-groups $command" >> "/var/log/$last.log" 2>&1 &
 `;
 
-/** Copies to the folder as the other host sees it. */
+/** A fake `scp` that copies into the target host's mount namespace. */
 const scp = (scratch: string): string => `#!/bin/bash
 target=\${!#}; host=\${target#*@10.0.0.}
 cp "\${@:1:$#-1}" "/proc/$(cat ${scratch}/pid-m\${host%%:*})/root\${target#*:}"
@@ -39,12 +39,12 @@ const SUDO = `#!/bin/bash
 exec setpriv --reuid="$2" --regid="$2" --init-groups "\${@:3}"
 `;
 
-/** `git checkout VERSION` shows the folder `versions/VERSION` as /opt/polder. */
+/** A fake `git` whose `checkout VERSION` mounts the folder `versions/VERSION` at /opt/polder. */
 const git = (scratch: string): string => `#!/bin/bash
 [ "$1" != checkout ] || mount --bind "$(readlink -f "${scratch}/versions/$2")" /opt/polder
 `;
 
-const network = (hosts: number): string => `set -e
+const networkSetupScript = (hosts: number): string => `set -e
 mount --make-rprivate /
 mkdir -p /run/netns && mount -t tmpfs tmpfs /run/netns
 ip link add bridge type bridge && ip link set bridge up && ip link set lo up
@@ -56,7 +56,7 @@ for n in $(seq ${hosts}); do
   ip -n m$n link set eth0 up && ip -n m$n link set lo up
 done`;
 
-const own = (scratch: string, name: string): string => `set -e
+const hostSetupScript = (scratch: string, name: string): string => `set -e
 own=${scratch}/${name}; mkdir -p $own; mount -t tmpfs tmpfs $own
 for path in /etc /usr/local/bin; do
   mkdir -p $own$path/new $own$path/work
@@ -68,12 +68,12 @@ set +e; cd /root; echo $$ > ${scratch}/pid-${name}
 trap 'failed="$BASH_COMMAND"' ERR
 export PATH=${scratch}/fakes:/usr/local/bin:$PATH`;
 
-/** A shell of root on one host. */
+/** A root shell on one host. */
 export class Shell {
   readonly name: string;
   readonly #process: ChildProcess;
   #output = '';
-  #heard: () => void = () => undefined;
+  #onOutput: () => void = () => undefined;
 
   constructor(host: string) {
     this.name = host;
@@ -81,7 +81,7 @@ export class Shell {
     for (const stream of [this.#process.stdout, this.#process.stderr]) {
       stream?.on('data', (data: Buffer) => {
         this.#output += data;
-        this.#heard();
+        this.#onOutput();
       });
     }
   }
@@ -95,7 +95,7 @@ export class Shell {
       if (result === 'ok') return printed;
       if (result !== undefined) throw new Error(`on ${this.name}, "${result}" failed:\n${printed}`);
       await new Promise<void>((resolve) => {
-        this.#heard = resolve;
+        this.#onOutput = resolve;
       });
     }
   }
@@ -110,9 +110,9 @@ export async function startHosts(scratch: string, count: number): Promise<Shell[
     chmodSync(join(scratch, 'fakes', name), 0o755);
   }
   symlinkSync(process.execPath, join(scratch, 'fakes/node'));
-  execFileSync('bash', ['-c', network(count)]);
+  execFileSync('bash', ['-c', networkSetupScript(count)]);
   const shells = Array.from({ length: count }, (_, at) => new Shell(`m${at + 1}`));
-  await Promise.all(shells.map((shell) => shell.run(own(scratch, shell.name))));
+  await Promise.all(shells.map((shell) => shell.run(hostSetupScript(scratch, shell.name))));
   return shells;
 }
 
@@ -122,7 +122,7 @@ export interface Step {
   readonly commands: string;
 }
 
-/** Returns the commands of a page in their order, from one text up to another. */
+/** Returns the command blocks of a docs page between the strings `from` and `to`, in order. */
 export function steps(page: string, from: string, to: string): Step[] {
   const text = readFileSync(join(project, 'docs', page), 'utf8');
   const start = text.indexOf(from);

@@ -1,4 +1,4 @@
-/** `service().fetch` with the global `fetch` as its oracle, and retries behind redirects, on a loopback server. */
+/** Compares `service().fetch` with the global `fetch`, and tests retries after redirects, on a loopback server. */
 import { createServer, request as httpRequest, type IncomingMessage, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { Readable } from 'node:stream';
@@ -7,15 +7,15 @@ import { bulkhead, hedge, isTransient, retry, service } from '@polder/resilience
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 type Call = (input?: unknown, init?: unknown) => Promise<Response>;
-/** Calls `fetch`, and may then change what it has passed. */
-type Form = (call: Call, url: string) => Promise<Response>;
+/** One way to call `fetch`. It may mutate its arguments after the call. */
+type CallStyle = (call: Call, url: string) => Promise<Response>;
 
 let server: Server;
 let origin = '';
 let closedOrigin = '';
 let received: unknown[] = [];
 /** What the server does with the first request of a test. */
-let first: 'answer' | 'fail' | 'hang' = 'answer';
+let firstRequestAction: 'answer' | 'fail' | 'hang' = 'answer';
 
 async function listen(each: Server): Promise<string> {
   await new Promise<void>((resolve) => each.listen(0, '127.0.0.1', resolve));
@@ -32,7 +32,7 @@ async function describeRequest(request: IncomingMessage): Promise<unknown> {
 beforeAll(async () => {
   server = createServer((request, response) => {
     const answer = (description: unknown): void => {
-      const action = received.push(description) === 1 ? first : 'answer';
+      const action = received.push(description) === 1 ? firstRequestAction : 'answer';
       const query = new URL(request.url ?? '', origin).searchParams;
       if (action === 'hang') return;
       response.statusCode = action === 'fail' ? 503 : Number(query.get('status') ?? 200);
@@ -51,23 +51,23 @@ beforeAll(async () => {
 
 afterAll(() => server.close().closeAllConnections());
 
-/** Passes the value to `use`, and then changes it. */
-function changing<T>(value: T, use: (value: T) => Promise<Response>, change: (value: T) => unknown): Promise<Response> {
+/** Passes the value to `use`, and then mutates it. */
+function mutateAfterUse<T>(value: T, use: (value: T) => Promise<Response>, change: (value: T) => unknown): Promise<Response> {
   const response = use(value);
   change(value);
   return response;
 }
 
 const withBody =
-  <T>(make: () => T, change: (body: T) => unknown = () => {}): Form =>
+  <T>(make: () => T, change: (body: T) => unknown = () => {}): CallStyle =>
   (call, url) =>
-    changing(make(), (body) => call(url, { method: 'PUT', body, duplex: 'half' }), change);
+    mutateAfterUse(make(), (body) => call(url, { method: 'PUT', body, duplex: 'half' }), change);
 const withHeaders =
-  <T>(make: () => T, change: (headers: T) => unknown = () => {}): Form =>
+  <T>(make: () => T, change: (headers: T) => unknown = () => {}): CallStyle =>
   (call, url) =>
-    changing(make(), (headers) => call(url, { headers }), change);
+    mutateAfterUse(make(), (headers) => call(url, { headers }), change);
 const withInit =
-  (init: unknown): Form =>
+  (init: unknown): CallStyle =>
   (call, url) =>
     call(url, init);
 
@@ -88,7 +88,7 @@ function form(): FormData {
   return data;
 }
 
-const stringer = (text: string) => ({
+const createStringable = (text: string) => ({
   text,
   method: 'POST',
   toString(): string {
@@ -99,11 +99,11 @@ const overwrite = (value: { text: string }): string => (value.text = 'changed');
 const DELETE = { method: 'DELETE', headers: { authorization: 'token' } };
 const POST = { method: 'POST', body: 'x' };
 
-const REPLAYABLE: Record<string, Form> = {
+const REPLAYABLE: Record<string, CallStyle> = {
   'a string': (call, url) => call(url),
-  'a URL': (call, url) => changing(new URL(url), call, (each) => each.searchParams.set('page', '2')),
-  'an object with toString': (call, url) => changing(stringer(url), call, overwrite),
-  'a Request': (call, url) => changing(new Request(url, DELETE), call, (each) => each.headers.set('late', '1')),
+  'a URL': (call, url) => mutateAfterUse(new URL(url), call, (each) => each.searchParams.set('page', '2')),
+  'an object with toString': (call, url) => mutateAfterUse(createStringable(url), call, overwrite),
+  'a Request': (call, url) => mutateAfterUse(new Request(url, DELETE), call, (each) => each.headers.set('late', '1')),
   'a Request with a referrer': (call, url) => call(new Request(url, { referrer: `${url}/from` })),
   'a Request and headers': (call, url) => call(new Request(url, DELETE), { headers: { other: '1' } }),
   'a Request whose body is replaced': (call, url) => call(new Request(url, POST), { body: 'y' }),
@@ -115,12 +115,12 @@ const REPLAYABLE: Record<string, Form> = {
   'a null init': withInit(null),
   'undefined members': withInit({ method: undefined, headers: undefined, body: undefined }),
   'an init that changes': (call, url) =>
-    changing(
+    mutateAfterUse(
       { ...DELETE },
       (init) => call(url, init),
       (init) => (init.method = 'PUT'),
     ),
-  'a method with toString': (call, url) => changing(stringer('delete'), (method) => call(url, { method }), overwrite),
+  'a method with toString': (call, url) => mutateAfterUse(createStringable('delete'), (method) => call(url, { method }), overwrite),
   Headers: withHeaders(
     () => new Headers({ a: '1' }),
     (headers) => headers.set('a', '2'),
@@ -143,7 +143,7 @@ const REPLAYABLE: Record<string, Form> = {
   ),
   'a string body': withBody(() => 'grüße'),
   'a number body': withBody(() => 7),
-  'a body with toString': withBody(() => stringer('x'), overwrite),
+  'a body with toString': withBody(() => createStringable('x'), overwrite),
   'a Buffer': withBody(
     () => Buffer.from('abc'),
     (bytes) => bytes.fill(0),
@@ -168,15 +168,15 @@ const REPLAYABLE: Record<string, Form> = {
   FormData: withBody(form, (data) => data.delete('name')),
 };
 
-const STREAMED: Record<string, Form> = {
+const STREAMED: Record<string, CallStyle> = {
   'a web stream': withBody(() => new Blob(['x']).stream()),
   'a stream of Node': withBody(() => Readable.from([Buffer.from('x')])),
-  'the body of a Request': (call, url) => changing(new Request(url, POST), call, (each) => each.text().catch(() => {})),
+  'the body of a Request': (call, url) => mutateAfterUse(new Request(url, POST), call, (each) => each.text().catch(() => {})),
   'the body of a Request, beside a null body': (call, url) => call(new Request(url, POST), { body: null }),
   'the body of a Request as init': (call, url) => call(url, new Request(url, POST)),
 };
 
-const REJECTED: Record<string, Form> = {
+const REJECTED: Record<string, CallStyle> = {
   'no arguments': (call) => call(),
   null: (call) => call(null),
   'a symbol': (call) => call(Symbol('url')),
@@ -201,8 +201,8 @@ const REJECTED: Record<string, Form> = {
   },
 };
 
-async function observe(each: Form, call: Call, action: typeof first = 'answer') {
-  [received, first] = [[], action];
+async function observe(each: CallStyle, call: Call, action: typeof firstRequestAction = 'answer') {
+  [received, firstRequestAction] = [[], action];
   const result = await each(call, `${origin}/users`).then(
     async (response) => `${response.status} ${await response.text()}`,
     (error: Error) => error.name,
@@ -211,7 +211,7 @@ async function observe(each: Form, call: Call, action: typeof first = 'answer') 
 }
 
 /** Declares the request idempotent without changing the form of `init`. */
-function idempotent(call: unknown): Call {
+function markIdempotent(call: unknown): Call {
   return (input, init) => {
     const target = (init ?? {}) as object;
     return (call as Call)(
@@ -222,13 +222,13 @@ function idempotent(call: unknown): Call {
 }
 
 const quickRetry = () => retry({ baseDelay: 0 });
-const PATIENT = { timeout: '60s' } as const;
+const LONG_TIMEOUT = { timeout: '60s' } as const;
 
 describe('service().fetch sends what the global fetch sends', () => {
   test.each(Object.entries({ ...REPLAYABLE, ...STREAMED }))('after waiting for a slot: %s', async (_, each) => {
     const expected = await observe(each, fetch as Call);
     expect(expected.result).toBe('200 done');
-    const users = service('users', { ...PATIENT, limit: bulkhead({ limit: 1, queue: 1 }) });
+    const users = service('users', { ...LONG_TIMEOUT, limit: bulkhead({ limit: 1, queue: 1 }) });
     const slot = users.tryAcquire();
     const seen = observe(each, users.fetch as Call);
     slot[Symbol.dispose]();
@@ -238,22 +238,22 @@ describe('service().fetch sends what the global fetch sends', () => {
   test.each(Object.entries(REPLAYABLE))('in retries and hedges: %s', async (_, each) => {
     const { result, requests } = await observe(each, fetch as Call);
     const twice = { result, requests: [...requests, ...requests] };
-    const retrying = service('users', { ...PATIENT, retry: quickRetry() });
-    expect(await observe(each, idempotent(retrying.fetch), 'fail')).toEqual(twice);
-    const hedging = service('users', { ...PATIENT, perAttempt: [hedge({ after: 1, idempotent: true })] });
-    expect(await observe(each, idempotent(hedging.fetch), 'hang')).toEqual(twice);
+    const retrying = service('users', { ...LONG_TIMEOUT, retry: quickRetry() });
+    expect(await observe(each, markIdempotent(retrying.fetch), 'fail')).toEqual(twice);
+    const hedging = service('users', { ...LONG_TIMEOUT, perAttempt: [hedge({ after: 1, idempotent: true })] });
+    expect(await observe(each, markIdempotent(hedging.fetch), 'hang')).toEqual(twice);
   });
 
-  test.each(Object.entries(STREAMED))('only once: %s', async (_, each) => {
+  test.each(Object.entries(STREAMED))('a streamed body is sent only once: %s', async (_, each) => {
     const { requests } = await observe(each, fetch as Call);
-    const users = service('users', { ...PATIENT, retry: quickRetry() });
-    expect(await observe(each, idempotent(users.fetch), 'fail')).toEqual({ result: '503 done', requests });
+    const users = service('users', { ...LONG_TIMEOUT, retry: quickRetry() });
+    expect(await observe(each, markIdempotent(users.fetch), 'fail')).toEqual({ result: '503 done', requests });
   });
 
-  test.each(Object.entries(REJECTED))('nothing, and rejects without a retry: %s', async (_, each) => {
+  test.each(Object.entries(REJECTED))('invalid calls reject without a request or a retry: %s', async (_, each) => {
     const expected = await observe(each, fetch as Call);
     expect(expected).toEqual({ result: expect.stringMatching(/Error$/), requests: [] });
-    const users = service('users', PATIENT);
+    const users = service('users', LONG_TIMEOUT);
     expect(await observe(each, users.fetch as Call)).toEqual(expected);
     expect(users.counters().retries).toBe(0);
   });
@@ -266,8 +266,8 @@ describe('service().fetch sends what the global fetch sends', () => {
         throw new Error('no route');
       },
     };
-    const users = service('users', { ...PATIENT, retry: quickRetry() });
-    const inRequest: Form = (call, url) => call(new Request(url, { dispatcher } as object));
+    const users = service('users', { ...LONG_TIMEOUT, retry: quickRetry() });
+    const inRequest: CallStyle = (call, url) => call(new Request(url, { dispatcher } as object));
     for (const each of [withInit({ dispatcher }), withInit(Object.create({ dispatcher })), inRequest]) {
       expect(await observe(each, users.fetch as Call)).toEqual(await observe(each, fetch as Call));
     }
@@ -275,8 +275,8 @@ describe('service().fetch sends what the global fetch sends', () => {
   });
 });
 
-describe('behind a redirect', () => {
-  const throwing = async (url: string, method: string): Promise<Response> => {
+describe('retries after a redirect', () => {
+  const fetchOrThrow = async (url: string, method: string): Promise<Response> => {
     const response = await fetch(url, { method });
     if (response.ok) return response;
     throw Object.assign(new Error(`HTTP ${response.status}`), { headers: response.headers });
@@ -293,10 +293,10 @@ describe('behind a redirect', () => {
       httpRequest(url, { method }, follow).on('error', fail).end();
     });
   const CLIENTS: Record<string, (url: string, method: string) => Promise<unknown>> = {
-    'service().fetch': (url, method) => service('a', { ...PATIENT, retry: quickRetry() }).fetch(url, { method }),
+    'service().fetch': (url, method) => service('a', { ...LONG_TIMEOUT, retry: quickRetry() }).fetch(url, { method }),
     'fetch in service().run': (url, method) =>
-      service('a', { ...PATIENT, retry: quickRetry() }).run(() => fetch(url, { method })),
-    'fetch that throws': (url, method) => quickRetry().run(() => throwing(url, method)),
+      service('a', { ...LONG_TIMEOUT, retry: quickRetry() }).run(() => fetch(url, { method })),
+    'fetch that throws': (url, method) => quickRetry().run(() => fetchOrThrow(url, method)),
     'fetch with isTransient': (url, method) =>
       retry({ baseDelay: 0, on: isTransient }).run(() => fetch(url, { method })),
     'node:http': (url, method) => quickRetry().run(() => viaNodeHttp(url, method)),
@@ -309,7 +309,7 @@ describe('behind a redirect', () => {
           ['POST', 1],
           ['GET', 4],
         ] as const) {
-          [received, first] = [[], 'answer'];
+          [received, firstRequestAction] = [[], 'answer'];
           await send(`${origin}/charges?status=${status}&to=${encodeURIComponent(target)}`, method).catch(() => {});
           const charges = received.filter((each) => (each as { url: string }).url.startsWith('/charges'));
           expect(charges, `${method}, ${status}, ${target}`).toHaveLength(count);

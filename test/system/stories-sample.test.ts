@@ -1,4 +1,4 @@
-/** One of the services that stories.test.ts searches, for the quick tests. */
+/** Runs one case of stories.test.ts as part of the quick test suite. */
 import { test } from 'vitest';
 import { expectStory } from './stories.test-support.ts';
 

@@ -1,4 +1,6 @@
-/** Finds the mistakes of the services in test/services, and tells their stories as `polder hunt` does. */
+/**
+ * Finds the bugs in the services in test/services, and prints their stories (failure reports) as `polder hunt` does.
+ */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { formatStory, type ProtocolTypes, type Scenario, type Trace } from '@polder/core/simulation';
@@ -8,39 +10,44 @@ import { expect } from 'vitest';
 
 export type AnyScenario = Scenario<ProtocolTypes>;
 
-/** A mistake, the code of the line that has it, and what the story must say in a sentence that names this line. */
-export type Mistake = readonly [name: string, service: string, code: string, says: RegExp];
+/**
+ * A bug: its name, its service, a snippet of the faulty line, and a pattern for the sentence that must cite that line.
+ */
+export type Bug = readonly [name: string, service: string, code: string, says: RegExp];
 
-export async function scenarioOf(service: string): Promise<AnyScenario> {
+export async function loadScenario(service: string): Promise<AnyScenario> {
   const module = await import(/* @vite-ignore */ join(root, `test/services/${service}.scenario.ts`));
   return (module as { default: AnyScenario }).default;
 }
 
-/** Returns the story of the first seed that breaks a rule, with each moment in one line. */
+/** Returns the story of the first failing seed, without line wrapping. */
 export async function firstStory(scenario: AnyScenario, maxRuns = 300): Promise<string> {
   const [found] = (await run(scenario, { seeds: 100, onSeed: ({ violation }) => violation === null })).violations;
   if (found === undefined) throw new Error('None of 100 seeds breaks a rule.');
   const { trace } = await shrink(scenario, (await record(scenario, found.seed)).trace as Trace, { maxRuns });
-  const told = await tellRun(scenario, trace.seed, trace);
-  const story = formatStory(told.story, { members: trace.members, widthColumns: 2_000 });
+  const output = await tellRun(scenario, trace.seed, trace);
+  const story = formatStory(output.story, { members: trace.members, widthColumns: 2_000 });
   return `seed ${found.seed}\n${story}`;
 }
 
-/** Expects a sentence that says this and names the line with this code, and the code itself below the story. */
+/**
+ * Expects a sentence that matches `says` and cites the source line containing `code`. The story must also quote that
+ * line.
+ */
 export function expectLine(story: string, file: string, code: string, says: RegExp): void {
   const lines = readFileSync(file, 'utf8').split('\n');
   const line = lines.findIndex((each) => each.includes(code)) + 1;
   const name = file.replace(/.*\//, '');
-  const names = new RegExp(`${name}:(?:\\d+, called in line )*${line}[,)]`);
+  const locationPattern = new RegExp(`${name}:(?:\\d+, called in line )*${line}[,)]`);
   expect(
-    story.split('\n').filter((told) => says.test(told) && names.test(told)),
+    story.split('\n').filter((output) => says.test(output) && locationPattern.test(output)),
     story,
   ).not.toEqual([]);
   expect(story.replace(/ +/g, ' ')).toContain(`${name}:${line} ${lines[line - 1]?.trim()}`);
   expect(story).not.toMatch(/node_modules|HTTP\/1|sends (?:data|ack|open) /);
 }
 
-export async function expectStory([, service, code, says]: Mistake, maxRuns?: number): Promise<void> {
-  const story = await firstStory(await scenarioOf(service), maxRuns);
+export async function expectStory([, service, code, says]: Bug, maxRuns?: number): Promise<void> {
+  const story = await firstStory(await loadScenario(service), maxRuns);
   expectLine(story, join(root, `test/services/${service}.mjs`), code, says);
 }

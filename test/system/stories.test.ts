@@ -1,4 +1,6 @@
-/** Each service in test/services has one mistake. A search must find it, and the story must name its line. */
+/**
+ * Each service in test/services has one bug. A search must find it, and the story (failure report) must cite its line.
+ */
 import { cp, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { check, crash, direct, StoryRecorder, scenario, seconds } from '@polder/core/simulation';
@@ -11,11 +13,11 @@ import {
   expectLine,
   expectStory,
   firstStory,
-  type Mistake,
-  scenarioOf,
+  type Bug,
+  loadScenario,
 } from './stories.test-support.ts';
 
-const MISTAKES: readonly Mistake[] = [
+const BUGS: readonly Bug[] = [
   ['a lost update', 'baskets', 'const basket = await load(', /For p\d+, member 1 (?:reads|finds no file) /],
   ['a double execution', 'checkout', 'await charge(order', /TimeoutError.* sends POST \/charges `{"reference"/],
   ['a split brain', 'mailer', 'misses >= 3', /gets no answer .* changes role from "standby" to "active"/],
@@ -26,15 +28,15 @@ const MISTAKES: readonly Mistake[] = [
   ['an endless retry', 'shipping', 'await announce(', /gets 409 `known parcel`.* The same \d+ more times/],
 ];
 
-test.each(MISTAKES)('the story of %s names the line', (...mistake) => expectStory(mistake));
+test.each(BUGS)('the story of %s names the line', (...mistake) => expectStory(mistake));
 
-test.each(MISTAKES)('telling the story of %s changes nothing in the run', async (_name, service) => {
-  const searched = await scenarioOf(service);
+test.each(BUGS)('recording the story of %s does not change the run', async (_name, service) => {
+  const searched = await loadScenario(service);
   expect(await play(searched, 2, { onBegin: (begun) => new StoryRecorder(begun) })).toEqual(await play(searched, 2));
 });
 
-test('a story quotes a call over several lines as a whole', async () => {
-  expect(await firstStory(await scenarioOf('checkout'), 1)).toMatch(/return fetch\(.*\n.*method.*\n.*\n.*randomUUID/);
+test('a story quotes a multi-line call in full', async () => {
+  expect(await firstStory(await loadScenario('checkout'), 1)).toMatch(/return fetch\(.*\n.*method.*\n.*\n.*randomUUID/);
 });
 
 describe('an Express service that knows nothing of the simulator', () => {
@@ -48,7 +50,7 @@ describe('an Express service that knows nothing of the simulator', () => {
     return twice === undefined ? VALID : invalid(`${twice} is lent twice`);
   });
 
-  async function lending(folder: string): Promise<AnyScenario> {
+  async function createLendingScenario(folder: string): Promise<AnyScenario> {
     const replicas = await program(join(folder, 'server.cjs'), {
       members: 1,
       operation: async ({ key, value }, client) => {
@@ -66,15 +68,15 @@ describe('an Express service that knows nothing of the simulator', () => {
     return built.check(once) as unknown as AnyScenario;
   }
 
-  test('breaks no rule as it is', async () => {
-    expect((await run(await lending(original), { seeds: 20 })).violations).toEqual([]);
+  test('violates no invariant when unmodified', async () => {
+    expect((await run(await createLendingScenario(original), { seeds: 20 })).violations).toEqual([]);
   });
 
   test('gets a story that names the line from which an `await` was removed', async () => {
     await cp(original, broken, { recursive: true });
     const routes = join(broken, 'routes.cjs');
     await writeFile(routes, (await readFile(routes, 'utf8')).replace('await store.save(', 'store.save('));
-    const story = await firstStory(await lending(broken));
+    const story = await firstStory(await createLendingScenario(broken));
     expectLine(story, routes, 'store.save(', /writes .* to loans\.json/);
   });
 });

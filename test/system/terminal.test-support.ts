@@ -1,4 +1,4 @@
-/** A user's terminal for tests that type commands: a working directory, and a network of its own in which fixed ports are free. */
+/** A simulated user terminal: a working directory, and a separate network namespace in which fixed ports are free. */
 import { type ChildProcessWithoutNullStreams, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { delimiter, dirname, join } from 'node:path';
@@ -7,7 +7,7 @@ const NEW_NETWORK = ['--user', '--map-root-user', '--net'];
 
 export const canIsolateNetwork = spawnSync('unshare', [...NEW_NETWORK, 'ip', 'link', 'set', 'lo', 'up']).status === 0;
 
-export interface Running {
+export interface RunningCommand {
   /** Everything printed so far, on both streams. */
   readonly output: () => string;
   /** Resolves with the exit code, once every process that shares the output has ended. */
@@ -22,19 +22,19 @@ export class Terminal {
   directory: string;
   readonly #env: NodeJS.ProcessEnv;
   readonly #network: ChildProcessWithoutNullStreams;
-  readonly #running = new Set<Running>();
+  readonly #running = new Set<RunningCommand>();
 
   private constructor(scratch: string, network: ChildProcessWithoutNullStreams) {
     this.directory = scratch;
     this.#network = network;
-    // npm and Vitest add these, and with them this checkout's commands. A user's shell has neither.
+    // Drop the variables and PATH entries that npm and Vitest add, because a user's shell would not have them.
     const inherited = Object.entries(process.env).filter(
       ([name]) => !/^(npm_(?!config_registry)|VITEST|POLDER_)/.test(name),
     );
     const folders = (process.env['PATH'] ?? '').split(delimiter).filter((folder) => !folder.endsWith('.bin'));
     const PATH = [dirname(process.execPath), ...folders].join(delimiter);
-    const own = { TMPDIR: scratch, XDG_STATE_HOME: join(scratch, 'state'), NO_COLOR: '1' };
-    this.#env = { ...Object.fromEntries(inherited), ...own, PATH };
+    const overrides = { TMPDIR: scratch, XDG_STATE_HOME: join(scratch, 'state'), NO_COLOR: '1' };
+    this.#env = { ...Object.fromEntries(inherited), ...overrides, PATH };
   }
 
   static async open(scratch: string): Promise<Terminal> {
@@ -44,8 +44,8 @@ export class Terminal {
     return new Terminal(scratch, network);
   }
 
-  /** With `needsRegistry` the command runs in the machine's network, and otherwise in the terminal's own. */
-  start(command: string, { needsRegistry = false } = {}): Running {
+  /** Starts a command in the terminal's network namespace, or in the machine's network if `needsRegistry` is set. */
+  start(command: string, { needsRegistry = false } = {}): RunningCommand {
     const enter = ['nsenter', `--target=${this.#network.pid}`, '--user', '--net', '--preserve-credentials'];
     // One stream, as on a terminal: with two, a later line of stderr can be read before an earlier one of stdout.
     const [program, ...args] = [...(needsRegistry ? [] : enter), 'sh', '-c', `exec 2>&1; ${command}`];
@@ -63,7 +63,7 @@ export class Terminal {
       this.#running.delete(running);
       return code as number | null;
     });
-    const running: Running = {
+    const running: RunningCommand = {
       output: () => output,
       ended,
       printed: (pattern) =>

@@ -1,4 +1,7 @@
-/** Follows the docs through an operator's year, with clients that write all the time. Needs Linux, root, iproute2, etcd-client and git's history. */
+/**
+ * Follows the docs through a year of operations while clients write continuously. Needs Linux, root, iproute2,
+ * etcd-client and the git history.
+ */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdirSync, readdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,11 +12,11 @@ import { expect, test } from 'vitest';
 const RELEASED = '8eb0bdf';
 const ISOLATED = ['--net', '--mount', '--pid', '--fork', '--kill-child', '--mount-proc'];
 const project = fileURLToPath(new URL('../..', import.meta.url));
-const works = (command: string, ...args: string[]): boolean => spawnSync(command, args, { cwd: project }).status === 0;
+const succeeds = (command: string, ...args: string[]): boolean => spawnSync(command, args, { cwd: project }).status === 0;
 const canRun =
-  works('unshare', ...ISOLATED, 'ip', 'link') &&
-  works('etcdctl', 'version') &&
-  works('git', 'cat-file', '-e', `${RELEASED}^{commit}`);
+  succeeds('unshare', ...ISOLATED, 'ip', 'link') &&
+  succeeds('etcdctl', 'version') &&
+  succeeds('git', 'cat-file', '-e', `${RELEASED}^{commit}`);
 if (!canRun)
   console.warn(`SKIPPED: an operator's year needs Linux, root, iproute2, etcd-client, and the commit ${RELEASED}`);
 
@@ -41,7 +44,7 @@ function buildReleased(directory: string): void {
 }
 
 test.runIf(canRun)(
-  "an operator's year costs no acknowledged write",
+  "a year of operations loses no acknowledged write",
   () => {
     const scratch = temporaryDirectory();
     buildReleased(join(scratch, 'versions', RELEASED));
@@ -51,7 +54,7 @@ test.runIf(canRun)(
       encoding: 'utf8',
       timeout: 1_800_000,
     });
-    // The record of the run.
+    // Keep the transcript in the test log.
     console.log(output);
     expect(output).toMatch(/all \d+ acknowledged writes are there\n+the year is over/);
   },

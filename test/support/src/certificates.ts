@@ -1,4 +1,4 @@
-/** Creates certificate files for tests, so that no machine needs openssl. */
+/** Creates certificate files for tests without depending on the `openssl` command. */
 import { createPrivateKey, webcrypto, X509Certificate } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { isIP } from 'node:net';
@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { X509CrlGenerator } from '@peculiar/x509';
 import { generate } from 'selfsigned';
 
-export interface Issue {
+export interface IssueOptions {
   /** Names and addresses that the certificate is valid for. Default: 127.0.0.1. */
   readonly hosts?: readonly string[];
   readonly expired?: boolean;
@@ -33,7 +33,7 @@ export class TestAuthority {
   }
 
   static async create(directory: string, name = 'ca'): Promise<TestAuthority> {
-    const made = await generate([{ name: 'commonName', value: name }], {
+    const generated = await generate([{ name: 'commonName', value: name }], {
       keyType: 'ec',
       algorithm: 'sha256',
       extensions: [
@@ -41,14 +41,14 @@ export class TestAuthority {
         { name: 'keyUsage', keyCertSign: true, critical: true },
       ],
     });
-    return new TestAuthority(directory, name, { cert: made.cert, key: made.private });
+    return new TestAuthority(directory, name, { cert: generated.cert, key: generated.private });
   }
 
-  async issue(name: string, { hosts = ['127.0.0.1'], expired = false }: Issue = {}): Promise<IssuedFiles> {
+  async issue(name: string, { hosts = ['127.0.0.1'], expired = false }: IssueOptions = {}): Promise<IssuedFiles> {
     const altNames = hosts.map((host) =>
       isIP(host) === 0 ? ({ type: 2, value: host } as const) : ({ type: 7, ip: host } as const),
     );
-    const made = await generate([{ name: 'commonName', value: name }], {
+    const generated = await generate([{ name: 'commonName', value: name }], {
       keyType: 'ec',
       algorithm: 'sha256',
       ca: this.#ca,
@@ -57,8 +57,8 @@ export class TestAuthority {
       extensions: [{ name: 'subjectAltName', altNames }],
     });
     const files = { certFile: join(this.#directory, `${name}.crt`), keyFile: join(this.#directory, `${name}.key`) };
-    writeFileSync(files.certFile, made.cert);
-    writeFileSync(files.keyFile, made.private, { mode: 0o600 });
+    writeFileSync(files.certFile, generated.cert);
+    writeFileSync(files.keyFile, generated.private, { mode: 0o600 });
     return files;
   }
 

@@ -18,7 +18,7 @@ export function etcdVersion(): string | null {
   return status === 0 ? (/etcd Version: (\S+)/.exec(stdout)?.[1] ?? 'unknown') : null;
 }
 
-/** For `skipIf`. Prints a warning if etcd is not installed. */
+/** Returns whether etcd is installed, for `skipIf`. Prints a warning if it is not. */
 export async function hasEtcd(): Promise<boolean> {
   if (etcdVersion() !== null) return true;
   console.warn('etcd is not on PATH, so the tests that need it are skipped. Install it (Debian: etcd-server).');
@@ -47,8 +47,8 @@ export function etcdProgram({
   };
 }
 
-/** Starts an empty etcd of one member, and removes it when `ask` is done. */
-export async function askEtcd<Answer>(ask: (address: string) => Promise<Answer>): Promise<Answer> {
+/** Starts an empty single-member etcd, calls `ask` with its address, and then removes it. */
+export async function askEtcd<Result>(ask: (address: string) => Promise<Result>): Promise<Result> {
   const cluster = await ProcessCluster.launch(etcdProgram(), 1);
   try {
     return await ask((await cluster.leader()).address);

@@ -12,9 +12,9 @@ import {
 import { waitForLeader } from './leader.ts';
 import { loopbackMembers } from './ports.ts';
 
-/** Fails over quickly. A busy machine may cause extra elections, which proposals outlast. */
+/** Timing for fast failover. A busy machine may cause extra elections, so the proposal timeout is long. */
 export const FAST_TIMING = { electionTimeoutUs: 150_000, heartbeatUs: 15_000, proposalTimeoutUs: 30_000_000 };
-/** Elects quickly in a new cluster and after a broken TCP connection, and rarely otherwise. */
+/** Timing that avoids spurious elections. New clusters and broken TCP connections still trigger a quick election. */
 export const STABLE_TIMING = { electionTimeoutUs: 2_000_000, heartbeatUs: 20_000, proposalTimeoutUs: 30_000_000 };
 
 const MAX_EXPERIMENTS = 10;
@@ -30,7 +30,7 @@ export interface Replica extends Closable {
   leader(): { readonly name: string } | null;
 }
 
-/** Three members. `leader` and `followers` are the roles at the time when this object was made. */
+/** A three-member cluster. `leader` and `followers` are the roles at the time this object was created. */
 export interface Cluster<Each extends Replica = Member> {
   readonly members: readonly [Each, Each, Each];
   readonly leader: Each;
@@ -49,7 +49,7 @@ export interface ClusterLayout {
   readonly directory?: string;
 }
 
-/** The options that place one member in its cluster. */
+/** The options that identify one member within its cluster. */
 export type MemberPlacement = Pick<EmbeddedOptions, 'network' | 'dataDirectory' | 'timing'> & {
   readonly name: string;
   readonly members: readonly MemberAddresses[];
@@ -71,7 +71,7 @@ export async function closeMembers(): Promise<void> {
   await Promise.all(members.map((member) => member.close({ handOver: false })));
 }
 
-/** `startMember`, tracked. */
+/** Starts a member and registers it for `closeMembers`. */
 export function startTrackedMember(options?: MemberOptions, environment?: MemberEnvironment): Promise<Member> {
   return track(startMember(options, environment));
 }

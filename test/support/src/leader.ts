@@ -8,18 +8,18 @@ export interface LeaderView {
   readonly term: number;
 }
 
-/** Resolves once all members follow the same one of them in the same term. `viewOf` returns null for a member that is down. */
+/** Resolves once all members follow the same one of them in the same term. `getView` returns null for a member that is down. */
 export function waitForLeader<Member>(
   members: readonly Member[],
-  viewOf: (member: Member) => LeaderView | null | Promise<LeaderView | null>,
+  getView: (member: Member) => LeaderView | null | Promise<LeaderView | null>,
   options?: WaitOptions,
 ): Promise<Member> {
   const findLeader = async (): Promise<Member | null> => {
-    const views = await Promise.all(members.map(async (member) => viewOf(member)));
+    const views = await Promise.all(members.map(async (member) => getView(member)));
     const index = views.findIndex((view) => view !== null && view.leader === view.self);
-    const own = views[index];
-    if (own === undefined || own === null) return null;
-    return views.every((view) => view?.leader === own.self && view.term === own.term) ? (members[index] ?? null) : null;
+    const leaderView = views[index];
+    if (leaderView === undefined || leaderView === null) return null;
+    return views.every((view) => view?.leader === leaderView.self && view.term === leaderView.term) ? (members[index] ?? null) : null;
   };
   return waitFor('a leader that all members follow', findLeader, options);
 }

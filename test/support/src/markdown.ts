@@ -1,14 +1,14 @@
-/** Reads and writes GitHub's Markdown, as far as the tests of the pages need it. */
+/** Minimal helpers for reading and writing GitHub-flavored Markdown in the docs tests. */
 
 /** Tags that pages use on purpose. GitHub drops a tag that it does not know, and shows `<a>` or `<b>` as formatting. */
-const MEANT = /^<(\/?(details|summary|picture|kbd|sub|sup)|br ?\/?|(img|source) [^>]*)>$/;
+const ALLOWED_TAGS = /^<(\/?(details|summary|picture|kbd|sub|sup)|br ?\/?|(img|source) [^>]*)>$/;
 
 export function withoutBlocks(page: string): string {
   return page.replace(/^ *```[\s\S]*?^ *```/gm, '');
 }
 
-/** Code in a page: each line of a block, and each span. */
-export function codeOf(page: string): string[] {
+/** Returns each line of a page's code blocks, and each inline code span. */
+export function extractCode(page: string): string[] {
   const blocks = [...page.matchAll(/^ *```.*\n([\s\S]*?)^ *```/gm)].flatMap(([, block = '']) =>
     block.replaceAll('\\\n', ' ').split('\n'),
   );
@@ -16,24 +16,24 @@ export function codeOf(page: string): string[] {
   return [...blocks, ...spans.map(([, span = '']) => span)];
 }
 
-/** Returns the anchor that GitHub makes of a heading. */
-export function anchorOf(heading: string): string {
+/** Returns the anchor that GitHub generates for a heading. */
+export function toAnchor(heading: string): string {
   return heading
     .toLowerCase()
     .replace(/[^\p{L}\p{N}\s_-]/gu, '')
     .replaceAll(' ', '-');
 }
 
-export function anchorsOf(page: string): string[] {
-  return [...withoutBlocks(page).matchAll(/^#+ (.+)$/gm)].map(([, heading = '']) => anchorOf(heading));
+export function listAnchors(page: string): string[] {
+  return [...withoutBlocks(page).matchAll(/^#+ (.+)$/gm)].map(([, heading = '']) => toAnchor(heading));
 }
 
 /** Counts words as `wc -w` does. */
-export function wordsIn(page: string): number {
+export function countWords(page: string): number {
   return page.match(/\S+/g)?.length ?? 0;
 }
 
-/** Returns the trimmed cells of each row of each table, including the heads. */
+/** Returns the trimmed cells of each row of each table, including header rows. */
 export function tableRows(page: string): string[][] {
   const rows = withoutBlocks(page).match(/^\|.*\|$/gm) ?? [];
   return rows.map((row) =>
@@ -44,7 +44,10 @@ export function tableRows(page: string): string[][] {
   );
 }
 
-/** Returns rows that have other cells than the head of their table, or no head. A bar ends a cell even inside code. */
+/**
+ * Returns table rows that have no header or a different cell count than their header. A pipe ends a cell even inside
+ * code.
+ */
 export function brokenRows(page: string): string[] {
   const cells = (row: string) =>
     row
@@ -58,19 +61,19 @@ export function brokenRows(page: string): string[] {
   });
 }
 
-/** Returns what GitHub would take for an HTML tag, such as `<key>` outside code. */
-export function lostTags(page: string): string[] {
+/** Returns text that GitHub would mistake for an HTML tag and drop, such as `<key>` outside code. */
+export function findUnescapedTags(page: string): string[] {
   const prose = withoutBlocks(page)
     .replace(/\n\n(?: {4}.*\n+)+/g, '\n\n')
     .replace(/\\[<`]|(`+)(?!`)(?:(?!\n\n)[\s\S])*?(?<!`)\1(?!`)/g, '');
-  return (prose.match(/<\/?[a-z][a-z\d-]*(?:\s[^<>]*)?\/?>/gi) ?? []).filter((tag) => !MEANT.test(tag));
+  return (prose.match(/<\/?[a-z][a-z\d-]*(?:\s[^<>]*)?\/?>/gi) ?? []).filter((tag) => !ALLOWED_TAGS.test(tag));
 }
 
-/** Writes a table of which GitHub shows everything. Short rows are filled with empty cells. */
-export function tableOf(head: readonly string[], rows: readonly (readonly string[])[]): string {
-  const escaped = (cell: string) =>
+/** Formats a table, escaping pipes and angle brackets. Short rows are padded with empty cells. */
+export function formatTable(head: readonly string[], rows: readonly (readonly string[])[]): string {
+  const escapeCell = (cell: string) =>
     cell.replace(/`[^`]*`|<(?!br>)/g, (found) => (found === '<' ? '\\<' : found)).replaceAll('|', '\\|');
   const line = (row: readonly string[]) =>
-    `|${head.map((_, at) => (row[at] ? ` ${escaped(row[at])} |` : '|')).join('')}`;
+    `|${head.map((_, at) => (row[at] ? ` ${escapeCell(row[at])} |` : '|')).join('')}`;
   return [line(head), `|${'---|'.repeat(head.length)}`, ...rows.map(line)].join('\n');
 }

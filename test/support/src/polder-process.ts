@@ -14,7 +14,7 @@ export interface PolderProgramOptions {
   /** Another built checkout, whose Polder is started. Default: this one. */
   readonly checkout?: string | undefined;
   readonly nodeFlags?: readonly string[];
-  /** More flags for each member. `root` is a directory for files of the whole cluster. */
+  /** Returns extra flags for a member. `root` is a directory for files that the whole cluster shares. */
   readonly flagsOf?: (member: string, root: string) => readonly string[];
 }
 
@@ -26,8 +26,8 @@ export function polderProgram({ checkout = CHECKOUT, nodeFlags = [], flagsOf }: 
         (each) => `${each.name}=${each.id}@${each.host}:${each.peerPort}/${each.address}`,
       );
       const flags = ['--name', name, '--members', members.join(','), '--data', directory, '--log-level', 'warn'];
-      const more = flagsOf?.(name, cluster.directory) ?? [];
-      return [process.execPath, ...nodeFlags, resolve(checkout, BIN), 'serve', ...flags, ...more];
+      const extraFlags = flagsOf?.(name, cluster.directory) ?? [];
+      return [process.execPath, ...nodeFlags, resolve(checkout, BIN), 'serve', ...flags, ...extraFlags];
     },
   };
 }

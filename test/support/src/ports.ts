@@ -1,10 +1,10 @@
-/** Free ports on loopback, which no other test process gets in the meantime. */
+/** Allocates free loopback ports without races between test processes. */
 import { createServer, type Server } from 'node:net';
 import type { MemberAddresses } from '@polder/server';
 
 /**
- * Below the ports that `polder up` chooses, and those that Linux and macOS use for outgoing connections: both could take a port before its
- * member listens.
+ * This is below the ports that `polder up` chooses and below the ephemeral ranges of Linux and macOS. Otherwise a port
+ * could be taken before its member listens on it.
  */
 const LOWEST_PORT = 10_000;
 const PORTS_PER_RANGE = 200;

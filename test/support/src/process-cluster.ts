@@ -40,20 +40,20 @@ export interface ServerProgram {
   command(member: ProcessMember, cluster: ProcessCluster): readonly [string, ...string[]];
   /** Partitions a member from the others, or heals that. Only breakable programs have it. */
   setIsolated?(member: ProcessMember, isIsolated: boolean): Promise<void>;
-  /** Releases what the program needs beside its processes. */
+  /** Releases any resources other than the processes. */
   close?(): Promise<void>;
 }
 
 export class ProcessCluster {
   readonly members: readonly ProcessMember[];
-  /** Contains the members' data directories, and is the place for files that they share. */
+  /** Contains the members' data directories and any files that they share. */
   readonly directory = temporaryDirectory();
   readonly #program: ServerProgram;
   readonly #isolated = new Set<ProcessMember>();
   readonly #killAll = (): void => this.signal('SIGKILL');
   #output = '';
 
-  /** Starts no process yet. */
+  /** Call `launch` to start the processes. */
   constructor(program: ServerProgram, addresses: readonly Required<MemberAddresses>[]) {
     this.#program = program;
     this.members = addresses.map(({ name, id, clientHost: host, peerPort, clientPort }) => {
@@ -85,7 +85,7 @@ export class ProcessCluster {
     return this.members.map(({ address }) => address);
   }
 
-  /** The end of what all members have printed, for error messages. */
+  /** The tail of all members' combined output, for error messages. */
   get output(): string {
     return this.#output;
   }

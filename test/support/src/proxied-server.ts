@@ -1,4 +1,4 @@
-/** One server behind a proxy: Polder in this process, or an etcd process. Both answer the same API. */
+/** One server behind a fault-injecting proxy: Polder in this process, or an etcd process. Both serve the same API. */
 
 import { Permission_Type } from '@polder/client/generated/authpb/auth';
 import {
@@ -21,7 +21,7 @@ import { loopbackMembers } from './ports.ts';
 import { ProcessCluster } from './process-cluster.ts';
 import { FaultyProxy } from './proxy.ts';
 
-const PATIENT_MS = 60_000;
+const TIMEOUT_MS = 60_000;
 
 export interface ProxiedServer {
   readonly proxy: FaultyProxy;
@@ -35,15 +35,15 @@ export interface ProxiedServer {
   revoke(lease: bigint): Promise<unknown>;
   /** Enables authentication with the users `root` and `ann`, whose passwords are their names. `ann` may use keys below `a/`. */
   guard(): Promise<void>;
-  /** Makes the server forget all logins of `ann`. */
+  /** Invalidates all auth tokens of the user `ann`. */
   forgetLogins(): Promise<void>;
-  /** Number of watches that the server knows. */
+  /** Returns the number of active watches on the server. */
   watches(): Promise<number>;
   /** Stops everything and deletes the data. */
   close(): Promise<void>;
 }
 
-/** One server with its data, which `start` keeps. */
+/** Starts and stops one server. Its data survives restarts. */
 interface Runner {
   start(): Promise<void>;
   halt(): Promise<void>;
@@ -64,9 +64,9 @@ async function serve(createRunner: CreateRunner): Promise<ProxiedServer> {
   await runner.start();
   const proxy = await FaultyProxy.start(port);
   const call = async (method: string, request: Uint8Array, metadata = {}): Promise<Uint8Array> => {
-    const client = await GrpcClient.connect('127.0.0.1', port, PATIENT_MS);
+    const client = await GrpcClient.connect('127.0.0.1', port, TIMEOUT_MS);
     try {
-      return await client.call(`/etcdserverpb.${method}`, request, { timeoutMs: PATIENT_MS, metadata });
+      return await client.call(`/etcdserverpb.${method}`, request, { timeoutMs: TIMEOUT_MS, metadata });
     } finally {
       await client.close();
     }
@@ -93,7 +93,7 @@ async function serve(createRunner: CreateRunner): Promise<ProxiedServer> {
     forgetLogins: async () => {
       const root = AuthenticateRequest.encode({ name: 'root', password: 'root' }).finish();
       const { token } = AuthenticateResponse.decode(await call('Auth/Authenticate', root));
-      // Even if the password stays the same.
+      // A password change invalidates the user's tokens even if the password stays the same.
       const change = AuthUserChangePasswordRequest.encode({ name: 'ann', password: 'ann' }).finish();
       await call('Auth/UserChangePassword', change, { token });
     },

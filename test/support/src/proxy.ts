@@ -1,4 +1,4 @@
-/** A TCP proxy on loopback that can lose what is sent through it. */
+/** A TCP proxy on loopback that can drop data and connections. */
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 
@@ -13,11 +13,11 @@ interface Link {
 const MAX_CONTROL_BYTES = 30;
 
 export class FaultyProxy {
-  /** Where new connections lead. */
+  /** The port to which new connections are forwarded. */
   targetPort: number;
-  /** Whether a connection is closed when it opens with this text. */
+  /** Decides from a connection's first bytes whether to close it. */
   refuses: (opening: string) => boolean = () => false;
-  #lost: string | null = null;
+  #dropResponseTrigger: string | null = null;
   bytesToClients = 0;
   readonly #server: Server;
   readonly #links = new Set<Link>();
@@ -44,20 +44,20 @@ export class FaultyProxy {
   }
 
   /** Closes all connections, or those that `refuses` would close now. */
-  disconnect(isRefused = false): void {
+  disconnect(onlyRejected = false): void {
     for (const { client, server, opening } of this.#links) {
-      if (isRefused && !this.refuses(opening)) continue;
+      if (onlyRejected && !this.refuses(opening)) continue;
       client.destroy();
       server.destroy();
     }
   }
 
-  /** Passes on the next request that contains `text`, but closes its connection when the server answers. */
+  /** Forwards the next request that contains `text`, but closes its connection instead of delivering the response. */
   loseAnswerTo(text: string): void {
-    this.#lost = text;
+    this.#dropResponseTrigger = text;
   }
 
-  /** From now on, all current connections lose what either side sends. New ones work. */
+  /** Makes all current connections silently drop data in both directions. New connections are unaffected. */
   swallow(): void {
     for (const link of this.#links) link.isCut = true;
   }
@@ -73,20 +73,20 @@ export class FaultyProxy {
     const server = connect(this.targetPort, '127.0.0.1');
     const link: Link = { client, server, opening: '', isCut: false };
     this.#links.add(link);
-    let isAnswerLost = false;
+    let isDroppingResponse = false;
     client.on('data', (bytes: Buffer) => {
       link.opening ||= bytes.toString('latin1');
       if (this.refuses(link.opening)) return void client.destroy();
-      if (this.#lost !== null && bytes.includes(this.#lost)) {
-        isAnswerLost = true;
-        this.#lost = null;
+      if (this.#dropResponseTrigger !== null && bytes.includes(this.#dropResponseTrigger)) {
+        isDroppingResponse = true;
+        this.#dropResponseTrigger = null;
       }
       if (!link.isCut && !server.write(bytes)) pauseUntilDrained(client, server);
     });
     server.on('data', (bytes: Buffer) => {
-      // The acknowledgement of a setting or a ping is shorter than an answer.
-      if (isAnswerLost && bytes.length > MAX_CONTROL_BYTES) return void client.destroy();
-      if (link.isCut || isAnswerLost) return;
+      // Tell the response from HTTP/2 SETTINGS and PING acknowledgements by its length.
+      if (isDroppingResponse && bytes.length > MAX_CONTROL_BYTES) return void client.destroy();
+      if (link.isCut || isDroppingResponse) return;
       this.bytesToClients += bytes.length;
       if (!client.write(bytes)) pauseUntilDrained(server, client);
     });

@@ -7,7 +7,7 @@ export const root = fileURLToPath(new URL('../../..', import.meta.url));
 
 const skipped = new Set(['node_modules', 'dist', 'generated', '.git', '.cache', 'coverage', 'polder-data']);
 
-/** Every file and folder of the tree, relative to its root, with `/` between names; folders end with one. */
+/** Lists every file and folder of the repository, relative to its root, with `/` as separator. Folders end with `/`. */
 export function walk(folder: string = root): string[] {
   const found: string[] = [];
   for (const entry of readdirSync(folder, { withFileTypes: true })) {
@@ -35,7 +35,7 @@ export function titles(source: string): string[] {
   return [...source.matchAll(title)].map((match) => match[2] ?? '');
 }
 
-/** Whether the id stands in the text as a word of its own: R1 is not in "R12". */
-export function names(line: string, id: string): boolean {
+/** Whether `line` contains `id` as a whole word: "R12" does not mention R1. */
+export function mentionsId(line: string, id: string): boolean {
   return new RegExp(`(?<![A-Za-z0-9-])${id}(?![A-Za-z0-9])`).test(line);
 }

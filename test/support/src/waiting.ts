@@ -14,7 +14,10 @@ export interface WaitOptions {
   readonly signal?: AbortSignal;
 }
 
-/** Polls until `probe` returns neither null nor false, and resolves with that value. `what` completes "waiting for". */
+/**
+ * Polls until `probe` returns neither null nor false, and resolves with that value. `what` names the awaited condition
+ * in the timeout error.
+ */
 export async function waitFor<Value>(
   what: string,
   probe: () => Value | null | false | Promise<Value | null | false>,
@@ -49,6 +52,6 @@ export async function retryOn<Value>(
 }
 
 /** Reruns a test in which a request had an unknown outcome: on a busy machine a leader may be deposed at any time. */
-export function untilKnown(test: () => Promise<void>, reset: () => Promise<void>): Promise<void> {
+export function retryOnUnknownOutcome(test: () => Promise<void>, reset: () => Promise<void>): Promise<void> {
   return retryOn(test, ({ code, message }) => code === 'Unknown' || message === TIMED_OUT, reset);
 }

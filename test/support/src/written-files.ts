@@ -5,8 +5,8 @@ import { dirname, join, relative } from 'node:path';
 
 type Call = (this: { readonly fd: number }, ...args: never[]) => unknown;
 
-const statOf = (path: string): BigIntStats | undefined => fs.lstatSync(path, { bigint: true, throwIfNoEntry: false });
-const versionOf = ({ size, mtimeNs }: BigIntStats): string => `${size} ${mtimeNs}`;
+const tryStat = (path: string): BigIntStats | undefined => fs.lstatSync(path, { bigint: true, throwIfNoEntry: false });
+const contentVersion = ({ size, mtimeNs }: BigIntStats): string => `${size} ${mtimeNs}`;
 
 /**
  * Follows POSIX: the content of a file is durable after an fsync of the file, and its name after an fsync of its
@@ -14,9 +14,9 @@ const versionOf = ({ size, mtimeNs }: BigIntStats): string => `${size} ${mtimeNs
  */
 class DurabilityRecorder {
   readonly #root: string;
-  /** By inode: the version of each file at its last fsync. */
+  /** The size and modification time of each file at its last fsync, keyed by inode. */
   readonly #syncedContent = new Map<bigint, string>();
-  /** By path: the inode that the name referred to at the last fsync of its directory. */
+  /** The inode that each path referred to at the last fsync of its directory. */
   readonly #syncedNames = new Map<string, bigint>();
   readonly #earlyRenames: string[] = [];
   readonly #undo: (() => void)[] = [];
@@ -60,7 +60,7 @@ class DurabilityRecorder {
 
   #onSync(fd: number): void {
     const synced = fs.fstatSync(fd, { bigint: true });
-    if (!synced.isDirectory()) return void this.#syncedContent.set(synced.ino, versionOf(synced));
+    if (!synced.isDirectory()) return void this.#syncedContent.set(synced.ino, contentVersion(synced));
     const entries = this.#entries();
     for (const [path, { ino }] of entries) {
       if (entries.get(dirname(path))?.ino === synced.ino) this.#syncedNames.set(path, ino);
@@ -69,13 +69,13 @@ class DurabilityRecorder {
 
   /** After a power loss, a file that was renamed before its fsync may have the new name and half of the content. */
   #onRename(from: string): void {
-    const stats = statOf(from);
+    const stats = tryStat(from);
     if (stats === undefined || !from.startsWith(this.#root) || this.#isContentSynced(stats)) return;
     this.#earlyRenames.push(`${relative(this.#root, from)}: renamed before its content was synced`);
   }
 
   #isContentSynced(stats: BigIntStats): boolean {
-    return !stats.isFile() || stats.size === 0n || this.#syncedContent.get(stats.ino) === versionOf(stats);
+    return !stats.isFile() || stats.size === 0n || this.#syncedContent.get(stats.ino) === contentVersion(stats);
   }
 
   #entries(): Map<string, BigIntStats> {
@@ -83,7 +83,7 @@ class DurabilityRecorder {
     return new Map(
       names.flatMap((name) => {
         const path = join(this.#root, name);
-        const stats = statOf(path);
+        const stats = tryStat(path);
         return stats === undefined ? [] : [[path, stats] as const];
       }),
     );

@@ -4,7 +4,7 @@ import { connect } from '@polder/client';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { ProxiedServer } from '../proxied-server.ts';
 
-const PATIENT = { timeout: '60s' };
+const LONG_TIMEOUT = { timeout: '60s' };
 
 export function batchContract(name: string, start: () => Promise<ProxiedServer>): void {
   describe(`batches on ${name}`, () => {
@@ -13,14 +13,14 @@ export function batchContract(name: string, start: () => Promise<ProxiedServer>)
 
     beforeAll(async () => {
       server = await start();
-      store = await connect([server.proxy.address], { ...PATIENT, batch: true });
+      store = await connect([server.proxy.address], { ...LONG_TIMEOUT, batch: true });
     });
     afterAll(async () => {
       await store.close();
       await server.close();
     });
 
-    it('one turn’s calls travel in one transaction, and each gets its own answer', async () => {
+    it('calls made in one tick share a transaction, and each gets its own response', async () => {
       await store.put('old', '1');
       const [first, second, deleted, found, all] = await Promise.all([
         store.put('a', '1'),
@@ -35,28 +35,28 @@ export function batchContract(name: string, start: () => Promise<ProxiedServer>)
       expect(all.entries.map(({ key }) => key)).toEqual(['a', 'b']);
     });
 
-    it('a call may have a time limit that is longer than a timer can be', async () => {
+    it('a call may have a timeout above the maximum delay of setTimeout', async () => {
       expect((await store.get('a', { timeout: '30d' })).entry?.text).toBe('1');
     });
 
     it('many calls are split at the server’s limits', async () => {
       const { revision } = await store.get('a');
-      const writes = Array.from({ length: 300 }, (_, at) => store.put(`many/${at}`, String(at), PATIENT));
+      const writes = Array.from({ length: 300 }, (_, at) => store.put(`many/${at}`, String(at), LONG_TIMEOUT));
       const revisions = new Set((await Promise.all(writes)).map((answer) => answer.revision));
       expect(revisions.size).toBe(3);
       expect(Math.max(...revisions)).toBe(revision + 3);
-      await Promise.all([1, 2, 3].map((at) => store.put(`large/${at}`, 'x'.repeat(900_000), PATIENT)));
+      await Promise.all([1, 2, 3].map((at) => store.put(`large/${at}`, 'x'.repeat(900_000), LONG_TIMEOUT)));
     });
 
     it('writes to the same key keep their order', async () => {
-      const writes = Array.from({ length: 20 }, (_, at) => store.put('same', String(at), PATIENT));
-      const gone = store.delete({ prefix: 'same' }, PATIENT);
-      await Promise.all([...writes, gone, store.put('same/2', 'last', PATIENT)]);
-      expect((await gone).deleted).toBe(1);
+      const writes = Array.from({ length: 20 }, (_, at) => store.put('same', String(at), LONG_TIMEOUT));
+      const deletion = store.delete({ prefix: 'same' }, LONG_TIMEOUT);
+      await Promise.all([...writes, deletion, store.put('same/2', 'last', LONG_TIMEOUT)]);
+      expect((await deletion).deleted).toBe(1);
       expect((await store.range({ prefix: 'same' })).entries.map(({ text }) => text)).toEqual(['last']);
     });
 
-    it('only the refused call fails', async () => {
+    it('only the rejected call fails', async () => {
       const results = await Promise.allSettled([
         store.put('fine/1', '1'),
         store.put('refused', '1', { lease: { id: 77n } as never }),
@@ -71,20 +71,20 @@ export function batchContract(name: string, start: () => Promise<ProxiedServer>)
       expect((await store.get('refused')).entry).toBeNull();
     });
 
-    it('after a lost answer, writes have an unknown outcome and reads are repeated', async () => {
+    it('after a lost response, writes have an unknown outcome and reads are retried', async () => {
       server.proxy.loseAnswerTo('lost value');
-      const results = await Promise.allSettled([store.put('lost', 'lost value', PATIENT), store.get('lost', PATIENT)]);
+      const results = await Promise.allSettled([store.put('lost', 'lost value', LONG_TIMEOUT), store.get('lost', LONG_TIMEOUT)]);
       expect(results).toMatchObject([
         { reason: { code: 'Unknown', outcome: 'unknown' } },
         { status: 'fulfilled', value: { entry: { text: 'lost value' } } },
       ]);
     });
 
-    it('a call ends with its own time or signal', async () => {
+    it('each call in a batch honors its own timeout and signal', async () => {
       const aborted = store.put('own', '1', { signal: AbortSignal.abort() });
       await expect(aborted).rejects.toMatchObject({ code: 'Aborted', outcome: 'notApplied' });
       server.proxy.swallow();
-      const [late, patient] = await Promise.allSettled([store.get('own', { timeout: 50 }), store.get('own', PATIENT)]);
+      const [late, patient] = await Promise.allSettled([store.get('own', { timeout: 50 }), store.get('own', LONG_TIMEOUT)]);
       expect([late.status, patient.status]).toEqual(['rejected', 'fulfilled']);
     });
   });

@@ -1,6 +1,7 @@
 /**
- * Operations on keys that are not UTF-8, as other etcd clients write them. `put` and `del` reject such keys, so these
- * replace the key in a finished operation. This is the one place where the contract tests rely on an operation's fields.
+ * Operations on keys that are not valid UTF-8, which other etcd clients may write. `put` and `del` reject such keys, so
+ * these helpers build an operation first and then overwrite its key. No other contract test code relies on an
+ * operation's fields.
  */
 import { del, type Lease, type Operation, put } from '@polder/client';
 

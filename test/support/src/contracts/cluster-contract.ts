@@ -6,7 +6,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { failureOf } from '../failure.ts';
 import type { ProcessCluster, ProcessMember } from '../process-cluster.ts';
 
-const PATIENT = { timeout: '60s' };
+const LONG_TIMEOUT = { timeout: '60s' };
 /**
  * A client renews after a third of the TTL and gives up at nine tenths, which leaves it 6.8 s to fail over. That covers a
  * split vote (up to 2 s per round) and a connection attempt to the silent member (2 s).
@@ -43,84 +43,84 @@ export function clusterContract(name: string, start: () => Promise<ProcessCluste
     afterEach(() => cluster.repair());
     afterAll(() => cluster.close());
 
-    it.each(FAULTS)('calls and watches continue when the member that they use %s', async (_, cause) => {
+    it.each(FAULTS)('calls and watches continue when the member that they use %s', async (_, injectFault) => {
       await cluster.leader();
       const events: ConnectionEvent[] = [];
-      await using store = await connected(cluster, { onConnection: (event) => events.push(event) });
-      await store.put('faults', 'before', PATIENT);
+      await using store = await connectTo(cluster, { onConnection: (event) => events.push(event) });
+      await store.put('faults', 'before', LONG_TIMEOUT);
       const changes = store.watch('faults')[Symbol.asyncIterator]();
       const first = changes.next();
-      await store.put('faults', 'watched', PATIENT);
+      await store.put('faults', 'watched', LONG_TIMEOUT);
       await first;
       await expect.poll(() => events[0]?.endpoint).toBeTruthy();
       const used = cluster.members.find(({ address }) => address === events[0]?.endpoint);
       if (used === undefined) throw new Error(`No member has the address ${events[0]?.endpoint}.`);
-      await cause(cluster, used);
-      expect((await store.get('faults', PATIENT)).entry?.text).toBe('watched');
-      await store.put('faults', 'after', PATIENT);
+      await injectFault(cluster, used);
+      expect((await store.get('faults', LONG_TIMEOUT)).entry?.text).toBe('watched');
+      await store.put('faults', 'after', LONG_TIMEOUT);
       expect((await changes.next()).value).toMatchObject({ entry: { text: 'after' } });
       expect(events.slice(0, 3).map(({ type }) => type)).toEqual(['up', 'down', 'up']);
       await changes.return?.();
     });
 
-    it('a member without a majority refuses a write at once, so nobody has to wonder whether it happened', async () => {
+    it('a member without a majority rejects writes as notApplied instead of leaving them unknown', async () => {
       const member = await cluster.leader();
-      await using store = await connect([member.address], PATIENT);
-      await store.put('alone', '1', PATIENT);
+      await using store = await connect([member.address], LONG_TIMEOUT);
+      await store.put('alone', '1', LONG_TIMEOUT);
       const others = cluster.members.filter((each) => each !== member);
       for (const other of others) await cluster.pause(other);
-      // Until the member notices, the outcome of a write is open.
+      // Until the member notices that it has lost its quorum, writes have an unknown outcome.
       while ((await failureOf(store.put('alone', '2'))).outcome === 'unknown');
       const error = await failureOf(store.put('alone', '3', { timeout: '1s' }));
       expect(error).toMatchObject({ outcome: 'notApplied' });
       const refused = await failureOf(connect([member.address], { timeout: '1s' }));
       expect(refused).toMatchObject({ code: 'NoLeader' });
       await cluster.repair();
-      await store.put('alone', '4', PATIENT);
+      await store.put('alone', '4', LONG_TIMEOUT);
     });
 
     it('survives the loss of every address that it was given', async () => {
       const [first] = cluster.members;
       if (first === undefined) throw new Error('the cluster has members');
       await cluster.leader();
-      await using store = await connect([first.address], PATIENT);
-      await store.put('learned', '1', PATIENT);
+      await using store = await connect([first.address], LONG_TIMEOUT);
+      await store.put('learned', '1', LONG_TIMEOUT);
       await cluster.kill(first);
-      expect((await store.get('learned', PATIENT)).entry?.text).toBe('1');
+      expect((await store.get('learned', LONG_TIMEOUT)).entry?.text).toBe('1');
     });
 
-    it('a lease outlives its members, and ends with its program', async () => {
-      await using store = await connected(cluster);
+    it('a lease survives leader failures, and ends when the client closes it', async () => {
+      await using store = await connectTo(cluster);
       const lease = await store.lease({ ttl: LEASE_TTL_MS });
-      await store.put('leased', '', { ...PATIENT, lease });
-      for (const [, cause] of FAULTS) {
+      await store.put('leased', '', { ...LONG_TIMEOUT, lease });
+      for (const [, injectFault] of FAULTS) {
         const leader = await cluster.leader();
-        await cause(cluster, leader);
+        await injectFault(cluster, leader);
         // Longer than the TTL, so the lease survives only if the other members renew it.
         const startedMs = performance.now();
         while (performance.now() - startedMs < LEASE_TTL_MS + 1_000) {
-          expect((await store.get('leased', PATIENT)).entry?.lease).toBe(lease.id);
+          expect((await store.get('leased', LONG_TIMEOUT)).entry?.lease).toBe(lease.id);
           expect(lease.lost.aborted).toBe(false);
           await sleep(50);
         }
-        if (cause === pause && bugs.resumedLeaderRevokes) await cluster.kill(leader);
+        if (injectFault === pause && bugs.resumedLeaderRevokes) await cluster.kill(leader);
         await cluster.repair();
       }
       await lease.close();
-      expect((await store.get('leased', PATIENT)).entry).toBeNull();
+      expect((await store.get('leased', LONG_TIMEOUT)).entry).toBeNull();
     });
 
-    it('only `unknown` leaves the outcome of a write open, and a watch reports each write once and in order', async () => {
+    it('only `unknown` writes are in doubt, and a watch reports each write once and in order', async () => {
       await cluster.leader();
-      await using store = await connected(cluster);
+      await using store = await connectTo(cluster);
       const { revision } = await store.get('history');
       const watched = collect(store, revision + 1);
       const outcomes = new Map<string, string>();
-      const writers = await Promise.all([1, 2, 3].map(() => connected(cluster)));
+      const writers = await Promise.all([1, 2, 3].map(() => connectTo(cluster)));
       let isOver = false;
       const writing = writers.map(async (writer, at) => {
-        for (let turn = 0; !isOver; turn++) {
-          const value = `${at}/${turn}`;
+        for (let sequence = 0; !isOver; sequence++) {
+          const value = `${at}/${sequence}`;
           const outcome = await writer.put('history', value, { timeout: '3s' }).then(
             () => 'applied',
             (error: { outcome: string }) => error.outcome,
@@ -128,15 +128,15 @@ export function clusterContract(name: string, start: () => Promise<ProcessCluste
           outcomes.set(value, outcome);
         }
       });
-      for (const [, cause] of [...FAULTS, ...FAULTS]) {
+      for (const [, injectFault] of [...FAULTS, ...FAULTS]) {
         const member = await cluster.leader();
-        await cause(cluster, member);
+        await injectFault(cluster, member);
         await sleep(3_000);
         await cluster.repair();
       }
       isOver = true;
       await Promise.all(writing);
-      await store.put('history', 'end', PATIENT);
+      await store.put('history', 'end', LONG_TIMEOUT);
       const seen = await watched;
       await Promise.all(writers.map((writer) => writer.close()));
       expect(new Set(seen).size).toBe(seen.length);
@@ -150,11 +150,11 @@ export function clusterContract(name: string, start: () => Promise<ProcessCluste
   });
 }
 
-function connected(cluster: ProcessCluster, options: ConnectOptions = {}): Promise<Store> {
-  return connect(cluster.addresses, { ...PATIENT, ...options });
+function connectTo(cluster: ProcessCluster, options: ConnectOptions = {}): Promise<Store> {
+  return connect(cluster.addresses, { ...LONG_TIMEOUT, ...options });
 }
 
-/** Returns what was written to `history`, up to `end`. */
+/** Returns the values written to the key `history`, from revision `from` until the value `end`. */
 async function collect(store: Store, from: number): Promise<string[]> {
   const seen: string[] = [];
   for await (const change of store.watch('history', { from }) as AsyncIterable<Change>) {

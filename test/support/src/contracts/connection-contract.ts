@@ -7,14 +7,14 @@ import { freePort } from '../ports.ts';
 import type { ProxiedServer } from '../proxied-server.ts';
 import { FaultyProxy } from '../proxy.ts';
 
-/** A busy machine may need much longer than the product promises. */
-const PATIENT = { timeout: '60s' };
+/** A generous timeout, because a busy machine may be much slower than the default allows. */
+const LONG_TIMEOUT = { timeout: '60s' };
 
 export function connectionContract(name: string, start: () => Promise<ProxiedServer>): void {
   describe(`a connection to ${name}`, () => {
     let server: ProxiedServer;
-    const connected = (options = {}): Promise<RemoteStore> => {
-      return connect([server.proxy.address], { ...PATIENT, ...options });
+    const openStore = (options = {}): Promise<RemoteStore> => {
+      return connect([server.proxy.address], { ...LONG_TIMEOUT, ...options });
     };
 
     beforeAll(async () => {
@@ -23,9 +23,9 @@ export function connectionContract(name: string, start: () => Promise<ProxiedSer
     afterAll(() => server.close());
 
     it('reads, writes and deletes keys below its prefix', async () => {
-      await using store = await connected({ prefix: 'shop/' });
-      await using all = await connected();
-      const { revision } = await store.put('a', '{"n":1}', PATIENT);
+      await using store = await openStore({ prefix: 'shop/' });
+      await using all = await openStore();
+      const { revision } = await store.put('a', '{"n":1}', LONG_TIMEOUT);
       expect(await store.get('a')).toMatchObject({
         revision,
         entry: { key: 'a', text: '{"n":1}', revision, version: 1 },
@@ -48,7 +48,7 @@ export function connectionContract(name: string, start: () => Promise<ProxiedSer
     });
 
     it('runs a transaction if its conditions hold', async () => {
-      await using store = await connected({ prefix: 'txn/' });
+      await using store = await openStore({ prefix: 'txn/' });
       const found = await store.get('x');
       const first = await store.txn([key('x').isAbsent()], [put('x', '1'), get('x')]);
       expect(first).toMatchObject({ succeeded: true, read: [{ entries: [{ text: '1' }] }] });
@@ -57,8 +57,8 @@ export function connectionContract(name: string, start: () => Promise<ProxiedSer
       expect(await store.txn([key('x').is('1'), key('x').exists()], [])).toMatchObject({ succeeded: true });
     });
 
-    it('refuses wrong arguments before it sends them', async () => {
-      await using store = await connected();
+    it('rejects invalid arguments before it sends them', async () => {
+      await using store = await openStore();
       const wrong = [
         store.put('', 'x'),
         store.put('a', 7 as never),
@@ -75,8 +75,8 @@ export function connectionContract(name: string, start: () => Promise<ProxiedSer
       for (const call of wrong) expect(await failureOf(call)).toMatchObject({ code: 'Misused', outcome: 'notApplied' });
     });
 
-    it('reports what the server refuses, without an effect', async () => {
-      await using store = await connected();
+    it('reports requests that the server rejects as notApplied', async () => {
+      await using store = await openStore();
       const { revision } = await store.put('a', '1');
       const many = Array.from({ length: 129 }, (_, at) => put(`many/${at}`, ''));
       expect(await failureOf(store.txn([], many))).toMatchObject({ code: 'TooLarge', outcome: 'notApplied' });
@@ -90,45 +90,45 @@ export function connectionContract(name: string, start: () => Promise<ProxiedSer
       expect((await store.get('a')).entry).toMatchObject({ text: '1', revision });
     });
 
-    it('repeats reads after a lost connection, and says that the outcome of a write is unknown', async () => {
+    it('retries reads after a lost connection, and says that the outcome of a write is unknown', async () => {
       const events: ConnectionEvent[] = [];
-      await using store = await connected({ onConnection: (event: ConnectionEvent) => events.push(event) });
+      await using store = await openStore({ onConnection: (event: ConnectionEvent) => events.push(event) });
       await store.put('lost', '1');
       const { proxy } = server;
       proxy.loseAnswerTo('lost');
-      expect((await store.get('lost', PATIENT)).entry?.text).toBe('1');
+      expect((await store.get('lost', LONG_TIMEOUT)).entry?.text).toBe('1');
       proxy.loseAnswerTo('new value');
-      const error = await failureOf(store.put('lost', 'new value', PATIENT));
+      const error = await failureOf(store.put('lost', 'new value', LONG_TIMEOUT));
       expect(error).toMatchObject({ code: 'Unknown', outcome: 'unknown' });
-      expect((await store.get('lost', PATIENT)).entry?.text).toBe('new value');
+      expect((await store.get('lost', LONG_TIMEOUT)).entry?.text).toBe('new value');
       expect(events.map(({ type }) => type)).toEqual(['up', 'down', 'up', 'down', 'up']);
       expect(events[1]).toMatchObject({ endpoint: proxy.address, reason: expect.any(String) });
     });
 
-    it('gives up a connection on which the server has fallen silent', async () => {
-      await using store = await connected();
+    it('reconnects when the server stops responding', async () => {
+      await using store = await openStore();
       await store.put('silent', '1');
       server.proxy.swallow();
-      expect((await store.get('silent', PATIENT)).entry?.text).toBe('1');
-      await store.put('silent', '2', PATIENT);
+      expect((await store.get('silent', LONG_TIMEOUT)).entry?.text).toBe('1');
+      await store.put('silent', '2', LONG_TIMEOUT);
     });
 
-    it('waits while the server is away, until the time of the call is up', async () => {
+    it('waits for a server that is down until the call times out', async () => {
       const events: ConnectionEvent[] = [];
-      await using store = await connected({ onConnection: (event: ConnectionEvent) => events.push(event) });
+      await using store = await openStore({ onConnection: (event: ConnectionEvent) => events.push(event) });
       await store.put('away', '1');
       await server.halt();
       await expect.poll(() => events.at(-1)?.type).toBe('down');
       const late = await failureOf(store.put('away', '2', { timeout: 300 }));
       expect(late).toMatchObject({ outcome: 'notApplied' });
-      const waiting = store.put('away', '3', PATIENT);
+      const waiting = store.put('away', '3', LONG_TIMEOUT);
       await server.start();
       await waiting;
       expect((await store.get('away')).entry).toMatchObject({ text: '3', version: 2 });
     });
 
     it('ends a call when its signal is aborted', async () => {
-      await using store = await connected();
+      await using store = await openStore();
       expect(await failureOf(store.put('a', '1', { signal: AbortSignal.abort() }))).toMatchObject({
         code: 'Aborted',
         outcome: 'notApplied',
@@ -141,7 +141,7 @@ export function connectionContract(name: string, start: () => Promise<ProxiedSer
     });
 
     it('frees every socket when it is closed, even twice', async () => {
-      const store = await connected();
+      const store = await openStore();
       const lease = await store.lease({ ttl: '10s' });
       const before = server.proxy.connections;
       const loop = failureOf(store.watch('a')[Symbol.asyncIterator]().next());
@@ -154,7 +154,7 @@ export function connectionContract(name: string, start: () => Promise<ProxiedSer
     });
 
     it('lists its members and their state', async () => {
-      await using store = await connected();
+      await using store = await openStore();
       const [member, ...others] = await store.members();
       expect(others).toEqual([]);
       const statuses = await store.status();
@@ -164,7 +164,7 @@ export function connectionContract(name: string, start: () => Promise<ProxiedSer
     });
   });
 
-  it('connect says what each address answered', async () => {
+  it('a failed connect reports the error for each address', async () => {
     const deadPort = await freePort();
     const dead = `127.0.0.1:${deadPort}`;
     const proxy = await FaultyProxy.start(deadPort);

@@ -12,13 +12,13 @@ type Start = () => Promise<ProxiedServer>;
 const BATCH = 100;
 
 export function copyContract(title: string, [startSource, startTarget]: readonly [Start, Start], keys: number): void {
-  test(`${title}: ${keys} keys, interrupted half-way, then with writes, deletions and compactions until the switch`, async () => {
+  test(`${title}: ${keys} keys, interrupted half-way, then with writes, deletions and compactions until cutover`, async () => {
     const seed = Number(process.env['SEED'] ?? 1);
     const servers = await Promise.all([startSource(), startTarget()]);
     const [source, target] = servers;
     const stores = [await open(source), await open(target)] as const;
     try {
-      await migrate(new Random(seed), servers, stores, keys);
+      await migrate(new RandomOperations(seed), servers, stores, keys);
     } catch (error) {
       throw new Error(`Repeat with SEED=${seed}`, { cause: error });
     } finally {
@@ -31,7 +31,7 @@ export function copyContract(title: string, [startSource, startTarget]: readonly
 const open = ({ proxy }: ProxiedServer): Promise<BasicStore> => connect([proxy.address], { timeout: '60s' });
 
 async function migrate(
-  random: Random,
+  random: RandomOperations,
   [server]: readonly ProxiedServer[],
   [source, target]: readonly [BasicStore, BasicStore],
   keys: number,
@@ -71,18 +71,18 @@ async function migrate(
     more = page.more;
     const plain = page.entries.filter((entry) => entry.lease === 0n);
     const found = await target.range({ from: (page.entries[0] as Entry).keyBytes, to: from });
-    expect(Buffer.compare(contents(found.entries), contents(plain))).toBe(0);
+    expect(Buffer.compare(serializeEntries(found.entries), serializeEntries(plain))).toBe(0);
     compared += plain.length;
   }
   expect(copied.keys).toBe(compared);
 }
 
-function contents(entries: readonly Entry[]): Buffer {
+function serializeEntries(entries: readonly Entry[]): Buffer {
   return Buffer.concat(entries.flatMap(({ keyBytes, bytes }) => [keyBytes, Uint8Array.of(0xff, 0), bytes]));
 }
 
-/** Keys and values with all bytes. */
-class Random {
+/** A seeded generator of operations with arbitrary binary keys and values. */
+class RandomOperations {
   readonly #seed: number;
   #draws = 0;
 
@@ -96,15 +96,15 @@ class Random {
 
   put(index: number, lease: Lease | null): Operation {
     const value = Uint8Array.from({ length: this.below(200) }, () => this.below(256));
-    return putBinary(keyOf(index), value, lease ?? undefined);
+    return putBinary(binaryKey(index), value, lease ?? undefined);
   }
 
   delete(index: number): Operation {
-    return deleteBinary(keyOf(index));
+    return deleteBinary(binaryKey(index));
   }
 }
 
-/** Different for each index. Most are no text. */
-function keyOf(index: number): Uint8Array {
+/** Returns a unique key for each index. Most of these keys are not valid UTF-8. */
+function binaryKey(index: number): Uint8Array {
   return Uint8Array.of(0x6b, (index * 37) & 0xff, index & 0xff, (index >>> 8) & 0xff, index >>> 16);
 }

@@ -1,11 +1,13 @@
-/** Programs in other languages wait in the same queues. `etcdctl` stands for all that use Go's `concurrency`. */
+/**
+ * Checks that locks and elections interoperate with `etcdctl`, and thus with any user of Go's `concurrency` package.
+ */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { connect } from '@polder/client';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { ProxiedServer } from '../proxied-server.ts';
 
-const PATIENT = { timeout: '60s' };
+const LONG_TIMEOUT = { timeout: '60s' };
 
 export function etcdctlContract(name: string, start: () => Promise<ProxiedServer>): void {
   describe(`beside etcdctl on ${name}`, () => {
@@ -15,8 +17,8 @@ export function etcdctlContract(name: string, start: () => Promise<ProxiedServer
     });
     afterAll(() => server.close());
 
-    /** Resolves when the command has written its first line, which it does when it holds the lock or leads. */
-    const holding = async (...command: string[]): Promise<ChildProcess> => {
+    /** Starts `etcdctl` and resolves on its first output, which appears once it holds the lock or is the leader. */
+    const startEtcdctl = async (...command: string[]): Promise<ChildProcess> => {
       const etcdctl = spawn('etcdctl', ['--endpoints', server.proxy.address, ...command], {
         env: { ...process.env, ETCDCTL_API: '3' },
         stdio: ['ignore', 'pipe', 'ignore'],
@@ -24,29 +26,29 @@ export function etcdctlContract(name: string, start: () => Promise<ProxiedServer
       await once(etcdctl.stdout, 'data');
       return etcdctl;
     };
-    const end = async (etcdctl: ChildProcess): Promise<void> => {
+    const stopEtcdctl = async (etcdctl: ChildProcess): Promise<void> => {
       const ended = once(etcdctl, 'exit');
       etcdctl.kill('SIGINT');
       await ended;
     };
 
     it('a lock has one holder', async () => {
-      await using store = await connect([server.proxy.address], { ...PATIENT, prefix: 'shop/' });
-      const other = await holding('lock', 'shop/index');
+      await using store = await connect([server.proxy.address], { ...LONG_TIMEOUT, prefix: 'shop/' });
+      const other = await startEtcdctl('lock', 'shop/index');
       await expect(store.lock('index', { timeout: 0 })).rejects.toMatchObject({ code: 'Timeout' });
       const waiting = store.lock('index');
-      await end(other);
+      await stopEtcdctl(other);
       const held = await waiting;
-      const next = holding('lock', 'shop/index');
+      const next = startEtcdctl('lock', 'shop/index');
       await expect.poll(async () => (await store.range({ prefix: 'index/' })).entries.length).toBe(2);
       expect((await store.txn([held.held], [])).succeeded).toBe(true);
       await held.release();
-      await end(await next);
+      await stopEtcdctl(await next);
     });
 
     it('an election has one leader, whom both sides see', async () => {
-      await using store = await connect([server.proxy.address], { ...PATIENT, prefix: 'shop/' });
-      const other = await holding('elect', 'shop/cron', 'go');
+      await using store = await connect([server.proxy.address], { ...LONG_TIMEOUT, prefix: 'shop/' });
+      const other = await startEtcdctl('elect', 'shop/cron', 'go');
       const seen: (string | undefined)[] = [];
       const stop = new AbortController();
       const watching = (async () => {
@@ -56,13 +58,13 @@ export function etcdctlContract(name: string, start: () => Promise<ProxiedServer
       const leading = store.lead(
         'cron',
         async () => {
-          const observer = await holding('elect', '--listen', 'shop/cron');
-          await end(observer);
+          const observer = await startEtcdctl('elect', '--listen', 'shop/cron');
+          await stopEtcdctl(observer);
         },
         { value: 'node' },
       );
       await expect.poll(async () => (await store.range({ prefix: 'cron/' })).entries.length).toBe(2);
-      await end(other);
+      await stopEtcdctl(other);
       await leading;
       await expect.poll(() => seen).toEqual(['go', 'node', undefined]);
       stop.abort();

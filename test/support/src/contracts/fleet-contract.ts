@@ -1,47 +1,47 @@
-/** Contract tests of what many processes share: permits, scheduled work, the state of a breaker. */
+/** Contract tests of state that many processes share: semaphores, rate limits, schedules and circuit breakers. */
 
 import type { Held } from '@polder/client';
 import { sharedBreaker } from '@polder/resilience';
 import { expect } from 'vitest';
-import { type StartWorld, testsOn } from './world.ts';
+import { type StartWorld, createTestFunction } from './world.ts';
 
 export function fleetContract(start: StartWorld): void {
-  const it = testsOn(start);
+  const it = createTestFunction(start);
 
-  it('`holders` processes have a lock at a time', async (scene) => {
+  it('up to `holders` processes hold a lock concurrently', async (scene) => {
     const stores = [await scene.open(), await scene.open(), await scene.open(), await scene.open()];
-    let [now, most, done] = [0, 0, 0];
+    let [active, maxActive, done] = [0, 0, 0];
     const use = async (held: Held): Promise<void> => {
-      most = Math.max(most, ++now);
-      // The first three wait for each other.
-      await scene.until(() => most === 3);
-      now--;
+      maxActive = Math.max(maxActive, ++active);
+      // Keep the lock until three holders have it concurrently.
+      await scene.until(() => maxActive === 3);
+      active--;
       done++;
       await held.release();
     };
     const all = [...stores, ...stores].map((store) => store.lock('imports', { holders: 3 }).then(use));
     await Promise.all(all);
-    expect([most, done]).toEqual([3, 8]);
+    expect([maxActive, done]).toEqual([3, 8]);
   });
 
   it('a rate limit counts the calls of all processes', async (scene) => {
     const stores = [await scene.open(), await scene.open(), await scene.open()];
-    const taken: number[] = [];
+    const grantTimes: number[] = [];
     const { clock } = scene.world;
     const takes = stores.flatMap((store) => {
       const limit = store.rateLimit('mail-api', { limit: 4, per: '1s' });
-      return [1, 2, 3].map(() => limit.take().then(() => void taken.push(clock.monotonicMs())));
+      return [1, 2, 3].map(() => limit.take().then(() => void grantTimes.push(clock.monotonicMs())));
     });
     await Promise.all(takes);
-    expect(taken).toHaveLength(9);
-    for (const begin of taken) {
-      expect(taken.filter((at) => at >= begin && at < begin + 1_000).length).toBeLessThanOrEqual(4);
+    expect(grantTimes).toHaveLength(9);
+    for (const begin of grantTimes) {
+      expect(grantTimes.filter((at) => at >= begin && at < begin + 1_000).length).toBeLessThanOrEqual(4);
     }
     const limit = stores[0]?.rateLimit('mail-api', { limit: 1, per: '1m' });
     await expect(limit?.take({ timeout: 50 })).rejects.toMatchObject({ code: 'Timeout', outcome: 'notApplied' });
   });
 
-  it('scheduled work runs in one process at a time, and moves on when that ends', async (scene) => {
+  it('scheduled work runs in one process at a time, and fails over when that process stops', async (scene) => {
     const stores = [await scene.open(), await scene.open()];
     const runs: { readonly store: number; readonly token: number }[] = [];
     const stops = stores.map(() => new AbortController());
@@ -62,7 +62,7 @@ export function fleetContract(start: StartWorld): void {
     await schedules[1 - first];
   });
 
-  it('a schedule goes on after errors, and beside one whose name begins with its own', async (scene) => {
+  it('a schedule continues after errors, and is independent of one whose name it prefixes', async (scene) => {
     const store = await scene.open();
     const stop = new AbortController();
     const errors: unknown[] = [];

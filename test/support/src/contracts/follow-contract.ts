@@ -1,19 +1,19 @@
 import type { Entry } from '@polder/client';
 import { expect } from 'vitest';
 import { putBinary } from './binary-keys.ts';
-import { type StartWorld, testsOn } from './world.ts';
+import { type StartWorld, createTestFunction } from './world.ts';
 
-function shown(state: ReadonlyMap<string, Entry> | undefined): string {
+function formatState(state: ReadonlyMap<string, Entry> | undefined): string {
   return [...(state ?? [])].map(([key, { text }]) => `${key}=${text}`).join(' ');
 }
 
 export function followContract(start: StartWorld): void {
-  const it = testsOn(start);
+  const it = createTestFunction(start);
   it('yields everything first, and again after each change', async (scene) => {
     const store = await scene.open();
     await store.put('a/1', 'x');
     const states = store.follow({ prefix: 'a/' })[Symbol.asyncIterator]();
-    const next = async () => shown((await states.next()).value ?? undefined);
+    const next = async () => formatState((await states.next()).value ?? undefined);
     expect(await next()).toBe('a/1=x');
     await store.put('b', 'ignored');
     await store.put('a/2', 'y');
@@ -28,21 +28,21 @@ export function followContract(start: StartWorld): void {
     const states = store.follow({ prefix: 'a/' })[Symbol.asyncIterator]();
     const first = (await states.next()).value;
     const later = store.follow({ prefix: 'a/' })[Symbol.asyncIterator]();
-    // The changes may reach the earlier reader later than the other one. Then it had nothing to skip, and gets more.
+    // If the changes reach the slow reader late, it has nothing to skip. In that case, retry with more changes.
     let seen = 20;
     for (let end = 20; seen === 20 && end <= 200; end += 20) {
       for (let i = end - 19; i <= end; i++) await store.put('a/1', String(i));
-      while (shown((await later.next()).value ?? undefined) !== `a/1=${end}`);
+      while (formatState((await later.next()).value ?? undefined) !== `a/1=${end}`);
       seen = 0;
-      for (let last = ''; last !== `a/1=${end}`; seen++) last = shown((await states.next()).value ?? undefined);
+      for (let last = ''; last !== `a/1=${end}`; seen++) last = formatState((await states.next()).value ?? undefined);
     }
     expect(seen).toBeLessThan(20);
     await later.return?.();
-    expect(shown(first ?? undefined), 'a map does not change while the program uses it').toBe('');
+    expect(formatState(first ?? undefined), 'a map does not change while the program uses it').toBe('');
     await states.return?.();
   });
 
-  it('misses no key after many that are no text', async (scene) => {
+  it('misses no key that sorts after many non-UTF-8 keys', async (scene) => {
     const store = await scene.open();
     for (let part = 0; part < 10; part++) {
       const names = Array.from({ length: 100 }, (_, at) => Uint8Array.of(0x61, 0x2f, 0x80, part, at));
@@ -58,7 +58,7 @@ export function followContract(start: StartWorld): void {
     await states.return?.();
   });
 
-  it('survives a compaction, without keys that are gone', async (scene) => {
+  it('survives a compaction, and drops deleted keys', async (scene) => {
     const [store, other] = [await scene.open(), await scene.open()];
     await store.put('a/1', 'x');
     const states = store.follow({ prefix: 'a/' })[Symbol.asyncIterator]();
@@ -67,11 +67,11 @@ export function followContract(start: StartWorld): void {
     for (const value of ['1', '2', '3']) await other.put('a/2', value);
     await scene.world.compact();
     let last = '';
-    while (last !== 'a/2=3') last = shown((await states.next()).value ?? undefined);
+    while (last !== 'a/2=3') last = formatState((await states.next()).value ?? undefined);
     await states.return?.();
   });
 
-  it('ends with its signal, and with an error when the store is closed', async (scene) => {
+  it('ends when its signal aborts, and throws when the store is closed', async (scene) => {
     const store = await scene.open();
     const controller = new AbortController();
     for await (const _ of store.follow({ prefix: 'a/' }, { signal: controller.signal })) controller.abort();

@@ -3,12 +3,12 @@
 import type { Job, JobEnd } from '@polder/client';
 import { expect } from 'vitest';
 import { isEmpty, work } from './queue-contract.ts';
-import { SkippingClock, type StartWorld, testsOn } from './world.ts';
+import { SkippingClock, type StartWorld, createTestFunction } from './world.ts';
 
 export function jobContract(start: StartWorld): void {
-  const it = testsOn(start);
+  const it = createTestFunction(start);
 
-  it('jobs begin by priority, and then the oldest first', async (scene) => {
+  it('jobs start in order of priority, then of age', async (scene) => {
     const store = await scene.open();
     const queue = store.queue<string>('mail');
     await queue.add('x', { id: 'later', priority: 'high', after: '1h' });
@@ -43,7 +43,7 @@ export function jobContract(start: StartWorld): void {
     expect((await work(scene, store, perform, () => isUrgentDone)).indexOf('urgent')).toBeLessThan(200);
   });
 
-  it('a job keeps its priority after a failed attempt, and after it was given up', async (scene) => {
+  it('a job keeps its priority after a failed attempt, and after failing permanently', async (scene) => {
     const store = await scene.open();
     const queue = store.queue<string>('mail');
     await queue.add('x', { id: 'A', priority: 'low' });
@@ -56,21 +56,21 @@ export function jobContract(start: StartWorld): void {
     expect(await queue.waiting()).toMatchObject([{ id: 'A', priority: 'low', attempt: 0 }]);
   });
 
-  it('as many jobs of a key run at once as they allow, and a long one holds up no other', async (scene) => {
+  it('jobs of one key run up to their concurrency limit, and a slow job blocks no others', async (scene) => {
     const [a, b] = [await scene.open(), await scene.open()];
     const queue = a.queue<number>('mail');
     await queue.addAll(Array.from({ length: 12 }, (_, value) => ({ value, key: 'ann', concurrency: 3 })));
-    let [now, most] = [0, 0];
+    let [active, maxActive] = [0, 0];
     const ended: unknown[] = [];
     const perform = async ({ value }: Job<unknown>): Promise<void> => {
-      most = Math.max(most, ++now);
-      await scene.until(() => most >= 3 && (value !== 0 || ended.length === 11));
+      maxActive = Math.max(maxActive, ++active);
+      await scene.until(() => maxActive >= 3 && (value !== 0 || ended.length === 11));
       await scene.world.clock.sleep(10);
-      now--;
+      active--;
       ended.push(value);
     };
     await Promise.all([a, b].map((store) => work(scene, store, perform, () => isEmpty(a), { concurrency: 8 })));
-    expect([most, new Set(ended).size, ended.length, ended.at(-1)]).toEqual([3, 12, 12, 0]);
+    expect([maxActive, new Set(ended).size, ended.length, ended.at(-1)]).toEqual([3, 12, 12, 0]);
   });
 
   it('adding to a closed store fails, and leaves no unhandled error behind', async (scene) => {
@@ -99,14 +99,14 @@ export function jobContract(start: StartWorld): void {
     ).toEqual(['first', 'second']);
   });
 
-  it('options of a job that cannot be meant are refused', async (scene) => {
+  it('invalid job options are rejected', async (scene) => {
     const queue = (await scene.open()).queue<string>('mail');
     for (const options of [{ concurrency: 2 }, { key: 'ann', concurrency: 101 }, { priority: 1 as never }]) {
       await expect(queue.add('x', options)).rejects.toMatchObject({ code: 'Misused' });
     }
   });
 
-  it('the program decides how long a failed job waits, and which errors are not repeated', async (scene) => {
+  it('the `retry` callback sets the backoff and decides which errors are not retried', async (scene) => {
     const store = await scene.open();
     const queue = store.queue<string>('mail');
     await queue.addAll(['invalid', 'busy'].map((id) => ({ value: id, id })));
@@ -115,11 +115,11 @@ export function jobContract(start: StartWorld): void {
     };
     const retry = (error: unknown) => ((error as Error).message === 'invalid' ? null : '2h');
     const isOver = async () => (await queue.failed()).length === 1 && (await queue.waiting())[0]?.attempt === 1;
-    const begunMs = scene.world.clock.wallMs();
+    const startedMs = scene.world.clock.wallMs();
     expect(await work(scene, store, fail, isOver, { retry })).toEqual(['invalid', 'busy']);
     const details = expect.stringMatching(/^Error: invalid\n +at [^]*\nCaused by: RangeError: the reason/);
     expect(await queue.failed()).toMatchObject([{ id: 'invalid', error: 'invalid', attempts: 1, details }]);
-    expect((await queue.waiting())[0]?.dueMs).toBeGreaterThanOrEqual(begunMs + 7_200_000);
+    expect((await queue.waiting())[0]?.dueMs).toBeGreaterThanOrEqual(startedMs + 7_200_000);
   });
 
   it('a job that takes too long is aborted, and can no longer complete itself', async (scene) => {

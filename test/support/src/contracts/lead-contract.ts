@@ -1,35 +1,35 @@
 import type { Held } from '@polder/client';
 import { expect } from 'vitest';
-import { SkippingClock, type StartWorld, testsOn } from './world.ts';
+import { SkippingClock, type StartWorld, createTestFunction } from './world.ts';
 
-const ended = (signal: AbortSignal): Promise<void> =>
+const untilAborted = (signal: AbortSignal): Promise<void> =>
   new Promise((resolve) => {
     if (signal.aborted) resolve();
     signal.addEventListener('abort', () => resolve(), { once: true });
   });
 
 export function leadContract(start: StartWorld): void {
-  const it = testsOn(start);
-  it('one leads at a time; `leader` shows who', async (scene) => {
+  const it = createTestFunction(start);
+  it('there is one leader at a time, and `leader` reports it', async (scene) => {
     const [a, b, c] = [await scene.open(), await scene.open(), await scene.open()];
-    const shown: (string | null)[] = [];
+    const leaders: (string | null)[] = [];
     const watching = new AbortController();
-    const looking = (async () => {
-      for await (const leader of c.leader('cron', { signal: watching.signal })) shown.push(leader?.value ?? null);
+    const observing = (async () => {
+      for await (const leader of c.leader('cron', { signal: watching.signal })) leaders.push(leader?.value ?? null);
     })();
-    await scene.until(() => shown.length === 1);
+    await scene.until(() => leaders.length === 1);
     const stop = new AbortController();
     let terms = 0;
-    const first = a.lead('cron', ({ signal }) => (terms++, ended(signal)), { value: 'a', signal: stop.signal });
-    await scene.until(() => shown.at(-1) === 'a');
-    const second = b.lead('cron', () => scene.until(() => shown.at(-1) === 'b'), { value: 'b' });
+    const first = a.lead('cron', ({ signal }) => (terms++, untilAborted(signal)), { value: 'a', signal: stop.signal });
+    await scene.until(() => leaders.at(-1) === 'a');
+    const second = b.lead('cron', () => scene.until(() => leaders.at(-1) === 'b'), { value: 'b' });
     await scene.until(async () => (await c.range({ prefix: 'cron/' })).entries.length === 2);
     stop.abort();
     await Promise.all([first, second]);
-    await scene.until(() => shown.at(-1) === null);
+    await scene.until(() => leaders.at(-1) === null);
     watching.abort();
-    await looking;
-    expect([terms, shown]).toEqual([1, [null, 'a', 'b', null]]);
+    await observing;
+    expect([terms, leaders]).toEqual([1, [null, 'a', 'b', null]]);
   });
 
   it('an error while leading reaches the caller, and the next candidate takes over', async (scene) => {
@@ -65,7 +65,7 @@ export function leadContract(start: StartWorld): void {
     let [hasBegun, hasEnded] = [false, false];
     const leading = a.lead('cron', async ({ signal }) => {
       hasBegun = true;
-      await ended(signal);
+      await untilAborted(signal);
       await a.put('last', 'words');
       hasEnded = true;
     });

@@ -1,15 +1,15 @@
 import { type Held, put, type Store } from '@polder/client';
 import { expect } from 'vitest';
-import { losingAnswers, type Scene, SkippingClock, type StartWorld, testsOn } from './world.ts';
+import { withLostResponses, type ContractContext, SkippingClock, type StartWorld, createTestFunction } from './world.ts';
 
-/** The lease of the only key below `name/`. */
-async function leaseOf(store: Store, name: string): Promise<bigint> {
+/** Returns the lease of the only key under `name/`. */
+async function getLease(store: Store, name: string): Promise<bigint> {
   const { entries } = await store.range({ prefix: `${name}/` });
   return entries[0]?.lease ?? 0n;
 }
 
-/** Starts waiting for the lock, and resolves when the store shows that it waits. */
-async function queued(scene: Scene, store: Store, ...input: Parameters<Store['lock']>) {
+/** Requests the lock, and resolves once the waiter's key appears in the store. */
+async function enqueueWaiter(scene: ContractContext, store: Store, ...input: Parameters<Store['lock']>) {
   const span = { prefix: `${input[0]}/` };
   const before = new Set((await store.range(span)).entries.map(({ key }) => key));
   const lock = store.lock(...input);
@@ -25,12 +25,12 @@ async function queued(scene: Scene, store: Store, ...input: Parameters<Store['lo
 }
 
 export function lockContract(start: StartWorld): void {
-  const it = testsOn(start);
-  it('first come, first served, with growing tokens', async (scene) => {
+  const it = createTestFunction(start);
+  it('is granted in FIFO order, with increasing fencing tokens', async (scene) => {
     const [a, b, c] = [await scene.open(), await scene.open(), await scene.open()];
     const first = await a.lock('index');
-    const second = await queued(scene, b, 'index');
-    const third = await queued(scene, c, 'index');
+    const second = await enqueueWaiter(scene, b, 'index');
+    const third = await enqueueWaiter(scene, c, 'index');
     expect([second.state.held, third.state.held]).toEqual([null, null]);
     await first.release();
     const { token } = await second.lock;
@@ -54,7 +54,7 @@ export function lockContract(start: StartWorld): void {
     const held = await store.lock('index', { timeout: 0 });
     await expect(store.lock('index', { timeout: 0 })).rejects.toMatchObject({ code: 'Timeout' });
     const controller = new AbortController();
-    const { lock } = await queued(scene, store, 'index', { signal: controller.signal });
+    const { lock } = await enqueueWaiter(scene, store, 'index', { signal: controller.signal });
     const reason = new Error('enough');
     controller.abort(reason);
     await expect(lock).rejects.toMatchObject({ code: 'Aborted', outcome: 'notApplied', cause: reason });
@@ -66,8 +66,8 @@ export function lockContract(start: StartWorld): void {
   it('a waiter whose lease was revoked joins again, at the end', async (scene) => {
     const [a, b] = [await scene.open(), await scene.open()];
     const first = await a.lock('index', { ttl: '1m' });
-    const second = await queued(scene, b, 'index', { ttl: '6s' });
-    const third = await queued(scene, b, 'index');
+    const second = await enqueueWaiter(scene, b, 'index', { ttl: '6s' });
+    const third = await enqueueWaiter(scene, b, 'index');
     const { entries } = await a.range({ prefix: 'index/' });
     const [, revoked] = entries.toSorted((x, y) => x.createRevision - y.createRevision);
     await scene.world.revoke(revoked?.lease ?? 0n);
@@ -80,14 +80,14 @@ export function lockContract(start: StartWorld): void {
   it('a compaction does not end the wait', async (scene) => {
     const [a, b] = [await scene.open(), await scene.open()];
     const held = await a.lock('index');
-    const { lock } = await queued(scene, b, 'index');
+    const { lock } = await enqueueWaiter(scene, b, 'index');
     for (const value of ['1', '2', '3']) await a.put('other', value);
     await scene.world.compact();
     await held.release();
     await lock;
   });
 
-  it('the first look after a pause shows the loss, and `held` keeps writes out', async (scene) => {
+  it('a paused holder sees the loss as soon as it resumes, and `held` fences its writes', async (scene) => {
     const clock = new SkippingClock(scene.world.clock);
     const [paused, other] = [await scene.open({ clock }), await scene.open()];
     const held = await paused.lock('index', { ttl: '30s' });
@@ -96,7 +96,7 @@ export function lockContract(start: StartWorld): void {
     expect(held.signal.aborted).toBe(true);
     expect(held.signal.reason).toMatchObject({ code: 'LeaseLost' });
     // The server revokes the lease when it expires.
-    await scene.world.revoke(await leaseOf(other, 'index'));
+    await scene.world.revoke(await getLease(other, 'index'));
     const next = await other.lock('index');
     expect(next.token).toBeGreaterThan(held.token);
     expect(await paused.txn([held.held], [put('built', 'late')])).toMatchObject({ succeeded: false });
@@ -104,8 +104,8 @@ export function lockContract(start: StartWorld): void {
   });
 
   const interferences = {
-    'revokes its lease': async ({ world }: Scene, store: Store) => world.revoke(await leaseOf(store, 'index')),
-    'deletes its key': async (_: Scene, store: Store) => void (await store.delete({ prefix: 'index/' })),
+    'revokes its lease': async ({ world }: ContractContext, store: Store) => world.revoke(await getLease(store, 'index')),
+    'deletes its key': async (_: ContractContext, store: Store) => void (await store.delete({ prefix: 'index/' })),
   };
   for (const [what, interfere] of Object.entries(interferences)) {
     it(`its signal is aborted when somebody ${what}`, async (scene) => {
@@ -122,9 +122,9 @@ export function lockContract(start: StartWorld): void {
     });
   }
 
-  it('lost answers change nothing', async (scene) => {
+  it('tolerates lost responses', async (scene) => {
     let calls = 0;
-    const change = (store: Parameters<typeof losingAnswers>[0]) => losingAnswers(store, () => calls++ % 2 === 0);
+    const change = (store: Parameters<typeof withLostResponses>[0]) => withLostResponses(store, () => calls++ % 2 === 0);
     const [a, b] = [await scene.open({ change }), await scene.open({ change })];
     const tokens: number[] = [];
     for (const store of [a, b, a, b]) {
@@ -136,7 +136,7 @@ export function lockContract(start: StartWorld): void {
     expect(tokens).toEqual([...new Set(tokens)].toSorted((x, y) => x - y));
   });
 
-  it('a key without a lease is named instead of waited for', async (scene) => {
+  it('a key without a lease causes an error instead of an endless wait', async (scene) => {
     const store = await scene.open();
     await store.put('index/readme', 'hello');
     await expect(store.lock('index')).rejects.toMatchObject({
@@ -155,7 +155,7 @@ export function lockContract(start: StartWorld): void {
     await expect(a.lock('index')).rejects.toMatchObject({ code: 'Closed', outcome: 'notApplied' });
   });
 
-  it('keys are those of `etcdctl lock`', async (scene) => {
+  it('uses the same key layout as `etcdctl lock`', async (scene) => {
     const store = await scene.open();
     const held = await store.lock('index');
     const { entries } = await store.range({ prefix: '' });

@@ -1,16 +1,16 @@
-/** Contract tests of managing jobs: look-up, bulk actions, replacing, postponing, cancelling running jobs, and rate limits. */
+/** Contract tests of job management: lookup, bulk actions, replacing, postponing, cancelling and rate limits. */
 import type { Job, JobEnd, Queue, Store } from '@polder/client';
 import { describe, expect } from 'vitest';
 import { isEmpty, work } from './queue-contract.ts';
-import { losingAnswers, type Scene, SkippingClock, type StartWorld, testsOn } from './world.ts';
+import { withLostResponses, type ContractContext, SkippingClock, type StartWorld, createTestFunction } from './world.ts';
 
 const HOUR = 3_600_000;
 const MISUSED = { code: 'Misused' };
 
-type Rules = NonNullable<Parameters<Queue<unknown>['add']>[1]>;
-type Test = ReturnType<typeof testsOn>;
+type JobOptions = NonNullable<Parameters<Queue<unknown>['add']>[1]>;
+type Test = ReturnType<typeof createTestFunction>;
 
-const KINDS: readonly (readonly [name: string, rules: Rules])[] = [
+const KINDS: readonly (readonly [name: string, rules: JobOptions])[] = [
   ['plain', {}],
   ['keyed', { key: 'ann/1' }],
   ['prioritized', { priority: 'high' }],
@@ -18,7 +18,7 @@ const KINDS: readonly (readonly [name: string, rules: Rules])[] = [
 ];
 
 export function managementContract(start: StartWorld): void {
-  const it = testsOn(start);
+  const it = createTestFunction(start);
   for (const [kind, rules] of KINDS) {
     describe(kind, () => {
       lookUpContract(it, rules);
@@ -35,7 +35,7 @@ export function managementContract(start: StartWorld): void {
 }
 
 /** Opens a client whose wall clock is behind. */
-export function openInThePast(scene: Scene, agoMs: number): Promise<Store> {
+export function openInThePast(scene: ContractContext, agoMs: number): Promise<Store> {
   const clock = new SkippingClock(scene.world.clock);
   clock.wallMs = () => scene.world.clock.wallMs() - agoMs;
   return scene.open({ clock });
@@ -46,14 +46,14 @@ function reject(): Promise<never> {
 }
 
 /** Adds jobs whose value is their id, and lets them fail. */
-async function fail(scene: Scene, store: Store, ids: readonly string[], rules: Rules = {}): Promise<void> {
+async function addFailedJobs(scene: ContractContext, store: Store, ids: readonly string[], rules: JobOptions = {}): Promise<void> {
   const queue = store.queue('mail');
   await queue.addAll(ids.map((id) => ({ ...rules, id, value: id })));
   await work(scene, store, reject, () => isEmpty(store), { attempts: 1, concurrency: 16 });
 }
 
-/** Works the queue off, and returns the values in the order of their starts. */
-async function drain(scene: Scene, store: Store): Promise<readonly unknown[]> {
+/** Runs a worker until the queue is empty, and returns the job values in start order. */
+async function drain(scene: ContractContext, store: Store): Promise<readonly unknown[]> {
   const values: unknown[] = [];
   await work(
     scene,
@@ -73,7 +73,7 @@ function expectBetween(ms: number | undefined, fromMs: number, toMs: number): vo
   expect(ms).toBeLessThanOrEqual(Math.ceil(toMs));
 }
 
-function lookUpContract(it: Test, rules: Rules): void {
+function lookUpContract(it: Test, rules: JobOptions): void {
   it('Q11: `get` follows a job from its add to its completion, and agrees with the lists', async (scene) => {
     const { clock } = scene.world;
     const [store, observer] = [await scene.open(), await scene.open()];
@@ -132,13 +132,13 @@ function lookUpContract(it: Test, rules: Rules): void {
   });
 }
 
-function bulkContract(it: Test, rules: Rules): void {
+function bulkContract(it: Test, rules: JobOptions): void {
   it('`retryAll` requeues each failed job once, with its rules, and `discardAll` frees the ids', async (scene) => {
     const store = await scene.open();
     const queue = store.queue('mail');
     const ids = ['A', 'B/2', 'Ç'];
     expect([await queue.retryAll(), await queue.discardAll()]).toEqual([0, 0]);
-    await fail(scene, store, ids, rules);
+    await addFailedJobs(scene, store, ids, rules);
     for (let round = 0; round < 2; round++) {
       expect([await queue.retryAll(), await queue.retryAll(), await queue.discardAll()]).toEqual([3, 0, 0]);
       for (const id of ids) {
@@ -159,7 +159,7 @@ function largeBulkContract(it: Test): void {
       ['day', 24 * HOUR],
       ['now', 0],
     ] as const) {
-      await fail(scene, await openInThePast(scene, agoMs), [id]);
+      await addFailedJobs(scene, await openInThePast(scene, agoMs), [id]);
     }
     const store = await scene.open();
     await store.put('queues/mail/failed/legacy', '{"value":1,"error":"no"}');
@@ -174,7 +174,7 @@ function largeBulkContract(it: Test): void {
 
   it('Q1: concurrent bulk actions handle each of many failed jobs once, and spare other queues', async (scene) => {
     const [a, b] = [await scene.open(), await scene.open()];
-    await fail(
+    await addFailedJobs(
       scene,
       a,
       Array.from({ length: 300 }, (_, at) => `job ${at}`),
@@ -192,13 +192,13 @@ function largeBulkContract(it: Test): void {
     const store = await scene.open();
     const queue = store.queue('mail');
     for (let at = 0; at < 8; at++) await queue.add('x'.repeat(600_000));
-    await fail(scene, store, []);
+    await addFailedJobs(scene, store, []);
     expect([await queue.retryAll(), (await queue.status()).waiting]).toEqual([8, 8]);
   });
 
   it('`retryAll` ends although a worker fails its jobs again meanwhile', async (scene) => {
     const store = await scene.open();
-    await fail(
+    await addFailedJobs(
       scene,
       store,
       Array.from({ length: 150 }, (_, at) => `job ${at}`),
@@ -213,20 +213,20 @@ function largeBulkContract(it: Test): void {
 
   it('Q1: `retryAll` can be called again after a lost response, and requeues no job twice', async (scene) => {
     const store = await scene.open();
-    await fail(scene, store, ['A', 'B'], { key: 'ann' });
+    await addFailedJobs(scene, store, ['A', 'B'], { key: 'ann' });
     let losses = 1;
-    const lossy = await scene.open({ change: (basic) => losingAnswers(basic, () => losses-- > 0) });
+    const lossy = await scene.open({ change: (basic) => withLostResponses(basic, () => losses-- > 0) });
     await Promise.allSettled([lossy.queue('mail').retryAll()]);
     await lossy.queue('mail').retryAll();
     expect(await drain(scene, store)).toEqual(['A', 'B']);
   });
 }
 
-function replaceContract(it: Test, rules: Rules): void {
+function replaceContract(it: Test, rules: JobOptions): void {
   it('`replace` debounces: only the last value runs, at the last due time', async (scene) => {
     const store = await scene.open();
     const queue = store.queue('mail');
-    const replace = async (value: number, more: Rules = {}): Promise<boolean> =>
+    const replace = async (value: number, more: JobOptions = {}): Promise<boolean> =>
       (await queue.add(value, { ...rules, id: 'A', replace: true, ...more })).isNew;
     expect([await replace(1), await replace(2, { after: '1h' })]).toEqual([true, false]);
     const beforeMs = scene.world.clock.wallMs();
@@ -257,7 +257,7 @@ function replaceContract(it: Test, rules: Rules): void {
     let writes = 0;
     const [a, b] = [
       await scene.open(),
-      await scene.open({ change: (basic) => losingAnswers(basic, () => ++writes === 2) }),
+      await scene.open({ change: (basic) => withLostResponses(basic, () => ++writes === 2) }),
     ];
     const replace = (store: Store, value: number) =>
       store.queue('mail').add(value, { ...rules, id: 'A', replace: true });
@@ -268,8 +268,8 @@ function replaceContract(it: Test, rules: Rules): void {
   });
 }
 
-function postponeContract(it: Test, rules: Rules): void {
-  it('Q3: a postponed job waits for its time, and is never charged', async (scene) => {
+function postponeContract(it: Test, rules: JobOptions): void {
+  it('Q3: a postponed job waits for its time, and uses up no attempt', async (scene) => {
     const store = await scene.open();
     const queue = store.queue('mail');
     await queue.add(1, { ...rules, id: 'A' });
@@ -307,7 +307,7 @@ function postponeContract(it: Test, rules: Rules): void {
     ]);
   });
 
-  it('Q2: `postpone` neither excuses an error, nor revives a job whose `done` was committed', async (scene) => {
+  it('Q2: `postpone` neither hides an error, nor revives a job whose `done` was committed', async (scene) => {
     const store = await scene.open();
     await store.queue('mail').addAll(['throws', 'commits'].map((id) => ({ ...rules, id, value: 1 })));
     const perform = async (job: Job<unknown>): Promise<void> => {
@@ -319,7 +319,7 @@ function postponeContract(it: Test, rules: Rules): void {
   });
 }
 
-function cancelContract(it: Test, rules: Rules): void {
+function cancelContract(it: Test, rules: JobOptions): void {
   it('cancelling a running job aborts it, fences it, and does not retry it, however it ends', async (scene) => {
     const [store, operator] = [await scene.open(), await scene.open()];
     const queue = operator.queue('mail');
@@ -351,14 +351,14 @@ function cancelContract(it: Test, rules: Rules): void {
   it('`cancel` with `running` also removes a waiting job, but no failed one', async (scene) => {
     const store = await scene.open();
     const queue = store.queue('mail');
-    await fail(scene, store, ['failed'], rules);
+    await addFailedJobs(scene, store, ['failed'], rules);
     await queue.addAll(['A', 'B'].map((id) => ({ ...rules, id, value: id })));
     for (const id of ['A', 'failed', 'unknown']) expect(await queue.cancel(id, { running: true })).toBe(id === 'A');
     expect([await drain(scene, store), (await queue.failed()).length]).toEqual([['B'], 1]);
   });
 }
 
-function rateLimitContract(it: Test, rules: Rules): void {
+function rateLimitContract(it: Test, rules: JobOptions): void {
   it('workers together start no more attempts than the rate limit allows, retries included', async (scene) => {
     const stores = [await scene.open(), await scene.open(), await scene.open()] as const;
     const queue = stores[0].queue('mail');
@@ -414,7 +414,7 @@ function groupContract(it: Test): void {
 function argumentContract(it: Test): void {
   it('rejects invalid arguments, and changes nothing', async (scene) => {
     const store = await scene.open();
-    await fail(scene, store, ['failed']);
+    await addFailedJobs(scene, store, ['failed']);
     const queue = store.queue('mail');
     await queue.add(1, { id: 'A' });
     const bulkOptions = [

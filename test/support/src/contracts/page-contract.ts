@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { type BasicStore, put, type Store } from '@polder/client';
 import { queueMetrics, queuePage } from '@polder/client/queue-page';
 import { afterAll, describe, expect } from 'vitest';
-import { type Scene, SkippingClock, type StartWorld, testsOn } from './world.ts';
+import { type ContractContext, SkippingClock, type StartWorld, createTestFunction } from './world.ts';
 
 interface Reply {
   readonly status: number;
@@ -13,13 +13,13 @@ interface Reply {
   readonly body: string;
 }
 
-/** `address`: a path or a query. Unlike `fetch`, it can send every header that a browser sends. */
-type Ask = (address: string, method?: string, headers?: Readonly<Record<string, string>>) => Promise<Reply>;
+/** Sends an HTTP request. `address` is a path or a query string. Unlike `fetch`, it can set any browser header. */
+type SendRequest = (address: string, method?: string, headers?: Readonly<Record<string, string>>) => Promise<Reply>;
 
 export const FROM_PAGE = { 'sec-fetch-site': 'same-origin' } as const;
 
-/** Returns what starts servers on loopback, which end after the tests. */
-export function servers(): (listener: RequestListener, path?: string) => Promise<Ask> {
+/** Returns a function that starts HTTP servers on loopback. They are closed after the tests. */
+export function useServers(): (listener: RequestListener, path?: string) => Promise<SendRequest> {
   const started: Server[] = [];
   afterAll(() => {
     for (const server of started) server.close();
@@ -42,31 +42,31 @@ export function servers(): (listener: RequestListener, path?: string) => Promise
   };
 }
 
-const unescaped = (markup: string): string =>
+const unescapeHtml = (markup: string): string =>
   markup.replace(/&#(\d+);/g, (_, code: string) => String.fromCharCode(Number(code)));
 
-/** Returns what a person reads. */
-export function textOf({ body }: Reply): string {
+/** Returns the visible text of the page. */
+export function visibleText({ body }: Reply): string {
   const [, main = ''] = /<main>(.*)<\/main>/s.exec(body) ?? [];
-  return unescaped(main.replace(/<\/?(span|bdi|time)[^>]*>/g, '').replace(/<[^>]*>/g, ' ')).replace(/\s+/g, ' ');
+  return unescapeHtml(main.replace(/<\/?(span|bdi|time)[^>]*>/g, '').replace(/<[^>]*>/g, ' ')).replace(/\s+/g, ' ');
 }
 
 /** Returns the address of the first button or link with this label. */
-export function addressIn({ body }: Reply, label: string): string {
+export function findTarget({ body }: Reply, label: string): string {
   const [, address] = new RegExp(`(?:action|href)="([^"]*)">(?:<button>)?${label}<`).exec(body) ?? [];
   if (address === undefined) throw new Error(`The page has no "${label}".`);
-  return unescaped(address);
+  return unescapeHtml(address);
 }
 
-/** Presses a button, and follows to the next page. */
-export async function press(ask: Ask, page: Reply, label: string): Promise<Reply> {
-  const { status, headers } = await ask(addressIn(page, label), 'POST');
+/** Submits a button's form and follows the redirect. */
+export async function press(send: SendRequest, page: Reply, label: string): Promise<Reply> {
+  const { status, headers } = await send(findTarget(page, label), 'POST');
   expect(status).toBe(303);
-  return ask(headers.location ?? '');
+  return send(headers.location ?? '');
 }
 
-/** Adds a job, and lets a worker give it up. */
-async function fail(scene: Scene, store: Store, name: string, id: string, error: Error): Promise<void> {
+/** Adds a job and runs a worker that fails it permanently. */
+async function addFailedJob(scene: ContractContext, store: Store, name: string, id: string, error: Error): Promise<void> {
   const queue = store.queue(name);
   await queue.add({ to: id }, { id });
   const stop = new AbortController();
@@ -76,7 +76,7 @@ async function fail(scene: Scene, store: Store, name: string, id: string, error:
   await working;
 }
 
-/** Stores failed jobs, and no other key of their queue. */
+/** Writes failed jobs directly, without creating any other key of their queue. */
 async function storeFailed(store: Store, name: string, ids: readonly string[]): Promise<void> {
   // Released versions store failed jobs under the same keys, so this layout is fixed.
   const failed = `queues/${name}/failed/`;
@@ -86,8 +86,10 @@ async function storeFailed(store: Store, name: string, ids: readonly string[]): 
   );
 }
 
-/** A store that tells how many entries it has read, and how many it had to count for that. */
-function metered(store: BasicStore): { store: BasicStore; read: number; counted: number } {
+/**
+ * Wraps a store to record how many entries its range reads return (`read`) and how many keys they match (`counted`).
+ */
+function createMeteredStore(store: BasicStore): { store: BasicStore; read: number; counted: number } {
   const record = ({ entries, count }: Awaited<ReturnType<BasicStore['range']>>): void => {
     meter.read += entries.length;
     meter.counted += count;
@@ -106,11 +108,11 @@ function metered(store: BasicStore): { store: BasicStore; read: number; counted:
   return meter;
 }
 
-const everybody = { allow: () => true };
+const allowAll = { allow: () => true };
 
 export function pageContract(name: string, start: StartWorld): void {
   describe.concurrent(`the queue page on ${name}`, () => {
-    const serve = servers();
+    const serve = useServers();
     buttonContract(start, serve);
     listContract(start, serve);
     sizeContract(start, serve);
@@ -118,25 +120,25 @@ export function pageContract(name: string, start: StartWorld): void {
   });
 }
 
-type Serve = ReturnType<typeof servers>;
+type Serve = ReturnType<typeof useServers>;
 
 function buttonContract(start: StartWorld, serve: Serve): void {
-  const test = testsOn(start);
+  const test = createTestFunction(start);
 
   test('shows the whole error of a failed job, and retries or discards the job', async (scene) => {
     const store = await scene.open();
     const message = `${'long '.repeat(200)}end of the message`;
-    await fail(scene, store, 'mail', 'a/1', new Error(message, { cause: new Error('connection refused') }));
-    await fail(scene, store, 'mail', 'b&2', new Error('bounced'));
-    const ask = await serve(queuePage(store, everybody));
-    const page = await ask('?queue=mail&list=failed');
-    expect(textOf(page)).toMatch(
+    await addFailedJob(scene, store, 'mail', 'a/1', new Error(message, { cause: new Error('connection refused') }));
+    await addFailedJob(scene, store, 'mail', 'b&2', new Error('bounced'));
+    const send = await serve(queuePage(store, allowAll));
+    const page = await send('?queue=mail&list=failed');
+    expect(visibleText(page)).toMatch(
       /a\/1 failed .* 1 attempt .* end of the message at .* Caused by: Error: connection refused/,
     );
-    const retried = await press(ask, page, 'Retry');
-    expect(textOf(retried)).toContain('1 Waiting 0 Running 1 Failed The job waits again');
-    expect(textOf(await press(ask, page, 'Retry'))).toContain('Nothing changed');
-    expect(textOf(await press(ask, retried, 'Discard this job'))).toContain('The job is discarded.');
+    const retried = await press(send, page, 'Retry');
+    expect(visibleText(retried)).toContain('1 Waiting 0 Running 1 Failed The job waits again');
+    expect(visibleText(await press(send, page, 'Retry'))).toContain('Nothing changed');
+    expect(visibleText(await press(send, retried, 'Discard this job'))).toContain('The job is discarded.');
     expect(await store.queue('mail').waiting()).toMatchObject([{ id: 'a/1', value: { to: 'a/1' } }]);
     expect(await store.queue('mail').failed()).toEqual([]);
   });
@@ -146,20 +148,20 @@ function buttonContract(start: StartWorld, serve: Serve): void {
     const queue = store.queue('mail');
     await queue.add(1, { id: 'first', priority: 'high' });
     await queue.add(2, { id: 'second', after: '90m' });
-    const ask = await serve(queuePage(store, everybody));
-    const page = await ask('?queue=mail');
-    expect(textOf(page)).toMatch(/No worker runs.* first has waited .* high priority .* second due in \d+ min/);
-    const paused = await press(ask, await press(ask, page, 'Cancel this job'), 'Pause');
+    const send = await serve(queuePage(store, allowAll));
+    const page = await send('?queue=mail');
+    expect(visibleText(page)).toMatch(/No worker runs.* first has waited .* high priority .* second due in \d+ min/);
+    const paused = await press(send, await press(send, page, 'Cancel this job'), 'Pause');
     expect(await queue.status()).toEqual({ waiting: 1, running: 0, isPaused: true });
-    expect(textOf(paused)).toContain('Paused: workers take no jobs. No job is ready.');
-    expect(textOf(await press(ask, page, 'Cancel this job'))).toContain('The job is not cancelled');
-    await press(ask, paused, 'Resume');
+    expect(visibleText(paused)).toContain('Paused: workers take no jobs. No job is ready.');
+    expect(visibleText(await press(send, page, 'Cancel this job'))).toContain('The job is not cancelled');
+    await press(send, paused, 'Resume');
     expect(await queue.status()).toEqual({ waiting: 1, running: 0, isPaused: false });
   });
 }
 
 function listContract(start: StartWorld, serve: Serve): void {
-  const test = testsOn(start);
+  const test = createTestFunction(start);
 
   test('shows running jobs with their progress', async (scene) => {
     const store = await scene.open();
@@ -175,13 +177,13 @@ function listContract(start: StartWorld, serve: Serve): void {
       { signal: stop.signal },
     );
     await reported.promise;
-    const ask = await serve(queuePage(store, everybody));
-    const [all, running] = [await ask(''), await ask('?queue=video&list=running')];
+    const send = await serve(queuePage(store, allowAll));
+    const [all, running] = [await send(''), await send('?queue=video&list=running')];
     stop.abort();
     end.resolve();
     await working;
-    expect(textOf(all)).toContain('video 0 1 0 – 1');
-    expect(textOf(running)).toMatch(/1 worker runs.* film running for .* · attempt 1 · key ann 300 of 1,200/);
+    expect(visibleText(all)).toContain('video 0 1 0 – 1');
+    expect(visibleText(running)).toMatch(/1 worker runs.* film running for .* · attempt 1 · key ann 300 of 1,200/);
   });
 
   test('finds every queue, whatever its name and whichever of its keys exist', async (scene) => {
@@ -207,24 +209,24 @@ function listContract(start: StartWorld, serve: Serve): void {
 }
 
 function sizeContract(start: StartWorld, serve: Serve): void {
-  const test = testsOn(start);
+  const test = createTestFunction(start);
   const JOBS = 2_000;
 
   test('reads only the front of a long queue, and counts it once for the list of queues', async (scene) => {
     const store = await scene.open();
-    // Each add has a time limit, which the last of all of them together would miss on a busy machine.
+    // Add in batches: if all jobs were added concurrently, the last ones would time out on a busy machine.
     for (let first = 0; first < JOBS; first += 100) {
       await Promise.all(Array.from({ length: 100 }, (_, at) => store.queue('long').add(first + at)));
     }
     for (const name of ['a', 'b', 'z']) await store.queue(name).add(1);
-    const meter = metered(store);
-    const ask = await serve(queuePage(meter.store, everybody));
-    expect(textOf(await ask(''))).toContain('2,003 jobs waiting');
+    const meter = createMeteredStore(store);
+    const send = await serve(queuePage(meter.store, allowAll));
+    expect(visibleText(await send(''))).toContain('2,003 jobs waiting');
     meter.counted = 0;
-    await ask('');
+    await send('');
     expect(meter.counted).toBe(JOBS + 3);
-    expect(textOf(await ask('?queue=long'))).toContain('These are the first 50 of 2,000.');
-    expect((await ask('?queue=long&do=cancel&id=gone', 'POST')).headers.location).toContain('no-cancel');
+    expect(visibleText(await send('?queue=long'))).toContain('These are the first 50 of 2,000.');
+    expect((await send('?queue=long&do=cancel&id=gone', 'POST')).headers.location).toContain('no-cancel');
     expect(meter.read).toBeLessThan(JOBS / 4);
   });
 
@@ -232,21 +234,21 @@ function sizeContract(start: StartWorld, serve: Serve): void {
     const store = await scene.open();
     const ids = Array.from({ length: 120 }, (_, at) => `job ${String(at).padStart(3, '0')}`);
     await storeFailed(store, 'mail', ids);
-    const meter = metered(store);
-    const ask = await serve(queuePage(meter.store, everybody));
-    const idsIn = (page: Reply): string[] => textOf(page).match(/job \d{3}/g) ?? [];
-    const first = await ask('?queue=mail&list=failed');
+    const meter = createMeteredStore(store);
+    const send = await serve(queuePage(meter.store, allowAll));
+    const idsIn = (page: Reply): string[] => visibleText(page).match(/job \d{3}/g) ?? [];
+    const first = await send('?queue=mail&list=failed');
     expect(meter.read).toBeLessThan(60);
-    const second = await ask(addressIn(first, 'Next page'));
-    const third = await ask(addressIn(second, 'Next page'));
+    const second = await send(findTarget(first, 'Next page'));
+    const third = await send(findTarget(second, 'Next page'));
     expect([first, second, third].flatMap(idsIn)).toEqual(ids);
-    expect(textOf(third)).not.toContain('Next page');
-    expect(idsIn(await ask('?queue=mail&list=failed&from=job+118'))).toEqual(['job 118', 'job 119']);
+    expect(visibleText(third)).not.toContain('Next page');
+    expect(idsIn(await send('?queue=mail&list=failed&from=job+118'))).toEqual(['job 118', 'job 119']);
   });
 }
 
 function metricsContract(start: StartWorld): void {
-  testsOn(start)('gives the counts as Prometheus text, in which only ready jobs have an age', async (scene) => {
+  createTestFunction(start)('gives the counts as Prometheus text, in which only ready jobs have an age', async (scene) => {
     const clock = new SkippingClock(scene.world.clock);
     clock.skip(-3_600_000);
     const anHourAgo = await scene.open({ clock });

@@ -1,20 +1,20 @@
 import { type Job, put, type Store, type Transaction } from '@polder/client';
 import { expect } from 'vitest';
-import { losingAnswers, type Scene, SkippingClock, type StartWorld, testsOn } from './world.ts';
+import { withLostResponses, type ContractContext, SkippingClock, type StartWorld, createTestFunction } from './world.ts';
 
-/** Works until `isDone`, and returns the ids of the jobs in the order in which they began. */
+/** Runs a worker until `isDone` returns true, and returns the job ids in start order. */
 export async function work(
-  scene: Scene,
+  scene: ContractContext,
   store: Store,
   perform: (job: Job<unknown>) => unknown,
   isDone: () => boolean | Promise<boolean>,
   options: object = {},
 ): Promise<readonly string[]> {
   const stop = new AbortController();
-  const begun: string[] = [];
+  const started: string[] = [];
   const working = store.queue('mail').work(
     (job) => {
-      begun.push(job.id);
+      started.push(job.id);
       return perform(job);
     },
     { signal: stop.signal, ...options },
@@ -22,7 +22,7 @@ export async function work(
   await Promise.race([scene.until(isDone), working]);
   stop.abort();
   await working;
-  return begun;
+  return started;
 }
 
 /** Whether no job waits or runs. */
@@ -34,7 +34,7 @@ export async function isEmpty(store: Pick<Store, 'range'>): Promise<boolean> {
 }
 
 export function queueContract(start: StartWorld): void {
-  const it = testsOn(start);
+  const it = createTestFunction(start);
 
   it('each job is done by one of the workers', async (scene) => {
     const stores = [await scene.open(), await scene.open(), await scene.open()];
@@ -63,7 +63,7 @@ export function queueContract(start: StartWorld): void {
     expect(await isEmpty(store)).toBe(true);
   });
 
-  it('a job that fails begins again, and is listed with its error after the last attempt', async (scene) => {
+  it('a job that fails is retried, and is listed with its error after the last attempt', async (scene) => {
     const store = await scene.open();
     const queue = store.queue<string>('mail');
     await queue.add('x', { id: 'bad' });
@@ -105,7 +105,7 @@ export function queueContract(start: StartWorld): void {
         const workers = (await other.range({ prefix: 'queues/mail/workers.v3/' })).entries;
         clock.skip(60_000);
         seen.push(`lost ${signal.aborted}`);
-        // The worker may have been faster.
+        // The worker may already have revoked the lease itself.
         await scene.world.revoke(workers[0]?.lease ?? 0n).catch(() => undefined);
         await scene.until(() => isTakenOver);
         throw new Error('ignored');
@@ -179,13 +179,13 @@ export function queueContract(start: StartWorld): void {
     expect(await addAll('A', 'A')).toEqual([true, false]);
     expect(await addAll('A', 'B', 'C')).toEqual([false, true, false]);
     expect(await queue.add('x', { id: 'B' })).toEqual({ id: 'B', isNew: false });
-    const begun = await work(
+    const started = await work(
       scene,
       store,
       () => undefined,
       () => isEmpty(store),
     );
-    expect(begun.toSorted()).toEqual(['A', 'B', 'C']);
+    expect(started.toSorted()).toEqual(['A', 'B', 'C']);
   });
 
   for (const once of [false, true]) {
@@ -200,18 +200,18 @@ export function queueContract(start: StartWorld): void {
     });
   }
 
-  it('a single worker begins jobs in their order, but for those that run at the same time', async (scene) => {
+  it('a single worker starts jobs in order, apart from reordering among concurrent jobs', async (scene) => {
     const store = await scene.open();
     const queue = store.queue<number>('mail');
     for (let at = 0; at < 100; at++) await queue.add(at);
-    const begun: number[] = [];
+    const started: number[] = [];
     const perform = async ({ value }: Job<unknown>): Promise<void> => {
-      begun.push(value as number);
+      started.push(value as number);
       await scene.world.clock.sleep(5);
     };
     await work(scene, store, perform, () => isEmpty(store), { concurrency: 8 });
-    const overtaken = begun.map((value, at) => begun.slice(0, at).filter((other) => other > value).length);
-    expect(begun).toHaveLength(100);
+    const overtaken = started.map((value, at) => started.slice(0, at).filter((other) => other > value).length);
+    expect(started).toHaveLength(100);
     expect(Math.max(...overtaken)).toBeLessThan(8);
   });
 
@@ -224,13 +224,13 @@ export function queueContract(start: StartWorld): void {
     expect(await queue.status()).toMatchObject({ waiting: 14 });
     const running = new Set<number>();
     const ended: number[] = [];
-    let most = 0;
+    let maxRunning = 0;
     const perform = async ({ value, attempt, held, done }: Job<unknown>): Promise<void> => {
       const at = value as number;
       if (at < 12) expect([...running].filter((other) => other < 12 && other % 3 === at % 3)).toEqual([]);
       running.add(at);
-      most = Math.max(most, running.size);
-      await scene.until(() => most > 2);
+      maxRunning = Math.max(maxRunning, running.size);
+      await scene.until(() => maxRunning > 2);
       await scene.world.clock.sleep(20);
       running.delete(at);
       if (at === 1 && attempt === 1) throw new Error('again');
@@ -239,41 +239,41 @@ export function queueContract(start: StartWorld): void {
     };
     const options = { concurrency: 8 };
     await Promise.all([a, b].map((store) => work(scene, store, perform, () => isEmpty(a), options)));
-    const inLine = (line: number) => ended.filter((at) => at < 12 && at % 3 === line);
-    expect([0, 1, 2].map(inLine)).toEqual([0, 1, 2].map((line) => [line, line + 3, line + 6, line + 9]));
+    const endedInGroup = (group: number) => ended.filter((at) => at < 12 && at % 3 === group);
+    expect([0, 1, 2].map(endedInGroup)).toEqual([0, 1, 2].map((group) => [group, group + 3, group + 6, group + 9]));
     expect(ended).toHaveLength(14);
-    expect(most).toBeGreaterThan(2);
+    expect(maxRunning).toBeGreaterThan(2);
   });
 
-  it('jobs that wait for others of their key can be listed, cancelled and rescheduled, and failed ones wait again', async (scene) => {
+  it('jobs queued behind their key can be listed, cancelled and rescheduled, and retried ones go last', async (scene) => {
     const store = await scene.open();
     const queue = store.queue<string>('mail');
     for (const id of ['1', '2', '3', '4', '5']) await queue.add('x', { id, key: 'ann' });
     await queue.add('x', { id: 'later', key: 'ann', after: '1h' });
     const end = Promise.withResolvers<void>();
-    const begun: string[] = [];
+    const started: string[] = [];
     const perform = async ({ id }: Job<unknown>): Promise<void> => {
-      begun.push(id);
+      started.push(id);
       if (id === '1') await end.promise;
-      if (id === '2' && begun.filter((other) => other === '2').length === 1) throw new Error('no');
+      if (id === '2' && started.filter((other) => other === '2').length === 1) throw new Error('no');
     };
     const working = work(scene, store, perform, () => isEmpty(store), { concurrency: 2, attempts: 1 });
-    await scene.until(() => begun.length > 0);
+    await scene.until(() => started.length > 0);
     expect((await queue.waiting()).map(({ id, key }) => [id, key])).toContainEqual(['5', 'ann']);
     expect([await queue.cancel('3'), await queue.cancel('3')]).toEqual([true, false]);
     expect(await queue.reschedule('4', { after: 0 })).toBe(true);
     expect(await queue.reschedule('later', { after: '50ms' })).toBe(true);
     end.resolve();
     await working;
-    expect(begun).toEqual(['1', '2', '5', '4', 'later']);
+    expect(started).toEqual(['1', '2', '5', '4', 'later']);
     expect(await queue.failed()).toMatchObject([{ id: '2', key: 'ann' }]);
     await queue.add('x', { id: 'last', key: 'ann' });
     await queue.retry('2');
     await work(scene, store, perform, () => isEmpty(store));
-    expect(begun.slice(5)).toEqual(['last', '2']);
+    expect(started.slice(5)).toEqual(['last', '2']);
   });
 
-  it('a job may fail with every error, and its worker goes on', async (scene) => {
+  it('a worker survives any value that a job throws', async (scene) => {
     const store = await scene.open();
     const errors: Readonly<Record<string, unknown>> = {
       long: new Error('x'.repeat(2_000_000)),
@@ -294,7 +294,7 @@ export function queueContract(start: StartWorld): void {
     expect(await store.queue('mail').failed({ fromId: 'none', limit: 1 })).toMatchObject([{ id: 'none' }]);
   });
 
-  it('a job is not lost when its id is added again later than ids are remembered', async (scene) => {
+  it('a job is not lost when its id is added again after the deduplication window', async (scene) => {
     const store = await scene.open();
     const queue = store.queue<string>('mail');
     const forgetIds = async (): Promise<void> => {
@@ -336,14 +336,14 @@ export function queueContract(start: StartWorld): void {
     expect(await values()).toEqual(['last', 'second']);
     expect(await queue.reschedule('C', { after: 0 })).toBe(true);
     expect(await queue.reschedule('B', { after: 0 })).toBe(false);
-    const begun: string[] = [];
+    const started: string[] = [];
     await work(
       scene,
       store,
-      (job) => void begun.push(job.id),
-      () => begun.length > 0,
+      (job) => void started.push(job.id),
+      () => started.length > 0,
     );
-    expect([begun, await values()]).toEqual([['C'], ['second']]);
+    expect([started, await values()]).toEqual([['C'], ['second']]);
     expect(await queue.cancel('A')).toBe(true);
     expect(await queue.status()).toEqual({ waiting: 0, running: 0, isPaused: false });
   });
@@ -383,30 +383,30 @@ export function queueContract(start: StartWorld): void {
   it('while a queue is paused, no job begins in any process, and running ones end', async (scene) => {
     const [a, b] = [await scene.open(), await scene.open()];
     const queue = a.queue<string>('mail');
-    const begun: string[] = [];
+    const started: string[] = [];
     const end = Promise.withResolvers<void>();
     const perform = async ({ id }: Job<unknown>): Promise<void> => {
-      begun.push(id);
+      started.push(id);
       if (id === 'first') await end.promise;
     };
     await queue.add('x', { id: 'first' });
     const early = work(scene, a, perform, () => isEmpty(a));
-    await scene.until(() => begun.length === 1);
+    await scene.until(() => started.length === 1);
     await queue.pause();
     for (const id of ['2', '3', '4']) await queue.add('x', { id });
     const late = work(scene, b, perform, () => isEmpty(b));
     end.resolve();
     await scene.until(async () => (await queue.running()).length === 0);
     await scene.world.clock.sleep(100);
-    expect(begun).toEqual(['first']);
+    expect(started).toEqual(['first']);
     expect(await queue.status()).toEqual({ waiting: 3, running: 0, isPaused: true });
     await queue.resume();
     await Promise.all([early, late]);
-    expect(begun.toSorted()).toEqual(['2', '3', '4', 'first']);
+    expect(started.toSorted()).toEqual(['2', '3', '4', 'first']);
     expect(await queue.status()).toEqual({ waiting: 0, running: 0, isPaused: false });
   });
 
-  it('many jobs that are added at once are all there, each once', async (scene) => {
+  it('concurrently added jobs are each stored exactly once', async (scene) => {
     const store = await scene.open();
     const queue = store.queue<number>('mail');
     const [first] = [await queue.add(0, { id: '0' })];
@@ -414,7 +414,7 @@ export function queueContract(start: StartWorld): void {
       Array.from({ length: 200 }, (_, at) => queue.add(at, at % 3 === 0 ? { id: String(at % 60) } : {})),
     );
     expect(first.isNew).toBe(true);
-    // Of the 67 ids, 20 differ, and one of these is known.
+    // 133 jobs have no id. The other 67 share 20 distinct ids, one of which was added before.
     expect(added.filter(({ isNew }) => isNew)).toHaveLength(133 + 19);
     const done: unknown[] = [];
     await work(
@@ -428,48 +428,48 @@ export function queueContract(start: StartWorld): void {
     expect(new Set(done).size).toBe(133 + 20);
   });
 
-  it('a delayed job begins after its time', async (scene) => {
+  it('a delayed job starts only after its delay', async (scene) => {
     const store = await scene.open();
-    const begunMs = scene.world.clock.monotonicMs();
+    const startedMs = scene.world.clock.monotonicMs();
     await store.queue('mail').add('later', { after: '1s' });
     await store.queue('mail').add('now', { id: 'now' });
-    const isAddedInTime = scene.world.clock.monotonicMs() - begunMs < 1_000;
-    const begun = await work(
+    const isAddedInTime = scene.world.clock.monotonicMs() - startedMs < 1_000;
+    const started = await work(
       scene,
       store,
       () => undefined,
       () => isEmpty(store),
     );
     // On a busy machine, the delayed job may be due before the other one is added.
-    expect(isAddedInTime ? begun.slice(0, 1) : begun).toContain('now');
-    expect(begun).toHaveLength(2);
-    expect(scene.world.clock.monotonicMs() - begunMs).toBeGreaterThanOrEqual(1_000);
+    expect(isAddedInTime ? started.slice(0, 1) : started).toContain('now');
+    expect(started).toHaveLength(2);
+    expect(scene.world.clock.monotonicMs() - startedMs).toBeGreaterThanOrEqual(1_000);
   });
 
-  it('lost answers change nothing', async (scene) => {
+  it('tolerates lost responses', async (scene) => {
     let calls = 0;
-    const store = await scene.open({ change: (store) => losingAnswers(store, () => calls++ % 2 === 0) });
+    const store = await scene.open({ change: (store) => withLostResponses(store, () => calls++ % 2 === 0) });
     const added: boolean[] = [];
     for (const id of ['1', '2', '3', '4']) added.push((await store.queue('mail').add(id, { id })).isNew);
     expect(added).toEqual([true, true, true, true]);
-    const begun = await work(
+    const started = await work(
       scene,
       store,
       () => undefined,
       () => isEmpty(store),
     );
-    expect(begun.toSorted()).toEqual(['1', '2', '3', '4']);
+    expect(started.toSorted()).toEqual(['1', '2', '3', '4']);
   });
 
   it('closing the store interrupts jobs without counting the attempt', async (scene) => {
     const [a, b] = [await scene.open(), await scene.open()];
     await a.queue('mail').add('x');
-    const begun = Promise.withResolvers<void>();
+    const started = Promise.withResolvers<void>();
     const working = a.queue('mail').work(async ({ signal }) => {
-      begun.resolve();
+      started.resolve();
       await new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason as Error)));
     });
-    await begun.promise;
+    await started.promise;
     await a.close();
     await working;
     const attempts: number[] = [];

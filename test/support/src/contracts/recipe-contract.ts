@@ -1,4 +1,4 @@
-/** Contract tests of all recipes, which need only the requests of a `BasicStore`. */
+/** Contract tests of all recipes (locks, elections, queues and so on), which are built on `BasicStore` alone. */
 import { describe } from 'vitest';
 import { fleetContract } from './fleet-contract.ts';
 import { followContract } from './follow-contract.ts';
@@ -19,7 +19,7 @@ export function recipeContract(name: string, start: StartWorld): void {
     describe.concurrent('`follow`', () => followContract(start));
     describe.concurrent('a registration', () => registerContract(start));
     describe.concurrent('a value', () => valueContract(start));
-    describe.concurrent('processes together', () => fleetContract(start));
+    describe.concurrent('coordination between processes', () => fleetContract(start));
     describe.concurrent('a queue', () => queueContract(start));
     describe.concurrent('a job', () => jobContract(start));
     describe.concurrent('managing jobs', () => managementContract(start));

@@ -1,13 +1,13 @@
 import type { Entry, Store } from '@polder/client';
 import { expect } from 'vitest';
-import { losingAnswers, type Scene, SkippingClock, type StartWorld, testsOn } from './world.ts';
+import { withLostResponses, type ContractContext, SkippingClock, type StartWorld, createTestFunction } from './world.ts';
 
-async function entryOf(store: Store): Promise<Entry | null> {
+async function getEntry(store: Store): Promise<Entry | null> {
   return (await store.get('services/api/1')).entry;
 }
 
-/** Follows the services until the newest map is the expected one. */
-async function see(scene: Scene, store: Store, expected: object): Promise<void> {
+/** Follows the registered services until they equal `expected`. */
+async function waitForServices(scene: ContractContext, store: Store, expected: object): Promise<void> {
   const ended = new AbortController();
   let seen: object = {};
   const following = (async () => {
@@ -21,29 +21,29 @@ async function see(scene: Scene, store: Store, expected: object): Promise<void> 
 }
 
 export function registerContract(start: StartWorld): void {
-  const it = testsOn(start);
+  const it = createTestFunction(start);
   it('an entry exists until its registration is closed', async (scene) => {
     const [a, b] = [await scene.open(), await scene.open()];
-    await see(scene, b, {});
+    await waitForServices(scene, b, {});
     const one = await a.register('api', '1', { port: 1 });
     await a.register('api', '2', { port: 2 });
-    await see(scene, b, { 'services/api/1': { port: 1 }, 'services/api/2': { port: 2 } });
+    await waitForServices(scene, b, { 'services/api/1': { port: 1 }, 'services/api/2': { port: 2 } });
     await one.update({ port: 3 });
-    expect((await entryOf(b))?.json()).toEqual({ port: 3 });
+    expect((await getEntry(b))?.json()).toEqual({ port: 3 });
     await one.close();
-    await see(scene, b, { 'services/api/2': { port: 2 } });
+    await waitForServices(scene, b, { 'services/api/2': { port: 2 } });
     await a.close();
-    await see(scene, b, {});
+    await waitForServices(scene, b, {});
   });
 
-  it('of two living services with one id, the later fails with `Taken`', async (scene) => {
+  it('registering an id that a live service holds fails with `Taken`', async (scene) => {
     const [a, b] = [await scene.open(), await scene.open()];
     const first = await a.register('api', '1', 'a');
     await expect(b.register('api', '1', 'b', { timeout: '1s' })).rejects.toMatchObject({
       code: 'Taken',
       outcome: 'notApplied',
     });
-    expect((await entryOf(a))?.json()).toBe('a');
+    expect((await getEntry(a))?.json()).toBe('a');
     expect(first.lost.aborted).toBe(false);
   });
 
@@ -51,34 +51,34 @@ export function registerContract(start: StartWorld): void {
     const [a, b] = [await scene.open(), await scene.open()];
     await a.lease({ ttl: '2s', isRenewed: false }).then((lease) => a.put('services/api/1', '"old"', { lease }));
     await b.register('api', '1', 'new');
-    expect((await entryOf(a))?.json()).toBe('new');
+    expect((await getEntry(a))?.json()).toBe('new');
   });
 
   it('a service whose lease or key is gone registers itself again', async (scene) => {
     const [a, b] = [await scene.open(), await scene.open()];
     const registration = await a.register('api', '1', 'a');
-    const first = await entryOf(b);
+    const first = await getEntry(b);
     await scene.world.revoke(first?.lease ?? 0n);
-    await scene.until(async () => ((await entryOf(b))?.createRevision ?? 0) > (first?.createRevision ?? 0));
-    const second = await entryOf(b);
+    await scene.until(async () => ((await getEntry(b))?.createRevision ?? 0) > (first?.createRevision ?? 0));
+    const second = await getEntry(b);
     await b.delete('services/api/1');
-    await scene.until(async () => ((await entryOf(b))?.createRevision ?? 0) > (second?.createRevision ?? 0));
+    await scene.until(async () => ((await getEntry(b))?.createRevision ?? 0) > (second?.createRevision ?? 0));
     expect(registration.lost.aborted).toBe(false);
-    expect((await entryOf(b))?.json()).toBe('a');
+    expect((await getEntry(b))?.json()).toBe('a');
   });
 
   it('after a long pause, `lost` says that another service has taken the id', async (scene) => {
     const clock = new SkippingClock(scene.world.clock);
     const [paused, other] = [await scene.open({ clock }), await scene.open()];
     const registration = await paused.register('api', '1', 'paused');
-    const { lease = 0n } = (await entryOf(other)) ?? {};
+    const { lease = 0n } = (await getEntry(other)) ?? {};
     clock.skip(60_000);
     const taking = other.register('api', '1', 'other');
     // The paused process cannot renew its lease, so the server revokes it.
     await scene.world.revoke(lease);
     await taking.catch(() => undefined);
-    await scene.until(async () => registration.lost.aborted || (await entryOf(other))?.json() === 'paused');
-    const winner = (await entryOf(other))?.json();
+    await scene.until(async () => registration.lost.aborted || (await getEntry(other))?.json() === 'paused');
+    const winner = (await getEntry(other))?.json();
     expect(registration.lost.aborted).toBe(winner === 'other');
     if (winner === 'other') {
       expect(registration.lost.reason).toMatchObject({ code: 'Taken' });
@@ -86,14 +86,14 @@ export function registerContract(start: StartWorld): void {
     }
   });
 
-  it('lost answers change nothing', async (scene) => {
+  it('tolerates lost responses', async (scene) => {
     let calls = 0;
-    const store = await scene.open({ change: (store) => losingAnswers(store, () => calls++ % 2 === 0) });
+    const store = await scene.open({ change: (store) => withLostResponses(store, () => calls++ % 2 === 0) });
     const registration = await store.register('api', '1', 0);
     for (const value of [1, 2, 3]) {
       await registration.update(value);
-      expect((await entryOf(store))?.json()).toBe(value);
+      expect((await getEntry(store))?.json()).toBe(value);
     }
-    expect((await entryOf(store))?.version).toBe(4);
+    expect((await getEntry(store))?.version).toBe(4);
   });
 }

@@ -1,27 +1,30 @@
 import { type BasicStore, ClientError, del, get, key, put, type Store, type Transaction } from '@polder/client';
 import { expect } from 'vitest';
 import { putBinary } from './binary-keys.ts';
-import { type Scene, type StartWorld, testsOn } from './world.ts';
+import { type ContractContext, type StartWorld, createTestFunction } from './world.ts';
 
-const PATIENT = { timeout: '60s' };
+const LONG_TIMEOUT = { timeout: '60s' };
 
-/** Adds 1 to a number. */
-async function add(t: Transaction): Promise<number> {
+/** Increments the key `count` and returns its new value. */
+async function increment(t: Transaction): Promise<number> {
   const next = Number((await t.get('count'))?.text ?? 0) + 1;
   t.put('count', String(next));
   return next;
 }
 
-/** A store that loses the answers of many transactions: some happened, some happen later, and some never. */
-function uncertain(scene: Scene, store: BasicStore): BasicStore {
+/**
+ * Wraps a store so that many transactions report an unknown outcome. Some of them have been applied, some are applied
+ * later, and the rest never are.
+ */
+function withUnknownOutcomes(scene: ContractContext, store: BasicStore): BasicStore {
   const { clock } = scene.world;
   return {
-    ...bound(store),
+    ...bindMethods(store),
     txn: async (...input) => {
-      const fate = clock.random();
-      if (fate < 0.6) return store.txn(...input);
-      if (fate < 0.75) await store.txn(...input);
-      if (fate > 0.9) {
+      const roll = clock.random();
+      if (roll < 0.6) return store.txn(...input);
+      if (roll < 0.75) await store.txn(...input);
+      if (roll > 0.9) {
         void clock.sleep(clock.random() * 50).then(() => store.txn(...input).catch(() => undefined));
       }
       throw new ClientError('Unknown', 'unknown', 'The answer was lost, as the test asked.');
@@ -29,7 +32,7 @@ function uncertain(scene: Scene, store: BasicStore): BasicStore {
   };
 }
 
-function bound(store: BasicStore): BasicStore {
+function bindMethods(store: BasicStore): BasicStore {
   return {
     get: (...input) => store.get(...input),
     range: (...input) => store.range(...input),
@@ -43,10 +46,10 @@ function bound(store: BasicStore): BasicStore {
 }
 
 export function transactContract(start: StartWorld): void {
-  const it = testsOn(start);
-  it('runs again until nothing that it read has changed', async (scene) => {
+  const it = createTestFunction(start);
+  it('is retried until it commits without a conflict', async (scene) => {
     const stores = await Promise.all([1, 2, 3, 4].map(() => scene.open()));
-    const adding = stores.flatMap((store) => Array.from({ length: 5 }, () => store.transact(add, PATIENT)));
+    const adding = stores.flatMap((store) => Array.from({ length: 5 }, () => store.transact(increment, LONG_TIMEOUT)));
     const results = await Promise.all(adding);
     expect(results.toSorted((a, b) => a - b)).toEqual(Array.from({ length: 20 }, (_, at) => at + 1));
   });
@@ -82,12 +85,12 @@ export function transactContract(start: StartWorld): void {
         await t.range({ prefix: 'x/' });
         if (runs === 1) await interfere(other);
         t.put('result', String(runs));
-      }, PATIENT);
+      }, LONG_TIMEOUT);
       expect([runs, (await store.get('result')).entry?.text]).toEqual([2, '2']);
     });
   }
 
-  it('includes conditions and writes, and fails at once if a condition does not hold', async (scene) => {
+  it('includes conditions and writes, and fails immediately if a condition does not hold', async (scene) => {
     const store = await scene.open();
     await store.put('old', '1');
     let runs = 0;
@@ -106,7 +109,7 @@ export function transactContract(start: StartWorld): void {
     expect(runs).toBe(2);
   });
 
-  it('refuses to include what its own reads could not see', async (scene) => {
+  it('`include` rejects reads, range deletes and leased puts', async (scene) => {
     const store = await scene.open();
     const lease = await store.lease({ ttl: '10s' });
     for (const part of [get('a'), del({ prefix: 'a' }), put('a', '', { lease })]) {
@@ -115,7 +118,7 @@ export function transactContract(start: StartWorld): void {
     }
   });
 
-  it('reads keys of other clients that are no text', async (scene) => {
+  it('reads non-UTF-8 keys written by other clients', async (scene) => {
     const store = await scene.open();
     const names = [0xfe, 0xff].map((byte) => Uint8Array.of(0x78, 0x2f, byte));
     await store.txn(
@@ -127,7 +130,7 @@ export function transactContract(start: StartWorld): void {
       const { length } = await t.range({ prefix: 'x/' });
       t.put('x/count', String(length));
       return length;
-    }, PATIENT);
+    }, LONG_TIMEOUT);
     expect(await count).toBe(3);
   });
 
@@ -148,12 +151,12 @@ export function transactContract(start: StartWorld): void {
     expect(runs).toBe(1);
   });
 
-  it('may read a key often', async (scene) => {
+  it('may read the same key many times', async (scene) => {
     const store = await scene.open();
     const reading = store.transact(async (t) => {
       for (let time = 0; time < 200; time++) await t.get('a');
       t.put('a', '1');
-    }, PATIENT);
+    }, LONG_TIMEOUT);
     await expect(reading).resolves.toBeUndefined();
   });
 
@@ -170,7 +173,7 @@ export function transactContract(start: StartWorld): void {
         await scene.world.compact();
       }
       return [first?.text, (await t.get('b'))?.text];
-    }, PATIENT);
+    }, LONG_TIMEOUT);
     expect([runs, read]).toEqual([2, ['2', '2']]);
   });
 
@@ -194,10 +197,10 @@ export function transactContract(start: StartWorld): void {
     expect((await store.get('a')).entry).toBeNull();
   });
 
-  it('with `once`, happens exactly once even if answers are lost and writes arrive late', async (scene) => {
-    const stores = await Promise.all([1, 2, 3].map(() => scene.open({ change: (store) => uncertain(scene, store) })));
+  it('with `once`, happens exactly once even if responses are lost and writes arrive late', async (scene) => {
+    const stores = await Promise.all([1, 2, 3].map(() => scene.open({ change: (store) => withUnknownOutcomes(scene, store) })));
     const adding = stores.map(async (store) => {
-      for (let at = 0; at < 10; at++) await store.transact(add, { ...PATIENT, once: true });
+      for (let at = 0; at < 10; at++) await store.transact(increment, { ...LONG_TIMEOUT, once: true });
     });
     await Promise.all(adding);
     await scene.world.clock.sleep(60);
@@ -206,15 +209,15 @@ export function transactContract(start: StartWorld): void {
 
   it('with `once`, continues after somebody has deleted every key', async (scene) => {
     const store = await scene.open();
-    await store.transact(add, { once: true });
+    await store.transact(increment, { once: true });
     await store.delete({ prefix: '' });
-    expect(await store.transact(add, { ...PATIENT, once: true })).toBe(1);
+    expect(await store.transact(increment, { ...LONG_TIMEOUT, once: true })).toBe(1);
   });
 
-  it('with `once`, calls that were aborted leave no more keys behind than others', async (scene) => {
+  it('with `once`, aborted calls leak no deduplication keys', async (scene) => {
     let stop = new AbortController();
     const change = (store: BasicStore): BasicStore => ({
-      ...bound(store),
+      ...bindMethods(store),
       txn: async (...input) => {
         const answer = await store.txn(...input);
         if (stop.signal.aborted) return answer;
@@ -225,9 +228,9 @@ export function transactContract(start: StartWorld): void {
     const store = await scene.open({ change });
     for (let at = 0; at < 3; at++) {
       stop = new AbortController();
-      const aborted = store.transact(add, { once: true, signal: stop.signal });
+      const aborted = store.transact(increment, { once: true, signal: stop.signal });
       await expect(aborted).rejects.toMatchObject({ code: 'Aborted', outcome: 'unknown' });
-      await store.transact(add, { once: true });
+      await store.transact(increment, { once: true });
     }
     expect((await store.range({ prefix: 'polder/once/' })).entries).toHaveLength(1);
   });
@@ -235,7 +238,7 @@ export function transactContract(start: StartWorld): void {
   it('with `once`, says that the outcome is unknown if its lease has ended', async (scene) => {
     let isLost = false;
     const change = (store: BasicStore): BasicStore => ({
-      ...bound(store),
+      ...bindMethods(store),
       txn: async (...input) => {
         const answer = await store.txn(...input);
         if (!isLost) return answer;
@@ -246,9 +249,9 @@ export function transactContract(start: StartWorld): void {
       },
     });
     const store = await scene.open({ change });
-    await store.transact(add, { once: true });
+    await store.transact(increment, { once: true });
     isLost = true;
-    await expect(store.transact(add, { once: true })).rejects.toMatchObject({ code: 'Unknown', outcome: 'unknown' });
-    expect(await store.transact(add, { once: true })).toBe(3);
+    await expect(store.transact(increment, { once: true })).rejects.toMatchObject({ code: 'Unknown', outcome: 'unknown' });
+    expect(await store.transact(increment, { once: true })).toBe(3);
   });
 }

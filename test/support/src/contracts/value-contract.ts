@@ -1,5 +1,5 @@
 import { expect } from 'vitest';
-import { losingAnswers, type StartWorld, testsOn } from './world.ts';
+import { withLostResponses, type StartWorld, createTestFunction } from './world.ts';
 
 function parseLimit(json: unknown): number {
   if (typeof json !== 'number') throw new Error(`${JSON.stringify(json)} is no number`);
@@ -7,7 +7,7 @@ function parseLimit(json: unknown): number {
 }
 
 export function valueContract(start: StartWorld): void {
-  const it = testsOn(start);
+  const it = createTestFunction(start);
 
   it('begins with `initial`, and follows what others write', async (scene) => {
     const [a, b] = [await scene.open(), await scene.open()];
@@ -23,23 +23,23 @@ export function valueContract(start: StartWorld): void {
 
   it('keeps the last valid value', async (scene) => {
     const store = await scene.open();
-    const refused: string[] = [];
-    const onInvalid = (error: unknown): void => void refused.push((error as Error).message);
+    const errors: string[] = [];
+    const onInvalid = (error: unknown): void => void errors.push((error as Error).message);
     await store.put('limit', '"none"');
     const limit = await store.value('limit', { parse: parseLimit, initial: 1, onInvalid });
     expect(limit.value).toBe(1);
     await store.put('limit', '2');
-    // Only the newest value is sure to be seen.
+    // Intermediate values may be skipped, so wait before writing the next one.
     await scene.until(() => limit.value === 2);
-    expect(refused, 'however often it is read').toHaveLength(1);
+    expect(errors, 'however often it is read').toHaveLength(1);
     await store.put('limit', 'not JSON');
-    await scene.until(() => refused.length === 2);
+    await scene.until(() => errors.length === 2);
     expect(limit.value).toBe(2);
-    expect(refused[0]).toBe('"none" is no number');
-    await expect(limit.update((now) => now + 1)).rejects.toMatchObject({ code: 'Conflict', outcome: 'notApplied' });
+    expect(errors[0]).toBe('"none" is no number');
+    await expect(limit.update((current) => current + 1)).rejects.toMatchObject({ code: 'Conflict', outcome: 'notApplied' });
     expect((await store.get('limit')).entry?.text, 'a newer program may understand it').toBe('not JSON');
     await store.put('limit', '2');
-    expect(await limit.update((now) => now + 1)).toBe(3);
+    expect(await limit.update((current) => current + 1)).toBe(3);
     await expect(limit.update(() => 'many' as never)).rejects.toThrow('"many" is no number');
     expect((await store.get('limit')).entry?.text).toBe('3');
   });
@@ -51,7 +51,7 @@ export function valueContract(start: StartWorld): void {
     await scene.until(() => limit.value === 1);
     const seen: number[] = [];
     const reading = (async () => {
-      for await (const now of limit) seen.push(now);
+      for await (const current of limit) seen.push(current);
     })();
     await scene.until(() => seen.length === 1);
     for (let i = 2; i <= 10; i++) await b.put('limit', String(i));
@@ -62,15 +62,15 @@ export function valueContract(start: StartWorld): void {
     await reading;
   });
 
-  it('updates are never lost and never applied twice, even if answers are lost', async (scene) => {
+  it('updates are never lost and never applied twice, even if responses are lost', async (scene) => {
     let calls = 0;
-    const change = (store: Parameters<typeof losingAnswers>[0]) => losingAnswers(store, () => calls++ % 5 === 4);
+    const change = (store: Parameters<typeof withLostResponses>[0]) => withLostResponses(store, () => calls++ % 5 === 4);
     const stores = [await scene.open({ change }), await scene.open({ change }), await scene.open()];
     await Promise.all(
       stores.map(async (store) => {
         const count = await store.value('count', { parse: parseLimit, initial: 0 });
         for (let i = 0; i < 5; i++) {
-          const written = await count.update((now) => now + 1);
+          const written = await count.update((current) => current + 1);
           expect(count.value).toBeGreaterThanOrEqual(written);
         }
       }),

@@ -5,11 +5,11 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { failureOf } from '../failure.ts';
 import type { ProxiedServer } from '../proxied-server.ts';
 
-const PATIENT = { timeout: '60s' };
+const LONG_TIMEOUT = { timeout: '60s' };
 
-type Open = (addresses: readonly string[], options: typeof PATIENT) => Promise<BasicStore & AsyncDisposable>;
+type Open = (addresses: readonly string[], options: typeof LONG_TIMEOUT) => Promise<BasicStore & AsyncDisposable>;
 
-/** `open`: how the client connects. Default: over gRPC. */
+/** `open` connects the client. Default: over gRPC. */
 export function watchContract(name: string, start: () => Promise<ProxiedServer>, open: Open = connect): void {
   describe(`a watch on ${name}`, () => {
     let server: ProxiedServer;
@@ -17,7 +17,7 @@ export function watchContract(name: string, start: () => Promise<ProxiedServer>,
 
     beforeAll(async () => {
       server = await start();
-      store = await open([server.proxy.address], PATIENT);
+      store = await open([server.proxy.address], LONG_TIMEOUT);
     });
     afterAll(async () => {
       await store.close();
@@ -26,20 +26,20 @@ export function watchContract(name: string, start: () => Promise<ProxiedServer>,
 
     it('reports every change after its call, even if its loop starts later', async () => {
       const changes = store.watch({ prefix: 'early/' });
-      await store.put('early/a', '1', PATIENT);
-      await store.put('early/a', '2', PATIENT);
-      await store.delete('early/a', PATIENT);
-      expect(shown(await take(changes, 3))).toEqual([
+      await store.put('early/a', '1', LONG_TIMEOUT);
+      await store.put('early/a', '2', LONG_TIMEOUT);
+      await store.delete('early/a', LONG_TIMEOUT);
+      expect(formatChanges(await take(changes, 3))).toEqual([
         'put early/a 1 last',
         'put early/a 2 last',
         'delete early/a last',
       ]);
     });
 
-    it('continues from a revision, and can tell what was there before', async () => {
+    it('continues from a revision, and can report previous values', async () => {
       const { revision } = await store.get('from');
-      await store.put('from', '1', PATIENT);
-      await store.put('from', '2', PATIENT);
+      await store.put('from', '1', LONG_TIMEOUT);
+      await store.put('from', '2', LONG_TIMEOUT);
       const [first, second] = await take(store.watch('from', { from: revision + 1, previous: true }), 2);
       expect(first).not.toHaveProperty('previous');
       expect(second).toMatchObject({ previous: { text: '1' }, entry: { text: '2' } });
@@ -51,33 +51,33 @@ export function watchContract(name: string, start: () => Promise<ProxiedServer>,
       const watching = take(store.watch({ prefix: 'order/' }, { from: revision + 1 }), 2 * count, (at) => {
         if (at % 15 === 0) server.proxy.disconnect();
       });
-      await using writer = await connect([server.proxy.address], PATIENT);
+      await using writer = await connect([server.proxy.address], LONG_TIMEOUT);
       for (let at = 0; at < count; at++) await writeOnce(writer, at);
-      const seen = shown(await watching);
+      const seen = formatChanges(await watching);
       expect(seen).toEqual(
         Array.from({ length: count }, (_, at) => [`put order/a ${at}`, `put order/b ${at} last`]).flat(),
       );
     });
 
-    it('says that changes were compacted, and from where they are complete', async () => {
-      const first = (await store.put('compacted', '1', PATIENT)).revision;
-      await store.delete('compacted', PATIENT);
-      const { revision } = await store.delete('compacted', PATIENT);
-      await store.put('compacted', '2', PATIENT);
+    it('reports a compaction with the first revision that is still available', async () => {
+      const first = (await store.put('compacted', '1', LONG_TIMEOUT)).revision;
+      await store.delete('compacted', LONG_TIMEOUT);
+      const { revision } = await store.delete('compacted', LONG_TIMEOUT);
+      await store.put('compacted', '2', LONG_TIMEOUT);
       await server.compact(revision);
       for (const from of [first, revision]) {
         const error = await failureOf(take(store.watch('compacted', { from }), 1));
         expect(error).toMatchObject({ code: 'Compacted', from: revision + 1 });
-        expect(shown(await take(store.watch('compacted', { from: error.from }), 1))).toEqual(['put compacted 2 last']);
+        expect(formatChanges(await take(store.watch('compacted', { from: error.from }), 1))).toEqual(['put compacted 2 last']);
       }
     });
 
-    it('refuses an empty span', async () => {
+    it('rejects an empty key range', async () => {
       const watching = take(store.watch({ from: 'b', to: 'a' }), 1);
       expect(await failureOf(watching)).toMatchObject({ code: 'Misused' });
     });
 
-    it('ends at the server when its loop ends, without an error', async () => {
+    it('is cancelled on the server when its loop ends', async () => {
       await expect.poll(() => server.watches()).toBe(0);
       const controller = new AbortController();
       const aborted = take(store.watch('ended', { signal: controller.signal }), 1);
@@ -90,16 +90,17 @@ export function watchContract(name: string, start: () => Promise<ProxiedServer>,
       await expect.poll(() => server.watches()).toBe(0);
     });
 
-    it('keeps changes at the server while its reader is slow', async () => {
+    it('applies backpressure to the server while its reader is slow', async () => {
       const value = 'x'.repeat(1_000_000);
       const count = 20;
       const iterator = store.watch('slow')[Symbol.asyncIterator]();
       const first = iterator.next();
-      await store.put('slow', value, PATIENT);
+      await store.put('slow', value, LONG_TIMEOUT);
       await first;
       const before = server.proxy.bytesToClients;
-      for (let at = 1; at < count; at++) await store.put('slow', value, PATIENT);
-      // The kernel's buffers take several values, and their size depends on the machine. A client that reads on takes all.
+      for (let at = 1; at < count; at++) await store.put('slow', value, LONG_TIMEOUT);
+      // Kernel buffers hold a machine-dependent number of values. Without backpressure, all values would have been
+      // sent.
       expect(server.proxy.bytesToClients - before).toBeLessThan((count * value.length) / 2);
       for (let at = 1; at < count; at++) {
         expect((await iterator.next()).value).toMatchObject({ entry: { version: at + 1 } });
@@ -107,13 +108,13 @@ export function watchContract(name: string, start: () => Promise<ProxiedServer>,
       await iterator.return?.();
     });
 
-    it('fails if the store went back in time', async () => {
-      const { revision } = await store.put('reset', '1', PATIENT);
+    it('fails if the store was reset to an earlier revision', async () => {
+      const { revision } = await store.put('reset', '1', LONG_TIMEOUT);
       expect((await failureOf(take(store.watch('reset', { from: revision + 2 }), 1))).code).toBe('Reset');
       const early = failureOf(take(store.watch('reset'), 1));
       const late = store.watch('reset');
-      // A write waits until both know where they begin.
-      await store.put('another', '', PATIENT);
+      // A write waits until both watches have determined their start revisions.
+      await store.put('another', '', LONG_TIMEOUT);
       await server.replace();
       expect((await early).code).toBe('Reset');
       expect((await failureOf(take(late, 1))).code).toBe('Reset');
@@ -132,7 +133,7 @@ async function take(changes: AsyncIterable<Change>, count: number, onEach: (at: 
   return taken;
 }
 
-function shown(changes: readonly Change[]): string[] {
+function formatChanges(changes: readonly Change[]): string[] {
   return changes.map((change) => {
     const value = change.type === 'put' ? ` ${change.entry.text}` : '';
     return `${change.type} ${change.key}${value}${change.isLast ? ' last' : ''}`;
@@ -145,5 +146,5 @@ async function writeOnce(store: RemoteStore, at: number): Promise<void> {
     t.put('order/a', String(at));
     t.put('order/b', String(at));
   };
-  await store.transact(write, { ...PATIENT, once: true });
+  await store.transact(write, { ...LONG_TIMEOUT, once: true });
 }

@@ -19,8 +19,8 @@ export interface World {
 
 export type StartWorld = () => Promise<World>;
 
-/** What a test works with. Closes everything at its end. */
-export class Scene {
+/** The context of one test: a `World` and the clients opened on it, which are all closed when the test ends. */
+export class ContractContext {
   readonly world: World;
   readonly #stores: Store[] = [];
 
@@ -28,14 +28,14 @@ export class Scene {
     this.world = world;
   }
 
-  /** Opens a client. `change` may wrap its store, to lose answers for example. */
+  /** Opens a client. `change` may wrap its store, for example to drop responses. */
   async open({ clock = this.world.clock, change = (store) => store }: ClientOptions = {}): Promise<Store> {
     const store = await this.world.open(clock, change);
     this.#stores.push(store);
     return store;
   }
 
-  /** Waits until `isTrue`, at most a minute. */
+  /** Polls until `isTrue` returns true. Throws after a minute. */
   async until(isTrue: () => boolean | Promise<boolean>): Promise<void> {
     for (let waitedMs = 0; waitedMs < 60_000; waitedMs += 10) {
       if (await isTrue()) return;
@@ -56,10 +56,10 @@ interface ClientOptions {
 }
 
 /** Returns a `test` that gives each test a fresh store. */
-export function testsOn(start: StartWorld): (title: string, run: (scene: Scene) => Promise<void>) => void {
+export function createTestFunction(start: StartWorld): (title: string, run: (scene: ContractContext) => Promise<void>) => void {
   return (title, run) => {
     test(title, async () => {
-      const scene = new Scene(await start());
+      const scene = new ContractContext(await start());
       try {
         await run(scene);
       } finally {
@@ -69,7 +69,7 @@ export function testsOn(start: StartWorld): (title: string, run: (scene: Scene) 
   };
 }
 
-/** The clock of a process that can be paused: time passes without it. */
+/** A clock that can jump, to simulate a paused process or a clock adjustment. */
 export class SkippingClock implements Clock {
   readonly #clock: Clock;
   #skippedMs = 0;
@@ -99,11 +99,14 @@ export class SkippingClock implements Clock {
   }
 }
 
-/** A store that loses the answers to the writes that `loses` chooses: they take effect, but their caller gets `Unknown`. */
-export function losingAnswers(store: BasicStore, loses: () => boolean): BasicStore {
-  const lossy = async <T>(answer: Promise<T>): Promise<T> => {
-    const value = await answer;
-    if (loses()) throw new ClientError('Unknown', 'unknown', 'The answer was lost, as the test asked.');
+/**
+ * Wraps a store to drop the response to a write whenever `shouldDrop` returns true. The write takes effect, but its
+ * caller gets `Unknown`.
+ */
+export function withLostResponses(store: BasicStore, shouldDrop: () => boolean): BasicStore {
+  const lossy = async <T>(response: Promise<T>): Promise<T> => {
+    const value = await response;
+    if (shouldDrop()) throw new ClientError('Unknown', 'unknown', 'The answer was lost, as the test asked.');
     return value;
   };
   return {

@@ -8,7 +8,7 @@ import { temporaryDirectory } from '../directories.ts';
 const MODULES = resolve(import.meta.dirname, '../../../../node_modules');
 const SETUP = resolve(import.meta.dirname, '../vitest/setup.ts');
 
-/** Each test file counts its own runs, and has the count in `attempt`. */
+/** Prepended to each generated test file. It counts the file's runs and defines `attempt`. */
 const HEADER = `
 import { beforeAll, describe, expect, test } from 'vitest';
 import { appendFileSync, readFileSync } from 'node:fs';
@@ -17,11 +17,11 @@ const attempt = readFileSync(import.meta.filename + '.runs').length;
 `;
 
 const PASSES = `test('passes', () => {});`;
-const passesAt = (attempt, work = '') =>
+const passesOnAttempt = (attempt, work = '') =>
   `test('flaky', async () => { ${work}; expect(attempt).toBeGreaterThanOrEqual(${attempt}); });`;
 const SPAWN_SYNC = `(await import('node:child_process')).execFileSync(process.execPath, ['--version'])`;
 
-/** Starts the gate in a new project with these test files, which share one worker. */
+/** Starts the CI gate (main.ts) in a new project with these test files, which share one worker. */
 function startGate(files, { allowedSkips = {}, command = ['vitest', 'run'], config = {} } = {}) {
   const cwd = temporaryDirectory();
   mkdirSync(join(cwd, '.ci'));
@@ -48,9 +48,9 @@ function startGate(files, { allowedSkips = {}, command = ['vitest', 'run'], conf
 
 test('a file with a process, a thread or a socket is retried once, and the summary names it', async () => {
   const { ended, runsOf } = startGate({
-    process: passesAt(2, `(await import('node:child_process')).spawn(process.execPath, ['--version'])`),
-    socket: passesAt(2, `(await import('node:net')).createServer().listen(0, '127.0.0.1').unref()`),
-    thread: passesAt(2, `new (await import('node:worker_threads')).Worker('', { eval: true })`),
+    process: passesOnAttempt(2, `(await import('node:child_process')).spawn(process.execPath, ['--version'])`),
+    socket: passesOnAttempt(2, `(await import('node:net')).createServer().listen(0, '127.0.0.1').unref()`),
+    thread: passesOnAttempt(2, `new (await import('node:worker_threads')).Worker('', { eval: true })`),
     well: PASSES,
   });
   expect(await ended).toEqual({
@@ -61,22 +61,22 @@ test('a file with a process, a thread or a socket is retried once, and the summa
 });
 
 test('a file that fails twice gets no third attempt', async () => {
-  expect(await startGate({ a: passesAt(3, SPAWN_SYNC) }).ended).toEqual({
+  expect(await startGate({ a: passesOnAttempt(3, SPAWN_SYNC) }).ended).toEqual({
     code: 1,
     summary: ['FAILED a.test.js: flaky', 'RETRIED a.test.js: flaky', 'counts 0 1'],
   });
 });
 
-test('a file without real time is never retried, whatever its worker ran before', async () => {
+test('a deterministic file is never retried, whatever its worker ran before', async () => {
   // Vitest runs the larger file first.
-  const { ended, runsOf } = startGate({ before: passesAt(1, SPAWN_SYNC), pure: passesAt(2) });
+  const { ended, runsOf } = startGate({ before: passesOnAttempt(1, SPAWN_SYNC), pure: passesOnAttempt(2) });
   expect(await ended).toEqual({ code: 1, summary: ['FAILED pure.test.js: flaky', 'counts 1 1'] });
   expect(runsOf('pure')).toBe(1);
 });
 
 test('an unhandled error is never retried, because it may belong to another file', async () => {
   const leak = `if (attempt === 1) Promise.reject(new Error('lost')); await new Promise(setImmediate)`;
-  expect(await startGate({ a: passesAt(1, `${SPAWN_SYNC}; ${leak}`) }).ended).toEqual({
+  expect(await startGate({ a: passesOnAttempt(1, `${SPAWN_SYNC}; ${leak}`) }).ended).toEqual({
     code: 1,
     summary: ['FAILED a.test.js: Unhandled error: lost', 'counts 1 1'],
   });
@@ -90,7 +90,7 @@ test('a listed skip passes, and the summary has its reason', async () => {
   });
 });
 
-test('every other way not to pass a test fails the run', async () => {
+test('any other skipped, unfinished or failing test fails the run', async () => {
   const files = {
     skipped: `test.skipIf(true)('absent', () => {});`,
     'skipped-while-running': `test('absent', ({ skip }) => skip()); ${PASSES}`,
@@ -123,9 +123,9 @@ test('a command that fails after all tests have passed fails the run', async () 
   expect([code, summary]).toEqual([1, [expect.stringContaining('It ended with 3'), 'counts 1 1']]);
 });
 
-test('a retry does not forgive a crash of the command', async () => {
+test('a retry does not mask a crash of the command', async () => {
   const command = ['sh', '-c', 'vitest run "$@"; exit 134', 'sh'];
-  const { code, summary } = await startGate({ a: passesAt(2, SPAWN_SYNC) }, { command }).ended;
+  const { code, summary } = await startGate({ a: passesOnAttempt(2, SPAWN_SYNC) }, { command }).ended;
   expect([code, summary]).toEqual([1, expect.arrayContaining([expect.stringContaining('It ended with 134')])]);
 });
 

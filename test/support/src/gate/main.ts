@@ -1,6 +1,8 @@
 /**
- * Runs a test suite by the rules of CI (docs/TESTING.md): `node main.ts SUMMARY COMMAND...`, where the command ends in Vitest.
- * Appends lines to the file SUMMARY: `counts PASSED FAILED`, and notes for people. Exits with 1 if anything failed.
+ * The CI gate: runs a test suite under the retry and skip rules in docs/TESTING.md.
+ *
+ * Usage: `node main.ts SUMMARY COMMAND...`, where COMMAND eventually runs Vitest. Appends `counts PASSED FAILED` and
+ * human-readable notes to the file SUMMARY. Exits with 1 if anything failed.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -11,7 +13,7 @@ import { type FileResult, REPORT_VARIABLE } from './reporter.ts';
 
 const ALLOWED_SKIPS = '.ci/allowed-skips.json';
 const MAX_ALLOWED_SKIPS = 5;
-/** More failing files than this are no coincidence. */
+/** If more files than this fail, the cause is unlikely to be flakiness, so none is retried. */
 const MAX_RETRIED_FILES = 5;
 
 const [summary = '', ...command] = process.argv.slice(2);
@@ -19,7 +21,7 @@ const reasonsByFile: Record<string, string> = JSON.parse(readFileSync(ALLOWED_SK
 /** Failures that belong to no file. */
 const runFailures: string[] = [];
 
-// The time limit signals the whole process group. This process stays, to name the files that did not finish.
+// On a timeout, CI signals the whole process group. This process survives to report the unfinished files.
 let isTerminated = false;
 process.on('SIGTERM', () => (isTerminated = true));
 
@@ -27,13 +29,13 @@ function note(line: string): void {
   appendFileSync(summary, `${line}\n`);
 }
 
-function failuresOf({ file, failures, skips }: FileResult): readonly string[] {
-  // The tests behind a failed `beforeAll` count as skipped, and would bury the cause.
+function listFailures({ file, failures, skips }: FileResult): readonly string[] {
+  // Tests after a failed `beforeAll` count as skipped. Listing them would hide the real failure.
   if (failures.length > 0 || reasonsByFile[file]) return failures;
   return skips.map((title) => `${title} was skipped. Install what it needs, or give a reason in ${ALLOWED_SKIPS}.`);
 }
 
-const hasFailed = (result: FileResult): boolean => failuresOf(result).length > 0;
+const hasFailed = (result: FileResult): boolean => listFailures(result).length > 0;
 
 async function runVitest([program = '', ...args]: readonly string[]): Promise<FileResult[]> {
   const report = join(temporaryDirectory(), 'report.jsonl');
@@ -44,10 +46,10 @@ async function runVitest([program = '', ...args]: readonly string[]): Promise<Fi
   const lines = readFileSync(report, 'utf8').split('\n').slice(0, -1);
   const all = lines.map((line): FileResult => JSON.parse(line));
   const results = [...new Map(all.map((result) => [result.file, result])).values()];
-  const shown = [program, ...args].join(' ');
-  if (results.length === 0) runFailures.push(`${shown}: No test ran.`);
+  const commandLine = [program, ...args].join(' ');
+  if (results.length === 0) runFailures.push(`${commandLine}: No test ran.`);
   else if (code !== 0 && !isTerminated && (code !== 1 || results.every(({ failures }) => failures.length === 0)))
-    runFailures.push(`${shown}: It ended with ${code ?? signal}, which no failed test explains.`);
+    runFailures.push(`${commandLine}: It ended with ${code ?? signal}, which no failed test explains.`);
   return results;
 }
 
@@ -57,7 +59,7 @@ async function retryFailedFiles(results: readonly FileResult[]): Promise<FileRes
   if (failed.length > MAX_RETRIED_FILES || !failed.every(({ usesRealTime }) => usesRealTime)) return [...results];
   const final = results.filter((result) => !hasFailed(result));
   for (const first of failed) {
-    if (!isTerminated) note(`RETRIED ${first.file}: ${failuresOf(first).join('; ')}`);
+    if (!isTerminated) note(`RETRIED ${first.file}: ${listFailures(first).join('; ')}`);
     const retried = isTerminated ? [] : await runVitest(['vitest', 'run', resolve(first.file)]);
     final.push(...(retried.length > 0 ? retried : [first]));
   }
@@ -70,7 +72,7 @@ if (Object.keys(reasonsByFile).length > MAX_ALLOWED_SKIPS)
 const results = await retryFailedFiles(await runVitest(command));
 const failures = [
   ...runFailures,
-  ...results.flatMap((result) => failuresOf(result).map((failure) => `${result.file}: ${failure}`)),
+  ...results.flatMap((result) => listFailures(result).map((failure) => `${result.file}: ${failure}`)),
 ];
 for (const { file, skips } of results)
   if (skips.length > 0 && reasonsByFile[file]) note(`SKIPPED ${skips.length} in ${file}: ${reasonsByFile[file]}`);

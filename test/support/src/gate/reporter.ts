@@ -1,4 +1,7 @@
-/** A Vitest reporter that tells the gate what happened, one JSON line at a time, so that a run that is killed leaves a report too. */
+/**
+ * A Vitest reporter for the CI gate (main.ts). It appends one JSON line per result, so even a killed run leaves a
+ * report.
+ */
 import { appendFileSync } from 'node:fs';
 import { relative } from 'node:path';
 import type { SerializedError } from 'vitest';
@@ -17,12 +20,12 @@ export interface FileResult {
 
 export const REPORT_VARIABLE = 'VITEST_GATE_REPORT';
 
-/** Stands for the file of an error that Vitest cannot attribute to one. */
+/** The file name used for errors that Vitest cannot attribute to a file. */
 const UNKNOWN_FILE = 'Vitest';
 
 const firstLine = ({ message }: SerializedError): string => String(message).split('\n', 1)[0] ?? '';
 
-function resultOf(module: TestModule): Omit<FileResult, 'file'> {
+function summarizeModule(module: TestModule): Omit<FileResult, 'file'> {
   const failures = [module, ...module.children.allSuites()].flatMap((suite) => suite.errors().map(firstLine));
   // Vitest fails an empty suite, unless it is skipped.
   const skips = [...module.children.allSuites()]
@@ -50,7 +53,7 @@ export default class GateReporter implements Reporter {
 
   onTestModuleEnd(module: TestModule): void {
     if (['passed', 'failed', 'skipped'].includes(module.state()))
-      this.#write({ file: relative('', module.moduleId), ...resultOf(module) });
+      this.#write({ file: relative('', module.moduleId), ...summarizeModule(module) });
   }
 
   onTestRunEnd(_modules: readonly TestModule[], unhandledErrors: readonly SerializedError[]): void {

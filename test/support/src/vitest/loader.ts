@@ -1,4 +1,7 @@
-/** Teaches Node's own loader the sources. Child processes and worker threads do not inherit these hooks, and load the build. */
+/**
+ * Module hooks that make Node load the packages' TypeScript sources. Child processes and worker threads do not inherit
+ * these hooks, so they load the build.
+ */
 import { readFileSync } from 'node:fs';
 import { createRequire, registerHooks } from 'node:module';
 import { fileURLToPath } from 'node:url';

@@ -15,7 +15,7 @@ let isUsed = false;
 
 for (const channel of CHANNELS) subscribe(channel, () => (isUsed = true));
 
-// Node publishes nothing for these.
+// Node has no diagnostics channel for the synchronous spawn functions.
 for (const name of ['spawnSync', 'execSync', 'execFileSync'] as const) {
   const spawn = new Proxy(childProcess[name], {
     apply(target, self, args) {

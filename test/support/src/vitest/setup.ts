@@ -9,7 +9,7 @@ import { takeRealTimeUse } from './real-time.ts';
 const seed = process.env['POLDER_PROPERTY_SEED'] ?? '1';
 if (seed !== 'random') fc.configureGlobal({ ...fc.readConfigureGlobal(), seed: Number(seed) });
 
-// The worker's previous file does not count.
+// Reset the flag, which the worker's previous test file may have set.
 takeRealTimeUse();
 
 // Hooks run in reverse order, so the file's own hooks have stopped its members by now.
