@@ -1,4 +1,4 @@
-/** The samples of the pages for programmers compile, and run against members and servers on loopback. */
+/** Checks that the code samples in the API guides compile and run against members and servers on loopback. */
 
 import { freePort, loopbackMembers } from '@polder/test-support/ports';
 import { expect, it } from 'vitest';
@@ -59,7 +59,7 @@ async function runWithStore(name: string, before: string, samples: readonly stri
   return runSamples(name, [SERVER, CLIENT, endpoints, before, ...calls].join('\n'));
 }
 
-it('the samples of docs/CLIENT.md compile and do what they say', async () => {
+it('the samples in docs/CLIENT.md compile and behave as documented', async () => {
   const samples = (await samplesOf('CLIENT')).map((code) =>
     code
       .replace(/\['10\.0\.0\.1:2379'.*?\]/, 'endpoints')
@@ -74,7 +74,7 @@ it('the samples of docs/CLIENT.md compile and do what they say', async () => {
   expect(printed).toContainEqual(expect.stringMatching(/^services 127\.0\.0\.1:\d+,127\.0\.0\.1:\d+$/));
 });
 
-it('the samples of docs/QUEUES.md and docs/QUEUE-PAGE.md compile and do what they say', async () => {
+it('the samples in docs/QUEUES.md and docs/QUEUE-PAGE.md compile and behave as documented', async () => {
   const [jobs = '', rateLimit = '', schedule = '', ...others] = await samplesOf('QUEUES');
   const [page = '', metrics = '', ...rest] = await samplesOf('QUEUE-PAGE');
   expect([...others, ...rest]).toEqual([]);
@@ -104,7 +104,7 @@ const status = async (headers = {}) => (await fetch('http://127.0.0.1:${port}/ad
     expect(printed).toContain(line);
 });
 
-it('the samples of docs/EMBEDDING.md after its first programs compile and do what they say', async () => {
+it('the code fragments in docs/EMBEDDING.md compile and behave as documented', async () => {
   const [, first = '', ...rest] = await samplesOf('EMBEDDING');
   const ports = [await freePort(), await freePort(), await freePort(), await freePort()];
   const [listed = '', reads, apply, store, session, change, backup, local, ...others] = rest.map((code) =>
@@ -148,7 +148,7 @@ try { ${store} } catch (error) { console.log((error as { code: string }).code); 
     expect(printed).toContain(line);
 });
 
-it('the samples of docs/REGISTERS.md and the backup of docs/SQLITE.md compile and do what they say', async () => {
+it('the samples in docs/REGISTERS.md and the backup sample in docs/SQLITE.md behave as documented', async () => {
   const [registers] = await samplesOf('REGISTERS');
   const [seats = '', , backup = ''] = await samplesOf('SQLITE');
   const printed = await runSamples(
@@ -168,7 +168,7 @@ console.log('restored', await restored.read((sql) => sql.prepare('select custome
   for (const line of ['registers v 1', 'restored ann']) expect(printed).toContain(line);
 });
 
-it('the samples of docs/RESILIENCE.md retry a request that was answered with 503, and poll until a job ends', async () => {
+it('the samples in docs/RESILIENCE.md retry after a 503 and poll until a job ends', async () => {
   const [fetching = '', piped = '', polling = ''] = await samplesOf('RESILIENCE');
   const blocks = [fetching, piped].map((code) => {
     const local = code.replace("'https://example.org/users'", "'http://' + address");

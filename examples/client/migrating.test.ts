@@ -4,7 +4,7 @@ import { loopbackMembers } from '@polder/test-support/ports';
 import { expect, it } from 'vitest';
 import { runSamples, samplesOf } from './run-samples.test-support.ts';
 
-it('the sample for programs that use etcd3 compiles and does what it says', async () => {
+it('the sample for migrating from etcd3 compiles and behaves as documented', async () => {
   const [sample = ''] = await samplesOf('MIGRATING');
   const members = await loopbackMembers(1);
   const printed = await runSamples(

@@ -7,8 +7,8 @@ import { promisify } from 'node:util';
 const run = promisify(execFile);
 const compiler = fileURLToPath(new URL('../../node_modules/typescript/bin/tsc', import.meta.url));
 const IMPORT = /^import .*\n/gm;
-/** The addresses and folders that pages use as examples. */
-const ELSEWHERE = /\b10\.0\.\d+\.\d+|example\.org|'\/(?:var|backups)\//;
+/** Matches the placeholder addresses and paths in the docs, which a test must replace before it runs a sample. */
+const PLACEHOLDER = /\b10\.0\.\d+\.\d+|example\.org|'\/(?:var|backups)\//;
 
 /** Returns the TypeScript blocks of a page in `docs`, also those inside lists. */
 export async function samplesOf(page: string): Promise<string[]> {
@@ -17,11 +17,11 @@ export async function samplesOf(page: string): Promise<string[]> {
 }
 
 /**
- * Compiles and runs a program of samples in an empty folder, and returns the lines that it prints. Imports may stand in any block, and may
- * be repeated.
+ * Compiles and runs a program made of samples in an empty folder, and returns the lines that it prints. Import
+ * statements may appear in any block, and duplicates are removed.
  */
 export async function runSamples(name: string, program: string): Promise<readonly string[]> {
-  const left = ELSEWHERE.exec(program);
+  const left = PLACEHOLDER.exec(program);
   if (left !== null) throw new Error(`A sample would use ${left[0]}. Replace it with something of the test's own.`);
   const imports = [...new Set(program.match(IMPORT))].join('');
   const folder = fileURLToPath(new URL(`dist/${name}/`, import.meta.url));

@@ -13,44 +13,44 @@ afterEach(async () => {
   servers = [];
 });
 
-async function listening(server: Server): Promise<string> {
+async function listen(server: Server): Promise<string> {
   servers.push(server);
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const address = server.address();
   return address !== null && typeof address === 'object' ? `http://127.0.0.1:${address.port}` : '';
 }
 
-async function ask(url: string, method: string): Promise<number> {
+async function fetchTotal(url: string, method: string): Promise<number> {
   const response = await fetch(url, { method, headers: { connection: 'close' } });
   expect(response.status).toBe(200);
   return Number(await response.text());
 }
 
 describe('the counter', () => {
-  it('counts what is posted to any of three members of one process', async () => {
+  it('counts POST requests to any of three in-process members', async () => {
     const network = new LocalNetwork();
     const members = ['a', 'b', 'c'].map((name, at) => ({ name, id: at + 1 }));
     const urls = await Promise.all(
-      members.map(async ({ name }) => listening(await startCounter({ name, members, network, timing }))),
+      members.map(async ({ name }) => listen(await startCounter({ name, members, network, timing }))),
     );
-    const totals = await Promise.all(Array.from({ length: 30 }, (_, at) => ask(urls[at % 3] ?? '', 'POST')));
+    const totals = await Promise.all(Array.from({ length: 30 }, (_, at) => fetchTotal(urls[at % 3] ?? '', 'POST')));
     expect(totals.toSorted((one, other) => one - other)).toEqual(Array.from({ length: 30 }, (_, at) => at + 1));
-    expect(await Promise.all(urls.map((url) => ask(url, 'GET')))).toEqual([30, 30, 30]);
+    expect(await Promise.all(urls.map((url) => fetchTotal(url, 'GET')))).toEqual([30, 30, 30]);
   });
 
   it('keeps its total over a restart with a data directory', async () => {
     const dataDirectory = temporaryDirectory();
     const first = await startCounter({ dataDirectory });
-    const url = await listening(first);
-    expect([await ask(url, 'POST'), await ask(url, 'POST')]).toEqual([1, 2]);
+    const url = await listen(first);
+    expect([await fetchTotal(url, 'POST'), await fetchTotal(url, 'POST')]).toEqual([1, 2]);
     await new Promise((resolve) => first.close(resolve));
     // The member closes after its server, and holds the directory's lock until then.
-    const again = await waitFor('the data directory to be released', () =>
+    const restarted = await waitFor('the data directory to be released', () =>
       startCounter({ dataDirectory }).catch((error: { code?: string }) => {
         if (error.code === 'DirectoryLocked') return null;
         throw error;
       }),
     );
-    expect(await ask(await listening(again), 'GET')).toBe(2);
+    expect(await fetchTotal(await listen(restarted), 'GET')).toBe(2);
   });
 });

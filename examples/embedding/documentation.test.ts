@@ -19,30 +19,30 @@ afterEach(async () => {
   await rm(folder, { recursive: true, force: true });
 });
 
-/** The blocks that are programs of their own. */
-async function programs(page: string): Promise<string[]> {
+/** Returns the code blocks of a page that are standalone programs. */
+async function readPrograms(page: string): Promise<string[]> {
   const text = await readFile(new URL(`../../docs/${page}.md`, import.meta.url), 'utf8');
   return [...text.matchAll(/^```ts\n(import [^`]+)```$/gm)].map(([, program = '']) => program);
 }
 
-/** In a process of its own, which must end by itself. */
-async function outputOf(program: string, name: string): Promise<string> {
+/** Runs the program in a child process, which must exit by itself, and returns its stdout. */
+async function runProgram(program: string, name: string): Promise<string> {
   await writeFile(join(folder, name), program);
   const { stdout } = await run(process.execPath, [join(folder, name)], { cwd: directory, timeout: 120_000 });
   return stdout.trim();
 }
 
 describe('docs/EMBEDDING.md', () => {
-  it('opens with programs that run, say what they say, and end', async () => {
-    const [store = '', counter = '', ...others] = await programs('EMBEDDING');
-    expect(await outputOf(store, 'store.ts')).toBe('hello');
-    expect(await outputOf(counter, 'counter.ts')).toBe('1 1');
+  it('starts with programs that print the documented output and exit', async () => {
+    const [store = '', counter = '', ...others] = await readPrograms('EMBEDDING');
+    expect(await runProgram(store, 'store.ts')).toBe('hello');
+    expect(await runProgram(counter, 'counter.ts')).toBe('1 1');
     expect(others).toEqual([]);
   });
 });
 
 it('docs/SQLITE.md opens with a program that books a seat', async () => {
-  const [seats = '', ...others] = await programs('SQLITE');
-  expect(await outputOf(seats, 'seats.ts')).toMatch(/^1 .*customer: 'ann'/);
+  const [seats = '', ...others] = await readPrograms('SQLITE');
+  expect(await runProgram(seats, 'seats.ts')).toMatch(/^1 .*customer: 'ann'/);
   expect(others).toEqual([]);
 });

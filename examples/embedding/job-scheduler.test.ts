@@ -12,7 +12,7 @@ afterEach(async () => {
   running = [];
 });
 
-/** What the jobs act on: it knows what was done, and refuses who acts on an older claim. */
+/** The external system that jobs write to. It records completed jobs and rejects stale fencing tokens. */
 class Ledger {
   readonly done: string[] = [];
   readonly refused: Claim[] = [];
@@ -28,7 +28,7 @@ class Ledger {
   }
 }
 
-class Meeting<Value> {
+class Deferred<Value> {
   readonly promise: Promise<Value>;
   #resolve: (value: Value) => void = () => {};
 
@@ -43,20 +43,20 @@ class Meeting<Value> {
   }
 }
 
-async function schedulers(network: LocalNetwork, perform: (claim: Claim, by: Scheduler) => Promise<void>) {
+async function startSchedulers(network: LocalNetwork, perform: (claim: Claim, by: Scheduler) => Promise<void>) {
   const members = ['a', 'b', 'c'].map((name, at) => ({ name, id: at + 1 }));
   const options = { members, network, timing: TIMING, stateMachine: () => new Jobs(), verifyDeterminism: true };
   running = await Promise.all(members.map(({ name }) => startReplicated({ name, ...options })));
   const session = await running[0]?.session();
   for (const job of JOBS) await session?.propose({ type: 'add', job });
-  // Each has to have taken part before one may be missed.
+  // Every member must have joined the cluster before it can tolerate the loss of one.
   for (const each of running) await each.read((jobs) => jobs.length);
   for (const each of running) runJobs(each, (claim) => perform(claim, each));
   return running;
 }
 
 /** Resolves once this member's state says that every job is finished. */
-async function finished(scheduler: Scheduler): Promise<void> {
+async function waitUntilFinished(scheduler: Scheduler): Promise<void> {
   const isDone = (): boolean => {
     const jobs = scheduler.readLocal((all) => all);
     return jobs.length === JOBS.length && jobs.every((job) => job.finished);
@@ -65,12 +65,12 @@ async function finished(scheduler: Scheduler): Promise<void> {
 }
 
 describe('the job scheduler', () => {
-  it('has each job’s effect once though its leader dies after the effect and before it can say so', async () => {
+  it('applies each job’s effect once if the leader dies between the effect and its commit', async () => {
     const ledger = new Ledger();
     const network = new LocalNetwork();
-    const died = new Meeting<Scheduler>();
+    const died = new Deferred<Scheduler>();
     let isFirst = true;
-    const all = await schedulers(network, async (claim, by) => {
+    const all = await startSchedulers(network, async (claim, by) => {
       ledger.write(claim);
       if (claim.job !== 'job 7' || !isFirst) return;
       isFirst = false;
@@ -80,30 +80,30 @@ describe('the job scheduler', () => {
     const victim = await died.promise;
     const survivor = all.find((each) => each !== victim);
     if (survivor === undefined) throw new Error('two of three survive');
-    await finished(survivor);
+    await waitUntilFinished(survivor);
     expect(ledger.done.toSorted()).toEqual(JOBS.toSorted());
     expect(ledger.repeats, 'job 7 was started again').toBeGreaterThan(0);
   });
 
-  it('has each job’s effect once though a leader that was cut off acts late', async () => {
+  it('applies each job’s effect once if a partitioned leader writes late', async () => {
     const ledger = new Ledger();
     const network = new LocalNetwork();
-    const takenOver = new Meeting<Scheduler>();
-    let late: Promise<unknown> | null = null;
-    const all = await schedulers(network, async (claim, by) => {
-      if (claim.job === 'job 7' && late === null) {
+    const takenOver = new Deferred<Scheduler>();
+    let staleWrite: Promise<unknown> | null = null;
+    const all = await startSchedulers(network, async (claim, by) => {
+      if (claim.job === 'job 7' && staleWrite === null) {
         network.cut(by.name);
-        late = takenOver.promise.then(() => ledger.write(claim));
-        await late;
+        staleWrite = takenOver.promise.then(() => ledger.write(claim));
+        await staleWrite;
         return;
       }
       ledger.write(claim);
       if (claim.job === 'job 7') takenOver.resolve(by);
     });
     const survivor = await takenOver.promise;
-    await late;
+    await staleWrite;
     for (const { name } of all) network.heal(name);
-    await finished(survivor);
+    await waitUntilFinished(survivor);
     expect(ledger.done.toSorted()).toEqual(JOBS.toSorted());
     expect(ledger.refused.map(({ job }) => job)).toContain('job 7');
   });

@@ -3,7 +3,7 @@
  *
  * A job may *start* more than once. If the leader dies after the effect and before `finish`, the next leader cannot know
  * of the effect, and starts the job again. A leader that was cut off may also act late. Replication prevents neither. So
- * each claim has a token that only grows. The system that `perform` changes must refuse older tokens of a job, and
+ * each claim has a growing fencing token. The system that `perform` changes must reject older tokens of a job, and
  * recognize a job that it has done. If it cannot do that, the effect happens at least once; without a second claim, at
  * most once.
  */
@@ -11,7 +11,7 @@ import { OperationError, type Replicated, type ReplicatedSession, type Replicate
 
 export interface Claim {
   readonly job: string;
-  /** The index of the entry that made the claim: a later claim's is higher. */
+  /** The fencing token: the log index of the claim, so later claims have higher tokens. */
   readonly token: number;
 }
 
@@ -79,7 +79,7 @@ export type Scheduler = Replicated<JobCommand, Claim | null, readonly JobState[]
 
 type JobSession = ReplicatedSession<JobCommand, Claim | null>;
 
-/** Does one job after the other whenever this member leads. */
+/** Runs jobs sequentially whenever this member is the leader. */
 export function runJobs(scheduler: Scheduler, perform: (claim: Claim) => Promise<void>): void {
   let isBusy = false;
   let session: JobSession | null = null;
@@ -88,7 +88,7 @@ export function runJobs(scheduler: Scheduler, perform: (claim: Claim) => Promise
     isBusy = true;
     try {
       for (let term = termToWorkIn(scheduler); term !== null; term = termToWorkIn(scheduler)) {
-        // The session repeats a claim whose answer is lost. Otherwise nobody would do this job for the rest of the term.
+        // The session retries a claim whose response is lost. Otherwise the job would be stuck until the next term.
         session ??= await scheduler.session();
         const claim = await session.propose({ type: 'claim', term });
         if (claim === null) continue;

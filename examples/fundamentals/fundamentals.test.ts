@@ -6,12 +6,12 @@ import { describe, expect, test } from 'vitest';
 
 const folder = fileURLToPath(new URL('.', import.meta.url));
 const read = (path: string) => readFileSync(folder + path, 'utf8');
-const node = (...args: string[]) => promisify(execFile)(process.execPath, args, { cwd: folder, timeout: 120_000 });
+const runNode = (...args: string[]) => promisify(execFile)(process.execPath, args, { cwd: folder, timeout: 120_000 });
 
 const page = read('../../docs/FUNDAMENTALS.md');
 const SAMPLE = /^```ts\n([^]*?)^```\n\n`npm run fundamentals -- ([\w-]+)`.*\n\n```text\n([^]*?)^```$/gm;
 const samples = [...page.matchAll(SAMPLE)].map(([, source = '', name = '', output = '']) => ({ source, name, output }));
-const sampleOf = (name: string) => samples.find((sample) => sample.name === name) ?? expect.unreachable(name);
+const findSample = (name: string) => samples.find((sample) => sample.name === name) ?? expect.unreachable(name);
 
 describe('docs/FUNDAMENTALS.md', () => {
   test('shows all seven programs', () => {
@@ -36,26 +36,26 @@ describe('docs/FUNDAMENTALS.md', () => {
 
 describe.concurrent('npm run fundamentals', () => {
   test('prints the output that the page shows, in its order', async () => {
-    const { stdout, stderr } = await node('run.ts');
+    const { stdout, stderr } = await runNode('run.ts');
     expect(stdout.split(/^# .*\n/m).slice(1)).toEqual(samples.map(({ output }) => `${output}\n`));
     expect(stderr).toBe('');
   });
 
   test('runs one program by name', async () => {
-    const { stdout } = await node('run.ts', 'retry');
-    expect(stdout.replace(/^# .*\n/, '')).toBe(`${sampleOf('retry').output}\n`);
+    const { stdout } = await runNode('run.ts', 'retry');
+    expect(stdout.replace(/^# .*\n/, '')).toBe(`${findSample('retry').output}\n`);
   });
 
   test('lists the names when one is wrong, and runs nothing', async () => {
     const names = expect.stringMatching(samples.map(({ name }) => `  ${name} .*`).join('\n')) as string;
-    await expect(node('run.ts', 'retry', 'rafts')).rejects.toMatchObject({ code: 2, stdout: '', stderr: names });
+    await expect(runNode('run.ts', 'retry', 'rafts')).rejects.toMatchObject({ code: 2, stdout: '', stderr: names });
   });
 
   test.each(['paxos', 'pbft'])('the Raft program prints the same with one line changed to %s', async (protocol) => {
-    const { source, output } = sampleOf('raft');
+    const { source, output } = findSample('raft');
     const changed = source.replace("const consensus = 'raft';", `const consensus = '${protocol}';`);
     expect(changed).not.toBe(source);
-    const { stdout } = await node('--input-type=module-typescript', '--eval', changed);
+    const { stdout } = await runNode('--input-type=module-typescript', '--eval', changed);
     expect(stdout).toBe(output);
   });
 });

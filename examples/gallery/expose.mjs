@@ -1,4 +1,4 @@
-/** Gives a real process the simulator's `expose`: `real.ts` asks for the state by a message. */
+/** Provides the simulator's `expose` in a real process. `real.ts` requests the state over IPC. */
 globalThis.polder = {
   expose: (state) => process.on('message', (message) => message === 'state' && process.send({ state: state() })),
   reached() {},

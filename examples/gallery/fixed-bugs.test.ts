@@ -1,4 +1,4 @@
-/** Checks the score of docs/GALLERY.md: each find violates its rule before the fix, and passes the same seeds after it. */
+/** Checks the score in docs/GALLERY.md: each detected bug violates its rule before the fix, but not after it. */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { run } from '@polder/testing';
@@ -10,7 +10,7 @@ const MIN_SEEDS_AFTER = 5;
 const isInstalled = existsSync(join(import.meta.dirname, 'node_modules'));
 const read = (path: string) => readFileSync(join(import.meta.dirname, path), 'utf8');
 
-/** The violation by which each reported bug shows. */
+/** The violation message that each detected bug produces. */
 const SYMPTOMS: Readonly<Record<string, RegExp>> = {
   'write-file-atomic-sync': /the file is damaged/,
   'write-file-atomic-order': /has replaced the later write/,
@@ -46,14 +46,14 @@ test('the page lists every bug with the versions that are installed', () => {
   expect(rows).toMatchObject(installed);
 });
 
-test('the score on the page counts the finds that are checked here', () => {
+test('the score on the page equals the number of bugs that this test detects', () => {
   const found = rows.filter(({ isFound }) => isFound).map(({ name }) => name);
   expect(found).toEqual(Object.keys(SYMPTOMS));
   expect(page).toContain(`**${found.length} of ${rows.length}**`);
 });
 
 describe.skipIf(!isInstalled)('a fixed bug (needs `npm ci --ignore-scripts` in examples/gallery)', () => {
-  test.each(Object.entries(SYMPTOMS))('%s shows before its fix, and not after it', async (name, symptom) => {
+  test.each(Object.entries(SYMPTOMS))('%s is detected before its fix, but not after', async (name, symptom) => {
     const search = { seeds: MAX_SEEDS, onSeed: ({ violation }: { violation: unknown }) => violation === null };
     const [found] = (await run(await scenarioOf(name, 'before'), search)).violations;
     expect(found?.sentence, `seed ${found?.seed}`).toMatch(symptom);

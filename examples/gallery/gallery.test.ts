@@ -1,4 +1,4 @@
-/** Repeats each entry of docs/GALLERY.md. `--update` writes the seeds and stories into the README beside this file. */
+/** Reproduces each entry of docs/GALLERY.md. `--update` writes the seeds and stories to this folder's README. */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import {
@@ -16,7 +16,7 @@ import { describe, expect, test } from 'vitest';
 const README = join(import.meta.dirname, 'README.md');
 const isInstalled = existsSync(join(import.meta.dirname, 'node_modules'));
 
-/** A scenario, the sentence of its violation, and the moments of its story that the README shows. */
+/** Each entry has a scenario, its expected violation message, and the story lines that the README shows. */
 const FINDINGS: readonly (readonly [name: string, says: RegExp, shows: RegExp])[] = [
   ['stores/aedes', /message \d+b was received where \d+a was due/, /prints `PUB(?:LISH #\d+ 1|REL)|"1a", "1b"/],
   ['locks/proper-lockfile', /hold the lock at once/, /has the lock|SIGKILL|removes|reads/],
@@ -40,13 +40,13 @@ const PASSED = [...page.matchAll(/^\| .*\]\(\.\.\/examples\/gallery\/(\S+)\.mjs\
   ([, name = '', seeds]) => [name, Number(seeds)] as const,
 );
 
-async function scenarioOf(name: string): Promise<Scenario<ProtocolTypes>> {
+async function loadScenario(name: string): Promise<Scenario<ProtocolTypes>> {
   const module = await import(/* @vite-ignore */ join(import.meta.dirname, `${name}.scenario.ts`));
   return (module as { default: Scenario<ProtocolTypes> }).default;
 }
 
 /** Clauses that excerpts leave out: traffic other than votes, and timers. */
-const DULL = new RegExp(
+const OMITTED_CLAUSES = new RegExp(
   `(?:${[
     '(?:sends|receives) `(?![^`]*granted)[^`]*` (?:to|from) member \\d',
     'closes its connection to member \\d',
@@ -55,25 +55,25 @@ const DULL = new RegExp(
   'g',
 );
 
-/** Shortens a story to the wanted moments, without the lines of the program. */
-function excerptOf(story: string, shows: RegExp): string[] {
+/** Shortens a story to the lines that match `shows`, without source locations. */
+function makeExcerpt(story: string, shows: RegExp): string[] {
   return story
     .split('\n')
     .filter((line) => /^ *[\d.]+ ms /.test(line) && (shows.test(line) || line.includes('This violates')))
     .map((line) => line.replace(/ \((?:[\w./-]+:\d+|sent )[^)]*\)/g, ''))
     .map((line) =>
       line
-        .replace(DULL, '… ')
+        .replace(OMITTED_CLAUSES, '… ')
         .replace(/(?:… )+/g, '… ')
         .trimEnd(),
     );
 }
 
 describe.skipIf(!isInstalled)('the gallery (needs `npm ci --ignore-scripts` in examples/gallery)', () => {
-  let told = readFileSync(README, 'utf8');
+  let readme = readFileSync(README, 'utf8');
 
-  test.each(FINDINGS)('a search of %s finds its mistake', { timeout: 900_000 }, async (name, says, shows) => {
-    const scenario = await scenarioOf(name);
+  test.each(FINDINGS)('a search of %s finds its bug', { timeout: 900_000 }, async (name, says, shows) => {
+    const scenario = await loadScenario(name);
     const [found] = (await run(scenario, { seeds: 1_000, onSeed: ({ violation }) => violation === null })).violations;
     expect(found?.sentence, `seed ${found?.seed}`).toMatch(says);
     const seed = found?.seed ?? 0;
@@ -85,19 +85,19 @@ describe.skipIf(!isInstalled)('the gallery (needs `npm ci --ignore-scripts` in e
       `${command} --from ${seed} --seeds 1\n\`\`\`\n\n\`\`\``,
       `Seed ${seed} violates the invariant "${report.violation?.rule}":`,
       `  ${report.violation?.sentence.replace('examples/gallery/', '')}\n`,
-      ...excerptOf(text, shows),
+      ...makeExcerpt(text, shows),
     ];
     const old = new RegExp(`^${command}.*\n\`\`\`\n\n\`\`\`\n[^]*?^\`\`\`$`, 'm');
-    expect(told).toMatch(old);
-    told = told.replace(old, () => `${block.join('\n')}\n\`\`\``);
+    expect(readme).toMatch(old);
+    readme = readme.replace(old, () => `${block.join('\n')}\n\`\`\``);
   });
 
-  test('the README has these seeds and stories', () => expect(told).toMatchFileSnapshot(README));
+  test('the README has these seeds and stories', () => expect(readme).toMatchFileSnapshot(README));
 
   test('the page lists packages in which nothing is found', () => expect(PASSED).not.toEqual([]));
 
   test.each(PASSED)('%s breaks no rule in %i seeds', { timeout: 900_000 }, async (name, seeds) => {
-    const report = await run(await scenarioOf(name), { seeds });
+    const report = await run(await loadScenario(name), { seeds });
     expect(report.violations).toEqual([]);
   });
 });

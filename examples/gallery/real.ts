@@ -1,4 +1,4 @@
-/** Repeats a finding of the gallery on real processes on loopback: `node real.ts NAME`. Exits with 0 if it shows. */
+/** Reproduces a gallery finding with real processes on loopback: `node real.ts NAME`. Exits with 0 on success. */
 import { type ChildProcess, fork, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
@@ -35,7 +35,7 @@ function start(file: string, member: number, env: Record<string, string> = {}): 
     stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
   });
   child.stderr?.resume();
-  // Without a listener Node would keep late answers for the next question.
+  // Without a listener, Node would buffer a late response and deliver it for the next request.
   child.on('message', () => {});
   running.add(child);
   return child.on('exit', () => running.delete(child));
@@ -47,30 +47,30 @@ async function kill(child: ChildProcess): Promise<void> {
 
 /** Returns null while the process is starting or stopped. */
 async function stateOf<State>(child: ChildProcess): Promise<State | null> {
-  const answer = once(child, 'message', { signal: AbortSignal.timeout(1_000) });
+  const reply = once(child, 'message', { signal: AbortSignal.timeout(1_000) });
   child.send('state', () => {});
-  return answer.then(([{ state }]) => state as State).catch(() => null);
+  return reply.then(([{ state }]) => state as State).catch(() => null);
 }
 
 function statesOf<State>(children: readonly ChildProcess[]): Promise<(State | null)[]> {
   return Promise.all(children.map((child) => stateOf<State>(child)));
 }
 
-async function until<Found>(look: () => Promise<Found | false | null | undefined>): Promise<Found> {
+async function until<Found>(poll: () => Promise<Found | false | null | undefined>): Promise<Found> {
   for (;;) {
-    const found = await look();
+    const found = await poll();
     if (found) return found;
     await sleep(50);
   }
 }
 
-/** Each group of contenders has a directory and a lock of its own. */
-async function overlap(file: string, groups: number): Promise<string> {
+/** Waits for two processes to hold a lock together. Each group of contenders has its own directory and lock. */
+async function findOverlap(file: string, groups: number): Promise<string> {
   const children = Array.from({ length: groups }, (_, at) => start(file, at + 1));
   return until(async () => (await statesOf<Turns>(children)).find((state) => state?.overlap)?.overlap);
 }
 
-/** The leader stands still while both others restart. */
+/** Pauses the leader while the other two members restart. */
 async function liferaft(): Promise<string> {
   for (;;) {
     const members = [1, 2, 3].map((member) => start('elections/liferaft.mjs', member));
@@ -91,7 +91,7 @@ async function liferaft(): Promise<string> {
   }
 }
 
-/** Tries again until the two members have begun in the same millisecond, which their weights show. */
+/** Retries until both members start in the same millisecond, which gives them equal weights. */
 async function nodeDiscover(): Promise<string> {
   return until(async () => {
     const env = { BEGIN_AT: String(Date.now() + 1_000) };
@@ -105,7 +105,7 @@ async function nodeDiscover(): Promise<string> {
   });
 }
 
-/** Clients write at all members, while one member after the other stands still for 4 s. */
+/** Clients write to all members, while the members are paused one at a time for 4 s. */
 async function antietcd(): Promise<string> {
   const members = [1, 2, 3].map((member) => start('stores/antietcd.mjs', member));
   let written = 0;
@@ -114,8 +114,8 @@ async function antietcd(): Promise<string> {
       const body = JSON.stringify({ key: btoa(`k${member}`), value: btoa(String(++written)) });
       const request = { method: 'POST', headers: { 'content-type': 'application/json' }, body };
       const signal = AbortSignal.timeout(2_000);
-      const answer = fetch(`http://127.0.0.${member}:23341/v3/kv/put`, { ...request, signal });
-      await answer.then<unknown>((response) => (response.ok ? response.text() : sleep(20))).catch(() => sleep(100));
+      const reply = fetch(`http://127.0.0.${member}:23341/v3/kv/put`, { ...request, signal });
+      await reply.then<unknown>((response) => (response.ok ? response.text() : sleep(20))).catch(() => sleep(100));
     }
   };
   const pause = async () => {
@@ -159,7 +159,7 @@ async function redlock(): Promise<string> {
   return until(async () => (await statesOf<string>(workers)).find((state) => state !== null));
 }
 
-/** Member 2 learns that member 3 has news, asks for them while the server stands still, and is written to meanwhile. */
+/** Member 2 requests member 3's changes while the server is paused, and receives a write in the meantime. */
 async function tinybase(): Promise<string> {
   const write = (member: number, key: string) =>
     until(() => fetch(`http://127.0.0.${member}:23342/${key}/1`).catch(() => null));
@@ -211,7 +211,7 @@ async function graphileWorker(): Promise<string> {
   return `the worker exits with ${code}, and no listener was told: ${error[0]}`;
 }
 
-/** Three processes migrate an empty database at an agreed time, until none of them succeeds within 10 s. */
+/** Migrates an empty database from three processes simultaneously, and retries until all are stuck for 10 s. */
 async function knex(): Promise<string> {
   const server = await startPostgres(folder);
   running.add(server);
@@ -234,8 +234,8 @@ const FINDINGS: Readonly<Record<string, () => Promise<string>>> = {
   antietcd,
   liferaft,
   'node-discover': nodeDiscover,
-  'proper-lockfile': () => overlap('locks/proper-lockfile.mjs', 6),
-  'cross-process-lock': () => overlap('locks/cross-process-lock.mjs', 1),
+  'proper-lockfile': () => findOverlap('locks/proper-lockfile.mjs', 6),
+  'cross-process-lock': () => findOverlap('locks/cross-process-lock.mjs', 1),
   aedes,
   redlock,
   tinybase,
@@ -243,11 +243,11 @@ const FINDINGS: Readonly<Record<string, () => Promise<string>>> = {
   knex,
 };
 
-const repeat = FINDINGS[process.argv[2] ?? ''];
+const reproduce = FINDINGS[process.argv[2] ?? ''];
 try {
-  if (repeat === undefined) throw new Error(`Name one of these findings: ${Object.keys(FINDINGS).join(', ')}.`);
+  if (reproduce === undefined) throw new Error(`Name one of these findings: ${Object.keys(FINDINGS).join(', ')}.`);
   const stopped = Promise.race([sleep(LIMIT_MS), once(process, 'SIGINT'), once(process, 'SIGTERM')]);
-  const found = await Promise.race([repeat(), stopped.then(() => null)]);
+  const found = await Promise.race([reproduce(), stopped.then(() => null)]);
   console.log(found ?? 'It did not show. Real runs depend on timing, so try again.');
   process.exitCode = found === null ? 1 : 0;
 } catch (error) {

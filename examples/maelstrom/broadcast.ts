@@ -2,44 +2,44 @@
 /**
  * Challenge 3, a to e: every node learns every message, also after a partition, with few messages between nodes.
  * The node that gets a message from a client sends it to all others directly, so it arrives after one latency. Messages
- * of one interval travel together. A node repeats what a peer has not confirmed; receiving a message twice does no harm.
+ * of one interval travel together. A node resends what a peer has not confirmed; receiving a message twice does no harm.
  */
 import { type Node, serve } from '@polder/testing/maelstrom';
 
 /** A longer interval needs fewer messages, which arrive later. Use 500 for challenge 3e. */
 const INTERVAL_MS = Number(process.argv[2] ?? 200);
-const CONFIRM_MS = 1_000;
+const ACK_TIMEOUT_MS = 1_000;
 
 export default function broadcast(node: Node): void {
   const seen = new Set<unknown>();
   /** The messages that each peer has not confirmed. */
-  const owed = new Map<string, Set<unknown>>();
-  const asking = new Set<string>();
+  const unacked = new Map<string, Set<unknown>>();
+  const inFlight = new Set<string>();
 
-  async function tell(peer: string, messages: Set<unknown>): Promise<void> {
+  async function sendBatch(peer: string, messages: Set<unknown>): Promise<void> {
     const batch = [...messages];
-    asking.add(peer);
+    inFlight.add(peer);
     try {
-      await node.rpc(peer, { type: 'share', messages: batch }, CONFIRM_MS);
+      await node.rpc(peer, { type: 'share', messages: batch }, ACK_TIMEOUT_MS);
       for (const message of batch) messages.delete(message);
     } catch {
-      // The batch stays in `owed`, so the next interval sends it again.
+      // The batch stays in `unacked`, so the next interval sends it again.
     } finally {
-      asking.delete(peer);
+      inFlight.delete(peer);
     }
   }
 
   node
     .on('init', () => {
-      for (const peer of node.peers) owed.set(peer, new Set());
+      for (const peer of node.peers) unacked.set(peer, new Set());
       setInterval(() => {
-        for (const [peer, messages] of owed) if (messages.size > 0 && !asking.has(peer)) void tell(peer, messages);
+        for (const [peer, messages] of unacked) if (messages.size > 0 && !inFlight.has(peer)) void sendBatch(peer, messages);
       }, INTERVAL_MS);
       return {};
     })
     .on('topology', () => ({}))
     .on('broadcast', ({ message }) => {
-      if (!seen.has(message)) for (const messages of owed.values()) messages.add(message);
+      if (!seen.has(message)) for (const messages of unacked.values()) messages.add(message);
       seen.add(message);
       return {};
     })

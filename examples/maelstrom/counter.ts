@@ -6,16 +6,16 @@
  */
 import { KeyValue, type Node, serve } from '@polder/testing/maelstrom';
 
-const PEER_MS = 300;
+const PEER_TIMEOUT_MS = 300;
 
 export default function counter(node: Node): void {
   const store = new KeyValue(node, 'seq-kv');
-  let own = 0;
-  let written: Promise<void> = Promise.resolve();
+  let localSum = 0;
+  let lastWrite: Promise<void> = Promise.resolve();
 
-  async function partOf(peer: string): Promise<number> {
+  async function readPeerSum(peer: string): Promise<number> {
     try {
-      return (await node.rpc(peer, { type: 'part' }, PEER_MS))['value'] as number;
+      return (await node.rpc(peer, { type: 'part' }, PEER_TIMEOUT_MS))['value'] as number;
     } catch {
       return store.read(`added at ${peer}`, 0);
     }
@@ -23,16 +23,16 @@ export default function counter(node: Node): void {
 
   node
     .on('add', async ({ delta }) => {
-      own += delta;
+      localSum += delta;
       // Waits for the previous write, because an older sum must not replace a newer one.
-      written = written.then(() => store.write(`added at ${node.id}`, own));
-      await written;
+      lastWrite = lastWrite.then(() => store.write(`added at ${node.id}`, localSum));
+      await lastWrite;
       return {};
     })
-    .on('part', () => ({ value: own }))
+    .on('part', () => ({ value: localSum }))
     .on('read', async () => {
-      const parts = await Promise.all(node.peers.map(partOf));
-      return { value: parts.reduce((sum, part) => sum + part, own) };
+      const parts = await Promise.all(node.peers.map(readPeerSum));
+      return { value: parts.reduce((sum, part) => sum + part, localSum) };
     });
 }
 

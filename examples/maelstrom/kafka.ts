@@ -37,14 +37,14 @@ export default function kafka(node: Node): void {
   node
     .on('send', async ({ key, msg }) => {
       const before = appends.get(key) ?? Promise.resolve();
-      const mine = before.catch(() => undefined).then(() => append(key, msg));
-      appends.set(key, mine);
-      return { offset: await mine };
+      const result = before.catch(() => undefined).then(() => append(key, msg));
+      appends.set(key, result);
+      return { offset: await result };
     })
     .on('poll', async (body) => {
-      const asked = Object.entries(body['offsets'] as Record<string, number>);
+      const offsets = Object.entries(body['offsets'] as Record<string, number>);
       const found = await Promise.all(
-        asked.map(async ([key, from]) => {
+        offsets.map(async ([key, from]) => {
           const log = await fetchLog(key);
           return [key, log.slice(from).map((message, index) => [from + index, message])] as const;
         }),

@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-/** Forwards requests to the service `lin-kv`, or with `-- seq-kv` to a weaker one, whose mistakes the checker finds. */
+/** Forwards requests to `lin-kv`. With `-- seq-kv` it uses that weaker service, and the checker finds violations. */
 import { type Node, serve } from '@polder/testing/maelstrom';
 
 export default function linearizableKeyValue(node: Node): void {

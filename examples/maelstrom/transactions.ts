@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 /**
  * Challenge 6: transactions on registers, totally available and read committed. The node that receives a transaction runs
- * it at once and in one piece, so no other transaction sees half of it (no G1b or G1c). It sends the writes to the other
+ * it at once and atomically, so no other transaction sees half of it (no G1b or G1c). It sends the writes to the other
  * nodes later, with one timestamp for the whole transaction. For each key the highest timestamp wins (no G0).
  */
 import { type Node, serve } from '@polder/testing/maelstrom';
@@ -15,13 +15,13 @@ interface Version {
 }
 
 const INTERVAL_MS = 50;
-const CONFIRM_MS = 1_000;
+const TIMEOUT_MS = 1_000;
 
 export default function transactions(node: Node): void {
   const store = new Map<number, Version>();
   /** The writes that each peer has not confirmed: for each transaction, the last one of each key. */
-  const owed = new Map<string, Set<[number, Version][]>>();
-  const asking = new Set<string>();
+  const unacked = new Map<string, Set<[number, Version][]>>();
+  const inFlight = new Set<string>();
   let clock = 0;
 
   function apply(writes: readonly [number, Version][]): void {
@@ -46,29 +46,29 @@ export default function transactions(node: Node): void {
     });
     const writes = [...written];
     apply(writes);
-    if (writes.length > 0) for (const transactions of owed.values()) transactions.add(writes);
+    if (writes.length > 0) for (const transactions of unacked.values()) transactions.add(writes);
     return done;
   }
 
-  async function tell(peer: string, transactions: Set<[number, Version][]>): Promise<void> {
+  async function sendBatch(peer: string, transactions: Set<[number, Version][]>): Promise<void> {
     const batch = [...transactions];
-    asking.add(peer);
+    inFlight.add(peer);
     try {
-      await node.rpc(peer, { type: 'replicate', transactions: batch }, CONFIRM_MS);
+      await node.rpc(peer, { type: 'replicate', transactions: batch }, TIMEOUT_MS);
       for (const writes of batch) transactions.delete(writes);
     } catch {
-      // The batch stays in `owed`, so the next interval sends it again.
+      // The batch stays in `unacked`, so the next interval sends it again.
     } finally {
-      asking.delete(peer);
+      inFlight.delete(peer);
     }
   }
 
   node
     .on('init', () => {
-      for (const peer of node.peers) owed.set(peer, new Set());
+      for (const peer of node.peers) unacked.set(peer, new Set());
       setInterval(() => {
-        for (const [peer, transactions] of owed)
-          if (transactions.size > 0 && !asking.has(peer)) void tell(peer, transactions);
+        for (const [peer, transactions] of unacked)
+          if (transactions.size > 0 && !inFlight.has(peer)) void sendBatch(peer, transactions);
       }, INTERVAL_MS);
       return {};
     })

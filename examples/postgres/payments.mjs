@@ -5,7 +5,7 @@ import pg from 'pg';
 const pool = new pg.Pool({ connectionString: process.env.DATABASE_URL });
 pool.on('connect', (client) => client.on('error', () => {})).on('error', () => {});
 
-/** Runs a transaction, and tries again if it fails: "after an error it was rolled back". */
+/** Runs a transaction and retries on failure. It assumes that an error always means a rollback. */
 async function transaction(work) {
   for (let attempt = 1; ; attempt++) {
     const client = await pool.connect();
@@ -23,7 +23,7 @@ async function transaction(work) {
 }
 
 async function pay(client, invoice) {
-  // The correction: with a unique invoice, a second attempt finds the payment of the first.
+  // The fix: with a unique constraint on the invoice, a retry does not insert a second payment.
   const once = process.env.CORRECTED ? 'ON CONFLICT (invoice) DO NOTHING' : '';
   const { rowCount } = await client.query(`INSERT INTO payments (invoice, cents) VALUES ($1, 500) ${once}`, [invoice]);
   if (rowCount === 0) return;

@@ -1,4 +1,4 @@
-/** A service that repeats a transaction after each error, also after a `COMMIT` whose answer was lost. */
+/** A service that retries a transaction after any error, even if only the response to `COMMIT` was lost. */
 import { check, crash, direct, network, partition, postgres, program, scenario, seconds, swarm } from '@polder/testing';
 
 const paidOnce = check('Paid once', (history) => {

@@ -2,7 +2,7 @@ import { formatStory, record, run, shrink, type Trace, tellRun } from '@polder/t
 import { expect, it } from 'vitest';
 import mistaken, { payments } from './payments.scenario.ts';
 
-it('finds the payment that is repeated after a lost COMMIT, and names the line', async () => {
+it('finds the duplicate payment after a lost COMMIT response, and reports the source line', async () => {
   const [found] = (await run(mistaken, { seeds: 30, onSeed: ({ violation }) => violation === null })).violations;
   expect(found).toMatchObject({ rule: 'Paid once', sentence: expect.stringMatching(/was paid \d times/) });
   const { trace } = await shrink(mistaken, (await record(mistaken, found?.seed ?? 0)).trace as Trace);

@@ -25,7 +25,7 @@ async function work(job) {
   return job.id;
 }
 
-// A job may stall as often as the faults make it.
+// `maxStalledCount` is high because injected faults can stall a job many times.
 const options = { connection, concurrency: 2, lockDuration: 1000, stalledInterval: 1000, maxStalledCount: 1000 };
 quiet(new Worker('jobs', work, options));
 
@@ -38,7 +38,7 @@ const kinds = {
   parent: (id) => flows.add({ ...node('parent', id), children: [node('child', `${id}a`), node('child', `${id}b`)] }),
 };
 
-/** Counts the jobs that were added here, because a look that began before one of them is out of date. */
+/** Counts the jobs added by this process, to detect that a poll which began before an add is stale. */
 let added = 0;
 
 async function add(kind, id) {
@@ -54,7 +54,7 @@ createServer((request, response) => {
   );
 }).listen(8080);
 
-// Shows the checks how many jobs are unfinished, and which have been worked on and are completed.
+// Polls Redis, and exposes the number of unfinished jobs and the IDs of completed jobs to the checks.
 for (;;) {
   await sleep(500);
   const before = added;

@@ -22,7 +22,7 @@ test('a lock that gets its expiry in the same command breaks no rule', async () 
   expect((await run(await reports(true), { seeds: 30 })).violations).toEqual([]);
 });
 
-test("redlock's `using` lets a routine go on after its lock has expired, and `expiration` does not", async () => {
+test("redlock’s `using` lets a routine outlive its lock, but checking `expiration` does not", async () => {
   const { violations } = await run(await contending('using'), untilBroken);
   expect(violations.map(({ rule }) => rule)).toEqual(['One holder']);
   expect((await run(await contending('acquire'), { seeds: violations[0]?.seed ?? 0 })).violations).toEqual([]);
@@ -34,7 +34,7 @@ test('BullMQ completes each job if Redis syncs each write, and loses jobs if it 
   expect(violations.map(({ rule }) => rule)).toEqual(['Completed']);
 });
 
-test('a run of BullMQ is the same each time, also when its story is told', async () => {
+test('a BullMQ run is deterministic, with or without a story recorder', async () => {
   const scenario = await working('everysec');
   expect(await play(scenario, 2, { onBegin: (begun) => new StoryRecorder(begun) })).toEqual(await play(scenario, 2));
 });

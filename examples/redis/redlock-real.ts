@@ -25,14 +25,14 @@ process.on('exit', () => {
 });
 setTimeout(() => process.exit(1), LIMIT_MS);
 
-let isCut = false;
+let isPartitioned = false;
 const servers = ['a', 'b', 'c'].map((name) => join(folder, name));
 for (const path of servers) {
   children.push(spawn('redis-server', ['--port', '0', '--unixsocket', path, '--save', ''], { cwd: folder }));
   createServer((client) => {
     const server = connect(path).on('error', () => client.destroy());
-    client.on('error', () => server.destroy()).on('data', (bytes) => isCut || server.write(bytes));
-    server.on('data', (bytes) => isCut || client.write(bytes));
+    client.on('error', () => server.destroy()).on('data', (bytes) => isPartitioned || server.write(bytes));
+    server.on('data', (bytes) => isPartitioned || client.write(bytes));
   }).listen(`${path}-relay`);
 }
 
@@ -52,13 +52,13 @@ async function holds(child: ChildProcess): Promise<boolean> {
 
 const first = start(servers.map((path) => `${path}-relay`));
 while (!(await holds(first))) await sleep(50);
-isCut = true;
+isPartitioned = true;
 await sleep(EXPIRED_MS);
 const second = start(servers);
 while (!(await holds(second))) await sleep(50);
 await sleep(WATCHED_MS);
-const areBoth = (await holds(first)) && (await holds(second));
+const bothHold = (await holds(first)) && (await holds(second));
 console.log(
-  areBoth ? `Both routines have run for ${WATCHED_MS} ms, and neither signal is aborted.` : 'A signal is aborted.',
+  bothHold ? `Both routines have run for ${WATCHED_MS} ms, and neither signal is aborted.` : 'A signal is aborted.',
 );
-process.exit(areBoth ? 0 : 1);
+process.exit(bothHold ? 0 : 1);

@@ -1,4 +1,4 @@
-// Takes a lock with the package redlock again and again, as its README shows.
+// Repeatedly acquires a lock with the redlock package, as its README shows.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Redis } from 'ioredis';
 import Redlock from 'redlock';
@@ -7,7 +7,7 @@ const LOCK_MS = 1000;
 const WORK_MS = Number(process.env.WORK_MS ?? 1500);
 const redlock = new Redlock(process.env.SERVERS.split(',').map((url) => new Redis(url).on('error', () => {})));
 
-/** Says whether redlock lets this process believe that it has the lock. */
+/** Returns whether this process holds the lock according to redlock. */
 let holds = () => false;
 globalThis.polder?.expose(() => ({ holds: holds() }));
 

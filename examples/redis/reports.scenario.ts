@@ -2,7 +2,7 @@
 import { check, crash, direct, program, redis, scenario, seconds } from '@polder/testing';
 
 const expires = check('Locks expire', (history) => {
-  // A service that finds the lock taken names its holder.
+  // If the lock is taken, the service responds with the holder's token.
   const refusals = history.filter(({ type, value }) => type === 'ok' && value !== 'built' && value !== '');
   const late = refusals.find((a) => refusals.some((b) => a.value === b.value && a.time > b.time + seconds(2)));
   if (late === undefined) return { result: 'valid', sentence: '' };

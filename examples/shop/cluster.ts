@@ -22,14 +22,14 @@ export class Cluster implements AsyncDisposable {
 
   static async start(directory: string): Promise<Cluster> {
     const args = ['up', '--base-port=0', '--members', '3', '--breakable', '--data', directory];
-    // With a state folder of its own, it does not become the cluster that commands in other terminals use.
+    // A separate state folder keeps this cluster from becoming the default for commands in other terminals.
     const env = { ...globalThis.process.env, XDG_STATE_HOME: directory };
     const process = spawn(globalThis.process.execPath, [POLDER, ...args], { env, stdio: ['ignore', 'pipe', 'pipe'] });
     const messages = text(process.stderr);
-    // It prints the addresses when there is a leader, and nothing if it fails.
+    // `polder up` prints the addresses once a leader is elected, and nothing on stdout if it fails.
     const [addresses] = await Promise.race([once(process.stdout, 'data'), once(process.stdout, 'end')]);
     if (addresses === undefined) throw new Error(await messages);
-    const members = await statusOf(directory);
+    const members = await readStatus(directory);
     return new Cluster(
       directory,
       process,
@@ -39,7 +39,7 @@ export class Cluster implements AsyncDisposable {
 
   /** Returns the name of the member that it has killed. */
   async killLeader(): Promise<string> {
-    const leader = (await statusOf(this.#directory)).find(({ role }) => role === 'leader');
+    const leader = (await readStatus(this.#directory)).find(({ role }) => role === 'leader');
     if (leader === undefined) throw new Error('The cluster has no leader.');
     await polder('fail', leader.name, '--data', this.#directory);
     return leader.name;
@@ -62,7 +62,7 @@ interface MemberStatus {
   readonly clientUrl: string;
 }
 
-async function statusOf(directory: string): Promise<readonly MemberStatus[]> {
+async function readStatus(directory: string): Promise<readonly MemberStatus[]> {
   return JSON.parse(await polder('status', '--json', '--data', directory)).members;
 }
 

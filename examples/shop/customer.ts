@@ -1,13 +1,13 @@
-/** Customers who order all the time, and what they saw. */
+/** A load generator: customers who order continuously, and statistics of the responses. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Balancer } from '@polder/client/balancer';
 import type { Order } from './handler.ts';
 
 const ORDERS_PER_SECOND = 10;
-/** Several, because two orders of one title wait for each other. */
+/** Orders are spread over several titles, because concurrent orders of one title conflict. */
 export const TITLES = Array.from({ length: 20 }, (_, at) => `book-${at + 1}`);
-/** How often a customer tries again after "please try later". */
-const PATIENCE = 5;
+/** Maximum number of attempts per order while the shop is unavailable. */
+const MAX_ATTEMPTS = 5;
 
 export interface Second {
   orders: number;
@@ -22,43 +22,43 @@ export class Customers {
   readonly accepted = new Set<string>();
   readonly #fronts: Balancer;
   readonly #startedMs = performance.now();
-  readonly #open = new Set<Promise<void>>();
-  #ordered = 0;
+  readonly #inFlight = new Set<Promise<void>>();
+  #orderCount = 0;
 
   constructor(fronts: Balancer) {
     this.#fronts = fronts;
   }
 
-  /** Notes what happens to the shop now, beside what customers see. */
+  /** Records an event, such as an injected fault, in the current second's statistics. */
   note(event: string): void {
-    this.#second().events.push(event);
+    this.#currentSecond().events.push(event);
   }
 
-  /** Places orders until `signal` is aborted, and waits for their answers. */
+  /** Places orders until `signal` is aborted, and waits for their responses. */
   async order(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
-      const number = ++this.#ordered;
-      const answer = this.#place({ id: `order-${number}`, item: TITLES[number % TITLES.length] as string });
-      this.#open.add(answer);
-      void answer.finally(() => this.#open.delete(answer));
+      const number = ++this.#orderCount;
+      const request = this.#place({ id: `order-${number}`, item: TITLES[number % TITLES.length] as string });
+      this.#inFlight.add(request);
+      void request.finally(() => this.#inFlight.delete(request));
       await sleep(1_000 / ORDERS_PER_SECOND);
     }
-    await Promise.all(this.#open);
+    await Promise.all(this.#inFlight);
   }
 
   async #place(order: Order): Promise<void> {
-    const second = this.#second();
+    const second = this.#currentSecond();
     const startedMs = performance.now();
     second.orders++;
-    const isAccepted = await this.#tryOften(order);
+    const isAccepted = await this.#sendWithRetries(order);
     second.slowestMs = Math.max(second.slowestMs, performance.now() - startedMs);
     if (isAccepted) this.accepted.add(order.id);
     second[isAccepted ? 'accepted' : 'refused']++;
   }
 
-  /** An order has an id, so it can be repeated without being shipped twice. */
-  async #tryOften(order: Order): Promise<boolean> {
-    for (let attempt = 1; attempt <= PATIENCE; attempt++) {
+  /** Retries with exponential backoff. The order's id deduplicates retries, so it is not shipped twice. */
+  async #sendWithRetries(order: Order): Promise<boolean> {
+    for (let attempt = 1; attempt <= MAX_ATTEMPTS; attempt++) {
       const init = { method: 'POST', body: JSON.stringify(order), idempotent: true };
       const status = await this.#fronts.fetch('/', init).then(
         (response) => response.status,
@@ -71,7 +71,7 @@ export class Customers {
     return false;
   }
 
-  #second(): Second {
+  #currentSecond(): Second {
     const at = Math.floor((performance.now() - this.#startedMs) / 1_000);
     while (this.seconds.length <= at) {
       this.seconds.push({ orders: 0, accepted: 0, refused: 0, slowestMs: 0, events: [] });

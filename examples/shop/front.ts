@@ -1,4 +1,4 @@
-/** Passes orders on to the stock services. */
+/** Forwards orders to the stock services. */
 import type { Store } from '@polder/client';
 import { balancer } from '@polder/client/balancer';
 import { breaker, pipeline, timeout } from '@polder/resilience';
@@ -6,7 +6,7 @@ import type { Handler } from './handler.ts';
 
 export function front(store: Store): Handler {
   const stock = balancer(store.follow({ prefix: 'services/stock/' }));
-  // The balancer tries another stock service after a failure. The breaker answers at once while all of them fail.
+  // The balancer fails over to another stock service. The breaker fails fast while all of them are down.
   const calls = pipeline('stock', breaker({ failureRate: 0.5, openFor: '500ms', maxOpenFor: '1s' }), timeout('2s'));
 
   return async (order) => {

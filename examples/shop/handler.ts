@@ -1,4 +1,4 @@
-/** What a service of the shop does with a request. */
+/** The request, response and handler types shared by the shop's services. */
 export interface Order {
   readonly id: string;
   readonly item: string;

@@ -11,7 +11,7 @@ import { balancer } from '@polder/client/balancer';
 import { Cluster, Service } from './cluster.ts';
 import { Customers, TITLES } from './customer.ts';
 
-/** Of each title. */
+/** The initial stock of each title. */
 const BOOKS = 1_000;
 
 const directory = await mkdtemp(join(tmpdir(), 'polder-shop-'));
@@ -38,8 +38,8 @@ async function runShop(): Promise<boolean> {
   ]);
   using fronts = balancer(store.follow({ prefix: 'services/front/' }));
   const customers = new Customers(fronts);
-  const enough = new AbortController();
-  const ordering = customers.order(enough.signal);
+  const stopOrdering = new AbortController();
+  const ordering = customers.order(stopOrdering.signal);
 
   await sleep(2_000);
   customers.note('a stock service is killed');
@@ -60,10 +60,10 @@ async function runShop(): Promise<boolean> {
   await cluster.recover(leader);
 
   await sleep(4_000);
-  enough.abort();
+  stopOrdering.abort();
   await ordering;
   print(customers);
-  return await judge(store, customers.accepted);
+  return await verify(store, customers.accepted);
 }
 
 function print({ seconds }: Customers): void {
@@ -76,8 +76,8 @@ function print({ seconds }: Customers): void {
   }
 }
 
-/** Waits for the parcels that are still in the queue, and compares them with what customers were told. */
-async function judge(store: Store, accepted: ReadonlySet<string>): Promise<boolean> {
+/** Waits for pending shipments, and compares all shipments with the accepted orders. */
+async function verify(store: Store, accepted: ReadonlySet<string>): Promise<boolean> {
   const shipped = new Map<string, number>();
   for await (const entries of store.follow({ prefix: 'shipped/' }, { signal: AbortSignal.timeout(30_000) })) {
     shipped.clear();

@@ -5,7 +5,7 @@ import type { Handler, Order } from './handler.ts';
 export function shipping(store: Store): Handler {
   const work = store.queue<Order>('shipping').work(
     async ({ value, token, held, done }) => {
-      // The parcel and the end of the job are one transaction, and `held` refuses it if another worker has taken over.
+      // The shipment and the job's completion commit together. `held` fails if another worker has taken over.
       await store.txn([held], [put(`shipped/${value.id}/${token}`, value.item), done]);
     },
     { concurrency: 8, ttl: '3s' },

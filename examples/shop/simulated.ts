@@ -1,4 +1,4 @@
-/** The shop in the simulator: its services as they are, with the real client, and a store of one process. */
+/** Simulates the shop: the unmodified services and the real client, with a single-process store. */
 import { check, direct, type FaultSource, network, partition, program, scenario, seconds } from '@polder/testing';
 
 const ROLES = ['store', 'front', 'front', 'stock', 'stock', 'shipping', 'shipping'];
@@ -21,39 +21,39 @@ const replicas = await program(new URL('simulated-process.ts', import.meta.url),
   },
 });
 
-/** Compares what customers were told with the keys of the store. */
+/** Compares the accepted orders with the store's contents. */
 const correct = check('Correct accounts', (history) => {
   const accepted: string[] = [];
-  /** How many orders were accepted before an audit began, by the process that asked for it. */
+  /** Maps each client process to the number of orders accepted before its audit began. */
   const before = new Map<number, number>();
   for (const { type, f, value, process } of history) {
     if (type === 'invoke') before.set(process, accepted.length);
     if (type !== 'ok') continue;
     if (f === 'order') accepted.push(String(value));
-    const problem = f === 'audit' ? problemOf(value as Keys, accepted.slice(0, before.get(process))) : null;
+    const problem = f === 'audit' ? findProblem(value as Keys, accepted.slice(0, before.get(process))) : null;
     if (problem !== null) return { result: 'invalid', sentence: problem };
   }
   return { result: 'valid', sentence: '' };
 });
 
-function problemOf(store: Keys, accepted: readonly string[]): string | null {
-  const below = (folder: string): string[] =>
+function findProblem(store: Keys, accepted: readonly string[]): string | null {
+  const idsUnder = (folder: string): string[] =>
     Object.keys(store).flatMap((key) => (key.startsWith(folder) ? [key.slice(folder.length).split('/')[0] ?? ''] : []));
-  const shipped = below('shipped/');
+  const shipped = idsUnder('shipped/');
   const twice = shipped.find((order, i) => shipped.indexOf(order) < i);
   if (twice !== undefined) return `${twice} was shipped twice`;
   const jobs = Object.entries(store).flatMap(([key, value]) => (key.startsWith('queues/shipping/') ? [value] : []));
-  const lost = [...accepted, ...below('reserved/')].find(
+  const lost = [...accepted, ...idsUnder('reserved/')].find(
     (order) => !shipped.includes(order) && !jobs.some((job) => job.includes(`"${order}"`)),
   );
   if (lost !== undefined) return `${lost} was taken, and will never be shipped`;
   const sold = BOOKS - Number(store['stock/book']);
-  return sold === below('reserved/').length
+  return sold === idsUnder('reserved/').length
     ? null
-    : `${sold} books left the stock, for ${below('reserved/').length} orders`;
+    : `${sold} books left the stock, for ${idsUnder('reserved/').length} orders`;
 }
 
-/** The store is one process without a disk, so only the services crash or stand still. */
+/** The store is one process without a disk, so only the services crash or pause. */
 const stopService: FaultSource = {
   name: 'a service that stops',
   weight: 3,

@@ -1,4 +1,4 @@
-/** Takes an item of the stock for each order, and adds the job to ship it: both happen once, or not at all. */
+/** Reserves an item for each order and enqueues its shipping job, atomically and at most once. */
 import type { Store } from '@polder/client';
 import type { Handler, Order } from './handler.ts';
 
@@ -7,7 +7,7 @@ export function stock(store: Store): Handler {
   return (order) =>
     store.transact(async (t) => {
       const { id, item } = order;
-      // Customers repeat an order if they get no answer.
+      // Customers retry an order if they get no response.
       if ((await t.get(`reserved/${id}`)) !== null) return { status: 200, text: 'reserved' };
       const left = Number((await t.get(`stock/${item}`))?.text ?? 0);
       if (left === 0) return { status: 409, text: 'sold out' };

@@ -18,16 +18,16 @@ describe('chain replication', () => {
   it('keeps the Update Propagation Invariant in every order of two writes, a time-out and a crash', () => {
     const scope = { operations: TWO_WRITES, timeouts: 1, crashes: 1 };
     expect(chainReplication('none', 2).explore(scope)).toMatchObject({ complete: true, violation: null });
-    const hasty = chainReplication('forwards early', 2).explore(scope);
-    expect(hasty.violation?.rule).toBe('Update Propagation');
-    // Asked, heard, a crash, and the tail's write.
-    expect(hasty.violation?.actions).toHaveLength(4);
+    const buggy = chainReplication('forwards early', 2).explore(scope);
+    expect(buggy.violation?.rule).toBe('Update Propagation');
+    // The actions are the request, one message delivery, a crash, and the tail's disk write.
+    expect(buggy.violation?.actions).toHaveLength(4);
   });
 
   it.each<[Mistake, string, number]>([
     ['reads anywhere', 'Linearizability', 6],
     ['forwards early', 'Update Propagation', 4],
-  ])('that %s is found to break %s, and shrunk to a few steps', (mistake, rule, steps) => {
+  ])('with the bug "%s" violates %s, and the trace shrinks to a few steps', (mistake, rule, steps) => {
     const broken = chainReplication(mistake);
     const { violations } = broken.run({ seeds: 50, onSeed: ({ violation }) => violation === null });
     const { trace } = broken.record(violations[0]?.seed ?? 0);

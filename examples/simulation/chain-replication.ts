@@ -41,7 +41,7 @@ interface Update {
 /** The head numbers updates from 1. */
 type Message =
   | { readonly type: 'update'; readonly number: number; readonly update: Update }
-  /** The tail has stored all updates up to this one. */
+  /** The tail has stored all updates up to and including number `through`. */
   | { readonly type: 'acknowledge'; readonly through: number };
 
 interface State {
@@ -82,7 +82,7 @@ class Link implements Participant<Message> {
   onStart(stored: Readonly<Record<string, Json>>): void {
     const count = Object.keys(stored).length;
     for (let number = 1; number <= count; number++)
-      this.state.updates.push(stored[nameOf(number)] as unknown as Update);
+      this.state.updates.push(stored[toStorageKey(number)] as unknown as Update);
     this.state.stored = count;
     this.state.started = true;
     this.#self.setTimer('resend', RESEND_US);
@@ -92,7 +92,7 @@ class Link implements Participant<Message> {
     if (f === 'read') {
       if (!this.#isTail && this.#mistake !== 'reads anywhere')
         return this.#self.fail(id, 'not the tail', this.#self.members.length);
-      return this.#self.ok(id, this.#valueOf(key));
+      return this.#self.ok(id, this.#readValue(key));
     }
     if (!this.#isHead) return this.#self.fail(id, 'not the head', 1);
     this.#append({ key, value });
@@ -112,11 +112,11 @@ class Link implements Participant<Message> {
   }
 
   onStored(name: string): void {
-    const number = numberOf(name);
+    const number = parseStorageKey(name);
     this.state.stored = number;
     if (this.#mistake !== 'forwards early') this.#forward(number);
     if (this.#isTail) this.#acknowledge(number);
-    else if (this.#isHead && this.#mistake === 'answers early') this.#answer(number);
+    else if (this.#isHead && this.#mistake === 'answers early') this.#respondThrough(number);
   }
 
   onTimer(): void {
@@ -134,7 +134,7 @@ class Link implements Participant<Message> {
 
   #append(update: Update): void {
     const number = this.state.updates.push(update);
-    this.#self.store(nameOf(number), { key: update.key, value: update.value });
+    this.#self.store(toStorageKey(number), { key: update.key, value: update.value });
     if (this.#mistake === 'forwards early') this.#forward(number);
   }
 
@@ -147,27 +147,27 @@ class Link implements Participant<Message> {
   #acknowledge(through: number): void {
     this.state.acknowledged = Math.max(this.state.acknowledged, through);
     if (!this.#isHead) return this.#self.send(this.#self.member - 1, { type: 'acknowledge', through });
-    this.#answer(through);
+    this.#respondThrough(through);
   }
 
-  #answer(through: number): void {
+  #respondThrough(through: number): void {
     const { waiting } = this.state;
     this.state.waiting = waiting.filter(({ number }) => number > through);
     for (const { id, number, value } of waiting) if (number <= through) this.#self.ok(id, value);
   }
 
   /** Returns the last value that is stored here. */
-  #valueOf(key: string): Json {
+  #readValue(key: string): Json {
     const { updates, stored } = this.state;
     return updates.slice(0, stored).findLast((update) => update.key === key)?.value ?? null;
   }
 }
 
-function nameOf(number: number): string {
+function toStorageKey(number: number): string {
   return `update ${number}`;
 }
 
-function numberOf(name: string): number {
+function parseStorageKey(name: string): number {
   return Number(name.slice('update '.length));
 }
 

@@ -3,7 +3,7 @@ import primaryBackup from './primary-backup.ts';
 import { type Haste, twoPhaseCommit } from './two-phase-commit.ts';
 
 describe('primary and backup', () => {
-  it('both serve clients if they cannot hear each other; this is found, and shrunk to a few faults, writes and reads', () => {
+  it('finds the split brain during a partition, and shrinks it to a few faults, writes and reads', () => {
     const [found] = primaryBackup.run({ seeds: 50, onSeed: ({ violation }) => violation === null }).violations;
     expect(found?.rule).toBe('Linearizability');
     const { trace } = primaryBackup.record(found?.seed ?? 0);
@@ -25,13 +25,13 @@ describe('two-phase commit', () => {
   it('agrees in every order within small bounds: one transaction, two time-outs, one crash', () => {
     const scope = { operations: [{ f: 'commit', key: '', value: 1 }], timeouts: 2, crashes: 1 };
     expect(twoPhaseCommit('none', 3).explore(scope)).toMatchObject({ complete: true, violation: null });
-    const hasty = twoPhaseCommit('decision', 3).explore(scope);
-    expect(hasty.violation?.rule).toBe('Agreement');
-    // A shortest way: asked, prepared twice, given up and told, a crash, and both votes.
-    expect(hasty.violation?.actions).toHaveLength(11);
+    const buggy = twoPhaseCommit('decision', 3).explore(scope);
+    expect(buggy.violation?.rule).toBe('Agreement');
+    // A shortest trace: the request, two prepares, a timeout and its abort, a crash, and both votes.
+    expect(buggy.violation?.actions).toHaveLength(11);
   });
 
-  it.each<Haste>(['vote', 'decision'])('breaks its promise when a %s leaves before it is stored', (haste) => {
+  it.each<Haste>(['vote', 'decision'])('violates an invariant if a %s is sent before it is durable', (haste) => {
     const stop = ({ violation }: { readonly violation: unknown }): boolean => violation === null;
     const { violations } = twoPhaseCommit(haste).run({ seeds: 300, onSeed: stop });
     expect(violations[0]?.rule).toMatch(/Agreement|Liveness/);

@@ -1,4 +1,4 @@
-/** Every order has its item, whenever the shop's process ends. */
+/** Checks that every order has its item, no matter when the shop's process crashes. */
 import { check, crash, direct, type Json, program, scenario, seconds } from '@polder/testing';
 
 const complete = check('Complete', (history) => {

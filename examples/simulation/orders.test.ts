@@ -19,7 +19,7 @@ it('an order that is stored in two steps loses its item, and the story names the
   );
 });
 
-it('an order that is stored in one transaction stays whole', async () => {
+it('an order that is stored in one transaction keeps its item', async () => {
   const { violations, faults } = await run(await orders({ TRANSACTION: 'yes' }), { seeds: 10 });
   expect(violations).toEqual([]);
   expect(faults['crashInCall']).toBeGreaterThan(0);

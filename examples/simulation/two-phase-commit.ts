@@ -39,7 +39,7 @@ type Message =
 
 interface Transaction {
   prepared: boolean;
-  /** The decision while it is being stored. Nobody may hear of it yet. */
+  /** The decision while it is being stored. It must not be sent until it is durable. */
   deciding: Decision | null;
   /** The decision once it is stored. */
   decision: Decision | null;
@@ -53,9 +53,9 @@ interface State {
 }
 
 const COORDINATOR = 1;
-const PATIENCE_US = milliseconds(300);
+const TIMEOUT_US = milliseconds(300);
 
-/** What is sent before it is stored. */
+/** The injected bug: which message is sent before it is durable. */
 export type Haste = 'none' | 'vote' | 'decision';
 
 class Member implements Participant<Message> {
@@ -71,24 +71,24 @@ class Member implements Participant<Message> {
   onStart(stored: Readonly<Record<string, Json>>): void {
     for (const [name, value] of Object.entries(stored)) {
       const [what, transaction] = name.split(' ') as [string, string];
-      const known = this.#of(Number(transaction));
+      const known = this.#getState(Number(transaction));
       if (what === 'prepared') known.prepared = true;
       else known.decision = known.deciding = value as Decision;
     }
-    this.#self.setTimer('ask', PATIENCE_US);
+    this.#self.setTimer('ask', TIMEOUT_US);
   }
 
   onOperation(id: number, { value }: Operation): void {
     if (this.#self.member !== COORDINATOR) return this.#self.fail(id, 'not the coordinator', COORDINATOR);
     const transaction = Number(value);
-    this.#of(transaction).client = id;
+    this.#getState(transaction).client = id;
     this.#self.broadcast({ type: 'prepare', transaction });
-    this.#self.setTimer(`give up ${transaction}`, PATIENCE_US);
+    this.#self.setTimer(`give up ${transaction}`, TIMEOUT_US);
   }
 
   onMessage(from: number, message: Message): void {
     const { transaction } = message;
-    const known = this.#of(transaction);
+    const known = this.#getState(transaction);
     switch (message.type) {
       case 'prepare':
         if (known.deciding !== null) return;
@@ -116,7 +116,7 @@ class Member implements Participant<Message> {
 
   onStored(name: string): void {
     const [what, transaction] = name.split(' ') as [string, string];
-    const known = this.#of(Number(transaction));
+    const known = this.#getState(Number(transaction));
     if (what === 'prepared') {
       known.prepared = true;
       return this.#self.send(COORDINATOR, { type: 'vote', transaction: Number(transaction), yes: true });
@@ -133,19 +133,19 @@ class Member implements Participant<Message> {
       if (prepared && decision === null)
         this.#self.send(COORDINATOR, { type: 'ask', transaction: Number(transaction) });
     }
-    this.#self.setTimer('ask', PATIENCE_US);
+    this.#self.setTimer('ask', TIMEOUT_US);
   }
 
   /** Stores a decision. Only the first one counts. */
   #decide(transaction: number, decision: Decision): void {
-    const known = this.#of(transaction);
+    const known = this.#getState(transaction);
     if (known.deciding !== null) return;
     known.deciding = decision;
     this.#self.store(`decided ${transaction}`, decision);
     if (this.#haste === 'decision') this.onStored(`decided ${transaction}`);
   }
 
-  #of(transaction: number): Transaction {
+  #getState(transaction: number): Transaction {
     const { transactions } = this.state;
     transactions[transaction] ??= { prepared: false, deciding: null, decision: null, votes: [], client: 0 };
     return transactions[transaction];
@@ -196,7 +196,7 @@ export function twoPhaseCommit(haste: Haste = 'none', members = 4): Scenario<Par
     }),
     clients: 2,
     thinkUs: milliseconds(100),
-    paceUs: PATIENCE_US,
+    paceUs: TIMEOUT_US,
   })
     .workload(direct('transactions', 'none', ({ fresh }) => ({ f: 'commit', key: '', value: fresh() })))
     .faults(swarm(partition(), network.any(), crash(), blackout(), pause(), disk.slow()))

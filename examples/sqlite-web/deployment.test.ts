@@ -130,7 +130,7 @@ function startLoad({ send, sendUntilAnswered }: Site) {
   onTestFinished(() => stopping.abort());
   return {
     async waitForMoreUsers(): Promise<void> {
-      // The first of them may have begun earlier.
+      // Waits for two users, because the first may have signed up before this call.
       const target = users.length + 2;
       await Promise.race([visits, waitFor('more users', () => users.length >= target)]);
     },

@@ -62,8 +62,8 @@ class Member {
   }
 }
 
-/** Tries again while the new process is not there yet. */
-async function untilDone(work: () => Promise<unknown>): Promise<void> {
+/** Retries while the new process is still starting. */
+async function retry(work: () => Promise<unknown>): Promise<void> {
   for (let left = 100; left > 0; left--) {
     try {
       await work();
@@ -75,8 +75,8 @@ async function untilDone(work: () => Promise<unknown>): Promise<void> {
   }
 }
 
-/** Returns what the archive has at the end. `say` gets each step. */
-export async function runArchive(megabytes: number, firstPort: number, say: (text: string) => void): Promise<unknown> {
+/** Returns the archive's final document and byte counts. `log` receives a progress message per step. */
+export async function runArchive(megabytes: number, firstPort: number, log: (text: string) => void): Promise<unknown> {
   const root = await mkdtemp(join(tmpdir(), 'polder-archive-'));
   const members = ['a', 'b', 'c'].map((name, at) => ({ name, id: at + 1, peerPort: firstPort + at }));
   const running = new Map<string, Member>();
@@ -96,7 +96,7 @@ export async function runArchive(megabytes: number, firstPort: number, say: (tex
   };
   const show = async (what: string): Promise<void> => {
     const heaps = await Promise.all([...running.values()].map((each) => each.do('heap')));
-    say(
+    log(
       `${what}: ${documents} documents, heaps of ${heaps.map((heap) => Math.round(Number(heap) / 1e6)).join(', ')} MB`,
     );
   };
@@ -121,7 +121,7 @@ export async function runArchive(megabytes: number, firstPort: number, say: (tex
     const filling = fill('a');
     const replacement = { name: 'd', id: 4, peerPort: firstPort + 3 };
     const starting = start('d', 3, { members: [replacement], join: true });
-    await untilDone(() => member('a').do('replace', 'c', { peerHost: '127.0.0.1', peerPort: replacement.peerPort }));
+    await retry(() => member('a').do('replace', 'c', { peerHost: '127.0.0.1', peerPort: replacement.peerPort }));
     await Promise.all([filling, starting]);
     await show('replaced a lost machine');
 

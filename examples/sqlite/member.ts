@@ -12,7 +12,7 @@ const MIGRATIONS = [
   'alter table documents add column bytes integer',
   'create table totals (what text not null primary key, value integer not null)',
 ];
-// A new member first gets all documents, which may take long.
+// A new member must first download all documents, which can take a long time.
 for (const sql of MIGRATIONS.slice(0, Number(version))) await db.migrate(sql, { timeoutMs: 3_600_000 });
 
 /** Old and new programs run side by side during a deployment, so each writes only what all of them know how to read. */

@@ -23,7 +23,7 @@ createServer({ allowHalfOpen: true }, (socket) => {
   socket.on('error', () => {}).on('data', (chunk) => (text += chunk));
   socket.on('end', () => {
     if (text !== '') raft.emit('data', JSON.parse(text), async (answer) => socket.end(JSON.stringify(await answer)));
-    // The package answers no heartbeat.
+    // The package does not respond to heartbeats.
     setImmediate(() => socket.end());
   });
 }).listen(PORT, own);

@@ -1,7 +1,7 @@
 import { crash, network, partition, pause, program, scenario, seconds, swarm } from '@polder/testing';
 import { oneLeader, type Role } from '../guarantees.ts';
 
-/** Exactly one member leads after the faults have ended. Such packages allow two leaders while the network is split. */
+/** Checks that exactly one member leads after the faults end. These packages allow two leaders in a partition. */
 export async function electing(name: string) {
   const replicas = await program<Role>(new URL(`${name}.mjs`, import.meta.url), {
     members: 3,

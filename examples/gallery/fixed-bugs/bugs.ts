@@ -38,10 +38,10 @@ const withPostgres = () => ({ db: postgres() });
 const DISK = [crash(), disk.slow(), pause()];
 /** Faults that only delay, for guarantees that assume that no process dies. */
 const DELAYS = [network.any(), partition(), pause()];
-/** Without losses of power, after which a peer that only reads waits forever in every version. */
+/** Crashes without power loss. After a power loss, a peer that only reads would hang in every version. */
 const KILL = crash({ loseUnsynced: false });
 const KILLS = [KILL, ...DELAYS];
-/** A server in another zone, so that a round trip is long enough for other events to fall into it. */
+/** The latency of a server in another zone: long enough for other events to occur during a round trip. */
 const REMOTE = { latency: { type: 'uniform', minUs: 2_000, maxUs: 8_000 } } as const;
 const OVERSEAS = { latency: { type: 'uniform', minUs: 30_000, maxUs: 50_000 } } as const;
 

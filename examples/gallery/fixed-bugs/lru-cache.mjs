@@ -1,4 +1,4 @@
-/** A read-through cache. A key that it has must have a value. */
+/** A read-through cache. If `has` is true for a key, `get` must return a value. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { guarantee, randomBelow, serve, subject } from './service.mjs';
 

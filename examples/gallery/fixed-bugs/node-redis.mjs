@@ -1,4 +1,4 @@
-/** Publishes news, and listens to them for a while on request. The process must not crash. */
+/** Publishes messages, and briefly subscribes to them on request. The process must not crash. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { randomBelow, serve, subject } from './service.mjs';
 

@@ -1,4 +1,4 @@
-/** What the two pools share: connections to Redis as their resources, and a check for leaks. */
+/** Shared by both connection pool programs: a factory of Redis connections, and a leak check. */
 import Redis from 'ioredis';
 import { eventually, serve } from './service.mjs';
 

@@ -1,4 +1,4 @@
-/** Allows five requests per second. A window that has ended must reject no request. */
+/** Allows five requests per second. No request may be rejected because of an expired window. */
 import { guarantee, serve, subject } from './service.mjs';
 
 const limiter = new subject.RateLimiterMemory({ points: 5, duration: 1 });

@@ -1,4 +1,4 @@
-/** A pool that validates its connections, and limits the wait for one. No connection may leak. */
+/** A pool with connection validation and an acquire timeout. No connection may leak. */
 import { factory, servePool } from './pooling.mjs';
 import { subject } from './service.mjs';
 

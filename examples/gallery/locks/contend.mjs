@@ -1,5 +1,5 @@
 /**
- * Three processes ask for a lock within 2 ms, round after round. Each holder writes its name into a file, and
+ * Three processes request a lock within 2 ms, round after round. Each holder writes its name into a file, and
  * expects to find it there 20 ms later.
  */
 import { fork } from 'node:child_process';
@@ -18,7 +18,7 @@ export function contend(file, acquire, { dies = false, afterMs = 100, inCluster 
     return void supervise(start, afterMs);
   }
   process.on('disconnect', () => process.exit());
-  process.on('message', (message) => message === 'go' && void takeTurn(acquire, dies));
+  process.on('message', (message) => message === 'go' && void holdLockOnce(acquire, dies));
   process.send('ready');
 }
 
@@ -33,7 +33,7 @@ async function supervise(start, afterMs) {
     await once(contender, 'message');
     return contender;
   };
-  const ask = async (contender) => {
+  const runRound = async (contender) => {
     contender.send('go');
     const [{ held, overlap, dies }] = await once(contender, 'turn');
     if (held) state.turns++;
@@ -42,12 +42,12 @@ async function supervise(start, afterMs) {
   };
   let contenders = await Promise.all([add(), add(), add()]);
   for (;;) {
-    contenders = await Promise.all(contenders.map(ask));
+    contenders = await Promise.all(contenders.map(runRound));
     await sleep(afterMs);
   }
 }
 
-async function takeTurn(acquire, dies) {
+async function holdLockOnce(acquire, dies) {
   const name = process.env.CONTENDER;
   await sleep(1 + Math.random() * 2);
   const release = await acquire().catch(() => null);

@@ -1,7 +1,7 @@
 import { disk, program, scenario, seconds } from '@polder/testing';
 import { exclusive, type Turns } from '../guarantees.ts';
 
-/** No two processes of one machine hold the lock at once, and they keep getting it. */
+/** Checks mutual exclusion and progress among the processes of one machine. */
 export async function locking(name: string) {
   const file = new URL(`${name}.mjs`, import.meta.url);
   const replicas = await program<Turns>(file, {

@@ -1,5 +1,5 @@
 import { tryLock } from 'tcp-mutex';
 import { contend } from './contend.mjs';
 
-// Only the end of its process releases this lock.
+// This lock is released only when its process exits.
 contend(import.meta.filename, () => tryLock(23_337), { dies: true });

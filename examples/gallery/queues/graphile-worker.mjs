@@ -1,4 +1,4 @@
-/** A service that queues jobs and works on them. It listens for a fatal error in every way that the package offers. */
+/** Enqueues and processes jobs. It subscribes to every fatal error notification that the package offers. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Logger, run } from 'graphile-worker';
 import { serve } from './serve.mjs';

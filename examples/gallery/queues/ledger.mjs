@@ -1,4 +1,4 @@
-/** Notes `/accepted/KEY` and `/done/KEY` on a member that no fault stops. */
+/** Records `/accepted/KEY` and `/done/KEY` requests. It runs on a member that is exempt from faults. */
 import { createServer } from 'node:http';
 
 const jobs = { accepted: [], done: [] };

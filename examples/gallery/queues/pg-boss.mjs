@@ -1,4 +1,4 @@
-/** A service that queues jobs and works on them. Short time limits bring back the jobs of a dead worker within a run. */
+/** Enqueues and processes jobs. The timeouts are short, so that a dead worker's jobs are requeued within a run. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { PgBoss } from 'pg-boss';
 import { serve } from './serve.mjs';

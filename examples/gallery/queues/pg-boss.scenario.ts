@@ -1,4 +1,4 @@
-/** Two workers. Each job that one of them has accepted is done in the end. */
+/** Runs two workers. Every accepted job must eventually complete. */
 import { crash, partition, postgres, program, scenario, seconds, swarm } from '@polder/testing';
 import { add, env, jobs } from './scenario.ts';
 

@@ -10,22 +10,22 @@ const run = promisify(execFile);
 
 export const DATABASE_URL = `postgres://postgres@127.0.0.1:${PORT}/postgres`;
 
-function pathOf(program: string): string {
+function findBinary(program: string): string {
   const paths = (existsSync(VERSIONS) ? readdirSync(VERSIONS) : []).map((each) => join(VERSIONS, each, 'bin', program));
   const path = paths.findLast((each) => existsSync(each));
   if (path === undefined) throw new Error(`${program} is missing in ${VERSIONS}. Run: apt-get install postgresql`);
   return path;
 }
 
-/** Starts a server with its files in `folder`, and waits until it has the port. The caller ends it. */
+/** Starts a server with its files in `folder`, and waits until it accepts connections. The caller stops it. */
 export async function startPostgres(folder: string): Promise<ChildProcess> {
   // PostgreSQL refuses to run as root.
   const isRoot = process.getuid?.() === 0;
   if (isRoot) chmodSync(folder, 0o777);
   const options = { cwd: folder, ...(isRoot && { uid: 65_534, gid: 65_534 }) };
-  await run(pathOf('initdb'), ['-N', '-U', 'postgres', '-A', 'trust', '--no-locale', 'data'], options);
+  await run(findBinary('initdb'), ['-N', '-U', 'postgres', '-A', 'trust', '--no-locale', 'data'], options);
   const args = ['-F', '-D', 'data', '-h', '127.0.0.1', '-p', String(PORT), '-k', ''];
-  const server = spawn(pathOf('postgres'), args, { ...options, stdio: ['ignore', 'ignore', 'pipe'] });
+  const server = spawn(findBinary('postgres'), args, { ...options, stdio: ['ignore', 'ignore', 'pipe'] });
   return new Promise((resolve, reject) => {
     let log = '';
     server.stderr.on('data', (chunk) => {
@@ -38,5 +38,5 @@ export async function startPostgres(folder: string): Promise<ChildProcess> {
 
 /** Runs the statements in one transaction. */
 export async function sql(statements: string): Promise<void> {
-  await run(pathOf('psql'), ['-Xc', statements, DATABASE_URL]);
+  await run(findBinary('psql'), ['-Xc', statements, DATABASE_URL]);
 }

@@ -1,7 +1,7 @@
 import { createServer } from 'node:http';
 import { own } from '../addresses.mjs';
 
-/** Answers `/KEY` with 200 when `add` has queued the job, and with 503 when it has failed. */
+/** Responds to `/KEY` with 200 once `add` has enqueued the job, or with 503 if `add` fails. */
 export function serve(add) {
   createServer((request, response) => {
     add(request.url.slice(1)).then(

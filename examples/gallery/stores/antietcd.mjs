@@ -1,4 +1,4 @@
-/** A member with the default time limits, a data file, and strictly serializable reads. */
+/** A member with the default timeouts, a data file, and strictly serializable reads. */
 import AntiEtcd from 'antietcd';
 import { all, member, own } from '../addresses.mjs';
 

@@ -1,4 +1,4 @@
-/** Each member connects to both others, and again when a connection ends. */
+/** Each member connects to the other two, and reconnects when a connection closes. */
 import { connect, createServer } from 'node:net';
 import Model from 'scuttlebutt/model.js';
 import { others, own } from '../addresses.mjs';

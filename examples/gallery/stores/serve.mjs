@@ -1,7 +1,7 @@
 import { createServer } from 'node:http';
 import { own } from '../addresses.mjs';
 
-/** Answers `/KEY/VALUE` when `write` has finished. */
+/** Responds to `/KEY/VALUE` once `write` has finished. */
 export function serve(write) {
   createServer((request, response) => {
     const [, key, value] = request.url.split('/');

@@ -1,4 +1,4 @@
-/** Member 1 also runs the server that passes messages on. Each member connects again when its connection ends. */
+/** Member 1 also runs the relay server. Each member reconnects when its connection closes. */
 import { createMergeableStore } from 'tinybase/mergeable-store';
 import { createWsSynchronizer } from 'tinybase/synchronizers/synchronizer-ws-client';
 import { createWsServer } from 'tinybase/synchronizers/synchronizer-ws-server';

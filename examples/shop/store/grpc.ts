@@ -6,10 +6,10 @@ import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 const PREFIX_BYTES = 5;
 
 export interface Call {
-  /** Without the name of its service, such as `Range`. */
+  /** The method name without its service, such as `Range`. */
   readonly method: string;
   readonly request: Uint8Array;
-  /** Aborted when the call has ended, or its client has gone. */
+  /** Aborted when the call ends or the client disconnects. */
   readonly signal: AbortSignal;
   readonly send: (response: Uint8Array) => void;
 }
