@@ -1,6 +1,6 @@
-// Bundles the command's compiled modules, so that members start quickly: packages/cli/src/start.ts says more.
-//
-// CommonJS starts faster than ES modules, and Node keeps text without special characters in half the memory.
+// Bundles the CLI's compiled modules so that members start quickly (see packages/cli/src/start.ts).
+// 
+// The output is ASCII-only CommonJS: it starts faster than ES modules, and V8 stores ASCII source in half the memory.
 import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, relative, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -12,14 +12,14 @@ const target = join(dist, 'bundle');
 /** The bundle is written here first, so that an interrupted build leaves the previous command working. */
 const staging = `${target}.new`;
 
-/** Lets modules find files from their own place, and stack traces name the sources. */
-const compiled = {
+/** A plugin that keeps each module's original `import.meta.url`, and loads its source map for stack traces. */
+const loadCompiledModules = {
   name: 'compiled',
   resolveId: (source) => (source === './main.js' ? { id: '../main.js', external: true } : null),
   load(id) {
     if (!id.startsWith(packages)) return null;
-    const place = relative(target, id).split(sep).join('/');
-    const code = readFileSync(id, 'utf8').replaceAll('import.meta.url', `new URL('${place}', import.meta.url).href`);
+    const modulePath = relative(target, id).split(sep).join('/');
+    const code = readFileSync(id, 'utf8').replaceAll('import.meta.url', `new URL('${modulePath}', import.meta.url).href`);
     return { code, map: existsSync(`${id}.map`) ? readFileSync(`${id}.map`, 'utf8') : null };
   },
 };
@@ -29,7 +29,7 @@ const bundle = await rolldown({
   input: join(dist, 'start.js'),
   platform: 'node',
   external: ['koffi', 'lmdb', 'open', /^rolldown(\/|$)/, 'selfsigned'],
-  plugins: [compiled],
+  plugins: [loadCompiledModules],
   treeshake: { moduleSideEffects: [{ test: /[\\/]packages[\\/]/, sideEffects: false }] },
 });
 const { output } = await bundle.write({
@@ -43,7 +43,10 @@ const { output } = await bundle.write({
   sourcemapExcludeSources: true,
 });
 
-/** The bundle contains other packages, whose licences must come along. A package without such a file has notices in its modules. */
+/**
+ * Collects the licences of the bundled dependencies. If a package has no LICENSE file, the notice is taken from the
+ * module's header comment.
+ */
 const licences = new Set(
   output
     .flatMap((file) => Object.keys(file.modules ?? {}))

@@ -1,8 +1,8 @@
-// The build runs this first, and each entry point of a built package imports a copy of it (see complete-dist.mjs).
-// Its syntax is old, because it must run on a Node that can run nothing else of Polder.
+// Checks the Node version. The build runs this first, and each entry point of a built package imports a copy (see
+// complete-dist.mjs). It uses old syntax, because it must run on unsupported Node versions.
 const versions = (typeof process === 'object' && process.versions) || {};
 const [major, minor] = String(versions.node).split('.').map(Number);
-// Bun and Deno report a Node version that says little about what they support.
+// The Node version that Bun and Deno report does not reflect their features, so they are not checked.
 if (!versions.bun && !versions.deno && (major < 22 || (major === 22 && minor < 12))) {
   const message = `Polder needs Node 22.12 or newer, and this is Node ${versions.node}. Install a newer one from https://nodejs.org.`;
   throw Object.assign(new Error(message), { code: 'UnsupportedNode' });

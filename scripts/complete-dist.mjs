@@ -1,4 +1,4 @@
-// Completes what the compiler wrote to dist/.
+// Post-processes dist/: adds CommonJS declarations, the Node version check, and legacy entry points.
 import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -7,8 +7,8 @@ const packages = join(dirname(dirname(fileURLToPath(import.meta.url))), 'package
 const isDeclaration = (file) => file.endsWith('.d.ts') && !/\.(test|test-support|fixture)\.d\.ts$/.test(file);
 
 /**
- * TypeScript files that compile to CommonJS may not import declarations that belong to an ES module, although `require` loads the
- * module itself. So each library also gets its declarations as those of a CommonJS module.
+ * Copies a library's type declarations into a CommonJS folder. TypeScript does not let a CommonJS file import the
+ * declarations of an ES module, even though `require` can load that module at run time.
  */
 function addCommonJsDeclarations(folder) {
   const dist = join(folder, 'dist');
@@ -25,8 +25,9 @@ function addCommonJsDeclarations(folder) {
 }
 
 /**
- * Makes each entry point check Node's version before any other module runs. It is not in the sources, because the packages share
- * no code and core must not read `process`. The import shares the first line, so that source maps keep their line numbers.
+ * Makes each entry point check Node's version before any other module runs. The check is injected here because the
+ * packages share no code and core must not read `process`. The import is prepended to the first line, so that source
+ * maps keep their line numbers.
  */
 function addNodeCheck(folder) {
   const check = join(folder, 'dist', 'check-node.js');
@@ -46,7 +47,7 @@ for (const name of ['core', 'resilience', 'client', 'server', 'testing']) {
   addNodeCheck(join(packages, name));
 }
 
-// Settings of bundlers and tests may name the files that the first release had for these entry points.
+// Keeps the first release's paths of these entry points, because users' bundler and test configs may refer to them.
 for (const [name, source] of Object.entries({ checkers: 'checkers/', explore: 'explore/', simulation: '' })) {
   const folder = join(packages, 'core', 'dist', name);
   mkdirSync(folder, { recursive: true });

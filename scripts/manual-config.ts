@@ -2,16 +2,16 @@
 import { anchorOf } from '@polder/test-support/markdown';
 
 export interface Site {
-  /** The public address of the lab. The manual is in `manual/` below it. */
+  /** The public URL of the lab (Polder's web app). The manual is served from `manual/` below it. */
   readonly home: string;
   readonly repository: string;
   readonly version: string;
-  /** The heading of each page by its name. */
+  /** Maps each page name to its heading. */
   readonly titles: Readonly<Record<string, string>>;
 }
 
 /** The order of the sidebar. Pages that are not listed here come last. */
-const PARTS = {
+const SECTIONS = {
   'Use a cluster': 'CLIENT QUEUES REGISTERS EMBEDDING SQLITE SQLITE-ORMS RESILIENCE MIGRATING',
   'Run a cluster': 'DEPLOY OPERATIONS CONFIGURATION SECURITY MONITORING TROUBLESHOOTING MEMBERSHIP BACKUP ETCD PBFT',
   'Test distributed code': 'SIMULATION SCENARIOS NODE-PROGRAMS DATABASES GALLERY CHECKERS MAELSTROM CAUSALITY',
@@ -19,7 +19,7 @@ const PARTS = {
   'Work on Polder': 'CONTRIBUTING ARCHITECTURE TESTING DEPENDENCIES',
 };
 
-/** Gives tables about the room that they have on GitHub. */
+/** Makes tables about as wide as they are on GitHub. */
 const STYLE = `html .VPDoc.has-aside .container .content .content-container { max-width: none }
 html .vp-doc :is(th, td) { padding: 6px 10px }`;
 
@@ -29,8 +29,8 @@ interface Markdown {
   readonly renderer: { rules: Record<string, (tokens: { content: string }[], at: number) => string> };
 }
 
-function sidebarOf(titles: Site['titles']) {
-  const listed = Object.entries(PARTS).map(([text, names]) => ({ text, names: names.split(' ') }));
+function buildSidebar(titles: Site['titles']) {
+  const listed = Object.entries(SECTIONS).map(([text, names]) => ({ text, names: names.split(' ') }));
   const others = Object.keys(titles).filter(
     (name) => name !== 'index' && !listed.some(({ names }) => names.includes(name)),
   );
@@ -53,14 +53,14 @@ export function configOf({ home, repository, version, titles }: Site): object {
       ['style', {}, STYLE],
     ],
     sitemap: { hostname: `${home}manual/` },
-    // The pages are written for GitHub: they use its anchors, and braces mean nothing in them.
+    // The pages are written for GitHub, so use its anchor format and treat braces as plain text.
     markdown: {
       anchor: { slugify: anchorOf },
       attrs: { disable: true },
       config({ renderer, utils }: Markdown) {
-        const textOf = (text = '') => utils.escapeHtml(text).replaceAll('{', '&#123;');
-        renderer.rules['text'] = (tokens, at) => textOf(tokens[at]?.content);
-        renderer.rules['code_inline'] = (tokens, at) => `<code>${textOf(tokens[at]?.content)}</code>`;
+        const escapeText = (text = '') => utils.escapeHtml(text).replaceAll('{', '&#123;');
+        renderer.rules['text'] = (tokens, at) => escapeText(tokens[at]?.content);
+        renderer.rules['code_inline'] = (tokens, at) => `<code>${escapeText(tokens[at]?.content)}</code>`;
       },
     },
     themeConfig: {
@@ -69,7 +69,7 @@ export function configOf({ home, repository, version, titles }: Site): object {
         { text: 'Source', link: repository },
         { text: version, link: '/CHANGELOG' },
       ],
-      sidebar: sidebarOf(titles),
+      sidebar: buildSidebar(titles),
       search: { provider: 'local' },
       outline: [2, 3],
     },

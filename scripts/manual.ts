@@ -1,6 +1,6 @@
 /**
- * `npm run manual`: adds the manual to the website of `npm run site`, in `dist/site/manual`. npx fetches VitePress, which is no
- * dependency: it brings 100 MB and an older Vite, and only a release needs it.
+ * `npm run manual`: adds the manual to the website that `npm run site` builds, in `dist/site/manual`. VitePress is
+ * fetched with npx instead of being a dependency: it adds 100 MB and an older Vite, and only releases need it.
  */
 import { execFileSync } from 'node:child_process';
 import {
@@ -22,24 +22,27 @@ import { addressOf, type Repository, relinked, repositoryOf } from './repository
 const VITEPRESS = 'vitepress@1.6.4';
 const ROOT = dirname(import.meta.dirname);
 const SITE = join(ROOT, 'dist/site');
-const LIMIT_MS = 600_000;
+const TIMEOUT_MS = 600_000;
 
 const read = (path: string): string => readFileSync(join(ROOT, path), 'utf8');
-const nameOf = (path: string): string => (path === 'README.md' ? 'index' : basename(path, '.md'));
+const toPageName = (path: string): string => (path === 'README.md' ? 'index' : basename(path, '.md'));
 
-/** Copies the pages and their pictures into `folder`, and returns their titles. Links to other files lead to the repository. */
+/**
+ * Copies the pages and their images into `folder`, and returns their titles. Links to other files are rewritten to
+ * point to the repository.
+ */
 export function copyPages(folder: string, repository: Repository): Site['titles'] {
   const docs = readdirSync(join(ROOT, 'docs')).filter((name) => name.endsWith('.md'));
   const pages = ['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', ...docs.map((name) => `docs/${name}`)];
-  const targetOf = (path: string, isImage: boolean): string => {
-    if (pages.includes(path)) return `./${nameOf(path)}.md`;
+  const mapTarget = (path: string, isImage: boolean): string => {
+    if (pages.includes(path)) return `./${toPageName(path)}.md`;
     if (!isImage) return addressOf(repository, path, false);
     cpSync(join(ROOT, path), join(folder, path));
     return `./${path}`;
   };
-  for (const path of pages) writeFileSync(join(folder, `${nameOf(path)}.md`), relinked(path, read(path), targetOf));
-  const titleOf = (path: string) => /^# (.+)$/m.exec(read(path))?.[1]?.replaceAll('`', '') ?? nameOf(path);
-  return Object.fromEntries(pages.map((path) => [nameOf(path), titleOf(path)]));
+  for (const path of pages) writeFileSync(join(folder, `${toPageName(path)}.md`), relinked(path, read(path), mapTarget));
+  const readTitle = (path: string) => /^# (.+)$/m.exec(read(path))?.[1]?.replaceAll('`', '') ?? toPageName(path);
+  return Object.fromEntries(pages.map((path) => [toPageName(path), readTitle(path)]));
 }
 
 function main(): void {
@@ -51,7 +54,7 @@ function main(): void {
     console.error('npm run build && npm run site && npm run manual');
     process.exit(1);
   }
-  // Outside of the checkout, so that VitePress does not find this project's newer Vite.
+  // Build outside the checkout, so that VitePress does not resolve this project's newer Vite.
   const folder = mkdtempSync(join(tmpdir(), 'polder-manual-'));
   try {
     const { version } = JSON.parse(read('package.json')) as { version: string };
@@ -62,13 +65,13 @@ function main(): void {
       join(folder, '.vitepress/config.mjs'),
       `import { configOf } from ${source};\nexport default configOf(${JSON.stringify(site)});\n`,
     );
-    const options = { cwd: folder, encoding: 'utf8', timeout: LIMIT_MS } as const;
+    const options = { cwd: folder, encoding: 'utf8', timeout: TIMEOUT_MS } as const;
     const command = execFileSync(
       'npx',
       ['--yes', '--package', VITEPRESS, '-c', 'command -v vitepress'],
       options,
     ).trim();
-    // Each page imports Vue, which npx has put beside VitePress.
+    // Each page imports Vue, which npx installed next to VitePress.
     symlinkSync(dirname(dirname(command)), join(folder, 'node_modules'));
     execFileSync(command, ['build', '.', '--outDir', join(SITE, 'manual')], { ...options, stdio: 'inherit' });
   } finally {

@@ -1,6 +1,7 @@
 /**
- * `npm run pack`: packs the built packages into `dist/packages`, as they are published. With GITHUB_REPOSITORY each gets the
- * field `repository`, which npm compares with the provenance, and full links in its README. The checkout stays unchanged.
+ * `npm run pack`: creates the tarballs to publish, in `dist/packages`. If GITHUB_REPOSITORY is set, each package gets a
+ * `repository` field, which npm checks against the provenance, and absolute links in its README. The checkout is not
+ * modified.
  */
 import { execFileSync } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
@@ -9,11 +10,13 @@ import { basename, dirname, join } from 'node:path';
 import { addressOf, type Repository, relinked, repositoryOf } from './repository.ts';
 
 const ROOT = dirname(import.meta.dirname);
-/** Each comes after those that it needs. Published in this order, every package can be installed as soon as it appears. */
+/** The packages in dependency order, so that each can be installed as soon as it is published. */
 export const PACKAGES = ['core', 'resilience', 'client', 'server', 'testing', 'lab', 'cli'];
-const LIMIT_MS = 300_000;
+const TIMEOUT_MS = 300_000;
 
-/** Returns the paths of the packed files. Their names begin with their place in the order of publication. */
+/**
+ * Packs all packages and returns the tarball paths. Each file name starts with its position in the publishing order.
+ */
 export function pack(folder: string, repository: Repository | null): string[] {
   mkdirSync(folder, { recursive: true });
   return PACKAGES.map((name, index) => {
@@ -22,8 +25,8 @@ export function pack(folder: string, repository: Repository | null): string[] {
     try {
       cpSync(join(ROOT, directory), copy, { recursive: true, filter: (path) => basename(path) !== 'node_modules' });
       if (repository !== null) addAddresses(copy, directory, repository);
-      const words = ['pack', '--silent', '--ignore-scripts', '--pack-destination', folder];
-      const packed = execFileSync('npm', words, { cwd: copy, encoding: 'utf8', timeout: LIMIT_MS }).trim();
+      const args = ['pack', '--silent', '--ignore-scripts', '--pack-destination', folder];
+      const packed = execFileSync('npm', args, { cwd: copy, encoding: 'utf8', timeout: TIMEOUT_MS }).trim();
       const file = join(folder, `${index + 1}-${packed}`);
       renameSync(join(folder, packed), file);
       return file;
@@ -33,15 +36,18 @@ export function pack(folder: string, repository: Repository | null): string[] {
   });
 }
 
-/** `directory`: where the copied package is in the repository. */
+/**
+ * Adds the `repository` field and absolute README links to a package's copy. `directory` is the package's path in the
+ * repository.
+ */
 export function addAddresses(copy: string, directory: string, repository: Repository): void {
-  const change = (name: string, changed: (text: string) => string) =>
-    writeFileSync(join(copy, name), changed(readFileSync(join(copy, name), 'utf8')));
-  change('package.json', (text) => {
+  const editFile = (name: string, transform: (text: string) => string) =>
+    writeFileSync(join(copy, name), transform(readFileSync(join(copy, name), 'utf8')));
+  editFile('package.json', (text) => {
     const field = { type: 'git', url: `git+${repository.url}.git`, directory };
     return `${JSON.stringify({ ...(JSON.parse(text) as object), repository: field }, null, 2)}\n`;
   });
-  change('README.md', (text) =>
+  editFile('README.md', (text) =>
     relinked(`${directory}/README.md`, text, (path, isImage) => addressOf(repository, path, isImage)),
   );
 }

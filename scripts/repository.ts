@@ -1,4 +1,7 @@
-/** The repository's address, for what is published outside of it. No file contains it: GitHub Actions tells it to each job. */
+/**
+ * Builds repository URLs for artifacts published elsewhere. The URL is not hard-coded: it comes from the environment of
+ * GitHub Actions.
+ */
 import { posix } from 'node:path';
 
 export interface Repository {
@@ -17,18 +20,18 @@ export function repositoryOf(environment: NodeJS.ProcessEnv): Repository | null 
   return { url: `${server || 'https://github.com'}/${name}`, commit: commit || 'HEAD' };
 }
 
-/** Returns the address of a file or folder. GitHub leads from `blob` to `tree` for a folder. */
+/** Returns the URL of a file or folder. For a folder, GitHub redirects from `blob` to `tree`. */
 export function addressOf({ url, commit }: Repository, path: string, isImage: boolean): string {
   return `${url}/${isImage ? 'raw' : 'blob'}/${commit}/${path}`;
 }
 
 /**
- * Returns the Markdown of the page at `path` with other targets for its relative links. `targetOf` gets each path from the
- * root of the repository. Anchors and code stay as they are.
+ * Rewrites the relative links of the Markdown page at `path`. `mapTarget` receives each link's path from the repository
+ * root, and returns the new target. Anchors and code are not changed.
  */
-export function relinked(path: string, page: string, targetOf: (path: string, isImage: boolean) => string): string {
+export function relinked(path: string, page: string, mapTarget: (path: string, isImage: boolean) => string): string {
   const codeOrLink = /^ *```[\s\S]*?^ *```|`[^`\n]*`|(!\[[^\]]*)?\]\((?![a-z]+:)([^)\s#]+)(#[^)\s]*)?\)/gm;
   return page.replace(codeOrLink, (found, image: string = '', link?: string, anchor: string = '') =>
-    link === undefined ? found : `${image}](${targetOf(posix.join(posix.dirname(path), link), image !== '')}${anchor})`,
+    link === undefined ? found : `${image}](${mapTarget(posix.join(posix.dirname(path), link), image !== '')}${anchor})`,
   );
 }

@@ -1,6 +1,6 @@
 /**
- * `npm run site`: copies the built lab to `dist/site`, and adds the pictures that previews of links show. The lab's own export
- * draws them in Chromium, which is why `npm run build` leaves them out.
+ * `npm run site`: copies the built lab (Polder's web app) to `dist/site`, and adds Open Graph preview images. Rendering
+ * them needs Chromium, so `npm run build` does not do it.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -10,36 +10,39 @@ import type { Browser } from 'playwright-core';
 import { chromiumPath, launch } from '../test/browser/chromium/chromium.ts';
 
 const ROOT = dirname(import.meta.dirname);
-const BUILT = join(ROOT, 'packages/lab/dist');
-/** With the export's title and margins, this gives the 1200 × 630 that previews expect. Three curves need more. */
-const STAGE = `.stage { width: 1136px !important; height: 476px !important }
+const LAB_DIST = join(ROOT, 'packages/lab/dist');
+/**
+ * Sizes the stage so that, with title and margins, the image has the 1200 × 630 pixels of a link preview. Views with
+ * charts need a larger stage.
+ */
+const STAGE_CSS = `.stage { width: 1136px !important; height: 476px !important }
   .stage:has(.curves) { width: 1390px !important; height: 610px !important }`;
-const WAIT_MS = 120_000;
+const TIMEOUT_MS = 120_000;
 
-/** Copies the lab that runs at `url` into `folder`, and gives these pages their pictures. */
+/** Copies the built lab into `folder`, and adds a preview image to each of `pages`, rendered by the lab at `url`. */
 export async function makeSite(browser: Browser, url: string, folder: string, pages: readonly string[]): Promise<void> {
-  cpSync(BUILT, folder, { recursive: true, filter: (path) => !basename(path).startsWith('.') });
+  cpSync(LAB_DIST, folder, { recursive: true, filter: (path) => !basename(path).startsWith('.') });
   for (const path of pages) {
     const lesson = path === 'index.html' ? null : basename(path, '.html');
     const html = readFileSync(join(folder, path), 'utf8');
     const [, title = ''] = /property="og:title" content="([^"]*)"/.exec(html) ?? [];
-    const png = await draw(browser, url, lesson, title);
+    const png = await renderPreview(browser, url, lesson, title);
     const name = `${lesson ?? 'preview'}.png`;
     writeFileSync(join(folder, dirname(path), name), png);
-    writeFileSync(join(folder, path), withPicture(html, name, title, png));
+    writeFileSync(join(folder, path), addPreviewTags(html, name, title, png));
   }
 }
 
-/** Saves the first screen, or a lesson at its last question, as a visitor would. `title` is HTML. */
-async function draw(browser: Browser, url: string, lesson: string | null, title: string): Promise<Buffer> {
+/** Exports a PNG of the start screen, or of a lesson at its last question, through the lab's UI. `title` is HTML. */
+async function renderPreview(browser: Browser, url: string, lesson: string | null, title: string): Promise<Buffer> {
   const page = await browser.newPage({ viewport: { width: 1440, height: 900 }, colorScheme: 'light', bypassCSP: true });
   try {
-    page.setDefaultTimeout(WAIT_MS);
-    const text = lesson === null ? '' : readFileSync(join(BUILT, 'lessons', `${lesson}.html`), 'utf8');
+    page.setDefaultTimeout(TIMEOUT_MS);
+    const text = lesson === null ? '' : readFileSync(join(LAB_DIST, 'lessons', `${lesson}.html`), 'utf8');
     await page.goto(url + (text.match(/#lessons\/[\w-]+\/\d+/g)?.at(-1) ?? ''));
-    await page.addStyleTag({ content: STAGE });
+    await page.addStyleTag({ content: STAGE_CSS });
     await page.locator('.stage :is(.replica, table, svg)').first().waitFor();
-    // A lesson stops at its question. The first screen runs on, and has a leader soon.
+    // A lesson pauses at its question. The start screen keeps running, so wait until a leader is elected.
     if (lesson === null) await page.locator('.stage .replica.leader').first().waitFor();
     else await page.getByRole('button', { name: 'Play' }).waitFor();
     await page.keyboard.press('e');
@@ -54,11 +57,11 @@ async function draw(browser: Browser, url: string, lesson: string | null, title:
   }
 }
 
-function withPicture(html: string, name: string, title: string, png: Buffer): string {
+function addPreviewTags(html: string, name: string, title: string, png: Buffer): string {
   const [width, height] = [png.readUInt32BE(16), png.readUInt32BE(20)];
   const [, home] = /rel="canonical" href="([^"]*)"/.exec(html) ?? [];
   const tags = [
-    // Most services want a whole address, which only a published page has.
+    // Most preview services require an absolute URL, which is known only for a published site.
     `<meta property="og:image" content="${home === undefined ? name : new URL(name, home).href}">`,
     `<meta property="og:image:width" content="${width}">`,
     `<meta property="og:image:height" content="${height}">`,
@@ -76,14 +79,14 @@ async function main(): Promise<void> {
     );
     process.exit(1);
   }
-  const lessons = readdirSync(join(BUILT, 'lessons')).filter((name) => name !== 'index.html');
+  const lessons = readdirSync(join(LAB_DIST, 'lessons')).filter((name) => name !== 'index.html');
   const folder = join(ROOT, 'dist/site');
   rmSync(folder, { recursive: true, force: true });
   const browser = await launch(chromium);
   const command = [join(ROOT, 'packages/cli/bin/polder.js'), 'lab', '--no-open'];
   const lab = spawn(process.execPath, command, { stdio: ['ignore', 'pipe', 'ignore'] });
   try {
-    const [line] = (await once(lab.stdout, 'data', { signal: AbortSignal.timeout(WAIT_MS) })) as [Buffer];
+    const [line] = (await once(lab.stdout, 'data', { signal: AbortSignal.timeout(TIMEOUT_MS) })) as [Buffer];
     await makeSite(browser, String(line).trim(), folder, ['index.html', ...lessons.map((name) => `lessons/${name}`)]);
   } finally {
     lab.kill();

@@ -10,7 +10,7 @@ describe('the register without a leader', () => {
     expect(report.operations.ok).toBeGreaterThan(2_000);
   });
 
-  it.each<Mistake>(['reads only once', 'confirms early', 'awaits in between'])('is not if it %s', async (mistake) => {
+  it.each<Mistake>(['reads only once', 'confirms early', 'awaits in between'])('fails if it %s', async (mistake) => {
     const { violations } = await run(quorumScenario(mistake), {
       seeds: 300,
       onSeed: ({ violation }) => violation === null,

@@ -1,4 +1,4 @@
-// Generates from proto/ the descriptors for gRPC reflection.
+// Generates the descriptors for gRPC reflection from the files in proto/.
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';

@@ -70,7 +70,7 @@ describe('one member with authentication', () => {
     expect(member.status().appliedIndex).toBe(before);
   });
 
-  test('hides other keys from a watch at any revision, and ends it when its permission is revoked (etcd issue 12385)', async () => {
+  test('limits a watch to permitted keys, and cancels it when permission is revoked (etcd issue 12385)', async () => {
     const rejection = { created: true, canceled: true, watchId: -1n };
     for (const fields of [{ startRevision: 1n }, { rangeEnd: utf8('\0') }]) {
       const { value } = await ann.watch('secret', fields).next();
@@ -99,8 +99,8 @@ describe('one member with authentication', () => {
     await expect(ann.put('a', { lease })).rejects.toMatchObject(DENIED);
     await expect(anonymous.keepAlive(lease)).rejects.toMatchObject(USER_EMPTY);
     await expect(grantLease(anonymous)).rejects.toMatchObject(USER_EMPTY);
-    const show = { ID: lease, keys: true };
-    await expect(ann.call('Lease/LeaseTimeToLive', rpc.LeaseTimeToLiveRequest, show)).rejects.toMatchObject(DENIED);
+    const timeToLiveRequest = { ID: lease, keys: true };
+    await expect(ann.call('Lease/LeaseTimeToLive', rpc.LeaseTimeToLiveRequest, timeToLiveRequest)).rejects.toMatchObject(DENIED);
     expect((await ann.lock('a/lock')).length).toBeGreaterThan(0);
     await expect(ann.lock('secret')).rejects.toMatchObject({ message: DENIED.message });
   });
@@ -154,7 +154,7 @@ describe('members of a cluster', () => {
     [members, clients] = [[], []];
   });
 
-  test('accept each other’s tokens immediately', async () => {
+  test('a token issued by one member is accepted by the others immediately', async () => {
     const addresses = await loopbackMembers(3);
     members = await Promise.all(addresses.map(({ name }) => startMember({ name, members: addresses })));
     clients = await Promise.all(members.map((member) => Client.of(member)));
@@ -171,7 +171,7 @@ describe('members of a cluster', () => {
     }
   });
 
-  test('check names and passwords even when cut off from the others', async () => {
+  test('a partitioned member still checks names and passwords', async () => {
     const addresses = await loopbackMembers(3);
     members = await Promise.all(addresses.map(({ name }) => startMember({ name, members: addresses })));
     const [last, ...others] = members;
@@ -191,7 +191,7 @@ describe('members of a cluster', () => {
     ]).toEqual([200, 403, 401]);
   });
 
-  test('require authentication after a restart, and store no passwords or tokens in their files', async () => {
+  test('a member requires authentication after a restart, and stores no plaintext passwords or tokens', async () => {
     const directory = temporaryDirectory();
     const start = async (): Promise<Client> => {
       const member = await startMember({

@@ -14,15 +14,15 @@ import { guardServices, type Services } from './services.ts';
 import { type GuardedHost, isAlwaysOpen, StartGuard } from './start-guard.ts';
 import { hashToken, type Tokens } from './tokens.ts';
 
-/** Services without permission checks, as this process itself uses them. */
+/** Services without permission checks, for use by this process itself. */
 export interface MemberServices extends Services {
   readonly store: MemberStore;
 }
 
-/** What a request reveals about its sender. */
+/** The parts of a request that are used to authenticate its sender. */
 export interface Requester {
   readonly headers: IncomingHttpHeaders;
-  /** Path of the gRPC method, also if it is called as JSON; otherwise the HTTP path. */
+  /** The gRPC method path (even for calls through the JSON gateway), or else the HTTP path. */
   readonly path: string;
   /** Remote address of the connection. */
   readonly address: string;
@@ -32,12 +32,12 @@ export interface Requester {
 
 /** Caller for an unknown token. It has no permissions, because no user was created at revision 0. */
 const UNKNOWN_CALLER: Caller = { user: '?', since: 0 };
-const CONFIRM_TIMEOUT_MS = 2_000;
+const CATCH_UP_TIMEOUT_MS = 2_000;
 /** Password checks run one at a time, so a hundred concurrent clients need several seconds. */
 const PASSWORD_TIMEOUT_MS = 30_000;
 const TOKEN_BYTES = 24;
-/** If a name contains colons, it is ambiguous where the password begins. This many splits are tried. */
-const MAX_NAMES_TRIED = 4;
+/** Maximum number of ways to split `name:password` that are tried. The split is ambiguous if names contain colons. */
+const MAX_CREDENTIAL_SPLITS = 4;
 
 export class Access {
   readonly #host: GuardedHost & Pick<KvHost, 'nowUs'>;
@@ -96,15 +96,15 @@ export class Access {
     const [, scheme = '', credentials = given] = /^(basic|bearer) +(.*)$/i.exec(given) ?? [];
     if (scheme.toLowerCase() === 'basic') return this.#identifyByPassword(credentials, requester);
     if (this.#webTokens !== null) return this.#identifyByClaims(this.#webTokens.claimsOf(credentials), requester.path);
-    return this.#tokens.callerOf(this.#host.nowUs(), credentials) ?? this.#confirmToken(credentials);
+    return this.#tokens.callerOf(this.#host.nowUs(), credentials) ?? this.#catchUpAndCheckToken(credentials);
   }
 
   /** Checks a signed token's claims against the users that this member knows. */
   #identifyByClaims(claims: Claims | null, path: string): Caller | Promise<Caller> {
     if (claims === null) return UNKNOWN_CALLER;
     const { auth } = this.#startGuard.users;
-    // This member may be behind.
-    if (claims.revision > auth.revision) return this.#confirmClaims(claims, path);
+    // The token is newer than this member's state, so catch up first.
+    if (claims.revision > auth.revision) return this.#catchUpAndCheckClaims(claims, path);
     if (!auth.enabled) return NOBODY;
     if (claims.revision === auth.revision) {
       return { user: claims.username, since: auth.user(claims.username)?.since ?? 0 };
@@ -113,8 +113,8 @@ export class Access {
     return isAlwaysOpen(path) ? UNKNOWN_CALLER : Promise.reject(etcdError('authOldRevision'));
   }
 
-  async #confirmClaims(claims: Claims, path: string): Promise<Caller> {
-    await this.#confirm();
+  async #catchUpAndCheckClaims(claims: Claims, path: string): Promise<Caller> {
+    await this.#catchUp();
     // As in etcd, a token from another issuer may name a future revision.
     const revision = Math.min(claims.revision, this.#startGuard.users.auth.revision);
     return this.#identifyByClaims({ ...claims, revision }, path);
@@ -126,7 +126,7 @@ export class Access {
     const user = auth.user(name);
     if (user !== undefined) return { user: name, since: user.since };
     // Another member may have added this user a moment ago.
-    return this.#confirm().then(() => ({ user: name, since: this.#startGuard.users.auth.user(name)?.since ?? 0 }));
+    return this.#catchUp().then(() => ({ user: name, since: this.#startGuard.users.auth.user(name)?.since ?? 0 }));
   }
 
   /** Checks passwords against this member's own state, so that an administrator can log in even without a quorum. */
@@ -153,7 +153,7 @@ export class Access {
     const colons = [...text.matchAll(/:/g)].map(({ index }) => index);
     const all = colons.map((at): [string, string] => [text.slice(0, at), text.slice(at + 1)]);
     const known = all.filter(([name]) => this.#startGuard.users.auth.user(name) !== undefined);
-    return known.length === 0 ? [all[0] ?? [text, '']] : known.slice(0, MAX_NAMES_TRIED);
+    return known.length === 0 ? [all[0] ?? [text, '']] : known.slice(0, MAX_CREDENTIAL_SPLITS);
   }
 
   #checkPassword(name: string, password: string, signal: AbortSignal, address: string): Promise<boolean> {
@@ -164,14 +164,14 @@ export class Access {
     return this.#passwords.matches(user?.password ?? null, password, signal, queueKey);
   }
 
-  async #confirmToken(token: string): Promise<Caller> {
-    await this.#confirm();
+  async #catchUpAndCheckToken(token: string): Promise<Caller> {
+    await this.#catchUp();
     return this.#tokens.callerOf(this.#host.nowUs(), token) ?? UNKNOWN_CALLER;
   }
 
-  /** Waits briefly until this member is up to date. */
-  #confirm(): Promise<void> {
-    return this.#services.store.confirm({ timeoutMs: CONFIRM_TIMEOUT_MS }).catch(() => undefined);
+  /** Waits briefly for a linearizable read barrier, so that this member's state is up to date. Ignores failures. */
+  #catchUp(): Promise<void> {
+    return this.#services.store.confirm({ timeoutMs: CATCH_UP_TIMEOUT_MS }).catch(() => undefined);
   }
 
   servicesFor(caller: Caller): Services {
@@ -206,8 +206,8 @@ export class Access {
   async logIn(name: string, password: string, signal: AbortSignal, address = ''): Promise<string> {
     const { store } = this.#services;
     for (;;) {
-      // Confirm before each retry too: a repair may have emptied the machine, which then looks as if authentication
-      // were off.
+      // Catch up before every attempt: a repair may have emptied the state machine, which then looks as if
+      // authentication were off.
       await store.confirm({ signal });
       this.#startGuard.onCurrent();
       const { auth } = this.#host.machine;

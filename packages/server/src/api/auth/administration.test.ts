@@ -24,7 +24,7 @@ afterEach(async () => {
   await member.close();
 });
 
-test('resetPassword creates root, and later replaces its password and ends its logins', async () => {
+test('resetPassword creates root, and later replaces its password and invalidates its tokens', async () => {
   const isEnabled = async (caller: Client) =>
     rpc.AuthStatusResponse.decode(await caller.call('Auth/AuthStatus', rpc.AuthStatusRequest)).enabled;
   await reset('root', 'old');

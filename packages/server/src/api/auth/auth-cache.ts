@@ -18,9 +18,9 @@ const TEMP_FILE = 'access.new';
 export class AuthCache {
   /** The data directory, or null if the member keeps everything in memory. */
   readonly #directory: string | null;
-  /** Whether the file contains `#cached`. A repair relies on `#cached` even if writing it has failed. */
+  /** Whether `#cached` has been written to the file. A store repair relies on `#cached` even if that write failed. */
   #isStored = true;
-  /** The newest users, or null if there are none. `users` is null if the file is unreadable. */
+  /** The newest auth state seen, or null if none is cached. `users` is null if the file is unreadable. */
   #cached: { readonly users: KnownUsers | null } | null;
 
   constructor(directory: string | null) {
@@ -41,7 +41,7 @@ export class AuthCache {
     return isNewer ? users : null;
   }
 
-  /** Whether these users are already cached, or need not be. */
+  /** Returns whether this auth state is already cached, or needs no caching. */
   has({ enabled, revision }: Auth): boolean {
     if (this.#cached === null) return !enabled || this.#directory === null;
     const cached = this.#cached.users?.auth;

@@ -65,7 +65,7 @@ describe('a member with users', () => {
     await (await anonymous.as('ann:ops', 'x:y')).get('a');
   });
 
-  test('accepts a password while an administrator sets it again', async () => {
+  test('accepts a password while an administrator resets it to the same value', async () => {
     for (let round = 0; round < 5; round++) {
       const change = root.call('Auth/UserChangePassword', rpc.AuthUserChangePasswordRequest, {
         name: 'ann',
@@ -154,11 +154,11 @@ describe('a member without users', () => {
     const { port } = new URL(member.clientUrl ?? '');
     const fetchStatus = (host: string): Promise<number | undefined> =>
       new Promise((resolve, reject) => {
-        const asked = request({ host: '127.0.0.1', port, path: '/polder/snapshot', headers: { host } }, (response) => {
+        const client = request({ host: '127.0.0.1', port, path: '/polder/snapshot', headers: { host } }, (response) => {
           response.resume();
           resolve(response.statusCode);
         });
-        asked.on('error', reject).end();
+        client.on('error', reject).end();
       });
     expect(await fetchStatus(`page.example:${port}`)).toBe(403);
     for (const host of ['127.0.0.1', 'localhost', 'polder', 'polder.prod.svc', '[::1]']) {
@@ -202,7 +202,7 @@ describe('client certificates', () => {
     return [member, ...(await Promise.all(clients))];
   }
 
-  test('identify gRPC clients, with client-cert-auth', async () => {
+  test('gRPC clients are identified by certificate if client-cert-auth is on', async () => {
     const [member, root, ann, stranger] = await startWithClients(true, ['root', 'ann', 'stranger']);
     if (root === undefined || ann === undefined || stranger === undefined) throw new Error('there are three');
     await member.put('a', 'for ann');
@@ -218,7 +218,7 @@ describe('client certificates', () => {
     await member.close();
   });
 
-  test('identify HTTP clients only with proof that they are not a proxy or a web page', async () => {
+  test('HTTP clients are identified by certificate only if they prove that they are no proxy or web page', async () => {
     const [member, root] = await startWithClients(true, ['root']);
     if (root === undefined) throw new Error('there is one');
     await guard(root);
@@ -226,8 +226,8 @@ describe('client certificates', () => {
     const { certFile, keyFile } = await authority.issue('root');
     const tls = { ca: pem(authority.caFile), cert: pem(certFile), key: pem(keyFile) };
     const fetchStatus = async (isCertificateUser: boolean): Promise<number> => {
-      const asked = new PolderMember(url, { tls, isCertificateUser });
-      const response = await asked.fetch('/polder/snapshot', { asUser: true });
+      const client = new PolderMember(url, { tls, isCertificateUser });
+      const response = await client.fetch('/polder/snapshot', { asUser: true });
       await response.body?.cancel();
       return response.status;
     };
@@ -245,7 +245,7 @@ describe('client certificates', () => {
     await member.close();
   });
 
-  test('do not identify clients without client-cert-auth', async () => {
+  test('clients are not identified by certificate if client-cert-auth is off', async () => {
     const [member, root] = await startWithClients(false, ['root']);
     if (root === undefined) throw new Error('there is one');
     await guard(root);

@@ -31,13 +31,13 @@ export class FairQueue {
   }
 
   /**
-   * Runs `work` for the owner `who`. Throws a GrpcError `resourceExhausted` if the queue is full and this owner has the
-   * most jobs.
+   * Queues `work` for `owner`. Throws a GrpcError `resourceExhausted` if the queue is full and this owner has the most
+   * jobs.
    */
-  run<Result>(who: string, work: () => Promise<Result>): Promise<Result> {
+  run<Result>(owner: string, work: () => Promise<Result>): Promise<Result> {
     return new Promise((resolve, reject) => {
-      const queue = this.#queues.get(who) ?? [];
-      this.#queues.set(who, queue);
+      const queue = this.#queues.get(owner) ?? [];
+      this.#queues.set(owner, queue);
       queue.push({ work: () => work().then(resolve, reject), reject: reject });
       this.#waiting++;
       if (this.#waiting > this.#maxWaiting) this.#dropOne();
@@ -47,11 +47,11 @@ export class FairQueue {
 
   async #drain(): Promise<void> {
     this.#isBusy = true;
-    for (const [who, queue] of this.#queues) {
+    for (const [owner, queue] of this.#queues) {
       const next = queue.shift();
       // Reinsert the owner at the end, where this loop reaches it again.
-      this.#queues.delete(who);
-      if (queue.length > 0) this.#queues.set(who, queue);
+      this.#queues.delete(owner);
+      if (queue.length > 0) this.#queues.set(owner, queue);
       this.#waiting--;
       if (this.#waiting < this.#maxWaiting / 2) this.#isFull = false;
       await next?.work();
@@ -64,15 +64,15 @@ export class FairQueue {
    * round-robin order is chosen.
    */
   #dropOne(): void {
-    const [who, queue] = [...this.#queues].reduce((one, other) => (other[1].length >= one[1].length ? other : one));
+    const [owner, queue] = [...this.#queues].reduce((one, other) => (other[1].length >= one[1].length ? other : one));
     if (!this.#isFull) {
       this.onFull(
-        `${this.#maxWaiting} password checks wait, which is the maximum; some are rejected. Most of them come from ${who === '' ? 'administrators' : `"${who}"`}`,
+        `${this.#maxWaiting} password checks wait, which is the maximum; some are rejected. Most of them come from ${owner === '' ? 'administrators' : `"${owner}"`}`,
       );
     }
     this.#isFull = true;
     queue.pop()?.reject(new GrpcError(GrpcCode.resourceExhausted, 'etcdserver: too many requests'));
-    if (queue.length === 0) this.#queues.delete(who);
+    if (queue.length === 0) this.#queues.delete(owner);
     this.#waiting--;
   }
 }

@@ -104,7 +104,7 @@ test('a token cannot choose its verification algorithm', () => {
   expect(others.map((token) => tokens.claimsOf(token))).toEqual(others.map(() => null));
 });
 
-test('a token is valid only in its period, and only with the claims of etcd', () => {
+test('a token is valid only between nbf and exp, and only with etcd’s claims', () => {
   const tokens = createTokens(RS256);
   const now = Math.floor(Date.now() / 1_000);
   const claims = (more: object) => tokens.claimsOf(forge({ alg: 'RS256' }, { ...ANN, ...more }));

@@ -38,24 +38,24 @@ export function readAuthToken(setting = 'simple', warn: (message: string) => voi
   const [kind, ...pairs] = setting.split(',');
   if (kind === 'simple' && pairs.length === 0) return null;
   if (kind !== 'jwt') throw invalidSettingError('it must be "simple", or begin with "jwt,"');
-  const given = new Map<string, string>();
+  const settings = new Map<string, string>();
   for (const pair of pairs) {
     const [name = '', value = '', ...rest] = pair.split('=');
     if (!OPTIONS.includes(name))
       throw invalidSettingError(`"${name}" is unknown. After "jwt" there can be ${OPTIONS.join(', ')}`);
-    if (value === '' || rest.length > 0 || given.has(name))
+    if (value === '' || rest.length > 0 || settings.has(name))
       throw invalidSettingError(`${name} needs one value, as in ${name}=…`);
-    given.set(name, value);
+    settings.set(name, value);
   }
-  const method = given.get('sign-method');
+  const method = settings.get('sign-method');
   if (method === undefined) throw invalidSettingError('sign-method is missing, such as sign-method=RS256');
-  const ttlMs = Math.round(parseDuration(given.get('ttl') ?? TTL)) || 0;
+  const ttlMs = Math.round(parseDuration(settings.get('ttl') ?? TTL)) || 0;
   if (ttlMs < 1_000) throw invalidSettingError('ttl must be a duration of at least 1s, such as 5m');
-  const [privateKey, publicKey] = ['priv-key', 'pub-key'].map((name) => readKey(name, given.get(name)));
+  const [privateKey, publicKey] = ['priv-key', 'pub-key'].map((name) => readKey(name, settings.get(name)));
   try {
     const keys = loadSigningKeys(method, privateKey ?? null, publicKey ?? null);
     if (keys.weakness !== null)
-      warn(formatWeakKeyWarning(method, given.get('priv-key') ?? given.get('pub-key'), keys.weakness));
+      warn(formatWeakKeyWarning(method, settings.get('priv-key') ?? settings.get('pub-key'), keys.weakness));
     return new JsonWebTokens(method, keys, ttlMs);
   } catch (cause) {
     throw invalidSettingError(cause instanceof Error ? cause.message : String(cause), cause);

@@ -45,23 +45,23 @@ export class Passwords {
   }
 
   /**
-   * Returns whether the password is correct. If `hash` is null, the user has no password and none matches. `who` names
-   * the client's queue. Throws a GrpcError if the password could not be checked.
+   * Returns whether the password is correct. If `hash` is null, the user has no password and none matches. `queueKey`
+   * identifies the client in the fair queue. Throws a GrpcError if the password could not be checked.
    */
-  async matches(hash: Uint8Array | null, password: string, signal: AbortSignal, who = ''): Promise<boolean> {
+  async matches(hash: Uint8Array | null, password: string, signal: AbortSignal, queueKey = ''): Promise<boolean> {
     if (Buffer.byteLength(password) > MAX_PASSWORD_BYTES) return false;
     const proof = createHmac('sha256', this.#secret)
       .update(hash ?? DUMMY_HASH)
       .update(password)
       .digest('base64');
     if (this.#verifiedProofs.has(proof)) return true;
-    const isValid = await unlessAborted(this.#checks.get(proof) ?? this.#check(proof, hash, password, who), signal);
+    const isValid = await unlessAborted(this.#checks.get(proof) ?? this.#check(proof, hash, password, queueKey), signal);
     if (!isValid) await sleep(this.#failureDelayMs);
     return isValid;
   }
 
-  #check(proof: string, hash: Uint8Array | null, password: string, who: string): Promise<boolean> {
-    const check = this.queue.run(who, async () => {
+  #check(proof: string, hash: Uint8Array | null, password: string, queueKey: string): Promise<boolean> {
+    const check = this.queue.run(queueKey, async () => {
       const key = await deriveKey(hash ?? DUMMY_HASH, password);
       const isValid = hash !== null && timingSafeEqual(key, hash.subarray(-KEY_BYTES));
       if (this.#verifiedProofs.size >= MAX_VERIFIED_PROOFS) this.#verifiedProofs.clear();

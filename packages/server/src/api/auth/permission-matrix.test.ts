@@ -16,7 +16,7 @@ const PROTO_DIRECTORY = join(import.meta.dirname, '../../../proto');
 const EMPTY = new Uint8Array(0);
 /** The user `ann` may access the keys from `a` to `b`, and nothing else. */
 const key = utf8('secret');
-/** The lease of `secret`. */
+/** The ID of the lease attached to the key `secret`. */
 const ID = 7n;
 const leader = { name: key, key, rev: 2n, lease: ID };
 

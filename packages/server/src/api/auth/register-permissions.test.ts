@@ -58,6 +58,6 @@ test.each([
   ['read', 403],
   ['write/', 403],
   ['', 403],
-])('a range needs the permission to read all keys with its prefix "%s"', async (prefix, status) => {
+])('a range with the prefix "%s" needs read permission for every key under it', async (prefix, status) => {
   expect(await fetchStatus('range', { prefix })).toBe(status);
 });

@@ -20,8 +20,8 @@ export interface Services {
 }
 
 /**
- * Wraps the services with the permission checks of one client; `store` is that client's view. Each method is listed
- * here, so a new one does not compile until someone has decided who may call it.
+ * Wraps the services with the permission checks of one client; `store` is that client's view. Methods are wrapped one
+ * by one, so that adding a method without a permission check is a compile error.
  */
 export function guardServices(
   store: Store,
@@ -41,8 +41,8 @@ export function guardServices(
       },
     },
     leases: leases && {
-      grantRequest: (...given) => leases.grantRequest(...given),
-      remainingSeconds: (...given) => leases.remainingSeconds(...given),
+      grantRequest: (...args) => leases.grantRequest(...args),
+      remainingSeconds: (...args) => leases.remainingSeconds(...args),
       // Renewing a lease keeps its keys alive, so it needs the same permission as deleting them.
       keepAlive: async (id, options) => {
         if (store.refusal(FOR_ROOT) !== null) await confirmPermission({ type: 'leaseRevoke', id }, options.signal);
@@ -60,7 +60,7 @@ export function guardServices(
   };
 }
 
-const TO_THE_END = new Uint8Array([0]);
+const ALL_KEYS = new Uint8Array([0]);
 
 /** Returns the equivalent store request. Permissions apply to key names, whether in the store or in the registers. */
 function toStoreRequest(request: RegisterRequest): OwnRequest {
@@ -72,7 +72,7 @@ function toStoreRequest(request: RegisterRequest): OwnRequest {
 function prefixRange(prefix: string): { readonly key: Uint8Array; readonly rangeEnd: Uint8Array } {
   const key = utf8(prefix);
   const last = key.at(-1);
-  if (last === undefined) return { key: TO_THE_END, rangeEnd: TO_THE_END };
+  if (last === undefined) return { key: ALL_KEYS, rangeEnd: ALL_KEYS };
   // The byte 255 does not occur in UTF-8, so adding 1 never overflows.
   const rangeEnd = key.slice();
   rangeEnd[key.length - 1] = last + 1;

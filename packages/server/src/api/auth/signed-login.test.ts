@@ -41,24 +41,24 @@ test('all members accept a token until users or roles change, without an entry i
   const before = first.status().appliedIndex;
   const token = await anonymous.login('ann', 'ann');
   expect(first.status().appliedIndex).toBe(before);
-  const everywhere = await Promise.all(members.map((member) => connect(member, token)));
-  for (const client of everywhere) {
+  const memberClients = await Promise.all(members.map((member) => connect(member, token)));
+  for (const client of memberClients) {
     await client.put('a');
     await expect(client.put('secret')).rejects.toMatchObject({ code: 7 });
   }
   await (await anonymous.as('root')).call('Auth/RoleAdd', rpc.AuthRoleAddRequest, { name: 'other' });
   // Each member rejects the token as soon as it has received the change.
-  for (const client of everywhere)
+  for (const client of memberClients)
     await expect.poll(() => client.put('a').catch((error) => error)).toMatchObject(OLD_REVISION);
   // This error makes clients of etcd 3.4 log in again, too.
-  await expect(everywhere[0]?.call('Maintenance/Status', rpc.StatusRequest)).rejects.toMatchObject(INVALID_TOKEN);
+  await expect(memberClients[0]?.call('Maintenance/Status', rpc.StatusRequest)).rejects.toMatchObject(INVALID_TOKEN);
   await (await anonymous.as('ann')).put('a');
 });
 
 test('a token survives a restart but not a password change, and may name a future revision', async () => {
-  const alone = { name: 'm1', members: [{ name: 'm1', id: 1, clientPort: 0 }], authToken };
+  const singleMember = { name: 'm1', members: [{ name: 'm1', id: 1, clientPort: 0 }], authToken };
   const start = async (): Promise<Member> => {
-    const member = await startMember({ ...alone, dataDirectory: join(directory, 'data') });
+    const member = await startMember({ ...singleMember, dataDirectory: join(directory, 'data') });
     members = [member];
     return member;
   };

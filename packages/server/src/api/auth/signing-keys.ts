@@ -19,7 +19,7 @@ export interface SigningKeys {
 }
 
 interface Family {
-  /** Node's names for the key types. */
+  /** The accepted key types, by Node's `asymmetricKeyType` names. */
   readonly keys: readonly string[];
   readonly options: object;
 }
@@ -41,24 +41,24 @@ export function loadSigningKeys(method: string, privateKey: Buffer | null, publi
   const [, family = '', bits] = /^(HS|RS|PS|ES)(256|384|512)$/.exec(method) ?? [null, method, null];
   const digest = bits === null ? null : `sha${bits}`;
   if (family === 'HS' && digest !== null) return createHmacKeys(digest, Number(bits) / 8, privateKey);
-  const known = FAMILIES[family];
-  if (known === undefined) {
+  const algorithm = FAMILIES[family];
+  if (algorithm === undefined) {
     throw new Error(`sign-method=${method} is unknown. Use RS, PS, ES or HS with 256, 384 or 512, or EdDSA`);
   }
-  const ownKey = privateKey === null ? null : parseKey('priv-key', () => createPrivateKey(privateKey));
-  if (ownKey === null && publicKey === null) throw new Error('priv-key is missing');
+  const signingKey = privateKey === null ? null : parseKey('priv-key', () => createPrivateKey(privateKey));
+  if (signingKey === null && publicKey === null) throw new Error('priv-key is missing');
   const verificationKey = parseKey('pub-key', () => createPublicKey(publicKey ?? (privateKey as Buffer)));
-  for (const key of ownKey === null ? [verificationKey] : [ownKey, verificationKey]) checkType(method, known, key);
-  if (ownKey !== null && !createPublicKey(ownKey).equals(verificationKey)) {
+  for (const key of signingKey === null ? [verificationKey] : [signingKey, verificationKey]) checkType(method, algorithm, key);
+  if (signingKey !== null && !createPublicKey(signingKey).equals(verificationKey)) {
     throw new Error('pub-key and priv-key do not match');
   }
   const [signing, verifying] = [RSA_PSS_SALTLEN_DIGEST, RSA_PSS_SALTLEN_AUTO].map((saltLength) =>
-    family === 'PS' ? { ...known.options, saltLength } : known.options,
+    family === 'PS' ? { ...algorithm.options, saltLength } : algorithm.options,
   );
   const { modulusLength: rsaBits = MIN_RSA_BITS } = verificationKey.asymmetricKeyDetails ?? {};
   return {
     weakness: rsaBits < MIN_RSA_BITS ? `the key is shorter than ${MIN_RSA_BITS} bits` : null,
-    sign: ownKey === null ? null : (data) => sign(digest, data, { key: ownKey, ...signing }),
+    sign: signingKey === null ? null : (data) => sign(digest, data, { key: signingKey, ...signing }),
     verify: (data, signature) => verify(digest, data, { key: verificationKey, ...verifying }, signature),
   };
 }
@@ -73,7 +73,7 @@ function parseKey(option: string, parse: () => KeyObject): KeyObject {
 
 function createHmacKeys(digest: string, digestBytes: number, secret: Buffer | null): SigningKeys {
   if (secret === null || secret.length === 0) throw new Error('priv-key is missing or empty');
-  const signed = (data: Buffer): Buffer => createHmac(digest, secret).update(data).digest();
+  const computeHmac = (data: Buffer): Buffer => createHmac(digest, secret).update(data).digest();
   // The secret must be at least as long as the digest (RFC 7518, section 3.2).
   const isShort = secret.length < digestBytes;
   const length = `the secret is shorter than ${digestBytes} bytes`;
@@ -83,9 +83,9 @@ function createHmacKeys(digest: string, digestBytes: number, secret: Buffer | nu
       : isShort
         ? length
         : null,
-    sign: signed,
+    sign: computeHmac,
     verify: (data, signature) => {
-      const expected = signed(data);
+      const expected = computeHmac(data);
       return expected.length === signature.length && timingSafeEqual(expected, signature);
     },
   };

@@ -49,7 +49,10 @@ async function stop(...names: string[]): Promise<void> {
   for (const name of names) running.delete(name);
 }
 
-/** Writes at m3, with retries: a new cluster accepts strong register writes only once its members have connected. */
+/**
+ * Writes a register through member m3, with retries: a new cluster accepts strong writes only once its members have
+ * connected.
+ */
 async function writeRegister(key: string, value: string): Promise<void> {
   const write = async (): Promise<boolean> => {
     const written = running.get('m3')?.registers.write(key, value, { level: 'strong' });
@@ -75,28 +78,28 @@ describe('a member that was down when authentication was enabled', () => {
     // Writes a backlog that the member cannot apply within a few requests.
     for (let n = 0; n < 10; n++) await Promise.all(Array.from({ length: 200 }, (_, i) => first.put(`k${n * 200 + i}`)));
     await guard(first);
-    const late = await start('m3', 'lmdb');
-    const responses = await Promise.all(Array.from({ length: 50 }, () => late.http('/v3/kv/range', SECRET)));
+    const lateClient = await start('m3', 'lmdb');
+    const responses = await Promise.all(Array.from({ length: 50 }, () => lateClient.http('/v3/kv/range', SECRET)));
     expect(new Set(responses.map(([status]) => status))).toEqual(new Set([400]));
     expect(responses.join()).not.toContain(HIDDEN);
-    expect(await (await late.as('root')).get('secret')).toEqual(['hidden']);
+    expect(await (await lateClient.as('root')).get('secret')).toEqual(['hidden']);
   });
 });
 
-/** The catch-up state of a member that receives from its leader but never catches up. */
+/** A fake catch-up state: the member receives messages from its leader but never catches up. */
 const catchUp = {
   isDone: false,
   state: 'underWay',
   nextPoll: () => new Promise((resolve) => setImmediate(resolve)),
 };
 
-/** Awaits a request that already waits at the guard, with the guard's clock moved past all of its time limits. */
+/** Awaits a request that is blocked by the guard, after advancing the clock past all of the guard's timeouts. */
 async function afterTimeLimits(waiting: Promise<void> | null): Promise<void> {
   using _clock = vi.spyOn(performance, 'now').mockReturnValue(performance.now() + 60_000);
   await waiting;
 }
 
-test('a member that catches up serves registers as soon as its leader says that authentication is off', async () => {
+test('a member that is catching up serves registers once its leader reports that authentication is off', async () => {
   const leader = 2;
   let deliver: (from: number, directory: number, frame: Uint8Array) => void = () => undefined;
   const sent: [number, string][] = [];
@@ -114,11 +117,11 @@ test('a member that catches up serves registers as soon as its leader says that 
   } as unknown as GuardedHost);
   expect(startGuard.wait('/health')).toBeNull();
   deliver(3, 1, utf8('off'));
-  const waits = startGuard.wait('/polder/registers/read');
-  expect(waits).toBeInstanceOf(Promise);
+  const blockedRequest = startGuard.wait('/polder/registers/read');
+  expect(blockedRequest).toBeInstanceOf(Promise);
   await expect.poll(() => sent).toContainEqual([leader, '?']);
   deliver(leader, 1, utf8('off'));
-  await waits;
+  await blockedRequest;
   await expect(afterTimeLimits(startGuard.wait('/etcdserverpb.KV/Range'))).rejects.toThrow('no leader');
 });
 
@@ -177,7 +180,7 @@ describe.each(['lmdb', 'memory'] as const)('a member with its storage in %s that
 
   test('serves registers and its own state if there are no users', async () => {
     await startAll(storage);
-    // With each write, a member records which of the earlier ones are committed.
+    // Write twice, because a member persists the commit index of an entry only with the next write.
     for (const value of ['v', 'w']) await running.get('m3')?.put('open', value);
     await writeRegister('open', 'v');
     await stop('m1', 'm2', 'm3');

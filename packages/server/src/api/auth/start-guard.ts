@@ -27,22 +27,27 @@ const STATUS_WAIT_MS = 500;
 const POLL_INTERVAL_MS = 100;
 /** How long the leader's response "authentication is off" is trusted, because it may be enabled later. */
 const AUTH_OFF_TTL_MS = 500;
-const [QUERY, IS_OFF] = [utf8('?'), utf8('off')];
+const [QUERY, AUTH_OFF_REPLY] = [utf8('?'), utf8('off')];
 
-/** These paths report the member's state, or consult a quorum themselves, as a login does. */
+/**
+ * Paths that are never blocked. They either report the member's state or, like a login, consult a quorum themselves.
+ */
 const ALWAYS_OPEN =
   /^\/(health$|(livez|readyz)(\/\w+)?$|metrics$|version$|grpc\.(health|reflection)\.|etcdserverpb\.(Maintenance\/Status|Auth\/Authenticate)$|polder\/(registers\/)?status$|polder\.registers\.v1\.Registers\/Status$)/;
 /** The always-open paths whose responses depend on the replicated state. */
-const STATUS = /^\/(etcdserverpb\.Maintenance\/Status|polder\/status)$/;
-/** This message tells clients that nothing was executed, so they try the next member. */
+const STATUS_PATHS = /^\/(etcdserverpb\.Maintenance\/Status|polder\/status)$/;
+/** This message tells clients that nothing was executed, so they fail over to the next member. */
 const NO_LEADER_MESSAGE = 'etcdserver: no leader';
-/** A member that is cut off serves registers to the users that it has cached. */
-const REGISTERS = /^\/polder(\/registers\/|\.registers\.)/;
-/** The route that removes injected link faults, which may be what cuts the member off. */
-const LINKS = '/polder/links';
+/** Register paths. A partitioned member serves them to the users in its auth cache. */
+const REGISTER_PATHS = /^\/polder(\/registers\/|\.registers\.)/;
+/**
+ * The route that removes injected link faults. It must stay reachable, because those faults may be what isolates the
+ * member.
+ */
+const LINK_FAULTS_PATH = '/polder/links';
 
-/** A new watch on a stale state would report old changes as new. */
-const WATCHES = /^\/(etcdserverpb\.Watch\/Watch|v3(alpha|beta)?\/watch)$/;
+/** Watch paths. They stay blocked, because a watch on a stale state would report old changes as new. */
+const WATCH_PATHS = /^\/(etcdserverpb\.Watch\/Watch|v3(alpha|beta)?\/watch)$/;
 
 /** Returns whether `path` is served to everybody at any time. */
 export function isAlwaysOpen(path: string): boolean {
@@ -66,7 +71,7 @@ export class StartGuard {
         () => this.onCurrent(),
         () => undefined,
       );
-    // Users also arrive in snapshots. During a repair the machine is empty, and only the cache has them.
+    // Users also change through snapshots. While the store is being repaired, only the cache has them.
     host.notifications.on('applied', () => {
       if (!this.#cache.has(host.machine.auth)) this.onUsersChanged();
     });
@@ -111,7 +116,7 @@ export class StartGuard {
    */
   wait(path: string): Promise<void> | null {
     if (this.isCurrent || this.#isOpenTo(path)) return null;
-    if (isAlwaysOpen(path)) return STATUS.test(path) ? this.#host.catchUp.waitAtStartup(STATUS_WAIT_MS) : null;
+    if (isAlwaysOpen(path)) return STATUS_PATHS.test(path) ? this.#host.catchUp.waitAtStartup(STATUS_WAIT_MS) : null;
     return this.#wait(path);
   }
 
@@ -126,23 +131,27 @@ export class StartGuard {
 
   #isOpenTo(path: string): boolean {
     const nowMs = performance.now();
-    const needsState = path !== LINKS && !REGISTERS.test(path);
+    const needsState = path !== LINK_FAULTS_PATH && !REGISTER_PATHS.test(path);
     if (this.isCurrent || (!needsState && nowMs < this.#authOffUntilMs)) return true;
     const { isAlone, state } = this.#host.catchUp;
     const mayServe = needsState ? state === 'alone' : isAlone || nowMs >= this.#startedMs + SERVE_ALONE_AFTER_MS;
     return mayServe && this.#canServeAlone(path);
   }
 
-  /** A member that is cut off uses the latest users it has heard of, as it would without a restart. */
+  /**
+   * Returns whether an isolated member may serve `path`. It uses the latest users it knows, as it would without a
+   * restart.
+   */
   #canServeAlone(path: string): boolean {
     const { machine, options } = this.#host;
     const { leader, configuration } = this.#host.status();
-    // A member that hears its leader but cannot send to it is cut off too, so its link faults must stay removable.
-    if ((leader !== 0 && path !== LINKS) || WATCHES.test(path)) return false;
+    // A member that receives from its leader but cannot send to it is isolated too, so its link faults must stay
+    // removable.
+    if ((leader !== 0 && path !== LINK_FAULTS_PATH) || WATCH_PATHS.test(path)) return false;
     // A joining member has no vote until it has caught up.
     if (!mayVote(configuration, options.self.id)) return false;
     if (this.#cache.newerThan(machine.auth) === 'unreadable') return false;
-    return !this.users.auth.enabled || path === LINKS || REGISTERS.test(path);
+    return !this.users.auth.enabled || path === LINK_FAULTS_PATH || REGISTER_PATHS.test(path);
   }
 
   /**
@@ -168,8 +177,8 @@ export class StartGuard {
     const { leader, role } = this.#host.status();
     if (equalBytes(frame, QUERY)) {
       const isOff = this.isCurrent && role === 'leader' && !this.#host.machine.auth.enabled;
-      if (isOff) this.#peers.send(from, IS_OFF);
-    } else if (equalBytes(frame, IS_OFF) && from === leader) {
+      if (isOff) this.#peers.send(from, AUTH_OFF_REPLY);
+    } else if (equalBytes(frame, AUTH_OFF_REPLY) && from === leader) {
       this.#authOffUntilMs = performance.now() + AUTH_OFF_TTL_MS;
     }
   }

@@ -72,7 +72,7 @@ function toMapKey(hash: Uint8Array): string {
   return Buffer.from(hash).toString('latin1');
 }
 
-/** Combines leases and tokens, because both use the time at which entries are applied. */
+/** Adds token tracking to the lessor, because both need the time at which entries are applied. */
 export class LessorWithTokens extends Lessor {
   readonly tokens: Tokens;
 

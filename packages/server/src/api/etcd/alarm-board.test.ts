@@ -5,7 +5,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { LocalNetwork, type Member, startMember } from '../../index.ts';
 
 const MEMBERS = ['m1', 'm2', 'm3'].map((name, index) => ({ name, id: index + 1, clientPort: 0 }));
-/** Shorter elections than by default, and requests that outlast a few of them on a busy machine. */
+/** A short election timeout, and a proposal timeout that outlasts several elections on a busy machine. */
 const TIMING = { electionTimeoutUs: 300_000, heartbeatUs: 20_000, proposalTimeoutUs: 30_000_000 };
 
 let directory = '';
@@ -67,7 +67,7 @@ async function putErrorCodes(): Promise<(string | null)[]> {
   return Promise.all(codes);
 }
 
-test('a client’s alarm stops writes at every member, survives restarts, and ends when it is disarmed', async () => {
+test('an alarm raised by a client stops all writes, survives restarts, and ends when it is disarmed', async () => {
   expect(await requestAlarm(members[0], 'ACTIVATE')).toMatchObject({ alarms: [{ alarm: 'NOSPACE' }] });
   await expect.poll(putErrorCodes).toEqual(['NoSpace', 'NoSpace', 'NoSpace']);
   await stop();

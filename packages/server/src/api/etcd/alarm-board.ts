@@ -1,9 +1,9 @@
 /**
- * Tracks etcd's alarms of all members. Members exchange alarms directly, not through the log. So even a minority, which
- * cannot write, shows its alarms, and members of earlier versions are not affected.
+ * Tracks the etcd alarms of all members. Members exchange alarms directly, not through the log, so even a minority
+ * partition shows its alarms, and older releases are not affected.
  *
- * A member has NOSPACE while it lacks disk space, and CORRUPT while its own store is damaged. Neither stops the others. An alarm that
- * a client or a comparison of hashes raises stops all writes in the cluster until it is disarmed.
+ * A member has NOSPACE while it lacks disk space, and CORRUPT while its own store is damaged. Neither blocks other
+ * members. An alarm raised by a client or by a hash mismatch blocks all writes in the cluster until it is disarmed.
  */
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -38,8 +38,8 @@ export type AlarmHost = Pick<
   'options' | 'openChannel' | 'onClose' | 'reachable' | 'clusterMembers'
 >;
 
-/** The conditions under which a member has an alarm of its own. */
-export interface OwnConditions {
+/** The local conditions that raise an alarm for this member. */
+export interface LocalConditions {
   readonly lacksRoom: () => boolean;
   readonly isDamaged: () => boolean;
 }
@@ -47,7 +47,7 @@ export interface OwnConditions {
 export class AlarmBoard implements Alarms {
   readonly corruption: CorruptionAlarms;
   readonly #host: AlarmHost;
-  readonly #own: OwnConditions;
+  readonly #localConditions: LocalConditions;
   readonly #network: Network;
   /** When each peer last reported a lack of space. */
   readonly #noSpaceReportedMs = new Map<number, number>();
@@ -56,9 +56,9 @@ export class AlarmBoard implements Alarms {
   #noSpace: AlarmSet;
   #corrupt: AlarmSet;
 
-  constructor(host: AlarmHost, own: OwnConditions) {
+  constructor(host: AlarmHost, own: LocalConditions) {
     this.#host = host;
-    this.#own = own;
+    this.#localConditions = own;
     const stored = this.#load();
     this.#noSpace = stored?.noSpace ?? NO_ALARMS;
     this.#corrupt = stored?.corrupt ?? NO_ALARMS;
@@ -82,7 +82,7 @@ export class AlarmBoard implements Alarms {
   list(): readonly bigint[] {
     const since = performance.now() - REPORT_TTL_MS;
     const lacksSpace = (id: number): boolean => (this.#noSpaceReportedMs.get(id) ?? Number.NEGATIVE_INFINITY) > since;
-    return this.#listAlarmIds(this.#noSpace, this.#own.lacksRoom(), lacksSpace);
+    return this.#listAlarmIds(this.#noSpace, this.#localConditions.lacksRoom(), lacksSpace);
   }
 
   raise(id: bigint): void {
@@ -95,7 +95,7 @@ export class AlarmBoard implements Alarms {
 
   #createCorruptionAlarms(): CorruptionAlarms {
     const stopsWrites = (): boolean => this.#corrupt.ids.length > 0;
-    const { isDamaged } = this.#own;
+    const { isDamaged } = this.#localConditions;
     return {
       list: () => this.#listCorrupt(),
       raise: (id) => void this.#change(this.#noSpace, withAlarm(this.#corrupt, id)),
@@ -111,7 +111,7 @@ export class AlarmBoard implements Alarms {
   }
 
   #listCorrupt(): readonly bigint[] {
-    return this.#listAlarmIds(this.#corrupt, this.#own.isDamaged(), (id) => this.#damaged.has(id));
+    return this.#listAlarmIds(this.#corrupt, this.#localConditions.isDamaged(), (id) => this.#damaged.has(id));
   }
 
   #listAlarmIds(raised: AlarmSet, hasOwn: boolean, hasAlarm: (peer: number) => boolean): readonly bigint[] {
@@ -126,7 +126,7 @@ export class AlarmBoard implements Alarms {
     return isChanged;
   }
 
-  /** Returns whether anything has changed. */
+  /** Replaces and persists the alarm sets. Returns whether they changed. */
   #adopt(noSpace: AlarmSet, corrupt: AlarmSet): boolean {
     if (noSpace === this.#noSpace && corrupt === this.#corrupt) return false;
     const { logger, dataDirectory } = this.#host.options;
@@ -149,7 +149,7 @@ export class AlarmBoard implements Alarms {
     try {
       return dataDirectory === undefined ? null : parseAlarmReport(readFileSync(join(dataDirectory, FILE), 'utf8'));
     } catch {
-      // No alarm was ever raised here.
+      // The file is missing if no alarm was ever raised on this member.
       return null;
     }
   }
@@ -160,7 +160,7 @@ export class AlarmBoard implements Alarms {
 
   /** Sends this member's alarm report. NOSPACE is at the top level, where older releases read it. */
   #sendTo(to: number): void {
-    const own = { lacksRoom: this.#own.lacksRoom(), isDamaged: this.#own.isDamaged() };
+    const own = { lacksRoom: this.#localConditions.lacksRoom(), isDamaged: this.#localConditions.isDamaged() };
     const report = { ...this.#noSpace, corrupt: this.#corrupt, ...own, listsYou: this.#damaged.has(to) };
     this.#network.send(to, utf8(JSON.stringify(report)));
   }
@@ -176,7 +176,7 @@ export class AlarmBoard implements Alarms {
     const corrupt = (protocolOf(this.#host.options.consensus).signs ? null : report.corrupt) ?? this.#corrupt;
     this.#adopt(mergeAlarmSets(this.#noSpace, report.noSpace), mergeAlarmSets(this.#corrupt, corrupt));
     const isBehind = report.noSpace.version < this.#noSpace.version || corrupt.version < this.#corrupt.version;
-    if (isBehind || (report.listsYou && !this.#own.isDamaged())) this.#sendTo(from);
+    if (isBehind || (report.listsYou && !this.#localConditions.isDamaged())) this.#sendTo(from);
   }
 }
 

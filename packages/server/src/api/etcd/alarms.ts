@@ -28,7 +28,7 @@ interface Alarm {
 /** Returns the alarms that were requested, raised or disarmed. */
 async function handle(store: Store, { action, memberID, alarm }: AlarmRequest, signal: AbortSignal): Promise<Alarm[]> {
   checkPermission(store, action === AlarmAction.GET ? FOR_USERS : FOR_ROOT);
-  // As in etcd, the response has the alarms of all members, even if the request names one.
+  // As in etcd, the response lists the alarms of all members, even if the request names a member.
   if (action === AlarmAction.GET)
     return listAlarms(store).filter((each) => alarm === AlarmType.NONE || alarm === each.alarm);
   if (action !== AlarmAction.ACTIVATE && action !== AlarmAction.DEACTIVATE) return [];
@@ -36,7 +36,7 @@ async function handle(store: Store, { action, memberID, alarm }: AlarmRequest, s
   if (board === undefined && action === AlarmAction.ACTIVATE) {
     throw new GrpcError(GrpcCode.unimplemented, 'only the alarms NOSPACE and CORRUPT can be raised');
   }
-  // A member without a quorum could neither stop nor resume the cluster's writes.
+  // Require a quorum: an isolated member could neither stop nor resume the cluster's writes.
   await store.confirm({ signal });
   if (action === AlarmAction.DEACTIVATE) return board?.disarm(memberID) === true ? [{ memberID, alarm }] : [];
   board?.raise(memberID);

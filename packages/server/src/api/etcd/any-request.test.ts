@@ -1,4 +1,4 @@
-/** POLDER_REQUESTS=100000 npx vitest run --project server packages/server/src/api/etcd/any-request.test.ts */
+/** Fuzzes the etcd API. For a longer run: POLDER_REQUESTS=100000 npx vitest run --project server any-request.test.ts */
 import { isDeepStrictEqual } from 'node:util';
 import {
   CompactionRequest,
@@ -52,9 +52,9 @@ class TwoMembers extends MemoryStore {
     return response;
   }
 
-  override async read(...given: Parameters<MemoryStore['read']>): Promise<StoreResponse> {
-    const response = await super.read(...given);
-    expectSame(response.result, this.#durable.query(given[0]));
+  override async read(...args: Parameters<MemoryStore['read']>): Promise<StoreResponse> {
+    const response = await super.read(...args);
+    expectSame(response.result, this.#durable.query(args[0]));
     return response;
   }
 
@@ -104,8 +104,8 @@ const LEASES: LeaseOperations = {
 
 // ── generators for any request that can be encoded ────────────────────────────────────────────────────────────
 
-const bytes = (...given: number[]): Uint8Array => Uint8Array.from(given);
-/** Mostly valid requests, because one invalid operation makes a whole transaction fail. */
+const bytes = (...args: number[]): Uint8Array => Uint8Array.from(args);
+/** Picks from `usual` most of the time. Invalid values must be rare, because one fails a whole transaction. */
 const mostly = <T>(usual: fc.Arbitrary<T>, odd: fc.Arbitrary<T>, weight = 30): fc.Arbitrary<T> =>
   fc.oneof({ weight, arbitrary: usual }, { weight: 1, arbitrary: odd });
 const oddKey = fc.constantFrom(
@@ -120,8 +120,8 @@ const int64 = fc.oneof(
   { weight: 1, arbitrary: fc.constantFrom(2n ** 53n - 1n, 2n ** 53n, 2n ** 63n - 1n, -(2n ** 53n), -(2n ** 63n)) },
 );
 const lease = mostly(fc.constant(0n), fc.constantFrom(1n, 2n, -1n, 2n ** 63n - 1n, -(2n ** 63n)), 5);
-/** Clients may send numbers that the proto file does not define. */
-const enumOf = <Name extends number>(names: number): fc.Arbitrary<Name> =>
+/** Generates an enum value, occasionally one that the proto file does not define. */
+const arbitraryEnum = <Name extends number>(names: number): fc.Arbitrary<Name> =>
   mostly(fc.nat(names - 1), fc.constantFrom(names, -1, 2 ** 31 - 1), 200) as fc.Arbitrary<Name>;
 const flag = fc.boolean();
 const value = fc.uint8Array({ maxLength: 3 });
@@ -131,8 +131,8 @@ const range: fc.Arbitrary<RangeRequest> = fc.record({
   rangeEnd,
   limit: int64,
   revision: int64,
-  sortOrder: enumOf(3),
-  sortTarget: enumOf(5),
+  sortOrder: arbitraryEnum(3),
+  sortTarget: arbitraryEnum(5),
   serializable: flag,
   keysOnly: flag,
   countOnly: flag,
@@ -151,8 +151,8 @@ const put: fc.Arbitrary<PutRequest> = fc.record({
 });
 const deleteRange: fc.Arbitrary<DeleteRangeRequest> = fc.record({ key, rangeEnd, prevKv: flag });
 const compare: fc.Arbitrary<Compare> = fc.record({
-  result: enumOf(4),
-  target: enumOf(5),
+  result: arbitraryEnum(4),
+  target: arbitraryEnum(5),
   key,
   rangeEnd,
   targetUnion: fc.oneof(
@@ -186,7 +186,7 @@ interface Call {
   readonly message: Uint8Array;
 }
 
-function calls<Wire>(
+function arbitraryCall<Wire>(
   path: string,
   messages: { encode(message: Wire): { finish(): Uint8Array } },
   wire: fc.Arbitrary<Wire>,
@@ -195,19 +195,19 @@ function calls<Wire>(
 }
 
 const anyCall = fc.oneof(
-  { weight: 8, arbitrary: calls('KV/Txn', TxnRequest, txn) },
-  { weight: 3, arbitrary: calls('KV/Put', PutRequest, put) },
-  { weight: 2, arbitrary: calls('KV/Range', RangeRequest, range) },
-  { weight: 1, arbitrary: calls('KV/DeleteRange', DeleteRangeRequest, deleteRange) },
+  { weight: 8, arbitrary: arbitraryCall('KV/Txn', TxnRequest, txn) },
+  { weight: 3, arbitrary: arbitraryCall('KV/Put', PutRequest, put) },
+  { weight: 2, arbitrary: arbitraryCall('KV/Range', RangeRequest, range) },
+  { weight: 1, arbitrary: arbitraryCall('KV/DeleteRange', DeleteRangeRequest, deleteRange) },
   {
     weight: 1,
-    arbitrary: calls('KV/Compact', CompactionRequest, fc.record({ revision: int64, physical: flag })),
+    arbitrary: arbitraryCall('KV/Compact', CompactionRequest, fc.record({ revision: int64, physical: flag })),
   },
-  { weight: 1, arbitrary: calls('Lease/LeaseGrant', LeaseGrantRequest, fc.record({ ID: lease, TTL: int64 })) },
-  { weight: 1, arbitrary: calls('Lease/LeaseRevoke', LeaseRevokeRequest, fc.record({ ID: lease })) },
+  { weight: 1, arbitrary: arbitraryCall('Lease/LeaseGrant', LeaseGrantRequest, fc.record({ ID: lease, TTL: int64 })) },
+  { weight: 1, arbitrary: arbitraryCall('Lease/LeaseRevoke', LeaseRevokeRequest, fc.record({ ID: lease })) },
   {
     weight: 1,
-    arbitrary: calls('Lease/LeaseTimeToLive', LeaseTimeToLiveRequest, fc.record({ ID: lease, keys: flag })),
+    arbitrary: arbitraryCall('Lease/LeaseTimeToLive', LeaseTimeToLiveRequest, fc.record({ ID: lease, keys: flag })),
   },
 );
 

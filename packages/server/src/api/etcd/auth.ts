@@ -166,8 +166,8 @@ async function withHashedPassword(
 }
 
 /**
- * Rejects a range that covers no key, as etcd does. The state machine still accepts one, because old logs must replay
- * unchanged, and such a permission can still be revoked.
+ * Builds the grant command, and rejects an empty key range as etcd does. The state machine still accepts empty ranges,
+ * because old logs must replay unchanged and such permissions must stay revocable.
  */
 async function grantCommand(
   store: Store,

@@ -46,7 +46,7 @@ describe('automatic compaction', () => {
     expect(run(create({ autoCompactionRetention: '30m' }), 50, 45)[0]).toEqual([45, 13]);
   });
 
-  it('accepts etcd’s values, and names invalid ones', () => {
+  it('accepts etcd’s retention formats, and names the option when it rejects a value', () => {
     expect(create({})).toBeNull();
     for (const retention of ['0', 0, '0h']) expect(create({ autoCompactionRetention: retention })).toBeNull();
     expect(create({ autoCompactionRetention: '1h30m' })?.everyMs).toBe(6 * MINUTE_MS);

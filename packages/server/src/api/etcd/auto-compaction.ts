@@ -105,7 +105,7 @@ class PeriodicSchedule implements Schedule {
   }
 }
 
-/** Throws `InvalidOptions`. */
+/** Validates the options. Throws `InvalidOptions`. */
 export function checkAutoCompaction(options: AutoCompactionOptions): void {
   createSchedule(options, 0, 0);
 }
@@ -121,7 +121,8 @@ export function startAutoCompaction(host: CompactionHost, store: Store, options:
   const closed = new AbortController();
   const timer = setInterval(() => {
     const { role, revision, isRepairing } = store.status();
-    // During a repair the machine is empty. Recording its revision would delay compaction by a whole period.
+    // While a damaged store is being repaired, its revision is reset. Recording it would delay compaction by a whole
+    // period.
     if (isRepairing) return;
     const due = schedule.next(performance.now(), revision);
     if (due !== null && role === 'leader') void compact(host, store, schedule, due, closed.signal);

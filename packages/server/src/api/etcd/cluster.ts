@@ -28,7 +28,7 @@ import type { GrpcMethod } from '../grpc/server.ts';
 import { checkPermission, storeError } from './errors.ts';
 import { forRoot, responseHeader, unary } from './method.ts';
 
-/** Tools that promote a learner retry on this message, and give up on any other. */
+/** Tools that promote a learner retry on exactly this message, and fail on any other. */
 const LEARNER_BEHIND = 'etcdserver: can only promote a learner member which is in sync with leader';
 const NOT_ENOUGH_STARTED = 'etcdserver: re-configuration failed due to not enough started members';
 
@@ -55,7 +55,7 @@ export function clusterMethods(store: Store, membership: MembershipOperations | 
     ),
     unary('/etcdserverpb.Cluster/MemberPromote', MemberPromoteRequest, MemberPromoteResponse, ({ ID }, signal) => {
       if (store.members().some(({ id, isLearner }) => id === ID && !isLearner)) {
-        throw precondition('etcdserver: can only promote a learner member');
+        throw preconditionError('etcdserver: can only promote a learner member');
       }
       return change('promote', ID, signal);
     }),
@@ -67,9 +67,9 @@ export function clusterMethods(store: Store, membership: MembershipOperations | 
     }),
     unary('/etcdserverpb.Maintenance/MoveLeader', MoveLeaderRequest, MoveLeaderResponse, async (request, signal) => {
       // etcd's clients find the leader themselves.
-      if (store.status().role !== 'leader') throw precondition('etcdserver: not leader');
+      if (store.status().role !== 'leader') throw preconditionError('etcdserver: not leader');
       const target = store.members().find(({ id }) => id === request.targetID);
-      if (target === undefined) throw precondition('etcdserver: bad leader transferee');
+      if (target === undefined) throw preconditionError('etcdserver: bad leader transferee');
       await perform({ type: 'transfer', to: target.number }, signal);
       return { header: responseHeader(store, store.status().revision) };
     }),
@@ -85,8 +85,8 @@ async function memberList(store: Store, request: MemberListRequest, signal: Abor
 }
 
 /**
- * Adds a member: as in etcd a voter, unless a learner is requested. The member votes once it has caught up. Its process
- * may start before or after this call.
+ * Adds a member. As in etcd, it is a voter unless a learner is requested, but it votes only once it has caught up. Its
+ * process may start before or after this call.
  */
 async function memberAdd(
   store: Store,
@@ -127,30 +127,30 @@ function membershipError(error: unknown, request: MembershipRequest, signal: Abo
     case 'MemberNotFound':
       return new GrpcError(GrpcCode.notFound, 'etcdserver: member not found', { cause: error });
     case 'LearnerBehind':
-      return precondition(LEARNER_BEHIND, error);
+      return preconditionError(LEARNER_BEHIND, error);
     case 'NotEnoughStarted':
       // etcd has a separate error for a removal that would leave no connected quorum.
       return change === 'remove'
         ? new GrpcError(GrpcCode.unavailable, 'etcdserver: unhealthy cluster', { cause: error })
-        : precondition(NOT_ENOUGH_STARTED, error);
+        : preconditionError(NOT_ENOUGH_STARTED, error);
     case 'BadTransferee':
-      return precondition('etcdserver: bad leader transferee', error);
+      return preconditionError('etcdserver: bad leader transferee', error);
     case 'NotLeader':
       return new GrpcError(GrpcCode.unavailable, 'etcdserver: leader changed', { cause: error });
     case 'ChangeUnderWay':
       return new GrpcError(GrpcCode.unavailable, 'etcdserver: request timed out', { cause: error });
     case 'NotReachable':
-      return precondition(`${error.message}. Start the new member with --join before you add it.`, error);
+      return preconditionError(`${error.message}. Start the new member with --join before you add it.`, error);
     case 'InvalidChange':
-      // The member exists. So it is the last voter, or a learner whose process has never started.
-      if (change === 'remove') return precondition(NOT_ENOUGH_STARTED, error);
-      return precondition(change === 'promote' ? LEARNER_BEHIND : error.message, error);
+      // The member exists, so it must be the last voter, or a learner whose process has never started.
+      if (change === 'remove') return preconditionError(NOT_ENOUGH_STARTED, error);
+      return preconditionError(change === 'promote' ? LEARNER_BEHIND : error.message, error);
     case 'FixedMembership':
     case 'NotJoining':
     case 'WrongCluster':
     case 'WrongMember':
     case 'VersionMismatch':
-      return precondition(error.message, error);
+      return preconditionError(error.message, error);
     default:
       return storeError(error, signal);
   }
@@ -159,7 +159,7 @@ function membershipError(error: unknown, request: MembershipRequest, signal: Abo
 function checkPeerUrlsFree(store: Store, urls: readonly string[], exceptMember: number): void {
   const others = store.members().filter(({ number }) => number !== exceptMember);
   if (others.some(({ peerUrls }) => peerUrls.some((url) => urls.includes(url)))) {
-    throw precondition('etcdserver: Peer URLs already exists');
+    throw preconditionError('etcdserver: Peer URLs already exists');
   }
 }
 
@@ -194,6 +194,6 @@ function memberToWire(member: StoreMember): Member {
   };
 }
 
-function precondition(text: string, cause?: PolderError): GrpcError {
+function preconditionError(text: string, cause?: PolderError): GrpcError {
   return new GrpcError(GrpcCode.failedPrecondition, text, cause === undefined ? undefined : { cause });
 }

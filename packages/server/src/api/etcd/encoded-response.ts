@@ -83,7 +83,7 @@ export function isLong(items: readonly unknown[]): boolean {
   return items.length > STEP_ITEMS;
 }
 
-/** Whether a transaction's response has so many pairs that it should be encoded in steps. */
+/** Whether a transaction's response has so many key-value pairs that it should be encoded in steps. */
 export function hasManyPairs(response: ResponseOp): boolean {
   return countPairs(response) > STEP_ITEMS;
 }

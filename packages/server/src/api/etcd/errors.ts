@@ -7,7 +7,7 @@ import { KvError } from '../../store/kv-errors.ts';
 import type { Store } from '../../store/store.ts';
 import { DEADLINE_EXCEEDED, STORE_DAMAGED, TIMED_OUT } from '../grpc/final-status.ts';
 
-/** The etcd version that Polder reports. Clients choose features by it; kubeadm asks for at least this one. */
+/** The etcd version that Polder reports. Clients select features by it, and kubeadm requires at least this version. */
 export const ETCD_VERSION = '3.5.24';
 
 export function etcdError(code: KvErrorCode): GrpcError {
@@ -15,7 +15,10 @@ export function etcdError(code: KvErrorCode): GrpcError {
   return new GrpcError(grpc, text);
 }
 
-/** Translates a store error into etcd's error, and returns any other error unchanged. `signal` is the client's. */
+/**
+ * Translates a store error into etcd's error, and returns any other error unchanged. `signal` is the request's abort
+ * signal.
+ */
 export function storeError(error: unknown, signal: AbortSignal): unknown {
   if (error instanceof KvError) return etcdError(error.reason);
   if (!(error instanceof PolderError)) return error;

@@ -8,17 +8,19 @@ import { optionsToRejoin } from '../../host/membership/self-replacement.ts';
 import { type AlarmHost, parseAlarmReport } from './alarm-board.ts';
 import { NO_ALARMS } from './raised-alarms.ts';
 
-const DAMAGE = [...LOG_DAMAGE, ...STATE_DAMAGE];
+const DAMAGE_CODES = [...LOG_DAMAGE, ...STATE_DAMAGE];
 const RETRANSMIT_MS = 100;
-/** Enough to connect to running peers. */
+/** How long to wait for connections to running peers. */
 const CONNECT_MS = 1_000;
-/** A peer confirms with its next broadcast, which is due every second. */
+/** How long to wait for acknowledgements. A peer acknowledges with its next broadcast, which it sends every second. */
 const CONFIRM_MS = 3_000;
 
-/** Resolves when the peers list this member as damaged, or after a few seconds. The links must still be open. */
+/**
+ * Resolves when the peers list this member as damaged, or after a few seconds. The peer connections must still be open.
+ */
 export async function raiseFailedStartAlarm(host: AlarmHost, error: Error): Promise<void> {
   const { options } = host;
-  if (!(error instanceof PolderError) || !DAMAGE.includes(error.code) || optionsToRejoin(options, error) !== null)
+  if (!(error instanceof PolderError) || !DAMAGE_CODES.includes(error.code) || optionsToRejoin(options, error) !== null)
     return;
   const peers = options.members.filter(({ id }) => id !== options.self.id);
   // Under PBFT, the handshake of a member without a log would let a new member bootstrap a second cluster.
@@ -27,12 +29,12 @@ export async function raiseFailedStartAlarm(host: AlarmHost, error: Error): Prom
   const network = host.openChannel(CHANNELS.alarms, (from, _, frame) => {
     if (parseAlarmReport(decodeStrictUtf8(frame) ?? '')?.listsYou === true) confirmed.add(from);
   });
-  const news = utf8(JSON.stringify({ ...NO_ALARMS, isDamaged: true }));
+  const report = utf8(JSON.stringify({ ...NO_ALARMS, isDamaged: true }));
   const startMs = performance.now();
   while (!peers.every(({ id }) => confirmed.has(id))) {
-    const awaited = host.reachable().filter(({ id }) => !confirmed.has(id));
-    if (performance.now() - startMs >= (awaited.length === 0 ? CONNECT_MS : CONFIRM_MS)) return;
-    for (const { id } of awaited) network.send(id, news);
+    const unconfirmed = host.reachable().filter(({ id }) => !confirmed.has(id));
+    if (performance.now() - startMs >= (unconfirmed.length === 0 ? CONNECT_MS : CONFIRM_MS)) return;
+    for (const { id } of unconfirmed) network.send(id, report);
     await sleep(RETRANSMIT_MS);
   }
 }
