@@ -26,7 +26,7 @@ import type { MembershipRequest, NumberedChange } from '../../host/membership/re
 import type { MembershipOperations, Store } from '../../store/store.ts';
 import type { GrpcMethod } from '../grpc/server.ts';
 import { checkPermission, storeError } from './errors.ts';
-import { forRoot, responseHeader, unary } from './method.ts';
+import { restrictToRoot, responseHeader, unary } from './method.ts';
 
 /** Tools that promote a learner retry on exactly this message, and fail on any other. */
 const LEARNER_BEHIND = 'etcdserver: can only promote a learner member which is in sync with leader';
@@ -74,7 +74,7 @@ export function clusterMethods(store: Store, membership: MembershipOperations | 
       return { header: responseHeader(store, store.status().revision) };
     }),
   ];
-  return [list, ...changes.map((method) => forRoot(store, method))];
+  return [list, ...changes.map((method) => restrictToRoot(store, method))];
 }
 
 async function memberList(store: Store, request: MemberListRequest, signal: AbortSignal): Promise<MemberListResponse> {

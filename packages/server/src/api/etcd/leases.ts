@@ -20,8 +20,8 @@ import { clamp } from './from-wire.ts';
 import { decode, responseHeader, unary } from './method.ts';
 
 /**
- * Maximum requests in flight per stream. A client may renew many leases together on one stream, so further requests get
- * backpressure. Rejecting one would end the stream, and with it all of the client's leases.
+ * Maximum keep-alive requests in flight per stream. Beyond it, the stream applies backpressure. Rejecting a request
+ * instead would end the stream, and all leases renewed on it would expire.
  */
 const MAX_KEEP_ALIVES = 10_000;
 
@@ -113,7 +113,7 @@ class KeepAliveStream implements DuplexHandler {
     void this.#renew(ID);
   }
 
-  /** Some clients send one request and close their side immediately. */
+  /** Some clients send one request and half-close immediately, so end the stream only after all responses are sent. */
   onEnd(): void {
     this.#isHalfClosed = true;
     if (this.#inFlight === 0) this.#client.end();

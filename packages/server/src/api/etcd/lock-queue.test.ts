@@ -14,8 +14,8 @@ const leases: LeaseOperations = {
 };
 const cancellation = new AbortController();
 
-/** Executes a proposal even if its client has gone, like a real member. */
-class SlowStore extends MemoryStore {
+/** A store that cancels the client's request during a proposal, but still applies the proposal, like a real member. */
+class CancellingStore extends MemoryStore {
   override async propose(request: KvRequest, { signal }: ProposeOptions = {}): Promise<StoreResponse> {
     const response = await super.propose(request);
     if (request.type !== 'leaseGrant') cancellation.abort();
@@ -25,7 +25,7 @@ class SlowStore extends MemoryStore {
 }
 
 it('a client that cancels while it joins the queue does not stay in it', async () => {
-  const store = new SlowStore();
+  const store = new CancellingStore();
   await store.propose({ type: 'leaseGrant', id: LEASE, ttlSeconds: 60 });
   const acquisition = new LockQueue(store, leases).acquire(utf8('door'), LEASE, utf8(''), cancellation.signal);
   await expect(acquisition).rejects.toThrow();

@@ -28,12 +28,12 @@ export interface Waiter {
   readonly lease: LeaseId;
 }
 
-/** A waiter, and the revision of its latest request. */
+/** A waiter, with the store revision at which it last requested the lock. */
 interface QueuedWaiter extends Waiter {
   readonly requestRevision: number;
 }
 
-/** TTL of the lease that is granted to clients without one. */
+/** TTL of the lease that is granted to a client that supplies no lease. */
 const TTL_SECONDS = 60;
 const LEAVE_TIMEOUT_MS = 5_000;
 /** A signal for steps that must not be cancelled. */
@@ -49,8 +49,8 @@ export class LockQueue {
   }
 
   /**
-   * Joins the queue and waits until this client is first. Resolves with null if its lease ends before that. A client
-   * that gives up leaves the queue.
+   * Joins the queue and waits until this client is first. Resolves with null if its lease expires before that. If
+   * `signal` aborts, the client leaves the queue.
    */
   async acquire(name: Uint8Array, lease: LeaseId, value: Uint8Array, signal: AbortSignal): Promise<Waiter | null> {
     const waiter = await this.#join(name, lease, value);
@@ -71,11 +71,11 @@ export class LockQueue {
     signal: AbortSignal,
   ): Promise<boolean> {
     const put: RequestOp = { type: 'put', key, value, lease };
-    return (await this.#executeIf(createdAt(key, createRevision), put, signal)).succeeded;
+    return (await this.#executeIf(compareCreateRevision(key, createRevision), put, signal)).succeeded;
   }
 
   async leave({ key, createRevision }: Pick<Waiter, 'key' | 'createRevision'>, signal: AbortSignal): Promise<void> {
-    await this.#executeIf(createdAt(key, createRevision), { type: 'deleteRange', key }, signal);
+    await this.#executeIf(compareCreateRevision(key, createRevision), { type: 'deleteRange', key }, signal);
   }
 
   /** Returns the first waiter's key, or null if the queue is empty, and the revision at which this was read. */
@@ -95,11 +95,11 @@ export class LockQueue {
   }
 
   /**
-   * Creates the client's key, or keeps its position if it has one. This step ignores the client's signal: an orphaned
-   * key would block the queue until its lease ends.
+   * Creates the client's key. If the key exists, it keeps its queue position. This step cannot be cancelled, because an
+   * orphaned key would block the queue until its lease expires.
    */
-  async #join(name: Uint8Array, given: LeaseId, value: Uint8Array): Promise<QueuedWaiter> {
-    const lease = given === NO_LEASE ? await this.#grant() : given;
+  async #join(name: Uint8Array, requestedLease: LeaseId, value: Uint8Array): Promise<QueuedWaiter> {
+    const lease = requestedLease === NO_LEASE ? await this.#grant() : requestedLease;
     const key = concatBytes(queueRange(name).key, utf8(BigInt.asUintN(64, lease).toString(16)));
     const put: PutRequest = { type: 'put', key, value, lease, prevKv: true };
     const { header, prevKv } = await executeRequest(this.#store, put, 'put', NEVER_ABORTED);
@@ -125,14 +125,14 @@ export class LockQueue {
 
   /** Each waiter watches only its predecessor, so one deletion wakes one client (no thundering herd). */
   async #wait({ name, createRevision }: Waiter, signal: AbortSignal): Promise<void> {
-    const before = {
+    const predecessorQuery = {
       sortTarget: 'create',
       sortOrder: 'descend',
       limit: 1,
       maxCreateRevision: createRevision - 1,
     } as const;
     for (;;) {
-      const { kvs, header } = await executeRequest(this.#store, { ...queueRange(name), ...before }, 'range', signal);
+      const { kvs, header } = await executeRequest(this.#store, { ...queueRange(name), ...predecessorQuery }, 'range', signal);
       const [last] = kvs;
       if (last === undefined) return;
       const keys = { from: last.key, to: upperBound(last.key, undefined) };
@@ -158,17 +158,17 @@ export class LockQueue {
     }
   }
 
-  #executeIf(compare: Compare, then: RequestOp, signal: AbortSignal): Promise<TxnResponse> {
+  #executeIf(compare: Compare, operation: RequestOp, signal: AbortSignal): Promise<TxnResponse> {
     return executeRequest(
       this.#store,
-      { type: 'txn', compare: [compare], success: [then], failure: [] },
+      { type: 'txn', compare: [compare], success: [operation], failure: [] },
       'txn',
       signal,
     );
   }
 }
 
-function createdAt(key: Uint8Array, createRevision: number): Compare {
+function compareCreateRevision(key: Uint8Array, createRevision: number): Compare {
   return { key, target: 'create', result: 'equal', createRevision };
 }
 

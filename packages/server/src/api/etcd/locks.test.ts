@@ -1,4 +1,4 @@
-/** Compares etcd's Lock and Election services on a member with etcd 3.4.23. */
+/** Checks that a member's Lock and Election services behave like those of etcd 3.4.23. */
 import { on } from 'node:events';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
@@ -58,9 +58,9 @@ describe('etcd’s Lock service', () => {
     const order: string[] = [];
     const first = await lock('door', A);
     expect(text(first)).toBe('door/a');
-    const lockAndRecord = async (lease: bigint, who: string): Promise<Uint8Array> => {
+    const lockAndRecord = async (lease: bigint, name: string): Promise<Uint8Array> => {
       const key = await lock('door', lease);
-      order.push(who);
+      order.push(name);
       return key;
     };
     const second = lockAndRecord(B, 'b');
@@ -78,16 +78,16 @@ describe('etcd’s Lock service', () => {
     const lease = await member.grantLease({ ttlSeconds: 100 });
     await lock('gate', lease.id);
     const controller = new AbortController();
-    const impatient = lock('gate', B, controller.signal);
+    const cancelledWaiter = lock('gate', B, controller.signal);
     await waitForQueueLength('gate', 2);
-    const patient = lock('gate', C);
+    const nextWaiter = lock('gate', C);
     await waitForQueueLength('gate', 3);
     controller.abort();
-    await expect(impatient).rejects.toMatchObject({ code: 1 });
+    await expect(cancelledWaiter).rejects.toMatchObject({ code: 1 });
     await waitForQueueLength('gate', 2);
     await lease.close();
-    expect(text(await patient)).toBe('gate/c');
-    await unlock(await patient);
+    expect(text(await nextWaiter)).toBe('gate/c');
+    await unlock(await nextWaiter);
   });
 
   it('keeps a client’s position if its retry arrives before its first request is cancelled', async () => {
@@ -95,15 +95,15 @@ describe('etcd’s Lock service', () => {
     const controller = new AbortController();
     const attempt = lock('hatch', B, controller.signal);
     await waitForQueueLength('hatch', 2);
-    const again = lock('hatch', B);
+    const retry = lock('hatch', B);
     while ((await member.get('hatch/b'))?.version !== 2);
     const { appliedIndex } = member.status();
     controller.abort();
     await expect(attempt).rejects.toMatchObject({ code: 1 });
     while (member.status().appliedIndex === appliedIndex) await nextTurn();
     await unlock(first);
-    expect(text(await again)).toBe('hatch/b');
-    await unlock(await again);
+    expect(text(await retry)).toBe('hatch/b');
+    await unlock(await retry);
   });
 
   it('creates a lease for clients without one, and rejects unknown leases', async () => {
@@ -126,14 +126,14 @@ async function campaign(lease: bigint, value: string): Promise<LeaderKey> {
   return response.leader;
 }
 
-async function leader(): Promise<string> {
+async function readLeader(): Promise<string> {
   const request = LeaderRequest.encode({ name: utf8('mayor') }).finish();
   const response = LeaderResponse.decode(await client.call('/v3electionpb.Election/Leader', request, { timeoutMs }));
   return text(response.kv?.value ?? utf8('nobody'));
 }
 
-function proclaim(by: LeaderKey | undefined, value: string): Promise<Uint8Array> {
-  const request = ProclaimRequest.encode({ leader: by, value: utf8(value) }).finish();
+function proclaim(leaderKey: LeaderKey | undefined, value: string): Promise<Uint8Array> {
+  const request = ProclaimRequest.encode({ leader: leaderKey, value: utf8(value) }).finish();
   return client.call('/v3electionpb.Election/Proclaim', request, { timeoutMs });
 }
 
@@ -154,7 +154,7 @@ interface ElectionClient {
 
 describe('etcd’s Election service', () => {
   it('has one leader at a time, which can change its value and resign', async () => {
-    await expect(leader()).rejects.toMatchObject({ code: 2, message: 'election: no leader' });
+    await expect(readLeader()).rejects.toMatchObject({ code: 2, message: 'election: no leader' });
     const updates = on(observeElection(), 'data');
     const nextValue = async (): Promise<string> => {
       const [response] = (await updates.next()).value as [{ kv: { value: Buffer } }];
@@ -164,18 +164,18 @@ describe('etcd’s Election service', () => {
     expect(await nextValue()).toBe('a');
     const next = campaign(B, 'b');
     await waitForQueueLength('mayor', 2);
-    expect(await leader()).toBe('a');
+    expect(await readLeader()).toBe('a');
     await proclaim(first, 'a, still');
-    expect(await leader()).toBe('a, still');
+    expect(await readLeader()).toBe('a, still');
     expect(await nextValue()).toBe('a, still');
     const resignation = ResignRequest.encode({ leader: first }).finish();
     await client.call('/v3electionpb.Election/Resign', resignation, { timeoutMs });
     const second = await next;
-    expect(await leader()).toBe('b');
+    expect(await readLeader()).toBe('b');
     expect(await nextValue()).toBe('b');
     await expect(proclaim(first, 'a')).rejects.toMatchObject({ code: 2, message: 'election: not leader' });
     await expect(proclaim(undefined, '')).rejects.toMatchObject({ message: '"leader" field must be provided' });
     expect(await campaign(B, 'b, again')).toEqual(second);
-    expect(await leader()).toBe('b, again');
+    expect(await readLeader()).toBe('b, again');
   });
 });

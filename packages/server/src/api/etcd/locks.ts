@@ -62,7 +62,7 @@ export function lockMethods(store: Store, leases: LeaseOperations): [string, Grp
   ];
 }
 
-/** Sends the current leader to a client, and again whenever the leader or its value changes. */
+/** Sends the current leader to a client, and sends an update whenever the leader or its value changes. */
 async function observe(
   queue: LockQueue,
   header: () => ResponseHeader,
@@ -86,7 +86,9 @@ function toWaiter(leader: LeaderKey | undefined): Omit<Waiter, 'name'> {
   return { key: leader.key, createRevision: clamp(leader.rev), lease: leader.lease ?? NO_LEASE };
 }
 
-/** etcd's Lock and Election services have no error codes, so an unknown lease is reported without one too. */
+/**
+ * Rethrows NOT_FOUND (an unknown lease) as UNKNOWN, because etcd's Lock and Election services use no specific codes.
+ */
 function rethrowWithoutCode(error: unknown): never {
   throw error instanceof GrpcError && error.code === GrpcCode.notFound ? lockError(error.message) : error;
 }

@@ -1,7 +1,6 @@
 /**
- * Streams the response to a long range. gRPC sends a message's length first, so the range is read to its end before the
- * first byte is sent. The encoded pairs are buffered up to a limit. The rest is read a second time, at the client's
- * pace.
+ * Streams the response to a long range. gRPC needs a message's length up front, so a first pass reads the whole range,
+ * and buffers the encoded key-value pairs up to a limit. A second pass re-reads the rest at the client's pace.
  */
 import { performance } from 'node:perf_hooks';
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
@@ -11,7 +10,7 @@ import type { LongResponse } from '../grpc/long-response.ts';
 import { etcdError, storeError } from './errors.ts';
 import { type HeaderFields, headerBytes, pairsBytes, pairsSize, rangeEndBytes } from './response-bytes.ts';
 
-/** Maximum size of the encoded pairs that this process buffers for all clients together. */
+/** Maximum total bytes of encoded key-value pairs that this process buffers, across all clients. */
 const MAX_BUFFERED_BYTES = 64 * 1024 * 1024;
 /** gRPC has 32 bits for a message's length. */
 const MAX_LENGTH = 2 ** 32 - 1;
@@ -44,7 +43,7 @@ export class LongRangeResponse implements LongResponse {
     this.#maxBufferedBytes = maxBufferedBytes;
   }
 
-  /** Resolves when the length is known. Closes the range if that fails. */
+  /** Runs the first pass, and resolves once the response length is known. Closes the range on failure. */
   static async of(
     range: LongRange,
     header: HeaderFields,
@@ -122,7 +121,7 @@ export class LongRangeResponse implements LongResponse {
     this.#closeRange();
   }
 
-  /** Lets the store reuse its pages, and releases the pairs that were sorted. */
+  /** Closes the range, which lets the store reuse its pages and frees any sort buffer. */
   #closeRange(): void {
     this.#range?.close();
     this.#range = null;

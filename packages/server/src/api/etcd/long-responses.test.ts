@@ -70,10 +70,10 @@ function call<Request extends object>(
   return client.call(`/etcdserverpb.KV/${method}`, message, { timeoutMs: 30_000, signal });
 }
 
-async function readAll(answer: LongResponse): Promise<Uint8Array> {
+async function readAll(response: LongResponse): Promise<Uint8Array> {
   const all: Uint8Array[] = [];
-  for (let piece = await answer.next(); piece !== null; piece = await answer.next()) all.push(piece);
-  answer.close();
+  for (let piece = await response.next(); piece !== null; piece = await response.next()) all.push(piece);
+  response.close();
   return new Uint8Array(Buffer.concat(all));
 }
 
@@ -91,17 +91,17 @@ describe('a long range', () => {
     ['it is sorted', 0, { sortTarget: 'value', sortOrder: 'descend' }],
   ] as const)('has the same bytes as a short one would, if %s', async (_, maxBufferedBytes, more) => {
     const request = { ...READ, ...more };
-    const answer = await LongRangeResponse.of(openLongRange(request), HEADER, NEVER_ABORTED, maxBufferedBytes);
+    const response = await LongRangeResponse.of(openLongRange(request), HEADER, NEVER_ABORTED, maxBufferedBytes);
     await store.propose({ type: 'deleteRange', ...ALL });
-    const bytes = await readAll(answer);
-    expect(bytes).toHaveLength(answer.length);
+    const bytes = await readAll(response);
+    expect(bytes).toHaveLength(response.length);
     expect(openViews).toBe(0);
-    const whole = store.machine.query({ ...request, revision: HEADER.revision });
-    if (whole.type !== 'ok' || whole.response.type !== 'range') throw new Error('a range is answered');
-    expect(Buffer.compare(bytes, rangeResponseBytes(whole.response, HEADER))).toBe(0);
+    const expected = store.machine.query({ ...request, revision: HEADER.revision });
+    if (expected.type !== 'ok' || expected.response.type !== 'range') throw new Error('a range is answered');
+    expect(Buffer.compare(bytes, rangeResponseBytes(expected.response, HEADER))).toBe(0);
   });
 
-  test('does not block other requests', async () => {
+  test('does not block other requests while it is read', async () => {
     const order: string[] = [];
     const read = call('Range', rpc.RangeRequest, ALL).then(() => order.push('range'));
     const put = call('Put', rpc.PutRequest, { key: utf8('other') }).then(() => order.push('put'));
@@ -110,14 +110,14 @@ describe('a long range', () => {
   });
 
   test('is closed when the client disconnects, whether it was being read or sent', async () => {
-    const aborted = new AbortController();
-    const answer = LongRangeResponse.of(openLongRange(READ), HEADER, aborted.signal);
-    aborted.abort();
-    await expect(answer).rejects.toThrow();
+    const controller = new AbortController();
+    const response = LongRangeResponse.of(openLongRange(READ), HEADER, controller.signal);
+    controller.abort();
+    await expect(response).rejects.toThrow();
     expect(openViews).toBe(0);
-    const leaving = new AbortController();
-    onOpen = () => leaving.abort();
-    await expect(call('Range', rpc.RangeRequest, ALL, leaving.signal)).rejects.toThrow();
+    const disconnect = new AbortController();
+    onOpen = () => disconnect.abort();
+    await expect(call('Range', rpc.RangeRequest, ALL, disconnect.signal)).rejects.toThrow();
     await expect.poll(() => openViews).toBe(0);
   });
 
@@ -135,13 +135,13 @@ describe('a long range', () => {
     await expect.poll(() => close.mock.calls.length).toBe(1);
   });
 
-  test('has the same content as JSON', async () => {
+  test('has the same content over the JSON gateway as over gRPC', async () => {
     const request = { key: 'AA==', range_end: 'AA==', limit: KEYS - 1 };
-    const answer = await fetch(`http://127.0.0.1:${listener.port}/v3/kv/range`, {
+    const response = await fetch(`http://127.0.0.1:${listener.port}/v3/kv/range`, {
       method: 'POST',
       body: JSON.stringify(request),
     });
-    const { header, kvs, more, count } = (await answer.json()) as {
+    const { header, kvs, more, count } = (await response.json()) as {
       header: object;
       kvs: { key: string; value: string }[];
       more: boolean;
@@ -158,12 +158,12 @@ describe('a long range', () => {
 
 test('a large response to a transaction or a deletion is complete', async () => {
   const rangeOp = { $case: 'requestRange', value: { ...rpc.RangeRequest.decode(new Uint8Array(0)), ...ALL } } as const;
-  const deleting = { ...rpc.DeleteRangeRequest.decode(new Uint8Array(0)), ...ALL, prevKv: true };
+  const deleteRequest = { ...rpc.DeleteRangeRequest.decode(new Uint8Array(0)), ...ALL, prevKv: true };
   const inner = { ...rpc.TxnRequest.decode(new Uint8Array(0)), success: [{ request: rangeOp }] };
   const success = [
     { request: rangeOp },
     { request: { $case: 'requestTxn', value: inner } as const },
-    { request: { $case: 'requestDeleteRange', value: deleting } as const },
+    { request: { $case: 'requestDeleteRange', value: deleteRequest } as const },
   ];
   const { responses } = rpc.TxnResponse.decode(await call('Txn', rpc.TxnRequest, { success }));
   const [range, nested, deleted] = responses.map(({ response }) => response);

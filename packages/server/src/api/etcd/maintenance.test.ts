@@ -36,20 +36,20 @@ async function hashKv(store: MemoryStore, revision = 0n): Promise<HashKVResponse
 
 describe('hashes', () => {
   it('are equal for the same data at a common revision, and differ for different data', async () => {
-    const [one, ahead, other] = await Promise.all([
+    const [base, ahead, other] = await Promise.all([
       storeAfter(put('a', LARGE), put('b', '1')),
       storeAfter(put('a', LARGE), put('b', '1'), put('a', '2')),
       storeAfter(put('a', LARGE), put('b', '2')),
     ]);
-    const { hash, compactRevision, header } = await hashKv(one);
+    const { hash, compactRevision, header } = await hashKv(base);
     expect([compactRevision, header?.revision]).toEqual([-1n, 3n]);
     expect(await hashKv(ahead, 3n)).toMatchObject({ hash, hashRevision: 3n, header: { revision: 4n } });
     expect((await hashKv(ahead)).hash).not.toBe(hash);
     expect((await hashKv(other)).hash).not.toBe(hash);
-    const whole = async (store: MemoryStore) => HashResponse.decode(await call(store, 'Hash')).hash;
-    expect(await whole(one)).toBe(await whole(await storeAfter(put('a', LARGE), put('b', '1'))));
-    expect(await whole(one)).not.toBe(await whole(other));
-    expect(one.snapshotsOpen).toBe(0);
+    const hashAll = async (store: MemoryStore) => HashResponse.decode(await call(store, 'Hash')).hash;
+    expect(await hashAll(base)).toBe(await hashAll(await storeAfter(put('a', LARGE), put('b', '1'))));
+    expect(await hashAll(base)).not.toBe(await hashAll(other));
+    expect(base.snapshotsOpen).toBe(0);
   });
 
   it('are equal at the compacted revision, and rejected for earlier and future revisions', async () => {
@@ -65,7 +65,7 @@ describe('hashes', () => {
     await expect(hashKv(store, 4n)).rejects.toMatchObject(future);
   });
 
-  it('are computed one at a time, in small steps that leave the member time for other work', async () => {
+  it('are computed one at a time, in small steps that yield to the event loop', async () => {
     const store = await storeAfter(...Array.from({ length: 4 }, (_, i) => put(`${i}`, LARGE)));
     const methods = new Map(maintenanceMethods(store));
     const method = methods.get('/etcdserverpb.Maintenance/Hash');
@@ -84,7 +84,7 @@ describe('hashes', () => {
   });
 });
 
-it('a downgrade is rejected as by etcd 3.5', async () => {
+it('a downgrade is rejected with the errors of etcd 3.5', async () => {
   const downgrade = (action: 0 | 1 | 2, version: string) =>
     call(new MemoryStore(), 'Downgrade', DowngradeRequest.encode({ action, version }).finish());
   const invalid = { code: 3, message: 'etcdserver: invalid downgrade target version' };
@@ -98,17 +98,17 @@ it('a downgrade is rejected as by etcd 3.5', async () => {
 describe('a backup over gRPC', () => {
   let store: MemoryStore;
   let received: SnapshotResponse[];
-  let ends: unknown[];
+  let endReasons: unknown[];
   let isSlow: boolean;
   let stream: DuplexHandler;
 
   beforeEach(async () => {
     store = await storeAfter(put('a', LARGE));
-    [received, ends, isSlow] = [[], [], false];
+    [received, endReasons, isSlow] = [[], [], false];
     const method = new Map(maintenanceMethods(store)).get('/etcdserverpb.Maintenance/Snapshot');
     if (method?.type !== 'duplex') throw new Error('a backup is a stream');
-    const finish = (why: unknown): void => {
-      ends.push(why);
+    const finish = (reason: unknown): void => {
+      endReasons.push(reason);
       stream.onClose?.();
     };
     const client: DuplexClient = {
@@ -126,7 +126,7 @@ describe('a backup over gRPC', () => {
 
   it('reports zero remaining bytes only in its last chunk', async () => {
     stream.onMessage(new Uint8Array(0));
-    await expect.poll(() => ends).toEqual(['well']);
+    await expect.poll(() => endReasons).toEqual(['well']);
     const remaining = received.map(({ remainingBytes }) => remainingBytes > 0n);
     expect(remaining).toEqual([...remaining.slice(1).map(() => true), false]);
     expect(received.length).toBeGreaterThan(4);
@@ -136,18 +136,18 @@ describe('a backup over gRPC', () => {
 
   it('contains the state at the time of the request, however slow the client is', async () => {
     stream.onMessage(new Uint8Array(0));
-    await expect.poll(() => ends.length).toBe(1);
+    await expect.poll(() => endReasons.length).toBe(1);
     const bytes = (responses: readonly SnapshotResponse[]) => Buffer.concat(responses.map(({ blob }) => blob));
-    const whole = bytes(received.splice(0));
+    const hashAll = bytes(received.splice(0));
     isSlow = true;
     stream.onMessage(new Uint8Array(0));
-    for (let round = 0; ends.length < 2; round++) {
+    for (let round = 0; endReasons.length < 2; round++) {
       await store.propose(put('a', `${round}`));
       await store.propose({ type: 'compact', revision: round + 2 });
       stream.onDrain?.();
       await yieldToEventLoop();
     }
-    expect(bytes(received).equals(whole)).toBe(true);
+    expect(bytes(received).equals(hashAll)).toBe(true);
   });
 
   it('releases the store if its client reads nothing for a minute', async () => {
@@ -161,7 +161,7 @@ describe('a backup over gRPC', () => {
     vi.advanceTimersByTime(59_000);
     expect([store.snapshotsOpen, received.length]).toEqual([1, 2]);
     vi.advanceTimersByTime(1_000);
-    expect(ends).toMatchObject([{ code: 4 }]);
+    expect(endReasons).toMatchObject([{ code: 4 }]);
     expect(store.snapshotsOpen).toBe(0);
     expect(vi.getTimerCount()).toBe(0);
   });

@@ -20,7 +20,7 @@ import { etcdError } from './errors.ts';
 import { clamp } from './from-wire.ts';
 import { responseHeader, unary } from './method.ts';
 
-/** Reading this much takes about a millisecond if the keys are small. */
+/** Bytes hashed per step. This takes about a millisecond if the keys are small. */
 const STEP_BYTES = 32 * 1024;
 
 export function maintenanceMethods(store: Store): [string, GrpcMethod][] {

@@ -12,8 +12,8 @@ import { checkPermission, storeError } from './errors.ts';
 import type { HeaderFields } from './response-bytes.ts';
 
 /**
- * Creates a unary method. Errors of the store become etcd's. `list` names a repeated field of the response that may be
- * long; it must be the last field.
+ * Creates a unary method that translates store errors into etcd errors. `list` names a repeated field of the response
+ * that may be long; it must be the last field.
  */
 export function unary<Request, Response>(
   path: string,
@@ -29,7 +29,7 @@ export function unary<Request, Response>(
         const response = await handle(decode(requests, message), signal, timeoutMs);
         return list === undefined
           ? responses.encode(response).finish()
-          : await listBytes(responses, response, list, signal);
+          : await encodeListResponse(responses, response, list, signal);
       } catch (error) {
         throw storeError(error, signal);
       }
@@ -39,7 +39,7 @@ export function unary<Request, Response>(
 }
 
 /** Encodes a response that ends with a list, in steps if the list is long. */
-function listBytes<Response>(
+function encodeListResponse<Response>(
   responses: MessageFns<Response>,
   response: Response,
   list: keyof Response,
@@ -54,7 +54,7 @@ function listBytes<Response>(
 }
 
 /** Restricts a method to root. Other users get the same error whether or not their request is valid. */
-export function forRoot(store: Store, [path, method]: [string, GrpcMethod]): [string, GrpcMethod] {
+export function restrictToRoot(store: Store, [path, method]: [string, GrpcMethod]): [string, GrpcMethod] {
   const check = (): void => checkPermission(store, FOR_ROOT);
   if (method.type === 'unary') {
     const handle: typeof method.handle = (...args) => {
@@ -75,8 +75,8 @@ export function decode<Message>(messages: MessageFns<Message>, bytes: Uint8Array
     return messages.decode(new BinaryReader(bytes, decodeString));
   } catch (cause) {
     // grpc-go, and therefore etcd, responds with INTERNAL here.
-    const why = cause instanceof Error ? cause.message : 'malformed';
-    throw new GrpcError(GrpcCode.internal, `grpc: error unmarshalling request: ${why}`, { cause });
+    const reason = cause instanceof Error ? cause.message : 'malformed';
+    throw new GrpcError(GrpcCode.internal, `grpc: error unmarshalling request: ${reason}`, { cause });
   }
 }
 

@@ -4,30 +4,30 @@ const MAX_ALARMS = 64;
 /** The higher version wins. Sets with equal versions are merged, so that no alarm is lost. */
 export interface AlarmSet {
   readonly version: number;
-  /** etcd ids of the members with an alarm. Clients may name any id. */
+  /** etcd IDs of the members with an alarm. A client may raise an alarm for any ID, even an unknown one. */
   readonly ids: readonly string[];
 }
 
 export const NO_ALARMS: AlarmSet = { version: 0, ids: [] };
 
-/** Returns the same object if nothing changes. */
+/** Adds an alarm. Returns the same object if nothing changes. */
 export function withAlarm(alarms: AlarmSet, id: bigint): AlarmSet {
   const { ids } = alarms;
   return ids.includes(`${id}`) || ids.length >= MAX_ALARMS ? alarms : nextVersion(alarms, [...ids, `${id}`]);
 }
 
-/** Returns the same object if nothing changes. */
+/** Removes an alarm. Returns the same object if nothing changes. */
 export function withoutAlarm(alarms: AlarmSet, id: bigint): AlarmSet {
   const ids = alarms.ids.filter((each) => each !== `${id}`);
   return ids.length === alarms.ids.length ? alarms : nextVersion(alarms, ids);
 }
 
-/** Uses the current time, so that the change of a new member wins even if it has missed earlier changes. */
+/** Versions are based on the wall clock, so that a change wins even if its member has missed earlier changes. */
 function nextVersion({ version }: AlarmSet, ids: readonly string[]): AlarmSet {
   return { version: Math.max(version + 1, Date.now()), ids };
 }
 
-/** Returns `own` if nothing changes. */
+/** Returns the newer set, or the union if the versions are equal. Returns `own` itself if nothing changes. */
 export function mergeAlarmSets(own: AlarmSet, other: AlarmSet): AlarmSet {
   if (other.version !== own.version) return other.version > own.version ? other : own;
   const ids = [...new Set([...own.ids, ...other.ids])].slice(0, MAX_ALARMS);

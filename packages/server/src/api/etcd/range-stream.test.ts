@@ -53,7 +53,7 @@ async function readStream(request: Uint8Array): Promise<rpc.RangeResponse[]> {
   return chunks;
 }
 
-/** Merges the chunks, and checks that all but the last contain only pairs. */
+/** Merges the chunks, and checks that all but the last contain only key-value pairs. */
 function merge(chunks: readonly rpc.RangeResponse[]): rpc.RangeResponse {
   const last = chunks.at(-1);
   assert(last !== undefined, 'a stream has a last chunk');
@@ -62,7 +62,7 @@ function merge(chunks: readonly rpc.RangeResponse[]): rpc.RangeResponse {
 }
 
 /** Opens a stream whose client reads nothing until `onDrain`. */
-function openSlow(from: MemoryStore, stallMs?: number) {
+function openSlowStream(from: MemoryStore, stallMs?: number) {
   const [, method] = rangeStreamMethod(from, stallMs);
   assert(method.type === 'duplex', 'RangeStream is a stream');
   const view = from.machine.versions.view();
@@ -81,7 +81,7 @@ function openSlow(from: MemoryStore, stallMs?: number) {
   return { handler, seen };
 }
 
-test('the merged chunks equal the response of Range, and so do the errors', async () => {
+test('the merged chunks equal the response of Range, and errors match too', async () => {
   const key = fc.oneof(fc.nat(KEYS + 10).map(keyAt), fc.constantFrom(ALL.key, utf8('')));
   const numberUpTo = (max: number) => fc.oneof(fc.constant(0), fc.integer({ min: -1, max })).map(BigInt);
   const requests = fc.record({
@@ -124,12 +124,12 @@ test.each([
 });
 
 test('waits for a slow client, and keeps its revision through deletions and a compaction', async () => {
-  const changing = await filledStore();
-  const { handler, seen } = openSlow(changing);
+  const changingStore = await filledStore();
+  const { handler, seen } = openSlowStream(changingStore);
   await expect.poll(() => seen.chunks.length).toBe(1);
-  await changing.propose({ type: 'deleteRange', ...ALL });
-  await changing.propose({ type: 'compact', revision: KEYS + 2 });
-  await changing.read({ type: 'range', ...ALL });
+  await changingStore.propose({ type: 'deleteRange', ...ALL });
+  await changingStore.propose({ type: 'compact', revision: KEYS + 2 });
+  await changingStore.read({ type: 'range', ...ALL });
   expect(seen.chunks).toHaveLength(1);
   await expect.poll(() => handler.onDrain?.() ?? seen.end).toBe('ok');
   const { header, kvs, count } = merge(seen.chunks);
@@ -137,18 +137,18 @@ test('waits for a slow client, and keeps its revision through deletions and a co
   expect(seen.closeView).toHaveBeenCalledOnce();
 });
 
-test('releases the store when the client leaves or stops reading', async () => {
-  const left = openSlow(store);
-  await expect.poll(() => left.seen.chunks.length).toBe(1);
-  left.handler.onClose?.();
-  await expect.poll(() => left.seen.closeView).toHaveBeenCalledOnce();
-  const stalled = openSlow(store, 1);
+test('releases the store’s view when the client disconnects or stops reading', async () => {
+  const disconnected = openSlowStream(store);
+  await expect.poll(() => disconnected.seen.chunks.length).toBe(1);
+  disconnected.handler.onClose?.();
+  await expect.poll(() => disconnected.seen.closeView).toHaveBeenCalledOnce();
+  const stalled = openSlowStream(store, 1);
   await expect.poll(() => stalled.seen.closeView).toHaveBeenCalledOnce();
   expect(stalled.seen.end).toMatchObject({ code: GrpcCode.deadlineExceeded });
 });
 
 test('metrics label each stream with its type from the proto files', async () => {
   const metrics = await (await fetch(`http://127.0.0.1:${listener.port}/metrics`)).text();
-  const typeOf = (method: string) => new RegExp(`grpc_type="(\\w+)".*grpc_method="${method}"`).exec(metrics)?.[1];
-  expect(['RangeStream', 'Snapshot', 'Watch'].map(typeOf)).toEqual(['server_stream', 'server_stream', 'bidi_stream']);
+  const findGrpcType = (method: string) => new RegExp(`grpc_type="(\\w+)".*grpc_method="${method}"`).exec(metrics)?.[1];
+  expect(['RangeStream', 'Snapshot', 'Watch'].map(findGrpcType)).toEqual(['server_stream', 'server_stream', 'bidi_stream']);
 });

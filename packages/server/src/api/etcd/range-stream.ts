@@ -1,6 +1,6 @@
 /**
- * Serves `KV.RangeStream` of etcd 3.7: the response of `Range` in chunks. Merged, they equal that response. Only the last
- * chunk has the header, `more` and `count`. Unlike `Range`, it needs no length in advance, so it reads the range once.
+ * Serves `KV.RangeStream` of etcd 3.7, which returns the response of `Range` in chunks. Only the last chunk has the
+ * header, `more` and `count`. Unlike `Range`, it needs no total length up front, so it reads the range only once.
  */
 import { performance } from 'node:perf_hooks';
 import { RangeRequest as WireRange } from '@polder/client/generated/etcdserverpb/rpc';
@@ -17,7 +17,7 @@ import { checkSendingTime } from './long-range.ts';
 import { decode, headerFields } from './method.ts';
 import { pairsBytes, prefixBytes, rangeResponseBytes } from './response-bytes.ts';
 
-/** Maximum size of the keys and values in a chunk, unless it has a single pair. Clients accept 4 MiB by default. */
+/** Maximum bytes of keys and values in a chunk, unless it has a single key. Clients accept 4 MiB by default. */
 const CHUNK_BYTES = 1024 * 1024;
 /** Field numbers of `RangeStreamResponse.range_response` and `RangeResponse.kvs`. */
 const [RANGE_RESPONSE_FIELD, KVS_FIELD] = [1, 2];
@@ -58,7 +58,7 @@ function checkStreamable(request: RangeRequest): void {
   }
 }
 
-/** Reads and sends one step at a time. Returns the response with the pairs of the last step, and closes the range. */
+/** Reads and sends the range in batches, and closes it. Returns the last batch unsent, as a complete response. */
 async function sendAllButLast(range: LongRange, responses: ResponseStream): Promise<RangeResponse> {
   const startedMs = performance.now();
   try {

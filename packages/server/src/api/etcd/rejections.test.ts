@@ -72,7 +72,7 @@ promote a removed member: 5 etcdserver: member not found
 const DIFFERENCES: readonly (readonly [etcd: string, polder: string])[] = [
   // Matches etcd 3.5 and later.
   ['hash at 4: 11 etcdserver: mvcc: required revision has been compacted', 'hash at 4: at 6, compacted 4'],
-  // etcd's own list of errors has the code 9 for this text.
+  // etcd responds with code 2 here, but its own error table assigns code 9 to this message.
   [': 2 etcdserver: re-configuration failed', ': 9 etcdserver: re-configuration failed'],
 ];
 

@@ -7,7 +7,7 @@ const POLL_INTERVAL_MS = 250;
 const REQUIRE_LEADER = { hasleader: 'true' };
 const NO_LEADER = { code: 14, message: 'etcdserver: no leader' };
 
-/** There is no leader in any test. */
+/** The fake member status. All tests run without a leader. */
 let status: {
   leader: 0;
   leaderChanges: number;
@@ -32,7 +32,7 @@ beforeEach(() => {
   return () => vi.useRealTimers();
 });
 
-test('a call that requires a leader is served during an election, but not when cut off or before the first leader', () => {
+test('a hasleader call is served during an election, but not when cut off or before the first leader', () => {
   const served = Uint8Array.of(1);
   const [, method] = leaderGuard.guard(['/a', { type: 'unary', handle: () => served }]);
   if (method.type !== 'unary') throw new Error('it was unary');

@@ -11,14 +11,13 @@ const POLL_INTERVAL_MS = 250;
 type LeaderStatus = Pick<StoreStatus, 'isCutOff' | 'leaderChanges' | 'isDiskStalled' | 'isDiskFull' | 'peersReachable'>;
 
 /**
- * Serves clients that prefer an error to waiting for a leader. They send the metadata `hasleader: true`, which etcd
- * respects in every call.
+ * Implements etcd's `hasleader: true` metadata, with which a client requests an error instead of waiting for a leader.
  *
- * They get the error once this member is cut off from the majority or has had no leader for a while. They wait for a
- * normal election, because the error costs them more: a Kubernetes API server then reads all its objects again.
+ * Such clients get the error once this member is partitioned from the majority or has been leaderless for a while. A
+ * normal election does not trigger it, because the error is expensive: a Kubernetes API server relists all objects.
  *
- * Watches of other clients end only if this member's disk stalls while a peer could serve them. Otherwise a lock's waiter would
- * never learn that it holds the lock, and block all waiters behind it.
+ * Watches without that metadata end only if this member's disk stalls while a peer could serve them. Otherwise a client
+ * waiting for a lock would never learn that it holds the lock, and would block all waiters behind it.
  */
 export class RequireLeaderGuard {
   readonly #status: () => LeaderStatus;
@@ -48,8 +47,9 @@ export class RequireLeaderGuard {
     const open: typeof method.open = (client) => {
       const requiresLeader = this.#check(client.metadata);
       if (!requiresLeader && path !== WATCH_PATH) return method.open(client);
-      // Other watches end at the next check, which paces clients that reconnect without backoff.
-      if (requiresLeader && this.#isStalled) throw noLeader();
+      // Watches that require no leader are ended by the next poll instead, which slows clients that reconnect without
+      // backoff.
+      if (requiresLeader && this.#isStalled) throw noLeaderError();
       const handler = method.open(client);
       this.#add(client, requiresLeader);
       const onClose = handler.onClose?.bind(handler);
@@ -65,13 +65,13 @@ export class RequireLeaderGuard {
   /** Returns whether the client requires a leader. Throws if it does and there is none. */
   #check({ hasleader }: IncomingHttpHeaders): boolean {
     if (hasleader !== 'true') return false;
-    if (!this.#isInCluster) throw noLeader();
+    if (!this.#isInCluster) throw noLeaderError();
     return true;
   }
 
   /**
-   * A member that has seen no leader since its start may be isolated. Any other member that is not cut off has a leader
-   * or is electing one.
+   * Whether the member has a leader or is electing one. It is false if the member is cut off, or has seen no leader
+   * since it started.
    */
   get #isInCluster(): boolean {
     const { isCutOff, leaderChanges } = this.#status();
@@ -103,13 +103,13 @@ export class RequireLeaderGuard {
     if (this.#isInCluster && !this.#isStalled) return;
     const endsWatches = this.#isStalled && this.#status().peersReachable.length > 0;
     for (const [client, requiresLeader] of this.#clients) {
-      if (requiresLeader) client.fail(noLeader());
-      // etcd's Go client resumes a watch after UNAVAILABLE, unless the message is that of `noLeader`.
+      if (requiresLeader) client.fail(noLeaderError());
+      // etcd's Go client resumes a watch after UNAVAILABLE, unless the message is "etcdserver: no leader".
       else if (endsWatches) client.fail(new GrpcError(GrpcCode.unavailable, DISK_STALLED));
     }
   }
 }
 
-function noLeader(): GrpcError {
+function noLeaderError(): GrpcError {
   return new GrpcError(GrpcCode.unavailable, 'etcdserver: no leader');
 }

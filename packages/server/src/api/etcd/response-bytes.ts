@@ -16,7 +16,7 @@ export interface HeaderFields {
 
 const LENGTH_DELIMITED = 2;
 const EMPTY = new Uint8Array(0);
-/** The key-value pair of a delete event, without its key and revision. */
+/** The constant fields of a delete event's `KeyValue`. Only the key and revision vary. */
 const DELETED = { createRevision: 0, version: 0, value: EMPTY, lease: NO_LEASE };
 /** Reused buffer. */
 const out = new ByteWriter(4 * 1024);
@@ -31,12 +31,12 @@ export function putResponseBytes(response: PutResponse, header: HeaderFields): U
 export function rangeResponseBytes(response: RangeResponse, header: HeaderFields): Uint8Array {
   out.clear();
   writeHeader(header);
-  for (const each of response.kvs) writeKeyValue(2, each);
+  for (const pair of response.kvs) writeKeyValue(2, pair);
   writeRangeEnd(response);
   return out.finish();
 }
 
-/** Returns the field `events` of a `WatchResponse`. */
+/** Encodes the `events` field of a `WatchResponse`. */
 export function eventsBytes(events: readonly WatchEvent[]): Uint8Array {
   out.clear();
   for (const event of events) {
@@ -55,7 +55,7 @@ export function eventsBytes(events: readonly WatchEvent[]): Uint8Array {
 export function watchStartBytes(header: HeaderFields, watchId: bigint, isFragment: boolean): Uint8Array {
   out.clear();
   writeHeader(header);
-  out.raw(bigField(2, BigInt.asUintN(64, watchId)));
+  out.raw(encodeBigIntField(2, BigInt.asUintN(64, watchId)));
   writeNumber(7, isFragment ? 1 : 0);
   return out.finish();
 }
@@ -80,13 +80,13 @@ export function headerBytes(header: HeaderFields): Uint8Array {
 
 export function pairsBytes(field: number, pairs: readonly KeyValue[]): Uint8Array {
   out.clear();
-  for (const each of pairs) writeKeyValue(field, each);
+  for (const pair of pairs) writeKeyValue(field, pair);
   return out.finish();
 }
 
-/** Returns the length of `pairsBytes`. */
+/** Returns the encoded size of the key-value pairs, without encoding them. */
 export function pairsSize(pairs: readonly KeyValue[]): number {
-  return pairs.reduce((size, each) => size + fieldSize(each), 0);
+  return pairs.reduce((size, pair) => size + fieldSize(pair), 0);
 }
 
 export function rangeEndBytes(response: Pick<RangeResponse, 'more' | 'count'>): Uint8Array {
@@ -121,11 +121,11 @@ function writeHeader({ clusterId, memberId, revision, term }: HeaderFields): voi
   writeNumber(4, term);
 }
 
-function writeKeyValue(field: number, each: KeyValue): void {
-  const { key, createRevision, modRevision, version, value, lease } = each;
+function writeKeyValue(field: number, pair: KeyValue): void {
+  const { key, createRevision, modRevision, version, value, lease } = pair;
   // Most keys have no lease.
-  const leaseField = lease === NO_LEASE ? EMPTY : bigField(6, BigInt.asUintN(64, lease));
-  writeTag(field, keyValueSize(each) + leaseField.length);
+  const leaseField = lease === NO_LEASE ? EMPTY : encodeBigIntField(6, BigInt.asUintN(64, lease));
+  writeTag(field, keyValueSize(pair) + leaseField.length);
   writeBytes(1, key);
   writeNumber(2, createRevision);
   writeNumber(3, modRevision);
@@ -134,10 +134,10 @@ function writeKeyValue(field: number, each: KeyValue): void {
   out.raw(leaseField);
 }
 
-/** Returns the length of a field that contains the pair. */
-function fieldSize(each: KeyValue): number {
-  const { length } = each.lease === NO_LEASE ? EMPTY : bigField(6, BigInt.asUintN(64, each.lease));
-  const content = keyValueSize(each) + length;
+/** Returns the encoded size of a `KeyValue` field, including its tag and length prefix. */
+function fieldSize(pair: KeyValue): number {
+  const { length } = pair.lease === NO_LEASE ? EMPTY : encodeBigIntField(6, BigInt.asUintN(64, pair.lease));
+  const content = keyValueSize(pair) + length;
   return 1 + varintSize(content) + content;
 }
 
@@ -152,12 +152,12 @@ let cachedIds = { clusterId: 0n, memberId: 0n, bytes: new Uint8Array(0) };
 
 function encodeIds(clusterId: bigint, memberId: bigint): Uint8Array {
   if (cachedIds.clusterId === clusterId && cachedIds.memberId === memberId) return cachedIds.bytes;
-  const bytes = new Uint8Array([...bigField(1, clusterId), ...bigField(2, memberId)]);
+  const bytes = new Uint8Array([...encodeBigIntField(1, clusterId), ...encodeBigIntField(2, memberId)]);
   cachedIds = { clusterId, memberId, bytes };
   return bytes;
 }
 
-function bigField(field: number, value: bigint): Uint8Array {
+function encodeBigIntField(field: number, value: bigint): Uint8Array {
   if (value === 0n) return EMPTY;
   const bytes = [field << 3];
   let rest = value;

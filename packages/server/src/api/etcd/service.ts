@@ -37,7 +37,7 @@ import { leaseMethods } from './leases.ts';
 import { lockMethods } from './locks.ts';
 import { LongRangeResponse } from './long-range.ts';
 import { maintenanceMethods } from './maintenance.ts';
-import { decode, findMemberId, forRoot, headerFields, responseHeader, unary } from './method.ts';
+import { decode, findMemberId, restrictToRoot, headerFields, responseHeader, unary } from './method.ts';
 import { rangeStreamMethod } from './range-stream.ts';
 import { putResponseBytes, rangeResponseBytes } from './response-bytes.ts';
 import { deleteRangeToWire, txnToWire } from './to-wire.ts';
@@ -62,31 +62,31 @@ export function etcdMethods(
 ): [string, GrpcMethod][] {
   const header = (revision: number): ResponseHeader => responseHeader(store, revision);
   return [
-    kvMethod(store, 'Range', RangeRequest, rangeFromWire, 'range', (r) =>
-      rangeResponseBytes(r, headerFields(store, r.header.revision)),
+    kvMethod(store, 'Range', RangeRequest, rangeFromWire, 'range', (response) =>
+      rangeResponseBytes(response, headerFields(store, response.header.revision)),
     ),
     rangeStreamMethod(store),
-    kvMethod(store, 'Put', PutRequest, putFromWire, 'put', (r) =>
-      putResponseBytes(r, headerFields(store, r.header.revision)),
+    kvMethod(store, 'Put', PutRequest, putFromWire, 'put', (response) =>
+      putResponseBytes(response, headerFields(store, response.header.revision)),
     ),
-    kvMethod(store, 'DeleteRange', DeleteRangeRequest, deleteRangeFromWire, 'deleteRange', (r, signal) =>
-      hasManyPairs(r)
-        ? EncodedResponse.ofDeletion(r, headerFields(store, r.header.revision), signal)
-        : DeleteRangeResponse.encode(deleteRangeToWire(r, header(r.header.revision))).finish(),
+    kvMethod(store, 'DeleteRange', DeleteRangeRequest, deleteRangeFromWire, 'deleteRange', (response, signal) =>
+      hasManyPairs(response)
+        ? EncodedResponse.ofDeletion(response, headerFields(store, response.header.revision), signal)
+        : DeleteRangeResponse.encode(deleteRangeToWire(response, header(response.header.revision))).finish(),
     ),
-    kvMethod(store, 'Txn', TxnRequest, txnFromWire, 'txn', (r, signal) =>
-      hasManyPairs(r)
-        ? EncodedResponse.ofTxn(r, headerFields(store, r.header.revision), signal)
-        : TxnResponse.encode(txnToWire(r, header(r.header.revision))).finish(),
+    kvMethod(store, 'Txn', TxnRequest, txnFromWire, 'txn', (response, signal) =>
+      hasManyPairs(response)
+        ? EncodedResponse.ofTxn(response, headerFields(store, response.header.revision), signal)
+        : TxnResponse.encode(txnToWire(response, header(response.header.revision))).finish(),
     ),
-    kvMethod(store, 'Compact', CompactionRequest, compactFromWire, 'compact', (r) =>
-      CompactionResponse.encode({ header: header(r.header.revision) }).finish(),
+    kvMethod(store, 'Compact', CompactionRequest, compactFromWire, 'compact', (response) =>
+      CompactionResponse.encode({ header: header(response.header.revision) }).finish(),
     ),
     ...(leases === null ? [] : [...leaseMethods(store, leases), ...lockMethods(store, leases)]),
     ...clusterMethods(store, membership),
     unary('/etcdserverpb.Maintenance/Status', StatusRequest, StatusResponse, async () => status(store)),
     alarmMethod(store),
-    ...maintenanceMethods(store).map((method) => forRoot(store, method)),
+    ...maintenanceMethods(store).map((method) => restrictToRoot(store, method)),
     unary('/grpc.health.v1.Health/Check', HealthCheckRequest, HealthCheckResponse, async ({ service }) => {
       if (!SERVICES.has(service)) throw new GrpcError(GrpcCode.notFound, 'unknown service');
       const { leader, catchUp } = store.status();
@@ -95,7 +95,7 @@ export function etcdMethods(
   ];
 }
 
-/** A large response is encoded in steps, so it is a promise. */
+/** An encoded response. A large one is encoded in steps, and is therefore a promise. */
 type ResponseBytes = Uint8Array | Promise<LongResponse>;
 
 /** Creates a KV method. Each one decodes and validates a request, passes it to the store, and encodes the response. */
@@ -119,12 +119,12 @@ function kvMethod<Wire, Type extends KvResponse['type']>(
       const request = fromWire(decode(requests, message));
       const readOnly = isReadOnly(request);
       if (!readOnly && message.length > store.limits.requestBytes) throw etcdError('requestTooLarge');
-      const found: StoreReading | Promise<StoreReading> = readOnly
+      const outcome: StoreReading | Promise<StoreReading> = readOnly
         ? store.begin(request, { serializable: isSerializable(request), signal })
         : store.propose(request, { signal });
-      if (found instanceof Promise)
-        return found.then((each): ReturnType<UnaryHandler> => respond(each, signal)).catch(fail);
-      const bytes = respond(found, signal);
+      if (outcome instanceof Promise)
+        return outcome.then((each): ReturnType<UnaryHandler> => respond(each, signal)).catch(fail);
+      const bytes = respond(outcome, signal);
       return bytes instanceof Promise ? bytes.catch(fail) : bytes;
     } catch (error) {
       return fail(error);

@@ -39,13 +39,13 @@ function create(stream: DuplexHandler, progressNotify: boolean, startRevision = 
   stream.onMessage(WatchRequest.encode({ requestUnion: { $case: 'createRequest', value } }).finish());
 }
 
-/** `ticks` must cover all scheduled reads. Each event-loop tick runs at least one. */
+/** Puts a key, and waits `ticks` event-loop ticks. Each tick runs at least one scheduled watch read. */
 async function put(key: string, ticks = 3): Promise<void> {
   await store.propose({ type: 'put', key: utf8(key), value: utf8('') });
   for (let tick = 0; tick < ticks; tick++) await new Promise((resolve) => setImmediate(resolve));
 }
 
-test('a client that asks for progress gets a report every ten minutes without events', async () => {
+test('a client that requests progress gets a notification after ten minutes without events', async () => {
   const stream = open();
   create(stream, true);
   create(stream, false);
@@ -63,7 +63,7 @@ test('a client that asks for progress gets a report every ten minutes without ev
   expect(vi.getTimerCount()).toBe(0);
 });
 
-test('a member may report progress more often', async () => {
+test('the progress notification interval is configurable', async () => {
   create(open(1_000), true);
   await put('other');
   received.length = 0;
@@ -71,7 +71,7 @@ test('a member may report progress more often', async () => {
   expect(received.length).toBe(3);
 });
 
-test('the progress of many watches is reported in batches, and not to a client that reads nothing', async () => {
+test('progress notifications for many watches are sent in batches, and skipped for a slow client', async () => {
   const stream = open();
   for (let i = 0; i < 600; i++) create(stream, true);
   await put('other', 700);
@@ -90,7 +90,7 @@ test('the progress of many watches is reported in batches, and not to a client t
 });
 
 test('a stream reports progress once all its watches are up to date, even under constant writes', async () => {
-  // As on a busy member, each event-loop tick runs only one read of each kind.
+  // As on a busy member, each event-loop tick runs only one read per queue.
   const reads = new Set<() => void>();
   vi.spyOn(store.watches, 'scheduleRead').mockImplementation((read) => {
     if (reads.has(read)) return;

@@ -28,11 +28,11 @@ import { decode, headerFields, responseHeader } from './method.ts';
 import { eventsBytes, watchStartBytes } from './response-bytes.ts';
 
 /**
- * Larger responses are fragmented for clients that ask for it. The size is etcd's `--max-request-bytes` plus 512 KiB.
+ * Responses above this size are fragmented if the client opts in. It equals etcd's `--max-request-bytes` plus 512 KiB.
  */
 const FRAGMENT_BYTES = 2 * 1024 * 1024;
 /** Maximum size of an event without its keys and values. */
-const FIELDS_BYTES = 128;
+const EVENT_OVERHEAD_BYTES = 128;
 /** Number of watches that are read, or whose progress is reported, in one batch. */
 const BATCH_SIZE = 250;
 const NO_WATCH = -1n;
@@ -41,13 +41,13 @@ const FIRST_KEY = new Uint8Array([0]);
 interface StreamWatch {
   readonly id: bigint;
   readonly watch: Watch;
-  /** The client must have permission to read this range. */
+  /** A read of the watched range, which is used to check the client's permission. */
   readonly asked: OwnRequest;
   /** The start revision that the client requested, or 0 for the next one. */
   readonly startRevision: number;
   readonly inFragments: boolean;
   readonly wantsProgress: boolean;
-  /** The watch asks for revisions before the first, which are treated as compacted. */
+  /** Whether the start revision is negative, which is treated as compacted. */
   readonly startsTooEarly: boolean;
   /** Whether nothing was sent since the last progress report. */
   isQuiet: boolean;
@@ -59,13 +59,13 @@ export class WatchStream {
   readonly #onEvents: (count: number) => void;
   readonly #watches = new Map<bigint, StreamWatch>();
   /** Watches with unread events, in the order in which they are served. */
-  readonly #due = new UniqueQueue<StreamWatch>();
+  readonly #readable = new UniqueQueue<StreamWatch>();
   /** A second queue, with lower priority, for watches that are catching up on old events. */
-  readonly #behind = new UniqueQueue<StreamWatch>();
+  readonly #catchingUp = new UniqueQueue<StreamWatch>();
   #nextId = 0n;
   #isSlow = false;
-  /** Whether the client has sent a progress request. It gets one response, once no watch has unsent events. */
-  #owesProgress = false;
+  /** Whether a progress request is pending. It gets one response, once no watch has unsent events. */
+  #isProgressPending = false;
 
   constructor(store: Store, client: DuplexClient, onEvents: (count: number) => void) {
     this.#store = store;
@@ -83,7 +83,7 @@ export class WatchStream {
 
   onMessage(message: Uint8Array): void {
     const { requestUnion: request } = decode(WatchRequest, message);
-    // During a repair the store is empty. Its revision must not reach a client, which would resume from there.
+    // While a damaged store is being repaired, it is empty. A client that saw its revision would resume from there.
     if (this.#store.status().isRepairing)
       return this.#client.fail(new GrpcError(GrpcCode.unavailable, 'etcdserver: no leader'));
     switch (request?.$case) {
@@ -92,7 +92,7 @@ export class WatchStream {
       case 'cancelRequest':
         return this.#cancel(request.value.watchId);
       case 'progressRequest':
-        this.#owesProgress = true;
+        this.#isProgressPending = true;
         return this.#scheduleSends();
       case undefined:
         // etcd ignores unknown requests too.
@@ -110,14 +110,14 @@ export class WatchStream {
     for (const entry of entries.splice(0, BATCH_SIZE)) {
       const isIdle = entry.wantsProgress && entry.isQuiet && entry.watch.waits && this.#watches.get(entry.id) === entry;
       const { told } = entry.watch;
-      if (isIdle && !this.#isSlow && !isAhead(entry, told)) this.#respond({ watchId: entry.id }, told);
+      if (isIdle && !this.#isSlow && !startsInFuture(entry, told)) this.#respond({ watchId: entry.id }, told);
       entry.isQuiet = true;
     }
     if (entries.length > 0) this.#store.watches.scheduleRead(() => this.sendProgress(entries), true);
   }
 
   close(): void {
-    this.#owesProgress = false;
+    this.#isProgressPending = false;
     for (const entry of this.#watches.values()) {
       entry.watch.close();
       this.#remove(entry);
@@ -132,9 +132,9 @@ export class WatchStream {
       this.#respond({ watchId: entry.id, created: true }, revision);
       this.#onReadable(entry);
     } catch (error) {
-      // Clients give up a canceled watch, but resume the watches of a failed stream at another member.
+      // Fail the stream for member faults: clients drop a canceled watch, but resume a failed stream at another member.
       if (isCorruptStore(error) || !(error instanceof PolderError)) throw error;
-      if (error.code === 'Stopped') throw serverStopped();
+      if (error.code === 'Stopped') throw serverStoppedError();
       this.#respond({ watchId: NO_WATCH, created: true, canceled: true, cancelReason: error.message }, revision);
     }
   }
@@ -185,35 +185,36 @@ export class WatchStream {
 
   #remove(entry: StreamWatch): void {
     this.#watches.delete(entry.id);
-    this.#due.delete(entry);
-    this.#behind.delete(entry);
+    this.#readable.delete(entry);
+    this.#catchingUp.delete(entry);
   }
 
   #onReadable(entry: StreamWatch): void {
     const { isBehind } = entry.watch;
-    if (!this.#behind.has(entry)) (isBehind ? this.#behind : this.#due).add(entry);
+    if (!this.#catchingUp.has(entry)) (isBehind ? this.#catchingUp : this.#readable).add(entry);
     this.#scheduleSends();
   }
 
   #scheduleSends(): void {
     if (this.#isSlow) return;
-    if (this.#due.size > 0) this.#store.watches.scheduleRead(this.#sendNext);
-    if (this.#behind.size > 0) this.#store.watches.scheduleRead(this.#sendNextBehind, true);
-    if (!this.#owesProgress || this.#due.size > 0 || this.#behind.size > 0 || this.#store.status().isRepairing) return;
-    this.#owesProgress = false;
+    if (this.#readable.size > 0) this.#store.watches.scheduleRead(this.#sendNext);
+    if (this.#catchingUp.size > 0) this.#store.watches.scheduleRead(this.#sendNextBehind, true);
+    if (!this.#isProgressPending || this.#readable.size > 0 || this.#catchingUp.size > 0 || this.#store.status().isRepairing) return;
+    this.#isProgressPending = false;
     const { revision } = this.#store.status();
-    // The client applies this response to all of its watches. As in etcd, it gets none while one of them is ahead.
-    for (const entry of this.#watches.values()) if (isAhead(entry, revision)) return;
+    // The client applies this response to all of its watches. As in etcd, skip it if any watch starts at a future
+    // revision.
+    for (const entry of this.#watches.values()) if (startsInFuture(entry, revision)) return;
     this.#respond({ watchId: NO_WATCH }, revision);
   }
 
-  readonly #sendNext = (): void => this.#sendFirst(this.#due);
-  readonly #sendNextBehind = (): void => this.#sendFirst(this.#behind);
+  readonly #sendNext = (): void => this.#sendFirst(this.#readable);
+  readonly #sendNextBehind = (): void => this.#sendFirst(this.#catchingUp);
 
   #sendFirst(due: UniqueQueue<StreamWatch>): void {
     try {
       // Under constant writes, all watches are up to date at the same time only if they are read in one batch.
-      let remaining = this.#owesProgress && due === this.#due ? BATCH_SIZE : 1;
+      let remaining = this.#isProgressPending && due === this.#readable ? BATCH_SIZE : 1;
       for (; remaining > 0 && !this.#isSlow; remaining--) {
         const entry = due.take();
         if (entry === undefined) break;
@@ -226,8 +227,8 @@ export class WatchStream {
   }
 
   #readAndSend(entry: StreamWatch): void {
-    if (this.#store.watches.isStopped) return this.#client.fail(serverStopped());
-    // The permission may have been revoked since the last events. Until then the client was allowed to read them.
+    if (this.#store.watches.isStopped) return this.#client.fail(serverStoppedError());
+    // Recheck the permission before each batch, because it may have been revoked.
     const refusal = this.#store.refusal(entry.asked);
     if (refusal !== null) {
       const { told } = entry.watch;
@@ -242,7 +243,7 @@ export class WatchStream {
     const batch = entry.watch.read();
     if (batch.type === 'compacted') return this.#cancelCompacted(entry, batch.from);
     if (batch.events.length > 0) this.#sendEvents(entry, batch);
-    if (batch.more) this.#behind.add(entry);
+    if (batch.more) this.#catchingUp.add(entry);
   }
 
   #cancelCompacted(entry: StreamWatch, compacted: number): void {
@@ -262,8 +263,8 @@ export class WatchStream {
   }
 
   #respond(fields: Partial<WatchResponse>, revision: number): void {
-    const whole: WatchResponse = { ...EMPTY, ...fields, header: responseHeader(this.#store, revision) };
-    this.#send(WatchResponse.encode(whole).finish());
+    const response: WatchResponse = { ...EMPTY, ...fields, header: responseHeader(this.#store, revision) };
+    this.#send(WatchResponse.encode(response).finish());
   }
 
   #send(message: Uint8Array, rest?: Uint8Array): void {
@@ -275,11 +276,11 @@ export class WatchStream {
  * Whether a watch starts after `revision + 1`. Such a watch must get no progress notification for `revision`: clients
  * resume after the last notification, and would get events from before the start of their watch.
  */
-function isAhead({ startRevision }: StreamWatch, revision: number): boolean {
+function startsInFuture({ startRevision }: StreamWatch, revision: number): boolean {
   return startRevision > revision + 1;
 }
 
-function serverStopped(): GrpcError {
+function serverStoppedError(): GrpcError {
   return new GrpcError(GrpcCode.unavailable, 'etcdserver: server stopped');
 }
 
@@ -321,7 +322,7 @@ function splitIntoFragments(events: readonly WatchEvent[]): readonly (readonly W
   const fragments: WatchEvent[][] = [];
   let sizeBytes = Number.POSITIVE_INFINITY;
   for (const event of events) {
-    const eventBytes = FIELDS_BYTES + sizeOfEvent(event);
+    const eventBytes = EVENT_OVERHEAD_BYTES + sizeOfEvent(event);
     if (sizeBytes + eventBytes > FRAGMENT_BYTES) {
       fragments.push([]);
       sizeBytes = 0;

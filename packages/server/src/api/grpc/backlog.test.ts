@@ -31,7 +31,7 @@ test('reads start while there is capacity for responses of the recent size', () 
   expect(started, 'the next may be as large').toEqual(['a', 'b', 'c']);
 });
 
-test('small responses delay nothing', () => {
+test('small responses delay no other call', () => {
   const first = enter('a');
   enter('b');
   enter('c');
@@ -40,7 +40,7 @@ test('small responses delay nothing', () => {
   expect(started).toHaveLength(1_003);
 });
 
-test('calls that wait for others, such as locks, delay nothing', () => {
+test('blocking calls, such as lock requests, delay no other call', () => {
   for (let i = 0; i < 10_000; i++) enter('lock', LOCK);
   enter('read');
   expect(started).toHaveLength(10_001);

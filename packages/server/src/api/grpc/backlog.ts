@@ -3,8 +3,8 @@ const MAX_UNREAD_BYTES = 64 * 1024 * 1024;
 /** Assumed size of a KV response until a real one has been measured. */
 const INITIAL_ESTIMATE_BYTES = 256 * 1024;
 /**
- * Only KV calls get that estimate, because they finish on their own. A lock call, for example, may wait for a later
- * call of the same client.
+ * Only KV calls start with that estimate, because they finish independently. A lock call may wait for a later call of
+ * the same client, so reserving capacity for it could deadlock.
  */
 const KV_PATH_PREFIX = '/etcdserverpb.KV/';
 
@@ -43,7 +43,7 @@ export class Backlog {
 
   /** Starts the call as soon as there is capacity for its response. */
   enter(entry: BacklogEntry): void {
-    // Most calls need not wait. Bypass the set, which would keep them from being collected (see base/pending-map.ts).
+    // Fast path. It bypasses the set, which would delay garbage collection of entries (see base/pending-map.ts).
     if (this.#waiting.size === 0 && this.#bytes < this.#maxBytes) return this.#start(entry);
     this.#waiting.add(entry);
     this.#startWaiting();

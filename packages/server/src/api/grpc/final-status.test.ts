@@ -97,7 +97,7 @@ describe('a write that may still take effect', () => {
     expect(status).toEqual([GrpcCode.unavailable, 'etcdserver: request timed out']);
   });
 
-  test('also gets UNAVAILABLE in the gateway, while a read gets DEADLINE_EXCEEDED', async () => {
+  test('a timed-out write gets UNAVAILABLE in the gateway, while a read gets DEADLINE_EXCEEDED', async () => {
     store.stuck = true;
     const deadline = { 'grpc-timeout': '1m' };
     expect(await post('kv/put', { key: 'aw==' }, deadline)).toMatchObject({ code: GrpcCode.unavailable });
@@ -114,7 +114,7 @@ describe('a write that may still take effect', () => {
     }
   });
 
-  test('keeps the longest timeout within the range of a timer', () => {
+  test('the grace period does not push a timeout beyond the range of a timer', () => {
     expect(serverTimeoutMs('/etcdserverpb.KV/Put', 2 ** 31 - 1)).toBe(2 ** 31 - 1);
   });
 
@@ -130,7 +130,7 @@ describe('a write that may still take effect', () => {
   });
 });
 
-describe('a damaged store is UNAVAILABLE', () => {
+describe('a damaged store is reported as UNAVAILABLE', () => {
   const DAMAGED = [GrpcCode.unavailable, STORE_DAMAGED.message];
   const create = { ...rpc.WatchCreateRequest.decode(new Uint8Array(0)), key };
   const watch = encode(rpc.WatchRequest, { requestUnion: { $case: 'createRequest', value: create } });
@@ -161,8 +161,8 @@ describe('a damaged store is UNAVAILABLE', () => {
 
   test('for a watch that reads its events', async () => {
     const open = store.watches.open.bind(store.watches);
-    vi.spyOn(store.watches, 'open').mockImplementation((...given) =>
-      Object.assign(open(...given), { read: throwCorruptStore }),
+    vi.spyOn(store.watches, 'open').mockImplementation((...args) =>
+      Object.assign(open(...args), { read: throwCorruptStore }),
     );
     expect(await callForStatus('/etcdserverpb.Watch/Watch', watch)).toEqual(DAMAGED);
   });

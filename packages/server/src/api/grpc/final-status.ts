@@ -1,21 +1,27 @@
 /**
  * Chooses the status that ends a failed call, for gRPC and for the JSON gateway.
  *
- * etcd's Go client (client/v3/retry_interceptor.go) retries any call, also a write, that the server ends with
+ * etcd's Go client (client/v3/retry_interceptor.go) retries any call, even a write, that the server ends with
  * DEADLINE_EXCEEDED or CANCELLED before the client's own timer fires. A write that may still take effect must therefore
- * get neither. It gets etcd's "request timed out", after which that client retries only idempotent calls.
+ * get neither code. It gets etcd's "request timed out", after which that client retries only idempotent calls.
  */
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import { isCorruptStore } from '@polder/core/kv';
 import { timerMs } from '../../host/calls.ts';
 
-/** Excludes the registers service, whose clients read the outcome from the status details. */
+/**
+ * Matches etcd's services. The registers service is excluded, because its clients read the outcome from the status
+ * details.
+ */
 const ETCD_SERVICES = /^\/(etcdserverpb|v3lockpb|v3electionpb)\./;
-/** Reads and streams. Any other method counts as a write, so that a new one is safe by default. */
+/** Matches reads and streams. Any other method counts as a write, so that new methods are safe by default. */
 const SAFE_TO_RETRY =
   /\/(Range|RangeStream|Watch|LeaseKeepAlive|LeaseTimeToLive|LeaseLeases|MemberList|Status|Hash|HashKV|Snapshot|AuthStatus|UserGet|UserList|RoleGet|RoleList|Leader|Observe)$/;
 
-/** Lets the client's own timer fire first, so that its caller sees the usual deadline error. */
+/**
+ * Added to a write's server-side timeout, so that the client's timer fires first and its caller sees the usual deadline
+ * error.
+ */
 const WRITE_GRACE_MS = 100;
 
 /**
@@ -24,7 +30,7 @@ const WRITE_GRACE_MS = 100;
  */
 export const DEADLINE_EXCEEDED = new GrpcError(GrpcCode.deadlineExceeded, 'context deadline exceeded');
 export const TIMED_OUT = new GrpcError(GrpcCode.unavailable, 'etcdserver: request timed out');
-/** Not etcd's "corrupt cluster", after which clients would not retry a read at a healthy member. */
+/** This differs from etcd's "corrupt cluster" error, after which clients would not retry a read at a healthy member. */
 export const STORE_DAMAGED = new GrpcError(
   GrpcCode.unavailable,
   "etcdserver: this member's store is damaged; use another member",
@@ -46,7 +52,7 @@ export function serverTimeoutMs(path: string, timeoutMs: number): number {
   return isEtcdWrite(path) ? timerMs(timeoutMs + WRITE_GRACE_MS) : timeoutMs;
 }
 
-/** Returns null if the error is a bug of the server. */
+/** Maps an error to the status that ends the call. Returns null if the error is a server bug. */
 export function finalStatus(path: string, error: unknown): GrpcError | null {
   if (!(error instanceof GrpcError)) return isCorruptStore(error) ? STORE_DAMAGED : null;
   const isContextError = error.code === GrpcCode.deadlineExceeded || error.code === GrpcCode.cancelled;

@@ -1,4 +1,4 @@
-/** Members run as processes of the build, and are killed or paused. */
+/** Crash tests: members run as child processes of the built CLI, and are killed or paused. */
 import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
 import { utf8 } from '@polder/core';
 import { polderProgram } from '@polder/test-support/polder-process';
@@ -40,7 +40,7 @@ async function putUntilCrash(client: Client, prefix: string, crash: () => Promis
   return acknowledged;
 }
 
-/** Each key was put once, so the revision tells whether an entry was skipped or applied twice. */
+/** Checks that no entry was skipped or applied twice, by comparing the revision with the sum of all key versions. */
 async function expectAppliedOnce(cluster: ProcessCluster, acknowledged: readonly string[]): Promise<void> {
   const all = { key: utf8('\0'), rangeEnd: utf8('\0'), keysOnly: true };
   for (const member of cluster.members) {
@@ -114,7 +114,7 @@ test('a paused member, leader or follower, serves no stale read when it resumes'
     const others = cluster.members.filter((member) => member !== leader) as [ProcessMember, ProcessMember];
     const [paused, writer] = role === 'leader' ? [leader, others[0]] : others;
     const client = await connectClient(paused);
-    // These are in flight during the pause. Their confirmations must not count for later reads.
+    // These reads are in flight during the pause. Their ReadIndex responses must not be reused for later reads.
     const earlier = Promise.allSettled(Array.from({ length: 50 }, () => client.get('key')));
     await cluster.pause(paused);
     await retryRequest(writer, (each) => each.put('key', { value: utf8(role) }));

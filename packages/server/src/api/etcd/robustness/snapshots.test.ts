@@ -1,4 +1,7 @@
-/** A follower is cut off until the leader has dropped its part of the log, and then installs a snapshot. */
+/**
+ * In these tests a follower is partitioned until the leader has truncated the entries it needs, so it must install a
+ * snapshot.
+ */
 import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
 import { utf8 } from '@polder/core';
 import { temporaryDirectory } from '@polder/test-support/directories';
@@ -23,7 +26,7 @@ afterEach(closeMembers);
 async function setUp() {
   /** Number of stores that each member has created. Each snapshot is installed into a new store. */
   const created = new Map<string, number>();
-  /** While `isOn`, an installation waits for its store until `resume`. */
+  /** While `isOn` is true, creating the store for a snapshot installation blocks until `resume` is called. */
   const pause = { isOn: false, waiting: [] as (() => void)[] };
   const resume = (): void => {
     for (const create of pause.waiting.splice(0)) create();
@@ -31,10 +34,10 @@ async function setUp() {
   const storageFactory = (name: string) => (options: LmdbStorageOptions) => {
     const storage = new LmdbStorage(options);
     const create = storage.create.bind(storage);
-    storage.create = (...given) => {
+    storage.create = (...args) => {
       created.set(name, (created.get(name) ?? 0) + 1);
-      if (pause.isOn && name === lagging.name) pause.waiting.push(() => create(...given));
-      else create(...given);
+      if (pause.isOn && name === lagging.name) pause.waiting.push(() => create(...args));
+      else create(...args);
     };
     return storage;
   };
@@ -52,7 +55,7 @@ async function setUp() {
   const laggingStoreCount = (): number => created.get(lagging.name) ?? 0;
   /** Runs `during` in a partition, and returns once the follower has begun to install a snapshot. */
   const forceSnapshot = async (during = async (): Promise<void> => undefined): Promise<void> => {
-    // How soon the leader drops its log depends on its disk.
+    // Retry with more puts, because how soon the leader truncates its log depends on the disk's speed.
     for (let puts = PUTS, hasSnapshot = false; !hasSnapshot; puts *= 2) {
       network.cut(lagging.name);
       const before = laggingStoreCount();
@@ -99,7 +102,7 @@ test('a watch continues in order, without a gap or a duplicate, through a snapsh
 
 test('a watch of a future revision gets no older event from a snapshot', async () => {
   const { leader, lagging, forceSnapshot } = await setUp();
-  // One start is within the snapshot, and one after it.
+  // One watch starts at a revision within the snapshot, and the other after it.
   const starts = [PUTS / 2, 5 * PUTS];
   const streams = await Promise.all(starts.map((start) => openWatch(lagging, { ...ALL_KEYS, start_revision: start })));
   await forceSnapshot();

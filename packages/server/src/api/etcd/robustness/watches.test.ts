@@ -62,7 +62,7 @@ test('each event of a transaction is delivered once, while checkpoints move the 
   for (const stream of streams) expect(await readRevisionsThrough(stream, 62)).toEqual(expected);
 });
 
-test('a starved stream loses no event of any of its watches', async () => {
+test('a stream that is blocked by flow control loses no event of any watch', async () => {
   const member = await start();
   const stream = await openWatch(member, ALL_KEYS);
   stream.create({ key: Buffer.from('key0') });

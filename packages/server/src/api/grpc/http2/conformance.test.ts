@@ -19,7 +19,7 @@ import {
 import type { ServerStream } from './stream.ts';
 
 const { protocol, flowControl, streamClosed, frameSize, compression } = ErrorCode;
-const WHOLE = Flag.endHeaders | Flag.endStream;
+const END_HEADERS_AND_STREAM = Flag.endHeaders | Flag.endStream;
 const TEXT = Buffer.from('test');
 const FIELDS = { ':method': 'POST', ':scheme': 'http', ':path': '/', ':authority': 'a' };
 const OK = encodeHeaders({ ':status': 200 });
@@ -43,9 +43,9 @@ type Fields = Record<string, string>;
 
 /** A complete request without a body. */
 const request = (fields: Fields, more: Fields = {}, stream = 1): Buffer =>
-  headers(stream, WHOLE, Buffer.concat([encodeHeaders(fields), encodeHeaders(more)]));
+  headers(stream, END_HEADERS_AND_STREAM, Buffer.concat([encodeHeaders(fields), encodeHeaders(more)]));
 
-const without = (name: string): Fields => Object.fromEntries(Object.entries(FIELDS).filter(([each]) => each !== name));
+const fieldsWithout = (name: string): Fields => Object.fromEntries(Object.entries(FIELDS).filter(([each]) => each !== name));
 
 /**
  * Protocol violations: the rule, the frames that break it, and the expected error, either for the connection or for
@@ -64,15 +64,15 @@ const VIOLATIONS: readonly (readonly [
   ['5.1: DATA on an idle stream', [data(1, TEXT)], 'connection', protocol],
   ['5.1: RST_STREAM on an idle stream', [frame(FrameType.resetStream, 0, 1, uint32(8))], 'connection', protocol],
   ['5.1: WINDOW_UPDATE on an idle stream', [windowUpdate(1, 100)], 'connection', protocol],
-  ['5.1: DATA after the end of a request', [headers(1, WHOLE), data(1, TEXT)], 'stream', streamClosed],
-  ['5.1: HEADERS after the end of a request', [headers(1, WHOLE), headers(1, WHOLE)], 'stream', streamClosed],
+  ['5.1: DATA after the end of a request', [headers(1, END_HEADERS_AND_STREAM), data(1, TEXT)], 'stream', streamClosed],
+  ['5.1: HEADERS after the end of a request', [headers(1, END_HEADERS_AND_STREAM), headers(1, END_HEADERS_AND_STREAM)], 'stream', streamClosed],
   [
     '5.1: DATA after RST_STREAM',
     [headers(1), frame(FrameType.resetStream, 0, 1, uint32(8)), data(1, TEXT)],
     'stream',
     streamClosed,
   ],
-  ['5.1.1: a request on a server’s stream', [headers(2, WHOLE)], 'connection', protocol],
+  ['5.1.1: a request on a server’s stream', [headers(2, END_HEADERS_AND_STREAM)], 'connection', protocol],
   ['6.1: DATA on no stream', [data(0, TEXT)], 'connection', protocol],
   ['6.1: more padding than bytes', [headers(1), data(1, Buffer.from([9, 0]), Flag.padded)], 'connection', protocol],
   ['6.3: PRIORITY on no stream', [frame(FrameType.priority, 0, 0, new Uint8Array(5))], 'connection', protocol],
@@ -117,13 +117,13 @@ const VIOLATIONS: readonly (readonly [
   ['8.3: a pseudo-header after a field', [request({ 'x-test': 'ok' }, FIELDS)], 'stream', protocol],
   [
     '8.3: a pseudo-header in trailers',
-    [headers(1), headers(1, WHOLE, encodeHeaders({ ':method': 'POST' }))],
+    [headers(1), headers(1, END_HEADERS_AND_STREAM, encodeHeaders({ ':method': 'POST' }))],
     'stream',
     protocol,
   ],
-  ['8.3.1: no method', [request(without(':method'))], 'stream', protocol],
-  ['8.3.1: no scheme', [request(without(':scheme'))], 'stream', protocol],
-  ['8.3.1: no path', [request(without(':path'))], 'stream', protocol],
+  ['8.3.1: no method', [request(fieldsWithout(':method'))], 'stream', protocol],
+  ['8.3.1: no scheme', [request(fieldsWithout(':scheme'))], 'stream', protocol],
+  ['8.3.1: no path', [request(fieldsWithout(':path'))], 'stream', protocol],
   ['8.3.1: an empty path', [request({ ...FIELDS, ':path': '' })], 'stream', protocol],
   ['8.3.1: two methods', [request(FIELDS, { ':method': 'POST' })], 'stream', protocol],
   ['8.3.1: two schemes', [request(FIELDS, { ':scheme': 'http' })], 'stream', protocol],
@@ -137,7 +137,7 @@ const VIOLATIONS: readonly (readonly [
   ['8.1.1: fewer bytes than content-length says', [request(FIELDS, { 'content-length': '1' })], 'stream', protocol],
   [
     'RFC 7541 4.2: the table’s size changes after a field',
-    [headers(1, WHOLE, Buffer.concat([REQUEST, Buffer.of(0x21)]))],
+    [headers(1, END_HEADERS_AND_STREAM, Buffer.concat([REQUEST, Buffer.of(0x21)]))],
     'connection',
     compression,
   ],
@@ -158,7 +158,7 @@ const SERVERS = {
 };
 
 describe.each(Object.entries(SERVERS))(
-  'a client that breaks a rule of RFC 9113 gets its error from a server that %s',
+  'a violation of RFC 9113 gets the specified error from a server that %s',
   (_, handler) => {
     test.each(VIOLATIONS)('%s', async (_rule, frames, scope, code) => {
       serve = handler;

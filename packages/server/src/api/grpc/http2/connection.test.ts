@@ -70,7 +70,7 @@ function dialWithPreface(): RawClient {
   return client;
 }
 
-test('parses a request wherever its bytes are split', async () => {
+test('parses a request no matter how its bytes are split into chunks', async () => {
   const block = Buffer.concat([Buffer.from([2]), uint32(0), Buffer.from([16]), REQUEST, Buffer.alloc(2)]);
   const requestBytes = Buffer.concat([
     PREFACE,
@@ -114,10 +114,10 @@ test('sends a short response in one write', async () => {
   expect(bytes.subarray(-END.length).equals(END)).toBe(true);
 });
 
-describe('a client’s windows', () => {
+describe('flow control', () => {
   const LENGTH = 200_000;
 
-  test('are not exceeded, and each stream has its own', async () => {
+  test('the server respects the connection’s window and each stream’s window', async () => {
     serve = (stream) => {
       stream.respond(OK);
       stream.write(new Uint8Array(LENGTH));
@@ -137,7 +137,7 @@ describe('a client’s windows', () => {
     await client.next(FrameType.headers, 3);
   });
 
-  test('that grow too large end the connection', async () => {
+  test('a window that grows too large ends the connection', async () => {
     const client = dialWithPreface();
     client.send(windowUpdate(0, 2 ** 31 - 1));
     const { payload } = await client.next(FrameType.goAway, 0);
@@ -207,10 +207,10 @@ describe('one client’s flood does not starve another client:', () => {
   const COUNT = 200;
   const GRANTED = 1_000_000;
   /** Busy-waits for longer than one connection's time slice. */
-  const work = (): void => {
+  const busyWait = (): void => {
     for (const endMs = performance.now() + 2 * TIME_SLICE_MS; performance.now() < endMs; );
   };
-  const each = (make: (stream: number) => Uint8Array[]): Uint8Array[] =>
+  const forEachStream = (make: (stream: number) => Uint8Array[]): Uint8Array[] =>
     Array.from({ length: COUNT }, (_, i) => make(2 * i + 1)).flat();
 
   /** Each flood of frames, and how the server handles it. Every call of `seen` busy-waits. */
@@ -221,21 +221,21 @@ describe('one client’s flood does not starve another client:', () => {
     >
   > = {
     'many requests': {
-      storm: each((stream) => [headers(stream, 5)]),
+      storm: forEachStream((stream) => [headers(stream, 5)]),
       serve: (_, seen) => seen(),
     },
     'many cancellations': {
-      before: each((stream) => [headers(stream)]),
-      storm: each((stream) => [frame(FrameType.resetStream, 0, stream, uint32(ErrorCode.cancel))]),
+      before: forEachStream((stream) => [headers(stream)]),
+      storm: forEachStream((stream) => [frame(FrameType.resetStream, 0, stream, uint32(ErrorCode.cancel))]),
       serve: (stream, seen) => stream.read(createReader({ onClose: seen })),
     },
     'the end of a connection with many requests': {
-      before: each((stream) => [headers(stream)]),
+      before: forEachStream((stream) => [headers(stream)]),
       storm: [],
       serve: (stream, seen) => stream.read(createReader({ onClose: seen })),
     },
     'a window for many answers': {
-      before: [settings([4, 0]), ...each((stream) => [headers(stream, 5)])],
+      before: [settings([4, 0]), ...forEachStream((stream) => [headers(stream, 5)])],
       storm: [settings([4, GRANTED])],
       serve: (stream, seen) => {
         stream.respond(OK);
@@ -244,7 +244,7 @@ describe('one client’s flood does not starve another client:', () => {
       },
     },
     'data that waited for their reader': {
-      before: [headers(1), ...each(() => [data(1, new Uint8Array(5_000), 0)])],
+      before: [headers(1), ...forEachStream(() => [data(1, new Uint8Array(5_000), 0)])],
       storm: [headers(3, 5)],
       serve: (stream, seen) => {
         const [first] = paused;
@@ -269,7 +269,7 @@ describe('one client’s flood does not starve another client:', () => {
         return serveFlood(stream, () => {
           // Send the other client's request while the flood is still being handled.
           if (handled++ === 0) other.send(headers(1, 5));
-          work();
+          busyWait();
         });
       }
       handledBefore = handled;
@@ -322,7 +322,7 @@ test('a request arrives in order even if its reader pauses and resumes inside a 
     setImmediate(() => stream.resume());
   };
   const client = dialWithPreface();
-  client.send(headers(1), ...['a', 'b', 'c'].map((each) => data(1, Buffer.from(each), each === 'c' ? 1 : 0)));
+  client.send(headers(1), ...['a', 'b', 'c'].map((forEachStream) => data(1, Buffer.from(forEachStream), forEachStream === 'c' ? 1 : 0)));
   await done;
   expect(seen.join('')).toBe('abc');
 });

@@ -68,7 +68,7 @@ export interface ConnectionOptions {
   readonly maxStreams?: number | undefined;
 }
 
-/** Emits `close` once. */
+/** One HTTP/2 connection. It emits `close` once. */
 export class ServerConnection extends EventEmitter<{ close: [] }> {
   readonly socket: Socket;
   destroyed = false;
@@ -78,21 +78,21 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
   readonly #decoder = new HeaderDecoder();
   readonly #streams = new PendingMap<number, ServerStream>();
   /** Streams that wait for the connection's window or send buffer. */
-  readonly #waiting = new Set<ServerStream>();
+  readonly #blockedOnConnection = new Set<ServerStream>();
   /** Streams whose own window is exhausted. */
-  readonly #blocked = new Set<ServerStream>();
+  readonly #blockedOnStreamWindow = new Set<ServerStream>();
   readonly #pings: ((error: Error | null) => void)[] = [];
-  #prefaceLeft: Buffer = PREFACE;
+  #remainingPreface: Buffer = PREFACE;
   /** A header block that awaits a CONTINUATION frame. */
-  #headers: { readonly stream: number; readonly isLast: boolean; readonly parts: Uint8Array[]; bytes: number } | null =
+  #pendingHeaders: { readonly stream: number; readonly isLast: boolean; readonly parts: Uint8Array[]; bytes: number } | null =
     null;
   /** Streams that this side reset before their requests were complete. */
   readonly #resetStreams = new Set<number>();
   #hasSettings = false;
   /** The highest stream id that the client has opened. */
-  #newestStream = 0;
+  #highestOpenedStream = 0;
   /** The highest stream id that may have been processed, for GOAWAY. */
-  #lastStream = 0;
+  #lastProcessedStream = 0;
   #isClosing = false;
   #receiveWindow = CONNECTION_WINDOW_BYTES;
   #sendWindow = INITIAL_WINDOW_BYTES;
@@ -141,7 +141,7 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
     const startMs = performance.now() - this.#spentMs;
     let at = 0;
     try {
-      if (this.#prefaceLeft.length > 0) at = this.#readPreface(chunk);
+      if (this.#remainingPreface.length > 0) at = this.#readPreface(chunk);
       for (let frames = 1; at < chunk.length && this.#spentMs < TIME_SLICE_MS; frames++) {
         at = this.#splitter.take(chunk, at);
         // Reading the clock costs as much as parsing a small frame.
@@ -181,18 +181,18 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
 
   /** Returns the offset of the first frame. */
   #readPreface(chunk: Buffer): number {
-    const length = Math.min(chunk.length, this.#prefaceLeft.length);
-    if (!chunk.subarray(0, length).equals(this.#prefaceLeft.subarray(0, length))) {
+    const length = Math.min(chunk.length, this.#remainingPreface.length);
+    if (!chunk.subarray(0, length).equals(this.#remainingPreface.subarray(0, length))) {
       throw new Http2Error(ErrorCode.protocol, 'this is not HTTP/2');
     }
-    this.#prefaceLeft = this.#prefaceLeft.subarray(length);
+    this.#remainingPreface = this.#remainingPreface.subarray(length);
     return length;
   }
 
   #onFrame(head: FrameHead, payload: Uint8Array): void {
     if (this.destroyed) return;
     const { type, flags, stream } = head;
-    if (this.#headers !== null && (type !== FrameType.continuation || stream !== this.#headers.stream)) {
+    if (this.#pendingHeaders !== null && (type !== FrameType.continuation || stream !== this.#pendingHeaders.stream)) {
       throw new Http2Error(ErrorCode.protocol, 'the headers of a request are interrupted');
     }
     if (!this.#hasSettings && type !== FrameType.settings) {
@@ -203,9 +203,9 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
       case FrameType.data:
         return this.#onDataFrame(head, payload);
       case FrameType.headers: {
-        const block = withoutPadding(head, payload);
+        const block = stripPadding(head, payload);
         const priorityBytes = (flags & Flag.priority) === 0 ? 0 : 5;
-        this.#headers = { stream, isLast: (flags & Flag.endStream) !== 0, parts: [], bytes: 0 };
+        this.#pendingHeaders = { stream, isLast: (flags & Flag.endStream) !== 0, parts: [], bytes: 0 };
         return this.#onBlock(block.subarray(priorityBytes), flags);
       }
       case FrameType.continuation:
@@ -226,15 +226,16 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
 
   /** Returns undefined if the stream is closed. */
   #getStream(id: number): ServerStream | undefined {
-    if (id > this.#newestStream) throw new Http2Error(ErrorCode.protocol, `stream ${id} is idle`);
+    if (id > this.#highestOpenedStream) throw new Http2Error(ErrorCode.protocol, `stream ${id} is idle`);
     return this.#streams.get(id);
   }
 
   #onDataFrame(head: FrameHead, frame: Uint8Array): void {
-    const payload = withoutPadding(head, frame);
+    const payload = stripPadding(head, frame);
     this.#receiveWindow -= frame.length;
     if (this.#receiveWindow < 0) throw new Http2Error(ErrorCode.flowControl, 'the connection’s window is exceeded');
-    // Each stream has a window of its own, so one that is not read does not hold up the others.
+    // Replenish the connection's window immediately. Stream windows provide the backpressure, so an unread stream
+    // blocks no other.
     if (this.#receiveWindow < CONNECTION_WINDOW_BYTES / 2) {
       this.sendWindowUpdate(0, CONNECTION_WINDOW_BYTES - this.#receiveWindow);
       this.#receiveWindow = CONNECTION_WINDOW_BYTES;
@@ -250,24 +251,24 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
   }
 
   #onBlock(part: Uint8Array, flags: number): void {
-    const headers = this.#headers;
+    const headers = this.#pendingHeaders;
     if (headers === null) throw new Http2Error(ErrorCode.protocol, 'unexpected CONTINUATION frame');
     headers.parts.push(part);
     headers.bytes += part.length + FRAME_HEADER_BYTES;
     if (headers.bytes > MAX_HEADER_BLOCK_BYTES)
       throw new Http2Error(ErrorCode.enhanceYourCalm, 'a request has too many headers');
     if ((flags & Flag.endHeaders) === 0) return;
-    this.#headers = null;
+    this.#pendingHeaders = null;
     this.#onHeaders(headers.stream, headers.parts.length === 1 ? part : Buffer.concat(headers.parts), headers.isLast);
   }
 
   #onHeaders(id: number, block: Uint8Array, isLast: boolean): void {
     const headers = this.#decoder.decode(block);
-    if (id <= this.#newestStream) return this.#onTrailers(id, headers, isLast);
+    if (id <= this.#highestOpenedStream) return this.#onTrailers(id, headers, isLast);
     if (id % 2 === 0) throw new Http2Error(ErrorCode.protocol, 'a client stream id must be odd');
-    this.#newestStream = id;
+    this.#highestOpenedStream = id;
     if (this.#isClosing || this.#streams.size >= this.#maxStreams) return this.reset(id, ErrorCode.refusedStream);
-    this.#lastStream = id;
+    this.#lastProcessedStream = id;
     if (typeof headers === 'number') return this.reset(id, headers);
     if (!headers[':method'] || !headers[':scheme'] || !headers[':path']) return this.reset(id, ErrorCode.protocol);
     const stream = new ServerStream(this, id, headers);
@@ -340,17 +341,19 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
     return isFull || this.destroyed ? 0 : Math.min(this.#sendWindow, MAX_FRAME_BYTES);
   }
 
-  /** Calls the stream's `continue` when it may send more. If it `hasWindow`, it waits only for the connection. */
+  /**
+   * Calls the stream's `continue` when it may send more. If `hasWindow` is true, only the connection is blocking it.
+   */
   wait(stream: ServerStream, hasWindow: boolean): void {
-    (hasWindow ? this.#waiting : this.#blocked).add(stream);
+    (hasWindow ? this.#blockedOnConnection : this.#blockedOnStreamWindow).add(stream);
   }
 
-  /** Serves waiting streams round-robin: one that must wait again goes to the back. */
+  /** Serves waiting streams round-robin. A stream that blocks again goes to the back of the queue. */
   #sendWaiting(): void {
-    if (this.#waiting.size === 0) return;
-    forEachTimeSliced(this.#waiting.values(), (stream) => {
+    if (this.#blockedOnConnection.size === 0) return;
+    forEachTimeSliced(this.#blockedOnConnection.values(), (stream) => {
       if (this.sendableBytes <= 0) return false;
-      this.#waiting.delete(stream);
+      this.#blockedOnConnection.delete(stream);
       stream.continue();
       return true;
     });
@@ -358,8 +361,8 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
 
   #unblock(): void {
     this.#hasWindowGrown = false;
-    for (const stream of this.#blocked) this.#waiting.add(stream);
-    this.#blocked.clear();
+    for (const stream of this.#blockedOnStreamWindow) this.#blockedOnConnection.add(stream);
+    this.#blockedOnStreamWindow.clear();
     this.#sendWaiting();
   }
 
@@ -412,7 +415,7 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
   }
 
   #goAwayFrame(code: number, reason = ''): Uint8Array {
-    const payload = Buffer.concat([uint32(this.#lastStream), uint32(code), Buffer.from(reason)]);
+    const payload = Buffer.concat([uint32(this.#lastProcessedStream), uint32(code), Buffer.from(reason)]);
     return encodeFrame({ type: FrameType.goAway, flags: 0, stream: 0 }, payload);
   }
 
@@ -437,7 +440,7 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
       this.socket.uncork();
     }
     // The socket emits `drain` only after it was full, so resume the waiting streams explicitly.
-    if (this.#waiting.size > 0 && !this.socket.writableNeedDrain) setImmediate(() => this.#sendWaiting());
+    if (this.#blockedOnConnection.size > 0 && !this.socket.writableNeedDrain) setImmediate(() => this.#sendWaiting());
   }
 
   // ── shutdown ─────────────────────────────────────────────────────────────────────────────────────────
@@ -452,8 +455,8 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
 
   forget(stream: ServerStream): void {
     this.#streams.delete(stream.id);
-    this.#waiting.delete(stream);
-    this.#blocked.delete(stream);
+    this.#blockedOnConnection.delete(stream);
+    this.#blockedOnStreamWindow.delete(stream);
     if (this.#isClosing && this.#streams.size === 0) this.#end();
   }
 
@@ -484,7 +487,7 @@ function encodeSetting(setting: number, value: number): Uint8Array {
   return Buffer.concat([Uint8Array.of(0, setting), uint32(value)]);
 }
 
-function withoutPadding({ flags }: FrameHead, payload: Uint8Array): Uint8Array {
+function stripPadding({ flags }: FrameHead, payload: Uint8Array): Uint8Array {
   if ((flags & Flag.padded) === 0) return payload;
   const end = payload.length - (payload[0] ?? 0);
   if (end < 1) throw new Http2Error(ErrorCode.protocol, 'a frame has more padding than bytes');

@@ -15,7 +15,7 @@ export const FrameType = {
 
 export const Flag = { endStream: 0x1, ack: 0x1, endHeaders: 0x4, padded: 0x8, priority: 0x20 } as const;
 
-/** RFC 9113 §7. */
+/** Error codes (RFC 9113 §7). */
 export const ErrorCode = {
   none: 0,
   protocol: 1,
@@ -60,7 +60,7 @@ interface FrameRule {
   readonly bytes: number | null;
 }
 
-/** What all frames of a type have in common (RFC 9113 §6). */
+/** The constraints on each frame type (RFC 9113 §6). */
 const RULES: Readonly<Record<number, FrameRule>> = {
   [FrameType.data]: { hasStream: true, bytes: null },
   [FrameType.headers]: { hasStream: true, bytes: null },

@@ -21,7 +21,7 @@ const EXPECTED_FAILURES: Readonly<Record<string, string>> = {
 
 const OK = encodeHeaders({ ':status': 200 });
 
-/** Resolves with whether the program could run, whatever it reported. */
+/** Runs h2spec. Resolves with true if it could be started, regardless of its exit code. */
 function h2spec(...options: string[]): Promise<boolean> {
   return new Promise((resolve) => {
     execFile('h2spec', options, (error) => resolve(error === null || typeof error.code === 'number'));
