@@ -8,7 +8,7 @@ export interface LongResponse {
   readonly heldBytes: number;
   /** Resolves with the next piece, or null at the end. */
   next(): Promise<Uint8Array | null>;
-  /** Must always be called, even after the last piece. Idempotent. */
+  /** Releases the response's resources. It must always be called, even after the last piece, and is idempotent. */
   close(): void;
 }
 

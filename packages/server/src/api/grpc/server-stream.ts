@@ -15,7 +15,7 @@ export interface ResponseStream {
 /** The call ends with OK when the promise resolves, and with the error's status when it rejects. */
 export type ServerStreamHandler = (request: Uint8Array, responses: ResponseStream) => Promise<void>;
 
-/** Ends the call if the client reads nothing for `stallMs`. Default: no limit. */
+/** Creates a server-streaming method. A call fails if its client reads nothing for `stallMs`. Default: no limit. */
 export function serverStream(handle: ServerStreamHandler, stallMs?: number): GrpcMethod {
   return { type: 'duplex', open: (client) => new ServerStreamCall(client, handle, stallMs) };
 }

@@ -6,7 +6,7 @@ import { expect, test } from 'vitest';
 import { ServerConnection } from './http2/connection.ts';
 import { Flag, FrameType } from './http2/frames.ts';
 import { encodeHeaders } from './http2/hpack.ts';
-import { data, headers, NOTHING, PREFACE, RawClient, settings } from './http2/raw-client.test-support.ts';
+import { data, headers, EMPTY, PREFACE, RawClient, settings } from './http2/raw-client.test-support.ts';
 import { TIME_SLICE_MS } from './http2/time-slice.ts';
 import { type GrpcMeter, type GrpcMethods, serveGrpcCall } from './server.ts';
 
@@ -15,7 +15,7 @@ const METER: GrpcMeter = {
   of: () => ({ started: 0, onReceived: () => undefined, onSent: () => undefined, onEnded: () => undefined }),
 };
 
-test('when many calls of one client expire together, another client is served in between', async () => {
+test('the simultaneous expiry of many calls of one client does not starve another client', async () => {
   const COUNT = 50;
   let ended = 0;
   let endedBefore = COUNT;
@@ -26,8 +26,8 @@ test('when many calls of one client expire together, another client is served in
         type: 'unary',
         handle: (_, signal) => {
           signal.addEventListener('abort', () => {
-            // After the first abort, all deadlines have passed. The second abort sends the other client's call.
-            if (ended === 1) other.send(call(1, '/test/Answer'), data(1, frameMessage(NOTHING)));
+            // The first abort handler blocks until all deadlines have passed. The second sends the other client's call.
+            if (ended === 1) other.send(call(1, '/test/Answer'), data(1, frameMessage(EMPTY)));
             const workMs = ended++ === 0 ? DEADLINE_MS : 2 * TIME_SLICE_MS;
             for (const endMs = performance.now() + workMs; performance.now() < endMs; );
           });
@@ -62,7 +62,7 @@ test('when many calls of one client expire together, another client is served in
   for (let i = 0; i < COUNT; i++) {
     client.send(
       call(2 * i + 1, '/test/Wait', { 'grpc-timeout': `${DEADLINE_MS}m` }),
-      data(2 * i + 1, frameMessage(NOTHING)),
+      data(2 * i + 1, frameMessage(EMPTY)),
     );
   }
   await other.next(FrameType.headers, 1);

@@ -36,11 +36,14 @@ export interface DuplexClient {
    */
   send(message: Uint8Array, rest?: Uint8Array): boolean;
   /**
-   * Pauses or resumes reading; messages that have already arrived are still delivered. Transports that pace requests
-   * anyway omit it.
+   * Resumes (true) or pauses (false) reading. Messages that have already arrived are still delivered. Transports that
+   * pace requests themselves omit this method.
    */
-  receive?(more: boolean): void;
-  /** Ends the stream with the error's status. An error that `finalStatus` does not know is a bug of the server. */
+  receive?(shouldRead: boolean): void;
+  /**
+   * Ends the stream with the error's status. An error that `finalStatus` does not recognize is reported as a server
+   * bug.
+   */
   fail(error: unknown): void;
   /** Ends the stream with status OK. */
   end(): void;
@@ -50,8 +53,8 @@ export interface DuplexHandler {
   onMessage(message: Uint8Array): void;
   onDrain?(): void;
   /**
-   * The client has half-closed the stream, and may still wait for responses, so the handler calls `end`. Default: the
-   * stream ends immediately.
+   * Called when the client half-closes the stream. The client may still wait for responses, so the handler must call
+   * `end` itself. Default: the stream ends immediately.
    */
   onEnd?(): void;
   /** Called when the stream is over, whichever side ended it. */
@@ -65,7 +68,7 @@ export type GrpcMethod =
 /** Methods by path, such as `/etcdserverpb.KV/Range`. */
 export type GrpcMethods = ReadonlyMap<string, GrpcMethod>;
 
-/** Measures calls. `of` returns the meter of one path. */
+/** Records metrics of calls, with one meter per method path. */
 export interface GrpcMeter {
   of(path: string): CallMeter;
 }
@@ -82,9 +85,7 @@ export function isGrpc({ headers }: ServerStream): boolean {
   return /^application\/grpc($|[+;])/.test(headers['content-type'] ?? '');
 }
 
-/**
- * Serves one HTTP/2 stream as a gRPC call. Whatever the client sends, it gets a status and the server keeps running.
- */
+/** Serves one HTTP/2 stream as a gRPC call. Invalid input ends the call with a status and never crashes the server. */
 export function serveGrpcCall(
   stream: ServerStream,
   methods: GrpcMethods,
@@ -111,7 +112,7 @@ export function serveGrpcCall(
     call.setDeadline(timeoutMs);
   }
   if (method.type === 'unary') {
-    call.runUnary((...given) => withCallerContext(headers, () => method.handle(...given)));
+    call.runUnary((...args) => withCallerContext(headers, () => method.handle(...args)));
   } else call.runDuplex(method.open);
 }
 
@@ -133,10 +134,10 @@ class Call implements StreamReader {
 
   constructor(stream: ServerStream, meter: CallMeter, onBug: (error: unknown) => void, maxMessageBytes: number) {
     this.#stream = stream;
-    const isZipped = stream.headers['grpc-encoding'] === 'gzip';
+    const isGzipped = stream.headers['grpc-encoding'] === 'gzip';
     this.#frames = new FrameReader(
       maxMessageBytes,
-      isZipped ? (message) => unzip(message, maxMessageBytes) : undefined,
+      isGzipped ? (message) => unzip(message, maxMessageBytes) : undefined,
     );
     this.#meter = meter;
     meter.started++;
@@ -237,15 +238,15 @@ class Call implements StreamReader {
     const stream = this.#stream;
     stream.respond(RESPONSE_HEADERS);
     let handler: DuplexHandler;
-    const reads = { client: true, handler: true };
-    const updateReading = (): void => (reads.client && reads.handler ? stream.resume() : stream.pause());
+    const mayRead = { client: true, handler: true };
+    const updateReading = (): void => (mayRead.client && mayRead.handler ? stream.resume() : stream.pause());
     const send = (message: Uint8Array, rest?: Uint8Array): boolean => {
       if (this.#ended) return false;
       this.#meter.onSent(message.length + (rest?.length ?? 0));
       const canWrite = stream.write(frameMessage(message, rest));
       // Backpressure: a client that does not read its responses cannot send more requests on this stream.
       if (!canWrite) {
-        reads.client = false;
+        mayRead.client = false;
         updateReading();
       }
       return canWrite;
@@ -256,8 +257,8 @@ class Call implements StreamReader {
       stream.end(OK_TRAILERS);
     };
     try {
-      const receive = (more: boolean): void => {
-        reads.handler = more;
+      const receive = (shouldRead: boolean): void => {
+        mayRead.handler = shouldRead;
         updateReading();
       };
       handler = open({ metadata: stream.headers, send, receive, fail: (error) => this.fail(error), end });
@@ -266,7 +267,7 @@ class Call implements StreamReader {
       return;
     }
     this.#onDrained = () => {
-      reads.client = true;
+      mayRead.client = true;
       updateReading();
       handler.onDrain?.();
     };
@@ -276,7 +277,7 @@ class Call implements StreamReader {
     stream.read(this);
   }
 
-  /** Ends the call with a status. Later ends of the same call are ignored. */
+  /** Ends the call with the error's status. Does nothing if the call has already ended. */
   fail(error: unknown): void {
     if (this.#ended) return;
     const knownStatus = finalStatus(this.#path, error);
@@ -285,7 +286,7 @@ class Call implements StreamReader {
     const trailers = {
       'grpc-status': status.code,
       'grpc-message': encodeStatusMessage(status),
-      // The cause may be an unsupported `grpc-encoding`.
+      // The cause may be an unsupported `grpc-encoding`, so list the supported one.
       ...(status.code === GrpcCode.unimplemented ? { 'grpc-accept-encoding': 'gzip' } : {}),
       ...(status.details.length === 0 ? {} : { [DETAILS_TRAILER]: encodeDetails(status) }),
     };
@@ -315,7 +316,8 @@ class Call implements StreamReader {
       backlog.onResponse(entry, response.heldBytes);
       for (let piece = await response.next(); piece !== null && !this.#ended; piece = await response.next()) {
         if (this.#stream.write(piece) || (await this.#waitForDrain())) continue;
-        // Clients read the code CANCEL as the status CANCELLED, after which etcd's Go client would retry a write.
+        // Do not reset with CANCEL: clients map it to the status CANCELLED, after which etcd's Go client retries a
+        // write.
         return this.#stream.reset(ErrorCode.internal);
       }
       if (this.#ended) return;
@@ -354,7 +356,9 @@ class Call implements StreamReader {
   }
 }
 
-/** Shared, because a stack trace costs more than the rest of a call, and thousands of calls may end together. */
+/**
+ * A shared error instance, because a stack trace costs more than the rest of a call, and thousands may end together.
+ */
 const CANCELLED = new GrpcError(GrpcCode.cancelled, 'the client is gone');
 
 /** Calls whose deadline has passed. Thousands may expire together, so they are ended in time slices. */
@@ -394,10 +398,7 @@ function unzip(message: Uint8Array, maxOutputLength: number): Uint8Array {
   }
 }
 
-/**
- * A client that reads nothing of a long response for this long is cut off, because the response pins pages of the
- * store.
- */
+/** A long response is aborted if its client reads nothing for this long, because it pins pages of the store. */
 export const STALL_MS = 60_000;
 
 const RESPONSE = { ':status': 200, 'content-type': 'application/grpc' } as const;

@@ -5,7 +5,7 @@ import type { HttpRequest, HttpResponse } from './exchange.ts';
 const MAX_BODY_BYTES = 64 * 1024;
 
 /**
- * Returns the body, or null if it has already sent an error. It requires the JSON content type, which web pages cannot
+ * Returns the body, or null after sending an error response. It requires the JSON content type, which web pages cannot
  * send cross-origin without a preflight; that prevents CSRF.
  */
 export async function readJsonBody(

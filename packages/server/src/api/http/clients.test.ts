@@ -58,7 +58,7 @@ describe("npm's etcd3", () => {
     expect(second.header.revision).toBe('2');
   });
 
-  test('watches a prefix from now on, and from an old revision', async () => {
+  test('watches a prefix from the current revision, and a key from an old revision', async () => {
     const watcher = await client.watch().prefix('job/').withPreviousKV().create();
     const received: string[] = [];
     const record = (what: string, key: Buffer, before: Buffer | undefined): void =>
@@ -77,8 +77,8 @@ describe("npm's etcd3", () => {
     await deleted;
     expect(received).toEqual(['put job/1 ', 'put job/1 waiting', 'delete job/1 running']);
     await watcher.cancel();
-    const late = await client.watch().key('job/1').startRevision('4').create();
-    const first = await new Promise<string>((resolve) => late.on('put', ({ value }) => resolve(value.toString())));
+    const historicalWatcher = await client.watch().key('job/1').startRevision('4').create();
+    const first = await new Promise<string>((resolve) => historicalWatcher.on('put', ({ value }) => resolve(value.toString())));
     expect(first).toBe('running');
   });
 
@@ -158,14 +158,14 @@ describe.skipIf(etcdctlVersion === null)('etcdctl', () => {
   });
 
   test('watches from the current and from an old revision, and fails for a compacted one', async () => {
-    const watching = spawn('etcdctl', [`--endpoints=127.0.0.1:${listener.port}`, 'watch', '--prefix', 'job/'], {
+    const watchProcess = spawn('etcdctl', [`--endpoints=127.0.0.1:${listener.port}`, 'watch', '--prefix', 'job/'], {
       env: { ...process.env, ETCDCTL_API: '3' },
     });
     try {
       let received = '';
       const waitForOutput = (text: string): Promise<void> =>
         new Promise((resolve) => {
-          watching.stdout.on('data', (chunk: Buffer) => {
+          watchProcess.stdout.on('data', (chunk: Buffer) => {
             received += chunk.toString();
             if (received.includes(text)) resolve();
           });
@@ -178,7 +178,7 @@ describe.skipIf(etcdctlVersion === null)('etcdctl', () => {
       await deleted;
       expect(received).toBe('PUT\njob/1\nwaiting\nDELETE\njob/1\n\n');
     } finally {
-      watching.kill();
+      watchProcess.kill();
     }
     await etcdctl(['compaction', '3']);
     await expect(etcdctl(['watch', '--rev=2', 'job/1'])).rejects.toThrow('required revision has been compacted');
@@ -188,7 +188,7 @@ describe.skipIf(etcdctlVersion === null)('etcdctl', () => {
     await etcdctl(['put', 'k', '1']);
     const [status] = JSON.parse(await etcdctl(['endpoint', 'status', '-w', 'json']));
     expect(status.Status).toMatchObject({ raftIndex: 1, raftTerm: 7 });
-    // This version prints its health report to stderr, so only its exit code counts.
+    // This etcdctl version prints its health report to stderr, so only check the exit code.
     await etcdctl(['endpoint', 'health']);
     expect(await etcdctl(['endpoint', 'status'])).toContain('8e9e05c52164694d');
     const url = `--endpoints=http://127.0.0.1:${listener.port}`;
@@ -203,8 +203,8 @@ describe.skipIf(etcdctlVersion === null)('etcdctl', () => {
     const directory = temporaryDirectory();
     const path = join(directory, 'backup');
     expect(await etcdctl(['snapshot', 'save', path])).toContain('Snapshot saved');
-    const own = await fetch(`http://127.0.0.1:${listener.port}/polder/snapshot`);
-    expect((await readFile(path)).equals(Buffer.from(await own.arrayBuffer()))).toBe(true);
+    const nativeBackup = await fetch(`http://127.0.0.1:${listener.port}/polder/snapshot`);
+    expect((await readFile(path)).equals(Buffer.from(await nativeBackup.arrayBuffer()))).toBe(true);
     const [{ HashKV }] = JSON.parse(await etcdctl(['endpoint', 'hashkv', '-w', 'json']));
     expect(HashKV).toMatchObject({ hash: expect.any(Number), compact_revision: -1, header: { revision: 2 } });
     expect(await etcdctl(['defrag'])).toContain('Finished defragmenting');
@@ -215,22 +215,22 @@ const hasCurl = (await run('curl', ['--version']).catch(() => '')).includes('HTT
 if (!hasCurl) console.warn('SKIPPED: no curl with HTTP/2 on PATH (Debian: curl); its tests did not run');
 
 describe.skipIf(!hasCurl)('curl, which is built on nghttp2', () => {
-  const VERSION = ['--silent', '--show-error', '--write-out', '%{http_version} %{http_code}'];
+  const PRINT_VERSION_ARGS = ['--silent', '--show-error', '--write-out', '%{http_version} %{http_code}'];
   const url = (path: string): string => `http://127.0.0.1:${listener.port}${path}`;
-  const OVER_HTTP2 = [...VERSION, '--http2-prior-knowledge'];
+  const HTTP2_ARGS = [...PRINT_VERSION_ARGS, '--http2-prior-knowledge'];
 
   test('serves health, metrics and JSON over HTTP/2', async () => {
-    expect(await run('curl', [...OVER_HTTP2, url('/readyz')])).toBe('ok\n2 200');
-    expect(await run('curl', [...OVER_HTTP2, url('/metrics')])).toMatch(/\netcd_server_has_leader 1\n[^]*2 200$/);
+    expect(await run('curl', [...HTTP2_ARGS, url('/readyz')])).toBe('ok\n2 200');
+    expect(await run('curl', [...HTTP2_ARGS, url('/metrics')])).toMatch(/\netcd_server_has_leader 1\n[^]*2 200$/);
     const value = Buffer.alloc(600_000, 'value').toString('base64');
-    const put = [...OVER_HTTP2, '--json', '@-', url('/v3/kv/put')];
+    const put = [...HTTP2_ARGS, '--json', '@-', url('/v3/kv/put')];
     expect(await run('curl', put, JSON.stringify({ key: 'YQ==', value }))).toMatch(/"revision":"2"[^]*2 200$/);
-    const range = [...OVER_HTTP2, '--json', '{"key":"YQ=="}', url('/v3/kv/range')];
+    const range = [...HTTP2_ARGS, '--json', '{"key":"YQ=="}', url('/v3/kv/range')];
     expect(await run('curl', range)).toContain(`"value":"${value}"`);
   });
 
   test('uses HTTP/1.1 without TLS, unless it has prior knowledge', async () => {
-    expect(await run('curl', [...VERSION, '--http2', url('/readyz')])).toBe('ok\n1.1 200');
+    expect(await run('curl', [...PRINT_VERSION_ARGS, '--http2', url('/readyz')])).toBe('ok\n1.1 200');
   });
 
   test('gets HTTP/2 with TLS, or HTTP/1.1 on request', async () => {
@@ -240,11 +240,11 @@ describe.skipIf(!hasCurl)('curl, which is built on nghttp2', () => {
     const certificates = new Certificates(await authority.issue('server'), logger);
     await listener.close();
     listener = await startClientListener({ host: '127.0.0.1', port: 0, store, faults: null, certificates, onBug });
-    const tlsArgs = [...VERSION, '--cacert', authority.caFile, url('/readyz').replace('http:', 'https:')];
+    const tlsArgs = [...PRINT_VERSION_ARGS, '--cacert', authority.caFile, url('/readyz').replace('http:', 'https:')];
     expect(await run('curl', tlsArgs)).toBe('ok\n2 200');
     expect(await run('curl', ['--http1.1', ...tlsArgs])).toBe('ok\n1.1 200');
     // A plaintext client is told to use TLS.
-    expect(await run('curl', [...OVER_HTTP2, url('/readyz')])).toMatch(/use https:[^]*2 400$/);
+    expect(await run('curl', [...HTTP2_ARGS, url('/readyz')])).toMatch(/use https:[^]*2 400$/);
   });
 });
 
@@ -268,13 +268,13 @@ test.skipIf(!hasGrpcJava)(
     });
     const lines = createInterface({ input: java.stdout });
     const received = new Map<string, string[]>();
-    let changed: () => void = () => undefined;
+    let notify: () => void = () => undefined;
     lines.on('line', (line) => {
       const [id = '', ...rest] = line.split(' ');
       received.set(id, [...(received.get(id) ?? []), rest.join(' ')]);
-      changed();
+      notify();
     });
-    java.once('close', () => changed());
+    java.once('close', () => notify());
     const send = (id: string, kind: string, method: string, message: Uint8Array): void =>
       void java.stdin.write(`${id} ${kind} ${method} ${Buffer.from(message).toString('base64')}\n`);
     /** Resolves once the call has printed `count` lines. */
@@ -282,7 +282,7 @@ test.skipIf(!hasGrpcJava)(
       while ((received.get(id)?.length ?? 0) < count) {
         if (java.exitCode !== null) throw new Error('java has ended');
         await new Promise<void>((resolve) => {
-          changed = resolve;
+          notify = resolve;
         });
       }
       return received.get(id) ?? [];
@@ -323,7 +323,7 @@ function run(command: string, args: string[], input = ''): Promise<string> {
       if (error === null) resolve(stdout);
       else reject(new Error(`${error.message}\n${stderr}`));
     });
-    // A missing command has no pipe to write to.
+    // Ignore the pipe error that occurs if the command is not installed.
     child.stdin?.on('error', () => undefined);
     child.stdin?.end(input);
   });

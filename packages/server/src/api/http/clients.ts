@@ -10,16 +10,16 @@ import type { GrpcMethod, GrpcMethods } from '../grpc/server.ts';
 
 export interface Client extends Services {
   readonly methods: GrpcMethods;
-  /** Why this client cannot be served now, or null. */
+  /** The error with which this client's requests are rejected, or null if it can be served. */
   readonly refusal: GrpcError | null;
 }
 
-/** Services for a client are cheap to create again, so the cache is simply emptied when it is full. */
+/** Maximum cached clients. They are cheap to recreate, so the cache is simply cleared when it is full. */
 const MAX_CACHED = 1_000;
 const LOGIN = '/etcdserverpb.Auth/Authenticate';
 
 export class Clients {
-  /** The anonymous client, which serves everybody while authentication is off. */
+  /** The anonymous client, which is used for all requests while authentication is off. */
   readonly nobody: Client;
   readonly #access: Access | null;
   readonly #createClient: (services: Services) => Client;
@@ -28,11 +28,14 @@ export class Clients {
   /** If `access` is null, clients are not authenticated. */
   constructor(access: Access | null, services: Services, createMethods: (services: Services) => GrpcMethods) {
     this.#access = access;
-    this.#createClient = (given) => ({ ...given, methods: createMethods(given), refusal: null });
+    this.#createClient = (clientServices) => ({ ...clientServices, methods: createMethods(clientServices), refusal: null });
     this.nobody = this.#createClient(access?.servicesFor(NOBODY) ?? services);
   }
 
-  /** Calls `serve` immediately if the user is known already, which is the usual case. */
+  /**
+   * Authenticates the requester and passes its client to `serve`. This is synchronous in the usual case of a known
+   * user.
+   */
   of(requester: Requester, serve: (client: Client) => void): void {
     if (this.#access === null) return serve(this.nobody);
     // A client that is logging in has no identity yet, so logins are queued by address.
@@ -50,10 +53,13 @@ export class Clients {
     return { ...this.nobody, methods: new Map([...this.nobody.methods, ...login]) };
   }
 
-  /** Rejects all calls of a client whose user could not be determined. That error differs from "wrong password". */
+  /**
+   * Returns a client that rejects all calls, for when authentication could not be completed (as opposed to a wrong
+   * password).
+   */
   #rejectedClient(error: unknown): Client {
-    const known = isCorruptStore(error) ? STORE_DAMAGED : error;
-    const refusal = known instanceof GrpcError ? known : new GrpcError(GrpcCode.internal, 'internal error');
+    const mappedError = isCorruptStore(error) ? STORE_DAMAGED : error;
+    const refusal = mappedError instanceof GrpcError ? mappedError : new GrpcError(GrpcCode.internal, 'internal error');
     return { ...this.nobody, methods: this.rejectingMethods(refusal), refusal };
   }
 
@@ -81,7 +87,7 @@ export class Clients {
   }
 }
 
-/** Never throws, because it runs in a socket's event handler. */
+/** Identifies the caller. It never throws synchronously, because it runs in a socket's event handler. */
 function identify(access: Access, requester: Requester): Caller | Promise<Caller> {
   try {
     return access.callerOf(requester);

@@ -15,8 +15,9 @@ export const MAX_CONNECTIONS = 32_768;
  */
 const FILE_DESCRIPTOR_FRACTION = 0.75;
 /**
- * Spare connections beyond the limit. They serve only health checks, and explain the limit to other clients. A
- * supervisor that got no response would kill the member, which would not help.
+ * Number of spare connections accepted beyond the limit: a share of the limit, clamped to min and max. They serve
+ * health checks, and return an error to other clients. A supervisor that got no response would kill the member
+ * needlessly.
  */
 const SPARE_CONNECTIONS = { min: 64, max: 1_024, share: 0.1 };
 const SERVED_BEYOND_LIMIT = [...OPEN_PATHS, '/polder/status'];

@@ -9,10 +9,10 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { MemoryStore } from '../../testing/memory-store.ts';
 import { type ClientListener, startClientListener } from './listener.ts';
 
-const LIMITS = { timeoutMs: 30_000 };
+const CALL_OPTIONS = { timeoutMs: 30_000 };
 const STATUS = '/etcdserverpb.Maintenance/Status';
-const NOTHING = new Uint8Array(0);
-/** An encoded create request for all keys. */
+const EMPTY = new Uint8Array(0);
+/** An encoded WatchRequest that watches all keys. */
 const WATCH_ALL = Uint8Array.of(0x0a, 6, 0x0a, 1, 0, 0x12, 1, 0);
 const MAX_CONNECTIONS = 4;
 const STALL_MS = 100;
@@ -65,7 +65,7 @@ function request(session: ClientHttp2Session, path: string, message: Uint8Array,
 
 /** Makes a Status call, and returns its `grpc-status` or its reset code. */
 async function callStatus(session: ClientHttp2Session, authority: string): Promise<unknown> {
-  const stream = request(session, STATUS, NOTHING, { ':authority': authority });
+  const stream = request(session, STATUS, EMPTY, { ':authority': authority });
   stream.end();
   stream.resume();
   const trailers = once(stream, 'trailers').then(([headers]) => headers['grpc-status'] as string);
@@ -78,7 +78,7 @@ describe('one connection', () => {
     const watches = Array.from({ length: 1_100 }, () => client.stream('/etcdserverpb.Watch/Watch', WATCH_ALL));
     const created = await Promise.all(watches.map((watch) => watch.next()));
     expect(created.every(({ done }) => done === false)).toBe(true);
-    await client.call(STATUS, NOTHING, LIMITS);
+    await client.call(STATUS, EMPTY, CALL_OPTIONS);
     await client.close();
   });
 
@@ -113,7 +113,7 @@ describe('one connection', () => {
     const { signal } = new AbortController();
     await store.propose({ type: 'put', key: utf8('k'), value }, { signal });
     const session = await openSession();
-    const message = RangeRequest.encode({ ...RangeRequest.decode(NOTHING), key: utf8('k') }).finish();
+    const message = RangeRequest.encode({ ...RangeRequest.decode(EMPTY), key: utf8('k') }).finish();
     const calls = Array.from({ length: 100 }, () => {
       const call = request(session, '/etcdserverpb.KV/Range', message);
       call.end();
@@ -121,7 +121,7 @@ describe('one connection', () => {
     });
     // The other calls may be held back until these responses are read.
     await Promise.all(calls.slice(0, 50).map((call) => once(call, 'response')));
-    const late = request(session, STATUS, NOTHING);
+    const late = request(session, STATUS, EMPTY);
     late.end();
     const responded = once(late, 'response');
     const sizes = calls.map(async (call) => {
@@ -137,11 +137,11 @@ describe('one connection', () => {
     const session = await openSession();
     const watch = request(session, '/etcdserverpb.Watch/Watch', WATCH_ALL);
     await once(watch, 'data');
-    const large = request(session, STATUS, NOTHING, { large: 'x'.repeat(66_000) });
+    const large = request(session, STATUS, EMPTY, { large: 'x'.repeat(66_000) });
     await new Promise((resolve) => large.once('close', resolve));
     expect(large.rstCode).toBe(constants.NGHTTP2_ENHANCE_YOUR_CALM);
     const headers = Object.fromEntries(Array.from({ length: 1_000 }, (_, i) => [`name-${i}`, 'value']));
-    const small = request(session, STATUS, NOTHING, headers);
+    const small = request(session, STATUS, EMPTY, headers);
     small.end();
     await once(small, 'response');
     // gRPC clients respect this advertised limit.
@@ -168,11 +168,11 @@ test('a watch over HTTP/1.1 may be idle, but ends if its client stops reading ev
     socket.pause();
   }
   const streams = 'etcd_debugging_mvcc_watch_stream_total';
-  expect(await metrics()).toContain(`${streams} 2\n`);
-  // More data than the system buffers for a client that does not read.
+  expect(await fetchMetrics()).toContain(`${streams} 2\n`);
+  // Write more data than the OS buffers for a client that does not read.
   const value = new Uint8Array(1024 * 1024);
   for (let i = 0; i < 20; i++) await store.propose({ type: 'put', key: utf8('busy'), value });
-  while (!(await metrics()).includes(`${streams} 1\n`));
+  while (!(await fetchMetrics()).includes(`${streams} 1\n`));
 });
 
 test('a port at its connection limit logs a warning, serves health checks, and rejects other clients', async () => {
@@ -182,13 +182,13 @@ test('a port at its connection limit logs a warning, serves health checks, and r
   expect(warnings).toEqual([]);
   for (let i = 0; i < 3; i++) {
     const rejected = await GrpcClient.connect('127.0.0.1', listener.port, 60_000);
-    await expect(rejected.call(STATUS, NOTHING, LIMITS)).rejects.toMatchObject({
+    await expect(rejected.call(STATUS, EMPTY, CALL_OPTIONS)).rejects.toMatchObject({
       code: 14,
       message: `This member has reached its maximum of ${MAX_CONNECTIONS} client connections. Use another member, or close some.`,
     });
     await rejected.close();
     const probe = await GrpcClient.connect('127.0.0.1', listener.port, 60_000);
-    await probe.call('/grpc.health.v1.Health/Check', NOTHING, LIMITS);
+    await probe.call('/grpc.health.v1.Health/Check', EMPTY, CALL_OPTIONS);
     await probe.close();
   }
   expect(warnings).toEqual([expect.stringContaining(`${MAX_CONNECTIONS} client connections`)]);
@@ -196,10 +196,10 @@ test('a port at its connection limit logs a warning, serves health checks, and r
   expect([livez.status, livez.headers.get('connection')]).toEqual([200, 'close']);
   const other = await fetch(`http://127.0.0.1:${listener.port}/polder/snapshot`);
   expect([other.status, await other.text()]).toEqual([503, expect.stringContaining('has reached its maximum')]);
-  expect(await metrics()).toMatch(/polder_client_connections_refused_total [1-9]/);
+  expect(await fetchMetrics()).toMatch(/polder_client_connections_refused_total [1-9]/);
   expect(watch.closed).toBe(false);
   all[1]?.destroy();
-  while (!(await metrics()).includes(`polder_client_connections ${MAX_CONNECTIONS}\n`));
+  while (!(await fetchMetrics()).includes(`polder_client_connections ${MAX_CONNECTIONS}\n`));
   expect(await callStatus(await openSession(), '127.0.0.1')).toBe('0');
 });
 
@@ -213,12 +213,12 @@ test('beyond the limit, idle connections do not block health checks', async () =
   expect((await fetch(`http://127.0.0.1:${listener.port}/livez`)).status).toBe(200);
   // The first connections are within the limit, and stay open.
   expect(sockets.slice(0, MAX_CONNECTIONS).every((socket) => !socket.closed)).toBe(true);
-  const [, open] = /^polder_client_connections (\d+)$/m.exec(await metrics()) ?? [];
+  const [, open] = /^polder_client_connections (\d+)$/m.exec(await fetchMetrics()) ?? [];
   expect(Number(open)).toBeLessThanOrEqual(MAX_CONNECTIONS + 64);
 });
 
 /** Fetches the metrics. Retries, because the server aborts the response if this process gets no CPU for STALL_MS. */
-async function metrics(): Promise<string> {
+async function fetchMetrics(): Promise<string> {
   for (;;) {
     const response = fetch(`http://127.0.0.1:${listener.port}/metrics`);
     const page = await response.then((answer) => answer.text()).catch(() => null);

@@ -37,8 +37,8 @@ test('an allowed origin passes the preflight, and may send requests and read res
 });
 
 test('an invalid origin is rejected at startup', async () => {
-  for (const wrong of ['', 'a.example', 'https://a.example/', 'https://a.example/x', 'ftp://a.example', 'https://*']) {
-    await expect(startMember({ cors: [wrong] }), wrong).rejects.toThrow('an origin like https://console.example');
+  for (const invalidOrigin of ['', 'a.example', 'https://a.example/', 'https://a.example/x', 'ftp://a.example', 'https://*']) {
+    await expect(startMember({ cors: [invalidOrigin] }), invalidOrigin).rejects.toThrow('an origin like https://console.example');
   }
 });
 
@@ -68,11 +68,11 @@ function fetchStatus(path: string, host: string): Promise<number | undefined> {
   });
 }
 
-const ALONE = { name: 'a', members: [{ name: 'a', id: 1, clientPort: 0 }] };
+const SINGLE_MEMBER = { name: 'a', members: [{ name: 'a', id: 1, clientPort: 0 }] };
 
 test('allowed hosts may have a scheme, a port, spaces and capitals', async () => {
   const hostWhitelist = ['http://a.example/', 'b.example:2379', ' C.example.', '[::1]:2379', '0:0::2', ''];
-  member = await startMember({ ...ALONE, hostWhitelist });
+  member = await startMember({ ...SINGLE_MEMBER, hostWhitelist });
   for (const host of ['a.example', 'b.example', 'c.example:1', '[::1]', '[::2]:2379']) {
     expect(await fetchStatus('/version', host), host).toBe(200);
   }
@@ -82,12 +82,12 @@ test('allowed hosts may have a scheme, a port, spaces and capitals', async () =>
 test.each(['', '*.example', 'a.example/path', 'a.example b.example', 'ann@a.example'])(
   'the allowed host "%s", which no request could match, is rejected at the start',
   async (host) => {
-    await expect(startMember({ ...ALONE, hostWhitelist: [host] })).rejects.toMatchObject({ code: 'InvalidOptions' });
+    await expect(startMember({ ...SINGLE_MEMBER, hostWhitelist: [host] })).rejects.toMatchObject({ code: 'InvalidOptions' });
   },
 );
 
 test('a request target in absolute form is served, and its host overrides the Host header', async () => {
-  member = await startMember({ ...ALONE, hostWhitelist: ['db.example'] });
+  member = await startMember({ ...SINGLE_MEMBER, hostWhitelist: ['db.example'] });
   expect(await fetchStatus('HTTP://db.example:2379/version?a=b', 'other.example')).toBe(200);
   expect(await fetchStatus('http://other.example/version', 'db.example')).toBe(421);
   expect(await fetchStatus('http://db.example?/version', 'db.example')).toBe(404);

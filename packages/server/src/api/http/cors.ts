@@ -5,11 +5,11 @@ import { PolderError } from '@polder/core';
 import { isEncrypted } from '../../transport/tls/node-tls.ts';
 import type { HttpRequest, HttpResponse } from './exchange.ts';
 
-/** Exceptions, which the operator configures. */
+/** The exceptions that the operator has configured. */
 export interface CorsRules {
   /** Origins such as `https://console.example`; `*` allows all. */
   readonly origins: ReadonlySet<string>;
-  /** Host names that HTTP clients may use for this member without TLS. Default: all. */
+  /** Host names by which clients may address this member over plain HTTP. Default: all. */
   readonly hosts?: ReadonlySet<string> | undefined;
 }
 
@@ -21,12 +21,12 @@ export function parseOrigin(text: string): string | null {
   return /^https?:\/\/[^/?#@*\\]+$/i.test(text) && URL.canParse(text) ? new URL(text).origin : null;
 }
 
-/** Host names that an outsider cannot make resolve to this machine. */
+/** Matches private host names, which an outside attacker cannot point at this machine. */
 const PRIVATE_NAME = /^[^.]+$|\.(local|localhost|internal|svc|lan|test|home\.arpa)$/i;
 
 /**
- * Rejects requests with a foreign `Origin`. Only browsers send this header, and pages cannot omit it when they change
- * something or call another site.
+ * Returns an error for a request with a foreign `Origin`, or else null. Only browsers send this header, and a page
+ * cannot omit it from writes or cross-origin requests.
  */
 export function checkOrigin({ headers: { origin } }: HttpRequest, { origins }: CorsRules): GrpcError | null {
   if (origin === undefined || origins.has(origin) || origins.has('*')) return null;
@@ -50,14 +50,14 @@ export function handleCors({ headers, method }: HttpRequest, response: HttpRespo
 }
 
 /**
- * Rejects host names that a web page could have pointed at this member (DNS rebinding). To the browser, such a page and
- * the member have the same origin, so the page may read responses, and a GET has no `Origin`. With TLS the certificate
- * prevents this. `known` lists the members' URLs.
+ * Returns an error for a host name that a web page could have pointed at this member (DNS rebinding), or else null. The
+ * browser treats such a page as same-origin, so the page can read responses, and its GET requests have no `Origin`.
+ * With TLS the certificate prevents this attack. `memberUrls` are always allowed.
  */
-export function checkDnsRebinding({ headers, socket }: HttpRequest, known: readonly string[]): GrpcError | null {
+export function checkDnsRebinding({ headers, socket }: HttpRequest, memberUrls: readonly string[]): GrpcError | null {
   if (isEncrypted(socket)) return null;
   const host = parseHost(`http://${headers.host ?? ''}`);
-  if (host === '' || isIP(host) !== 0 || PRIVATE_NAME.test(host) || known.some((url) => parseHost(url) === host))
+  if (host === '' || isIP(host) !== 0 || PRIVATE_NAME.test(host) || memberUrls.some((url) => parseHost(url) === host))
     return null;
   const text = `${host} could be a web page's name for this member. Use its IP address, a host name from the cluster's configuration, or TLS.`;
   return new GrpcError(GrpcCode.permissionDenied, text);

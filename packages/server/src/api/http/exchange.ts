@@ -1,6 +1,6 @@
 /**
- * A plain HTTP request and its response. HTTP/1.1 uses the classes of node:http; those here adapt HTTP/2 to the same
- * interfaces, so that the routes need not know the difference.
+ * Interfaces for a plain HTTP request and its response. node:http implements them for HTTP/1.1, and the classes in this
+ * file implement them for HTTP/2, so that routes are independent of the protocol.
  */
 import type { IncomingHttpHeaders } from 'node:http';
 import type { Socket } from 'node:net';
@@ -33,7 +33,10 @@ export function requestPath({ url = '/' }: HttpRequest): string {
 const CHUNK_BYTES = 64 * 1024;
 const CONTINUE = encodeHeaders({ ':status': 100 });
 
-/** The response is aborted if the client reads nothing of it for `stallMs`. */
+/**
+ * Wraps an HTTP/2 stream as a request and a response. The response is aborted if the client reads nothing for
+ * `stallMs`.
+ */
 export function adaptHttp2Stream(stream: ServerStream, stallMs: number): [HttpRequest, HttpResponse] {
   const request = new Http2Request(stream);
   const response = new Http2Response(stream, stallMs);
@@ -82,7 +85,7 @@ class Http2Request extends Readable implements HttpRequest {
     this.#stream.resume();
   }
 
-  /** Ignores the rest of the request, which the client may send nevertheless. */
+  /** Discards the rest of the request, which the client may keep sending. */
   override _destroy(error: Error | null, done: (error: Error | null) => void): void {
     this.#stream.resume();
     done(error);

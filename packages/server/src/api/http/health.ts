@@ -31,7 +31,7 @@ export interface HealthContext {
  * Serves `/health` in etcd's format after a linearizable read. As in etcd, a member that rejects writes is unhealthy,
  * unless the client sends `?exclude=NOSPACE`. With `?serializable=true` it needs no quorum.
  */
-export async function health({ url = '' }: HttpRequest, response: HttpResponse, context: HealthContext): Promise<void> {
+export async function serveHealth({ url = '' }: HttpRequest, response: HttpResponse, context: HealthContext): Promise<void> {
   const query = new URLSearchParams(url.split('?')[1]);
   const corrupt = query.getAll('exclude').includes('CORRUPT') ? null : await whyCorrupt(context);
   const alarm = corrupt ?? (query.getAll('exclude').includes('NOSPACE') ? null : whyNoSpaceAlarm(context));
@@ -51,9 +51,9 @@ export function writeHealth({ successes, failures }: HealthContext['health'], ou
 /** One check of a probe. Resolves with the failure reason, or null if it passes. */
 type Check = (context: HealthContext) => Promise<string | null>;
 
-/** The probes and their checks, with etcd's names. `disk` is Polder's own. */
+/** The probes and their checks, with etcd's names. `disk` is specific to Polder. */
 const PROBES: Readonly<Record<string, Readonly<Record<string, Check>>>> = {
-  // A member without a quorum or under repair counts as alive, because a restart cures neither.
+  // A member that has no quorum or is repairing its store counts as alive, because a restart would not help.
   livez: { serializable_read: whyNotLive, disk: whyStalled },
   readyz: {
     serializable_read: whyNotServing,
@@ -70,7 +70,7 @@ export const PROBE_PATHS: readonly string[] = Object.entries(PROBES).flatMap(([n
 ]);
 
 /** Serves a path of `PROBE_PATHS`. As in etcd, `?exclude=CHECK` skips a check, and `?verbose` lists them all. */
-export async function probe(
+export async function serveProbe(
   path: string,
   { url = '' }: HttpRequest,
   response: HttpResponse,
@@ -125,7 +125,7 @@ async function whyNotLive(context: HealthContext): Promise<string | null> {
   return whyRepairing(context) === null ? whyUnreadable(context) : null;
 }
 
-/** Checks that a serializable read succeeds. */
+/** Returns why a serializable read fails, or null if it succeeds. */
 async function whyUnreadable({ store }: HealthContext): Promise<string | null> {
   try {
     await store.read({ type: 'range', key: new Uint8Array([0]), countOnly: true }, { serializable: true });
@@ -138,7 +138,7 @@ async function whyUnreadable({ store }: HealthContext): Promise<string | null> {
   }
 }
 
-/** A member serves clients only once it has caught up. */
+/** Returns why the member does not serve clients (it is repairing, catching up or unreadable), or null if it does. */
 async function whyNotServing(context: HealthContext): Promise<string | null> {
   return (
     whyRepairing(context) ?? (context.store.status().catchUp === 'underWay' ? CATCHING_UP : whyUnreadable(context))
@@ -177,14 +177,14 @@ export function buildStatus({ store, faults, registers }: HealthContext): Record
   const status = store.status();
   // As in etcd's MemberList, unauthenticated clients do not learn the members' addresses.
   const showsAddresses = store.refusal(FOR_USERS) === null;
-  const nameOf = (number: number): string | null =>
+  const findName = (number: number): string | null =>
     store.members().find((each) => each.number === number)?.name ?? null;
   return {
-    name: nameOf(status.member) ?? status.name,
+    name: findName(status.member) ?? status.name,
     id: status.member,
     role: status.role,
     term: status.term,
-    leader: nameOf(status.leader),
+    leader: findName(status.leader),
     commit: status.commitIndex,
     applied: status.appliedIndex,
     lastIndex: status.lastIndex,

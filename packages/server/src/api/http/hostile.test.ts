@@ -17,7 +17,7 @@ import { type ClientListener, startClientListener } from './listener.ts';
 
 const PUT = '/etcdserverpb.KV/Put';
 const RANGE = '/etcdserverpb.KV/Range';
-const LIMITS = { timeoutMs: 60_000 };
+const CALL_OPTIONS = { timeoutMs: 60_000 };
 
 let store: MemoryStore;
 let listener: ClientListener;
@@ -61,41 +61,41 @@ async function callForError(method: string, message: Uint8Array, timeoutMs = 500
 }
 
 async function expectStillServes(): Promise<void> {
-  const response = PutResponse.decode(await client.call(PUT, encodePut(bytes('k'), bytes('v')), LIMITS));
+  const response = PutResponse.decode(await client.call(PUT, encodePut(bytes('k'), bytes('v')), CALL_OPTIONS));
   expect(response.header?.revision).toBeGreaterThanOrEqual(2n);
 }
 
 describe('a request', () => {
-  test('over 1.5 MiB gets "request is too large"', async () => {
+  test('a request over 1.5 MiB gets "request is too large"', async () => {
     const message = encodePut(bytes('k'), new Uint8Array(1.5 * 1024 * 1024 + 1));
     expect(await callForError(PUT, message)).toEqual([3, 'etcdserver: request is too large']);
     await expectStillServes();
   });
 
-  test('over 2 MiB is rejected by its size before it is read', async () => {
+  test('a request over 2 MiB is rejected by its size before it is read', async () => {
     const message = encodePut(bytes('k'), new Uint8Array(3 * 1024 * 1024));
     const text = `grpc: received message larger than max (${message.length} vs. ${MAX_MESSAGE_BYTES})`;
     expect(await callForError(PUT, message)).toEqual([8, text]);
     await expectStillServes();
   });
 
-  test('that is not protobuf gets INTERNAL, and the connection stays open', async () => {
+  test('invalid protobuf gets INTERNAL, and the connection stays open', async () => {
     for (const message of [new Uint8Array([0xff]), new Uint8Array([0x0a, 0x7f, 1]), new Uint8Array(64).fill(0xff)]) {
-      const [code, text] = await callForError(PUT, message);
-      expect(code).toBe(GrpcCode.internal);
+      const [errorCodeOf, text] = await callForError(PUT, message);
+      expect(errorCodeOf).toBe(GrpcCode.internal);
       expect(text).toContain('error unmarshalling request');
     }
     await expectStillServes();
   });
 
-  test('with unknown fields is served as if they were missing', async () => {
+  test('unknown fields are ignored', async () => {
     // Field 1000 is a varint, and field 1001 has bytes.
     const unknown = [0xc0, 0x3e, 0x05, 0xca, 0x3e, 0x02, 0x68, 0x69];
     const message = new Uint8Array([...encodePut(bytes('k'), bytes('v')), ...unknown]);
-    expect(PutResponse.decode(await client.call(PUT, message, LIMITS)).header?.revision).toBe(2n);
+    expect(PutResponse.decode(await client.call(PUT, message, CALL_OPTIONS)).header?.revision).toBe(2n);
   });
 
-  test('with an empty key gets "key is not provided"', async () => {
+  test('an empty key gets "key is not provided"', async () => {
     expect(await callForError(PUT, encodePut(new Uint8Array(0), bytes('v')))).toEqual([
       3,
       'etcdserver: key is not provided',
@@ -103,24 +103,24 @@ describe('a request', () => {
     expect(await callForError(RANGE, new Uint8Array(0))).toEqual([3, 'etcdserver: key is not provided']);
   });
 
-  test('with a revision beyond 2^53 gets "future revision"', async () => {
+  test('a revision beyond 2^53 gets "future revision"', async () => {
     const request = { ...RangeRequest.decode(new Uint8Array(0)), key: bytes('k'), revision: 2n ** 62n };
     const text = 'etcdserver: mvcc: required revision is a future revision';
     expect(await callForError(RANGE, RangeRequest.encode(request).finish())).toEqual([11, text]);
   });
 
-  test('for a missing method gets UNIMPLEMENTED', async () => {
+  test('an unknown method gets UNIMPLEMENTED', async () => {
     expect((await callForError('/etcdserverpb.Auth/AuthEnable', new Uint8Array(0)))[0]).toBe(12);
     expect((await callForError('/__proto__', new Uint8Array(0)))[0]).toBe(12);
   });
 
-  test('that reads and exceeds its deadline gets DEADLINE_EXCEEDED', async () => {
+  test('a read that exceeds its deadline gets DEADLINE_EXCEEDED', async () => {
     store.stuck = true;
     const request = RangeRequest.encode({ ...RangeRequest.decode(new Uint8Array(0)), key: bytes('k') }).finish();
     expect((await callForError(RANGE, request, 50))[0]).toBe(GrpcCode.deadlineExceeded);
   });
 
-  test('with an unknown outcome gets "request timed out", never a claim that nothing happened (R23)', async () => {
+  test('an unknown outcome gets "request timed out", never a claim that nothing happened (R23)', async () => {
     store.failure = 'Unknown';
     expect(await callForError(PUT, encodePut(bytes('k'), bytes('v')))).toEqual([14, 'etcdserver: request timed out']);
   });
@@ -154,10 +154,10 @@ describe('a compressed request', () => {
   test('is served if its encoding is gzip', async () => {
     expect(await sendCompressed('gzip', gzipSync(encodePut(bytes('zipped'), bytes('v'))))).toEqual(['0', undefined]);
     const request = RangeRequest.encode({ ...RangeRequest.decode(new Uint8Array(0)), key: bytes('zipped') }).finish();
-    expect(RangeResponse.decode(await client.call(RANGE, request, LIMITS)).kvs).toHaveLength(1);
+    expect(RangeResponse.decode(await client.call(RANGE, request, CALL_OPTIONS)).kvs).toHaveLength(1);
   });
 
-  test('in another encoding is rejected with the list of supported ones', async () => {
+  test('is rejected with the list of supported encodings if its encoding is not gzip', async () => {
     expect(await sendCompressed('snappy', encodePut(bytes('k'), bytes('v')))).toEqual(['12', 'gzip']);
   });
 
@@ -183,7 +183,7 @@ describe('a frame', () => {
   });
 
   test('is rejected if it has an invalid flag, unexpected compression or an early end', () => {
-    const code = (act: () => unknown): number => {
+    const errorCodeOf = (act: () => unknown): number => {
       try {
         act();
       } catch (error) {
@@ -191,12 +191,12 @@ describe('a frame', () => {
       }
       return 0;
     };
-    expect(code(() => new FrameReader(9).push(new Uint8Array([7, 0, 0, 0, 0])))).toBe(GrpcCode.internal);
-    expect(code(() => new FrameReader(9).push(new Uint8Array([1, 0, 0, 0, 0])))).toBe(GrpcCode.unimplemented);
-    expect(code(() => new FrameReader(9).push(new Uint8Array([0, 0, 0, 0, 10])))).toBe(GrpcCode.resourceExhausted);
-    const cut = new FrameReader(9);
-    cut.push(new Uint8Array([0, 0, 0]));
-    expect(code(() => cut.end())).toBe(GrpcCode.internal);
+    expect(errorCodeOf(() => new FrameReader(9).push(new Uint8Array([7, 0, 0, 0, 0])))).toBe(GrpcCode.internal);
+    expect(errorCodeOf(() => new FrameReader(9).push(new Uint8Array([1, 0, 0, 0, 0])))).toBe(GrpcCode.unimplemented);
+    expect(errorCodeOf(() => new FrameReader(9).push(new Uint8Array([0, 0, 0, 0, 10])))).toBe(GrpcCode.resourceExhausted);
+    const truncatedReader = new FrameReader(9);
+    truncatedReader.push(new Uint8Array([0, 0, 0]));
+    expect(errorCodeOf(() => truncatedReader.end())).toBe(GrpcCode.internal);
   });
 });
 
@@ -241,7 +241,7 @@ test('a call that a closing server refuses is reported as never sent', async () 
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const refused = await GrpcClient.connect('127.0.0.1', (server.address() as AddressInfo).port, 5000);
-  const call = refused.call(PUT, encodePut(bytes('k'), bytes('v')), LIMITS);
+  const call = refused.call(PUT, encodePut(bytes('k'), bytes('v')), CALL_OPTIONS);
   await expect(call).rejects.toMatchObject({ code: GrpcCode.unavailable, neverSent: true });
   await refused.close();
   server.close();
@@ -249,52 +249,52 @@ test('a call that a closing server refuses is reported as never sent', async () 
 
 test('a call that a closing server interrupts has an unknown outcome', async () => {
   store.stuck = true;
-  const call = client.call(PUT, encodePut(bytes('k'), bytes('v')), LIMITS);
+  const call = client.call(PUT, encodePut(bytes('k'), bytes('v')), CALL_OPTIONS);
   const outcome = expect(call).rejects.toMatchObject({ code: GrpcCode.unavailable, neverSent: false });
   // A response on the same connection proves that the first call has arrived.
-  await client.call('/etcdserverpb.Maintenance/Status', new Uint8Array(0), LIMITS);
+  await client.call('/etcdserverpb.Maintenance/Status', new Uint8Array(0), CALL_OPTIONS);
   await listener.close();
   await outcome;
 });
 
 test('values are returned unchanged, whatever their bytes', async () => {
   const value = new Uint8Array(256).map((_, i) => i);
-  await client.call(PUT, encodePut(value, value), LIMITS);
+  await client.call(PUT, encodePut(value, value), CALL_OPTIONS);
   const request = RangeRequest.encode({ ...RangeRequest.decode(new Uint8Array(0)), key: value }).finish();
-  const { kvs } = RangeResponse.decode(await client.call(RANGE, request, LIMITS));
+  const { kvs } = RangeResponse.decode(await client.call(RANGE, request, CALL_OPTIONS));
   expect(kvs[0]?.value).toEqual(value);
 });
 
 test('reflection lists the services, and returns their files with all imports', async () => {
-  const ask = async (messageRequest: ServerReflectionRequest['messageRequest']) => {
+  const buildRequest = async (messageRequest: ServerReflectionRequest['messageRequest']) => {
     const message = ServerReflectionRequest.encode({ host: '', messageRequest }).finish();
     const method = '/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo';
-    return ServerReflectionResponse.decode(await client.call(method, message, LIMITS)).messageResponse;
+    return ServerReflectionResponse.decode(await client.call(method, message, CALL_OPTIONS)).messageResponse;
   };
-  const list = await ask({ $case: 'listServices', value: '' });
+  const list = await buildRequest({ $case: 'listServices', value: '' });
   const names = list?.$case === 'listServicesResponse' ? list.value.service.map(({ name }) => name) : [];
   expect(names).toContain('etcdserverpb.KV');
   expect(names).toContain('grpc.reflection.v1.ServerReflection');
-  const file = await ask({ $case: 'fileContainingSymbol', value: 'etcdserverpb.KV.Range' });
+  const file = await buildRequest({ $case: 'fileContainingSymbol', value: 'etcdserverpb.KV.Range' });
   expect(file?.$case === 'fileDescriptorResponse' ? file.value.fileDescriptorProto.length : 0).toBe(3);
-  expect((await ask({ $case: 'fileByFilename', value: 'nowhere.proto' }))?.$case).toBe('errorResponse');
+  expect((await buildRequest({ $case: 'fileByFilename', value: 'nowhere.proto' }))?.$case).toBe('errorResponse');
 });
 
 describe('a client that pipelines many HTTP/1.1 requests', () => {
-  const ask = (path: string): string => `GET ${path} HTTP/1.1\r\nhost: a\r\n\r\n`;
+  const buildRequest = (path: string): string => `GET ${path} HTTP/1.1\r\nhost: a\r\n\r\n`;
 
   test('gets the responses in order, and others are served in between', async () => {
     const COUNT = 50;
     let handled = 0;
     let handledBefore = COUNT;
     await listener.close();
-    const work = (): void => {
+    const busyWait = (): void => {
       // Send the other client's request before the first pipelined response.
-      if (handled++ === 0) quick.write(ask('/version'));
+      if (handled++ === 0) quick.write(buildRequest('/version'));
       for (const endMs = performance.now() + 5; performance.now() < endMs; );
     };
     const onBug = (error: unknown): void => void bugs.push(error);
-    listener = await startClientListener({ host: '127.0.0.1', port: 0, store, faults: null, onBug, metrics: [work] });
+    listener = await startClientListener({ host: '127.0.0.1', port: 0, store, faults: null, onBug, metrics: [busyWait] });
     const [slow, quick] = [connect(listener.port, '127.0.0.1'), connect(listener.port, '127.0.0.1')];
     await once(quick, 'connect');
     quick.once('data', () => {
@@ -304,7 +304,7 @@ describe('a client that pipelines many HTTP/1.1 requests', () => {
     slow.on('data', (chunk: Buffer) => {
       responses += chunk.toString();
     });
-    slow.write(ask('/metrics').repeat(COUNT) + ask('/version'));
+    slow.write(buildRequest('/metrics').repeat(COUNT) + buildRequest('/version'));
     await expect.poll(() => responses).toContain('"etcdserver"');
     expect(handled).toBe(COUNT);
     expect(responses.match(/HTTP\/1.1 200 OK/g)).toHaveLength(COUNT + 1);
@@ -318,7 +318,7 @@ describe('a client that pipelines many HTTP/1.1 requests', () => {
     socket.on('data', (chunk: Buffer) => {
       responses += chunk.toString();
     });
-    socket.write(ask('/version').repeat(1_500) + ask('/nowhere'));
+    socket.write(buildRequest('/version').repeat(1_500) + buildRequest('/nowhere'));
     const statuses = (): string[] => responses.match(/HTTP\/1.1 \d+/g) ?? [];
     await expect.poll(() => statuses().length).toBe(1_501);
     expect(statuses().slice(0, 1_000)).toEqual(Array.from({ length: 1_000 }, () => 'HTTP/1.1 200'));

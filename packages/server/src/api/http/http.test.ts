@@ -50,9 +50,9 @@ test('a member without a majority is unhealthy and not ready, but alive', async 
 
 test('probes list their checks, and leave out those that are excluded, as etcd does', async () => {
   const get = async (path: string): Promise<[number, string]> => {
-    const { status, text } = await fetch(url(path)).then(async (got) => ({
-      status: got.status,
-      text: await got.text(),
+    const { status, text } = await fetch(url(path)).then(async (response) => ({
+      status: response.status,
+      text: await response.text(),
     }));
     return [status, text];
   };
@@ -87,7 +87,7 @@ test('a member that rejects writes is ready but unhealthy, unless the client exc
   expect((await fetch(url('/livez'))).status).toBe(200);
 });
 
-test('a member that still catches up after its start is alive, but not ready', async () => {
+test('a member that is still catching up after its start is alive, but not ready', async () => {
   store.catchUp = 'underWay';
   expect((await fetch(url('/livez'))).status).toBe(200);
   const ready = await fetch(url('/readyz?exclude=linearizable_read'));
@@ -121,7 +121,7 @@ test('metrics have etcd’s names and measured values', async () => {
   expect(await (await fetch(url('/metrics'))).text()).toContain('\npolder_no_space 1\n');
 });
 
-test('the status describes the member and what it knows', async () => {
+test('/polder/status reports the member’s state and the cluster’s members', async () => {
   expect(await (await fetch(url('/polder/status'))).json()).toEqual({
     name: 'a',
     id: 1,
@@ -165,10 +165,10 @@ test('link rules are applied completely or not at all', async () => {
 });
 
 test('link rules are rejected if fault injection is off', async () => {
-  const unbreakable = await startClientListener({ ...LOOPBACK, store, faults: null, onBug: fail });
-  const response = await fetch(`http://127.0.0.1:${unbreakable.port}/polder/links`, { method: 'POST', body: '[]' });
+  const listenerWithoutFaults = await startClientListener({ ...LOOPBACK, store, faults: null, onBug: fail });
+  const response = await fetch(`http://127.0.0.1:${listenerWithoutFaults.port}/polder/links`, { method: 'POST', body: '[]' });
   expect(response.status).toBe(403);
-  await unbreakable.close();
+  await listenerWithoutFaults.close();
 });
 
 test('unknown paths get 404, and wrong methods 405', async () => {
@@ -222,8 +222,8 @@ test('a backup releases the store when its client disconnects', async () => {
 
 test('a backup ends and releases the store if its client stops reading', async () => {
   await fill();
-  const impatient = await startClientListener({ ...LOOPBACK, store, faults: null, onBug: fail, stallMs: 100 });
-  const socket = await startBackup(impatient.port);
+  const shortTimeoutListener = await startClientListener({ ...LOOPBACK, store, faults: null, onBug: fail, stallMs: 100 });
+  const socket = await startBackup(shortTimeoutListener.port);
   await expect.poll(() => store.snapshotsOpen).toBe(0);
   let bytes = 0;
   socket.on('data', (chunk: Buffer) => {
@@ -231,7 +231,7 @@ test('a backup ends and releases the store if its client stops reading', async (
   });
   await new Promise((resolve) => socket.once('close', resolve));
   expect(bytes).toBeLessThan(16 * 1024 * 1024);
-  await impatient.close();
+  await shortTimeoutListener.close();
 });
 
 test('a member that cannot create a backup says why, and reports no bug', async () => {

@@ -1,4 +1,4 @@
-/** The HTTP/1.1 connections of one port. */
+/** Serves the HTTP/1.1 connections of one port. */
 import type { IncomingMessage, Server } from 'node:http';
 import type { Socket } from 'node:net';
 import { send } from './bodies.ts';
@@ -16,7 +16,7 @@ const KEEP_ALIVE_MS = 24 * 3_600_000;
 const MAX_PIPELINED_REQUESTS = 1_000;
 const TOO_MANY_MESSAGE = 'Too many pipelined requests on one connection. Wait for some responses first.\n';
 
-/** Returns a server that does not listen itself. Sockets are passed to it with the event `connection`. */
+/** Returns a server that does not listen on a port. Pass sockets to it by emitting `connection`. */
 export function createHttp1Server(
   serve: (request: HttpRequest, response: HttpResponse) => void,
   stallMs: number,
@@ -46,12 +46,14 @@ export function createHttp1Server(
     queues.set(socket, queue);
     begin();
   });
-  // This server never listens itself. The event makes it enforce its time limits on slow clients.
+  // node:http starts enforcing its header and request timeouts only on this event, so emit it manually.
   server.emit('listening');
   return server;
 }
 
-/** Accepts a target such as `http://host/path`, whose host replaces the header (RFC 9112 §3.2.2). */
+/**
+ * Converts an absolute-form target such as `http://host/path`. Its host overrides the Host header (RFC 9112 §3.2.2).
+ */
 function toOriginForm(request: IncomingMessage): void {
   const [, host, rest = ''] = /^https?:\/\/(?:[^/?#]*@)?([^/?#@]+)([/?].*)?$/i.exec(request.url ?? '') ?? [];
   if (host === undefined) return;

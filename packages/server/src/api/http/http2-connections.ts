@@ -19,11 +19,11 @@ export class Http2Connections {
     const connection = new ServerConnection(socket, { serve: this.#serve, maxStreams: this.#maxStreams });
     this.#connections.add(connection);
     connection.once('close', () => this.#connections.delete(connection));
-    // Otherwise the connections of vanished clients would count towards the limit.
+    // Ping the client, so that dead connections are closed and do not count towards the connection limit.
     new KeepAlive(connection, SERVER_TIMING).hold();
   }
 
-  /** Accepts no more requests. Those in progress may finish. */
+  /** Stops accepting requests. Requests in flight may finish. */
   close(): void {
     for (const connection of this.#connections) connection.close();
   }

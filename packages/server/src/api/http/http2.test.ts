@@ -75,14 +75,14 @@ function begin(session: ClientHttp2Session, { method, path, headers = {} }: Test
   return stream;
 }
 
-async function overHttp2(session: ClientHttp2Session, testRequest: TestRequest): Promise<TestResponse> {
+async function sendOverHttp2(session: ClientHttp2Session, testRequest: TestRequest): Promise<TestResponse> {
   const stream = begin(session, testRequest);
   stream.end(testRequest.body);
   const [headers] = (await once(stream, 'response')) as [IncomingHttpHeaders];
   return { status: headers[':status'], headers, body: await readText(stream) };
 }
 
-async function overHttp1({ method, path, headers = {}, body }: TestRequest): Promise<TestResponse> {
+async function sendOverHttp1({ method, path, headers = {}, body }: TestRequest): Promise<TestResponse> {
   const request = requestHttp1({ host: '127.0.0.1', port: listener.port, method, path, headers, agent: false });
   request.end(body);
   const [response] = await once(request, 'response');
@@ -150,23 +150,23 @@ test('every path behaves the same over HTTP/2 and HTTP/1.1, including limits and
     const { host, ...headers } = testRequest.headers ?? {};
     const http2Request =
       host === undefined ? testRequest : { ...testRequest, headers: { ...headers, ':authority': host } };
-    const what = `${testRequest.method} ${testRequest.path} ${JSON.stringify(testRequest.headers)}`;
-    expect([what, normalize(await overHttp2(session, http2Request))]).toEqual([
-      what,
-      normalize(await overHttp1(testRequest)),
+    const label = `${testRequest.method} ${testRequest.path} ${JSON.stringify(testRequest.headers)}`;
+    expect([label, normalize(await sendOverHttp2(session, http2Request))]).toEqual([
+      label,
+      normalize(await sendOverHttp1(testRequest)),
     ]);
   }
-  expect((await overHttp2(session, get('/metrics'))).body).toContain('\netcd_server_has_leader 1\n');
+  expect((await sendOverHttp2(session, get('/metrics'))).body).toContain('\netcd_server_has_leader 1\n');
 });
 
 describe('over HTTP/2', () => {
   const WATCH = { create_request: { key: base64('key') } };
-  const streams = async (): Promise<string | undefined> => {
-    const { body } = await overHttp1(get('/metrics'));
+  const countWatchStreams = async (): Promise<string | undefined> => {
+    const { body } = await sendOverHttp1(get('/metrics'));
     return /^etcd_debugging_mvcc_watch_stream_total (\d+)$/m.exec(body)?.[1];
   };
 
-  test('a watch as JSON gets its events as they happen, and ends with its client', async () => {
+  test('a JSON watch streams its events, and ends when its client disconnects', async () => {
     const stream = begin(await open(), post('/v3/watch', ''));
     const responses = stream[Symbol.asyncIterator]() as AsyncIterator<Buffer>;
     stream.write(JSON.stringify(WATCH));
@@ -176,9 +176,9 @@ describe('over HTTP/2', () => {
     // The client can keep sending.
     stream.write(JSON.stringify({ cancel_request: { watch_id: 0 } }));
     expect(String((await responses.next()).value)).toContain('"canceled":true');
-    expect(await streams()).toBe('1');
+    expect(await countWatchStreams()).toBe('1');
     stream.close();
-    while ((await streams()) !== '0');
+    while ((await countWatchStreams()) !== '0');
   });
 
   test('a client that stops reading one response loses only that stream', async () => {
@@ -196,15 +196,15 @@ describe('over HTTP/2', () => {
     backup.resume();
     await closed;
     expect(backup.rstCode, 'the client knows that the backup is not complete').not.toBe(0);
-    expect((await overHttp2(session, get('/livez'))).status).toBe(200);
+    expect((await sendOverHttp2(session, get('/livez'))).status).toBe(200);
   });
 
   test('a backup is complete', async () => {
     for (let i = 0; i < 8; i++) {
       await store.propose({ type: 'put', key: utf8(`${i}`), value: new Uint8Array(1024 * 1024) });
     }
-    const { body } = await overHttp2(await open(), get('/polder/snapshot'));
-    expect(body).toHaveLength((await overHttp1(get('/polder/snapshot'))).body.length);
+    const { body } = await sendOverHttp2(await open(), get('/polder/snapshot'));
+    expect(body).toHaveLength((await sendOverHttp1(get('/polder/snapshot'))).body.length);
     expect(store.snapshotsOpen).toBe(0);
   });
 
@@ -222,16 +222,16 @@ describe('over HTTP/2', () => {
     await stop();
     await start({ maxConnections: MAX_CONNECTIONS });
     for (let i = 0; i < MAX_CONNECTIONS; i++) await open();
-    const rejected = await overHttp2(await open(), get('/polder/snapshot'));
+    const rejected = await sendOverHttp2(await open(), get('/polder/snapshot'));
     expect([rejected.status, rejected.body]).toEqual([503, expect.stringContaining('has reached its maximum')]);
     const session = await open();
-    expect((await overHttp2(session, get('/livez'))).status).toBe(200);
+    expect((await sendOverHttp2(session, get('/livez'))).status).toBe(200);
     // A connection beyond the limit closes after one request.
     if (!session.closed) await once(session, 'close');
   });
 });
 
-test('with TLS, a client that offers both protocols gets HTTP/2, and one that offers neither HTTP/1.1', async () => {
+test('with TLS, ALPN prefers HTTP/2, and a client without ALPN gets HTTP/1.1', async () => {
   await stop();
   const logger = { debug: () => undefined, info: () => undefined, warn: () => undefined };
   await start({ certificates: new Certificates(await authority.issue('server'), logger) });
@@ -248,5 +248,5 @@ test('with TLS, a client that offers both protocols gets HTTP/2, and one that of
   expect(await negotiate()).toBe(false);
   const session = connect(`https://127.0.0.1:${listener.port}`, { ca });
   sessions.push(session);
-  expect((await overHttp2(session, get('/version'))).body).toContain('etcdserver');
+  expect((await sendOverHttp2(session, get('/version'))).body).toContain('etcdserver');
 });

@@ -1,7 +1,7 @@
 import type { Server } from 'node:net';
 import { PolderError } from '@polder/core';
 
-/** Throws `PortInUse` or `CannotListen`. */
+/** Starts the server on this address. Throws `PortInUse` or `CannotListen`. */
 export function listen(server: Server, host: string, port: number): Promise<void> {
   return new Promise((resolve, reject) => {
     server.once('error', (cause: NodeJS.ErrnoException) => {

@@ -32,7 +32,7 @@ import { OPEN_PATHS, serveHttp } from './routes.ts';
 import { sniff } from './sniff.ts';
 import { type Serve, tlsAcceptor } from './tls-acceptor.ts';
 
-/** Idle time before TCP keep-alive probes start. HTTP/1.1 has no pings. */
+/** Idle time before TCP keep-alive probes start. They are needed because HTTP/1.1 has no pings. */
 const TCP_KEEP_ALIVE_MS = 15_000;
 const STALL_MS = 60_000;
 const CLOSE_GRACE_MS = 1000;
@@ -49,7 +49,7 @@ export interface ClientListenerOptions extends RequiredServices, Partial<Omit<Se
   readonly access?: Access | null;
   /** Disk usage of the store's files; null if the store is in memory. */
   readonly usage?: () => StorageUsage | null;
-  /** Further metrics that `/metrics` shows. */
+  /** Additional metrics to serve at `/metrics`. */
   readonly metrics?: readonly MetricSource[];
   /**
    * A plain HTTP response is aborted if the client reads nothing for this long (detected within twice this time).
@@ -70,7 +70,7 @@ export interface ClientListenerOptions extends RequiredServices, Partial<Omit<Se
   readonly maxConcurrentStreams?: number | undefined;
   /** Called with a log message when the limit of connections or of queued password checks is reached. */
   readonly onFull?: (message: string) => void;
-  /** Called with errors that no client can have caused. */
+  /** Called with unexpected errors, which indicate a server bug rather than a bad request. */
   readonly onBug: (error: unknown) => void;
 }
 
@@ -85,8 +85,8 @@ export async function startClientListener(options: ClientListenerOptions): Promi
   const { store, faults, membership = null, leases = null, registers = null, access = null } = options;
   const watches = new WatchService(options.watchProgressMs);
   const leaderGuard = new RequireLeaderGuard(() => store.status());
-  const createMethods = (given: Services): GrpcMethods =>
-    new Map(allMethods(given, access, watches).map((method) => leaderGuard.guard(method)));
+  const createMethods = (clientServices: Services): GrpcMethods =>
+    new Map(allMethods(clientServices, access, watches).map((method) => leaderGuard.guard(method)));
   const clients = new Clients(access, { store, faults, membership, leases, registers }, createMethods);
   const grpc = new GrpcMetrics(clients.nobody.methods);
   const metrics: MetricSource[] = [
@@ -110,7 +110,7 @@ export async function startClientListener(options: ClientListenerOptions): Promi
     else clients.of(httpRequester(request, options.certificates), (client) => respond(request, response, client));
   };
   const http = createHttp1Server(onRequest, stallMs);
-  // Health checks are served even beyond the limit. Other clients learn the reason, and connect to another member.
+  // Beyond the limit, only health checks are served. Other calls get UNAVAILABLE, so that clients fail over.
   const overLimitMethods = clients.rejectingMethods(limit.refusal, [HEALTH_CHECK]);
   const http2 = new Http2Connections((stream) => {
     if (!isGrpc(stream)) return onRequest(...adaptHttp2Stream(stream, stallMs));

@@ -67,7 +67,7 @@ async function perform(
   registers: RegistersClient,
   store: Store,
 ): Promise<object> {
-  // The replica itself rejects incompatible options.
+  // The register replica validates the combination of options.
   const options = { ...parseOptions(fields), signal } as object;
   if (path.endsWith('/range')) {
     const { entries, token, ...rest } = await registers.range(requireString(fields, 'prefix'), options);
@@ -109,20 +109,20 @@ function parse(json: string): Fields {
     const value: unknown = JSON.parse(json);
     if (typeof value === 'object' && value !== null) return value as Fields;
   } catch {}
-  throw invalid('the body is not a JSON object');
+  throw invalidRequestError('the body is not a JSON object');
 }
 
 function parseOptions(fields: Fields): object {
   const { level, degradeTo, timeoutMs, token, tag, limit, context } = fields;
   for (const each of [timeoutMs, limit]) {
-    if (each !== undefined && typeof each !== 'number') throw invalid('timeoutMs and limit must be numbers');
+    if (each !== undefined && typeof each !== 'number') throw invalidRequestError('timeoutMs and limit must be numbers');
   }
   for (const each of [token, tag, context]) {
     if (each !== undefined && typeof each !== 'string')
-      throw invalid('token, tag and context must be strings from an earlier response');
+      throw invalidRequestError('token, tag and context must be strings from an earlier response');
   }
-  const given = { level, degradeTo, timeoutMs, tag, limit };
-  const options = Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined));
+  const knownOptions = { level, degradeTo, timeoutMs, tag, limit };
+  const options = Object.fromEntries(Object.entries(knownOptions).filter(([, value]) => value !== undefined));
   return { ...options, ...decodeBase64Field('token', token), ...decodeBase64Field('context', context) };
 }
 
@@ -133,14 +133,14 @@ function decodeBase64Field(name: string, value: unknown): object {
 function requireString(fields: Fields, name: string): string {
   const value = fields[name];
   if (typeof value === 'string') return value;
-  throw invalid(`${name} must be a string`);
+  throw invalidRequestError(`${name} must be a string`);
 }
 
 function parseValue(fields: Fields): Uint8Array {
   const { value, valueBase64 } = fields;
   if (typeof value === 'string') return utf8(value);
   if (typeof valueBase64 === 'string') return new Uint8Array(Buffer.from(valueBase64, 'base64'));
-  throw invalid('value must be a string; for bytes, use valueBase64');
+  throw invalidRequestError('value must be a string; for bytes, use valueBase64');
 }
 
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
@@ -162,6 +162,6 @@ function base64(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString('base64');
 }
 
-function invalid(message: string): RegisterError {
+function invalidRequestError(message: string): RegisterError {
   return new RegisterError('InvalidRequest', 'notApplied', { message });
 }

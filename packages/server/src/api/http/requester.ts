@@ -1,4 +1,4 @@
-/** Collects what a request reveals about its sender, for gRPC and for plain HTTP. */
+/** Extracts the data needed to authenticate a gRPC or plain HTTP request. */
 import { timingSafeEqual } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { certificateProof, PROOF_HEADER } from '@polder/client/grpc/certificate-proof';
@@ -13,7 +13,7 @@ import { findMethod } from './gateway/paths.ts';
 /** Caches common names by connection, because reading a certificate takes as long as serving many requests. */
 const certificateNames = new WeakMap<ServerConnection, string | null>();
 
-/** Whether the name in a client's certificate is a user name. */
+/** The setting that decides whether a client certificate's common name is a user name. */
 type CertificateUsers = Pick<Certificates, 'nameUsers'> | null | undefined;
 
 export function grpcRequester({ connection, headers }: ServerStream, users: CertificateUsers): Requester {
@@ -26,8 +26,8 @@ export function grpcRequester({ connection, headers }: ServerStream, users: Cert
 }
 
 /**
- * Ignores certificates, as etcd does here, because a proxy presents the same certificate for all of its clients. The
- * exception is a client that proves that it is the TLS endpoint itself.
+ * Builds the requester of a plain HTTP request. As in etcd, certificates are ignored, because a proxy presents one
+ * certificate for all its clients. The exception is a client that proves that it is the TLS endpoint itself.
  */
 export function httpRequester(request: HttpRequest, users: CertificateUsers): Requester {
   const { headers, socket } = request;

@@ -13,7 +13,7 @@ import { type CorsRules, checkDnsRebinding, checkOrigin, handleCors, isHostAllow
 import { type HttpRequest, type HttpResponse, requestPath } from './exchange.ts';
 import { parseLinkRules } from './faults.ts';
 import type { GatewayContext } from './gateway/index.ts';
-import { buildStatus, type HealthContext, health, PROBE_PATHS, probe, writeHealth } from './health.ts';
+import { buildStatus, type HealthContext, serveHealth, PROBE_PATHS, serveProbe, writeHealth } from './health.ts';
 import { REGISTERS_PATHS, serveRegisters } from './registers-routes.ts';
 
 const HOST_NOT_ALLOWED =
@@ -21,7 +21,7 @@ const HOST_NOT_ALLOWED =
 
 export interface RouteContext extends GatewayContext, HealthContext {
   readonly metrics: readonly MetricSource[];
-  /** Why this client cannot be served now, or null. */
+  /** The error with which this client's requests are rejected, or null if it can be served. */
   readonly refusal: GrpcError | null;
   /** CORS rules: the web origins that may send requests. Default: none. */
   readonly pages?: CorsRules;
@@ -68,8 +68,8 @@ const HTTP_ERRORS: ReadonlyMap<number, readonly [status: number, code: string]> 
 ]);
 
 /**
- * Rejects a client that lacks permission, or whose user could not be determined. All clients of these routes can read
- * this format.
+ * Rejects a client that lacks permission or could not be authenticated, in a format that all clients of these routes
+ * parse.
  */
 function rejectClient(response: HttpResponse, error: GrpcError): void {
   if (error === STORE_DAMAGED) {
@@ -80,7 +80,7 @@ function rejectClient(response: HttpResponse, error: GrpcError): void {
 }
 
 function explainError({ code, message }: GrpcError): string {
-  // A client that sent a password has no token that could be invalid.
+  // "Invalid auth token" alone would mislead a client that sent a password.
   if (code === GrpcCode.unauthenticated) return `${message}, or a wrong name or password`;
   if (code !== GrpcCode.unavailable) return message;
   return 'This member has just started and does not know the users yet. Try again, or ask another member.';
@@ -109,11 +109,11 @@ async function route(request: HttpRequest, response: HttpResponse, context: Rout
     request.resume();
     throw context.refusal;
   }
-  if (PROBE_PATHS.includes(path)) return probe(path, request, response, context);
+  if (PROBE_PATHS.includes(path)) return serveProbe(path, request, response, context);
   if (REGISTERS_PATHS.has(path)) return serveRegisters(path, request, response, context);
   switch (path) {
     case '/health':
-      return health(request, response, context);
+      return serveHealth(request, response, context);
     case '/metrics':
       return send(
         response,
@@ -150,8 +150,8 @@ const KNOWN_PATHS = new Set([
 ]);
 
 /**
- * Streams a backup of this member's current state. The last bytes say whether it is complete. Backpressure keeps only a
- * small part in memory.
+ * Streams a backup of this member's current state, with backpressure. Its trailing bytes let the client detect
+ * truncation.
  */
 async function serveSnapshot(request: HttpRequest, response: HttpResponse, { store }: RouteContext): Promise<void> {
   const refusal = checkDnsRebinding(

@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { ServerConnection } from './connection.ts';
 import { ErrorCode, Flag, FRAME_HEADER_BYTES, FrameType, MAX_FRAME_BYTES } from './frames.ts';
 import { encodeHeaders } from './hpack.ts';
-import { frame, headers, NOTHING, PREFACE, RawClient, settings } from './raw-client.test-support.ts';
+import { frame, headers, EMPTY, PREFACE, RawClient, settings } from './raw-client.test-support.ts';
 
 const MAX_BLOCK_BYTES = 1024 * 1024;
 
@@ -36,7 +36,7 @@ const LARGE_FIELD = encodeHeaders({ large: 'x'.repeat(MAX_FRAME_BYTES - 100) });
 
 test.each([
   ['large', LARGE_FIELD],
-  ['empty', NOTHING],
+  ['empty', EMPTY],
 ])('a header block of %s frames that exceeds 1 MiB ends the connection', async (_, field) => {
   expect(await sendHeaderBlock(field, MAX_BLOCK_BYTES)).toEqual({
     type: FrameType.goAway,
@@ -50,5 +50,5 @@ test('a smaller block with too many headers ends only its stream', async () => {
 });
 
 test('a request with a few empty frames is served', async () => {
-  expect(await sendHeaderBlock(NOTHING, 100)).toEqual({ type: FrameType.headers });
+  expect(await sendHeaderBlock(EMPTY, 100)).toEqual({ type: FrameType.headers });
 });

@@ -36,10 +36,12 @@ interface Field {
   readonly type: 'pseudo' | 'regular' | 'malformed';
 }
 
-/** SETTINGS_MAX_HEADER_LIST_SIZE, which counts `FIELD_OVERHEAD_BYTES` for each field. */
+/** The advertised SETTINGS_MAX_HEADER_LIST_SIZE. Each field counts with `FIELD_OVERHEAD_BYTES` extra bytes. */
 export const MAX_HEADER_LIST_BYTES = 64 * 1024;
 
-/** Decodes all headers of one connection, in their order, because each block may refer to earlier ones. */
+/**
+ * Decodes the header blocks of one connection. They must be passed in order, because each may refer to earlier ones.
+ */
 export class HeaderDecoder {
   /** The dynamic table, oldest field first. */
   #fields: Field[] = [];
@@ -49,8 +51,8 @@ export class HeaderDecoder {
   #offset = 0;
 
   /**
-   * Returns an `ErrorCode` for a stream error: the headers are too large or malformed. Throws an `Http2Error` if the
-   * compression state is broken.
+   * Decodes a header block. If the headers are too large or malformed, returns the `ErrorCode` of the stream error
+   * instead. Throws an `Http2Error` if the compression state is broken.
    */
   decode(block: Uint8Array): IncomingHttpHeaders | number {
     this.#block = block;
@@ -66,10 +68,10 @@ export class HeaderDecoder {
       // A few bytes can refer to a large field many times. Beyond the limit, decode only to keep the table in sync.
       if (bytes > MAX_HEADER_LIST_BYTES) continue;
       const { name, value, type } = field;
-      const earlier = headers[name];
+      const previousValue = headers[name];
       if (type === 'regular') hasRegular = true;
-      else if (type === 'malformed' || hasRegular || earlier !== undefined) isMalformed = true;
-      headers[name] = earlier === undefined ? value : `${earlier}, ${value}`;
+      else if (type === 'malformed' || hasRegular || previousValue !== undefined) isMalformed = true;
+      headers[name] = previousValue === undefined ? value : `${previousValue}, ${value}`;
     }
     if (bytes > MAX_HEADER_LIST_BYTES) return ErrorCode.enhanceYourCalm;
     return isMalformed ? ErrorCode.protocol : headers;
@@ -86,8 +88,8 @@ export class HeaderDecoder {
     }
     if (first < 0x20) return this.#readLiteral(4);
     const maxBytes = this.#readInteger(5);
-    if (isAfterField) throw malformed('the table changes its size between two fields');
-    if (maxBytes > TABLE_BYTES) throw malformed('the table is larger than allowed');
+    if (isAfterField) throw compressionError('the table changes its size between two fields');
+    if (maxBytes > TABLE_BYTES) throw compressionError('the table is larger than allowed');
     this.#maxBytes = maxBytes;
     this.#evict();
     return null;
@@ -107,7 +109,7 @@ export class HeaderDecoder {
   #fieldAt(index: number): Field {
     const dynamic = index - STATIC_TABLE.length;
     const field = dynamic > 0 ? this.#fields[this.#fields.length - dynamic] : STATIC_TABLE[index - 1];
-    if (field === undefined) throw malformed(`there is no field ${index}`);
+    if (field === undefined) throw compressionError(`there is no field ${index}`);
     return field;
   }
 
@@ -131,14 +133,14 @@ export class HeaderDecoder {
     for (let scale = 1; ; scale *= 128) {
       const byte = this.#readByte();
       value += (byte & 0x7f) * scale;
-      if (value > INTEGER_MAX) throw malformed('a number is too large');
+      if (value > INTEGER_MAX) throw compressionError('a number is too large');
       if (byte < 0x80) return value;
     }
   }
 
   #readByte(): number {
     const byte = this.#block[this.#offset++];
-    if (byte === undefined) throw malformed('it ends too early');
+    if (byte === undefined) throw compressionError('it ends too early');
     return byte;
   }
 
@@ -146,7 +148,7 @@ export class HeaderDecoder {
     const isHuffman = ((this.#block[this.#offset] ?? 0) & 0x80) !== 0;
     const length = this.#readInteger(7);
     const bytes = this.#block.subarray(this.#offset, this.#offset + length);
-    if (bytes.length < length) throw malformed('it ends too early');
+    if (bytes.length < length) throw compressionError('it ends too early');
     this.#offset += length;
     return isHuffman ? decodeHuffman(bytes) : Buffer.from(bytes.buffer, bytes.byteOffset, length).toString('latin1');
   }
@@ -156,7 +158,7 @@ function createField(name: string, value: string): Field {
   return { name, value, type: classifyField(name, value) };
 }
 
-/** RFC 9113 §8.2. */
+/** Validates a field by the rules of RFC 9113 §8.2. */
 function classifyField(name: string, value: string): Field['type'] {
   if (hasLineBreakOrNul(value)) return 'malformed';
   if (name.startsWith(':')) return PSEUDO_FIELDS.has(name) ? 'pseudo' : 'malformed';
@@ -184,8 +186,8 @@ function fieldSize({ name, value }: Field): number {
   return name.length + value.length + FIELD_OVERHEAD_BYTES;
 }
 
-function malformed(why: string): Http2Error {
-  return new Http2Error(ErrorCode.compression, `a header block is malformed: ${why}`);
+function compressionError(reason: string): Http2Error {
+  return new Http2Error(ErrorCode.compression, `a header block is malformed: ${reason}`);
 }
 
 /** Encodes headers without the table and without Huffman code, so that the result is the same on every connection. */

@@ -2,7 +2,7 @@
 import { ErrorCode, Http2Error } from './frames.ts';
 
 const MAX_BITS = 30;
-/** The length of each byte's code, as a digit in base 36. The code is canonical, so the lengths define it. */
+/** The code length of each byte value, as one base-36 digit each. The code is canonical, so the lengths define it. */
 const LENGTHS =
   'dnsssssssoussussssssssusssssssss6aacd68baa8b8666555666666678f6ca' +
   'd67777777777777777777777878djde6f56565666577666567655677777fbeds' +

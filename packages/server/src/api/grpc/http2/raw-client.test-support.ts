@@ -5,10 +5,10 @@ import { encodeHeaders } from './hpack.ts';
 import type { StreamReader } from './stream.ts';
 
 export const PREFACE = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n');
-export const NOTHING = new Uint8Array(0);
+export const EMPTY = new Uint8Array(0);
 export const REQUEST = encodeHeaders({ ':method': 'POST', ':path': '/', ':scheme': 'http', ':authority': 'a' });
 
-export const frame = (type: number, flags: number, stream: number, payload: Uint8Array = NOTHING): Buffer =>
+export const frame = (type: number, flags: number, stream: number, payload: Uint8Array = EMPTY): Buffer =>
   encodeFrame({ type, flags, stream }, payload);
 export const headers = (stream: number, flags: number = Flag.endHeaders, block: Uint8Array = REQUEST): Buffer =>
   frame(FrameType.headers, flags, stream, block);

@@ -19,7 +19,10 @@ export interface StreamReader {
 
 const EMPTY: Uint8Array = new Uint8Array(0);
 
-/** Buffers received bytes for the reader. They are copied, because a client may send each byte in its own frame. */
+/**
+ * Buffers received bytes for the reader. It copies them into one array, because a client may send each byte in its own
+ * frame.
+ */
 class ReceiveBuffer {
   #bytes = EMPTY;
   #start = 0;
@@ -52,7 +55,7 @@ class ReceiveBuffer {
   }
 }
 
-/** One request and its response. */
+/** An HTTP/2 stream: one request and its response. */
 export class ServerStream {
   readonly id: number;
   readonly headers: IncomingHttpHeaders;
@@ -77,7 +80,7 @@ export class ServerStream {
   #unsent: Uint8Array[] = [];
   /** The trailers, or null until the response has been ended. */
   #trailers: Uint8Array | null = null;
-  #owesDrain = false;
+  #needsDrain = false;
 
   constructor(connection: ServerConnection, id: number, headers: IncomingHttpHeaders) {
     this.connection = connection;
@@ -162,24 +165,26 @@ export class ServerStream {
 
   // ── the response ─────────────────────────────────────────────────────────────────────────────────────
 
-  /** `headers` is the result of `encodeHeaders`. */
+  /** Sends the response headers, which must be encoded by `encodeHeaders`. */
   respond(headers: Uint8Array): void {
     if (this.isClosed) return;
     this.hasResponded = true;
     this.connection.sendHeaders(this.id, headers, false);
   }
 
-  /** Returns false if the client is slow. Then `onDrain` follows. */
+  /**
+   * Writes response data. Returns false to signal backpressure, in which case the reader's `onDrain` is called later.
+   */
   write(bytes: Uint8Array): boolean {
     if (this.isClosed) return false;
     if (bytes.length > 0) this.#unsent.push(bytes);
-    this.#owesDrain = !this.#send();
-    return !this.#owesDrain;
+    this.#needsDrain = !this.#send();
+    return !this.#needsDrain;
   }
 
   /**
-   * Ends the response once flow control has let all of it through. Without `respond`, the trailers are its only
-   * headers. Plain HTTP has no trailers.
+   * Ends the response once all buffered data has been sent. If `respond` was not called, this is a Trailers-Only
+   * response. Plain HTTP responses pass no trailers.
    */
   end(trailers = EMPTY): void {
     if (this.isClosed) return;
@@ -205,12 +210,12 @@ export class ServerStream {
   continue(): void {
     if (!this.#send()) return;
     if (this.#trailers !== null) return this.#finish(this.#trailers);
-    if (!this.#owesDrain) return;
-    this.#owesDrain = false;
+    if (!this.#needsDrain) return;
+    this.#needsDrain = false;
     this.#reader?.onDrain();
   }
 
-  /** Sends what the windows and the connection allow. Returns whether that was everything. */
+  /** Sends as much as flow control and the connection allow. Returns true if nothing is left unsent. */
   #send(): boolean {
     const { connection } = this;
     while (this.#unsent.length > 0) {

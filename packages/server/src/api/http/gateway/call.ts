@@ -12,7 +12,7 @@ import type { HttpRequest, HttpResponse } from '../exchange.ts';
 import { readJsonObjects } from './json-objects.ts';
 import type { JsonMessages } from './messages.ts';
 
-/** See `http1-server.ts` for why this is not an import. */
+/** Avoids the startup cost of importing node:http (see `http1-server.ts`). */
 const { STATUS_CODES } = process.getBuiltinModule('node:http');
 
 /** Size limit of a JSON request, as a multiple of the gRPC limit: base64 adds a third, and field names add a little. */
@@ -92,8 +92,8 @@ export class JsonCall {
   }
 
   /**
-   * Converts a long response in chunks. After a failure in the middle, the only way to signal it is to break the
-   * connection.
+   * Converts and sends a long response in chunks. A failure after the first chunk can only be signalled by aborting the
+   * response.
    */
   async #sendPieces(result: LongResponse): Promise<void> {
     this.#onEnded = () => result.close();
@@ -106,7 +106,7 @@ export class JsonCall {
         if (this.#ended) break;
         this.#writeHeadOnce();
         if (!response.write(text.next(piece))) await waitForDrain(response);
-        // Converting a piece takes several milliseconds.
+        // Yield to the event loop, because converting a piece takes several milliseconds.
         await nextTurn();
       }
       if (this.#ended) return void response.destroy();
@@ -118,7 +118,7 @@ export class JsonCall {
     }
   }
 
-  /** An empty body is a request with default values. */
+  /** Reads the JSON request of a unary call. An empty body counts as `{}`. */
   async #readSingleRequest(): Promise<string> {
     for await (const json of readJsonObjects(this.#request, JSON_SIZE_FACTOR * this.#maxMessageBytes)) return json;
     return '{}';
@@ -178,7 +178,7 @@ export class JsonCall {
     if (!this.#response.headersSent) this.#response.writeHead(200, { 'content-type': 'application/json' });
   }
 
-  /** Ends the call with an error. Later ends of the same call are ignored. */
+  /** Ends the call with an error. Does nothing if the call has already ended. */
   #fail(error: unknown): void {
     if (this.#ended) return;
     // The client disconnected before its request was complete, so no response can be sent.
@@ -229,6 +229,6 @@ async function nextWholeMessage(result: LongResponse): Promise<Uint8Array | null
 
 /** Converts HTTP headers to gRPC metadata. For example, `Grpc-Metadata-Hasleader` becomes `hasleader`. */
 function toMetadata(headers: IncomingHttpHeaders): IncomingHttpHeaders {
-  const given = Object.entries(headers).map(([name, value]) => [name.replace(/^grpc-metadata-/, ''), value]);
-  return Object.fromEntries(given) as IncomingHttpHeaders;
+  const entries = Object.entries(headers).map(([name, value]) => [name.replace(/^grpc-metadata-/, ''), value]);
+  return Object.fromEntries(entries) as IncomingHttpHeaders;
 }

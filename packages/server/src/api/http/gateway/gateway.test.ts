@@ -25,14 +25,14 @@ describe('the JSON gateway', () => {
     }
   });
 
-  test.skipIf(!isEtcdInstalled)('is compared with responses that a real etcd gives', async () => {
+  test.skipIf(!isEtcdInstalled)('the recorded responses match those of a real etcd', async () => {
     expect(await askEtcd(gatewayFacts)).toEqual(ETCD_GATEWAY_FACTS);
   });
 
   test('has a path for every method of etcd’s API that a member serves', () => {
     const names = etcdMethods(new MemoryStore(), {} as never, {} as never).map(([name]) => name);
     const missing = names.filter((name) => !name.startsWith('/grpc.') && !gatewayMethods().has(name));
-    // etcd has no path for it either.
+    // etcd has no gateway path for RangeStream either.
     expect(missing).toEqual(['/etcdserverpb.KV/RangeStream']);
   });
 
@@ -43,7 +43,7 @@ describe('the JSON gateway', () => {
   });
 });
 
-describe('a client that', () => {
+describe('misbehaving and failing clients of the JSON gateway', () => {
   let store: MemoryStore;
   let listener: ClientListener;
   let bugs: unknown[];
@@ -71,9 +71,9 @@ describe('a client that', () => {
   const put = (key: string, value: Uint8Array): Promise<unknown> =>
     store.propose({ type: 'put', key: utf8(key), value });
 
-  test('sends an invalid request gets an error, and nothing changes', async () => {
-    const deep = `${'{"success":[{"request_txn":'.repeat(10_000)}{}${'}]}'.repeat(10_000)}`;
-    const wrong = [
+  test('an invalid request gets an error and changes nothing', async () => {
+    const deeplyNested = `${'{"success":[{"request_txn":'.repeat(10_000)}{}${'}]}'.repeat(10_000)}`;
+    const invalidRequests = [
       '{',
       '[]',
       '{"key":}',
@@ -84,16 +84,16 @@ describe('a client that', () => {
       { key: 'Zg==', lease: 1.5 },
       { key: 'Zg==', prev_kv: 'yes' },
     ];
-    for (const request of wrong) {
+    for (const request of invalidRequests) {
       const response = await post('/v3/kv/put', request);
       expect([response.status, await response.json()]).toMatchObject([400, { code: 3 }]);
     }
-    expect((await post('/v3/kv/txn', deep)).status).toBe(400);
+    expect((await post('/v3/kv/txn', deeplyNested)).status).toBe(400);
     expect((await post('/v3/kv/txn', { compare: [{ key: 'Zg==', target: 'CREAT' }] })).status).toBe(400);
     expect(store.status().revision).toBe(1);
   });
 
-  test('sends too much is rejected as with gRPC, and keeps its connection', async () => {
+  test('an oversized request is rejected as over gRPC, and the connection stays open', async () => {
     const value = (bytes: number): string => Buffer.alloc(bytes).toString('base64');
     const large = await post('/v3/kv/put', { key: 'Zg==', value: value(1.6 * 1024 * 1024) });
     expect(await large.json()).toMatchObject({ code: 3, error: 'etcdserver: request is too large' });
@@ -111,7 +111,7 @@ describe('a client that', () => {
     socket.destroy();
   });
 
-  test('is a web page is rejected, because any visitor’s browser could reach the store', async () => {
+  test('a request from a web page is rejected, because any visitor’s browser could reach the store', async () => {
     const response = await post(
       '/v3/kv/put',
       { key: 'Zg==' },
@@ -121,7 +121,7 @@ describe('a client that', () => {
     expect(store.status().revision).toBe(1);
   });
 
-  test('has a deadline gets an error when it passes, on a stream as the last line', async () => {
+  test('an expired deadline gets an error, which a stream sends as its last line', async () => {
     const headers = { 'grpc-timeout': '50m' };
     const lines = (await (await post('/v3/watch', { create_request: ALL }, headers)).text()).split('\n');
     expect(lines[0]).toContain('"created":true');
@@ -132,13 +132,13 @@ describe('a client that', () => {
     expect((await post('/v3/kv/range', { key: 'Zg==' }, { 'grpc-timeout': 'soon' })).status).toBe(400);
   });
 
-  test('requires a leader gets an error if there is none', async () => {
+  test('a request that requires a leader gets an error if there is none', async () => {
     store.failure = 'NoLeader';
     const response = await post('/v3/watch', { create_request: ALL }, { 'grpc-metadata-hasleader': 'true' });
     expect([response.status, await response.json()]).toMatchObject([503, { error: 'etcdserver: no leader' }]);
   });
 
-  test('never reads its stream uses no memory, and its watch ends with the connection', async () => {
+  test('an unread watch stream buffers a bounded amount, and ends with the connection', async () => {
     const socket = connect(listener.port, '127.0.0.1');
     const body = JSON.stringify({ create_request: ALL });
     socket.write(`POST /v3/watch HTTP/1.1\r\nhost: a\r\ncontent-length: ${body.length}\r\n\r\n${body}`);

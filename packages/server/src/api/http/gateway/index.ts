@@ -1,7 +1,4 @@
-/**
- * etcd's API as JSON, at the paths of grpc-gateway. It is loaded with the first such request, because few members need
- * it.
- */
+/** The JSON gateway: etcd's API at the paths of grpc-gateway. It is loaded lazily, because few members need it. */
 import { GrpcCode } from '@polder/client/grpc/status';
 import type { GrpcMeter, GrpcMethods } from '../../grpc/server.ts';
 import { send } from '../bodies.ts';

@@ -1,7 +1,7 @@
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import { decodeStrictUtf8 } from '../../../base/unicode.ts';
 import type { HttpRequest } from '../exchange.ts';
-import { malformed } from './json-request.ts';
+import { invalidArgumentError } from './json-request.ts';
 
 const [QUOTE, BACKSLASH, OPEN, CLOSE] = [0x22, 0x5c, 0x7b, 0x7d];
 const SPACES = [0x20, 0x09, 0x0a, 0x0d];
@@ -14,8 +14,7 @@ const VALUE_DELIMITERS = [OPEN, 0x5b, 0x2c];
 const MAX_VALUES = 50_000;
 
 /**
- * Splits a stream of bytes into its JSON objects, with or without space between them. `JSON.parse` checks their
- * content.
+ * Splits a byte stream into JSON objects, with or without whitespace between them. `JSON.parse` validates them later.
  */
 export class JsonSplitter {
   readonly #maxBytes: number;
@@ -30,7 +29,9 @@ export class JsonSplitter {
     this.#maxBytes = maxBytes;
   }
 
-  /** Throws a GrpcError at the first value that is not an object or is too large. */
+  /**
+   * Consumes a chunk and yields each completed object. Throws a GrpcError if a value is not an object or is too large.
+   */
   *push(chunk: Uint8Array): Generator<string, void, void> {
     let start = 0;
     for (let at = 0; at < chunk.length; at++) {
@@ -47,7 +48,7 @@ export class JsonSplitter {
   }
 
   end(): void {
-    if (this.#bufferedBytes > 0) throw malformed('unexpected EOF');
+    if (this.#bufferedBytes > 0) throw invalidArgumentError('unexpected EOF');
   }
 
   /** Advances the parser by one byte. Returns whether that byte ends an object. */
@@ -57,9 +58,9 @@ export class JsonSplitter {
       this.#isEscaped = byte === BACKSLASH && !this.#isEscaped;
       return false;
     }
-    if (this.#depth === 0 && byte !== OPEN) throw malformed('a request must be a JSON object');
+    if (this.#depth === 0 && byte !== OPEN) throw invalidArgumentError('a request must be a JSON object');
     if (byte === QUOTE) this.#inString = true;
-    if (VALUE_DELIMITERS.includes(byte) && ++this.#values > MAX_VALUES) throw tooLarge(`${MAX_VALUES} values`);
+    if (VALUE_DELIMITERS.includes(byte) && ++this.#values > MAX_VALUES) throw tooLargeError(`${MAX_VALUES} values`);
     if (byte === OPEN) this.#depth++;
     if (byte !== CLOSE) return false;
     this.#depth--;
@@ -69,7 +70,7 @@ export class JsonSplitter {
   #buffer(bytes: Uint8Array): void {
     if (bytes.length === 0) return;
     this.#bufferedBytes += bytes.length;
-    if (this.#bufferedBytes > this.#maxBytes) throw tooLarge(`${this.#maxBytes} bytes`);
+    if (this.#bufferedBytes > this.#maxBytes) throw tooLargeError(`${this.#maxBytes} bytes`);
     this.#buffered.push(bytes);
   }
 
@@ -78,14 +79,14 @@ export class JsonSplitter {
     this.#buffered = [];
     this.#bufferedBytes = 0;
     this.#values = 0;
-    if (json === null) throw malformed('the request is not valid UTF-8');
+    if (json === null) throw invalidArgumentError('the request is not valid UTF-8');
     return json;
   }
 }
 
 /**
- * Yields the JSON objects of a request. It leaves the connection open when the reader stops, because a response
- * follows.
+ * Yields the JSON objects in a request body. Stopping early does not destroy the request, so a response can still be
+ * sent.
  */
 export async function* readJsonObjects(request: HttpRequest, maxBytes: number): AsyncGenerator<string, void, void> {
   const splitter = new JsonSplitter(maxBytes);
@@ -95,6 +96,6 @@ export async function* readJsonObjects(request: HttpRequest, maxBytes: number): 
   splitter.end();
 }
 
-function tooLarge(limit: string): GrpcError {
+function tooLargeError(limit: string): GrpcError {
   return new GrpcError(GrpcCode.resourceExhausted, `a request may have at most ${limit} of JSON`);
 }

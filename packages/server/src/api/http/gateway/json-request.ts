@@ -19,7 +19,10 @@ const NOT_INTEGERS: readonly ScalarType[] = [
   ScalarType.DOUBLE,
 ];
 
-/** A number as the client wrote it, because ids do not fit into a double and some clients send them without quotes. */
+/**
+ * The source text of a JSON number. It is kept because 64-bit ids do not fit into a double, and some clients do not
+ * quote them.
+ */
 class NumberLiteral {
   readonly source: string;
 
@@ -28,7 +31,7 @@ class NumberLiteral {
   }
 }
 
-/** TypeScript does not know yet that JSON.parse passes the source text of numbers. */
+/** `JSON.parse` with the reviver's `context.source` argument, which TypeScript's types still lack. */
 const parseWithSource = JSON.parse as (
   json: string,
   revive: (key: string, value: unknown, context: { readonly source: string }) => unknown,
@@ -36,14 +39,16 @@ const parseWithSource = JSON.parse as (
 
 /** Returns the request in the canonical form that `fromJson` reads correctly. Throws a GrpcError. */
 export function parseRequest(type: DescMessage, json: string): JsonValue {
-  return canonicalMessage(type, parse(json));
+  return canonicalizeMessage(type, parse(json));
 }
 
-export function malformed(text: string): GrpcError {
+export function invalidArgumentError(text: string): GrpcError {
   return new GrpcError(GrpcCode.invalidArgument, text);
 }
 
-/** Prefixes each name with a serial number and a colon, because `JSON.parse` keeps only the last of equal names. */
+/**
+ * Parses JSON with each field name prefixed by a serial number and a colon, so that duplicate fields remain detectable.
+ */
 function parse(json: string): unknown {
   let isValid = true;
   let serial = 0;
@@ -58,16 +63,16 @@ function parse(json: string): unknown {
     });
     if (isValid) return value;
   } catch {
-    throw malformed('the request is not valid JSON');
+    throw invalidArgumentError('the request is not valid JSON');
   }
-  throw malformed('a string in the request is not valid Unicode');
+  throw invalidArgumentError('a string in the request is not valid Unicode');
 }
 
 /**
  * Drops unknown fields, as etcd ignores them. The library could do that too, but would then also ignore misspelt enum
  * values. A value of the wrong JSON type is left for the library to reject.
  */
-function canonicalMessage(type: DescMessage, json: unknown): JsonValue {
+function canonicalizeMessage(type: DescMessage, json: unknown): JsonValue {
   if (json instanceof NumberLiteral) return Number(json.source);
   if (json === null || typeof json !== 'object' || Array.isArray(json)) return json as JsonValue;
   const fields = new Map<string, JsonValue>();
@@ -75,32 +80,32 @@ function canonicalMessage(type: DescMessage, json: unknown): JsonValue {
     const name = numbered.slice(numbered.indexOf(':') + 1);
     const field = type.fields.find((each) => each.name === name || each.jsonName === name);
     if (field === undefined) continue;
-    if (fields.has(field.name)) throw malformed(`${qualifiedName(field)} occurs twice`);
-    const convert = (each: unknown): JsonValue => canonicalValue(field, each);
+    if (fields.has(field.name)) throw invalidArgumentError(`${qualifiedName(field)} occurs twice`);
+    const convert = (each: unknown): JsonValue => canonicalizeValue(field, each);
     fields.set(field.name, Array.isArray(value) ? value.map(convert) : convert(value));
   }
   return Object.fromEntries(fields);
 }
 
-function canonicalValue(field: DescField, json: unknown): JsonValue {
+function canonicalizeValue(field: DescField, json: unknown): JsonValue {
   const { message, scalar } = field;
-  if (message !== undefined) return canonicalMessage(message, json);
+  if (message !== undefined) return canonicalizeMessage(message, json);
   const isInteger = scalar !== undefined && !NOT_INTEGERS.includes(scalar);
-  if (json instanceof NumberLiteral) return isInteger ? canonicalInteger(field, json.source) : Number(json.source);
+  if (json instanceof NumberLiteral) return isInteger ? canonicalizeInteger(field, json.source) : Number(json.source);
   if (typeof json !== 'string') return json as JsonValue;
-  if (scalar === ScalarType.BYTES) return canonicalBase64(field, json);
-  return isInteger ? canonicalInteger(field, json) : json;
+  if (scalar === ScalarType.BYTES) return canonicalizeBase64(field, json);
+  return isInteger ? canonicalizeInteger(field, json) : json;
 }
 
 /** Accepts any JSON number whose value is whole, such as `1.0` and `1e3`, and converts it without rounding. */
-function canonicalInteger(field: DescField, text: string): string {
+function canonicalizeInteger(field: DescField, text: string): string {
   const [, sign, whole, fraction = '', exponent = '0'] = NUMBER.exec(text) ?? [];
-  if (whole === undefined) throw wrongType(field);
+  if (whole === undefined) throw wrongTypeError(field);
   const digits = `${whole}${fraction}`;
   const first = digits.search(/[1-9]/);
   if (first === -1) return '0';
   const point = whole.length + Number(exponent);
-  if (point <= first || point - first > MAX_DIGITS || /[1-9]/.test(digits.slice(point))) throw wrongType(field);
+  if (point <= first || point - first > MAX_DIGITS || /[1-9]/.test(digits.slice(point))) throw wrongTypeError(field);
   return `${sign}${digits.slice(first, point).padEnd(point - first, '0')}`;
 }
 
@@ -108,12 +113,12 @@ function canonicalInteger(field: DescField, text: string): string {
  * Accepts the standard or the URL-safe alphabet, with full padding or none. As in Go, line breaks are skipped, but
  * count towards the length that decides whether padding is required.
  */
-function canonicalBase64(field: DescField, text: string): string {
+function canonicalizeBase64(field: DescField, text: string): string {
   const joined = text.replace(/[\r\n]/g, '');
   const isPadded = text.length % 4 === 0;
   const digits = isPadded ? joined.slice(0, joined.length - paddingLength(joined)) : joined;
   const hasValidLength = isPadded ? joined.length % 4 === 0 : joined.length % 4 !== 1;
-  if (!hasValidLength || (/[^A-Za-z0-9+/]/.test(digits) && /[^\w-]/.test(digits))) throw wrongType(field);
+  if (!hasValidLength || (/[^A-Za-z0-9+/]/.test(digits) && /[^\w-]/.test(digits))) throw wrongTypeError(field);
   return digits;
 }
 
@@ -122,9 +127,9 @@ function paddingLength(base64: string): number {
   return base64.endsWith('=') ? 1 : 0;
 }
 
-/** The message never quotes the value, which may be a password. */
-function wrongType(field: DescField): GrpcError {
-  return malformed(`${qualifiedName(field)} has a value of the wrong type`);
+/** Creates the error for an invalid value. It never quotes the value, which may be a password. */
+function wrongTypeError(field: DescField): GrpcError {
+  return invalidArgumentError(`${qualifiedName(field)} has a value of the wrong type`);
 }
 
 function qualifiedName({ parent, name }: DescField): string {

@@ -3,7 +3,7 @@ import { create, createFileRegistry, fromBinary, fromJson, type JsonValue, toBin
 import { FileDescriptorProtoSchema, FileDescriptorSetSchema } from '@bufbuild/protobuf/wkt';
 import { defined } from '@polder/core';
 import { descriptors } from '../../../generated/descriptors.ts';
-import { malformed, parseRequest } from './json-request.ts';
+import { invalidArgumentError, parseRequest } from './json-request.ts';
 
 const file = descriptors.map(({ base64 }) => fromBinary(FileDescriptorProtoSchema, Buffer.from(base64, 'base64')));
 const registry = createFileRegistry(create(FileDescriptorSetSchema, { file }));
@@ -23,7 +23,7 @@ export interface JsonPieces {
   end(): string;
 }
 
-/** `path` names a method, such as `/etcdserverpb.KV/Range`. */
+/** Creates the JSON converters of a method. `path` is the method's path, such as `/etcdserverpb.KV/Range`. */
 export function createJsonMessages(path: string): JsonMessages {
   const [, service = '', name = ''] = path.split('/');
   const method = registry.getService(service)?.methods.find((each) => each.name === name);
@@ -34,7 +34,7 @@ export function createJsonMessages(path: string): JsonMessages {
       try {
         return toBinary(input, fromJson(input, value));
       } catch (cause) {
-        throw malformed(describeDecodeError(cause));
+        throw invalidArgumentError(describeDecodeError(cause));
       }
     },
     response: (message) => stringify(toJson(output, fromBinary(output, message), { useProtoFieldName: true })),
@@ -80,8 +80,8 @@ class JsonObjectWriter implements JsonPieces {
 }
 
 /**
- * Returns only the position of a JSON error. The parser's message quotes the input, which may be a password, and
- * clients log messages.
+ * Returns a message that names only the invalid field. The parser's own message quotes the input, which may be a
+ * password that clients would then log.
  */
 function describeDecodeError(cause: unknown): string {
   const [, field] =
