@@ -53,7 +53,7 @@ export function writeStoreMetrics(store: Store, usage: StorageUsage | null, out:
   out.gauge('etcd_debugging_mvcc_compact_revision', 'The revision of the last compaction.', status.compactRevision);
 }
 
-/** Each member executes all writes, and the reads of its own clients. */
+/** Writes the operation counters. Each member counts all writes, but only the reads of its own clients. */
 export function writeOperationMetrics(counts: OperationCounts, out: Exposition): void {
   out.counter('etcd_mvcc_range_total', 'Ranges read.', counts.range);
   out.counter('etcd_mvcc_put_total', 'Puts executed.', counts.put);

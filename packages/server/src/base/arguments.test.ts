@@ -31,7 +31,7 @@ describe('starting a member', () => {
     }
   });
 
-  it('fails in the same way for a state machine', async () => {
+  it('fails for unknown or missing options of startReplicated too', async () => {
     const stateMachine = () => ({ apply: () => 0, snapshot: () => 0, restore: () => {}, view: () => 0 });
     const options = { stateMachine, verifyDeterminsm: true } as unknown as ReplicatedOptions<
       string,
@@ -40,35 +40,35 @@ describe('starting a member', () => {
       number
     >;
     await expect(startReplicated(options)).rejects.toMatchObject({ message: /perhaps verifyDeterminism is meant/ });
-    const none = {} as unknown as typeof options;
-    await expect(startReplicated(none)).rejects.toMatchObject({ message: /options lacks stateMachine/ });
+    const emptyOptions = {} as unknown as typeof options;
+    await expect(startReplicated(emptyOptions)).rejects.toMatchObject({ message: /options lacks stateMachine/ });
   });
 });
 
 describe('deepClone', () => {
   it('shares no mutable part with the original, even with cycles', () => {
     const bytes = Buffer.from('abc');
-    const given = {
+    const original = {
       bytes,
       list: [{ bytes }],
       map: new Map([['key', { bytes }]]),
       set: new Set([1]),
       self: null as unknown,
     };
-    given.self = given;
-    const copy = deepClone(given);
+    original.self = original;
+    const copy = deepClone(original);
     bytes.fill(0);
-    given.list.pop();
+    original.list.pop();
     expect([copy.bytes, copy.list[0]?.bytes, copy.map.get('key')?.bytes].map(String)).toEqual(
       Array(3).fill('97,98,99'),
     );
     expect(copy.self).toBe(copy);
     expect(copy.set).toEqual(new Set([1]));
     const state = { at: new Date(5), counts: Float64Array.of(1.5) };
-    const own = deepClone(state);
+    const clonedState = deepClone(state);
     state.at.setTime(0);
     state.counts.fill(0);
-    expect(own).toEqual({ at: new Date(5), counts: Float64Array.of(1.5) });
+    expect(clonedState).toEqual({ at: new Date(5), counts: Float64Array.of(1.5) });
   });
 
   it('keeps values that cannot be copied', () => {

@@ -11,14 +11,15 @@ export const CHANNELS = {
   /** Membership requests that are relayed to the leader. */
   relay: 4,
   /**
-   * Greetings, exchanged by host/membership/admission.ts. The handshake's hello frame says whether a greeting follows
-   * immediately. A greeting is also the response to a process that probes which member listens at this address.
+   * Greetings: the cluster identity and state that peers exchange after connecting (host/membership/admission.ts). The
+   * handshake's hello frame says whether one follows immediately. A greeting also answers a probe for the member at an
+   * address.
    */
   greetings: 5,
   alarms: 6,
   /** State hashes, exchanged by the store or by a replicated state machine. A member runs only one of the two. */
   hashes: 7,
-  /** The store's query whether authentication is disabled. */
+  /** Queries and replies about whether authentication is disabled (api/auth/start-guard.ts). */
   authState: 8,
   /** Forwarded calls and the write lock of replicated SQLite. State-machine version 0 used channel 8 for these. */
   sqlite: 9,

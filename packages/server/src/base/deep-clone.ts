@@ -15,7 +15,7 @@ export function deepClone<Value>(value: Value): Value {
   return clone(value, new Map()) as Value;
 }
 
-/** `copies` maps visited objects to their clones, which handles cycles. */
+/** Clones recursively. `copies` maps visited objects to their clones, which handles cycles. */
 function clone(value: unknown, copies: Map<object, unknown>): unknown {
   if (typeof value !== 'object' || value === null) return value;
   if (ArrayBuffer.isView(value)) return cloneView(value);

@@ -2,7 +2,10 @@
 import { PolderError, type Rejection } from '@polder/core';
 import type { MemberAddresses } from './member-addresses.ts';
 
-/** `notApplied`: it certainly had no effect. `unknown`: it may have taken effect, or may do so later (zoo rule R23). */
+/**
+ * `notApplied`: the operation certainly had no effect. `unknown`: it may have taken effect, or may do so later (rule
+ * R23).
+ */
 export type ErrorOutcome = 'notApplied' | 'unknown';
 
 export class OperationError extends PolderError {
@@ -79,7 +82,7 @@ export function timeoutError(): OperationError {
   );
 }
 
-/** `hasStarted` says whether the operation had already started, and so may have taken effect. */
+/** Returns the error for an aborted operation. If `hasStarted` is true, its outcome is unknown. */
 export function abortError(signal: AbortSignal, hasStarted: boolean): OperationError {
   const message = hasStarted
     ? 'The operation was aborted. It may or may not take effect. Read the data before you try again.'
@@ -90,11 +93,11 @@ export function abortError(signal: AbortSignal, hasStarted: boolean): OperationE
   });
 }
 
-/** `why` is the error that stopped the member, or null if it was closed. */
-export function stoppedInFlightError(why: Error | null): OperationError {
-  const reason = why === null ? '' : ` (${why.message})`;
+/** Returns the error for an operation in flight when the member stopped. `cause` is null after a normal close. */
+export function stoppedInFlightError(cause: Error | null): OperationError {
+  const reason = cause === null ? '' : ` (${cause.message})`;
   const message = `This member stopped${reason}. The operation may or may not take effect. Read the data at another member before you try again.`;
-  return new OperationError('Unknown', 'unknown', message, why === null ? undefined : { cause: why });
+  return new OperationError('Unknown', 'unknown', message, cause === null ? undefined : { cause });
 }
 
 /** Converts an error for a read. A read has no effect, so its outcome is never `unknown`. */
@@ -113,8 +116,8 @@ export function stoppingError(): OperationError {
 }
 
 /** Returns the error for a member that cannot be the target of an operation. */
-export function invalidTargetError(code: string, what: string): OperationError {
-  return new OperationError(code, 'notApplied', `${what}. Name another member that is running.`);
+export function invalidTargetError(code: string, problem: string): OperationError {
+  return new OperationError(code, 'notApplied', `${problem}. Name another member that is running.`);
 }
 
 export function asError(error: unknown): Error {

@@ -7,7 +7,7 @@ export interface ListenAddress {
   readonly port: number;
 }
 
-/** Returns null if the string is not such a URL. */
+/** Returns null if the string is not a valid listen URL. */
 export function parseListenUrl(url: string): ListenAddress | null {
   const [, scheme = '', host = '', port] = /^(https?):\/\/(\[[\da-fA-F:.]+\]|[^/?#@:]+):(\d{1,5})\/?$/.exec(url) ?? [];
   if (port === undefined || Number(port) > 65_535) return null;

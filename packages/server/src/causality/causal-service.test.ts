@@ -18,14 +18,14 @@ async function serve(listener: RequestListener): Promise<string> {
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-test('logs events from the listeners of a request body', async () => {
+test('logs events from inside the event listeners of a request body', async () => {
   const url = await serve((request, response) => {
     request.resume().on('end', () => response.end(logEvent('charged')?.text));
   });
   expect(await (await fetch(url, { method: 'POST', body: 'x'.repeat(200_000) })).text()).toBe('charged');
 });
 
-test('sends headers that a listener gives as pairs', async () => {
+test('sends headers that a handler passes as name-value pairs', async () => {
   const pairs = [
     ['x-tag', 'a'],
     ['x-tag', 'b'],

@@ -27,7 +27,7 @@ const OPTIONS = fields<CausalServiceOptions>(
 );
 
 export interface CausalServiceOptions {
-  /** Name of the process in the log. It must be new for each start; see `EventRecorderOptions`. */
+  /** Name of the process in the log. It must be unique for each start of the process; see `EventRecorderOptions`. */
   readonly process: string;
   /** Path of a new ShiViz file, which `polder trace` can read. */
   readonly file: string;
@@ -42,18 +42,18 @@ export interface CausalCounters {
   readonly forgottenPasts: number;
 }
 
-const current = new AsyncLocalStorage<CausalService>();
+const currentService = new AsyncLocalStorage<CausalService>();
 
 /**
  * Logs an event for the service whose request is being handled. Outside of a request it logs nothing and returns null.
  */
 export function logEvent(text: string, details?: EventDetails): LoggedEvent | null {
-  return current.getStore()?.log(text, details) ?? null;
+  return currentService.getStore()?.log(text, details) ?? null;
 }
 
 /** Calls `fetch` for the service whose request is being handled. Outside of a request it is the normal `fetch`. */
 export function causalFetch(input: string | URL | Request, init?: RequestInit): Promise<Response> {
-  const service = current.getStore();
+  const service = currentService.getStore();
   return service === undefined ? fetch(input, init) : service.fetch(input, init);
 }
 
@@ -77,7 +77,7 @@ export class CausalService {
     return { malformedClocks: this.#malformedClocks, forgottenPasts: this.#forgottenPasts };
   }
 
-  /** The error that stopped the log, or null. After it nothing is logged and no clocks are sent. */
+  /** The error that stopped logging, or null. After such an error, nothing is logged and no clocks are sent. */
   get failure(): unknown {
     return this.#failure;
   }
@@ -92,7 +92,7 @@ export class CausalService {
   /** Runs code outside any request, such as a timer callback, so that `logEvent` and `causalFetch` use this service. */
   run<Result>(action: () => Result): Result {
     checkArgument(FUNCTION, action, 'action', "service.run(() => logEvent('starts'))");
-    return current.run(this, action);
+    return currentService.run(this, action);
   }
 
   /** Wraps the listener of `http.createServer` or of a framework. Query strings are not logged. */
@@ -102,12 +102,12 @@ export class CausalService {
       const name = `${request.method ?? 'GET'} ${(request.url ?? '/').split('?', 1)[0]}`;
       this.#receive(request.headers, name);
       this.#injectClockOnWriteHead(response, name);
-      // Node emits a body's events in the context of the connection, not in that of the listener that waits for them.
+      // Node emits body events in the connection's async context, so rebind them to this service.
       for (const stream of [request, response] as EventEmitter[]) {
         const emit = stream.emit.bind(stream);
-        stream.emit = (event: string | symbol, ...args: unknown[]) => current.run(this, () => emit(event, ...args));
+        stream.emit = (event: string | symbol, ...args: unknown[]) => currentService.run(this, () => emit(event, ...args));
       }
-      current.run(this, () => listener(request, response));
+      currentService.run(this, () => listener(request, response));
     };
   }
 
@@ -156,7 +156,7 @@ export class CausalService {
           for (const [header, value] of this.#clockHeaders(sent.clock, new Headers()))
             response.setHeader(header, value);
       }
-      // After `setHeader`, Node takes a list of headers only in its flat form, not as pairs.
+      // Once `setHeader` was called, Node accepts a header list only as a flat array, not as pairs.
       return writeHead(
         ...parameters.map((each) => (Array.isArray(each) && Array.isArray(each[0]) ? each.flat() : each)),
       );
@@ -164,8 +164,8 @@ export class CausalService {
   }
 
   /**
-   * Returns no header if the clock is too large for one. The receiver then misses causal edges, but records no false
-   * ones.
+   * Returns the headers that carry the clock, or none if it is too large. The receiver then misses causal edges, but
+   * records no false ones.
    */
   #clockHeaders(clock: VectorClock, existing: Headers): [string, string][] {
     const headers: Record<string, string> = {};

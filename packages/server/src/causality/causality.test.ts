@@ -33,11 +33,11 @@ beforeEach(() => {
 afterEach(async () => {
   vi.restoreAllMocks();
   syncBuiltinESMExports();
-  for (const service of services) service.close();
+  for (const createService of services) createService.close();
   await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve).closeAllConnections())));
 });
 
-function service(process: string, options: Partial<CausalServiceOptions> = {}): CausalService {
+function createService(process: string, options: Partial<CausalServiceOptions> = {}): CausalService {
   const created = new CausalService({ process, file: join(directory, `${process}.log`), ...options });
   services.push(created);
   return created;
@@ -50,8 +50,8 @@ async function serve(listener: RequestListener): Promise<string> {
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-/** Returns the files of all processes, concatenated. */
-function log(...processes: string[]): EventLog {
+/** Parses the concatenated log files of these processes. */
+function readLog(...processes: string[]): EventLog {
   const [trace] = readShiViz(
     processes.map((process) => readFileSync(join(directory, `${process}.log`), 'utf8')).join(''),
   );
@@ -68,7 +68,7 @@ const eventTexts = (events: EventLog, process: string): string[] =>
 test.each(['header', 'baggage'] as const)(
   'a request through two services is one causal chain, with clocks in a %s',
   async (propagation) => {
-    const [orders, stock] = [service('orders', { propagation }), service('stock', { propagation })];
+    const [orders, stock] = [createService('orders', { propagation }), createService('stock', { propagation })];
     const stockUrl = await serve(
       stock.handle((_request, response) => {
         logEvent('reserves', { key: 'order 17' });
@@ -90,7 +90,7 @@ test.each(['header', 'baggage'] as const)(
     const fetched = await fetch(`${ordersUrl}/buy`, { method: 'POST' });
     expect([fetched.status, fetched.headers.get('x-done')]).toEqual([201, 'yes']);
     expect(fetched.headers.get(propagation === 'header' ? 'polder-clock' : 'baggage')).toContain('orders:5|stock:3');
-    const events = log('orders', 'stock');
+    const events = readLog('orders', 'stock');
     expect(eventTexts(events, 'orders')).toEqual([
       'receive POST /buy',
       'send POST stock/reserve',
@@ -105,7 +105,7 @@ test.each(['header', 'baggage'] as const)(
 );
 
 test('simultaneous requests log to the service that handles them, with correct clocks', async () => {
-  const [a, b] = [service('a'), service('b')];
+  const [a, b] = [createService('a'), createService('b')];
   const bUrl = await serve(
     b.handle(
       (request, response) =>
@@ -124,7 +124,7 @@ test('simultaneous requests log to the service that handles them, with correct c
     }),
   );
   await Promise.all(Array.from({ length: 30 }, (_, i) => fetch(`${aUrl}/${i}`)));
-  const events = log('a', 'b');
+  const events = readLog('a', 'b');
   expect(eventTexts(events, 'a').filter((text) => text.startsWith('local is back')).length).toBe(30);
   expect(eventTexts(events, 'b').filter((text) => text.startsWith('local works on')).length).toBe(30);
   expect(events.size).toBe(30 * 8);
@@ -134,30 +134,30 @@ test('outside of a request nothing is logged, unless the service runs the code',
   expect(logEvent('nobody hears')).toBeNull();
   const url = await serve((_request, response) => void response.end('plain'));
   expect(await (await causalFetch(url)).text()).toBe('plain');
-  const timer = service('timer');
+  const timer = createService('timer');
   timer.run(() => logEvent('ticks'));
-  expect(eventTexts(log('timer'), 'timer')).toEqual(['local ticks']);
+  expect(eventTexts(readLog('timer'), 'timer')).toEqual(['local ticks']);
 });
 
 test('an unreadable clock, or one from before a restart, is counted and otherwise ignored', async () => {
-  const stock = service('stock');
+  const stock = createService('stock');
   const url = await serve(stock.handle((_request, response) => void response.end('fine')));
   for (const clock of ['nonsense', 'stock:99|orders:3', 'a:1|'.repeat(2500)]) {
     expect((await fetch(url, { headers: { 'polder-clock': clock } })).status).toBe(200);
   }
   expect(stock.counters).toEqual({ malformedClocks: 2, forgottenPasts: 1 });
-  expect(log('stock').size).toBe(6);
+  expect(readLog('stock').size).toBe(6);
 });
 
 test('a request without a response fails as with fetch, and is logged as sent', async () => {
-  const orders = service('orders');
+  const orders = createService('orders');
   const url = await serve((request) => void request.socket.destroy());
   await expect(orders.fetch(url)).rejects.toThrow('fetch failed');
-  expect(eventTexts(log('orders'), 'orders')).toEqual(['send GET stock/']);
+  expect(eventTexts(readLog('orders'), 'orders')).toEqual(['send GET stock/']);
 });
 
 test('a log that cannot be written stops permanently and reports why, while the service continues', async () => {
-  const stock = service('stock');
+  const stock = createService('stock');
   expect(stock.log('starts')).not.toBeNull();
   disk.full = true;
   const url = await serve(stock.handle((_request, response) => void response.end('fine')));
@@ -168,11 +168,11 @@ test('a log that cannot be written stops permanently and reports why, while the 
   // Half a line may have been written, which would make later lines unreadable.
   disk.full = false;
   expect(stock.log('goes on')).toBeNull();
-  expect(eventTexts(log('stock'), 'stock')).toEqual(['local starts']);
+  expect(eventTexts(readLog('stock'), 'stock')).toEqual(['local starts']);
 });
 
 test('headers are sent once, and nothing is written after `close`', async () => {
-  const stock = service('stock');
+  const stock = createService('stock');
   const url = await serve(
     stock.handle((_request, response) => {
       response.writeHead(200);
@@ -181,7 +181,7 @@ test('headers are sent once, and nothing is written after `close`', async () => 
     }),
   );
   expect((await fetch(url)).status).toBe(200);
-  expect(eventTexts(log('stock'), 'stock')).toEqual(['receive GET /', 'send 200 GET /']);
+  expect(eventTexts(readLog('stock'), 'stock')).toEqual(['receive GET /', 'send 200 GET /']);
   stock.close();
   const before = disk.writes;
   expect(stock.log('too late')).toBeNull();
@@ -193,8 +193,8 @@ test('headers are sent once, and nothing is written after `close`', async () => 
 test('the file of an earlier start is never extended (G6)', () => {
   const file = join(directory, 'orders.log');
   writeFileSync(file, 'precious');
-  expect(() => service('orders')).toThrow(expect.objectContaining({ code: 'EventLogExists' }));
+  expect(() => createService('orders')).toThrow(expect.objectContaining({ code: 'EventLogExists' }));
   expect(readFileSync(file, 'utf8')).toBe('precious');
-  expect(() => service('two words')).toThrow(expect.objectContaining({ code: 'InvalidProcessName' }));
+  expect(() => createService('two words')).toThrow(expect.objectContaining({ code: 'InvalidProcessName' }));
   expect(existsSync(join(directory, 'two words.log'))).toBe(false);
 });

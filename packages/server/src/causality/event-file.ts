@@ -10,7 +10,10 @@ export class EventFile {
   readonly #descriptor: number;
   #isOpen = true;
 
-  /** Throws `EventLogExists`. A restarted process resets its clock, so it cannot append to its old file. */
+  /**
+   * Creates the file, or throws `EventLogExists`. A restarted process resets its clock, so it cannot append to its old
+   * file.
+   */
   constructor(path: string) {
     try {
       // Events contain key names, which may be confidential.

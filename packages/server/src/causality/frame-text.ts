@@ -1,4 +1,4 @@
-/** Describes frames between members in a few words. */
+/** Returns a short description of a peer frame for the event log. */
 import { ByteReader, type MemberProtocol, PolderError } from '@polder/core';
 import { type RegisterMessage, readRegisterMessage } from '@polder/core/registers';
 import { CHANNELS } from '../base/channels.ts';

@@ -1,4 +1,6 @@
-/** Event logs of real members. Together they form one valid log, in which each event follows its causes. */
+/**
+ * Tests the event logs of real members. Merged, they must form one valid log in which each event follows its causes.
+ */
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { type EventLog, readShiViz } from '@polder/core/clocks';
@@ -61,9 +63,9 @@ function findAll(log: EventLog, text: RegExp): number[] {
 test('the merged log of three members is valid: votes precede each election, and an election each commit', async () => {
   const members = await loopbackMembers(3);
   const started = await Promise.all(members.map(({ name }) => start(members, name)));
-  const [one, other] = started;
-  await one?.put('k', 'v');
-  const written = await one?.registers.write('r', 'v', { level: 'causal', token: new Uint8Array(0) });
+  const [first, other] = started;
+  await first?.put('k', 'v');
+  const written = await first?.registers.write('r', 'v', { level: 'causal', token: new Uint8Array(0) });
   // Once another member has read the write, its send event is in the log.
   await other?.registers.read('r', { level: 'causal', token: written?.token ?? new Uint8Array(0) });
   // Each member must have joined before one of them may stop.
@@ -73,7 +75,7 @@ test('the merged log of three members is valid: votes precede each election, and
   await leader?.close({ handOver: false });
   const others = started.filter((member) => member !== leader);
   await others[0]?.put('k', 'w');
-  // A read proves that the member knows the commit.
+  // A linearizable read ensures that each member has learned of the commit.
   await Promise.all(others.map((member) => member.get('k')));
   await stopAll();
   const log = mergeLogs();
@@ -97,11 +99,11 @@ test('the merged log of three members is valid: votes precede each election, and
 
 test('members with and without a log form one cluster, and each start has its own process name', async () => {
   const members = await loopbackMembers(2);
-  const [one] = await Promise.all([start(members, 'm1'), startWithoutLog(members, 'm2')]);
-  await one?.put('k', 'v');
-  await one?.close({ handOver: false });
-  const again = await start(members, 'm1');
-  await again.put('k', 'w');
+  const [first] = await Promise.all([start(members, 'm1'), startWithoutLog(members, 'm2')]);
+  await first?.put('k', 'v');
+  await first?.close({ handOver: false });
+  const restarted = await start(members, 'm1');
+  await restarted.put('k', 'w');
   await stopAll();
   const log = mergeLogs();
   expect(log.processes.toSorted()).toEqual(['m1', 'm1#2']);
@@ -129,11 +131,11 @@ async function startWithoutLog(members: readonly MemberAddresses[], name: string
 test('a full log ends with a note and stays valid, while the member continues', async () => {
   const members = await loopbackMembers(2);
   const maxBytes = 4_000;
-  const [one] = await Promise.all([
+  const [first] = await Promise.all([
     start(members, 'm1', { eventLog: { file: logPath('m1'), maxBytes } }),
     start(members, 'm2'),
   ]);
-  for (let n = 0; n < 20; n++) await one?.put('k', `${n}`);
+  for (let n = 0; n < 20; n++) await first?.put('k', `${n}`);
   await stopAll();
   expect(statSync(logPath('m1')).size).toBeLessThan(2 * maxBytes);
   expect(eventTexts(mergeLogs(), 'm1').at(-1)).toBe('the log is full: it ends here');

@@ -23,8 +23,8 @@ const FLUSH_MS = 100;
 
 export interface EventLogOptions {
   /**
-   * If the file exists, FILE-2, FILE-3 and so on are used. Each incarnation resets its clock, so it needs its own file
-   * and process name.
+   * Path of the log. If it exists, FILE-2, FILE-3 and so on are used, because each incarnation resets its clock and so
+   * needs its own file and process name.
    */
   readonly file: string;
   /** Maximum size of the log. When it is reached, logging stops and the member continues. Default: 64 MiB. */
@@ -58,7 +58,7 @@ export class MemberEventLog {
   #ended = false;
   #lastStatus: { role: DriverStatus['role']; commitIndex: number } = { role: 'follower', commitIndex: 0 };
 
-  /** Throws the error of opening the file. */
+  /** Opens the log. Throws if the file cannot be created. */
   constructor(options: MemberEventLogOptions) {
     const { file, start } = findUnusedFile(options.file);
     const name = start === 1 ? options.member : `${options.member}#${start}`;
@@ -95,7 +95,9 @@ export class MemberEventLog {
     );
   }
 
-  /** Logs status changes after a tick, before the tick's messages are sent. */
+  /**
+   * Logs changes of role and commit index. It is called after each driver tick, before that tick's messages are sent.
+   */
   observe(): void {
     if (this.#ended) return;
     const { role, term, commitIndex } = this.#options.status();
@@ -137,8 +139,8 @@ export class MemberEventLog {
       if (this.#timer === null) this.#timer = setTimeout(() => this.#flush(), FLUSH_MS).unref();
       return event;
     } catch (error) {
-      // The clock may have too many processes, or refer to another file's incarnation. Logging must not break the
-      // member.
+      // The clock may have too many processes, or refer to an earlier incarnation of this member. Logging must not
+      // break the member.
       this.#fail(error);
       return null;
     }

@@ -9,10 +9,12 @@ import type { ServerStream } from '../grpc/http2/stream.ts';
 import { isGrpc } from '../grpc/server.ts';
 import { type SniffedProtocol, sniff } from './sniff.ts';
 
-/** Serves a connection, with HTTP/2 or else HTTP/1.1. */
+/** Serves a connection with HTTP/2 if `isHttp2` is true, and with HTTP/1.1 otherwise. */
 export type Serve = (socket: Socket, isHttp2: boolean) => void;
 
-/** In order of preference: proxies and some libraries offer both, and send gRPC over the one that is chosen. */
+/**
+ * ALPN protocols in order of preference. HTTP/2 is first, because proxies offer both and send gRPC over the chosen one.
+ */
 const PROTOCOLS = ['h2', 'http/1.1'];
 const HANDSHAKE_TIMEOUT_MS = 10_000;
 /** How long a client without TLS may take to read the explanation. */
@@ -31,7 +33,7 @@ export function tlsAcceptor(certificates: Certificates, serve: Serve): (socket: 
     });
 }
 
-/** gRPC clients do not retry after this status, so they show its message. */
+/** The response to a plaintext gRPC call. Clients do not retry FAILED_PRECONDITION, so users see the message. */
 const GRPC_REJECTION = encodeHeaders({
   ':status': 200,
   'content-type': 'application/grpc',

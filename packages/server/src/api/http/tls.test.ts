@@ -14,7 +14,7 @@ import { Certificates, type TlsFiles } from '../../transport/tls/certificates.ts
 import { type ClientListener, startClientListener } from './listener.ts';
 
 const STATUS = '/etcdserverpb.Maintenance/Status';
-const NOTHING = new Uint8Array(0);
+const EMPTY = new Uint8Array(0);
 
 let directory: string;
 let authority: TestAuthority;
@@ -59,23 +59,23 @@ async function listen(files: TlsFiles | null, healthUrls: readonly string[] = []
   return listener.port;
 }
 
-const text = (path: string): string => readFileSync(path, 'utf8');
+const readPem = (path: string): string => readFileSync(path, 'utf8');
 
 function credentialsFor({ certFile, keyFile }: IssuedFiles): ClientCredentials {
-  return { ca: text(authority.caFile), cert: text(certFile), key: text(keyFile) };
+  return { ca: readPem(authority.caFile), cert: readPem(certFile), key: readPem(keyFile) };
 }
 
 async function callStatus(port: number, tls?: ClientCredentials, host = '127.0.0.1'): Promise<number> {
   const client = await GrpcClient.connect(host, port, 60_000, tls);
   try {
-    return (await client.call(STATUS, NOTHING, { timeoutMs: 60_000 })).length;
+    return (await client.call(STATUS, EMPTY, { timeoutMs: 60_000 })).length;
   } finally {
     await client.close();
   }
 }
 
 /** Fetches `/health` over HTTP/1.1. */
-function health(port: number, tls: ClientCredentials): Promise<string> {
+function fetchHealth(port: number, tls: ClientCredentials): Promise<string> {
   return new Promise((resolve, reject) => {
     const request = get({ ...tls, host: '127.0.0.1', port, path: '/health', agent: false }, (response) => {
       response.setEncoding('utf8').on('data', resolve);
@@ -86,9 +86,9 @@ function health(port: number, tls: ClientCredentials): Promise<string> {
 
 test('gRPC and HTTP share a TLS port, also for third-party clients', async () => {
   const port = await listen(server);
-  const tls = { ca: text(authority.caFile) };
+  const tls = { ca: readPem(authority.caFile) };
   expect(await callStatus(port, tls)).toBeGreaterThan(0);
-  expect(await health(port, tls)).toContain('"health":"true"');
+  expect(await fetchHealth(port, tls)).toContain('"health":"true"');
   const etcd = new Etcd3({ hosts: `https://localhost:${port}`, credentials: { rootCertificate: Buffer.from(tls.ca) } });
   await etcd.put('key').value('value');
   expect(await etcd.get('key').string()).toBe('value');
@@ -98,7 +98,7 @@ test('gRPC and HTTP share a TLS port, also for third-party clients', async () =>
 test('with a trusted CA, only clients with a certificate from it are served', async () => {
   const port = await listen({ ...server, trustedCaFile: authority.caFile });
   expect(await callStatus(port, credentialsFor(clientFiles))).toBeGreaterThan(0);
-  await expect(callStatus(port, { ca: text(authority.caFile) })).rejects.toThrow('it asks for a certificate');
+  await expect(callStatus(port, { ca: readPem(authority.caFile) })).rejects.toThrow('it asks for a certificate');
   await expect(callStatus(port, credentialsFor(await untrustedAuthority.issue('alien')))).rejects.toThrow(
     'perhaps it does not trust',
   );
@@ -114,11 +114,11 @@ test('only certificates for the allowed host are accepted', async () => {
   expect(warnings[0]).toContain('its certificate does not have the allowed name');
 });
 
-test('only the given cipher suites are used, and those of TLS 1.3', async () => {
+test('only the configured cipher suites are offered, plus those of TLS 1.3', async () => {
   const port = await listen({ ...server, cipherSuites: ['TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384'] });
-  const cipher = (offer: ConnectionOptions): Promise<string> =>
+  const negotiateCipher = (offer: ConnectionOptions): Promise<string> =>
     new Promise((resolve, reject) => {
-      const socket = connectTls({ host: '127.0.0.1', port, ca: text(authority.caFile), ...offer });
+      const socket = connectTls({ host: '127.0.0.1', port, ca: readPem(authority.caFile), ...offer });
       socket.once('error', reject);
       socket.once('secureConnect', () => {
         resolve(socket.getCipher().name);
@@ -126,22 +126,22 @@ test('only the given cipher suites are used, and those of TLS 1.3', async () => 
       });
     });
   const [allowed, other] = ['ECDHE-ECDSA-AES256-GCM-SHA384', 'ECDHE-ECDSA-AES128-GCM-SHA256'];
-  expect(await cipher({ ciphers: `${other}:${allowed}`, maxVersion: 'TLSv1.2' })).toBe(allowed);
-  await expect(cipher({ ciphers: other, maxVersion: 'TLSv1.2' })).rejects.toThrow('handshake failure');
-  expect(await cipher({ minVersion: 'TLSv1.3' })).toMatch(/^TLS_/);
+  expect(await negotiateCipher({ ciphers: `${other}:${allowed}`, maxVersion: 'TLSv1.2' })).toBe(allowed);
+  await expect(negotiateCipher({ ciphers: other, maxVersion: 'TLSv1.2' })).rejects.toThrow('handshake failure');
+  expect(await negotiateCipher({ minVersion: 'TLSv1.3' })).toMatch(/^TLS_/);
 });
 
 test('a revoked certificate is rejected for new connections, and the log says why', async () => {
   const crlFile = join(directory, 'clients.crl');
   await authority.revoke(crlFile, []);
   const port = await listen({ ...server, trustedCaFile: authority.caFile, crlFile });
-  const before = await GrpcClient.connect('127.0.0.1', port, 60_000, credentialsFor(clientFiles));
+  const existingClient = await GrpcClient.connect('127.0.0.1', port, 60_000, credentialsFor(clientFiles));
   await authority.revoke(crlFile, [clientFiles]);
   await expect(callStatus(port, credentialsFor(clientFiles))).rejects.toThrow('perhaps it does not trust');
   expect(warnings).toEqual(['a connection was rejected: its certificate was revoked: give it a new one']);
   expect(await callStatus(port, credentialsFor(await authority.issue('other')))).toBeGreaterThan(0);
-  expect((await before.call(STATUS, NOTHING, { timeoutMs: 60_000 })).length, 'open ones stay').toBeGreaterThan(0);
-  await before.close();
+  expect((await existingClient.call(STATUS, EMPTY, { timeoutMs: 60_000 })).length, 'open ones stay').toBeGreaterThan(0);
+  await existingClient.close();
 });
 
 test('a TLS client on a plaintext port gets an explanation, and vice versa', async () => {
@@ -153,33 +153,33 @@ test('a TLS client on a plaintext port gets an explanation, and vice versa', asy
 });
 
 test('a client explains certificate problems: expired, from another CA, or for another host', async () => {
-  const ca = text(authority.caFile);
+  const ca = readPem(authority.caFile);
   const port = await listen(await authority.issue('old', { expired: true }));
   await expect(callStatus(port, { ca })).rejects.toThrow(`127.0.0.1:${port}: its certificate has expired`);
   expect(warnings).toEqual([expect.stringMatching(/old\.crt has expired/)]);
   await expect(callStatus(await listen(server), {})).rejects.toThrow('of a CA that is not trusted here');
-  const elsewhere = await listen(await authority.issue('elsewhere', { hosts: ['example.org'] }));
-  await expect(callStatus(elsewhere, { ca })).rejects.toThrow('is for DNS:example.org, not for 127.0.0.1');
+  const otherHostPort = await listen(await authority.issue('elsewhere', { hosts: ['example.org'] }));
+  await expect(callStatus(otherHostPort, { ca })).rejects.toThrow('is for DNS:example.org, not for 127.0.0.1');
 });
 
 test('replaced certificates are used for new connections; broken ones are ignored and logged', async () => {
   const files = { certFile: join(directory, 'live.crt'), keyFile: join(directory, 'live.key') };
-  const put = (from: IssuedFiles): void => {
+  const installCertificate = (from: IssuedFiles): void => {
     copyFileSync(from.certFile, files.certFile);
     copyFileSync(from.keyFile, files.keyFile);
   };
-  put(server);
+  installCertificate(server);
   const port = await listen(files);
-  const ca = { ca: text(authority.caFile) };
-  const before = await GrpcClient.connect('127.0.0.1', port, 60_000, ca);
-  put(await untrustedAuthority.issue('next'));
-  expect(await callStatus(port, { ca: text(untrustedAuthority.caFile) })).toBeGreaterThan(0);
+  const ca = { ca: readPem(authority.caFile) };
+  const existingClient = await GrpcClient.connect('127.0.0.1', port, 60_000, ca);
+  installCertificate(await untrustedAuthority.issue('next'));
+  expect(await callStatus(port, { ca: readPem(untrustedAuthority.caFile) })).toBeGreaterThan(0);
   await expect(callStatus(port, ca)).rejects.toThrow('not trusted');
-  expect((await before.call(STATUS, NOTHING, { timeoutMs: 60_000 })).length).toBeGreaterThan(0);
-  await before.close();
+  expect((await existingClient.call(STATUS, EMPTY, { timeoutMs: 60_000 })).length).toBeGreaterThan(0);
+  await existingClient.close();
   writeFileSync(files.certFile, 'half a certif');
   for (let n = 0; n < 2; n++)
-    expect(await callStatus(port, { ca: text(untrustedAuthority.caFile) })).toBeGreaterThan(0);
+    expect(await callStatus(port, { ca: readPem(untrustedAuthority.caFile) })).toBeGreaterThan(0);
   const broken = warnings.filter((warning) => warning.includes('live.crt does not hold a certificate'));
   expect(broken, 'it is said once').toHaveLength(1);
 });
@@ -188,7 +188,7 @@ test('a client that stops sending or reading does not prevent the port from clos
   const port = await listen(server);
   const halfOpen = connect(port, '127.0.0.1', () => halfOpen.write(Buffer.from([0x16, 3, 1, 2, 0])));
   halfOpen.on('error', () => undefined);
-  const idle = connectTls({ host: '127.0.0.1', port, ca: text(authority.caFile), ALPNProtocols: ['http/1.1'] });
+  const idle = connectTls({ host: '127.0.0.1', port, ca: readPem(authority.caFile), ALPNProtocols: ['http/1.1'] });
   idle.on('error', () => undefined);
   await new Promise((resolve) => idle.once('secureConnect', resolve));
   const closed = Promise.all([halfOpen, idle].map((socket) => new Promise((resolve) => socket.once('close', resolve))));

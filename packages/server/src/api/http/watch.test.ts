@@ -32,7 +32,7 @@ const put = (key: string, value: string | Uint8Array): Promise<unknown> => {
   const bytes = typeof value === 'string' ? utf8(value) : value;
   return store.propose({ type: 'put', key: utf8(key), value: bytes });
 };
-/** An encoded create request for all keys. */
+/** An encoded WatchRequest that watches all keys. */
 const WATCH_ALL = Uint8Array.of(0x0a, 6, 0x0a, 1, 0, 0x12, 1, 0);
 const ALL = { key: utf8('\0'), range_end: utf8('\0') };
 
@@ -61,7 +61,7 @@ test('a watch from the compacted revision reports a deletion at that revision', 
 });
 
 describe('a slow client', () => {
-  test('uses no memory, is counted, and gets every event in the end', async () => {
+  test('causes no buffering, is counted in the metrics, and eventually gets every event', async () => {
     const stream = client.open();
     stream.create({ ...ALL, prev_kv: true });
     await stream.hear();

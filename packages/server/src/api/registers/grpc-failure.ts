@@ -3,8 +3,8 @@ import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import { RegisterError } from '../../registers/error.ts';
 
 /**
- * Runs an operation on registers and turns its error into a gRPC status, whose details say what is known about the
- * outcome.
+ * Runs a register operation and converts its error into a gRPC status. The status details report whether it may have
+ * taken effect.
  */
 export async function withGrpcErrors<Response>(perform: () => Promise<Response>): Promise<Response> {
   try {

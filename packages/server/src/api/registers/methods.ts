@@ -28,18 +28,18 @@ import { isInStore } from './other-keyspace.ts';
 const PATH = '/polder.registers.v1.Registers';
 
 const DEFAULT_TIMEOUT_MS = DEFAULT_TIMEOUT_US / 1_000;
-const MARGIN_MS = 100;
+const DEADLINE_MARGIN_MS = 100;
 
 /** Levels by their numbers on the wire. */
 const LEVELS: readonly (Level | undefined)[] = [undefined, 'weak', 'eventual', 'causal', 'strong'];
 
-/** The client's signal and timeout; the timeout is null without a deadline. */
+/** The abort signal and timeout of a call. The timeout is null if the client set no deadline. */
 interface Call {
   readonly signal: AbortSignal;
   readonly timeoutMs: number | null;
 }
 
-/** If `registers` is null, every call fails with `NotServed`. */
+/** Creates the service's methods. If `registers` is null, every call fails with `NotServed`. */
 export function registersMethods(registers: RegistersClient | null, store: Store): [string, GrpcMethod][] {
   const requireRegisters = (): RegistersClient => {
     if (registers === null) throw new RegisterError('NotServed', 'notApplied');
@@ -93,30 +93,30 @@ function method<Request, Response>(
   );
 }
 
-/** The replica itself rejects incompatible options. */
+/** Converts a request's consistency terms to register options. The replica validates their combination. */
 function toOptions(
   terms: Terms | undefined,
   { signal, timeoutMs: deadlineMs }: Call,
   extra: Readonly<Record<string, unknown>> = {},
 ): object {
   const { level = 0, degradeTo = 0, timeoutMs = 0, token } = terms ?? {};
-  const given = {
+  const options = {
     level: levelFromWire(level),
     degradeTo: levelFromWire(degradeTo),
     timeoutMs: capTimeout(timeoutMs === 0 ? DEFAULT_TIMEOUT_MS : timeoutMs, deadlineMs),
     token,
     ...extra,
   };
-  return { signal, ...Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined)) };
+  return { signal, ...Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined)) };
 }
 
 /**
- * Returns a timeout shorter than the client's deadline, so that the response arrives in time. It may contain a tag that
- * the client needs.
+ * Returns a timeout shorter than the client's deadline, so that a timeout error still reaches the client. That error
+ * may carry the version tag needed to retry the write.
  */
 function capTimeout(timeoutMs: number, deadlineMs: number | null): number {
   if (deadlineMs === null) return timeoutMs;
-  return Math.min(timeoutMs, Math.max(1, deadlineMs - Math.min(MARGIN_MS, deadlineMs / 10)));
+  return Math.min(timeoutMs, Math.max(1, deadlineMs - Math.min(DEADLINE_MARGIN_MS, deadlineMs / 10)));
 }
 
 function levelFromWire(wire: number): Level | undefined {

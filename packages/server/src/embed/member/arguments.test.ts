@@ -9,7 +9,7 @@ import {
 } from '../../index.ts';
 
 /** Casts an argument that only an untyped caller could pass. */
-const wrong = (value?: unknown) => value as never;
+const untyped = (value?: unknown) => value as never;
 
 class Counter {
   apply = (add: number) => add;
@@ -25,22 +25,22 @@ const session = await counter.session();
 afterAll(() => Promise.all([member.close(), counter.close()]));
 
 const calls: [problem: string, call: () => unknown][] = [
-  ["and is missing. Nothing was changed. Usage: network.cut('a')", () => network.cut(wrong())],
-  ["and is an object. Nothing was changed. Usage: network.heal('a')", () => network.heal(wrong(member))],
+  ["and is missing. Nothing was changed. Usage: network.cut('a')", () => network.cut(untyped())],
+  ["and is an object. Nothing was changed. Usage: network.heal('a')", () => network.heal(untyped(member))],
   ['No member named z was started on this network. Its members are a.', () => network.heal('z')],
-  ['a group must be a list, and is "a"', () => network.partition(wrong('a'), wrong('b'))],
+  ['a group must be a list, and is "a"', () => network.partition(untyped('a'), untyped('b'))],
   ['a group must be a list, and is missing', () => network.partition()],
   ['Member a is named twice', () => network.partition(['a'], ['a'])],
-  ['options.members[0] lacks name', () => startMember({ name: 'a', members: [wrong({ id: 1 })] })],
-  ['is a class. The member was not started. Usage:', () => startReplicated(wrong({ stateMachine: Counter }))],
-  ['the method apply, and its result is missing', () => startReplicated(wrong({ stateMachine: () => {} }))],
-  ['the name of a member must be a string', () => member.membership.remove(wrong())],
-  ['options must be an object, and is 5', () => member.keepAlive(1n, wrong(5))],
-  ['options has no field "timeout"', () => session.close(wrong({ timeout: 5 }))],
-  ['options.local must be true or false', () => counter.backup('never-written', wrong({ local: 'no' }))],
-  ['options must be an object with process, file', () => new CausalService(wrong('orders'))],
-  ['password must be a string. Nothing', () => resetPassword(member, 'root', wrong(1234), wrong())],
-  ['to must be a string', () => writeEtcdFile('backup', wrong())],
+  ['options.members[0] lacks name', () => startMember({ name: 'a', members: [untyped({ id: 1 })] })],
+  ['is a class. The member was not started. Usage:', () => startReplicated(untyped({ stateMachine: Counter }))],
+  ['the method apply, and its result is missing', () => startReplicated(untyped({ stateMachine: () => {} }))],
+  ['the name of a member must be a string', () => member.membership.remove(untyped())],
+  ['options must be an object, and is 5', () => member.keepAlive(1n, untyped(5))],
+  ['options has no field "timeout"', () => session.close(untyped({ timeout: 5 }))],
+  ['options.local must be true or false', () => counter.backup('never-written', untyped({ local: 'no' }))],
+  ['options must be an object with process, file', () => new CausalService(untyped('orders'))],
+  ['password must be a string. Nothing', () => resetPassword(member, 'root', untyped(1234), untyped())],
+  ['to must be a string', () => writeEtcdFile('backup', untyped())],
 ];
 
 it.each(calls)('a wrong argument is rejected: %s', async (problem, call) => {

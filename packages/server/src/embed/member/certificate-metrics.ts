@@ -1,7 +1,9 @@
 import type { Exposition } from '../../metrics/exposition.ts';
 import type { Certificates } from '../../transport/tls/certificates.ts';
 
-/** A port's value in `ports` is null if it does not use TLS. */
+/**
+ * Writes the expiry metrics of certificates and revocation lists. A value in `ports` is null if that port has no TLS.
+ */
 export function writeCertificateMetrics(
   ports: Readonly<Record<'clients' | 'peers', Certificates | null>>,
   out: Exposition,

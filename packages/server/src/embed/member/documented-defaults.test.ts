@@ -1,4 +1,4 @@
-/** docs/CONFIGURATION.md is generated from the help of `polder serve`, which repeats these defaults as text. */
+/** docs/CONFIGURATION.md is generated from the help of `polder serve`, which duplicates these defaults as text. */
 import { tableRows } from '@polder/test-support/markdown';
 import { text } from '@polder/test-support/tree';
 import { expect, test } from 'vitest';

@@ -16,13 +16,13 @@ import { LISTEN_URLS, parseListenUrl } from '../../base/listen-url.ts';
 import type { EmbeddedOptions, Placement } from '../../host/options.ts';
 import type { MemberOptions } from './member.ts';
 
-/** Options of a member with a store, in addition to those of every member. */
+/** Validators for the options that are specific to a member with a store. */
 export const MEMBER_OPTIONS: KindsOf<Omit<MemberOptions, keyof (EmbeddedOptions & Placement)>> = {
   breakable: FLAG,
   storage: oneOf('lmdb', 'memory'),
   quotaBytes: BYTE_COUNT,
-  maxTxnOps: positive('a number of operations'),
-  maxConnections: positive('a number of connections'),
+  maxTxnOps: positiveInteger('a number of operations'),
+  maxConnections: positiveInteger('a number of connections'),
   cors: listOf(
     kind(
       (value) => typeof value === 'string' && parseOrigin(value) !== null,
@@ -42,13 +42,13 @@ export const MEMBER_OPTIONS: KindsOf<Omit<MemberOptions, keyof (EmbeddedOptions 
   ),
   // Validated by `readAuthToken`.
   authToken: TEXT,
-  authTokenTtl: positive('a number of seconds'),
+  authTokenTtl: positiveInteger('a number of seconds'),
   maxConcurrentStreams: kind(
     (value) => Number.isSafeInteger(value) && Number(value) > 0 && Number(value) < 2 ** 32,
     'a number of calls',
   ),
   hostWhitelist: listOf(TEXT),
-  maxWatches: positive('a number of watches'),
+  maxWatches: positiveInteger('a number of watches'),
   maxRequestBytes: kind(
     (value) => BYTE_COUNT(value, '') === null && Number(value) <= HIGHEST_LIMITS.requestBytes,
     `a number of bytes up to ${HIGHEST_LIMITS.requestBytes}`,
@@ -60,6 +60,6 @@ export const MEMBER_OPTIONS: KindsOf<Omit<MemberOptions, keyof (EmbeddedOptions 
   registers: ANYTHING,
 };
 
-function positive(wanted: string): Kind {
-  return kind((value) => Number.isSafeInteger(value) && Number(value) > 0, wanted);
+function positiveInteger(description: string): Kind {
+  return kind((value) => Number.isSafeInteger(value) && Number(value) > 0, description);
 }

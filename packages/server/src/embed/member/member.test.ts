@@ -1,4 +1,4 @@
-/** Complete members in one process, with real sockets and files. */
+/** Tests complete members in one process, with real sockets and files. */
 import { rm } from 'node:fs/promises';
 import { createServer, connect as dial } from 'node:net';
 import { join } from 'node:path';
@@ -104,12 +104,12 @@ describe('a member', () => {
     const member = await start(await loopbackMembers(1), 'm1', { fileSystem });
     const client = await connect(member);
     await put(client, 'before', '1');
-    const held = hold();
+    const syncHeld = hold();
     let isAcknowledged = false;
     const write = put(client, 'key', 'value').then(() => {
       isAcknowledged = true;
     });
-    const release = await held;
+    const release = await syncHeld;
     for (let tick = 0; tick < 200; tick++) await new Promise((resolve) => setImmediate(resolve));
     expect(isAcknowledged).toBe(false);
     release();
@@ -136,16 +136,16 @@ describe('a member', () => {
     await stop(three);
     await rm(join(directory, 'm3'), { recursive: true });
     // The member may detect the replacement before its start completes.
-    const why = await start(members, 'm3').then(
+    const stopReason = await start(members, 'm3').then(
       (wiped) => wiped.stopped,
       (error: unknown) => error,
     );
-    expect(why).toMatchObject({ code: 'DirectoryReplaced' });
+    expect(stopReason).toMatchObject({ code: 'DirectoryReplaced' });
     await put(client, 'key', 'later');
     expect(await get(client, 'key')).toBe('later');
   });
 
-  it('fails to start if the list of members lacks it', async () => {
+  it('fails to start if it is not in the member list', async () => {
     await expect(start(await loopbackMembers(1), 'm9')).rejects.toMatchObject({ code: 'UnknownMember' });
   });
 
@@ -216,13 +216,13 @@ describe('a member', () => {
 
 describe('a member whose listen address differs from its advertised one, as behind NAT', () => {
   it('is reached by members and clients at the advertised address', async () => {
-    const inside = await Promise.all(Array.from({ length: 4 }, () => freePort()));
+    const listenPorts = await Promise.all(Array.from({ length: 4 }, () => freePort()));
     const members = await loopbackMembers(2);
-    const outside = members.flatMap(({ peerPort, clientPort }) => [peerPort, clientPort]);
+    const advertisedPorts = members.flatMap(({ peerPort, clientPort }) => [peerPort, clientPort]);
     // Forwards each announced port to the one on which its member listens.
-    const forwarders = outside.map((port, at) =>
+    const forwarders = advertisedPorts.map((port, at) =>
       createServer((socket) => {
-        const target = dial(inside[at] ?? 0, '127.0.0.1');
+        const target = dial(listenPorts[at] ?? 0, '127.0.0.1');
         pipeline(socket, target, () => undefined);
         pipeline(target, socket, () => undefined);
       }).listen(port, '127.0.0.1'),
@@ -232,14 +232,14 @@ describe('a member whose listen address differs from its advertised one, as behi
         startMember({
           name,
           members,
-          listenPeerUrls: [`http://0.0.0.0:${inside[2 * at]}`],
-          listenClientUrls: [`http://0.0.0.0:${inside[2 * at + 1]}`],
+          listenPeerUrls: [`http://0.0.0.0:${listenPorts[2 * at]}`],
+          listenClientUrls: [`http://0.0.0.0:${listenPorts[2 * at + 1]}`],
         }),
       ),
     );
     const [first] = started;
     await first?.put('a', '1', { timeoutMs: 60_000 });
-    expect(first?.clientUrl).toBe(`http://127.0.0.1:${outside[1]}`);
+    expect(first?.clientUrl).toBe(`http://127.0.0.1:${advertisedPorts[1]}`);
     expect((await fetch(`${first?.clientUrl}/readyz`)).status).toBe(200);
     await Promise.all(started.map((member) => member.close()));
     for (const forwarder of forwarders) forwarder.close();

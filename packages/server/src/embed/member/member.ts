@@ -112,7 +112,7 @@ export type MemberOptions = EmbeddedOptions &
     readonly registers?: RegistersSettings;
   };
 
-/** Options of a cluster's member with a data directory, as `polder serve` uses them. */
+/** Options of a cluster member with a data directory, as used by `polder serve`. */
 export type MemberConfig = Extract<MemberOptions, { members: readonly MemberAddresses[] }> & {
   readonly dataDirectory: string;
 };
@@ -125,7 +125,7 @@ export interface MemberStatus {
   readonly revision: number;
 }
 
-/** Each PBFT checkpoint writes the whole state, so a large state is slow. */
+/** The default quota with PBFT. It is small because each PBFT checkpoint writes the whole state. */
 export const PBFT_QUOTA_BYTES = 32 * 1024 * 1024;
 
 /** A member of a replicated store. Created by `startMember`. */
@@ -167,8 +167,8 @@ export class Member extends StoreClient {
  * Starts a member. `startMember()` runs a single member in memory, and `startMember({ dataDirectory })` one on disk.
  * With `members` and `name` it belongs to a cluster.
  *
- * Resolves when the member has applied everything that was committed when it started. For a new member, or one that
- * reaches no quorum, it resolves immediately; there may be no leader yet. For one that is far behind, it resolves after
+ * Resolves when the member has applied everything that was committed when it started. If the member is new or reaches
+ * no quorum, it resolves immediately, and there may be no leader yet. If the member is far behind, it resolves after
  * ten seconds.
  *
  * Throws `InvalidOptions`, `UnknownMember`, `InvalidMembers`, `InvalidRegisters`, `NoPeerAddress`, `NotBreakable`,
@@ -271,7 +271,9 @@ function writeMachineMetrics({ versions, rules }: KvMachine, out: Exposition): v
   out.gauge('polder_rules_version', 'The version of the rules that the cluster has agreed on.', rules.agreed);
 }
 
-/** Starts the registers. A member that joined later serves them only after the cluster has agreed on that. */
+/**
+ * Starts the registers. A member that was added after bootstrap serves them only once the cluster has agreed to that.
+ */
 async function startRegisters(
   host: KvHost,
   space: SpaceMonitor,
@@ -321,7 +323,8 @@ function createSpaceMonitor(
     onDisk: (isShort) => {
       if (!isShort) return logger.info('the disk has free space again');
       logger.warn('the disk is nearly full; this member rejects writes until there is free space');
-      // Hand over leadership: another member may have space, and all members must write whatever a leader accepts.
+      // Transfer leadership: another member may have space, and a leader cannot avoid writing the entries that it
+      // accepts.
       if (host.status().role === 'leader') host.transferLeadership().catch(() => undefined);
     },
     ...given,

@@ -1,4 +1,4 @@
-/** Creates a user with the role root, or changes a user's password, when nobody can log in to do that. */
+/** Recovers administrative access when nobody can log in, by creating a root user or resetting a user's password. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { GrpcError } from '@polder/client/grpc/status';
@@ -10,7 +10,7 @@ import { unwrapResponse } from '../../store/kv-errors.ts';
 import type { Member } from './member.ts';
 
 const RETRY_MS = 100;
-/** Unlike other validators, this one keeps the value out of its message. */
+/** Validates a password. Unlike other validators, it keeps the value out of its error message. */
 const PASSWORD: Kind = (value, name) => (typeof value === 'string' ? null : `${name} must be a string`);
 
 /**
@@ -50,7 +50,7 @@ async function execute(
   return unwrapResponse(result, 'auth').answer;
 }
 
-/** Retries, because a member that has just started knows no leader yet. */
+/** Proposes an auth command with retries, because a member that has just started knows no leader yet. */
 async function propose(member: Pick<Member, 'propose'>, command: AuthCommand, signal: AbortSignal): Promise<KvResult> {
   for (;;) {
     try {

@@ -56,11 +56,11 @@ describe.each([
   { consensus: 'raft', storage: 'lmdb' },
   { consensus: 'raft', storage: 'memory' },
   { consensus: 'paxos', storage: 'lmdb' },
-] as const)('a member of a cluster with $consensus and its storage in $storage', (kind) => {
-  it('serves nobody from its stale state once a newer one exists', async () => {
+] as const)('a member of a cluster with $consensus and its storage in $storage', (variant) => {
+  it('serves no client from its stale state after a restart, but waits until it has caught up', async () => {
     const members = await threeMembers();
-    const startC = () => start({ name: 'c', members, network, timing: NO_ELECTIONS, ...kind });
-    const others = ['a', 'b'].map((name) => start({ name, members, network, ...kind }));
+    const startC = () => start({ name: 'c', members, network, timing: NO_ELECTIONS, ...variant });
+    const others = ['a', 'b'].map((name) => start({ name, members, network, ...variant }));
     const [c, a] = await Promise.all([startC(), ...others]);
     await a?.put('job', 'old');
     expect(text((await c.get('job'))?.value ?? utf8(''))).toBe('old');
@@ -68,12 +68,12 @@ describe.each([
     await a?.put('job', 'new');
 
     network.cut('c');
-    const again = await startC();
-    const client = await connect(again);
-    const watched = client.watch('job');
-    const created = watched.next();
+    const restarted = await startC();
+    const client = await connect(restarted);
+    const watcher = client.watch('job');
+    const created = watcher.next();
     const responses = Promise.all([
-      again.get('job', { local: true }).then((found) => text(found?.value ?? utf8(''))),
+      restarted.get('job', { local: true }).then((found) => text(found?.value ?? utf8(''))),
       client.get('job', { serializable: true }).then(String),
       client.http('/v3/kv/range', { key: 'am9i', serializable: true }).then(([, json]) => json),
       client.http('/v3/maintenance/hash', {}).then(([, json]) => json),
@@ -91,22 +91,22 @@ describe.each([
       expect.stringContaining(Buffer.from('new').toString('base64')),
       expect.stringContaining(`"revision":"${revision}"`),
     ]);
-    // A busy machine may elect another leader meanwhile.
+    // Poll, because a busy machine may cause another election.
     await expect.poll(async () => (await client.http('/readyz'))[0]).toBe(200);
     expect(JSON.parse((await client.http('/polder/status'))[1])).toMatchObject({ catchUp: 'done', revision });
     expect((await created).value).toMatchObject({ created: true, events: [] });
     await a?.put('job', 'newest');
-    const { value: update } = await watched.next();
+    const { value: update } = await watcher.next();
     expect(update).toMatchObject({ events: [{ kv: { value: utf8('newest') } }] });
-    await watched.return(undefined);
+    await watcher.return(undefined);
   });
 
   it('serves weak reads from its own state if it finds no leader', async () => {
     const members = await threeMembers();
-    const startC = () => start({ name: 'c', members, network, ...kind });
+    const startC = () => start({ name: 'c', members, network, ...variant });
     const [c, a] = await Promise.all([
       startC(),
-      ...['a', 'b'].map((name) => start({ name, members, network, ...kind })),
+      ...['a', 'b'].map((name) => start({ name, members, network, ...variant })),
     ]);
     for (const value of ['one', 'two']) await a?.put('job', value);
     expect(text((await c.get('job'))?.value ?? utf8(''))).toBe('two');
@@ -121,23 +121,23 @@ describe.each([
     await expect(alone.get('job', { timeoutMs: 100 })).rejects.toThrow();
   });
 
-  it('sends a watch that started without a leader only the changes after a leader is found', async () => {
+  it('delivers no old changes to a watch that was opened before a leader was found', async () => {
     const members = await threeMembers();
-    const [c, a, b] = await Promise.all(['c', 'a', 'b'].map((name) => start({ name, members, network, ...kind })));
+    const [c, a, b] = await Promise.all(['c', 'a', 'b'].map((name) => start({ name, members, network, ...variant })));
     await b?.put('job', 'seen');
     await c?.close({ handOver: false });
     await a?.put('job', 'missed');
     await Promise.all(running.splice(0).map((member) => member.close({ handOver: false })));
 
-    const alone = await start({ name: 'c', members, network, ...kind });
-    const watched = alone.watch('job');
-    const first = watched.next();
+    const alone = await start({ name: 'c', members, network, ...variant });
+    const watcher = alone.watch('job');
+    const first = watcher.next();
     const written = alone.put('job', 'new');
-    await Promise.all(['a', 'b'].map((name) => start({ name, members, network, ...kind })));
+    await Promise.all(['a', 'b'].map((name) => start({ name, members, network, ...variant })));
     await written;
     const { value: event } = await first;
     expect(event).toMatchObject({ type: 'put', kv: { value: utf8('new') } });
-    await watched.return();
+    await watcher.return();
   });
 });
 
@@ -152,13 +152,13 @@ it('a member with PBFT serves no weak read from its stale state', async () => {
   await d?.put('job', 'old');
   await d?.close({ handOver: false });
   await a?.put('job', 'new');
-  const again = await start(NAMES[3] as string);
-  expect(text((await again.get('job', { local: true }))?.value ?? utf8(''))).toBe('new');
+  const restarted = await start(NAMES[3] as string);
+  expect(text((await restarted.get('job', { local: true }))?.value ?? utf8(''))).toBe('new');
 });
 
 it('a member that waits to be added does not report keys as missing', async () => {
-  const only = [{ name: 'a', id: 1 }];
-  const a = await start({ name: 'a', members: only, network });
+  const singleMember = [{ name: 'a', id: 1 }];
+  const a = await start({ name: 'a', members: singleMember, network });
   await a.put('job', 'here');
   const b = await start({ name: 'b', members: [{ name: 'b', id: a.membership.nextMember }], network, join: true });
   await expect(b.get('job', { local: true })).rejects.toMatchObject({ code: 'NoLeader' });
@@ -189,7 +189,7 @@ class List {
 describe.each([1, 3])('a program that restarts all %i members', (count) => {
   const members = ['a', 'b', 'c'].slice(0, count).map((name, at) => ({ name, id: at + 1 }));
 
-  it('sees all keys immediately, and watches only later changes', async () => {
+  it('sees all keys immediately, and its watches get only later changes', async () => {
     const startAll = () => Promise.all(members.map(({ name }) => start({ name, members, network })));
     const before = await startAll();
     for (const member of before) await member.put('job', member.name);
@@ -215,8 +215,8 @@ describe.each([1, 3])('a program that restarts all %i members', (count) => {
     };
     for (const member of await startAll()) await member.propose(member.name);
     await Promise.all(running.splice(0).map((member) => member.close({ handOver: false })));
-    const again = await startAll();
-    expect(again.map((member) => member.readLocal((lines) => lines))).toEqual(
+    const restarted = await startAll();
+    expect(restarted.map((member) => member.readLocal((lines) => lines))).toEqual(
       members.map(() => members.map(({ name }) => name)),
     );
   });

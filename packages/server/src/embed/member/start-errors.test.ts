@@ -4,14 +4,14 @@ import { LocalNetwork } from '../../host/local-network.ts';
 import { realFileSystem } from '../../storage/disk/file-system.ts';
 import { type MemberOptions, startMember } from './member.ts';
 
-const named = (...ids: readonly number[]) => ids.map((id, index) => ({ name: `m${index + 1}`, id }));
-const cluster = (...ids: readonly number[]) => ({ name: 'm1', members: named(...ids), network: new LocalNetwork() });
+const membersWithIds = (...ids: readonly number[]) => ids.map((id, index) => ({ name: `m${index + 1}`, id }));
+const cluster = (...ids: readonly number[]) => ({ name: 'm1', members: membersWithIds(...ids), network: new LocalNetwork() });
 const pbft = () => ({ ...cluster(1, 2, 3, 4), consensus: 'pbft' as const });
 
 test.each<[string, MemberOptions, string]>([
   ['two members with one id', cluster(1, 1), 'InvalidMembers'],
   ['the id 0', cluster(0, 1), 'InvalidMembers'],
-  ['peers without ports or a network', { name: 'm1', members: named(1, 2) }, 'NoPeerAddress'],
+  ['peers without ports or a network', { name: 'm1', members: membersWithIds(1, 2) }, 'NoPeerAddress'],
   ['PBFT with lease reads', { ...pbft(), leaseReads: true }, 'NeedsRaft'],
   ['PBFT with join', { ...pbft(), join: true }, 'NeedsRaft'],
   ['fault injection without ports', { breakable: true }, 'NotBreakable'],

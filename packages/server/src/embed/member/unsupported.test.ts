@@ -1,4 +1,4 @@
-/** Operations that the protocol or the storage of a member does not allow. */
+/** Tests operations that a member's consensus protocol or storage does not support. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';

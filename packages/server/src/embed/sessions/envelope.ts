@@ -1,4 +1,4 @@
-/** Encodes what a log entry contains besides the user's command. */
+/** Encodes the envelope around a user's command in a log entry, which carries the session data. */
 import { ByteReader, ByteWriter, PolderError } from '@polder/core';
 
 export type Envelope =
@@ -7,15 +7,18 @@ export type Envelope =
   /** Opens a session, whose id is this entry's index. */
   | { readonly type: 'open' }
   /**
-   * `settled` is the last sequence number whose outcome the holder knows. If it is omitted, the session ends regardless
-   * of who holds it.
+   * Ends a session. `settled` is the last sequence number whose outcome the caller knows; the session stays open if
+   * another process has gone beyond it. Without `settled`, the session always ends.
    */
   | { readonly type: 'end'; readonly session: number; readonly settled?: number };
 
 const TYPES = ['plain', 'once', 'open', 'end'] as const;
 const TYPE_BYTES = 1;
 
-/** Commands share one buffer, because allocating an array for each costs more than the rest of the encoding. */
+/**
+ * Size of the buffer that all commands share. Allocating an array for each would cost more than the rest of the
+ * encoding.
+ */
 const SHARED_BYTES = 32 * 1024;
 const shared = new ByteWriter(SHARED_BYTES);
 
@@ -27,7 +30,7 @@ export function encodePlain(command: Uint8Array): Uint8Array {
   return shared.take();
 }
 
-/** Returns the command in the result of `encodePlain` without copying it. */
+/** Extracts the command from a plain envelope without copying it. */
 export function unwrapPlain(plain: Uint8Array): Uint8Array {
   return plain.subarray(TYPE_BYTES);
 }

@@ -27,7 +27,7 @@ type Propose = (envelope: Envelope, options: CallOptions) => Promise<WithPositio
 
 /** Opens a session. If the response is lost, an unused session remains until newer ones evict it. */
 export async function openSession(propose: Propose, options: CallOptions): Promise<SessionToken> {
-  const { index } = await retryUntilSettled((each) => propose({ type: 'open' }, each), options);
+  const { index } = await retryUntilSettled((attemptOptions) => propose({ type: 'open' }, attemptOptions), options);
   return { id: String(index), settled: 0 };
 }
 
@@ -37,7 +37,7 @@ export class ReplicatedSession<Command, Result> implements AsyncDisposable {
   readonly #codec: CommandCodec<Command, Result>;
   readonly #sequence: Sequence;
 
-  /** `isNew` is true for a new session, and false for one that is resumed from another holder. */
+  /** `isNew` is true for a new session, and false for one that is resumed from a token. */
   constructor(propose: Propose, codec: CommandCodec<Command, Result>, token: SessionToken, isNew: boolean) {
     this.#propose = propose;
     this.#codec = codec;
@@ -61,25 +61,26 @@ export class ReplicatedSession<Command, Result> implements AsyncDisposable {
   async propose(command: Command, options?: SessionOptions): Promise<Result> {
     // Encode the command now, because its caller may change it while it waits for earlier ones.
     const bytes = unwrapPlain(this.#codec.encode(command));
-    return this.#sequence.run(async (sequence, each, accepted) => {
+    return this.#sequence.run(async (sequence, attemptOptions, accepted) => {
       const once: Envelope = { type: 'once', session: this.#id, sequence, command: bytes };
-      const { value } = await this.#propose(once, each);
+      const { value } = await this.#propose(once, attemptOptions);
       if ('repeats' in value && !isAcceptedDuplicate(value.repeats, accepted)) throw sequenceReusedError();
       return this.#codec.decode(unwrapResult(value));
     }, options);
   }
 
-  /** Ends the session, unless another holder has resumed it. An ended session rejects further commands. */
+  /** Ends the session, unless another process has resumed it. An ended session rejects further commands. */
   async close(options: CallOptions = {}): Promise<void> {
     checkArgument(fields<CallOptions>(WAIT_OPTIONS), options, 'options', 'session.close({ timeoutMs: 1000 })');
     return this.#sequence.end(() => {
       const end: Envelope = { type: 'end', session: this.#id, settled: this.token.settled };
-      return retryUntilSettled((each) => this.#propose(end, each), options);
+      return retryUntilSettled((attemptOptions) => this.#propose(end, attemptOptions), options);
     });
   }
 
   /**
-   * Uses a short timeout and ignores failures, so as not to mask an error of the block. A leaked session is harmless.
+   * Closes with a short timeout and ignores failures, so that they mask no error of the `await using` block. A leaked
+   * session is harmless.
    */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close({ timeoutMs: DISPOSE_MS }).catch((error: unknown) => {
@@ -88,8 +89,8 @@ export class ReplicatedSession<Command, Result> implements AsyncDisposable {
   }
 }
 
-function isAcceptedDuplicate(by: 'this process' | 'another' | undefined, accepted: AcceptedDuplicates): boolean {
-  return by === undefined || accepted === 'any' || (accepted === 'own' && by === 'this process');
+function isAcceptedDuplicate(proposer: 'this process' | 'another' | undefined, accepted: AcceptedDuplicates): boolean {
+  return proposer === undefined || accepted === 'any' || (accepted === 'own' && proposer === 'this process');
 }
 
 function unwrapResult(applied: Applied): Uint8Array {

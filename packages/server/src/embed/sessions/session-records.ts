@@ -1,13 +1,13 @@
 /**
  * The dedup table of user sessions: each session's last command and its result. It is part of the replicated state and
- * depends only on the log, so all members decide alike. No clock ends a session (zoo rule R21).
+ * depends only on the log, so all members decide alike. Sessions never expire by time (rule R21).
  */
 import type { ByteReader, ByteWriter, Entry } from '@polder/core';
 
 /** Identifies a process by its member id and its incarnation. */
 export type Origin = Pick<NonNullable<Entry['origin']>, 'member' | 'boot'>;
 
-/** Above this count, the least recently used session is evicted. Recency is by log order. */
+/** Maximum number of sessions. Above it, the least recently used one (by log order) is evicted. */
 export const MAX_SESSIONS = 4096;
 /** Larger results are not cached. A retry then learns only that the command was executed. */
 export const MAX_CACHED_RESULT_BYTES = 64 * 1024;
@@ -16,15 +16,15 @@ const MAX_CACHED_BYTES = 32 * 1024 * 1024;
 
 interface SessionRecord {
   readonly sequence: number;
-  /** Checksum of the command, to detect a holder that reuses a sequence number for another command. */
+  /** Checksum of the command, to detect a client that reuses a sequence number for another command. */
   readonly checksum: number;
   /** The cached result, or null if it was too large. */
   readonly result: Uint8Array | null;
   /** The process that proposed the command, or null if the snapshot did not record it. */
   readonly by: Origin | null;
   /**
-   * Whether `by` is part of the replicated state, and so the same on all members. That is true for commands executed
-   * after the cluster agreed on a state-machine version.
+   * Whether the proposer (`by`) is part of the replicated state, and so the same on all members. This is true for
+   * commands executed after the cluster agreed on a state-machine version.
    */
   readonly isByState: boolean;
 }
@@ -58,10 +58,7 @@ export class SessionRecords {
     this.#records.delete(id);
   }
 
-  /**
-   * Returns whether another process has executed a command after `settled`, the last one whose outcome this process
-   * knows.
-   */
+  /** Returns whether a process other than `by` has executed a command after sequence number `settled`. */
   isContinued(id: number, settled: number, by: Origin): boolean {
     const record = this.#records.get(id);
     if (record === undefined || record.sequence <= settled) return false;
@@ -91,9 +88,10 @@ export class SessionRecords {
   }
 
   /**
-   * `withHolders` is true once the cluster has agreed on a state-machine version, which adds the holders to the state.
+   * Serializes the table. `withProposers` adds each record's proposer; it is true once the cluster has agreed on a
+   * state-machine version.
    */
-  save(writer: ByteWriter, withHolders: boolean): void {
+  save(writer: ByteWriter, withProposers: boolean): void {
     writer.varint(this.#records.size);
     for (const [id, { sequence, checksum, result, by, isByState }] of this.#records) {
       writer.varint(id);
@@ -101,18 +99,18 @@ export class SessionRecords {
       writer.u32(checksum);
       writer.bool(result !== null);
       if (result !== null) writer.bytes(result);
-      if (withHolders) saveHolder(writer, isByState ? by : null);
+      if (withProposers) saveProposer(writer, isByState ? by : null);
     }
   }
 
   /** Throws `MalformedBytes`. */
-  load(reader: ByteReader, withHolders: boolean): void {
+  load(reader: ByteReader, withProposers: boolean): void {
     const records = new Map<number, SessionRecord>();
-    for (let left = reader.varint(); left > 0; left--) {
+    for (let remaining = reader.varint(); remaining > 0; remaining--) {
       const id = reader.varint();
       const [sequence, checksum] = [reader.varint(), reader.u32()];
       const result = reader.bool() ? reader.bytes() : null;
-      const by = withHolders && reader.bool() ? { member: reader.varint(), boot: reader.varint() } : null;
+      const by = withProposers && reader.bool() ? { member: reader.varint(), boot: reader.varint() } : null;
       records.set(id, { sequence, checksum, result, by, isByState: by !== null });
     }
     this.#records = records;
@@ -120,14 +118,14 @@ export class SessionRecords {
   }
 }
 
-function saveHolder(writer: ByteWriter, by: Origin | null): void {
+function saveProposer(writer: ByteWriter, by: Origin | null): void {
   writer.bool(by !== null);
   if (by === null) return;
   writer.varint(by.member);
   writer.varint(by.boot);
 }
 
-/** Also returns true if the first process is unknown. */
+/** Returns whether both origins are the same process. An unknown `first` counts as the same. */
 export function isSameProcess(first: Origin | null, by: Origin): boolean {
   return first === null || (first.member === by.member && first.boot === by.boot);
 }

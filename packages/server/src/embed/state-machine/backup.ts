@@ -107,8 +107,8 @@ export async function createDataDirectory(
 ): Promise<void> {
   const isNew = !existsSync(path);
   // Ignore lost+found, which ext4 creates on each new disk.
-  const contents = async () => (await readdir(path).catch(() => [])).filter((name) => name !== 'lost+found');
-  if ((await contents()).length > 0) {
+  const listContents = async () => (await readdir(path).catch(() => [])).filter((name) => name !== 'lost+found');
+  if ((await listContents()).length > 0) {
     throw new PolderError('NotEmpty', `${path} is not empty. Nothing was changed. Choose a new directory.`);
   }
   const term = firstTerm(await computeChecksum());
@@ -121,14 +121,14 @@ export async function createDataDirectory(
     await recordInLog(disk, completions, term, file);
   } catch (error) {
     await disk.close();
-    const created = isNew ? [path] : (await contents()).map((name) => join(path, name));
+    const created = isNew ? [path] : (await listContents()).map((name) => join(path, name));
     for (const each of created) await rm(each, { recursive: true, force: true });
     throw error;
   }
   await disk.close();
 }
 
-/** Writes a snapshot with the same state, which belongs to no cluster yet. */
+/** Converts the backup into a snapshot file that has the same user state, but no members or sessions. */
 async function restoreInMemory(file: string, path: string, term: number): Promise<void> {
   const pieces: Uint8Array[] = [];
   let snapshot: StateSnapshot | null = null;
@@ -197,7 +197,9 @@ export function firstRecord(term: number, version?: number): Uint8Array {
   return writer.finish();
 }
 
-/** Returns an execution without members, proposals or sessions. `version` is the one that the old cluster agreed on. */
+/**
+ * Returns an `Execution` without members, proposals or sessions. `version` is the old cluster's state-machine version.
+ */
 function newExecution(version?: number): Execution<unknown> {
   const execution = new Execution<unknown>({ run: () => null, results: jsonCodec(), version: Number.MAX_SAFE_INTEGER });
   const empty = { configuration: new Uint8Array(0), proposals: new SessionTable(), sessions: new SessionRecords() };

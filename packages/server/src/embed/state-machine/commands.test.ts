@@ -1,10 +1,10 @@
-/** Tests which commands a replicated state machine accepts, and its sessions and codecs. */
+/** Tests command validation, sessions and codecs of a replicated state machine. */
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { MAX_CACHED_RESULT_BYTES } from '../sessions/session-records.ts';
 import { startReplicated } from './replicated.ts';
 
-/** Returns each command as its result. */
+/** Starts a state machine that returns each command as its result. */
 async function startEcho(options: { check?: (command: unknown) => void } = {}) {
   const stateMachine = () => ({
     apply: (command: string[]) => command,
@@ -27,7 +27,7 @@ describe('a command', () => {
     expect(await member.propose(['a', 'b'])).toEqual(['a', 'b']);
   });
 
-  test('is rejected if check returns a verdict instead of throwing', async () => {
+  test('is rejected if check returns a value instead of throwing', async () => {
     const member = await startEcho({ check: () => false });
     await expect(member.propose([])).rejects.toMatchObject({ code: 'CommandRefused', outcome: 'notApplied' });
   });
@@ -38,7 +38,7 @@ describe('a command', () => {
     await expect(both).rejects.toMatchObject({ code: 'InvalidRequest', outcome: 'notApplied' });
   });
 
-  test('that waits for capacity is applied as it was when propose was called', async () => {
+  test('is applied as it was when propose was called, even if it waits for capacity', async () => {
     const member = await startEcho();
     // Fill the member's limit of pending proposals.
     const backlog = Promise.allSettled(Array.from({ length: 8_192 }, () => member.propose([])));

@@ -13,7 +13,7 @@ export interface CommandRules<Command> {
   readonly codec: ValueCodec<Command> | undefined;
   /** The user's own check, which throws for invalid commands. */
   readonly check: ((command: Command) => void) | undefined;
-  /** Whether the state machine's `apply` takes a command. If not, the command may be undefined. */
+  /** Whether the state machine's `apply` declares a command parameter. If it does not, the command may be undefined. */
   readonly isRead: boolean;
 }
 
@@ -73,8 +73,8 @@ function encodeJsonCommand(command: unknown, isRead: boolean): Uint8Array {
 }
 
 /**
- * Describes what JSON would silently alter, or returns null. Undefined fields are allowed, because they read the same
- * when missing.
+ * Describes the first value that JSON would silently alter, or returns null. Undefined fields are allowed, because a
+ * missing field also reads as undefined.
  */
 function findJsonLoss(value: unknown, name: string): string | null {
   if (value === null || typeof value === 'string' || typeof value === 'boolean') return null;
@@ -96,9 +96,9 @@ function findJsonLoss(value: unknown, name: string): string | null {
   return null;
 }
 
-function invalidCommandError(why: string, cause?: unknown): OperationError {
+function invalidCommandError(reason: string, cause?: unknown): OperationError {
   const what = 'The command cannot be serialized, so nothing was changed';
-  const message = `${what}: ${why}. Use other values, or set codecs.command.`;
+  const message = `${what}: ${reason}. Use other values, or set codecs.command.`;
   return new OperationError('InvalidCommand', 'notApplied', message, cause === undefined ? undefined : { cause });
 }
 

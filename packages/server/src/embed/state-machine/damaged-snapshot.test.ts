@@ -39,14 +39,14 @@ it('a member whose snapshot is damaged fetches the leader’s, and reports that 
   await damaged.propose(1);
   await damaged.snapshot();
   await damaged.close();
-  const own = join(directory, damaged.name);
-  for (const file of readdirSync(own)) if (file.startsWith('snapshot-')) truncateSync(join(own, file), 30);
+  const dataDirectory = join(directory, damaged.name);
+  for (const file of readdirSync(dataDirectory)) if (file.startsWith('snapshot-')) truncateSync(join(dataDirectory, file), 30);
 
-  const again = await track(start(placements.get(damaged.name) ?? expect.fail('the member was started')));
-  await waitFor('the repair', () => !again.health().isRepairing);
-  expect(await again.propose(1)).toBe(5);
-  expect(readdirSync(own)).toContain('damaged-snapshot');
-  expect(again.metrics()).toContain('polder_store_repairs_total 1');
+  const restarted = await track(start(placements.get(damaged.name) ?? expect.fail('the member was started')));
+  await waitFor('the repair', () => !restarted.health().isRepairing);
+  expect(await restarted.propose(1)).toBe(5);
+  expect(readdirSync(dataDirectory)).toContain('damaged-snapshot');
+  expect(restarted.metrics()).toContain('polder_store_repairs_total 1');
   await waitFor('the sender’s metric', () =>
     members.some((each) => each !== damaged && each.metrics().includes('polder_snapshots_sent_total 1')),
   );

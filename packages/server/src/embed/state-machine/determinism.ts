@@ -1,8 +1,8 @@
 /**
  * Detects nondeterministic state machines during development. Before every command, a second machine is restored from a
- * snapshot of the first, and both execute the command, with the clock and `Math.random` disabled. An incomplete
- * snapshot, or a result that depends on more than state and command, then shows immediately instead of as a later
- * divergence. This costs two snapshots and a restore per command.
+ * snapshot of the first, and both execute the command with the clock and `Math.random` disabled. This immediately
+ * exposes an incomplete snapshot, or a result that depends on more than the state and the command. It costs two
+ * snapshots and a restore per command.
  */
 import { equalBytes, PolderError, text } from '@polder/core';
 import { concatBytes, encodeAll, type StateCodec } from './codec/codec.ts';
@@ -29,15 +29,15 @@ export function applyTwice<Command, Result, State, View>(
   const decoding = codecs.state.decoding();
   decoding.write(before);
   shadow.restore(decoding.end());
-  compare('the restored snapshot differs', before, encodeState(shadow), context);
+  assertSameBytes('the restored snapshot differs', before, encodeState(shadow), context);
   const result = withoutClock(() => machine.apply(codecs.command.decode(bytes), context), context);
   const shadowResult = withoutClock(() => shadow.apply(codecs.command.decode(bytes), context), context);
-  compare('the result differs', codecs.result.encode(result), codecs.result.encode(shadowResult), context);
-  compare('the state differs', encodeState(machine), encodeState(shadow), context);
+  assertSameBytes('the result differs', codecs.result.encode(result), codecs.result.encode(shadowResult), context);
+  assertSameBytes('the state differs', encodeState(machine), encodeState(shadow), context);
   return result;
 }
 
-function compare(what: string, one: Uint8Array, other: Uint8Array, { index }: ApplyContext): void {
+function assertSameBytes(what: string, one: Uint8Array, other: Uint8Array, { index }: ApplyContext): void {
   if (equalBytes(one, other)) return;
   const show = (bytes: Uint8Array): string => {
     try {
@@ -46,13 +46,13 @@ function compare(what: string, one: Uint8Array, other: Uint8Array, { index }: Ap
       return `${bytes.length} bytes`;
     }
   };
-  throw notDeterministic(index, `${what} when it is applied twice: ${show(one)} and ${show(other)}`);
+  throw notDeterministicError(index, `${what} when it is applied twice: ${show(one)} and ${show(other)}`);
 }
 
 /** Disables the clock and random numbers while `run` executes. It is synchronous, so no other code is affected. */
 function withoutClock<Value>(run: () => Value, { index }: ApplyContext): Value {
   const forbid = (name: string) => (): never => {
-    throw notDeterministic(index, `apply called ${name}: pass that value in the command instead`);
+    throw notDeterministicError(index, `apply called ${name}: pass that value in the command instead`);
   };
   const { Date: RealDate } = globalThis;
   const { random } = Math;
@@ -71,6 +71,6 @@ function withoutClock<Value>(run: () => Value, { index }: ApplyContext): Value {
   }
 }
 
-function notDeterministic(index: number, what: string): PolderError {
+function notDeterministicError(index: number, what: string): PolderError {
   return new PolderError('NotDeterministic', `the state machine is not deterministic: at entry ${index}, ${what}`);
 }

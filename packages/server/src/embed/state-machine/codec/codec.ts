@@ -6,7 +6,7 @@ import { EMPTY_BYTES, JsonEncoding, type StateEncoding } from './json-encoding.t
 /** JSON of this size or more may exceed V8's maximum string length. */
 const MAX_STRING_BYTES = 2 ** 28;
 
-/** The default codec. It encodes `undefined`, the result of a function that returns nothing, as no bytes. */
+/** The default codec. It encodes `undefined` (the result of a void function) as zero bytes. */
 export function jsonCodec<Value>(): ValueCodec<Value> {
   return { encode: encodeJson, decode: decodeJson as (bytes: Uint8Array) => Value };
 }
@@ -14,7 +14,7 @@ export function jsonCodec<Value>(): ValueCodec<Value> {
 /** Immutable values, which need not be encoded to protect them from later mutation. */
 export type Constant = string | number | boolean | null | undefined;
 
-/** Whether the value is a primitive that the default codec would round-trip unchanged. */
+/** Returns whether the codec is the default one and the value is a primitive that it would round-trip unchanged. */
 export function isConstant(codec: ValueCodec<unknown>, value: unknown): value is Constant {
   if (codec.encode !== encodeJson) return false;
   if (typeof value === 'number') return Number.isFinite(value) && !Object.is(value, -0);
@@ -47,8 +47,8 @@ export interface StateCodec<State> {
 }
 
 /** Adapts a user's codec, whose `encode` and `decode` process the state in one call. */
-export function stateCodec<State>(given: ValueCodec<State> | undefined): StateCodec<State> {
-  if (given === undefined || (given.encode === encodeJson && given.decode === decodeJson)) {
+export function stateCodec<State>(userCodec: ValueCodec<State> | undefined): StateCodec<State> {
+  if (userCodec === undefined || (userCodec.encode === encodeJson && userCodec.decode === decodeJson)) {
     return {
       isExact: true,
       encoding: (state) => (state === undefined ? singleChunkEncoding(EMPTY_BYTES) : new JsonEncoding(state)),
@@ -58,10 +58,10 @@ export function stateCodec<State>(given: ValueCodec<State> | undefined): StateCo
   return {
     isExact: false,
     // Copy the bytes, because the codec may reuse its buffer.
-    encoding: (state) => singleChunkEncoding(new Uint8Array(given.encode(state))),
+    encoding: (state) => singleChunkEncoding(new Uint8Array(userCodec.encode(state))),
     decoding: () => {
       const pieces: Uint8Array[] = [];
-      return { write: (bytes) => pieces.push(bytes.slice()), end: () => given.decode(concatBytes(pieces)) };
+      return { write: (bytes) => pieces.push(bytes.slice()), end: () => userCodec.decode(concatBytes(pieces)) };
     },
   };
 }

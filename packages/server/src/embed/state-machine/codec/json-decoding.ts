@@ -13,7 +13,7 @@ export interface StateDecoding<State> {
   end(): State;
 }
 
-/** Larger values are built from parts. */
+/** Values above this size are decoded in parts. */
 const PART_BYTES = 2 ** 18;
 
 const [QUOTE, BACKSLASH, COMMA] = [0x22, 0x5c, 0x2c];
@@ -31,7 +31,7 @@ interface OpenValue {
   readonly name: string;
 }
 
-/** Decodes what `JSON.stringify` encodes without indentation. */
+/** Incrementally decodes unindented `JSON.stringify` output. */
 export class JsonDecoding implements StateDecoding<unknown> {
   readonly #partBytes: number;
   /** The stack of open values. The outermost is an array that receives the result. */
@@ -50,7 +50,7 @@ export class JsonDecoding implements StateDecoding<unknown> {
     for (let from = 0; from < bytes.length; from += this.#partBytes) {
       this.#rest = concatBytes(this.#rest, bytes.subarray(from, from + this.#partBytes));
       while (this.#innermost.pieces === null ? this.#readElements() : this.#readString(this.#innermost.pieces)) {
-        // Continue in the value that was opened or closed.
+        // Keep going, because a value was opened or closed.
       }
     }
     // Copy the bytes, because the caller may reuse its buffer.
@@ -102,11 +102,11 @@ export class JsonDecoding implements StateDecoding<unknown> {
 
   /** Decodes complete elements and adds them to the last open value. */
   #add(bytes: Uint8Array): void {
-    // A comma at the start follows an element that was built from parts.
+    // A leading comma is left over from an element that was assembled from parts.
     const elements = text(bytes[0] === COMMA ? bytes.subarray(1) : bytes);
     const { value } = this.#innermost;
     if (Array.isArray(value)) for (const each of JSON.parse(`[${elements}]`) as unknown[]) value.push(each);
-    else for (const [name, each] of Object.entries(JSON.parse(`{${elements}}`) as object)) put(value, name, each);
+    else for (const [name, each] of Object.entries(JSON.parse(`{${elements}}`) as object)) setField(value, name, each);
   }
 
   #close(at: number): boolean {
@@ -119,9 +119,9 @@ export class JsonDecoding implements StateDecoding<unknown> {
 
   #continueAfter(value: unknown, name: string): void {
     if (this.#open.length === 0) throw new SyntaxError('The JSON has an unmatched closing bracket.');
-    const into = this.#innermost.value;
-    if (Array.isArray(into)) into.push(value);
-    else put(into, name, value);
+    const parent = this.#innermost.value;
+    if (Array.isArray(parent)) parent.push(value);
+    else setField(parent, name, value);
     [this.#scanOffset, this.#depth] = [0, 0];
   }
 
@@ -157,7 +157,7 @@ export class JsonDecoding implements StateDecoding<unknown> {
 }
 
 /** Treats `__proto__` like any other field, as `JSON.parse` does. */
-function put(object: Record<string, unknown>, name: string, value: unknown): void {
+function setField(object: Record<string, unknown>, name: string, value: unknown): void {
   if (name !== '__proto__') object[name] = value;
   else Object.defineProperty(object, name, { value, writable: true, enumerable: true, configurable: true });
 }

@@ -15,7 +15,7 @@ function decode(bytes: Uint8Array, partBytes: number, pieceBytes: number): unkno
 }
 
 const sizes = fc.integer({ min: 1, max: 60 });
-/** Values with long strings, in which parts can end at any character or escape sequence. */
+/** Generates values with long strings, so that a part boundary can fall on any character or escape sequence. */
 const values = fc.jsonValue({
   maxDepth: 5,
   stringUnit: fc.constantFrom('a', '"', '\\', '\n', '\u0001', 'é', '\ud83d', '😀', ',', '['),
@@ -25,9 +25,9 @@ describe('incremental JSON', () => {
   it('has the same bytes and values as JSON.stringify and JSON.parse', () => {
     fc.assert(
       fc.property(values, sizes, sizes, sizes, (value, partLength, partBytes, pieceBytes) => {
-        const whole = JSON.stringify(value);
-        expect(text(encode(value, partLength))).toBe(whole);
-        expect(decode(new TextEncoder().encode(whole), partBytes, pieceBytes)).toEqual(JSON.parse(whole));
+        const expected = JSON.stringify(value);
+        expect(text(encode(value, partLength))).toBe(expected);
+        expect(decode(new TextEncoder().encode(expected), partBytes, pieceBytes)).toEqual(JSON.parse(expected));
       }),
       { numRuns: 2_000 },
     );
@@ -66,7 +66,7 @@ describe('incremental JSON', () => {
     expect(text(concatBytes(encodeAll(encoding)))).toBe(before);
   });
 
-  it('keeps no copies while memory is scarce', () => {
+  it('encodes copied parts immediately while memory is low', () => {
     const state = Array.from({ length: 5_000 }, (_, id) => ({ id }));
     const encoding = new JsonEncoding(state, 10, () => true);
     const pieces: Uint8Array[] = [];
@@ -76,12 +76,12 @@ describe('incremental JSON', () => {
   });
 
   it('rejects an object that contains itself', () => {
-    const ring: unknown[] = [];
-    ring.push({ ring });
-    expect(() => encode(ring)).toThrow(/circular/);
+    const circular: unknown[] = [];
+    circular.push({ ring: circular });
+    expect(() => encode(circular)).toThrow(/circular/);
   });
 
-  it('represents values of any depth', () => {
+  it('encodes values of any depth', () => {
     let deep: unknown[] = [];
     for (let level = 0; level < 20_000; level++) deep = [deep];
     expect(encode(deep).length).toBe(40_002);

@@ -3,8 +3,7 @@
  * `JSON.stringify`, but is not bounded by V8's maximum string length of 512 MiB.
  *
  * The state is a user's object, which the next command may change. So it is first copied, which takes about a fifth of
- * the time of encoding it. Strings are shared, not copied. If memory is scarce, each copied part is encoded
- * immediately.
+ * the time of encoding it. Strings are shared, not copied. If memory is low, each copied part is encoded immediately.
  */
 import { types } from 'node:util';
 import { utf8 } from '@polder/core';
@@ -27,7 +26,7 @@ const COPY_PARTS_PER_STEP = 64;
 const ENCODE_PARTS_PER_STEP = 16;
 /** Fraction of the heap above which copied parts are encoded immediately instead of buffered. */
 const LOW_MEMORY_FRACTION = 0.6;
-/** Estimated length of a value, in addition to its characters. */
+/** Estimated overhead per value in characters, on top of any string content. */
 const VALUE_LENGTH = 8;
 /** Deeper values are copied in parts, to avoid a stack overflow. */
 const MAX_DEPTH = 200;
@@ -35,7 +34,7 @@ const TOO_LARGE = Symbol('too large');
 
 type Part =
   | { readonly type: 'open' | 'close' | 'name'; readonly text: string }
-  /** `names` is null for elements of an array. */
+  /** Copied elements of a container. `names` has their field names, or is null for an array. */
   | { readonly type: 'values'; readonly names: readonly string[] | null; readonly copies: readonly unknown[] }
   | { readonly type: 'string'; readonly value: string };
 
@@ -53,23 +52,23 @@ interface Container {
 
 export class JsonEncoding implements StateEncoding {
   readonly #partLength: number;
-  readonly #isScarce: () => boolean;
+  readonly #isMemoryLow: () => boolean;
   readonly #containers: Container[];
   /** The open containers, for detecting cycles. */
-  readonly #opened = new Set<object>();
+  readonly #openContainers = new Set<object>();
   #parts: Part[] = [];
   /** The next part to encode, and the position in it if it is a long string. */
   #partIndex = 0;
   #stringOffset = 0;
   #needsComma = false;
   /** Cached keys of the last object that was too large. `Object.keys` takes 0.3 µs per key and cannot be split up. */
-  #names: { readonly of: object; readonly names: readonly string[] } | null = null;
+  #cachedKeys: { readonly of: object; readonly names: readonly string[] } | null = null;
   /** Remaining length budget for the copy of the current element. */
   #budget = 0;
 
-  constructor(value: unknown, partLength: number = PART_LENGTH, isScarce = () => isHeapAbove(LOW_MEMORY_FRACTION)) {
+  constructor(value: unknown, partLength: number = PART_LENGTH, isMemoryLow = () => isHeapAbove(LOW_MEMORY_FRACTION)) {
     this.#partLength = partLength;
-    this.#isScarce = isScarce;
+    this.#isMemoryLow = isMemoryLow;
     this.#containers = [createContainer([value], null)];
   }
 
@@ -80,13 +79,13 @@ export class JsonEncoding implements StateEncoding {
   /** Throws the errors of `JSON.stringify`. */
   next(): Uint8Array | null {
     const hasParts = this.#partIndex < this.#parts.length;
-    if (!this.isCopied && !(hasParts && this.#isScarce())) {
+    if (!this.isCopied && !(hasParts && this.#isMemoryLow())) {
       this.#copy();
       return EMPTY_BYTES;
     }
     if (!hasParts) return null;
     const texts: string[] = [];
-    for (let left = ENCODE_PARTS_PER_STEP; left > 0 && this.#partIndex < this.#parts.length; left--)
+    for (let remaining = ENCODE_PARTS_PER_STEP; remaining > 0 && this.#partIndex < this.#parts.length; remaining--)
       texts.push(this.#encode());
     return utf8(texts.join(''));
   }
@@ -94,9 +93,9 @@ export class JsonEncoding implements StateEncoding {
   // ── copying ───────────────────────────────────────────────────────────────────────────────────────────────
 
   #copy(): void {
-    let left = COPY_PARTS_PER_STEP * this.#partLength;
-    for (let last = this.#containers.at(-1); last !== undefined && left > 0; last = this.#containers.at(-1)) {
-      left -= last.at < last.size ? this.#copyElement(last) : this.#close(last);
+    let remaining = COPY_PARTS_PER_STEP * this.#partLength;
+    for (let last = this.#containers.at(-1); last !== undefined && remaining > 0; last = this.#containers.at(-1)) {
+      remaining -= last.at < last.size ? this.#copyElement(last) : this.#close(last);
     }
   }
 
@@ -104,7 +103,7 @@ export class JsonEncoding implements StateEncoding {
   #copyElement(container: Container): number {
     const { value, names } = container;
     const name = names === null ? String(container.at) : (names[container.at] as string);
-    const element = jsonValue((value as Record<string, unknown>)[name], name);
+    const element = applyToJson((value as Record<string, unknown>)[name], name);
     this.#budget = this.#partLength;
     const copy = this.#copyValue(element, 0);
     if (copy === TOO_LARGE) {
@@ -127,17 +126,17 @@ export class JsonEncoding implements StateEncoding {
       this.#parts.push({ type: 'string', value: element });
       return;
     }
-    if (this.#opened.has(element)) throw new TypeError('Converting circular structure to JSON');
-    this.#opened.add(element);
+    if (this.#openContainers.has(element)) throw new TypeError('Converting circular structure to JSON');
+    this.#openContainers.add(element);
     this.#parts.push({ type: 'open', text: Array.isArray(element) ? '[' : '{' });
-    const names = this.#names?.of === element ? this.#names.names : Object.keys(element);
+    const names = this.#cachedKeys?.of === element ? this.#cachedKeys.names : Object.keys(element);
     this.#containers.push(createContainer(element, Array.isArray(element) ? null : names));
   }
 
   #close(container: Container): number {
     this.#endPart(container);
     this.#containers.pop();
-    this.#opened.delete(container.value);
+    this.#openContainers.delete(container.value);
     // The outermost container only holds the state.
     if (this.#containers.length > 0) this.#parts.push({ type: 'close', text: container.names === null ? ']' : '}' });
     return VALUE_LENGTH;
@@ -168,7 +167,7 @@ export class JsonEncoding implements StateEncoding {
     if (value.length * VALUE_LENGTH > this.#budget) return TOO_LARGE;
     const copy: unknown[] = [];
     for (let at = 0; at < value.length; at++) {
-      const element = this.#copyValue(jsonValue(value[at], at), depth + 1);
+      const element = this.#copyValue(applyToJson(value[at], at), depth + 1);
       if (element === TOO_LARGE) return TOO_LARGE;
       copy.push(element);
     }
@@ -178,13 +177,13 @@ export class JsonEncoding implements StateEncoding {
   #copyObject(value: object, depth: number): unknown {
     const names = Object.keys(value);
     if (names.length * VALUE_LENGTH > this.#budget) {
-      this.#names = { of: value, names };
+      this.#cachedKeys = { of: value, names };
       return TOO_LARGE;
     }
     const copy = { ...value } as Record<string, unknown>;
     for (const name of names) {
       const field = copy[name];
-      const fieldCopy = this.#copyValue(jsonValue(field, name), depth + 1);
+      const fieldCopy = this.#copyValue(applyToJson(field, name), depth + 1);
       if (fieldCopy === TOO_LARGE) return TOO_LARGE;
       this.#budget -= name.length;
       if (fieldCopy !== field) copy[name] = fieldCopy;
@@ -199,7 +198,7 @@ export class JsonEncoding implements StateEncoding {
     const part = this.#parts[this.#partIndex] as Part;
     if (part.type === 'string') return this.#encodePiece(part.value);
     const text = part.type === 'values' ? stringifyValues(part) : part.text;
-    this.#endEncoding();
+    this.#releasePart();
     if (text === '') return '';
     const comma = this.#needsComma && part.type !== 'close' ? ',' : '';
     this.#needsComma = part.type === 'values' || part.type === 'close';
@@ -215,13 +214,13 @@ export class JsonEncoding implements StateEncoding {
     const opening = start > 0 ? '' : `${this.#needsComma ? ',' : ''}"`;
     const piece = JSON.stringify(value.slice(start, end)).slice(1, -1);
     if (end < value.length) return opening + piece;
-    this.#endEncoding();
+    this.#releasePart();
     this.#needsComma = true;
     return `${opening}${piece}"`;
   }
 
   /** Releases the part's memory. */
-  #endEncoding(): void {
+  #releasePart(): void {
     this.#parts[this.#partIndex++] = { type: 'name', text: '' };
     this.#stringOffset = 0;
   }
@@ -242,7 +241,7 @@ function stringifyValues({ names, copies }: Extract<Part, { type: 'values' }>): 
 }
 
 /** Returns what `JSON.stringify` encodes in place of the value. */
-function jsonValue(value: unknown, name: string | number): unknown {
+function applyToJson(value: unknown, name: string | number): unknown {
   if (typeof value !== 'object' || value === null) return value;
   const { toJSON } = value as { toJSON?: unknown };
   return typeof toJSON === 'function' ? (toJSON.call(value, String(name)) as unknown) : value;

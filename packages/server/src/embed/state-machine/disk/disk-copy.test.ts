@@ -74,7 +74,7 @@ describe('the receiver of a copy', () => {
     expect(() => copy.write(Uint8Array.of(0))).toThrow(malformed('more than one'));
   });
 
-  test('fails the state machine that waits for a dropped copy, instead of ending its pieces', async () => {
+  test('makes the state machine’s iteration throw if the copy is aborted', async () => {
     const copy = new CopyReceiver();
     copy.write(encode(PIECES).subarray(0, 7));
     const pieces = copy[Symbol.asyncIterator]();

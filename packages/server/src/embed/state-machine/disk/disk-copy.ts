@@ -1,7 +1,7 @@
 /**
  * Sends a state on disk to another member as a stream of pieces. The state machine that wrote the pieces reads them
  * again, each one whole. Two copies of one state may have different bytes, so the stream ends with a digest of all
- * pieces: parts of two copies are never taken for one.
+ * pieces: a mix of two copies is always detected.
  *
  *   length (4, little-endian), piece ─┐        0 (4), SHA-256 of everything before (32)
  *   └─────────── repeated ────────────┘
@@ -13,7 +13,7 @@ import { stateMachineError } from '../execution.ts';
 
 const LENGTH_BYTES = 4;
 const DIGEST_BYTES = 32;
-/** Pieces are in memory one at a time. */
+/** Maximum size of a piece, which must fit in memory. */
 const MAX_PIECE_BYTES = 64 * 1024 * 1024;
 
 export class CopySource implements SnapshotSource {
@@ -33,23 +33,23 @@ export class CopySource implements SnapshotSource {
 
   read(maxBytes: number): Uint8Array {
     const parts: Uint8Array[] = [];
-    for (let left = maxBytes; left > 0; ) {
+    for (let remaining = maxBytes; remaining > 0; ) {
       const first = this.#unread.shift();
       if (first === undefined) {
         if (this.#isFinished) break;
         this.#next();
         continue;
       }
-      const part = first.subarray(0, left);
+      const part = first.subarray(0, remaining);
       if (part.length < first.length) this.#unread.unshift(first.subarray(part.length));
       // Copied, because the state machine may reuse this memory for its next piece.
       parts.push(new Uint8Array(part));
-      left -= part.length;
+      remaining -= part.length;
     }
     return concatBytes(parts);
   }
 
-  /** Throws `SnapshotFailed`. */
+  /** Queues the next piece, or the digest at the end. Throws `SnapshotFailed`. */
   #next(): void {
     let piece: Uint8Array | null;
     try {
@@ -98,14 +98,14 @@ export class CopyReceiver implements AsyncIterable<Uint8Array> {
   #isLast = false;
   #pieces: Uint8Array[] = [];
   #waitingBytes = 0;
-  #isWhole = false;
+  #isComplete = false;
   #isEnded = false;
   #isDropped = false;
   #changed = Promise.withResolvers<void>();
 
   /** Whether all pieces and their digest have arrived. */
   get whole(): boolean {
-    return this.#isWhole;
+    return this.#isComplete;
   }
 
   /** Size of the pieces that the state machine has not consumed yet. */
@@ -113,12 +113,12 @@ export class CopyReceiver implements AsyncIterable<Uint8Array> {
     return this.#waitingBytes;
   }
 
-  /** Throws `MalformedBytes`. */
+  /** Consumes received bytes. Throws `MalformedBytes`. */
   write(bytes: Uint8Array): void {
-    if (this.#isWhole && bytes.length > 0) throw malformed('more than one copy');
+    if (this.#isComplete && bytes.length > 0) throw malformedCopyError('more than one copy');
     this.#parts.push(bytes.slice());
     this.#partsBytes += bytes.length;
-    while (!this.#isWhole && this.#partsBytes >= (this.#pieceBytes ?? LENGTH_BYTES)) this.#advance();
+    while (!this.#isComplete && this.#partsBytes >= (this.#pieceBytes ?? LENGTH_BYTES)) this.#advance();
   }
 
   #advance(): void {
@@ -126,7 +126,7 @@ export class CopyReceiver implements AsyncIterable<Uint8Array> {
     if (this.#pieceBytes === null) {
       this.#hash.update(bytes);
       const length = new DataView(bytes.buffer, bytes.byteOffset).getUint32(0, true);
-      if (length > MAX_PIECE_BYTES) throw malformed('a piece that is too long');
+      if (length > MAX_PIECE_BYTES) throw malformedCopyError('a piece that is too long');
       this.#isLast = length === 0;
       this.#pieceBytes = this.#isLast ? DIGEST_BYTES : length;
       return;
@@ -140,9 +140,9 @@ export class CopyReceiver implements AsyncIterable<Uint8Array> {
   }
 
   #finish(digest: Uint8Array): void {
-    if (!this.#hash.digest().equals(digest)) throw malformed('parts of different copies');
-    if (this.#partsBytes > 0) throw malformed('more than one copy');
-    this.#isWhole = true;
+    if (!this.#hash.digest().equals(digest)) throw malformedCopyError('parts of different copies');
+    if (this.#partsBytes > 0) throw malformedCopyError('more than one copy');
+    this.#isComplete = true;
   }
 
   #take(length: number): Uint8Array {
@@ -155,7 +155,7 @@ export class CopyReceiver implements AsyncIterable<Uint8Array> {
 
   /** Ends the iteration. The state machine does not see the end of the copy before this call. */
   end(): void {
-    assert(this.#isWhole, 'a copy ends when it is whole');
+    assert(this.#isComplete, 'a copy ends when it is whole');
     this.#isEnded = true;
     this.#notify();
   }
@@ -179,7 +179,7 @@ export class CopyReceiver implements AsyncIterable<Uint8Array> {
   async *[Symbol.asyncIterator](): AsyncGenerator<Uint8Array> {
     for (;;) {
       const piece = this.#pieces.shift();
-      if (this.#isDropped) throw malformed('no end');
+      if (this.#isDropped) throw malformedCopyError('no end');
       if (piece !== undefined) {
         yield piece;
         this.#waitingBytes -= piece.length;
@@ -190,6 +190,6 @@ export class CopyReceiver implements AsyncIterable<Uint8Array> {
   }
 }
 
-function malformed(what: string): PolderError {
+function malformedCopyError(what: string): PolderError {
   return new PolderError('MalformedBytes', `The copy of a state has ${what}. Use another copy.`);
 }

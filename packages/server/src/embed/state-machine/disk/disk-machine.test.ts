@@ -1,4 +1,4 @@
-/** Tests the failure paths of a user's disk-backed state machine, and abandoned copies from the leader. */
+/** Tests the failure paths of a user's disk-backed state machine, including abandoned snapshot transfers. */
 import { readdirSync } from 'node:fs';
 import { type DiskResult, utf8 } from '@polder/core';
 import { temporaryDirectory } from '@polder/test-support/directories';
@@ -25,7 +25,10 @@ const fail = (): never => {
   throw NO_SPACE;
 };
 
-/** `run` acts as the driver: it starts an operation, waits for the outcome, and settles it. */
+/**
+ * Wraps a state machine in a `DiskMachine`. The returned `run` starts an operation, awaits its outcome and settles it,
+ * as the driver would.
+ */
 function createAdapter(overrides: Partial<UserMachine>) {
   const directory = temporaryDirectory();
   let outcome = Promise.withResolvers<DiskResult>();
@@ -55,7 +58,7 @@ function createAdapter(overrides: Partial<UserMachine>) {
   };
 }
 
-/** One piece, without the end of the copy. */
+/** Returns the start of a copy: one piece, without the final digest. */
 const firstPiece = (): Uint8Array => new CopySource(9, [Uint8Array.of(1, 2, 3)]).read(7);
 
 test('a state that cannot be opened fails with RestoreFailed', async () => {
