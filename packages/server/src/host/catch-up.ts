@@ -24,8 +24,8 @@ const STARTUP_TIMEOUT_MS = 10_000;
 const NEVER = Number.POSITIVE_INFINITY;
 
 /**
- * `underWay`: no reads are served yet. `alone`: stale reads are served. `done`: everything that was committed when this
- * member started is applied.
+ * `underWay`: catching up, so no reads are served. `alone`: no leader was found, so stale reads are served. `done`:
+ * everything that was committed when this member started is applied.
  */
 export type CatchUpState = 'underWay' | 'alone' | 'done';
 
@@ -75,7 +75,9 @@ export class CatchUp {
     return !this.#isDone && this.#hooks.isAlone();
   }
 
-  /** Whether this member will apply writes that predate its start. A cluster that is being bootstrapped has none. */
+  /**
+   * Whether this member has yet to apply writes that predate its start. This is false while a new cluster bootstraps.
+   */
   get isBehind(): boolean {
     if (this.#isDone) return false;
     const { configuration } = this.#host.status();
@@ -83,8 +85,8 @@ export class CatchUp {
   }
 
   /**
-   * An empty member would wrongly report keys as missing. So would a newly added one, which becomes a voter once it has
-   * the data.
+   * Whether the member has data worth serving. An empty member, or a new one that is not yet a voter, would wrongly
+   * report keys as missing.
    */
   get #hasState(): boolean {
     const { appliedIndex, configuration, isRepairing } = this.#host.status();
@@ -98,7 +100,7 @@ export class CatchUp {
     this.#readId = this.#hooks.ask();
   }
 
-  /** Called when the state is found corrupt. `retryRead` must follow the repair. */
+  /** Called when the state is found corrupt. The host calls `retryRead` after the repair. */
   reset(): void {
     this.#isDone = false;
     this.#hadEntries = true;
@@ -138,8 +140,8 @@ export class CatchUp {
   }
 
   /**
-   * Resolves when this member has caught up, or cannot because too few peers are up. The caller may be about to start
-   * those.
+   * Resolves when this member has caught up, or when too few peers are up for it to do so (the caller may be about to
+   * start them).
    */
   async waitAtStartup(timeoutMs?: number): Promise<void> {
     // A single member only replays its own log, which always finishes.

@@ -1,6 +1,6 @@
 /**
- * Runs one member, whatever it replicates. The host connects the replica with its disk and its peers, and callers with
- * the outcomes of their requests.
+ * Runs one member, independent of its state machine. The host connects the consensus driver to the disk and the peers,
+ * and resolves callers' requests with their outcomes.
  */
 import {
   type AnyDriver,
@@ -104,11 +104,11 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   readonly #channels = new Map<number, (from: number, directory: number, frame: Uint8Array) => void>();
   readonly #closeHooks: (() => Promise<void>)[] = [];
   readonly #drainHooks: (() => Promise<void>)[] = [];
-  #rejectsAll = false;
-  readonly #opening = Promise.withResolvers<Error | null>();
-  readonly #stopping = Promise.withResolvers<Error | null>();
+  #isRejectingRequests = false;
+  readonly #openResult = Promise.withResolvers<Error | null>();
+  readonly #stoppedResolvers = Promise.withResolvers<Error | null>();
   readonly corrupt = (fault: ByzantineFault | null): void => corrupt(this.#driver, fault);
-  #ending: Promise<void> | null = null;
+  #closing: Promise<void> | null = null;
   #released: Promise<void> | null = null;
 
   private constructor(
@@ -125,7 +125,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     this.#reads = new LinearizableReads(telemetry.requests.watch('read'));
     this.#disk = disk;
     this.#recovery = new Recovery(options, disk);
-    this.stopped = this.#stopping.promise;
+    this.stopped = this.#stoppedResolvers.promise;
     this.#hosted = host(this.#storageLocation());
     if (this.#hosted.durable !== undefined) telemetry.watchStore();
     this.#emitter = new MemberEventEmitter((id) => this.addressesOf(id), this.#hosted.revision);
@@ -173,8 +173,9 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   }
 
   /**
-   * Throws the errors of `FileDisk.open`, `PortInUse`, `ListenFailed`, `CorruptLog`, `CorruptSnapshot` and `DiskError`.
-   * `onUnreadable` is awaited, with the links still open, if the member cannot load its log or state.
+   * Opens the disk and starts the member. Throws the errors of `FileDisk.open`, `PortInUse`, `ListenFailed`,
+   * `CorruptLog`, `CorruptSnapshot` and `DiskError`. If the log or state cannot be loaded, `onUnreadable` is awaited
+   * while the peer connections are still open.
    */
   static async start<Result, Query, Answer, Machine extends HostedMachine<Result, Query, Answer>>(
     options: HostOptions,
@@ -200,10 +201,10 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   async #open(onUnreadable?: (host: this, error: Error) => Promise<void>): Promise<void> {
     await this.#transport.listen();
     this.onClose(() =>
-      this.#opening.promise.then((error) => (error === null ? undefined : onUnreadable?.(this, error))),
+      this.#openResult.promise.then((error) => (error === null ? undefined : onUnreadable?.(this, error))),
     );
     this.#world.run(() => this.#driver.start());
-    const error = await this.#opening.promise;
+    const error = await this.#openResult.promise;
     if (error !== null) throw error;
   }
 
@@ -213,7 +214,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     const { cluster, self } = this.options;
     return {
       directory: disk.directory,
-      // A store belongs to its data directory. A new member with the same name must not use it.
+      // The owner includes the directory id, so that a new member with the same name cannot use this store.
       owner: `${cluster}/${self.name}#${disk.identity.directory}`,
       deliver: (token, result) => this.#world.run((sink) => sink.onDisk(token, result)),
       onDamage: () => this.#world.schedule(),
@@ -237,9 +238,9 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   #newEventLog(): MemberEventLog | null {
     const { consensus, eventLog, self, logger } = this.options;
     if (eventLog === undefined) return null;
-    const nameOf = (id: number): string => this.clusterMembers.byId(id)?.name ?? `member ${id}`;
-    const about = { member: self.name, protocol: protocolOf(consensus), nameOf, status: () => this.status() };
-    return new MemberEventLog({ ...eventLog, ...about, logger });
+    const findName = (id: number): string => this.clusterMembers.byId(id)?.name ?? `member ${id}`;
+    const logOptions = { member: self.name, protocol: protocolOf(consensus), nameOf: findName, status: () => this.status() };
+    return new MemberEventLog({ ...eventLog, ...logOptions, logger });
   }
 
   #newQuorumMonitor(): QuorumMonitor {
@@ -291,12 +292,12 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     return this.#hosted.machine;
   }
 
-  /** Time of the driver's clock. */
+  /** Returns the current time of the driver's clock. */
   nowUs(): number {
     return this.#world.clock.monotonicUs();
   }
 
-  /** Returns null if the state machine uses no files. */
+  /** Returns the state machine's disk usage, or null if it uses no files. */
   usage(): StorageUsage | null {
     return this.#hosted.usage?.() ?? null;
   }
@@ -322,7 +323,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     });
   }
 
-  /** Every response reads the status, so it is cached between ticks. */
+  /** Returns the driver's status. It is cached between ticks, because every response reads it. */
   status(): DriverStatus {
     return this.#status ?? this.#driver.status();
   }
@@ -335,8 +336,8 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   addressesOf(id: number): MemberAddresses | null {
     const known = this.clusterMembers.byId(id);
     if (known !== undefined) return toMemberView(known);
-    const given = this.options.members.find((member) => member.id === id);
-    return given === undefined ? null : { ...given };
+    const configured = this.options.members.find((member) => member.id === id);
+    return configured === undefined ? null : { ...configured };
   }
 
   /** Whether requests are rejected because this member cannot reach a quorum. */
@@ -348,7 +349,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     return this.#transport.reachable().flatMap((id) => this.addressesOf(id) ?? []);
   }
 
-  /** `convert` maps the outcome to the caller's result. */
+  /** Proposes a command and resolves with its outcome, mapped by `convert` if given. */
   propose<Value = WithPosition<Result>>(
     command: Uint8Array,
     options: ProposeOptions = {},
@@ -394,7 +395,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     return this.withPosition(this.#driver.query(query));
   }
 
-  /** Throws `NoLeader` while this member's own state must not be read. */
+  /** Throws `NoLeader` while this member's state is being repaired and must not be read. */
   checkState(): void {
     if (this.status().isRepairing) throw repairingError();
   }
@@ -456,7 +457,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   }
 
   #earlyRejection(signal: AbortSignal | undefined): OperationError | null {
-    if (this.#rejectsAll) return stoppingError();
+    if (this.#isRejectingRequests) return stoppingError();
     return signal?.aborted === true ? abortError(signal, false) : null;
   }
 
@@ -475,8 +476,8 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   }
 
   #toRejectionError(reason: Rejection): OperationError {
-    const own = reason === 'NoLeader' ? whyNotServing(this.status()) : null;
-    return own ?? this.clusterMembers.explainError(rejectionError(reason, this.leader()));
+    const notServingError = reason === 'NoLeader' ? whyNotServing(this.status()) : null;
+    return notServingError ?? this.clusterMembers.explainError(rejectionError(reason, this.leader()));
   }
 
   onCurrent(id: number): void {
@@ -494,7 +495,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     this.admission.onStarted();
     this.#quorumMonitor.start(this.tcp !== null || this.options.network !== undefined);
     this.catchUp.start();
-    this.#opening.resolve(null);
+    this.#openResult.resolve(null);
   }
 
   onWarning(code: string, member: number, message: string): void {
@@ -539,26 +540,26 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
 
   /**
    * Registers a shutdown hook. If the member is already closing, the hook runs immediately. With `servesClients`, it
-   * also runs earlier, while the member still works, so that clients can drain.
+   * also runs before leadership is transferred, so that clients can drain while the member still works.
    */
   onClose(close: () => Promise<void>, servesClients = false): void {
     if (servesClients) this.#drainHooks.push(close);
-    if (this.#ending === null) this.#closeHooks.push(close);
+    if (this.#closing === null) this.#closeHooks.push(close);
     else queueMicrotask(() => void close());
   }
 
   /** Drains clients, transfers leadership, fails pending requests with `Unknown`, releases resources. Idempotent. */
   close({ handOver: shouldHandOver = true }: CloseOptions = {}): Promise<void> {
-    this.#ending ??= this.#close(shouldHandOver);
-    return this.#ending;
+    this.#closing ??= this.#close(shouldHandOver);
+    return this.#closing;
   }
 
   async #close(shouldHandOver: boolean): Promise<void> {
     const drainHooks = shouldHandOver ? this.#drainHooks : [];
-    this.#rejectsAll = drainHooks.length === 0;
+    this.#isRejectingRequests = drainHooks.length === 0;
     for (const drain of drainHooks) await drain();
-    this.#rejectsAll = true;
-    // Yield, so that the caller sets `#ending` first.
+    this.#isRejectingRequests = true;
+    // Yield, so that the caller sets `#closing` first.
     await Promise.resolve();
     if (shouldHandOver) await handOver(this.#leadership());
     await this.#end(null);
@@ -567,9 +568,9 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
 
   #fail(cause: Error): void {
     const error = this.replacement.onFailure(cause);
-    this.#opening.resolve(error);
-    this.#rejectsAll = true;
-    this.#ending ??= this.#end(error);
+    this.#openResult.resolve(error);
+    this.#isRejectingRequests = true;
+    this.#closing ??= this.#end(error);
   }
 
   async #end(error: Error | null): Promise<void> {
@@ -581,7 +582,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     this.#statusWaiters.stop();
     const failure = await this.#release().then(() => null, asError);
     this.#emitter.stopped(error ?? failure);
-    this.#stopping.resolve(error ?? failure);
+    this.#stoppedResolvers.resolve(error ?? failure);
   }
 
   #release(): Promise<void> {

@@ -9,13 +9,13 @@ import type { MembershipClient } from './membership-client.ts';
 const CALL_OPTIONS = fields<CallOptions>(WAIT_OPTIONS);
 const CLOSE_OPTIONS = fields<CloseOptions>({ handOver: FLAG });
 
-/** The parts of a host that do not depend on what it replicates. */
+/** The parts of a host that do not depend on its state machine. */
 type AnyHost = Pick<
   Host<never, never, never, never>,
   'options' | 'events' | 'stopped' | 'leader' | 'membership' | 'transferLeadership' | 'close'
 >;
 
-/** Base class of all in-process members, whatever they replicate. */
+/** Base class of all in-process members, whichever state machine they replicate. */
 export abstract class HostedMember implements AsyncDisposable {
   readonly #host: AnyHost;
 

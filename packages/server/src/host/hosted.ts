@@ -9,7 +9,7 @@ export type HostedMachine<Result, Query, Answer> =
 /** A state machine and the hooks that its host needs. */
 export interface Hosted<Result, Query, Answer, Machine extends HostedMachine<Result, Query, Answer>> {
   readonly machine: Machine;
-  /** The same state machine, if its state survives the process. */
+  /** The same object as `machine` if it is disk-backed, and undefined otherwise. */
   readonly durable?: DiskBackedStateMachine<Result, Query, Answer>;
   readonly timekeeper?: Timekeeper<Result, Query, Answer>;
   /** Returns the revision that `applied` events report. */
@@ -21,7 +21,7 @@ export interface Hosted<Result, Query, Answer, Machine extends HostedMachine<Res
 }
 
 /**
- * Where the state machine may store its state, or null if it must stay in memory (PBFT keeps it in its log). `onDamage`
- * starts a repair.
+ * Where the state machine may store its state, or null if the state must stay in memory (no data directory, or PBFT).
+ * Calling `onDamage` starts a repair.
  */
 export type StorageLocation = (LmdbStorageOptions & { readonly onDamage: () => void }) | null;

@@ -1,4 +1,7 @@
-/** The zoo injects bugs by replacing the rules of a replica or its driver. No such rules may reach a real member. */
+/**
+ * The zoo (the collection of injected bugs) replaces the rules of a replica or its driver. Such rules must never reach
+ * a real member.
+ */
 import { PROTOCOLS, RAFT_RULES } from '@polder/core';
 import { afterEach, expect, test, vi } from 'vitest';
 import { LocalNetwork, startMember, startReplicated } from '../index.ts';
@@ -26,7 +29,7 @@ test('a member commits by the rules of the Raft paper, and not by a modified cop
 test.each(['raft', 'paxos', 'pbft'] as const)('a member gives its %s driver no rules', async (consensus) => {
   const newDriver = vi.spyOn(PROTOCOLS[consensus], 'newDriver');
   await using _member = await startMember({ name: 'm1', consensus, network: new LocalNetwork() });
-  const given = newDriver.mock.calls.flatMap(([common, replica]) => Object.keys({ ...common, ...replica }));
-  expect(given).toContain('stateMachine');
-  expect(given.filter((name) => /rules$/i.test(name))).toEqual([]);
+  const optionNames = newDriver.mock.calls.flatMap(([common, replica]) => Object.keys({ ...common, ...replica }));
+  expect(optionNames).toContain('stateMachine');
+  expect(optionNames.filter((name) => /rules$/i.test(name))).toEqual([]);
 });

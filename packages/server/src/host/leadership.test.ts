@@ -6,12 +6,12 @@ afterEach(() => {
   vi.useRealTimers();
 });
 
-/** A fake host in which member 1 leads until a transfer has been started `needed` times. */
-function host(needed: number): LeadershipHost & { readonly begun: number[] } {
+/** Creates a fake host in which member 1 leads until a transfer has been started `attemptsNeeded` times. */
+function createHost(attemptsNeeded: number): LeadershipHost & { readonly begun: number[] } {
   const begun: number[] = [];
   const members = [1, 2, 3].map((id) => ({ id, name: `m${id}`, votes: true }));
   const configuration = { members: members.map(({ id }) => ({ id, votes: true, votesNext: true })) };
-  const leader = (): number => (begun.length < needed ? 1 : 2);
+  const leader = (): number => (begun.length < attemptsNeeded ? 1 : 2);
   const status = () =>
     ({ leader: leader(), role: leader() === 1 ? 'leader' : 'follower', configuration }) as unknown as DriverStatus;
   return {
@@ -34,11 +34,11 @@ function host(needed: number): LeadershipHost & { readonly begun: number[] } {
 
 it('a leadership transfer that Raft abandons is retried until it succeeds or times out', async () => {
   vi.useFakeTimers();
-  const given = host(3);
-  expect(await transferLeadership(given, 'm2', {})).toMatchObject({ name: 'm2' });
-  expect(given.begun).toEqual([2, 2, 2]);
-  const late = host(Number.POSITIVE_INFINITY);
-  await expect(transferLeadership(late, undefined, { timeoutMs: 1_000 })).rejects.toThrow('too late');
-  expect(late.begun.length).toBeGreaterThan(2);
+  const eventualSuccess = createHost(3);
+  expect(await transferLeadership(eventualSuccess, 'm2', {})).toMatchObject({ name: 'm2' });
+  expect(eventualSuccess.begun).toEqual([2, 2, 2]);
+  const neverSucceeds = createHost(Number.POSITIVE_INFINITY);
+  await expect(transferLeadership(neverSucceeds, undefined, { timeoutMs: 1_000 })).rejects.toThrow('too late');
+  expect(neverSucceeds.begun.length).toBeGreaterThan(2);
   expect(vi.getTimerCount()).toBe(0);
 });

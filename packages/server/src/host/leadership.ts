@@ -8,7 +8,7 @@ import type { ResolvedOptions } from './options.ts';
 
 /** How long a closing leader waits for its successor. */
 const HAND_OVER_TIMEOUT_MS = 1_000;
-/** Enough time for an election that the successor loses, and the next one. */
+/** Long enough for the successor to lose one election, and for another election to follow. */
 const TRANSFER_TIMEOUT_MS = 5_000;
 const RETRY_MS = 250;
 const FIXED_PRIMARY =
@@ -33,7 +33,7 @@ export interface LeadershipHost {
 }
 
 /**
- * `to` is the new leader's name. Default: the first reachable voter. Throws the errors of
+ * Transfers leadership to the member named `to`, or else to the first reachable voter. Throws the errors of
  * `HostedMember.transferLeadership`.
  */
 export async function transferLeadership(

@@ -7,7 +7,7 @@ import type { ClusterMembers } from './membership/cluster-members.ts';
 const NAMES = ['a', 'b', 'c'];
 
 /** Creates the fault injector of member a. `effects` records what reached the transport and the driver. */
-function faultsOfFirstMember() {
+function createFaultInjector() {
   const effects: unknown[] = [];
   const members = { members: NAMES.map((name, index) => ({ name, id: index + 1 })) } as unknown as ClusterMembers;
   const transport = { setLink: (...link: unknown[]) => effects.push(link) } as unknown as PeerTransport;
@@ -17,7 +17,7 @@ function faultsOfFirstMember() {
 }
 
 test('delays and drops reach the links that their rules name, and a later rule replaces an earlier one', () => {
-  const { apply, effects, list } = faultsOfFirstMember();
+  const { apply, effects, list } = createFaultInjector();
   apply({ peer: '*', direction: 'out', mode: 'delay', delayMs: 20 });
   apply({ peer: 'c', direction: 'both', mode: 'drop', dropRate: 0.5 });
   expect(effects).toEqual([
@@ -29,7 +29,7 @@ test('delays and drops reach the links that their rules name, and a later rule r
 });
 
 test('a Byzantine fault ends when all links are cleared, and not when one is', () => {
-  const { apply, effects, list } = faultsOfFirstMember();
+  const { apply, effects, list } = createFaultInjector();
   apply({ peer: '*', direction: 'out', mode: 'lie', lie: 'silent' }, { peer: 'b', direction: 'both', mode: 'clear' });
   expect(list()).toEqual(['all out lies: silent']);
   apply({ peer: '*', direction: 'both', mode: 'clear' });
@@ -43,7 +43,7 @@ test.each([
   { mode: 'lie', lie: 'unknown' },
   { mode: 'unknown' },
 ])('the invalid rule %j rejects the whole request', (invalid) => {
-  const { apply, effects } = faultsOfFirstMember();
+  const { apply, effects } = createFaultInjector();
   const link = { peer: 'b', direction: 'in' };
   const error = { code: 'InvalidLinks', message: expect.stringContaining('rule 1') };
   expect(() => apply({ ...link, mode: 'block' }, { ...link, ...invalid })).toThrow(expect.objectContaining(error));

@@ -47,7 +47,7 @@ export class LocalNetwork {
   readonly #ports = new Map<number, Port>();
   readonly #names = new Map<string, number>();
   readonly #cut = new Set<number>();
-  /** The side of each member in the current partition. Members that are not listed share one side. */
+  /** Maps each member to its side of the current partition. Members that are not listed share one side. */
   #sides = new Map<number, number>();
   readonly #keyPairs = new Map<string, { readonly privateKey: string; readonly publicKey: string }>();
 
@@ -115,7 +115,7 @@ export class LocalNetwork {
     };
   }
 
-  /** On this network a member's name is its address. */
+  /** Returns the handshake of the member named `name`. On this network, a member's name is its address. */
   #probe(name: string, to: number): Hello {
     const port = this.#ports.get(this.#names.get(name) ?? 0);
     if (port === undefined)

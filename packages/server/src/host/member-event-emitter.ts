@@ -18,7 +18,7 @@ export interface MemberEventMap {
   readonly members: readonly [{ readonly members: readonly MemberView[] }];
   /**
    * After entry `index` these members had a different state: their state machines run different code or are not
-   * deterministic. If a majority agrees, the others stop with `StateDiverged`.
+   * deterministic. If a majority has the same state, the members outside it stop with `StateDiverged`.
    */
   readonly diverged: readonly [
     { readonly index: number; readonly members: readonly string[]; readonly error: PolderError },
@@ -43,9 +43,9 @@ interface ObservedStatus {
 
 /** Compares each new status with the previous one and emits the differences as events. */
 export class MemberEventEmitter {
-  /** For users. Removing all listeners here does not affect this member's own listeners. */
+  /** The emitter for users. Removing all of its listeners does not affect this member's internal listeners. */
   readonly events: MemberEvents = new EventEmitter();
-  /** For internal listeners. */
+  /** The emitter for internal listeners. */
   readonly notifications: MemberEvents = new EventEmitter();
   readonly #addressesOf: (id: number) => MemberAddresses | null;
   readonly #revision: () => number;
@@ -65,7 +65,7 @@ export class MemberEventEmitter {
     if (role !== last.role) this.#emit('role', () => ({ role, term }));
     if (leader !== last.leader && leader !== 0) this.leaderChanges++;
     if (leader !== last.leader) this.#emit('leader', () => ({ leader: this.#addressesOf(leader), term }));
-    // The state is empty during a repair. Afterwards it may have the same index as before, so emit then too.
+    // The state is empty during a repair. Emit when the repair ends too, even if the index is the same as before.
     const hasApplied = !isRepairing && (appliedIndex !== last.appliedIndex || last.isRepairing === true);
     if (!hasApplied || !this.#hasListener('applied')) return;
     const revision = this.#revision();

@@ -1,4 +1,4 @@
-/** Adding and removing members in one process. */
+/** Tests adding and removing members in one process. */
 
 import { once } from 'node:events';
 import { join } from 'node:path';
@@ -22,8 +22,8 @@ function startOne(network: LocalNetwork, id: number, joins: boolean, name = `m${
   return startTrackedMember({ name, members: [{ name, id }], network, join: joins, timing: TIMING });
 }
 
-/** A sum that only grows. Its state is a number. */
-const sum = () => {
+/** Creates a state machine that sums its commands. */
+const createSum = () => {
   let total = 0;
   return {
     apply: (by: number) => (total += by),
@@ -38,17 +38,17 @@ const sum = () => {
 describe('an embedded member', () => {
   it('adds a learner, makes it a voter, and replaces it in one step', async () => {
     const network = new LocalNetwork();
-    const one = await startOne(network, 1, false);
-    await one.put('key', 'value');
-    const two = await startOne(network, one.membership.nextMember, true);
-    expect(await one.membership.add({ name: 'm2' })).toMatchObject({ id: 2, name: 'm2', votes: false });
-    await one.membership.promote('m2');
+    const first = await startOne(network, 1, false);
+    await first.put('key', 'value');
+    const second = await startOne(network, first.membership.nextMember, true);
+    expect(await first.membership.add({ name: 'm2' })).toMatchObject({ id: 2, name: 'm2', votes: false });
+    await first.membership.promote('m2');
     await startOne(network, 3, true);
-    await two.membership.add({ name: 'm3' });
-    await one.membership.replace('m1', 'm3');
-    expect(await one.stopped).toMatchObject({ code: 'Removed' });
-    expect(Buffer.from((await two.get('key'))?.value ?? '').toString()).toBe('value');
-    expect(two.membership.list().map(({ name, votes }) => [name, votes])).toEqual([
+    await second.membership.add({ name: 'm3' });
+    await first.membership.replace('m1', 'm3');
+    expect(await first.stopped).toMatchObject({ code: 'Removed' });
+    expect(Buffer.from((await second.get('key'))?.value ?? '').toString()).toBe('value');
+    expect(second.membership.list().map(({ name, votes }) => [name, votes])).toEqual([
       ['m2', true],
       ['m3', true],
     ]);
@@ -56,30 +56,30 @@ describe('an embedded member', () => {
 
   it('emits an event when the members change', async () => {
     const network = new LocalNetwork();
-    const one = await startOne(network, 1, false);
-    await one.put('key', 'value');
+    const first = await startOne(network, 1, false);
+    await first.put('key', 'value');
     await startOne(network, 2, true);
-    const emitted = once(one.events, 'members');
-    await one.membership.add({ name: 'm2' });
+    const emitted = once(first.events, 'members');
+    await first.membership.add({ name: 'm2' });
     expect((await emitted)[0]).toMatchObject({ members: [{ name: 'm1' }, { name: 'm2', votes: false }] });
   });
 
-  it('explains errors and says that nothing was changed, also at a follower', async () => {
+  it('reports rejected changes as not applied, at the leader and at a follower', async () => {
     const network = new LocalNetwork();
-    const one = await startOne(network, 1, false);
-    await one.put('key', 'value');
+    const first = await startOne(network, 1, false);
+    await first.put('key', 'value');
     const notApplied = { outcome: 'notApplied' };
-    await expect(one.membership.add({ name: 'm9' })).rejects.toMatchObject({ ...notApplied, code: 'NotReachable' });
-    await expect(one.membership.remove('m1')).rejects.toMatchObject({ ...notApplied, code: 'InvalidChange' });
-    await expect(one.membership.remove('m9')).rejects.toMatchObject({ ...notApplied, code: 'MemberNotFound' });
-    const two = await startOne(network, 2, true);
-    await expect(two.membership.remove('m1')).rejects.toMatchObject({
+    await expect(first.membership.add({ name: 'm9' })).rejects.toMatchObject({ ...notApplied, code: 'NotReachable' });
+    await expect(first.membership.remove('m1')).rejects.toMatchObject({ ...notApplied, code: 'InvalidChange' });
+    await expect(first.membership.remove('m9')).rejects.toMatchObject({ ...notApplied, code: 'MemberNotFound' });
+    const second = await startOne(network, 2, true);
+    await expect(second.membership.remove('m1')).rejects.toMatchObject({
       ...notApplied,
       message: expect.stringContaining('waits to be added'),
     });
-    await one.membership.add({ name: 'm2' });
-    await two.get('key');
-    await expect(two.membership.remove('m1'), 'the leader says so').rejects.toMatchObject({
+    await first.membership.add({ name: 'm2' });
+    await second.get('key');
+    await expect(second.membership.remove('m1'), 'the leader says so').rejects.toMatchObject({
       ...notApplied,
       code: 'InvalidChange',
     });
@@ -87,12 +87,12 @@ describe('an embedded member', () => {
 
   it('adds nobody if the signal is already aborted', async () => {
     const network = new LocalNetwork();
-    const one = await startOne(network, 1, false);
-    await one.put('key', 'value');
+    const first = await startOne(network, 1, false);
+    await first.put('key', 'value');
     await startOne(network, 2, true);
-    const before = one.membership.add({ name: 'm2' }, { signal: AbortSignal.abort() });
+    const before = first.membership.add({ name: 'm2' }, { signal: AbortSignal.abort() });
     await expect(before).rejects.toMatchObject({ code: 'Aborted', outcome: 'notApplied' });
-    expect(one.membership.list()).toHaveLength(1);
+    expect(first.membership.list()).toHaveLength(1);
   });
 
   it('works with a user’s state machine: a new member gets a snapshot, and rejoins after a restart', async () => {
@@ -102,22 +102,22 @@ describe('an embedded member', () => {
       const name = `m${id}`;
       const placement = { name, members: [{ name, id }], join: joins, dataDirectory: join(directory, name) };
       const sizes = { snapshotEntries: 5, trailingEntries: 1 };
-      const options = { ...placement, network, timing: TIMING, stateMachine: sum };
+      const options = { ...placement, network, timing: TIMING, stateMachine: createSum };
       const member = await startReplicated<number, number, number, number>(options, { sizes });
       await track(member);
       return member;
     };
-    const one = await start(1, false);
-    for (let n = 1; n <= 20; n++) await one.propose(n);
-    const two = await start(2, true);
-    await one.membership.add({ name: 'm2' });
-    await one.membership.promote('m2');
-    expect(await two.read((total) => total)).toBe(210);
-    for (let n = 1; n <= 20; n++) await one.propose(0);
-    await two.close();
-    const again = await start(2, true);
-    expect(await again.propose(1)).toBe(211);
-    await one.close();
-    await again.close();
+    const first = await start(1, false);
+    for (let n = 1; n <= 20; n++) await first.propose(n);
+    const second = await start(2, true);
+    await first.membership.add({ name: 'm2' });
+    await first.membership.promote('m2');
+    expect(await second.read((total) => total)).toBe(210);
+    for (let n = 1; n <= 20; n++) await first.propose(0);
+    await second.close();
+    const restarted = await start(2, true);
+    expect(await restarted.propose(1)).toBe(211);
+    await first.close();
+    await restarted.close();
   });
 });

@@ -1,6 +1,6 @@
 /**
  * Executes log entries for a user's state machine, and deduplicates proposals and session commands so that each takes
- * effect once. The bookkeeping for that, the execution record, is stored with the user's state.
+ * effect once. The dedup state (`ExecutionRecord`) is stored with the user's state.
  */
 import {
   assert,
@@ -21,8 +21,8 @@ import type { ApplyContext, ValueCodec } from './state-machine.ts';
 
 const FORMAT = 1;
 /**
- * The version of the first release, whose sessions do not record their holders. User versions start at 0. A cluster
- * agrees on one of those once no member runs the first release.
+ * The implicit state-machine version of Polder's first release, whose sessions do not record the proposing process.
+ * User-defined versions start at 0, and a cluster moves to them once no member runs the first release.
  */
 const FIRST_RELEASE = -1;
 /** Errors that are rethrown unchanged, instead of as `ApplyFailed`. */
@@ -48,7 +48,7 @@ export interface ExecutionOptions<Result> {
   readonly results: ValueCodec<Result>;
   /** The newest version of the state machine that this program supports. Default: 0. */
   readonly version?: number | undefined;
-  /** Indexes of entries whose commands are skipped. It must be the same at every member. */
+  /** Indexes of entries whose commands are skipped. The list must be the same at every member. */
   readonly skips?: readonly number[] | undefined;
 }
 
@@ -105,7 +105,7 @@ export class Execution<Result> {
     return this.#execute(decodeEnvelope(entry.command), context, entry.origin);
   }
 
-  get #tracksHolders(): boolean {
+  get #tracksProposers(): boolean {
     return this.rules.agreed > FIRST_RELEASE;
   }
 
@@ -121,7 +121,7 @@ export class Execution<Result> {
       case 'end': {
         const { session, settled } = envelope;
         const isResumedElsewhere =
-          this.#tracksHolders && settled !== undefined && this.#sessions.isContinued(session, settled, by);
+          this.#tracksProposers && settled !== undefined && this.#sessions.isContinued(session, settled, by);
         if (!isResumedElsewhere) this.#sessions.end(session);
         return { type: 'done' };
       }
@@ -136,8 +136,8 @@ export class Execution<Result> {
       case 'new': {
         const result = this.#run(command, context, this.#encode);
         const { member, boot } = by;
-        const done = { sequence, checksum, by: { member, boot }, isByState: this.#tracksHolders };
-        this.#sessions.keep(session, done, result);
+        const record = { sequence, checksum, by: { member, boot }, isByState: this.#tracksProposers };
+        this.#sessions.keep(session, record, result);
         return { type: 'result', result };
       }
       case 'repeat':
@@ -150,8 +150,8 @@ export class Execution<Result> {
   }
 
   /**
-   * Throws `ApplyFailed` or `NotDeterministic`. The member must then stop, because its state may differ from the
-   * others'.
+   * Runs the user's `apply`. Throws `ApplyFailed` or `NotDeterministic`, after which the member must stop, because its
+   * state may have diverged.
    */
   #run<Output>(bytes: Uint8Array, context: ApplyContext, convert: (result: Result) => Output): Output {
     try {
@@ -160,10 +160,10 @@ export class Execution<Result> {
       return convert(result);
     } catch (cause) {
       if (cause instanceof PolderError && PASS_THROUGH_ERRORS.includes(cause.code)) throw cause;
-      const what = `the state machine threw at entry ${context.index}`;
+      const description = `the state machine threw at entry ${context.index}`;
       const fix = 'Fix the state machine and restart them to apply it again';
       const remedy = `Every member stops there. ${fix}, or set skipEntries: [${context.index}] on all of them.`;
-      throw stateMachineError('ApplyFailed', what, cause, remedy);
+      throw stateMachineError('ApplyFailed', description, cause, remedy);
     }
   }
 
@@ -172,7 +172,7 @@ export class Execution<Result> {
       ? { type: 'constant', result }
       : { type: 'result', result: this.#encode(result) };
 
-  /** Copies the bytes, because the codec may return its input. */
+  /** Encodes a result and copies the bytes, because the codec may return its input. */
   readonly #encode = (result: Result): Uint8Array => new Uint8Array(this.#options.results.encode(result));
 
   save(writer: ByteWriter): void {
@@ -180,7 +180,7 @@ export class Execution<Result> {
     writer.varint(this.#appliedIndex);
     writer.bytes(this.#configuration);
     this.#proposals.save(writer);
-    this.#sessions.save(writer, this.#tracksHolders);
+    this.#sessions.save(writer, this.#tracksProposers);
   }
 
   /**
@@ -215,9 +215,9 @@ function duplicateResult({ result, by: first }: Extract<DedupVerdict, { type: 'r
   return result === null ? { type: 'forgotten', repeats } : { type: 'result', result, repeats };
 }
 
-/** Describes an error in the user's code. */
-export function stateMachineError(code: string, what: string, cause: unknown, remedy: string): PolderError {
-  return new PolderError(code, `${what}: ${cause instanceof Error ? cause.message : String(cause)}. ${remedy}`, {
+/** Wraps an error thrown by the user's state machine. */
+export function stateMachineError(code: string, description: string, cause: unknown, remedy: string): PolderError {
+  return new PolderError(code, `${description}: ${cause instanceof Error ? cause.message : String(cause)}. ${remedy}`, {
     cause,
   });
 }

@@ -45,7 +45,7 @@ export class HealthMonitor {
   readonly #host: AnyHost;
   #isProbing = false;
   /** Start time of the last successful linearizable read. */
-  #currentAtMs: number | null = null;
+  #lastConfirmedAtMs: number | null = null;
 
   constructor(host: AnyHost) {
     this.#host = host;
@@ -61,7 +61,7 @@ export class HealthMonitor {
       hasLeader: leader !== 0,
       isDiskStalled,
       isRepairing,
-      localReadAgeMs: this.#currentAtMs === null ? null : performance.now() - this.#currentAtMs,
+      localReadAgeMs: this.#lastConfirmedAtMs === null ? null : performance.now() - this.#lastConfirmedAtMs,
       peers: this.#peers(),
       waitingCommands: telemetry.requests.waiting.proposal,
       logEntries: lastIndex - firstIndex + 1,
@@ -121,16 +121,19 @@ export class HealthMonitor {
       }));
   }
 
-  /** Only a quorum can confirm that the state is current. A heartbeat could come from a deposed leader. */
+  /**
+   * Starts periodic linearizable reads. Heartbeats cannot measure staleness, because they could come from a deposed
+   * leader.
+   */
   #startProbing(): void {
     if (this.#isProbing) return;
     this.#isProbing = true;
     const probe = (): void => {
       const startedAtMs = performance.now();
       const onCurrent = (): void => {
-        this.#currentAtMs = Math.max(this.#currentAtMs ?? 0, startedAtMs);
+        this.#lastConfirmedAtMs = Math.max(this.#lastConfirmedAtMs ?? 0, startedAtMs);
       };
-      // After a failure the age grows, which is what operators need to see.
+      // Ignore failures: they show up as growing staleness.
       this.#host.whenCurrent(onCurrent).catch(() => undefined);
     };
     const timer = setInterval(probe, PROBE_MS).unref();

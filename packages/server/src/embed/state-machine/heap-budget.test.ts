@@ -7,7 +7,7 @@ it('commands are rejected while the state fills the memory of the process', () =
   let heap = heapStats(100e6);
   const budget = new HeapBudget(() => heap);
   heap = heapStats(3_600e6);
-  // Until it is collected, garbage counts as used.
+  // Nothing is rejected before a major collection, because the used size still includes garbage.
   budget.check();
   budget.onCollected();
   expect(() => budget.check()).toThrow(expect.objectContaining({ code: 'NoSpace', outcome: 'notApplied' }));
@@ -15,7 +15,7 @@ it('commands are rejected while the state fills the memory of the process', () =
   budget.check();
 });
 
-it('commands are accepted if other data fills the memory', () => {
+it('commands are accepted if the heap was already full of other data at startup', () => {
   let heap = heapStats(3_000e6);
   const budget = new HeapBudget(() => heap);
   heap = heapStats(3_600e6);

@@ -7,7 +7,10 @@ import { getHeapStatistics } from 'node:v8';
 import { OperationError } from '../../base/errors.ts';
 
 const MIB = 2 ** 20;
-/** V8's heap limit includes the young generation: at most this many bytes, or this fraction of a small heap. */
+/**
+ * V8's heap limit includes the young generation, which takes at most this many bytes (or `YOUNG_FRACTION` of a small
+ * heap).
+ */
 const MAX_YOUNG_BYTES = 192 * MIB;
 const YOUNG_FRACTION = 0.1;
 /** Flags that set the size of the old generation, and of a semi-space (a third of the young generation). */
@@ -16,7 +19,8 @@ const YOUNG_FLAG = /^--max[-_]semi[-_]space[-_]size=(\d+)$/;
 /** V8 aborts the process if garbage collection is ineffective above this fraction of the heap. */
 const MAX_HEAP_FRACTION = 0.8;
 /**
- * If the heap has grown by less than this fraction since the member started, it is filled by other data than the state.
+ * Commands are rejected only if the heap has grown by this fraction since the member started. Otherwise it is not the
+ * state that fills it.
  */
 const MIN_GROWTH_FRACTION = 0.5;
 
@@ -52,7 +56,7 @@ export class HeapBudget {
   /** Whether the memory was nearly full after the last garbage collection. */
   #isFull = false;
 
-  /** Must be called before the state is loaded, to measure the baseline. */
+  /** Records the current heap usage as the baseline, so it must be called before the state is loaded. */
   constructor(heap: () => Heap = getHeapStatistics) {
     this.#heap = heap;
     this.#baselineBytes = heap().used_heap_size;
@@ -70,7 +74,7 @@ export class HeapBudget {
     this.#isFull = this.#isFullNow();
   }
 
-  /** Throws `NoSpace`. */
+  /** Throws `NoSpace` if the state has nearly filled the heap. */
   check(): void {
     // Measure again, because memory may have been freed since the last collection.
     if (!this.#isFull || !this.#isFullNow()) return;

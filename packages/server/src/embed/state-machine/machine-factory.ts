@@ -1,6 +1,9 @@
 import { argumentChecks, PolderError } from '@polder/core';
 
-/** Wraps the option `stateMachine`, so that it throws `InvalidOptions` if it is a class or its result lacks one of the methods. */
+/**
+ * Wraps the `stateMachine` factory with validation. Throws `InvalidOptions` if it is a class, or if its result lacks
+ * one of `methods`.
+ */
 export function checkedFactory<Machine extends object>(
   create: () => Machine,
   ...methods: readonly (keyof Machine & string)[]

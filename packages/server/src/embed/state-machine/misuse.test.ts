@@ -25,21 +25,21 @@ const dates: ValueCodec<{ readonly at: Date }> = {
 
 export async function misuse(): Promise<void> {
   const replicated = await startReplicated({ stateMachine: counter });
-  // @ts-expect-error: another type of command
+  // @ts-expect-error: wrong command type
   await replicated.propose({ subtract: 1 });
   // @ts-expect-error: the result is a number
   const text: string = await replicated.propose({ add: 1 });
-  // @ts-expect-error: a query changes nothing
+  // @ts-expect-error: a query must not mutate the view
   await replicated.read((view) => view.seen.push(1));
-  // @ts-expect-error: not even deep inside
+  // @ts-expect-error: nested fields of the view are read-only too
   await replicated.read((view) => (view.total.now = 1));
-  // @ts-expect-error: a query does not wait
+  // @ts-expect-error: a query must be synchronous
   await replicated.read(async (view) => view.total.now);
-  // @ts-expect-error: neither does a local one
+  // @ts-expect-error: a local query must be synchronous too
   replicated.readLocal(async (view) => view.total.now);
-  // @ts-expect-error: a machine for each member, so a function that makes one
+  // @ts-expect-error: stateMachine must be a factory, not an instance
   await startReplicated({ stateMachine: counter() });
-  // @ts-expect-error: apply is not asynchronous
+  // @ts-expect-error: apply must be synchronous
   await startReplicated({ stateMachine: asyncMachine });
   // @ts-expect-error: JSON has no dates
   await startReplicated({ stateMachine: dateMachine });
@@ -47,23 +47,23 @@ export async function misuse(): Promise<void> {
   await startReplicated({ stateMachine: mapMachine });
   // @ts-expect-error: JSON has no bytes
   await startReplicated({ stateMachine: bytesMachine });
-  // With a codec this is allowed.
+  // Dates are allowed with a custom codec.
   await startReplicated({ stateMachine: dateMachine, codecs: { command: dates } });
-  // @ts-expect-error: but that does not make `apply` synchronous
+  // @ts-expect-error: apply must be synchronous even with a result codec
   await startReplicated({ stateMachine: asyncMachine, codecs: { result: jsonCodec<Promise<number>>() } });
-  // @ts-expect-error: members, but which one is this?
+  // @ts-expect-error: `members` requires `name`
   await startMember({ members: [{ name: 'a', id: 1 }] });
-  // @ts-expect-error: not a value
+  // @ts-expect-error: a value must be a string or bytes
   await (await startMember()).put('key', 1);
   const member = await startMember();
-  // @ts-expect-error: a lease, not its time
+  // @ts-expect-error: `lease` takes a lease, not a TTL
   await member.put('key', 'value', { lease: 10 });
-  // @ts-expect-error: a lease has a time
+  // @ts-expect-error: a lease requires a TTL
   await member.grantLease({});
   for await (const event of (await startMember()).watch('key')) {
-    // @ts-expect-error: a deletion leaves nothing to read
+    // @ts-expect-error: a delete event has no `kv`
     if (event.type === 'delete') return void event.kv;
-    // @ts-expect-error: nor is there always something before
+    // @ts-expect-error: `previous` may be null
     return void event.previous.value;
   }
   // @ts-expect-error: a watch is read with `for await`

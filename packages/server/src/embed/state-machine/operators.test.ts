@@ -1,11 +1,11 @@
-/** Tests the metrics and settings for operators of an embedded member. */
+/** Starts a state machine that sums the lengths of its commands. */
 import { readdirSync } from 'node:fs';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, it, onTestFinished } from 'vitest';
 import { LocalNetwork } from '../../host/local-network.ts';
 import { type ReplicatedOptions, startReplicated } from './replicated.ts';
 
-async function startLengths(options: Partial<ReplicatedOptions<string, number, number, number>> = {}) {
+async function startLengthCounter(options: Partial<ReplicatedOptions<string, number, number, number>> = {}) {
   let total = 0;
   const stateMachine = () => ({
     apply: (text: string) => {
@@ -23,8 +23,8 @@ async function startLengths(options: Partial<ReplicatedOptions<string, number, n
   return member;
 }
 
-it('a member has metrics without a port', async () => {
-  const member = await startLengths();
+it('a member exposes metrics without a client port', async () => {
+  const member = await startLengthCounter();
   await member.propose('text');
   const metrics = member.metrics();
   expect(metrics).toMatch(/^polder_has_leader 1$/m);
@@ -42,16 +42,16 @@ it.each(['raft', 'paxos'] as const)(
       network: new LocalNetwork(),
       timing: { electionTimeoutUs: 500_000, heartbeatUs: 50_000 },
     };
-    const all = await Promise.all(members.map(({ name }) => startLengths({ ...cluster, name })));
+    const all = await Promise.all(members.map(({ name }) => startLengthCounter({ ...cluster, name })));
     await all[0]?.propose('text');
     const leader = all.find((member) => member.status().role === 'leader') as (typeof all)[0];
-    const [lost, other] = all.filter((member) => member !== leader) as [typeof leader, typeof leader];
+    const [stoppedFollower, other] = all.filter((member) => member !== leader) as [typeof leader, typeof leader];
     const lags = () => Object.fromEntries(leader.health().peers.map(({ name, lagEntries }) => [name, lagEntries]));
-    await expect.poll(lags).toEqual({ [lost.name]: 0, [other.name]: 0 });
-    await lost.close();
+    await expect.poll(lags).toEqual({ [stoppedFollower.name]: 0, [other.name]: 0 });
+    await stoppedFollower.close();
     for (let count = 0; count < 3; count++) await leader.propose('text');
-    expect(lags()).toEqual({ [lost.name]: 3, [other.name]: 0 });
-    expect(leader.metrics()).toContain(`polder_peer_lag_entries{peer="${lost.name}"} 3`);
+    expect(lags()).toEqual({ [stoppedFollower.name]: 3, [other.name]: 0 });
+    expect(leader.metrics()).toContain(`polder_peer_lag_entries{peer="${stoppedFollower.name}"} 3`);
     expect(other.health()).toMatchObject({ hasLeader: true, peers: [], localReadAgeMs: null });
 
     await expect.poll(() => other.metrics()).toMatch(/^polder_local_read_age_seconds /m);
@@ -63,15 +63,15 @@ it.each(['raft', 'paxos'] as const)(
   },
 );
 
-it('a member logs to the logger of its program', async () => {
+it('a member writes its log to the logTo stream', async () => {
   const lines: string[] = [];
-  const member = await startLengths({ logTo: { write: (line: string) => lines.push(line) } });
+  const member = await startLengthCounter({ logTo: { write: (line: string) => lines.push(line) } });
   await member.close();
   expect(lines.map((line) => (JSON.parse(line) as { msg: string }).msg)).toContain('stopped');
 });
 
 it('commands beyond the capacity are rejected, or wait with waitForCapacity', async () => {
-  const member = await startLengths();
+  const member = await startLengthCounter();
   const propose = (options = {}) =>
     Promise.allSettled(Array.from({ length: 90 }, () => member.propose('x'.repeat(1_000_000), options)));
   const rejected = (await propose()).filter(({ status }) => status === 'rejected');
@@ -80,16 +80,16 @@ it('commands beyond the capacity are rejected, or wait with waitForCapacity', as
     status: 'rejected',
     reason: expect.objectContaining({ code: 'TooManyRequests', outcome: 'notApplied' }),
   });
-  const waited = (await propose({ waitForCapacity: true, timeoutMs: 120_000 })).map((each) =>
+  const outcomes = (await propose({ waitForCapacity: true, timeoutMs: 120_000 })).map((each) =>
     each.status === 'rejected' ? each.reason.code : 'done',
   );
-  expect(waited).toContain('done');
-  expect(waited).not.toContain('TooManyRequests');
+  expect(outcomes).toContain('done');
+  expect(outcomes).not.toContain('TooManyRequests');
 });
 
 it('snapshots are taken at the configured interval', async () => {
   const dataDirectory = temporaryDirectory();
-  const member = await startLengths({ dataDirectory, snapshots: { everyEntries: 10 } });
+  const member = await startLengthCounter({ dataDirectory, snapshots: { everyEntries: 10 } });
   for (let count = 0; count < 12; count++) await member.propose('text');
   await expect.poll(() => readdirSync(dataDirectory).some((name) => /^snapshot-\d+$/.test(name))).toBe(true);
   await expect.poll(() => member.health().snapshotIndex).toBeGreaterThanOrEqual(10);
@@ -99,7 +99,7 @@ it('snapshots are taken at the configured interval', async () => {
 
 it('a snapshot is taken on demand, and the log before it is compacted', async () => {
   const dataDirectory = temporaryDirectory();
-  const member = await startLengths({ dataDirectory, snapshots: { keepEntries: 0 } });
+  const member = await startLengthCounter({ dataDirectory, snapshots: { keepEntries: 0 } });
   for (let round = 0; round < 2; round++) {
     await member.propose('text');
     const { appliedIndex: index } = member.status();

@@ -68,8 +68,8 @@ it('a survivor recovers alone with its whole log, and the cluster can grow again
   await survivor.membership.promote('d');
   expect(await joining.propose(50)).toBe(5_100);
   await survivor.close();
-  const again = await start('a', { recover: true });
-  expect(again.membership.list().map(({ name }) => name)).toEqual(['a', 'd']);
+  const recoveredAgain = await start('a', { recover: true });
+  expect(recoveredAgain.membership.list().map(({ name }) => name)).toEqual(['a', 'd']);
 });
 
 it('a new cluster starts from a backup, and knows nothing of the old members', async () => {
@@ -96,7 +96,7 @@ it('a new cluster starts from a backup, and knows nothing of the old members', a
   ).rejects.toMatchObject({ code: 'MalformedBytes' });
 });
 
-it('a returning member of the lost majority changes nothing', async () => {
+it('an old member that returns after a recovery does not affect the new cluster', async () => {
   const a = await start('a', { members: members.slice(0, 1) });
   await a.propose(1);
   const b = await start('b', { members: members.slice(1, 2), join: true });
@@ -106,8 +106,8 @@ it('a returning member of the lost majority changes nothing', async () => {
   await stop(a, b);
   const survivor = await start('b', { recover: 'after the fire' });
   await survivor.propose(10);
-  const back = await start('a');
+  const oldMember = await start('a');
   await expect.poll(() => survivor.status().role).toBe('leader');
   expect(await survivor.propose(20)).toBe(33);
-  expect(back.readLocal((total) => total)).toBeLessThanOrEqual(3);
+  expect(oldMember.readLocal((total) => total)).toBeLessThanOrEqual(3);
 });

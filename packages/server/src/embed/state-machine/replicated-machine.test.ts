@@ -57,7 +57,7 @@ it('a snapshot records which process executed the last command of a session', ()
   expect(harness.add(2, session, 1)).toMatchObject({ type: 'result', repeats: 'another' });
 });
 
-it('a session that another holder has resumed is not ended by the previous holder', () => {
+it('a session that another process has resumed is not ended by its previous owner', () => {
   const harness = new Harness();
   harness.apply(1, encodeRaise(0));
   const session = harness.open();
@@ -66,7 +66,7 @@ it('a session that another holder has resumed is not ended by the previous holde
   harness.restart();
   harness.apply(1, { type: 'end', session, settled: 1 });
   expect(harness.add(2, session, 3)).toMatchObject({ type: 'result' });
-  // The holder never got the response to its own last command, and still ends the session.
+  // Member 2 can end the session even though it missed the response to its own last command.
   harness.apply(2, { type: 'end', session, settled: 2 });
   expect(harness.add(2, session, 4)).toMatchObject({ type: 'ended' });
 });

@@ -23,7 +23,7 @@ import { isHeapAbove } from './heap-budget.ts';
 import type { ApplyContext, ReplicatedStateMachine } from './state-machine.ts';
 import { StateSnapshot, StateStage } from './state-snapshot.ts';
 
-/** Above this fraction of the heap, a second copy of the state may not fit. */
+/** If more than this fraction of the heap is in use, a second copy of the state may not fit. */
 const SECOND_COPY_HEAP_LIMIT = 0.4;
 
 export type Query<View> = (view: View) => unknown;
@@ -33,7 +33,7 @@ export type QueryResult =
   | { readonly type: 'answer'; readonly value: unknown }
   | { readonly type: 'threw'; readonly error: unknown };
 
-/** Copies the result, because the state may change before the caller reads it. */
+/** Runs a query and clones its result, because the state may change before the caller reads it. */
 export function runQuery<View>(view: () => View, query: Query<View>): QueryResult {
   try {
     return { type: 'answer', value: deepClone(query(view())) };
@@ -48,7 +48,7 @@ export interface ReplicatedMachineOptions<Command, Result, State, View> {
   readonly verifyDeterminism: boolean;
   /** The newest version of the state machine that this program supports. Default: 0. */
   readonly version?: number;
-  /** Indexes of entries whose commands are skipped. It must be the same at every member. */
+  /** Indexes of entries whose commands are skipped. The list must be the same at every member. */
   readonly skips?: readonly number[];
 }
 
@@ -78,7 +78,7 @@ export class ReplicatedMachine<Command, Result, State, View>
     this.#machine = options.create();
   }
 
-  /** False if `apply` takes no command. */
+  /** Whether the user's `apply` declares a command parameter. */
   get readsCommands(): boolean {
     return this.#machine.apply.length > 0;
   }
@@ -91,7 +91,10 @@ export class ReplicatedMachine<Command, Result, State, View>
     return this.#execution.appliedIndex;
   }
 
-  /** Before the state was first encoded, its size is estimated from the fields of the machine and from its view. */
+  /**
+   * Returns whether the state exceeds `maxBytes`. Until the state has been encoded once, its size is estimated from the
+   * machine's fields and view.
+   */
   isLargerThan(maxBytes: number): boolean {
     if (this.#stateBytes > 0 || maxBytes === Number.POSITIVE_INFINITY) return this.#stateBytes > maxBytes;
     try {
@@ -105,7 +108,7 @@ export class ReplicatedMachine<Command, Result, State, View>
     }
   }
 
-  /** Whether two states are equal if and only if their compared bytes are. */
+  /** Whether the bytes that members compare are equal exactly when their states are equal. */
   get isComparable(): boolean {
     return this.#options.codecs.state.isExact || this.#machine.digest !== undefined;
   }
@@ -151,7 +154,7 @@ export class ReplicatedMachine<Command, Result, State, View>
     const writer = new ByteWriter(1024);
     this.#execution.save(writer);
     this.#snapshot = new StateSnapshot(this.appliedIndex(), writer.finish(), this.#startEncoding());
-    // One step copies a small state.
+    // Run one step now, which is enough to copy a small state.
     this.#snapshot.prepare();
     return this.#snapshot;
   }
@@ -221,8 +224,8 @@ export class ReplicatedMachine<Command, Result, State, View>
   }
 
   /**
-   * Throws `RestoreFailed`. The member must then stop, because the old state is dropped first: both might not fit in
-   * memory.
+   * Installs a snapshot. The old state is dropped first, because both might not fit in memory, so the member must stop
+   * if this throws `RestoreFailed`.
    */
   #install(head: ExecutionRecord, state: () => State, stateBytes: number): void {
     this.#snapshot?.close();

@@ -1,4 +1,4 @@
-/** A user's state machine, replicated by members in one process. */
+/** Tests a user's state machine (a bank), replicated by members in one process. */
 
 import { on } from 'node:events';
 import { readdir } from 'node:fs/promises';
@@ -67,14 +67,14 @@ function startBanks(sizes: MemberEnvironment['sizes'] = {}): Promise<Cluster<Ban
   );
 }
 
-const balanceOf = (account: string) => (view: ReadonlyMap<string, number>) => view.get(account) ?? 0;
+const balanceQuery = (account: string) => (view: ReadonlyMap<string, number>) => view.get(account) ?? 0;
 
 describe('a replicated state machine', () => {
   it('returns the result of each command, whichever member proposes it', async () => {
     const { leader, followers } = await startBanks();
     expect(await leader.propose({ account: 'x', amount: 1 })).toBe(1);
     expect(await followers[0].propose({ account: 'x', amount: 2 })).toBe(3);
-    expect(await followers[1].read(balanceOf('x'))).toBe(3);
+    expect(await followers[1].read(balanceQuery('x'))).toBe(3);
   });
 
   it('returns copies of results, even if a result is the state itself, which changes later', async () => {
@@ -106,7 +106,7 @@ describe('a replicated state machine', () => {
     expect(await guests.read((names) => names.length)).toBe(2);
   });
 
-  it('returns each result as JSON would, whether or not it is encoded', async () => {
+  it('returns each result as a JSON round trip would, even if it skips encoding', async () => {
     const results = [0, -0, 1.5, Number.NaN, 'a', '\ud800', '', true, null, undefined, [1], { a: 'b' }];
     const apply = (index: number) => results[index] as number;
     const unused = { snapshot: () => null, restore: () => undefined, view: () => null };
@@ -131,14 +131,14 @@ describe('a replicated state machine', () => {
     expect(await Promise.all(commands.map((each) => machine.propose(each)))).toEqual(commands);
   });
 
-  it('reads its member’s own state immediately, or the cluster’s current state', async () => {
+  it('serves local reads immediately, and linearizable reads only with a quorum', async () => {
     const { network, leader, followers } = await startBanks();
     const [one, two] = followers;
     network.cut(two.name);
     await leader.propose({ account: 'x', amount: 1 });
-    expect(two.readLocal(balanceOf('x'))).toBe(0);
-    await expect(two.read(balanceOf('x'), { timeoutMs: 20 })).rejects.toMatchObject({ code: 'Timeout' });
-    expect(await one.read(balanceOf('x'))).toBe(1);
+    expect(two.readLocal(balanceQuery('x'))).toBe(0);
+    await expect(two.read(balanceQuery('x'), { timeoutMs: 20 })).rejects.toMatchObject({ code: 'Timeout' });
+    expect(await one.read(balanceQuery('x'))).toBe(1);
   });
 
   it('returns the index and term of each result, which increase across a leader change', () =>
@@ -168,11 +168,11 @@ describe('a replicated state machine', () => {
     for (let i = 0; i < 50; i++) await first.propose({ account: 'y', amount: 1 });
     await first.close();
     expect((await readdir(dataDirectory)).some((file) => file.startsWith('snapshot'))).toBe(true);
-    const again = await start({ dataDirectory }, { snapshotEntries: 20, trailingEntries: 5 });
-    expect(await again.read(balanceOf('x'))).toBe(6);
-    expect(await (await again.session(token)).propose({ account: 'x', amount: 1 })).toBe(6);
-    expect(await again.read(balanceOf('x'))).toBe(6);
-    await again.close();
+    const restarted = await start({ dataDirectory }, { snapshotEntries: 20, trailingEntries: 5 });
+    expect(await restarted.read(balanceQuery('x'))).toBe(6);
+    expect(await (await restarted.session(token)).propose({ account: 'x', amount: 1 })).toBe(6);
+    expect(await restarted.read(balanceQuery('x'))).toBe(6);
+    await restarted.close();
   });
 
   it('sends a snapshot, including the sessions, to a member that was cut off', async () => {
@@ -189,9 +189,9 @@ describe('a replicated state machine', () => {
     const before = two.status().appliedIndex;
     network.heal(two.name);
     for await (const [{ index }] of applied) if (index > before + 1_000) break;
-    expect(await two.read(balanceOf('y'))).toBe(3_000);
+    expect(await two.read(balanceQuery('y'))).toBe(3_000);
     expect(await (await two.session(token)).propose({ account: 'x', amount: 7 })).toBe(7);
-    expect(await two.read(balanceOf('x'))).toBe(7);
+    expect(await two.read(balanceQuery('x'))).toBe(7);
   });
 
   it('stops its member if a command throws, and names the entry', async () => {
@@ -242,7 +242,7 @@ describe('a replicated state machine', () => {
       });
     }
     const corrected = await start({ dataDirectory }, sizes);
-    expect(await corrected.read(balanceOf('x'))).toBeGreaterThanOrEqual(deposits);
+    expect(await corrected.read(balanceQuery('x'))).toBeGreaterThanOrEqual(deposits);
     for (let i = 0; i < 30; i++) await corrected.propose({ account: 'x', amount: 1 });
     await corrected.close();
 
@@ -257,11 +257,11 @@ describe('a replicated state machine', () => {
     });
   });
 
-  it('treats a timeout that is too long for a timer as none', async () => {
+  it('treats a timeout beyond the range of a timer as no timeout', async () => {
     const bank = await start();
     const timeoutMs = Number.POSITIVE_INFINITY;
     expect(await bank.propose({ account: 'x', amount: 1 }, { timeoutMs })).toBe(1);
-    expect(await bank.read(balanceOf('x'), { timeoutMs })).toBe(1);
+    expect(await bank.read(balanceQuery('x'), { timeoutMs })).toBe(1);
     await expect(bank.membership.promote('nobody', { timeoutMs })).rejects.toMatchObject({ code: 'MemberNotFound' });
   });
 
@@ -292,11 +292,11 @@ describe('a session of a replicated state machine', () => {
       network.cut(leader.name);
       const lost = session.propose({ account: 'x', amount: 1 }, { timeoutMs: 10 }).catch((failure: unknown) => failure);
       expect(await lost).toMatchObject({ outcome: 'unknown' });
-      const elsewhere = await followers[0].session(session.token);
-      expect(await elsewhere.propose({ account: 'x', amount: 1 }, options)).toBe(2);
+      const resumedSession = await followers[0].session(session.token);
+      expect(await resumedSession.propose({ account: 'x', amount: 1 }, options)).toBe(2);
       network.heal(leader.name);
       expect(await session.propose({ account: 'x', amount: 1 }, { retry: true })).toBe(2);
-      expect(await leader.read(balanceOf('x'))).toBe(2);
+      expect(await leader.read(balanceQuery('x'))).toBe(2);
       await expect(session.propose({ account: 'x', amount: 1 }, { retry: true })).rejects.toMatchObject({
         code: 'NothingToRetry',
       });
@@ -312,7 +312,7 @@ describe('a session of a replicated state machine', () => {
     await session.close();
     const late = await followers[0].session(token);
     await expect(late.propose({ account: 'x', amount: 1 })).rejects.toMatchObject({ code: 'SessionEnded' });
-    expect(await leader.read(balanceOf('x'))).toBe(1);
+    expect(await leader.read(balanceQuery('x'))).toBe(1);
   });
 
   it('rejects a different command under an already used sequence number', async () => {
@@ -350,17 +350,17 @@ describe('a session of a replicated state machine', () => {
 });
 
 describe('verifyDeterminism', () => {
-  interface Seen {
+  interface RecordedCommand {
     readonly command: string;
   }
 
-  /** `leak` is the nondeterministic code that `apply` calls. */
-  function recorder(leak: () => unknown, snapshots = true) {
-    return class implements ReplicatedStateMachine<Seen, string, readonly string[], readonly string[]> {
+  /** Creates a state machine class whose `apply` records the result of `sideEffect`, which may be nondeterministic. */
+  function recorder(sideEffect: () => unknown, snapshots = true) {
+    return class implements ReplicatedStateMachine<RecordedCommand, string, readonly string[], readonly string[]> {
       #seen: string[] = [];
 
-      apply({ command }: Seen): string {
-        this.#seen.push(`${command} ${String(leak())}`);
+      apply({ command }: RecordedCommand): string {
+        this.#seen.push(`${command} ${String(sideEffect())}`);
         return this.#seen.at(-1) ?? '';
       }
 
@@ -379,7 +379,7 @@ describe('verifyDeterminism', () => {
   }
 
   async function runAndReport(
-    machine: new () => ReplicatedStateMachine<Seen, string, readonly string[], readonly string[]>,
+    machine: new () => ReplicatedStateMachine<RecordedCommand, string, readonly string[], readonly string[]>,
   ) {
     const replicated = await startReplicated({ stateMachine: () => new machine(), verifyDeterminism: true });
     await track(replicated);
@@ -410,7 +410,7 @@ describe('verifyDeterminism', () => {
     class Forgetful extends recorder(() => '') {
       #count = 0;
 
-      override apply(seen: Seen): string {
+      override apply(seen: RecordedCommand): string {
         this.#count++;
         return `${this.#count}${super.apply(seen)}`;
       }

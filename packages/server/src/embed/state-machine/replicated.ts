@@ -70,7 +70,10 @@ export interface MachineOptions<Command> {
 export interface SnapshotOptions {
   /** Number of commands between two snapshots. Default: 100,000, or 10,000 for a disk-backed state machine. */
   readonly everyEntries?: number;
-  /** Total size of commands that triggers a snapshot, but at least the size of the last snapshot. Default: 64 MiB. */
+  /**
+   * Total size of commands that triggers a snapshot. If the last snapshot was larger, its size is used instead.
+   * Default: 64 MiB.
+   */
   readonly everyBytes?: number;
   /** Number of older commands that stay in memory, so that members which are slightly behind need no snapshot. Default: 1,000. */
   readonly keepEntries?: number;
@@ -125,7 +128,7 @@ export interface Proposed<Result> {
 
 type OwnOptions = Omit<ReplicatedOptions<never, never, never, never>, keyof (EmbeddedOptions & Placement)>;
 
-/** The codec may be an instance of a class with further fields. */
+/** Validates a codec. Extra fields are allowed, because it may be a class instance. */
 const CODEC = kind((value) => {
   const { encode, decode } = (value ?? {}) as Partial<ValueCodec<unknown>>;
   return typeof encode === 'function' && typeof decode === 'function';
@@ -145,7 +148,7 @@ export const REPLICATED_OPTIONS: KindsOf<OwnOptions> = {
   compareStatesMs: orNull(kind((value) => Number.isFinite(value) && Number(value) >= 1, 'a number of milliseconds')),
   verifyDeterminism: FLAG,
 };
-/** Options of `startMember` that would have no effect here. */
+/** Options of `startMember` that `startReplicated` rejects, because they would have no effect. */
 export const UNSUPPORTED_OPTIONS = {
   clientTls: (_: unknown, name: string) =>
     `${name} is for a port that serves the key-value store: startReplicated opens none`,
@@ -196,11 +199,11 @@ export class Replicated<Command, Result, View> extends HostedMember {
    * Writes this member's state to a file without blocking commands. `restoreReplicated` starts a new cluster from it.
    * The backup is linearizable; with `local: true` it is this member's possibly stale state.
    */
-  async backup(file: string, given: CallOptions & { readonly local?: boolean } = {}): Promise<void> {
+  async backup(file: string, userOptions: CallOptions & { readonly local?: boolean } = {}): Promise<void> {
     const usage = "replicated.backup('counter.backup', { local: true })";
     checkArgument(TEXT, file, 'file', usage);
-    checkArgument(fields({ ...WAIT_OPTIONS, local: FLAG }), given, 'options', usage);
-    const { local = false, ...options } = given;
+    checkArgument(fields({ ...WAIT_OPTIONS, local: FLAG }), userOptions, 'options', usage);
+    const { local = false, ...options } = userOptions;
     const open = (): SnapshotEncoder => this.#host.snapshot();
     await writeBackup(local ? open() : (await this.#host.whenCurrent(open, options)).value, file);
   }
@@ -253,7 +256,9 @@ export class Replicated<Command, Result, View> extends HostedMember {
     }));
   }
 
-  /** Creates only one promise for each command, since promises would otherwise take a quarter of the time. */
+  /**
+   * Proposes a command with a single promise allocation. A promise chain would add a quarter to the cost of a command.
+   */
   #propose<Value>(
     command: Command,
     options: CommandOptions | undefined,
@@ -344,12 +349,12 @@ export async function startReplicated<Command, Result, State, View>(
   environment: MemberEnvironment = {},
 ): Promise<Replicated<Command, Result, View>> {
   const resolved = resolveOptions(options, { ...REPLICATED_OPTIONS, ...UNSUPPORTED_OPTIONS }, 'stateMachine');
-  const { codecs: given = {}, check, verifyDeterminism = false } = options;
+  const { codecs: userOptions = {}, check, verifyDeterminism = false } = options;
   const create = checkedFactory(options.stateMachine, 'apply', 'snapshot', 'restore');
   const codecs = {
-    command: withCopiedInput(given.command) ?? jsonCodec<Command>(),
-    result: withCopiedInput(given.result) ?? jsonCodec<Result>(),
-    state: stateCodec(given.state),
+    command: withCopiedInput(userOptions.command) ?? jsonCodec<Command>(),
+    result: withCopiedInput(userOptions.result) ?? jsonCodec<Result>(),
+    state: stateCodec(userOptions.state),
   };
   const { version = 0, skipEntries: skips = [], compareStatesMs } = options;
   const machine = new ReplicatedMachine({ create, codecs, verifyDeterminism, version, skips });
@@ -364,7 +369,7 @@ export async function startReplicated<Command, Result, State, View>(
   heapBudget.start();
   host.onClose(async () => heapBudget.close());
   await host.begin();
-  const rules = { codec: given.command, check, isRead: machine.readsCommands };
+  const rules = { codec: userOptions.command, check, isRead: machine.readsCommands };
   return new Replicated(host, {
     encode: (command) => {
       heapBudget.check();

@@ -30,7 +30,7 @@ type Counter = Replicated<Change, number, { total: number }>;
 
 afterEach(closeMembers);
 
-/** A different `factor` simulates another version of the code. */
+/** Returns a counter factory. A different `factor` simulates another version of the code. */
 function machine(factor = 1) {
   return () => {
     const state = { total: 0 };
@@ -63,15 +63,15 @@ function startCounters(optionsFor: (name: string) => Options = () => ({})): Prom
 describe('a command', () => {
   it('is rejected before it enters the log if JSON would change it', async () => {
     const counter = await start();
-    const circle: { self?: unknown } = {};
-    circle.self = circle;
+    const circular: { self?: unknown } = {};
+    circular.self = circular;
     const commands = [
       undefined,
       { add: Number.NaN },
       { add: new Date(0) },
       { add: 1, ids: new Set() },
       { add: 1n },
-      circle,
+      circular,
     ];
     for (const command of commands) {
       const proposal = counter.propose(command as unknown as Change);
@@ -93,7 +93,7 @@ describe('a command', () => {
     expect(await counter.propose({ add: 1 })).toBe(1);
   });
 
-  it('may be missing if the state machine does not use it', async () => {
+  it('may be undefined if apply takes no parameter', async () => {
     class Ticker implements ReplicatedStateMachine<undefined, number, number, number> {
       #count = 0;
 
@@ -130,7 +130,7 @@ describe('a command', () => {
     expect(await session.propose({ add: 1 })).toBe(1);
   });
 
-  it('that makes the state machine throw is skipped only by members with that option', async () => {
+  it('a command that makes apply throw is skipped only by members that list it in skipEntries', async () => {
     const directory = temporaryDirectory();
     const storageOptions = (name: string) => ({ dataDirectory: join(directory, name), compareStatesMs: null });
     const { leader, members: first } = await startCounters(storageOptions);
@@ -141,19 +141,19 @@ describe('a command', () => {
 
     const network = new LocalNetwork();
     const members = ['a', 'b', 'c'].map((name, i) => ({ name, id: i + 1 }));
-    const again = (name: string, skipEntries: number[]) =>
+    const restart = (name: string, skipEntries: number[]) =>
       start({ name, members, network, ...storageOptions(name), skipEntries });
-    const [a, b, c] = [await again('a', [index]), await again('b', [index]), await again('c', [])];
+    const [a, b, c] = [await restart('a', [index]), await restart('b', [index]), await restart('c', [])];
     expect(await a.propose({ add: 1 })).toBe(2);
     expect(await b.read(({ total }) => total)).toBe(2);
     await expect(c.read(({ total }) => total, { timeoutMs: 500 })).rejects.toMatchObject({ outcome: 'notApplied' });
     await c.close();
-    expect(await (await again('c', [index])).read(({ total }) => total)).toBe(2);
+    expect(await (await restart('c', [index])).read(({ total }) => total)).toBe(2);
   });
 });
 
 describe('values that callers pass or receive', () => {
-  it('are copies, so changing them affects no member', async () => {
+  it('commands and query results are copied, so mutating them affects no member', async () => {
     const counter = await start();
     const command = { add: 1 };
     const session = await counter.session();
@@ -214,7 +214,7 @@ describe('the previous holder of a session', () => {
 });
 
 describe('members with different code', () => {
-  it('detect it, and the one with a different state stops', async () => {
+  it('the divergence is detected, and the member in the minority stops', async () => {
     const { leader, members } = await startCounters((name) => ({
       stateMachine: machine(name === 'c' ? 2 : 1),
       compareStatesMs: 20,
@@ -228,17 +228,17 @@ describe('members with different code', () => {
     expect(await other.read(({ total }) => total)).toBe(1);
   });
 
-  /** Lets the members compare their states several times. Returns the error with which one has stopped, or null. */
+  /** Lets the members compare their states several times. Returns the error that stopped a member, or null. */
   async function afterComparisons({ leader, members }: Cluster<Counter>): Promise<Error | null> {
     let error: Error | null = null;
-    for (const member of members) void member.stopped.then((why) => (error = why));
+    for (const member of members) void member.stopped.then((reason) => (error = reason));
     // Each comparison adds an entry.
     const targetIndex = (await leader.proposeAt({ add: 1 })).index + 60;
     for (let index = 0; index < targetIndex && error === null; ) index = (await leader.proposeAt({ add: 1 })).index;
     return error;
   }
 
-  it('may store their state differently, if they have different versions', async () => {
+  it('different versions may encode the same state differently', async () => {
     const machineFactory = (name: string) => () => {
       const { snapshot, ...rest } = machine()();
       return name === 'c'
@@ -253,7 +253,7 @@ describe('members with different code', () => {
     expect(await afterComparisons(all)).toBeNull();
   });
 
-  it('compare what `digest` returns, if equal states can have different snapshots', async () => {
+  it('`digest` is compared instead of the snapshot, if the state machine has one', async () => {
     const machineFactory = (name: string) => () => {
       const { snapshot, view, ...rest } = machine()();
       const padded = (): number => snapshot() + (name === 'c' ? 1_000 : 0);
@@ -263,7 +263,7 @@ describe('members with different code', () => {
     expect(await afterComparisons(all)).toBeNull();
   });
 
-  it('upgrade to a newer version together, once all of them support it', async () => {
+  it('the cluster moves to a newer version only once all members support it', async () => {
     const all = await startCounters(() => ({ version: 1 }));
     const steps = new Set<number>();
     for (let total = 0; !steps.has(2); ) {
@@ -278,7 +278,7 @@ describe('members with different code', () => {
 });
 
 describe('a user’s event listener', () => {
-  it('that throws or rejects stops neither the member nor other listeners', async () => {
+  it('a listener that throws or rejects stops neither the member nor other listeners', async () => {
     const counter = await start();
     const warned = once(process, 'warning');
     counter.events.on('applied', () => {

@@ -1,9 +1,9 @@
 /**
  * Finds members whose states have diverged, because they run different state machines or one that is not deterministic.
- * From time to time all members exchange a digest of their state after the same entry:
+ * Periodically all members exchange a digest of their state after the same entry:
  *
  * - The leader broadcasts the index of the next entry, and proposes a no-op to ensure that this entry exists.
- * - Each member sends its digest after that entry. A member stops if a majority agrees on another digest than its own.
+ * - Each member sends its digest after that entry. A member stops if a majority agrees on a different digest.
  *
  * Members of the first release ignore this channel, and the entry does not change their state either.
  */
@@ -32,12 +32,12 @@ type ComparisonHost = Pick<
 
 interface Comparable {
   readonly rules: { readonly supported: number };
-  /** Whether different bytes prove that two states differ. */
+  /** Whether different digests prove that two states differ. */
   readonly isComparable: boolean;
   isLargerThan(maxBytes: number): boolean;
   /**
-   * Calls `onState` right after that entry is applied, or never if it was applied already. `state` starts encoding the
-   * state of that moment; the copy phase must finish before `onState` returns.
+   * Calls `onState` right after the entry at `index` is applied, or never if it was applied already. The `state`
+   * callback starts encoding the current state; its copy phase must finish before `onState` returns.
    */
   stateAfter(index: number, onState: (state: () => StateEncoding) => void): void;
 }
@@ -65,7 +65,7 @@ export class StateComparison {
   #hasWarned = false;
   #notBeforeMs = 0;
 
-  /** If `everyMs` is undefined, states are compared every 5 s while they are small. */
+  /** If `everyMs` is undefined, states are compared every 5 s, as long as they are small. */
   constructor(host: ComparisonHost, machine: Comparable, everyMs: number | undefined) {
     this.#host = host;
     this.#machine = machine;
@@ -108,7 +108,7 @@ export class StateComparison {
       encoding = state();
       while (!encoding.isCopied) hash.update(encoding.next() ?? '');
     } catch {
-      // Ignore the error. The next snapshot decides whether the member must stop.
+      // Ignore the error. If it persists, the next snapshot fails and stops the member.
       return;
     }
     this.#digest(index, encoding, hash, performance.now() - startMs).catch(() => undefined);
@@ -142,9 +142,9 @@ export class StateComparison {
 
   #recordDigest(member: number, digest: number): void {
     this.#digests.set(member, digest);
-    const own = this.#digests.get(this.#host.options.self.id);
-    const others = [...this.#digests].filter(([, each]) => each !== own);
-    if (own === undefined || others.length === 0) return;
+    const ownDigest = this.#digests.get(this.#host.options.self.id);
+    const others = [...this.#digests].filter(([, each]) => each !== ownDigest);
+    if (ownDigest === undefined || others.length === 0) return;
     const { members } = this.#host.clusterMembers;
     const names = others.map(([id]) => members.find((each) => each.id === id)?.name ?? `member ${id}`);
     if (!this.#stopsOnMismatch) return this.#warn(names);
@@ -154,7 +154,7 @@ export class StateComparison {
     if (others.some(([, other]) => this.#isMajorityDigest(other))) this.#host.onStopped(error);
   }
 
-  /** Only warns, because with a custom codec equal states may have different bytes. */
+  /** Logs a warning instead of stopping, because a custom codec may encode equal states differently. */
   #warn(others: readonly string[]): void {
     if (this.#hasWarned) return;
     this.#hasWarned = true;

@@ -13,7 +13,7 @@ export interface ApplyContext {
   readonly version?: number;
 }
 
-/** Information for a snapshot. */
+/** The context passed to `snapshot`. */
 export type SnapshotContext = Pick<ApplyContext, 'version'>;
 
 /**
@@ -41,8 +41,9 @@ export interface ReplicatedStateMachine<Command, Result, State, View> {
 }
 
 /**
- * A deterministic state machine that keeps its state in files: a database, or anything that can store a record and its
- * changes together. The log keeps every command until the state is durable, so nothing is lost between two commits.
+ * A deterministic state machine that keeps its state in files: a database, or anything that can atomically store its
+ * changes together with a small record from Polder. The log keeps every command until the state is durable, so nothing
+ * is lost between two commits.
  */
 export interface DiskStateMachine<Command, Result, View> {
   /**
@@ -112,10 +113,10 @@ type JsonPart<T> = T extends string | number | boolean | null
 type IsJson<T> = [T] extends [undefined] | [void] ? true : [T] extends [JsonPart<T>] ? true : false;
 
 /**
- * Requires a codec named `Name` unless `T` is JSON. It mentions no codec type, so that the compiler infers the types
- * from the user's state machine and not from here.
+ * Requires a codec named `Name` unless `T` is JSON. It does not mention `ValueCodec`, so that the compiler infers the
+ * types from the user's state machine alone.
  */
-type Needed<Name extends string, T> =
+type RequiredCodec<Name extends string, T> =
   IsJson<T> extends true ? unknown : { readonly codecs: { readonly [Key in Name]: object } };
 
 /** Codecs default to JSON. Types that JSON cannot represent need their own. */
@@ -125,9 +126,9 @@ export type CodecsOption<Command, Result, State> = {
     readonly result?: ValueCodec<Result>;
     readonly state?: ValueCodec<State>;
   };
-} & Needed<'command', Command> &
-  Needed<'result', Result> &
-  Needed<'state', State>;
+} & RequiredCodec<'command', Command> &
+  RequiredCodec<'result', Result> &
+  RequiredCodec<'state', State>;
 
 /** Rejects asynchronous functions at compile time, because the state may change during an `await`. */
 export type NotAsync<T, Message extends string> = T extends PromiseLike<unknown> ? Message : unknown;

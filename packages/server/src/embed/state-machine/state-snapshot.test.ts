@@ -5,7 +5,7 @@ import { jsonCodec, stateCodec } from './codec/codec.ts';
 import { startReplicated } from './replicated.ts';
 import { ReplicatedMachine } from './replicated-machine.ts';
 
-/** Creates a list of strings, which commands mutate in place. */
+/** Creates a state machine with a list of strings, which its commands mutate in place. */
 function newList() {
   const create = () => {
     let texts: { text: string }[] = [];
@@ -64,8 +64,8 @@ describe('the snapshot of a state machine', () => {
 
   it('reflects the entry at which it was opened, while commands keep changing a large state', () => {
     const { machine, add, texts } = newList();
-    // Enough that the state is copied in several steps.
-    for (let count = 0; count < 100; count++) add('a'.repeat(60_000));
+    // Add enough data that the state is copied in several steps.
+    for (let countTicks = 0; countTicks < 100; countTicks++) add('a'.repeat(60_000));
     const before = texts();
     const source = machine.openSnapshot();
     expect(machine.mayApply).toBe(false);
@@ -80,12 +80,12 @@ describe('the snapshot of a state machine', () => {
   });
 
   it('is copied over several event-loop ticks, with no command executed in between', async () => {
-    let [turn, applied, isOver] = [0, 0, false];
-    const count = (): void => {
+    let [turn, applied, isFinished] = [0, 0, false];
+    const countTicks = (): void => {
       turn++;
-      if (!isOver) setImmediate(count);
+      if (!isFinished) setImmediate(countTicks);
     };
-    count();
+    countTicks();
     const copied: { readonly turn: number; readonly applied: number }[] = [];
     const element = {
       toJSON: () => {
@@ -105,7 +105,7 @@ describe('the snapshot of a state machine', () => {
       while (copied.length < 400) await member.propose(1);
     };
     await Promise.all(Array.from({ length: 8 }, propose));
-    isOver = true;
+    isFinished = true;
     await member.close();
     const first = copied.slice(0, 400);
     expect(new Set(first.map((each) => each.turn)).size).toBeGreaterThan(4);

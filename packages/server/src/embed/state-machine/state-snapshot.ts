@@ -1,7 +1,8 @@
 /**
  * Streams the snapshot of a state machine. The layout is: remaining length, header, state length, state.
  *
- * The lengths come first, so the state is encoded before the first byte is read. `prepare` does that in small steps.
+ * The lengths come first, so the whole state must be encoded before the first byte is read. `prepare` does that in
+ * small steps.
  */
 import { assert, ByteReader, ByteWriter, PolderError, type SnapshotSource, type SnapshotStage } from '@polder/core';
 import { asError } from '../../base/errors.ts';
@@ -17,8 +18,8 @@ export class StateSnapshot implements SnapshotSource {
   /** The encoding in progress, or null once it is finished or closed. */
   #encoding: StateEncoding | null;
   #pieces: Uint8Array[] = [];
-  /** The unread part of the first piece. */
-  #first: Uint8Array = EMPTY_BYTES;
+  /** The unread part of the current piece. */
+  #current: Uint8Array = EMPTY_BYTES;
   #next = 0;
 
   constructor(index: number, head: Uint8Array, encoding: StateEncoding) {
@@ -44,7 +45,7 @@ export class StateSnapshot implements SnapshotSource {
       return false;
     }
     this.#encoding = null;
-    this.#first = this.#start(this.#pieces.reduce((sum, { length }) => sum + length, 0));
+    this.#current = this.#start(this.#pieces.reduce((sum, { length }) => sum + length, 0));
     return true;
   }
 
@@ -64,12 +65,12 @@ export class StateSnapshot implements SnapshotSource {
       // If the caller skipped `prepare`, encode the whole state now.
     }
     const parts: Uint8Array[] = [];
-    for (let left = maxBytes; left > 0; ) {
-      if (this.#first.length === 0 && !this.#advance()) break;
-      const part = this.#first.subarray(0, left);
-      this.#first = this.#first.subarray(part.length);
+    for (let remaining = maxBytes; remaining > 0; ) {
+      if (this.#current.length === 0 && !this.#advance()) break;
+      const part = this.#current.subarray(0, remaining);
+      this.#current = this.#current.subarray(part.length);
       parts.push(part);
-      left -= part.length;
+      remaining -= part.length;
     }
     return parts.length === 1 ? (parts[0] as Uint8Array) : concatBytes(parts);
   }
@@ -77,7 +78,7 @@ export class StateSnapshot implements SnapshotSource {
   #advance(): boolean {
     const piece = this.#pieces[this.#next];
     if (piece === undefined) return false;
-    this.#first = piece;
+    this.#current = piece;
     // Release the memory of what was read.
     this.#pieces[this.#next++] = EMPTY_BYTES;
     return true;
@@ -87,20 +88,20 @@ export class StateSnapshot implements SnapshotSource {
     while (!this.prepare()) {
       // If the caller skipped `prepare`, encode the whole state now.
     }
-    return concatBytes([this.#first, ...this.#pieces]);
+    return concatBytes([this.#current, ...this.#pieces]);
   }
 
   close(): void {
     this.#encoding = null;
     this.#pieces = [];
     this.#head = EMPTY_BYTES;
-    this.#first = EMPTY_BYTES;
+    this.#current = EMPTY_BYTES;
   }
 }
 
-/** Receives the parts of a snapshot. */
+/** Callbacks that decode and install the parts of a snapshot. */
 export interface SnapshotParts<Head> {
-  /** Reads everything before the state's length. Throws `MalformedBytes` if the bytes end early. */
+  /** Reads the header: everything before the state's length. Throws `MalformedBytes` if the bytes end early. */
   readonly readHead: (reader: ByteReader) => Head;
   readonly newState: () => StateDecoding<unknown>;
   readonly install: (head: Head, state: () => unknown, stateBytes: number) => void;
@@ -117,10 +118,10 @@ interface IncomingState<Head> {
 /** Decodes a snapshot while it arrives. */
 export class StateStage<Head> implements SnapshotStage {
   readonly #parts: SnapshotParts<Head>;
-  /** The start of the snapshot, until the head is complete. */
+  /** The buffered start of the snapshot, until the header is complete. */
   #start: Uint8Array[] = [];
   #startBytes = 0;
-  /** Number of buffered bytes at which to retry parsing the head. */
+  /** Number of buffered bytes at which to retry parsing the header. */
   #retryAtBytes = LENGTH_BYTES;
   #state: IncomingState<Head> | null = null;
   /** The first decoding error. It is deferred, so that a corrupt snapshot is reported by its checksum. */
@@ -140,17 +141,17 @@ export class StateStage<Head> implements SnapshotStage {
   #readStart(): void {
     const start = concatBytes(this.#start);
     const sizeBytes = LENGTH_BYTES + new DataView(start.buffer).getFloat64(0);
-    if (!Number.isSafeInteger(sizeBytes) || start.length > sizeBytes) throw lengthMismatch();
+    if (!Number.isSafeInteger(sizeBytes) || start.length > sizeBytes) throw lengthMismatchError();
     const reader = new ByteReader(start.subarray(LENGTH_BYTES));
     try {
       const head = this.#parts.readHead(reader);
       const stateBytes = reader.varint();
-      if (start.length - reader.remaining + stateBytes !== sizeBytes) throw lengthMismatch();
+      if (start.length - reader.remaining + stateBytes !== sizeBytes) throw lengthMismatchError();
       this.#state = { head, decoding: this.#parts.newState(), sizeBytes: stateBytes, arrivedBytes: 0 };
     } catch (error) {
       const mayContinue = error instanceof PolderError && error.code === 'MalformedBytes' && start.length < sizeBytes;
       if (!mayContinue) throw error;
-      // The head may be long, so retry only when the buffer has doubled.
+      // The header may be long, so retry only when the buffer has doubled.
       [this.#start, this.#retryAtBytes] = [[start], Math.min(2 * start.length, sizeBytes)];
       return;
     }
@@ -160,7 +161,7 @@ export class StateStage<Head> implements SnapshotStage {
 
   #decode(state: IncomingState<Head>, bytes: Uint8Array): void {
     state.arrivedBytes += bytes.length;
-    if (state.arrivedBytes > state.sizeBytes) throw lengthMismatch();
+    if (state.arrivedBytes > state.sizeBytes) throw lengthMismatchError();
     if (this.#failure !== null) return;
     try {
       state.decoding.write(bytes);
@@ -198,7 +199,7 @@ export class StateStage<Head> implements SnapshotStage {
   }
 }
 
-function lengthMismatch(): PolderError {
+function lengthMismatchError(): PolderError {
   return new PolderError(
     'MalformedBytes',
     'The length of the snapshot does not match its header. Use another snapshot.',

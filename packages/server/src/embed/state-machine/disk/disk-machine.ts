@@ -30,11 +30,13 @@ const NOTHING_LOST = 'Nothing is lost. Fix the cause and restart.';
 
 /** A state machine that detects corruption in its files, and is then replaced by a copy from the leader. */
 export interface SelfCheckingMachine<Command, Result, View> extends DiskStateMachine<Command, Result, View> {
-  /** Called before `open`, to verify the files. Throws `CorruptStore`, as its other methods may. */
+  /**
+   * Verifies the files before `open` is called. Throws `CorruptStore`; the machine's other methods may throw it too.
+   */
   load(directory: string): Promise<void>;
-  /** The first evidence of damage. */
+  /** The first corruption error that was detected, or null. */
   readonly damage: PolderError | null;
-  /** False while no entry may be applied. */
+  /** Whether entries may be applied now. */
   readonly mayApply: boolean;
   /** Called after `close` when a copy from the leader replaces this machine, before its directory is deleted. */
   onReplaced(successor: this): void;
@@ -44,7 +46,7 @@ export interface DiskMachineOptions<Command, Result, View>
   extends Pick<ExecutionOptions<Result>, 'results' | 'version' | 'skips'> {
   readonly create: () => DiskStateMachine<Command, Result, View>;
   readonly commands: ValueCodec<Command>;
-  /** Directory of the member, which this process has locked. */
+  /** The member's data directory, which this process has locked. */
   readonly directory: string;
   /** Whether `create` returns a `SelfCheckingMachine`. Default: false. */
   readonly isSelfChecking?: boolean;
@@ -57,7 +59,7 @@ interface Position {
   readonly term: number;
 }
 
-/** One state in its directory. */
+/** An opened state machine and its directory name. */
 interface OpenState<Command, Result, View> {
   readonly name: string;
   readonly machine: DiskStateMachine<Command, Result, View>;
@@ -78,17 +80,17 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
   #opened: OpenState<Command, Result, View> | null = null;
   #staging: Staging<Command, Result, View> | null = null;
   #staged: OpenState<Command, Result, View> | null = null;
-  /** Resolves when the restore of a discarded copy has stopped writing. */
+  /** Resolves when the restore of a discarded snapshot has stopped writing to its directory. */
   #discardFinished: Promise<unknown> = Promise.resolve();
-  /** The state change to make when the driver settles the current operation as successful. */
+  /** Runs when the driver settles the current operation as successful, to make its state change visible. */
   #onDone: (() => void) | null = null;
   durable: Position = { index: 0, term: 0 };
   #lastTerm = 0;
   /** Size of the commands that are applied but not committed. */
   overlayBytes = 0;
-  /** The operation in progress, or the last one. */
+  /** The asynchronous operation in progress, or else the last one. */
   #operation: Promise<unknown> = Promise.resolve();
-  /** A machine that is open, but neither in use nor staged yet. */
+  /** A machine that is being loaded: open, but neither in use nor staged yet. */
   #loading: DiskStateMachine<Command, Result, View> | null = null;
   /** Name of the state's directory, even if it could not be opened. */
   #store = '';
@@ -144,7 +146,7 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
     });
   }
 
-  /** Throws `RestoreFailed`. */
+  /** Opens the state in directory `name`, and reads its last commit record. Throws `RestoreFailed`. */
   async #load(
     name: string,
     machine: DiskStateMachine<Command, Result, View>,
@@ -209,7 +211,7 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
       const others = names.filter((name) => isStoreName(name) && name !== store && name !== this.#staging?.name);
       for (const name of others) await rm(this.#storePath(name), { recursive: true, force: true });
     };
-    // If this fails, the space stays in use until the next start, which removes the directory again.
+    // If this fails, the directories stay until the next start, which retries the removal.
     remove().catch(() => undefined);
   }
 
@@ -358,7 +360,7 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
     this.overlayBytes += entry.command.length;
     const { agreed } = this.#rules;
     const applied = this.#state.execution.apply(entry);
-    // A state machine may store the state of a new version elsewhere, so no commit spans two versions.
+    // Commit at a version change, because a state machine may store the new version's state elsewhere.
     if (this.#rules.agreed !== agreed) this.commit();
     return applied;
   }
@@ -367,7 +369,7 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
     return runQuery(() => this.#state.machine.view(), query);
   }
 
-  /** The user's state machine. A copy from the leader replaces it with a new instance. */
+  /** The user's state machine. Installing a snapshot from the leader replaces it with a new instance. */
   get machine(): DiskStateMachine<Command, Result, View> {
     return this.#state.machine;
   }

@@ -48,13 +48,13 @@ class Sum implements DiskStateMachine<number, number, number> {
   close(): void {}
 }
 
-test('a restore that fails stops the reading of a backup', async () => {
+test('a failed restore aborts without reading the rest of the backup', async () => {
   const file = join(temporaryDirectory(), 'backup');
   const member = await startReplicatedOnDisk({ dataDirectory: temporaryDirectory(), stateMachine: () => new Sum() });
   await member.propose(1);
   await member.backup(file);
   await member.close();
-  // Only a reader that reaches the end finds this damage.
+  // Corrupt the end of the backup. Only a restore that kept reading after its failure would report this.
   writeFileSync(file, Buffer.concat([readFileSync(file).subarray(0, -8), Buffer.alloc(8)]));
   const stateMachine = () => Object.assign(new Sum(), { restore: () => Promise.reject(NO_SPACE) });
   await expect(restoreReplicated({ file, dataDirectory: temporaryDirectory(), stateMachine })).rejects.toBe(NO_SPACE);

@@ -94,7 +94,7 @@ it('resumes from its last commit, and replays the rest of the log', async () => 
   const startAll = () =>
     Promise.all(['a', 'b', 'c'].map((name) => start(name, { checkpoints: SHORT_LOG.checkpoints })));
   const [a, b, c] = await startAll();
-  for (let each = 0; each < 30; each++) await a?.propose(`word ${each}`);
+  for (let wordIndex = 0; wordIndex < 30; wordIndex++) await a?.propose(`word ${wordIndex}`);
   await Promise.all([a, b, c].map((member) => member?.close({ handOver: false })));
   // Simulate a crash that lost the last commits.
   const store = join(directory, 'a', readdirSync(join(directory, 'a')).find((name) => name.startsWith('store-')) ?? '');
@@ -111,8 +111,8 @@ it('sends a snapshot to a member that has fallen behind the start of the log', a
   const [a, , c] = await Promise.all(['a', 'b', 'c'].map((name) => start(name)));
   await a?.propose('first');
   await c?.close({ handOver: false });
-  for (let each = 0; each < 200; each++) {
-    await a?.propose(`word ${each} ${'x'.repeat(500)}`);
+  for (let wordIndex = 0; wordIndex < 200; wordIndex++) {
+    await a?.propose(`word ${wordIndex} ${'x'.repeat(500)}`);
     await setImmediate();
   }
   const restarted = await start('c');
@@ -136,18 +136,17 @@ it('rejects a directory that an in-memory state machine has used', async () => {
   const { startReplicated } = await import('../replicated.ts');
   const dataDirectory = join(directory, 'alone');
   const inMemory = { apply: (add: string) => add.length, snapshot: () => 1, restore: () => undefined, view: () => 1 };
-  const before = await startReplicated(
+  const inMemoryMember = await startReplicated(
     { dataDirectory, stateMachine: () => inMemory },
     { sizes: { snapshotEntries: 2 } },
   );
-  // The log must refer to a snapshot. The snapshot's file appears before it does, so wait until the second snapshot
-  // starts.
+  // Wait until a second snapshot starts. Only then is the first one certain to be recorded in the log.
   const snapshots = new Set<string>();
   while (snapshots.size < 2) {
     for (const name of readdirSync(dataDirectory)) if (/^snapshot-\d+$/.test(name)) snapshots.add(name);
-    await before.propose('word');
+    await inMemoryMember.propose('word');
   }
-  await before.close();
-  const after = startReplicatedOnDisk({ dataDirectory, stateMachine: () => new Words() });
-  await expect(after).rejects.toMatchObject({ code: 'WrongStorage' });
+  await inMemoryMember.close();
+  const diskStart = startReplicatedOnDisk({ dataDirectory, stateMachine: () => new Words() });
+  await expect(diskStart).rejects.toMatchObject({ code: 'WrongStorage' });
 });

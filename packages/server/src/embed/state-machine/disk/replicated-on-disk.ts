@@ -26,7 +26,7 @@ export type OnDiskOptions<Command, Result, View> = EmbeddedOptions &
   MachineOptions<Command> & {
     /** Directory for the log and the state. */
     readonly dataDirectory: string;
-    /** Creates a state machine, which then opens a directory. */
+    /** Creates a state machine. Polder then calls its `open` method with a directory. */
     readonly stateMachine: () => DiskStateMachine<Command, Result, View> &
       NotAsync<NoInfer<Result>, 'apply must not be asynchronous'>;
   };
@@ -56,7 +56,7 @@ export async function hostOnDisk<Command, Result, View>(
   const commands = withCopiedInput(codecs.command) ?? jsonCodec<Command>();
   const results = withCopiedInput(codecs.result) ?? jsonCodec<Result>();
   let wake = (): void => undefined;
-  const hosted = (location: StorageLocation) => {
+  const createHosted = (location: StorageLocation) => {
     if (location === null) throw new Error('a member with a data directory has a storage location');
     const { directory, deliver } = location;
     wake = location.onDamage;
@@ -65,7 +65,7 @@ export async function hostOnDisk<Command, Result, View>(
   };
   const host = await Host.start<Applied, Query<View>, QueryResult, DiskMachine<Command, Result, View>>(
     { ...resolved, state: machineKind(options.stateName), skips },
-    hosted,
+    createHosted,
     withSnapshots(options, environment),
   );
   const rules = { codec: codecs.command, check: options.check, isRead: true };
