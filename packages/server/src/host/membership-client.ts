@@ -22,7 +22,7 @@ interface MembershipHost {
   readonly clusterMembers: ClusterMembers;
   status(): { readonly configuration: { readonly nextMember: number } };
   leader(): MemberAddresses | null;
-  until(isOver: () => boolean, options: CallOptions): Promise<void>;
+  until(condition: () => boolean, options: CallOptions): Promise<void>;
 }
 
 const JOINER = fields(ADDRESSES);
@@ -59,7 +59,7 @@ export class MembershipClient {
   /** Adds a process that was started with `join: true`, as a learner. */
   async add(joiner: Joiner, options?: CallOptions): Promise<MemberView> {
     checkArgument(JOINER, joiner, 'joiner');
-    // A caller that passes a complete description of the member gives both a name and a port.
+    // If the caller passes both a name and a port, the port takes precedence.
     const { name = '', peerHost = LOCAL_HOST, peerPort } = joiner as Partial<MemberAddresses>;
     const address = peerPort === undefined ? { host: name, port: 0 } : { host: peerHost, port: peerPort };
     const id = await this.#perform({ type: 'add', ...address }, options);
@@ -93,11 +93,11 @@ export class MembershipClient {
     const member = this.#host.clusterMembers.members.find((each) => each.name === name);
     if (member !== undefined) return { type, member: member.id };
     const names = this.#host.clusterMembers.members.map((each) => each.name).join(', ');
-    const known =
+    const hint =
       names === ''
         ? 'This member waits to be added, so it knows nobody: ask another one.'
         : `The members are ${names}.`;
-    throw new OperationError('MemberNotFound', 'notApplied', `There is no member ${name}. ${known}`);
+    throw new OperationError('MemberNotFound', 'notApplied', `There is no member ${name}. ${hint}`);
   }
 
   async #change(changes: readonly NumberedChange[], options?: CallOptions): Promise<void> {

@@ -1,4 +1,4 @@
-/** Connects a member's driver with the other parts of its host. */
+/** Creates a member's consensus driver and wires it to the other parts of its host. */
 import {
   type AnyDriver,
   type ClientPort,
@@ -34,11 +34,11 @@ export function newDriver<Result, Query, Answer>(
   const { directory, world, awaits, admission, recovery, hosted, clients, observer } = parts;
   const { snapshots = {}, ...sizes } = parts.sizes;
   // A joining member learns from its peers who the members are.
-  const first = {
+  const initialMembership = {
     members: join ? [] : members.map(({ id }) => id),
     contextOf: initialContextEncoder(members.map(withDefaultAddresses)),
   };
-  const own = { member: self.id, directory, leaseReads, timing, snapshots, reaches: awaits, random: new RealRandom() };
+  const replicaOptions = { member: self.id, directory, leaseReads, timing, snapshots, reaches: awaits, random: new RealRandom() };
   const { machine: stateMachine, durable, timekeeper } = hosted;
   const common = {
     member: self.id,
@@ -48,13 +48,13 @@ export function newDriver<Result, Query, Answer>(
     stateMachine,
     ...(durable === undefined ? {} : { durable }),
     timekeeper: new RulesUpgrade({ stateMachine, peers: admission, timekeeper }),
-    // A compacted log does not show whether the member is alone. A member without a transport would wait for a leader
-    // forever.
+    // Repair needs a transport, or the member would wait for a leader forever. A compacted log cannot show whether it
+    // has peers.
     repairs: network !== undefined || self.peerPort !== undefined,
     isListedAlone: !join && members.length === 1,
     ...sizes,
     clients,
     observer,
   };
-  return protocolOf(consensus).newDriver(common, { ...own, ...first, ...recovery.options }, seals);
+  return protocolOf(consensus).newDriver(common, { ...replicaOptions, ...initialMembership, ...recovery.options }, seals);
 }

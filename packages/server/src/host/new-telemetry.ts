@@ -1,4 +1,4 @@
-/** Connects a member's telemetry with its host. */
+/** Creates a member's telemetry. `host` returns undefined until the host exists. */
 import { defined } from '@polder/core';
 import type { Host } from './host.ts';
 import { memberId64 } from './membership/cluster-members.ts';

@@ -4,7 +4,7 @@ import { PeerTransport, type PeerTransportOptions } from '../transport/peer-tran
 import type { ClusterMembers } from './membership/cluster-members.ts';
 import { peerHost, type ResolvedOptions, resolveBindAddress, withDefaultAddresses } from './options.ts';
 
-/** Throws `InvalidOptions`. */
+/** Creates the transport. Throws `InvalidOptions`. */
 export function newTransport(
   { cluster, self, certificates, listenPeerUrls, logger }: ResolvedOptions,
   clusterMembers: ClusterMembers,

@@ -1,4 +1,7 @@
-/** Errors of a member that runs but cannot serve. Their code is `NoLeader`, which makes clients try another member. */
+/**
+ * Errors of a member that is running but cannot serve. Their code is `NoLeader`, which makes clients try another
+ * member.
+ */
 import type { DriverStatus } from '@polder/core';
 import { OperationError } from '../base/errors.ts';
 

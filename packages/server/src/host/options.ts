@@ -1,4 +1,4 @@
-/** Options that all members have, whatever they replicate. */
+/** Options that all members have, whichever state machine they replicate. */
 import {
   type DriverOptions,
   PolderError,
@@ -46,7 +46,8 @@ export interface EmbeddedOptions {
   readonly dataDirectory?: string;
   /**
    * Start a member that will be added to a running cluster with `membership.add`. `members` must contain this member,
-   * with a number that was never used (see `nextMember` of `membership`), and may contain others. The data directory remembers it.
+   * with an id that was never used (see `nextMember` of `membership`), and may contain others. The data directory
+   * remembers this option.
    */
   readonly join?: boolean;
   /**
@@ -55,7 +56,7 @@ export interface EmbeddedOptions {
    */
   readonly autoReplace?: boolean;
   /**
-   * Like `autoReplace`, for a member that is known to belong to a cluster: it never founds a new one on an empty
+   * Like `autoReplace`, for a member that is known to belong to a cluster: it never bootstraps a new one on an empty
    * directory.
    */
   readonly replace?: boolean;
@@ -116,7 +117,7 @@ export interface MemberEnvironment {
   readonly fileSystem?: FileSystem;
   readonly createStorage?: (options: LmdbStorageOptions) => MemberStorage;
   readonly space?: Pick<SpaceMonitorOptions, 'spaceOf' | 'everyMs'>;
-  /** Minimum time between two replacements of one member. The leader's value counts. Default: an hour. */
+  /** Minimum time between two replacements of one member. The leader's setting applies. Default: an hour. */
   readonly replacementIntervalMs?: number;
   /**
    * Closes a member whose startup is still waiting for peers. `startMember` then throws `Stopped`, or returns the
@@ -177,7 +178,7 @@ const OPTIONS: KindsOf<EmbeddedOptions & Placement> = {
   consensus: oneOf(...Object.keys(PROTOCOLS)),
   signing: fields<SigningKeys>({ privateKey: TEXT, publicKeys: ANYTHING }, 'privateKey', 'publicKeys'),
   network: kind(isNetwork, 'a LocalNetwork'),
-  // Typed, so that a new field of the option does not compile until it is listed here.
+  // The type argument makes it a compile error to add a field to the option without listing it here.
   clientTls: fields<NonNullable<EmbeddedOptions['clientTls']>>(
     { ...TLS_FILES, clientCertAuth: FLAG },
     'certFile',
@@ -208,7 +209,7 @@ const OPTIONS: KindsOf<EmbeddedOptions & Placement> = {
 
 const MAX_PBFT_MEMBERS = 16;
 const DEFAULT_NAME = 'm1';
-/** A single member need not wait for a possible leader. */
+/** A single member has no leader to wait for, so it elects itself quickly. */
 const SINGLE_MEMBER_TIMING: Partial<RaftTiming> = { electionTimeoutUs: 100_000, electionSpreadUs: 0 };
 
 /**
@@ -281,7 +282,7 @@ function createPbftSigner(
     );
   }
   if (signing !== undefined) return createSigner(signing, self, members);
-  // A data directory holds signatures, which would outlive generated keys.
+  // Keys are generated only without a data directory, because stored signatures would outlive them.
   if (network !== undefined && dataDirectory === undefined) {
     const names = members.map(({ name }) => name);
     return createSigner(network.signingKeys(self.name, names), self, members);
@@ -316,7 +317,7 @@ function isNetwork(value: unknown): boolean {
   return typeof join === 'function' && typeof cut === 'function';
 }
 
-/** Returns whether this member is alone and stays so, because no other member could reach it. */
+/** Returns whether this member is permanently alone, because no other member could reach it. */
 function isAlone({ network, join }: EmbeddedOptions, members: readonly MemberAddresses[]): boolean {
   return members.length === 1 && members[0]?.peerPort === undefined && network === undefined && join !== true;
 }

@@ -9,7 +9,7 @@ afterEach(async () => {
   await Promise.all(running.map((member) => member.close()));
 });
 
-/** Resolves once the member knows a leader (`hasLeader`), or knows none. */
+/** Resolves once the member knows a leader, or, if `hasLeader` is false, once it knows none. */
 async function waitForLeader(member: Member, hasLeader: boolean): Promise<void> {
   while ((member.leader() !== null) !== hasLeader) await once(member.events, 'leader');
 }

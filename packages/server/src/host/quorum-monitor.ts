@@ -24,8 +24,11 @@ export interface QuorumMonitorOptions {
   readonly status: () => DriverStatus;
   /** Sends a liveness probe to a peer. */
   readonly probe: (peer: number) => void;
-  /** `silent` lists the voters that this member does not hear from. `why` is a message for the log. */
-  readonly onCutOff: (silent: readonly number[], why: string) => void;
+  /**
+   * Called when the member becomes cut off. `silent` lists the voters that it does not hear from, and `reason` is a log
+   * message.
+   */
+  readonly onCutOff: (silent: readonly number[], reason: string) => void;
   readonly nowMs?: () => number;
 }
 
@@ -34,7 +37,7 @@ export class QuorumMonitor {
   readonly #nowMs: () => number;
   readonly #silenceMs: number;
   readonly #gracePeriodMs: number;
-  readonly #heardMs = new Map<number, number>();
+  readonly #lastHeardMs = new Map<number, number>();
   /** Silence is measured from this time. It is in the future during the grace period after startup. */
   #silenceStartMs: number;
   #startedMs: number;
@@ -70,7 +73,7 @@ export class QuorumMonitor {
     if (this.#options.status().leader !== 0) return false;
     const nowMs = this.#nowMs();
     const leaderlessMs = nowMs - Math.max(this.#lastLeaderMs, this.#startedMs);
-    // The only voter elects itself, however late its process gets to run.
+    // The only voter always elects itself eventually, so give it the whole grace period.
     if (this.#votingSets.every((voters) => voters.length === 1 && voters[0] === this.#options.member)) {
       if (leaderlessMs <= this.#gracePeriodMs) return false;
     }
@@ -94,7 +97,7 @@ export class QuorumMonitor {
 
   /** Called for each frame from a peer. */
   onFrameFrom(peer: number): void {
-    this.#heardMs.set(peer, this.#nowMs());
+    this.#lastHeardMs.set(peer, this.#nowMs());
   }
 
   /** Must be called several times per election timeout. */
@@ -129,7 +132,7 @@ export class QuorumMonitor {
     if (this.#isCutOff && !wasCutOff) {
       const voters = [...new Set(this.#votingSets.flat())];
       const silent = voters.filter((id) => !this.#hears(id, nowMs - this.#silenceMs));
-      this.#options.onCutOff(silent, whyCutOff(voters.length, silent.length));
+      this.#options.onCutOff(silent, describeCutOff(voters.length, silent.length));
     }
   }
 
@@ -148,12 +151,12 @@ export class QuorumMonitor {
   }
 
   #hears(id: number, sinceMs: number): boolean {
-    return id === this.#options.member || (this.#heardMs.get(id) ?? Number.NEGATIVE_INFINITY) >= sinceMs;
+    return id === this.#options.member || (this.#lastHeardMs.get(id) ?? Number.NEGATIVE_INFINITY) >= sinceMs;
   }
 }
 
-function whyCutOff(voters: number, silent: number): string {
+function describeCutOff(voters: number, silent: number): string {
   if (voters === 0) return 'this member waits to be added to a cluster, and serves no clients until then';
-  const why = silent === 0 ? 'no leader was found, although all voters answer' : 'cut off from the majority';
-  return `${why}: clients are told to ask another member`;
+  const reason = silent === 0 ? 'no leader was found, although all voters answer' : 'cut off from the majority';
+  return `${reason}: clients are told to ask another member`;
 }

@@ -1,6 +1,6 @@
 /**
  * Forces a new single-member cluster after the permanent loss of a majority. Each recovery has a name and happens once
- * per data directory, so an option that is left in a start script is harmless.
+ * per data directory, so it is harmless to leave the option in a start script.
  */
 import { randomInt } from 'node:crypto';
 import { type DriverStatus, PolderError } from '@polder/core';
@@ -31,7 +31,7 @@ export class Recovery {
     this.#name = name === undefined || name === this.#disk?.identity.recovered ? null : name;
   }
 
-  /** Options of the replica. */
+  /** The replica options for a pending recovery. `goesOnAs` is the new cluster id. */
   get options(): { readonly goesOnAs?: number } {
     return this.#name === null ? {} : { goesOnAs: randomInt(1, MAX_CLUSTER_ID) };
   }

@@ -1,9 +1,11 @@
 import { PolderError } from '@polder/core';
 import { asError } from '../base/errors.ts';
 
-/** Time limit for closing one component. */
+/** Timeout for closing one component. */
 const STEP_TIMEOUT_MS = 10_000;
-/** The shorter limit once the disk has stalled. Otherwise every component that writes would use up the longer one. */
+/**
+ * The shorter timeout once the disk has stalled. Otherwise every component that writes would wait for the full timeout.
+ */
 const STALLED_STEP_TIMEOUT_MS = 1_000;
 
 /**
@@ -15,14 +17,14 @@ export async function releaseAll(
   isDiskStalled: boolean,
 ): Promise<void> {
   const failures: Error[] = [];
-  let limitMs = isDiskStalled ? STALLED_STEP_TIMEOUT_MS : STEP_TIMEOUT_MS;
+  let timeoutMs = isDiskStalled ? STALLED_STEP_TIMEOUT_MS : STEP_TIMEOUT_MS;
   for (const step of steps) {
     const overdue = Promise.withResolvers<'overdue'>();
-    const timer = setTimeout(overdue.resolve, limitMs, 'overdue');
+    const timer = setTimeout(overdue.resolve, timeoutMs, 'overdue');
     try {
       if ((await Promise.race([step(), overdue.promise])) !== 'overdue') continue;
-      failures.push(closeTimeout(limitMs));
-      limitMs = STALLED_STEP_TIMEOUT_MS;
+      failures.push(closeTimeoutError(timeoutMs));
+      timeoutMs = STALLED_STEP_TIMEOUT_MS;
     } catch (error) {
       failures.push(asError(error));
     } finally {
@@ -32,9 +34,9 @@ export async function releaseAll(
   if (failures[0] !== undefined) throw failures[0];
 }
 
-function closeTimeout(limitMs: number): PolderError {
+function closeTimeoutError(timeoutMs: number): PolderError {
   const message =
-    `The member has stopped, but did not release its files within ${limitMs} ms. No acknowledged write is lost. ` +
+    `The member has stopped, but did not release its files within ${timeoutMs} ms. No acknowledged write is lost. ` +
     'Check the disk, and end this process before you start the member again.';
   return new PolderError('CloseTimeout', message);
 }

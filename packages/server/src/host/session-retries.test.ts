@@ -3,18 +3,18 @@ import { expect, test } from 'vitest';
 import { abortError, OperationError } from '../base/errors.ts';
 import { retryUntilSettled } from './session.ts';
 
-const lost = new OperationError('Unknown', 'unknown', 'The leader changed.');
+const unknownOutcome = new OperationError('Unknown', 'unknown', 'The leader changed.');
 const noLeader = new OperationError('NoLeader', 'notApplied', 'There is no leader.');
 
 test.each([
   ['notApplied', [noLeader, noLeader]],
-  ['unknown', [lost, noLeader]],
+  ['unknown', [unknownOutcome, noLeader]],
 ])('an abort during the backoff has the outcome %s', async (outcome, errors) => {
   const stop = new AbortController();
-  const left = [...errors];
+  const remainingErrors = [...errors];
   const attempt = (): Promise<never> => {
-    if (left.length === 1) stop.abort();
-    return Promise.reject(left.shift());
+    if (remainingErrors.length === 1) stop.abort();
+    return Promise.reject(remainingErrors.shift());
   };
   await expect(retryUntilSettled(attempt, { signal: stop.signal })).rejects.toMatchObject({ code: 'Aborted', outcome });
 });

@@ -1,4 +1,8 @@
-/** The client side of a session: sequence numbers and retries, so that each operation is executed exactly once. */
+/**
+ * The client side of a session: sequence numbers and retries, so that each operation is executed exactly once.
+ *
+ * The *holder* of a session is the process that currently uses it. Another process can resume it with its token.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { PolderError } from '@polder/core';
 import { checkArgument, FLAG, fields, type Kind, kind, WAIT_OPTIONS } from '../base/arguments.ts';
@@ -21,9 +25,9 @@ export interface SessionOptions extends CallOptions {
 }
 
 /**
- * Which earlier executions an attempt accepts as its own duplicate. `any`: those of any holder, for an explicit retry.
- * `own`: those of this holder, after an attempt without a response. `none`: no earlier execution, for the first
- * attempt.
+ * Which earlier executions with the same sequence number count as duplicates of an attempt. `any`: those of any holder
+ * (for an explicit retry). `own`: those of this holder (after an attempt without a response). `none`: none (for a first
+ * attempt).
  */
 export type AcceptedDuplicates = 'any' | 'own' | 'none';
 
@@ -51,9 +55,9 @@ export class Sequence {
   readonly id: string;
   #settled: number;
   #sequence: number;
-  #last: Promise<unknown> = Promise.resolve();
+  #previousOperations: Promise<unknown> = Promise.resolve();
   #ended = false;
-  #end: Promise<void> | null = null;
+  #endPromise: Promise<void> | null = null;
   /** Whether the session was resumed from another holder and has not executed anything here yet. */
   #isResumed: boolean;
   #isFenced = false;
@@ -78,32 +82,32 @@ export class Sequence {
       throw new OperationError('SessionEnded', 'notApplied', message);
     }
     const endMs = performance.now() + (options.timeoutMs ?? DEFAULT_TIMEOUT_MS);
-    const earlierDone = waitForEarlier(this.#last, options);
-    const result = earlierDone.then(() => this.#next(attempt, { ...options, timeoutMs: endMs - performance.now() }));
+    const earlierDone = waitForEarlier(this.#previousOperations, options);
+    const result = earlierDone.then(() => this.#runNext(attempt, { ...options, timeoutMs: endMs - performance.now() }));
     // Keep no results here. Otherwise each promise would keep all earlier ones in memory.
-    this.#last = Promise.allSettled([this.#last, result]).then(() => undefined);
+    this.#previousOperations = Promise.allSettled([this.#previousOperations, result]).then(() => undefined);
     return result;
   }
 
   /**
-   * Ends the session after its pending operations. It is idempotent, unless it fails. `last` is the final operation,
-   * and gets an unused sequence number.
+   * Ends the session after its pending operations, by running `finalOperation` with an unused sequence number. Later
+   * calls return the same promise, unless it has failed.
    */
-  end(last: (next: number) => Promise<unknown>): Promise<void> {
+  end(finalOperation: (next: number) => Promise<unknown>): Promise<void> {
     this.#ended = true;
-    this.#end ??= this.#last
-      .then(() => (this.#isFenced ? undefined : last(this.#sequence + 1)))
+    this.#endPromise ??= this.#previousOperations
+      .then(() => (this.#isFenced ? undefined : finalOperation(this.#sequence + 1)))
       .then(
         () => undefined,
         (error: unknown) => {
-          this.#end = null;
+          this.#endPromise = null;
           throw error;
         },
       );
-    return this.#end;
+    return this.#endPromise;
   }
 
-  async #next<Value>(attempt: Attempt<Value>, { retry = false, ...options }: SessionOptions): Promise<Value> {
+  async #runNext<Value>(attempt: Attempt<Value>, { retry = false, ...options }: SessionOptions): Promise<Value> {
     if (this.#isFenced) throw retry ? overtakenError() : sequenceReusedError();
     const hasPending = this.#sequence > this.#settled;
     // In a resumed session, the operation to retry may be the previous holder's.
@@ -114,9 +118,9 @@ export class Sequence {
       );
     const sequence = retry && hasPending ? this.#sequence : ++this.#sequence;
     const acceptsAnyDuplicate = retry || this.#isResumed;
-    const once = (each: CallOptions, mayHaveApplied: boolean): Promise<Value> =>
-      attempt(sequence, each, acceptsAnyDuplicate ? 'any' : mayHaveApplied ? 'own' : 'none');
-    const value = await retryUntilSettled(once, options, retry).catch((error: unknown) => {
+    const attemptOnce = (attemptOptions: CallOptions, mayHaveApplied: boolean): Promise<Value> =>
+      attempt(sequence, attemptOptions, acceptsAnyDuplicate ? 'any' : mayHaveApplied ? 'own' : 'none');
+    const value = await retryUntilSettled(attemptOnce, options, retry).catch((error: unknown) => {
       this.#isFenced = !acceptsAnyDuplicate && error instanceof OperationError && error.code === 'SessionMisused';
       throw error;
     });
@@ -132,11 +136,11 @@ export class Sequence {
  * started, unless it is a retry.
  */
 function waitForEarlier(
-  before: Promise<unknown>,
+  earlierOperations: Promise<unknown>,
   { signal, timeoutMs = DEFAULT_TIMEOUT_MS, retry = false }: SessionOptions,
 ): Promise<void> {
-  const time = AbortSignal.timeout(timerMs(timeoutMs));
-  const ends = signal === undefined ? time : AbortSignal.any([signal, time]);
+  const timeoutSignal = AbortSignal.timeout(timerMs(timeoutMs));
+  const stopSignal = signal === undefined ? timeoutSignal : AbortSignal.any([signal, timeoutSignal]);
   return new Promise((resolve, reject) => {
     const onEnd = (): void => {
       const message =
@@ -144,18 +148,18 @@ function waitForEarlier(
       const timedOut = retry ? timeoutError() : new OperationError('Timeout', 'notApplied', message);
       reject(signal?.aborted === true ? abortError(signal, retry) : timedOut);
     };
-    if (ends.aborted) return onEnd();
-    ends.addEventListener('abort', onEnd, { once: true });
-    void before.then(() => {
-      ends.removeEventListener('abort', onEnd);
+    if (stopSignal.aborted) return onEnd();
+    stopSignal.addEventListener('abort', onEnd, { once: true });
+    void earlierOperations.then(() => {
+      stopSignal.removeEventListener('abort', onEnd);
       resolve();
     });
   });
 }
 
 /**
- * Retries `attempt` until the outcome is known or the timeout expires. `isRetry` says that an earlier call may have
- * taken effect. The second argument of `attempt` says the same about earlier attempts.
+ * Retries `attempt` until the outcome is known or the timeout expires. `isRetry` is true if an earlier call may have
+ * taken effect. `attempt` receives `mayHaveApplied`, which also covers earlier attempts of this call.
  */
 export async function retryUntilSettled<Value>(
   attempt: (options: CallOptions, mayHaveApplied: boolean) => Promise<Value>,
@@ -192,11 +196,13 @@ const RETRYABLE_CODES: ReadonlySet<string> = new Set([
   'Timeout',
 ]);
 
-/** Converts the last attempt's error, because an earlier attempt may have taken effect. */
+/**
+ * Converts the last attempt's error to one with an unknown outcome, because an earlier attempt may have taken effect.
+ */
 function asUnknown(error: OperationError, signal: AbortSignal | undefined): OperationError {
   if (error.outcome === 'unknown') return error;
   if (signal?.aborted === true) return abortError(signal, true);
-  const known = new OperationError(
+  const unknownError = new OperationError(
     'Unknown',
     'unknown',
     'The outcome of the operation is unknown. Retry it in this session.',
@@ -204,7 +210,7 @@ function asUnknown(error: OperationError, signal: AbortSignal | undefined): Oper
       cause: error,
     },
   );
-  return error.code === 'Timeout' ? timeoutError() : known;
+  return error.code === 'Timeout' ? timeoutError() : unknownError;
 }
 
 /** The error for a reused sequence number. The operation was not and will not be executed. */
@@ -216,8 +222,8 @@ export function sequenceReusedError(): OperationError {
 }
 
 /**
- * The error for an operation that another holder has overtaken. Its outcome is unknown, because only the last operation
- * of a session is recorded.
+ * The error for an operation after which another holder has continued the session. Its outcome is unknown, because only
+ * a session's last operation is recorded.
  */
 export function overtakenError(): OperationError {
   const message =

@@ -6,12 +6,12 @@ const SIGNATURE = Buffer.alloc(64, 1);
 
 let checks: number;
 let isValid: boolean;
-const verifies = (): boolean => {
+const countingVerify = (): boolean => {
   checks++;
   return isValid;
 };
 
-const keys = { sign: () => SIGNATURE, verify: verifies };
+const keys = { sign: () => SIGNATURE, verify: countingVerify };
 
 beforeEach(() => {
   [checks, isValid] = [0, true];

@@ -21,7 +21,7 @@ import {
 import { noSpaceError, OperationError, stoppingError } from '../base/errors.ts';
 import type { CallOptions, WithPosition } from '../host/calls.ts';
 import type { Host, ProposeOptions } from '../host/host.ts';
-import { id64, type StoreMember } from '../host/membership/cluster-members.ts';
+import { hashTo64Bits, type StoreMember } from '../host/membership/cluster-members.ts';
 import type { SpaceMonitor } from '../storage/space-monitor.ts';
 import { checkNotCorrupt } from './integrity/alarms.ts';
 import { defragmentStore } from './integrity/defragment.ts';
@@ -94,7 +94,7 @@ export class MemberStore implements Store {
   constructor(host: KvHost, parts: StoreParts, client: Client | null = null) {
     this.#host = host;
     this.#parts = parts;
-    this.#clusterId = id64(host.options.cluster);
+    this.#clusterId = hashTo64Bits(host.options.cluster);
     this.#client = client;
   }
 

@@ -12,8 +12,8 @@ let nowMs = 0;
 let rules: RulesVersion;
 let sent: { to: number; channel: number | undefined }[];
 let reachable: number[];
-let hungUp: number[];
-let heard: number[];
+let disconnectedPeers: number[];
+let connectedPeers: number[];
 let cluster: number;
 let warnings: string[];
 let admission: Admission;
@@ -42,16 +42,16 @@ beforeEach(() => {
   nowMs = 1_000;
   rules = new RulesVersion(1);
   sent = [];
-  hungUp = [];
-  heard = [];
+  disconnectedPeers = [];
+  connectedPeers = [];
   cluster = 0;
   reachable = [2];
   warnings = [];
   const logger = { ...silent, warn: (_: object, message: string) => warnings.push(message) };
-  admit({ state: 'store', rules: () => rules, cluster: () => cluster, logger, nowMs: () => nowMs });
+  createAdmission({ state: 'store', rules: () => rules, cluster: () => cluster, logger, nowMs: () => nowMs });
 });
 
-function admit(options: ConstructorParameters<typeof Admission>[0]): void {
+function createAdmission(options: ConstructorParameters<typeof Admission>[0]): void {
   admission = new Admission(options);
   links = admission.over({
     listen: async () => {},
@@ -60,8 +60,8 @@ function admit(options: ConstructorParameters<typeof Admission>[0]): void {
     setPeers: () => {},
     close: async () => {},
     ask: async () => ({ ...hello(), to: ANYONE }),
-    hangUp: (peer) => hungUp.push(peer),
-    hears: (peer) => heard.includes(peer),
+    hangUp: (peer) => disconnectedPeers.push(peer),
+    hears: (peer) => connectedPeers.includes(peer),
   });
 }
 
@@ -80,10 +80,10 @@ describe('the admission of a peer', () => {
     expect([exchangeFrames(), admission.supportOf(2)]).toEqual([[true, true], 0]);
     rules.adopt(1);
     expect(exchangeFrames()).toEqual([false, false]);
-    expect(hungUp).toEqual([2]);
+    expect(disconnectedPeers).toEqual([2]);
     expect(warnings).toEqual([expect.stringContaining('Start it with the version of Polder that the others run')]);
     expect(admission.refusal(hello(), null)).toMatchObject({ code: 'VersionMismatch' });
-    // The peer may have been replaced meanwhile.
+    // The peer may have been upgraded meanwhile, so a new greeting is accepted.
     expect(admission.refusal(hello(), createGreeting('store', 1))).toBeNull();
     expect(exchangeFrames()).toEqual([true, true]);
   });
@@ -128,7 +128,7 @@ describe('the admission of a peer', () => {
     await expect(links.ask({ host: 'm2', port: 1 }, 1)).rejects.toMatchObject({ code: 'VersionMismatch' });
   });
 
-  it('rejects a member of another cluster with the same name, also if it learns of that only later', () => {
+  it('rejects a member of another cluster with the same name, even if that shows only later', () => {
     cluster = 7;
     expect(admission.refusal(hello(), createGreeting('store', 1, 8))).toMatchObject({ code: 'WrongCluster' });
     expect(admission.refusal(hello(), createGreeting('store', 1, 7))).toBeNull();
@@ -144,19 +144,19 @@ describe('the admission of a peer', () => {
   it('rejects a second process with the same id as long as the first one runs', () => {
     const [first, second] = [createGreeting('store', 1), createGreeting('store', 1)];
     expect(admission.refusal(hello(), first)).toBeNull();
-    heard = [2];
+    connectedPeers = [2];
     expect(admission.refusal(hello(), first)).toBeNull();
     expect(admission.refusal(hello(), second)?.message).toContain('a copy of its data directory');
     expect(exchangeFrames()).toEqual([true, true]);
-    heard = [];
+    connectedPeers = [];
     expect(admission.refusal(hello(), second)).toBeNull();
   });
 
-  it('keeps a new PBFT member silent while a listed peer has another cluster or has not greeted yet', () => {
+  it('silences a new PBFT member while a listed peer has another cluster id or has not greeted', () => {
     const members = [1, 2, 3].map((id) => ({ id }));
     const logger = { ...silent, warn: (_: object, message: string) => warnings.push(message) };
     const others = { members, self: { id: 1 }, timing: { electionTimeoutUs: 1_000_000 }, logger, nowMs: () => nowMs };
-    admit({ ...others, state: 'store', rules: () => rules, cluster: () => cluster, consensus: 'pbft' });
+    createAdmission({ ...others, state: 'store', rules: () => rules, cluster: () => cluster, consensus: 'pbft' });
     admission.refusal(hello(), createGreeting('store', 1));
     expect(exchangeFrames()).toEqual([false, false]);
     nowMs += 3_000;

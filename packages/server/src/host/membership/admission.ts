@@ -40,7 +40,7 @@ import type { PeerTransport } from '../../transport/peer-transport.ts';
 const LEGACY_PROBE = utf8('{"asks":0}');
 const PROBE_INTERVAL_MS = 250;
 const MAX_PROBES = 40;
-/** Bounds the table, which also holds former members and unknown processes with arbitrary ids. */
+/** Maximum size of the peer table, which also holds former members and unknown processes with arbitrary ids. */
 const MAX_PEERS = 1_000;
 /** How long a rejection is cached. After that, the peer is checked again. */
 const REJECTION_TTL_MS = 5_000;
@@ -48,7 +48,7 @@ const REJECTION_TTL_MS = 5_000;
 const GRACE_TIMEOUTS = 3;
 
 type Transport = Pick<PeerTransport, 'send' | 'listen' | 'reachable' | 'close' | 'ask' | 'setPeers'> & {
-  /** Missing if the transport has no connections. */
+  /** Closes the connections to a peer. Connectionless transports omit this method and the next. */
   hangUp?(peer: number): void;
   hears?(peer: number): boolean;
 };
@@ -64,17 +64,18 @@ interface Greeting {
   /** A random id of the peer's incarnation. Earlier releases do not send it. */
   readonly process: number | undefined;
   /**
-   * The directory id for which the peer requests a new member id, or 0. Releases without replacement do not send it.
+   * If the peer is requesting a replacement, the id of the data directory that needs a new member id; otherwise 0.
+   * Releases without replacement do not send it.
    */
   readonly appliesFor?: number | undefined;
-  /** The leader's replacement notice for the member with this name. */
+  /** The leader's replacement notice, which names the member that it is addressed to. */
   readonly notice?: NamedNotice | undefined;
 }
 
 type NamedNotice = ReplacementNotice & { readonly name: string };
 
-/** The state of this member's own replacement. */
-interface Newcomer {
+/** This member's own replacement, in which it rejoins under a new id after losing its data. */
+interface OwnReplacement {
   /** Whether this member has no id yet, and so must not talk to any peer. */
   readonly isApplicant: boolean;
   readonly appliesFor: number;
@@ -85,7 +86,7 @@ const NO_RULES: Rules = { first: 0, agreed: 0, supported: 0 };
 
 interface Peer {
   /**
-   * Whether the peer was started to join. Under the first release, a joining peer knows no members yet and responds to
+   * Whether the peer was started with `join`. In the first release, a joining peer knows no members yet and responds to
    * nobody.
    */
   readonly joins: boolean;
@@ -100,12 +101,13 @@ export interface AdmissionOptions {
   readonly state: StateKind;
   /** Indexes of log entries that this member skips. Default: none. */
   readonly skips?: readonly number[];
-  /** Returns undefined if this kind of state has only state-machine version 0. */
+  /** Returns the state-machine versions, or undefined if this kind of state has only version 0. */
   readonly rules: () => Rules | undefined;
   /** Returns this member's cluster id. Omit it if the protocol needs none. */
   readonly cluster?: () => number | undefined;
   /**
-   * PBFT neither registers nor adds members, so a new member first checks whether a peer already belongs to a cluster.
+   * The consensus protocol. PBFT neither registers nor adds members, so a new PBFT member must first check whether a
+   * peer already belongs to a cluster.
    */
   readonly consensus?: ProtocolName;
   /** The list that this member was started with. */
@@ -118,7 +120,7 @@ export interface AdmissionOptions {
 
 export class Admission implements RulesPeers {
   readonly #options: AdmissionOptions;
-  /** Rate-limited, because a rejected member keeps reconnecting. */
+  /** A rate-limited logger, because a rejected member keeps reconnecting. */
   readonly #warnings: RateLimitedLogger;
   readonly #nowMs: () => number;
   readonly #peers = new Map<number, Peer>();
@@ -128,7 +130,7 @@ export class Admission implements RulesPeers {
    */
   readonly #incarnation = randomInt(1, 2 ** 48 - 1);
   #transport: Transport | null = null;
-  #newcomer: Newcomer | null = null;
+  #ownReplacement: OwnReplacement | null = null;
   /** The cluster id that this member sent in its last greetings. */
   #greetedCluster = 0;
 
@@ -156,7 +158,7 @@ export class Admission implements RulesPeers {
         const found = await transport.ask(address, timeoutMs);
         const greeting =
           found.greeting === undefined ? this.#peers.get(found.member)?.greeting : decodeGreeting(found.greeting);
-        const refusal = this.#checkGreeting(found.member, greeting ?? this.#firstRelease);
+        const refusal = this.#checkGreeting(found.member, greeting ?? this.#firstReleaseGreeting);
         if (refusal !== null) throw new PolderError(refusal.code, refusal.message);
         return found;
       },
@@ -181,7 +183,9 @@ export class Admission implements RulesPeers {
     return this.#options.cluster?.() ?? 0;
   }
 
-  /** Must be called when the log is loaded, because new members wait to hear whether this one belongs to a cluster. */
+  /**
+   * Must be called once the log is loaded, because new peers wait to learn whether this member belongs to a cluster.
+   */
   onStarted(): void {
     this.greetAll();
   }
@@ -202,9 +206,9 @@ export class Admission implements RulesPeers {
     this.#options.logger.info({ version }, `the cluster has agreed on version ${version} of its rules: ${consequence}`);
   }
 
-  /** Makes greetings report this member's own replacement, and passes the leader's notices on to it. */
-  greetFor(newcomer: Newcomer): void {
-    this.#newcomer = newcomer;
+  /** Registers this member's own replacement, so that greetings report it and the leader's notices reach it. */
+  greetFor(ownReplacement: OwnReplacement): void {
+    this.#ownReplacement = ownReplacement;
   }
 
   /** Whether a peer is connected, has log entries, and is not requesting a replacement. */
@@ -215,8 +219,8 @@ export class Admission implements RulesPeers {
   }
 
   /**
-   * Whether a peer runs this member's version. A disconnected peer certainly does if the cluster has agreed on that
-   * version.
+   * Whether a peer runs this member's version. For a disconnected peer, this is known only if the cluster has agreed on
+   * that version.
    */
   runsSameVersion(id: number): boolean {
     if (this.#transport?.reachable().includes(id) !== true) return this.#rules.agreed === this.#rules.supported;
@@ -232,8 +236,8 @@ export class Admission implements RulesPeers {
    * responded, or null.
    */
   async notify(address: Address, name: string, notice: ReplacementNotice, timeoutMs: number) {
-    const ours = this.greeting(false, { ...notice, name });
-    const found = await this.#transport?.ask(address, timeoutMs, ours).catch(() => undefined);
+    const ownGreeting = this.greeting(false, { ...notice, name });
+    const found = await this.#transport?.ask(address, timeoutMs, ownGreeting).catch(() => undefined);
     const greeting = found?.greeting === undefined ? undefined : decodeGreeting(found.greeting);
     if (found === undefined || greeting === undefined) return null;
     const isSameVersion = this.#isSameVersion(greeting) && this.#checkGreeting(found.member, greeting) === null;
@@ -250,7 +254,7 @@ export class Admission implements RulesPeers {
     for (const index of skips) writer.varint(index);
     writer.varint(this.#cluster);
     writer.varint(this.#incarnation);
-    writer.varint(this.#newcomer?.appliesFor ?? 0);
+    writer.varint(this.#ownReplacement?.appliesFor ?? 0);
     writer.bool(notice !== undefined);
     if (notice !== undefined) {
       writer.string(notice.name);
@@ -259,13 +263,16 @@ export class Admission implements RulesPeers {
     return writer.finish();
   }
 
-  /** Returns why a connecting process is rejected, or null. It may have been upgraded, so it must greet again. */
+  /**
+   * Checks a handshake, and returns why the connecting process is rejected, or null. Its earlier greeting is discarded,
+   * because it may have been upgraded.
+   */
   refusal({ member, to, joins }: Hello, frame: Uint8Array | null): HandshakeRejection | null {
     const greeting = frame === null ? null : (decodeGreeting(frame) ?? null);
     const notice = greeting?.notice;
-    if (notice !== undefined && notice.name === this.#options.self?.name) this.#newcomer?.onNotice(notice);
+    if (notice !== undefined && notice.name === this.#options.self?.name) this.#ownReplacement?.onNotice(notice);
     if (to === ANYONE) return null;
-    if (this.#newcomer?.isApplicant === true) return beingReplacedRejection(this.#options.self?.name);
+    if (this.#ownReplacement?.isApplicant === true) return beingReplacedRejection(this.#options.self?.name);
     const connectedProcess = this.#peers.get(member)?.greeting?.process ?? greeting?.process;
     // A second process must not displace the one that is connected.
     if (connectedProcess !== greeting?.process && this.#transport?.hears?.(member) === true)
@@ -280,12 +287,15 @@ export class Admission implements RulesPeers {
     return refusal;
   }
 
-  /** Returns the rejection for peers that dial this member under its new id, which they learn before it does. */
+  /**
+   * Returns a temporary rejection while this member is being replaced, or else null. Peers may learn its new id, and
+   * dial it, before it does.
+   */
   renumbering(): HandshakeRejection | null {
-    return (this.#newcomer?.appliesFor ?? 0) === 0 ? null : beingReplacedRejection(this.#options.self?.name);
+    return (this.#ownReplacement?.appliesFor ?? 0) === 0 ? null : beingReplacedRejection(this.#options.self?.name);
   }
 
-  /** Returns whether a frame may be passed on to the other parts of this member. */
+  /** Handles greetings, and returns whether any other frame may be passed on to the rest of this member. */
   receives(from: number, channel: number, frame: Uint8Array): boolean {
     if (channel === CHANNELS.greetings) {
       this.#onGreeting(from, frame);
@@ -293,7 +303,7 @@ export class Admission implements RulesPeers {
     }
     if (channel === CHANNELS.relay) {
       if (equalBytes(frame, LEGACY_PROBE)) return false;
-      this.#peer(from).greeting ??= this.#firstRelease;
+      this.#getPeer(from).greeting ??= this.#firstReleaseGreeting;
     }
     return this.#isAdmitted(from, true);
   }
@@ -309,12 +319,12 @@ export class Admission implements RulesPeers {
   }
 
   /**
-   * Whether frames may be exchanged with a peer. `isInbound` is true if a frame has just arrived from it. That matters
-   * for the leader that adds this member, which is not a known peer until then.
+   * Whether frames may be exchanged with a peer. `isInbound` is true if a frame has just arrived from it, in which case
+   * its greeting is requested even if it is not a known peer (such as the leader that is adding this member).
    */
   #isAdmitted(id: number, isInbound = false): boolean {
-    const peer = this.#peer(id);
-    if (this.#cachedRejection(peer) !== null || this.#isHeldBack) return false;
+    const peer = this.#getPeer(id);
+    if (this.#cachedRejection(peer) !== null || this.#mustStaySilent) return false;
     if (peer.greeting === null) {
       if (peer.joins && this.#rules.agreed === this.#rules.first) return true;
       if (isInbound || this.#transport?.reachable().includes(id) === true) this.#requestGreeting(id, peer);
@@ -326,10 +336,10 @@ export class Admission implements RulesPeers {
   }
 
   /**
-   * Whether a new PBFT member must stay silent, because it might bootstrap a second cluster. It also waits for the
-   * greetings of the others, but only briefly for those that are down.
+   * Whether this is a new PBFT member that must stay silent, to avoid bootstrapping a second cluster. It is silent if a
+   * peer belongs to another cluster, and while greetings are outstanding (only briefly for peers that are down).
    */
-  get #isHeldBack(): boolean {
+  get #mustStaySilent(): boolean {
     const { consensus, members = [], self, timing } = this.#options;
     if (!protocolOf(consensus).signs || this.#cluster !== 0) return false;
     const ownClusterId = fixedClusterId(members.map(({ id }) => id));
@@ -343,12 +353,12 @@ export class Admission implements RulesPeers {
     }
     const isInGracePeriod =
       this.#nowMs() < this.#startedMs + (GRACE_TIMEOUTS * (timing?.electionTimeoutUs ?? 1e6)) / 1_000;
-    return others.some(({ id }) => this.#isStillLoading(id) || (isInGracePeriod && this.#peer(id).greeting === null));
+    return others.some(({ id }) => this.#isStillLoading(id) || (isInGracePeriod && this.#getPeer(id).greeting === null));
   }
 
   /** Whether the peer is still loading its log, and so does not know its cluster yet. If so, greets it again. */
   #isStillLoading(id: number): boolean {
-    const peer = this.#peer(id);
+    const peer = this.#getPeer(id);
     if (peer.greeting?.cluster !== CLUSTER_ID_UNREAD || this.#transport?.reachable().includes(id) !== true)
       return false;
     const nowMs = this.#nowMs();
@@ -364,7 +374,7 @@ export class Admission implements RulesPeers {
   }
 
   /** The greeting that is assumed for the first release, which sends none. */
-  get #firstRelease(): Greeting {
+  get #firstReleaseGreeting(): Greeting {
     return { state: null, supported: this.#rules.first, skips: [], cluster: undefined, process: undefined };
   }
 
@@ -385,7 +395,7 @@ export class Admission implements RulesPeers {
 
   /** Sends a liveness probe to a connected peer. */
   probe(id: number): void {
-    const peer = this.#peer(id);
+    const peer = this.#getPeer(id);
     if (this.#cachedRejection(peer) !== null || this.#transport?.reachable().includes(id) !== true) return;
     // The first release does not greet.
     if (peer.greeting?.state === null) this.#transport.send(id, LEGACY_PROBE, CHANNELS.relay);
@@ -430,7 +440,7 @@ export class Admission implements RulesPeers {
     return peer.refusal;
   }
 
-  #peer(id: number): Peer {
+  #getPeer(id: number): Peer {
     const known = this.#peers.get(id);
     if (known !== undefined) return known;
     const peer = newPeer(false);

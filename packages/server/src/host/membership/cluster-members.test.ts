@@ -27,9 +27,9 @@ async function stop(): Promise<void> {
   await Promise.all(running.splice(0).map((member) => member.close()));
 }
 
-/** The client ports that each member lists. */
+/** Returns the client ports that each member lists. */
 const listedPorts = () => running.map(({ membership }) => membership.list().map(({ clientPort }) => clientPort));
-const portOf = ({ clientUrl }: Member): number => Number(new URL(clientUrl ?? '').port);
+const clientPortOf = ({ clientUrl }: Member): number => Number(new URL(clientUrl ?? '').port);
 
 it('all members may change their addresses together, and then list the new client addresses', async () => {
   const options = (name: string): MemberOptions => ({ dataDirectory: join(directory, name) });
@@ -42,14 +42,14 @@ it('all members may change their addresses together, and then list the new clien
   await expect.poll(listedPorts, { timeout: 60_000 }).toEqual([ports, ports, ports]);
 });
 
-it('members that let the system choose a port list it', async () => {
+it('members with an ephemeral client port list the assigned port', async () => {
   await start([{ name: 'alone', id: 1, clientPort: 0 }], () => ({}));
-  expect(listedPorts()).toEqual([running.map(portOf)]);
+  expect(listedPorts()).toEqual([running.map(clientPortOf)]);
   await stop();
   const members = [1, 2, 3].map((id) => ({ name: `m${id}`, id, clientPort: 0 }));
   const network = new LocalNetwork();
   await start(members, () => ({ network }));
-  const ports = running.map(portOf);
+  const ports = running.map(clientPortOf);
   await expect.poll(listedPorts, { timeout: 60_000 }).toEqual([ports, ports, ports]);
 });
 

@@ -12,7 +12,7 @@ export interface NumberedMember extends MemberContext {
   readonly id: number;
 }
 
-/** `number` is the small member id within the cluster, starting at 1. `id` is the 64-bit id that etcd's clients see. */
+/** A member as etcd's API reports it. `number` is the small internal id, starting at 1; `id` is etcd's 64-bit id. */
 export interface StoreMember {
   readonly number: number;
   readonly id: bigint;
@@ -58,7 +58,9 @@ export interface ClusterMembersOptions {
   readonly given: readonly NumberedMember[];
   /** Whether the membership is fixed. All client addresses then come from the options. Default: false. */
   readonly isFixed?: boolean;
-  /** Called once with this member's id when it belongs to a cluster. Its data is bound to that id from then on. */
+  /**
+   * Called once with this member's id, as soon as it belongs to a cluster. Its data is bound to that id from then on.
+   */
   readonly onNumbered?: (number: number) => void;
   /** Called with the addresses of the other members. */
   readonly onPeers: (peers: readonly PeerAddress[]) => void;
@@ -76,7 +78,10 @@ export class ClusterMembers {
   #members: readonly ClusterMember[] = [];
   #storeMembers: readonly StoreMember[] = [];
   #isIdRecorded = false;
-  /** Whether this member is added to a running cluster. The log that it replays may name a predecessor with its name and address. */
+  /**
+   * Whether this member joins an existing cluster. If so, the log that it replays may contain a predecessor with the
+   * same name and address.
+   */
   #isAdded: boolean;
   /** Instructions for adding this member, once it has found that its cluster exists without it. */
   #advice: string | null = null;
@@ -115,7 +120,7 @@ export class ClusterMembers {
     return this.#configuration === null ? this.#options.joins === true : this.#members.length === 0;
   }
 
-  /** How a `LocalNetwork` introduces this member to others. `joins` is evaluated on each access. */
+  /** The handshake data that a `LocalNetwork` shows to other members. `joins` is evaluated on each access. */
   get introduction(): Pick<Hello, 'member' | 'about' | 'joins'> {
     const { member, given } = this.#options;
     const isWaiting = (): boolean => this.waits;
@@ -186,12 +191,12 @@ export class ClusterMembers {
   }
 
   /**
-   * Called after each tick; a changed configuration is a new object. `isFromLog` is true if it comes from a cluster's
-   * log rather than from the startup options. Throws `OtherNumber` if the member has a different id there, which the
-   * next start then uses.
+   * Updates the members after each tick, and returns whether the configuration changed (by object identity).
+   * `isFromLog` is true if it comes from the cluster's log rather than from the startup options. Throws `OtherNumber`
+   * if this member has a different id there; the next start then uses that id.
    */
   observe(configuration: Configuration, isFromLog = false): boolean {
-    const isChanged = this.#observe(configuration);
+    const isChanged = this.#applyConfiguration(configuration);
     this.#isAdded ||= this.waits;
     if (isFromLog && !this.#isIdRecorded) this.#recordMemberId();
     return isChanged;
@@ -218,7 +223,7 @@ export class ClusterMembers {
     return peerPort !== 0 && peerPort === self?.peerPort && peerHost === self.peerHost;
   }
 
-  #observe(configuration: Configuration): boolean {
+  #applyConfiguration(configuration: Configuration): boolean {
     if (configuration === this.#configuration) return false;
     this.#configuration = configuration;
     this.#rebuildMembers(configuration);
@@ -232,7 +237,9 @@ export class ClusterMembers {
     if (this.#configuration !== null) this.#rebuildMembers(this.#configuration);
   }
 
-  /** Returns this member's client address if the configuration advertises a different one. */
+  /**
+   * Returns this member's actual client address if the configuration advertises a different one, and null otherwise.
+   */
   unannounced(): ClientAddress | null {
     const own = this.#clientAddress(this.#options.member);
     const listed = this.#configuration?.members.find(({ id }) => id === this.#options.member);
@@ -269,7 +276,7 @@ export class ClusterMembers {
 
   /** Returns the other members. Until a configuration is known, these are the ones from the options. */
   peers(): PeerAddress[] {
-    // A process may talk to the members only after it has claimed its reserved slot.
+    // Exclude reserved slots: a process may talk to the members only after it has claimed its slot.
     const members = this.#members.filter((member) => !isUnclaimed(member));
     const known: readonly NumberedMember[] = this.#members.length > 0 ? members : this.#options.given;
     return known
@@ -314,8 +321,9 @@ function formatAddCalls({ name, peerHost, peerPort }: NumberedMember, cluster: s
 }
 
 /**
- * Returns the options with the member id that the data directory records. An operator may have inserted a new member
- * into the list and renumbered it. The other ids are then wrong too, so the member takes its peers from its log.
+ * Returns the options with the member id that the data directory records. It can differ from the list if an operator
+ * inserted a member and renumbered the rest. The other listed ids are then wrong too, so the member takes its peers
+ * from its log.
  */
 export function withRecordedId<Options extends Pick<ResolvedOptions, 'self' | 'members' | 'logger'>>(
   options: Options,
@@ -344,14 +352,14 @@ function toStoreMember({ cluster, schemes }: ClusterMembersOptions, member: Clus
     number: member.id,
     id: memberId64(cluster, member.id),
     name: member.name,
-    peerUrls: urls(schemes.peers, member.peerHost, member.peerPort),
-    clientUrls: urls(schemes.clients, member.clientHost, member.clientPort),
+    peerUrls: formatUrls(schemes.peers, member.peerHost, member.peerPort),
+    clientUrls: formatUrls(schemes.clients, member.clientHost, member.clientPort),
     isLearner: !member.votes,
   };
 }
 
 /** Returns no URL for port 0, which means that the member does not listen. */
-function urls(scheme: Scheme, host: string, port: number): string[] {
+function formatUrls(scheme: Scheme, host: string, port: number): string[] {
   return port === 0 ? [] : [`${scheme}://${hostAndPort(host, port)}`];
 }
 
@@ -361,10 +369,10 @@ export function hostAndPort(host: string, port: number): string {
 
 /** Derives etcd's member id from the member number. Numbers are never reused, but names may be. */
 export function memberId64(cluster: string, id: number): bigint {
-  return id64(`${cluster}/${id}`);
+  return hashTo64Bits(`${cluster}/${id}`);
 }
 
 /** Hashes a string to a 64-bit id. */
-export function id64(text: string): bigint {
+export function hashTo64Bits(text: string): bigint {
   return createHash('sha256').update(text).digest().readBigUInt64BE();
 }

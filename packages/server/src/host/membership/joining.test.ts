@@ -12,7 +12,7 @@ import { MembershipService, type MembershipServiceOptions } from './membership-s
 import type { MembershipRequest } from './request.ts';
 
 const NEVER_ABORTED = new AbortController().signal;
-const contextOf = (name: string, peerPort: number) => ({
+const createContext = (name: string, peerPort: number) => ({
   name,
   peerHost: 'h',
   peerPort,
@@ -20,27 +20,27 @@ const contextOf = (name: string, peerPort: number) => ({
   clientPort: 0,
 });
 
-function configured(id: number, name: string, directory: number, votes: boolean) {
-  return { id, directory, context: encodeMemberContext(contextOf(name, id)), votes, voted: false, leaves: false };
+function configuredMember(id: number, name: string, directory: number, votes: boolean) {
+  return { id, directory, context: encodeMemberContext(createContext(name, id)), votes, voted: false, leaves: false };
 }
 
 /** Member 2 was removed, 3 is a learner, and id 4 is reserved. Each member's port equals its id. */
 const CONFIGURATION = {
   members: [
-    configured(1, 'a', 10, true),
-    configured(3, 'c', 30, false),
-    configured(4, '', RESERVED_FOR_LEARNER, false),
+    configuredMember(1, 'a', 10, true),
+    configuredMember(3, 'c', 30, false),
+    configuredMember(4, '', RESERVED_FOR_LEARNER, false),
   ],
   joint: false,
   nextMember: 5,
 };
 
 function helloFrom(member: number, name: string, more: Partial<Hello> = {}): Hello {
-  return { cluster: 'test', member, directory: 99, to: 1, about: contextOf(name, member), joins: true, ...more };
+  return { cluster: 'test', member, directory: 99, to: 1, about: createContext(name, member), joins: true, ...more };
 }
 
 /** Creates member 1 as the leader. `found` is the process that responds at every address, or null if none does. */
-function leaderThatFinds(found: Hello | null, options: Partial<MembershipServiceOptions> = {}) {
+function createLeader(found: Hello | null, options: Partial<MembershipServiceOptions> = {}) {
   const changes: MembershipChange[] = [];
   const schemes = { clients: 'http', peers: 'http' } as const;
   const clusterMembers = new ClusterMembers({ cluster: 'test', schemes, member: 1, given: [], onPeers: () => {} });
@@ -80,20 +80,20 @@ describe('a leader', () => {
     ['has a reserved number, and was not started to join', helloFrom(4, 'd', { joins: false }), 'NotJoining'],
     ['has a reserved number, and the name of a member', helloFrom(4, 'c'), 'InvalidChange'],
   ])('does not add a process that %s', async (_, found, code) => {
-    const { perform, changes } = leaderThatFinds(found);
+    const { perform, changes } = createLeader(found);
     await expect(perform(add(found.member))).rejects.toMatchObject({ code });
     expect(changes).toEqual([]);
   });
 
   test('binds a reserved id to the data directory of the process that claims it', async () => {
-    const { perform, changes } = leaderThatFinds(helloFrom(4, 'd'));
+    const { perform, changes } = createLeader(helloFrom(4, 'd'));
     expect(await perform(add(4))).toBe(4);
-    expect(changes).toEqual([{ type: 'claim', id: 4, directory: 99, context: encodeMemberContext(contextOf('d', 4)) }]);
+    expect(changes).toEqual([{ type: 'claim', id: 4, directory: 99, context: encodeMemberContext(createContext('d', 4)) }]);
   });
 
   test('changes nothing when an addition or a reservation is retried', async () => {
-    const running = leaderThatFinds(helloFrom(3, 'c', { directory: 30 }));
-    const absent = leaderThatFinds(null);
+    const running = createLeader(helloFrom(3, 'c', { directory: 30 }));
+    const absent = createLeader(null);
     expect(await running.perform(add(3))).toBe(3);
     expect(await absent.perform({ type: 'add', host: 'h', port: 4, keepsPlaceFor: 'learner' })).toBe(4);
     expect([...running.changes, ...absent.changes]).toEqual([]);
@@ -105,18 +105,18 @@ describe('a leader', () => {
       stop.abort();
       return false;
     };
-    const { perform, changes } = leaderThatFinds(helloFrom(5, 'e'), { mayChange });
+    const { perform, changes } = createLeader(helloFrom(5, 'e'), { mayChange });
     await expect(perform(add(5), stop.signal)).rejects.toMatchObject({ code: 'ChangeUnderWay' });
     expect(changes).toEqual([]);
   });
 
   test('does not readdress a removed member', async () => {
-    const moved = leaderThatFinds(null).perform({ type: 'readdress', member: 2, host: 'h', port: 7 });
+    const moved = createLeader(null).perform({ type: 'readdress', member: 2, host: 'h', port: 7 });
     await expect(moved).rejects.toMatchObject({ code: 'MemberNotFound' });
   });
 
   test('does not pick a learner as its successor', async () => {
-    const transfer = leaderThatFinds(null).perform({ type: 'transfer', to: 0 });
+    const transfer = createLeader(null).perform({ type: 'transfer', to: 0 });
     await expect(transfer).rejects.toMatchObject({ code: 'BadTransferee' });
   });
 });

@@ -63,10 +63,11 @@ describe.each(['raft', 'paxos'] as const)(
       await alone.registers.write('register', 'old');
       await stop('a');
 
-      // The advice is part of a timeout error. Reads at c can time out too on a busy machine, so they are retried.
-      const timingOf = (name: string) => (name === 'c' ? { ...TIMING, proposalTimeoutUs: 1_000_000 } : TIMING);
+      // Member c has a short timeout, because the advice is part of a timeout error. Its reads are polled, because they
+      // can time out too.
+      const timingFor = (name: string) => (name === 'c' ? { ...TIMING, proposalTimeoutUs: 1_000_000 } : TIMING);
       const [a, b, c] = await Promise.all(
-        list.map(({ name }) => start(name, list, { consensus, timing: timingOf(name) })),
+        list.map(({ name }) => start(name, list, { consensus, timing: timingFor(name) })),
       );
       if (a === undefined || b === undefined || c === undefined) throw new Error('all were started');
       await expect.poll(() => [b, c].map(isWaiting)).toEqual([true, true]);
@@ -106,9 +107,9 @@ describe.each(['raft', 'paxos'] as const)(
       const [a, b] = [{ ...list[0], id: 1 } as ListedMember, { ...list[1], id: 1 } as ListedMember];
       await (await start('a', [a], { consensus })).put('key', 'old');
       await stop('a');
-      const again = await start('a', [b, { ...a, id: 2 }], { consensus });
-      expect(await readValue(again, 'key')).toBe('old');
-      expect(again.membership.list().map(({ name, id }) => [name, id])).toEqual([['a', 1]]);
+      const restarted = await start('a', [b, { ...a, id: 2 }], { consensus });
+      expect(await readValue(restarted, 'key')).toBe('old');
+      expect(restarted.membership.list().map(({ name, id }) => [name, id])).toEqual([['a', 1]]);
     });
   },
 );

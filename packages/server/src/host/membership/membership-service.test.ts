@@ -21,7 +21,7 @@ const hello = (id: number): Hello => {
 const REMOVE: MembershipRequest = { type: 'change', changes: [{ type: 'remove', member: 3 }], waits: false };
 
 /** Creates the leader of three members. Each change gets the next outcome in the list; null means no response. */
-function leader(
+function createLeader(
   outcomes: (Rejection | 'changed' | null)[],
   role: DriverStatus['role'] = 'leader',
   ask = (): Promise<Hello> => Promise.reject(new Error('nobody is asked')),
@@ -71,19 +71,19 @@ const shortTimeout = (): AbortSignal => AbortSignal.timeout(60);
 
 describe('a change of the membership at the leader', () => {
   it('waits until an earlier change is complete', async () => {
-    const { service, asked: requested } = leader(['ChangeUnderWay', 'ChangeUnderWay', 'changed']);
+    const { service, asked: requested } = createLeader(['ChangeUnderWay', 'ChangeUnderWay', 'changed']);
     expect(await service.perform(REMOVE, AbortSignal.timeout(5_000))).toBe(3);
     expect(requested).toHaveLength(3);
   });
 
   it('waits for a learner to catch up only if requested', async () => {
-    const { service } = leader(['LearnerBehind', 'LearnerBehind', 'changed']);
+    const { service } = createLeader(['LearnerBehind', 'LearnerBehind', 'changed']);
     await expect(service.perform(REMOVE, AbortSignal.timeout(5_000))).rejects.toMatchObject({ code: 'LearnerBehind' });
     expect(await service.perform({ ...REMOVE, waits: true }, AbortSignal.timeout(5_000))).toBe(3);
   });
 
-  it('removes nobody before the guard allows it, but promotes learners meanwhile', async () => {
-    const { service, asked: requested } = leader(['changed', 'changed'], 'leader', undefined, [4]);
+  it('delays removals until the guard allows them, but promotes learners meanwhile', async () => {
+    const { service, asked: requested } = createLeader(['changed', 'changed'], 'leader', undefined, [4]);
     const guardResults = ['not yet', null];
     service.guardWith((staying) => (staying.join() === '1,2,4' ? (guardResults.shift() ?? null) : 'wrong members'));
     const changes = [
@@ -96,13 +96,13 @@ describe('a change of the membership at the leader', () => {
   });
 
   it('is never retried if its outcome is unknown (R23)', async () => {
-    const { service, asked: requested } = leader(['Unknown', 'changed']);
+    const { service, asked: requested } = createLeader(['Unknown', 'changed']);
     await expect(service.perform(REMOVE, shortTimeout())).rejects.toMatchObject({ code: 'Unknown' });
     expect(requested).toHaveLength(1);
   });
 
   it('ends with Timeout when the time is up, and with Unknown when the member stops; both mean "unknown" (R23)', async () => {
-    const { service } = leader([]);
+    const { service } = createLeader([]);
     await expect(service.perform(REMOVE, shortTimeout())).rejects.toMatchObject({ code: 'Timeout' });
     const pending = service.perform(REMOVE, AbortSignal.timeout(5_000));
     service.end();
@@ -111,7 +111,7 @@ describe('a change of the membership at the leader', () => {
   });
 
   it('does not wait for a successor when the member stops (R23)', async () => {
-    const { service } = leader([]);
+    const { service } = createLeader([]);
     const controller = new AbortController();
     const transfer = service.perform({ type: 'transfer', to: 2 }, controller.signal);
     service.end();
@@ -119,10 +119,10 @@ describe('a change of the membership at the leader', () => {
   });
 
   it('has no effect if it times out before it starts', async () => {
-    const { service, asked: requested } = leader(['changed', 'changed']);
+    const { service, asked: requested } = createLeader(['changed', 'changed']);
     await expect(service.perform(REMOVE, AbortSignal.abort())).rejects.toMatchObject({ code: 'Aborted' });
     const controller = new AbortController();
-    const adding = leader(['changed'], 'leader', async () => {
+    const adding = createLeader(['changed'], 'leader', async () => {
       controller.abort();
       return hello(4);
     });
@@ -133,15 +133,15 @@ describe('a change of the membership at the leader', () => {
 
   it('names the id with which to start a new member that is not running', async () => {
     const nobody = new PolderError('NotReachable', 'h:4: no member of this cluster answers');
-    const { service } = leader([], 'leader', () => Promise.reject(nobody));
+    const { service } = createLeader([], 'leader', () => Promise.reject(nobody));
     await expect(service.perform({ type: 'add', host: 'h', port: 4 }, shortTimeout())).rejects.toMatchObject({
       code: 'NotReachable',
       message: `${nobody.message}. If it does not run yet, start it with --join and the number 4.`,
     });
   });
 
-  it('names the leader at a follower that cannot forward it', async () => {
-    const { service, asked: requested } = leader([], 'follower');
+  it('names the leader in its error if a follower cannot forward it', async () => {
+    const { service, asked: requested } = createLeader([], 'follower');
     await expect(service.perform(REMOVE, shortTimeout())).rejects.toThrow('member 2, is not connected');
     await expect(service.perform(REMOVE, shortTimeout(), true)).rejects.toThrow('Only the leader (m2)');
     expect(requested).toEqual([]);

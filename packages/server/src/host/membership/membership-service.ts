@@ -33,7 +33,7 @@ type ReaddressRequest = Extract<MembershipRequest, { type: 'readdress' }>;
 
 const SILENT: TransportLogger = { debug: () => {}, info: () => {}, warn: () => {} };
 
-/** The parts of a driver that this service uses. */
+/** The parts of the consensus driver that this service uses. */
 export interface MembershipDriver {
   changeMembership(changes: readonly MembershipChange[]): number;
   transferLeadership(to: number): void;
@@ -55,19 +55,19 @@ export interface MembershipServiceOptions {
 }
 
 /**
- * Changes the members. The leader does it; other members forward the request. Throws a PolderError. If nothing was
- * changed: `MemberNotFound`, `InvalidChange`, `LearnerBehind`, `NotEnoughStarted`, `FixedMembership`, `BadTransferee`,
- * `NotReachable`, `NotJoining`, `NotLeader`, `NoLeader`, `ChangeUnderWay`, `Stopped` or `Aborted`. If the change may
- * still take effect: `Unknown` or `Timeout`.
+ * Changes the membership. The leader executes each request; other members forward it. Throws a PolderError. If nothing
+ * was changed: `MemberNotFound`, `InvalidChange`, `LearnerBehind`, `NotEnoughStarted`, `FixedMembership`,
+ * `BadTransferee`, `NotReachable`, `NotJoining`, `NotLeader`, `NoLeader`, `ChangeUnderWay`, `Stopped` or `Aborted`. If
+ * the change may still take effect: `Unknown` or `Timeout`.
  */
 export class MembershipService {
   readonly #options: MembershipServiceOptions;
-  readonly #waiting = new Map<number, (outcome: ChangeOutcome) => void>();
+  readonly #pendingChanges = new Map<number, (outcome: ChangeOutcome) => void>();
   readonly #relay: Relay;
   /** The background reconciler, or null if the membership is fixed. */
   readonly #reconciler: MembershipReconciler | null;
   #ended = false;
-  #guard: (members: readonly number[]) => string | null = () => null;
+  #removalGuard: (members: readonly number[]) => string | null = () => null;
 
   constructor(options: MembershipServiceOptions) {
     this.#options = options;
@@ -98,7 +98,7 @@ export class MembershipService {
    * Sets a guard for removals. It gets the members that would remain, and returns why the removal must wait, or null.
    */
   guardWith(guard: (members: readonly number[]) => string | null): void {
-    this.#guard = guard;
+    this.#removalGuard = guard;
   }
 
   /**
@@ -120,7 +120,7 @@ export class MembershipService {
   }
 
   onChanged(id: number, outcome: ChangeOutcome): void {
-    this.#waiting.get(id)?.(outcome);
+    this.#pendingChanges.get(id)?.(outcome);
   }
 
   /** Stops the service. Waiting callers learn that the outcome is unknown. */
@@ -128,7 +128,7 @@ export class MembershipService {
     this.#ended = true;
     this.#relay.end();
     this.#reconciler?.end();
-    for (const settle of [...this.#waiting.values()]) settle({ type: 'rejected', reason: 'Unknown' });
+    for (const settle of [...this.#pendingChanges.values()]) settle({ type: 'rejected', reason: 'Unknown' });
   }
 
   #attempt(request: MembershipRequest, signal: AbortSignal, forwarded: boolean): Promise<number> {
@@ -155,8 +155,8 @@ export class MembershipService {
   }
 
   /**
-   * A leader that removes itself may stop before its response arrives, so this member also watches its own
-   * configuration.
+   * Forwards a request to the leader. A leader that removes itself may stop before it responds, so in that case this
+   * member also watches its own configuration.
    */
   async #forward(leader: number, request: MembershipRequest, signal: AbortSignal): Promise<number> {
     const removed = request.type === 'change' ? request.changes.filter(({ type }) => type === 'remove') : [];
@@ -199,13 +199,13 @@ export class MembershipService {
   async changeInSteps(changes: readonly MembershipChange[], signal: AbortSignal): Promise<void> {
     const { members } = this.#configuration();
     const isRemoved = (id: number): boolean => changes.some((change) => change.type === 'remove' && change.id === id);
-    const staying = members.filter(({ id }) => !isRemoved(id));
-    if (staying.length === members.length) return this.#change(changes, signal);
+    const remainingMembers = members.filter(({ id }) => !isRemoved(id));
+    if (remainingMembers.length === members.length) return this.#change(changes, signal);
     const remaining = changes.filter(
-      ({ type, id }) => type !== 'promote' || !staying.some((m) => m.id === id && m.votes),
+      ({ type, id }) => type !== 'promote' || !remainingMembers.some((m) => m.id === id && m.votes),
     );
-    this.#check(remaining);
-    const why = this.#guard(staying.map(({ id }) => id));
+    this.#validateChanges(remaining);
+    const why = this.#removalGuard(remainingMembers.map(({ id }) => id));
     const allowed = why === null ? remaining : remaining.filter(({ type }) => type === 'promote');
     if (allowed.length > 0) await this.#change(allowed, signal);
     if (why !== null) throw new PolderError('ChangeUnderWay', why);
@@ -223,10 +223,10 @@ export class MembershipService {
     if (found === null) return this.#reserveSlot({ host, port }, keepsPlaceFor === 'learner', signal);
     const { member: id, directory, about } = found;
     const { clusterMembers } = this.#options;
-    const present = clusterMembers.byId(id);
-    if (present !== undefined && present.directory === directory) return id;
-    if (present !== undefined && isUnclaimed(present)) {
-      await this.#claim(present, found, signal);
+    const existing = clusterMembers.byId(id);
+    if (existing !== undefined && existing.directory === directory) return id;
+    if (existing !== undefined && isUnclaimed(existing)) {
+      await this.#claim(existing, found, signal);
       return id;
     }
     const { nextMember } = this.#configuration();
@@ -289,15 +289,15 @@ export class MembershipService {
   async #readdress({ member: id, host, port, client }: ReaddressRequest, signal: AbortSignal): Promise<number> {
     const { clusterMembers } = this.#options;
     const before = clusterMembers.byId(id);
-    if (before === undefined) throw notFound(id);
-    // If the member already runs at the new address, it knows its client address.
+    if (before === undefined) throw memberNotFoundError(id);
+    // If the member already runs at the new address, get its client address from it.
     const about =
       client === undefined
         ? ((await this.#probeAddress(id, host, port)) ?? before)
         : { ...before, clientHost: client.host, clientPort: client.port };
     const addresses = encodeMemberContext({ ...about, name: before.name, peerHost: host, peerPort: port });
-    const present = memberOf(this.#configuration(), id);
-    const context = withReplacementStage(addresses, present === undefined ? null : replacementStageOf(present.context));
+    const existing = memberOf(this.#configuration(), id);
+    const context = withReplacementStage(addresses, existing === undefined ? null : replacementStageOf(existing.context));
     await this.#change([{ type: 'readdress', id, context }], signal);
     return id;
   }
@@ -318,21 +318,21 @@ export class MembershipService {
       const how = 'Upgrade all members, and let all of them connect once.';
       throw new PolderError('ChangeUnderWay', `The membership was not changed: ${why}. ${how}`);
     }
-    this.#check(changes);
+    this.#validateChanges(changes);
     const outcome = await this.#proposeChanges(changes, signal);
     if (outcome.type === 'changed') return;
     const { reason } = outcome;
-    // The change was valid a moment ago, so another one must have come first.
+    // The change passed validation a moment ago, so a concurrent change must have invalidated it.
     const code = reason === 'InvalidChange' ? 'ChangeUnderWay' : reason;
     throw new PolderError(code, REASONS[code] ?? 'The membership was not changed. Try again.');
   }
 
-  #check(changes: readonly MembershipChange[]): void {
+  #validateChanges(changes: readonly MembershipChange[]): void {
     const configuration = this.#configuration();
     if (configuration.joint)
       throw new PolderError('ChangeUnderWay', 'An earlier change is still in progress. Try again.');
     for (const { type, id } of changes) {
-      if (type !== 'addLearner' && memberOf(configuration, id) === undefined) throw notFound(id);
+      if (type !== 'addLearner' && memberOf(configuration, id) === undefined) throw memberNotFoundError(id);
     }
     const next = applyChanges(configuration, changes);
     if (!next.joint) return;
@@ -354,18 +354,18 @@ export class MembershipService {
     return new Promise((resolve, reject) => {
       const id = this.#options.driver().changeMembership(changes);
       const settle = (outcome: ChangeOutcome): void => {
-        this.#waiting.delete(id);
+        this.#pendingChanges.delete(id);
         signal.removeEventListener('abort', onAbort);
         resolve(outcome);
       };
       const onAbort = (): void => {
-        this.#waiting.delete(id);
+        this.#pendingChanges.delete(id);
         reject(
           new PolderError('Timeout', 'The change did not complete in time. List the members before you try again.'),
         );
       };
       signal.addEventListener('abort', onAbort, { once: true });
-      this.#waiting.set(id, settle);
+      this.#pendingChanges.set(id, settle);
       this.#options.schedule();
     });
   }
@@ -379,10 +379,10 @@ export class MembershipService {
   /**
    * Transfers leadership. Raft abandons a transfer after an election timeout, so it is retried until the signal aborts.
    */
-  async #transfer(wanted: number, signal: AbortSignal): Promise<number> {
+  async #transfer(requestedTarget: number, signal: AbortSignal): Promise<number> {
     const { member, driver, schedule, transport, clusterMembers } = this.#options;
     const voters = transport.reachable().filter((id) => mayVote(this.#configuration(), id));
-    const to = wanted === 0 ? (voters[0] ?? 0) : wanted;
+    const to = requestedTarget === 0 ? (voters[0] ?? 0) : requestedTarget;
     if (to === member) return to;
     if (to === 0) throw new PolderError('BadTransferee', 'No other voter is connected, so nobody else could lead.');
     if (!mayVote(this.#configuration(), to)) {
@@ -420,11 +420,11 @@ function toChange({ type, member: id }: NumberedChange): MembershipChange {
   return { type, id };
 }
 
-function notFound(id: number): PolderError {
+function memberNotFoundError(id: number): PolderError {
   return new PolderError('MemberNotFound', `There is no member with number ${id}. List the members.`);
 }
 
-/** Returns false if the signal fired first. */
+/** Sleeps, and returns false if the signal aborted first. */
 function sleepUnlessAborted(delayMs: number, signal: AbortSignal): Promise<boolean> {
   if (signal.aborted) return Promise.resolve(false);
   return new Promise((resolve) => {

@@ -1,4 +1,4 @@
-/** Complete members that join and leave in one process, with real sockets and files. */
+/** Tests complete members that join and leave in one process, with real sockets and files. */
 
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -29,21 +29,21 @@ import { MEMBERSHIP_PATH, type MembershipRequest } from './request.ts';
 let directory = '';
 let clients: GrpcClient[] = [];
 
-function begin(): void {
+function setUp(): void {
   directory = temporaryDirectory();
 }
 
-async function end(): Promise<void> {
+async function tearDown(): Promise<void> {
   await Promise.all(clients.map((client) => client.close()));
   await closeMembers();
   clients = [];
 }
 
-beforeEach(begin);
-afterEach(end);
+beforeEach(setUp);
+afterEach(tearDown);
 
 function it(title: string, body: () => Promise<void>): void {
-  test(title, () => untilKnown(body, () => end().then(begin)));
+  test(title, () => untilKnown(body, () => tearDown().then(setUp)));
 }
 
 async function addresses(id: number, name = `m${id}`): Promise<NumberedMember> {
@@ -115,23 +115,23 @@ async function list(member: Member): Promise<MemberListResponse['members']> {
 
 const peerUrl = ({ peerPort }: NumberedMember): string => `http://127.0.0.1:${peerPort}`;
 
-async function add(at: Member, self: NumberedMember, isLearner: boolean) {
+async function add(viaMember: Member, self: NumberedMember, isLearner: boolean) {
   const request = MemberAddRequest.encode({ peerURLs: [peerUrl(self)], isLearner }).finish();
-  return MemberAddResponse.decode(await call(at, 'Cluster/MemberAdd', request));
+  return MemberAddResponse.decode(await call(viaMember, 'Cluster/MemberAdd', request));
 }
 
-async function findId(at: Member, name: string): Promise<bigint> {
-  const found = (await list(at)).find((each) => each.name === name);
+async function findId(viaMember: Member, name: string): Promise<bigint> {
+  const found = (await list(viaMember)).find((each) => each.name === name);
   if (found === undefined) throw new Error(`no member ${name}`);
   return found.ID;
 }
 
-async function remove(at: Member, name: string): Promise<void> {
-  await call(at, 'Cluster/MemberRemove', MemberRemoveRequest.encode({ ID: await findId(at, name) }).finish());
+async function remove(viaMember: Member, name: string): Promise<void> {
+  await call(viaMember, 'Cluster/MemberRemove', MemberRemoveRequest.encode({ ID: await findId(viaMember, name) }).finish());
 }
 
-async function perform(at: Member, request: MembershipRequest) {
-  const response = await fetch(`${urlOf(at)}${MEMBERSHIP_PATH}`, {
+async function perform(viaMember: Member, request: MembershipRequest) {
+  const response = await fetch(`${urlOf(viaMember)}${MEMBERSHIP_PATH}`, {
     method: 'POST',
     headers: { 'content-type': 'application/json' },
     body: JSON.stringify({ request, timeoutMs: 40_000 }),
@@ -141,8 +141,8 @@ async function perform(at: Member, request: MembershipRequest) {
   return decoded;
 }
 
-async function status(at: Member): Promise<{ peersReachable: string[] }> {
-  return (await (await fetch(`${urlOf(at)}/polder/status`)).json()) as { peersReachable: string[] };
+async function status(viaMember: Member): Promise<{ peersReachable: string[] }> {
+  return (await (await fetch(`${urlOf(viaMember)}/polder/status`)).json()) as { peersReachable: string[] };
 }
 
 describe('a cluster that grows and shrinks', () => {
@@ -188,9 +188,9 @@ describe('a cluster that grows and shrinks', () => {
     await remove(one, 'm1');
     await one.stopped;
     await Promise.all([two.member.close(), three.member.close()]);
-    const again = await Promise.all([two.self, three.self].map((self) => start(self, [self], true)));
-    await put(again[0] as Member, 'later', '3');
-    expect(await get(again[1] as Member, 'later')).toBe('3');
+    const restarted = await Promise.all([two.self, three.self].map((self) => start(self, [self], true)));
+    await put(restarted[0] as Member, 'later', '3');
+    expect(await get(restarted[1] as Member, 'later')).toBe('3');
   });
 
   it('replaces a member in one step, and accepts its name again with another id', async () => {
@@ -204,10 +204,10 @@ describe('a cluster that grows and shrinks', () => {
     ] as const;
     expect(await perform(one, { type: 'change', changes, waits: true })).toEqual({ member: 2 });
     await one.stopped;
-    const back = await startJoiner(3, 'm1');
-    await add(two.member, back.self, false);
-    expect(await get(back.member, 'first')).toBe('1');
-    expect(await findId(back.member, 'm1')).not.toBe(before);
+    const returned = await startJoiner(3, 'm1');
+    await add(two.member, returned.self, false);
+    expect(await get(returned.member, 'first')).toBe('1');
+    expect(await findId(returned.member, 'm1')).not.toBe(before);
   });
 
   it('stops an added member whose directory was emptied with DirectoryReplaced (R26)', async () => {
@@ -233,8 +233,8 @@ describe('a cluster that grows and shrinks', () => {
     });
 
     const two = await start(late, [late], true);
-    const vote = async () => (await list(one)).find(({ ID }) => ID === slot?.ID);
-    await expect.poll(vote).toMatchObject({ name: 'm2', isLearner: false });
+    const findSlotMember = async () => (await list(one)).find(({ ID }) => ID === slot?.ID);
+    await expect.poll(findSlotMember).toMatchObject({ name: 'm2', isLearner: false });
     expect(await get(two, 'meanwhile')).toBe('1');
 
     await two.close();
@@ -247,9 +247,9 @@ describe('a cluster that grows and shrinks', () => {
     const { self, member: two } = await startJoiner(2);
     await two.close();
     await add(one, self, true);
-    const again = await start(self, [self], false);
-    expect(await get(again, 'first')).toBe('1');
-    expect(again.status().role).toBe('follower');
+    const restarted = await start(self, [self], false);
+    expect(await get(restarted, 'first')).toBe('1');
+    expect(restarted.status().role).toBe('follower');
   });
 
   it('can remove a reserved slot', async () => {
@@ -266,12 +266,12 @@ describe('a cluster that grows and shrinks', () => {
     const { clientPort } = await addresses(2);
     await two.member.close();
     await start({ ...two.self, clientPort }, [{ ...two.self, clientPort }], true);
-    const known = async () => (await list(one)).map(({ clientURLs }) => clientURLs);
+    const listClientUrls = async () => (await list(one)).map(({ clientURLs }) => clientURLs);
     const urls = [first.clientPort, clientPort].map((port) => [`http://127.0.0.1:${port}`]);
-    await expect.poll(known).toEqual(urls);
+    await expect.poll(listClientUrls).toEqual(urls);
   });
 
-  it('follows a member to another address', async () => {
+  it('reconnects to a member whose peer address was updated', async () => {
     const { self: first, member: one } = await bootstrap();
     const two = await startJoiner(2);
     await add(one, two.self, false);
@@ -279,10 +279,10 @@ describe('a cluster that grows and shrinks', () => {
     const request = { ID: await findId(one, 'm2'), peerURLs: [peerUrl(moved)] };
     await call(one, 'Cluster/MemberUpdate', MemberUpdateRequest.encode(request).finish());
     await two.member.close();
-    const again = await start(moved, [moved, first], true);
+    const restarted = await start(moved, [moved, first], true);
     await put(one, 'second', '2');
-    expect(await get(again, 'second')).toBe('2');
-    expect((await list(again)).find(({ name }) => name === 'm2')?.peerURLs).toEqual([peerUrl(moved)]);
+    expect(await get(restarted, 'second')).toBe('2');
+    expect((await list(restarted)).find(({ name }) => name === 'm2')?.peerURLs).toEqual([peerUrl(moved)]);
   });
 });
 
@@ -308,7 +308,7 @@ describe('a change of the membership', () => {
     });
   });
 
-  it('has etcd’s messages for unknown members, existing voters, known addresses and a lost majority', async () => {
+  it('fails with etcd’s messages for unknown members, existing voters and duplicate addresses', async () => {
     const { self, member: one } = await bootstrap();
     const ID = await findId(one, 'm1');
     const failures: [string, Uint8Array, string][] = [
@@ -344,8 +344,8 @@ describe('a change of the membership', () => {
     await expect(remove(one, 'm2')).rejects.toThrow('etcdserver: unhealthy cluster');
     await remove(one, 'm3');
     expect((await list(two.member)).map(({ name }) => name)).toEqual(['m1', 'm2']);
-    const back = await start(three.self, [three.self], true);
-    expect(await back.stopped, 'who was away is told so by whomever it asks').toMatchObject({ code: 'Removed' });
+    const returned = await start(three.self, [three.self], true);
+    expect(await returned.stopped, 'who was away is told so by whomever it asks').toMatchObject({ code: 'Removed' });
   });
 
   it('transfers leadership to the requested member', async () => {

@@ -69,14 +69,14 @@ it('a new leader promotes a member whose slot was reserved for a voter, and no o
   expect(asked).toEqual([]);
   await next('leader', ...learners);
   expect(asked).toEqual([{ type: 'change', changes: [{ type: 'promote', member: 2 }], waits: false }]);
-  // If somebody removes its vote later, it is not promoted again.
+  // If an operator demotes the member later, it is not promoted again.
   await next('leader', member(2, 8, true));
   await next('leader', member(2, 8, false));
   expect(asked).toHaveLength(1);
   upkeep.end();
 });
 
-it('announces its client port to each leader a few times, until the configuration has it', async () => {
+it('a member announces its client port to each leader a few times, until the configuration has it', async () => {
   const { upkeep, clusterMembers, asked, follow } = createReconciler();
   const [alone, other] = [member(1, 5, true), member(2, 6, true)];
   await follow(2, alone, other);
@@ -97,7 +97,7 @@ it('announces its client port to each leader a few times, until the configuratio
   upkeep.end();
 });
 
-it('announces its new peer address once nobody responds at the old one', async () => {
+it('a member announces its new peer address once nothing responds at the old one', async () => {
   const { upkeep, asked, follow } = createReconciler();
   const moved = {
     ...member(1, 5, true),

@@ -104,8 +104,8 @@ export class MembershipReconciler {
   }
 
   /**
-   * Updates this member's address after it has moved. The configured one may differ from its own for a good reason, for example because
-   * others reach it through a gateway. So it is replaced only if this member is not found there.
+   * Updates this member's peer address in the configuration after it has moved. The two may differ legitimately, for
+   * example behind a gateway, so the configured address is replaced only if this member does not respond there.
    */
   async #updatePeerAddress(): Promise<void> {
     const { member, clusterMembers, transport, perform, logger } = this.#options;

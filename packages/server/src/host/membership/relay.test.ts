@@ -38,7 +38,7 @@ test('the leader executes a follower’s request, and its errors keep their code
   await expect(follower.ask(1, REMOVE, AbortSignal.timeout(5_000))).rejects.toMatchObject({ code: 'MemberNotFound' });
 });
 
-test('nothing was changed if the leader was not connected; the outcome is unknown if it disconnected or was slow (R23)', async () => {
+test('a request is not applied without a connection, and unknown after a disconnect or timeout (R23)', async () => {
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
   const { follower, reachable } = connectRelays(() => new Promise(() => undefined));
   await expect(follower.ask(1, REMOVE, shortTimeout())).rejects.toMatchObject({ code: 'Timeout' });

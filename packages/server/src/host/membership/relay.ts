@@ -1,6 +1,6 @@
 /**
- * Forwards requests from a follower to the leader over the links between members. These are authenticated, and exist
- * even if the leader serves no clients.
+ * Forwards membership requests from a follower to the leader over the peer connections, which are authenticated and
+ * exist even if the leader serves no clients.
  */
 import { randomInt } from 'node:crypto';
 import { type Network, PolderError, utf8 } from '@polder/core';
@@ -29,6 +29,7 @@ export interface RelayOptions {
 }
 
 interface RelayResponse {
+  /** The id of the request that this responds to. On the wire, a request carries its id in `asks`. */
   readonly answers: number;
   readonly member?: number;
   readonly error?: { readonly code: string; readonly message: string };
@@ -49,8 +50,8 @@ export class Relay {
   }
 
   /**
-   * Throws the leader's error, `NotLeader` if the leader is not connected, `Unknown` if the connection broke, or
-   * `Timeout`.
+   * Sends a request to the leader and returns its result. Throws the leader's error, `NotLeader` if the leader is not
+   * connected, `Unknown` if the connection broke, or `Timeout`.
    */
   async ask(leader: number, request: MembershipRequest, signal: AbortSignal): Promise<number> {
     const isConnected = (): boolean => this.#options.reachable().includes(leader);

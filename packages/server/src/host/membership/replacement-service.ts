@@ -1,6 +1,6 @@
 /**
  * Runs core's `Replacements` in a host. The leader probes the address of each inactive member, sends the process there
- * a notice with that member's entry in the configuration, and admits the process if it requests a replacement.
+ * a notice with that member's configuration entry, and admits the process under a new id if it requests a replacement.
  */
 import {
   isCatchingUp,
@@ -49,7 +49,7 @@ export class ReplacementService {
   readonly #admission: Admission;
   readonly #replacements: Replacements;
   /** This member's own replacement, or null if it has no data directory. */
-  readonly #own: SelfReplacement | null;
+  readonly #selfReplacement: SelfReplacement | null;
   readonly #warnings: RateLimitedLogger;
   readonly #closed = new AbortController();
   /** When each member may be probed again. Infinite while a probe is in flight. */
@@ -65,8 +65,8 @@ export class ReplacementService {
     this.#admission = admission;
     this.#replacements = new Replacements({ intervalUs: intervalMs === undefined ? undefined : intervalMs * 1_000 });
     this.#warnings = new RateLimitedLogger(host.options.logger);
-    this.#own = disk instanceof FileDisk ? new SelfReplacement(host, disk) : null;
-    if (this.#own !== null) admission.greetFor(this.#own);
+    this.#selfReplacement = disk instanceof FileDisk ? new SelfReplacement(host, disk) : null;
+    if (this.#selfReplacement !== null) admission.greetFor(this.#selfReplacement);
     if (host.tcp === null || host.clusterMembers.isFixed) return;
     const timer = setInterval(() => this.#check(), CHECK_EVERY_MS).unref();
     host.onClose(async () => {
@@ -75,14 +75,14 @@ export class ReplacementService {
     });
   }
 
-  /** Whether this member must hear from a listed member before it bootstraps a cluster. */
+  /** Returns whether this member must wait for a listed peer's response before it bootstraps a cluster. */
   awaits(isConnected: boolean): boolean {
     return mayReplaceItself(this.#host.options) ? REPLACEMENT_RULES.awaits(isConnected) : isConnected;
   }
 
   /** Logs why the member stops, and returns the error to stop with. Must be called before its disk closes. */
   onFailure(cause: Error): Error {
-    const error = this.#own?.onFailure(cause) ?? cause;
+    const error = this.#selfReplacement?.onFailure(cause) ?? cause;
     const { options } = this.#host;
     this.#closed.abort();
     if (error instanceof ReplacementStop && error.continues) this.#logRestart(error);
@@ -95,7 +95,7 @@ export class ReplacementService {
     this.#host.options.logger[level]({ code }, `replacement: ${summary}. The next start continues by itself.`);
   }
 
-  /** `failure` returns the error that has stopped this member's registers. */
+  /** Sets the callback that returns the error that has stopped this member's registers, or null. */
   watchRegisters(failure: () => Error | null): void {
     this.#registersFailure = failure;
   }
@@ -105,7 +105,7 @@ export class ReplacementService {
    * then.
    */
   async untilSettled(): Promise<void> {
-    await this.#own?.untilSettled();
+    await this.#selfReplacement?.untilSettled();
     await this.#host.until(() => true);
   }
 
@@ -115,7 +115,7 @@ export class ReplacementService {
     this.#replacements.observe(this.#host.nowUs(), status);
     this.#checkRegisters();
     this.#checkList();
-    // Without a leader the other members send the notices, so that a superseded member does not conclude that it was
+    // While there is no leader, every member sends notices, so that a superseded member does not conclude that it was
     // removed.
     if (status.role !== 'leader' && status.leader !== 0) return;
     const { members } = this.#host.clusterMembers;
@@ -137,7 +137,7 @@ export class ReplacementService {
     const failure = this.#registersFailure();
     if (!(failure instanceof PolderError) || !(isUnusableDirectory(failure) || failure.code === 'DirectoryLost'))
       return;
-    if (this.#own?.applyWhileRunning(failure) === true) this.#admission.greetAll();
+    if (this.#selfReplacement?.applyWhileRunning(failure) === true) this.#admission.greetAll();
   }
 
   #isProbeDue({ id, peerPort }: ClusterMember): boolean {
@@ -165,10 +165,10 @@ export class ReplacementService {
     this.#nextProbeMs.set(id, performance.now() + PROBE_EVERY_MS);
   }
 
-  async #admit(former: ClusterMember, directory: number, context: Uint8Array, isSame: boolean): Promise<void> {
+  async #admit(former: ClusterMember, directory: number, context: Uint8Array, applicantHasSameVersion: boolean): Promise<void> {
     const { options, clusterMembers } = this.#host;
     const others = clusterMembers.members.filter(({ id }) => id !== former.id && id !== options.self.id);
-    const isSameVersion = isSame && others.every(({ id }) => this.#admission.runsSameVersion(id));
+    const isSameVersion = applicantHasSameVersion && others.every(({ id }) => this.#admission.runsSameVersion(id));
     const applicant = { former: former.id, directory, context, isSameVersion };
     const changes = this.#replacements.admit(this.#host.nowUs(), this.#host.status(), applicant);
     const error =
@@ -203,7 +203,9 @@ export class ReplacementService {
     this.#isStepping = false;
   }
 
-  /** Returns why the changes were not made, or null. A later check retries. */
+  /**
+   * Applies the changes. Returns the error if they were not made, in which case a later check retries, or else null.
+   */
   async #change(changes: readonly MembershipChange[]): Promise<PolderError | null> {
     const signal = AbortSignal.any([this.#closed.signal, AbortSignal.timeout(CHANGE_TIMEOUT_MS)]);
     try {
@@ -219,14 +221,14 @@ export class ReplacementService {
     const own = memberOf(this.#host.status().configuration, this.#host.options.self.id);
     const isLearning = own !== undefined && isCatchingUp(own);
     const phases = {
-      applying: (this.#own?.appliesFor ?? 0) !== 0,
+      applying: (this.#selfReplacement?.appliesFor ?? 0) !== 0,
       catching_up: isLearning,
       recent: own !== undefined && !isLearning && replacementStageOf(own.context) !== null,
     };
     out.gauge(
       'polder_replacement_phase',
       'Whether this member applies to be replaced, catches up afterwards, or was replaced within the last hour.',
-      Object.entries(phases).map(([phase, isIn]) => [{ phase }, isIn ? 1 : 0]),
+      Object.entries(phases).map(([phase, isActive]) => [{ phase }, isActive ? 1 : 0]),
     );
     out.counter(
       'polder_replacement_steps_total',

@@ -31,11 +31,11 @@ describe('a request to change the membership', () => {
     ['no host', { type: 'readdress', member: 1, port: 1 }],
     ['a host as long as a page', { type: 'add', host: 'h'.repeat(256), port: 1 }],
     ['a transfer to nobody', { type: 'transfer', to: -1 }],
-  ])('with %s is rejected as a whole', (_, request) => {
+  ])('is rejected as a whole if it has %s', (_, request) => {
     expect(() => parse(request)).toThrow(expect.objectContaining({ code: 'InvalidRequest' }));
   });
 
-  it.each([0, -1, 60_001, '5'])('with a timeout of %s ms is rejected', (timeoutMs) => {
+  it.each([0, -1, 60_001, '5'])('is rejected if its timeout is %s ms', (timeoutMs) => {
     expect(() => parse({ type: 'transfer', to: 0 }, { timeoutMs })).toThrow('timeoutMs must be from 1 to 60000');
   });
 });

@@ -115,7 +115,7 @@ async function bootstrap(settings: Settings = { autoReplace: true }, intervalMs 
   return cluster;
 }
 
-/** Damages the first records, so that the damage cannot pass for a torn write at the end. */
+/** Corrupts the first records, so that the damage cannot be mistaken for a torn write at the end. */
 function damage(path: string): void {
   writeFileSync(path, readFileSync(path).fill(0x55, 20, 60));
 }

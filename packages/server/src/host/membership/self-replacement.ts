@@ -11,9 +11,9 @@ import { newDirectoryId, REPLACE_ADVICE } from '../../storage/disk/identity.ts';
 import type { Host } from '../host.ts';
 import type { EmbeddedOptions, HostOptions } from '../options.ts';
 
-/** Errors after which a directory can never take part again. */
+/** Codes of errors after which a data directory can never be used again. */
 const UNUSABLE_DIRECTORY_CODES = [...LOG_DAMAGE, 'CorruptIdentity', 'CorruptSnapshot', 'DirectoryReplaced'];
-/** Maximum consecutive starts. An empty directory needs three; many more mean that the disk loses writes. */
+/** Maximum consecutive starts. Replacing an empty directory takes three; many more mean that the disk loses writes. */
 const MAX_STARTS = 6;
 const POLL_MS = 20;
 /**
@@ -23,8 +23,8 @@ const VERDICT_TIMEOUT_MS = 1_500;
 /** How long startup waits for a new member id. */
 const ADMISSION_TIMEOUT_MS = 10_000;
 /**
- * How long a removed member waits to hear that it has a successor, which means that it was replaced, not removed by an
- * operator.
+ * How long a removed member waits for a notice of its successor, which would mean that it was replaced rather than
+ * removed by an operator.
  */
 const LINGER_MS = 5_000;
 
@@ -39,7 +39,7 @@ export type ReplacedHost = Pick<
 export class ReplacementStop extends PolderError {
   /** Whether the next start continues the replacement. */
   continues: boolean;
-  /** What happened, for the log. Unlike `message`, it asks nothing of the operator. */
+  /** What happened, for the log. Unlike `message`, it contains no instructions for the operator. */
   readonly summary: string;
 
   constructor(cause: PolderError, continues: boolean, summary = `This member stopped with ${cause.code}`) {
@@ -53,12 +53,15 @@ export function isUnusableDirectory({ code }: PolderError): boolean {
   return UNUSABLE_DIRECTORY_CODES.includes(code);
 }
 
-/** Without peers, nobody could readmit this member, and its files are the only copy of the data. */
+/**
+ * Returns whether self-replacement is enabled. `autoReplace` needs peers: otherwise nobody could readmit this member,
+ * and its files are the only copy of the data.
+ */
 export function mayReplaceItself({ autoReplace, replace }: Settings, hasPeers = true): boolean {
   return replace === true || (autoReplace === true && hasPeers);
 }
 
-/** Throws `InvalidOptions` or `NeedsRaft`. */
+/** Validates `replace` and `autoReplace`. Throws `InvalidOptions` or `NeedsRaft`. */
 export function checkReplacementOptions(options: HostOptions): void {
   if (!mayReplaceItself(options)) return;
   const { consensus, state, dataDirectory, network, self } = options;
@@ -121,7 +124,10 @@ export class SelfReplacement {
     host.options.logger.warn({ code: 'AwaitsAdmission' }, `replacement: ${waits}`);
   }
 
-  /** The directory id for which this member requests a new member id, or 0. */
+  /**
+   * While this member is requesting a replacement, the id of the data directory that needs a new member id; otherwise
+   * 0.
+   */
   get appliesFor(): number {
     const { directory, successor = 0 } = this.#disk.identity;
     if (this.isApplicant) return directory;
@@ -157,8 +163,8 @@ export class SelfReplacement {
   }
 
   /**
-   * Durably records the id of the successor directory. This fails if the whole directory is gone; otherwise the leader
-   * would admit a directory that never exists, and block further replacements for an hour.
+   * Durably records the id of the successor directory before applying. The write fails if the whole directory is gone,
+   * which keeps the leader from admitting a directory that will never exist and then blocking replacements for an hour.
    */
   async #recordSuccessor(): Promise<void> {
     this.#successor = 'writing';
@@ -211,16 +217,16 @@ export class SelfReplacement {
     if (!(error instanceof PolderError) || error instanceof ReplacementStop) return error;
     if (error.code === 'Removed' && mayReplaceItself(this.#host.options)) return new ReplacementStop(error, false);
     if (!this.#isEnabled) return error;
-    // The log still has the votes, so a restart can repair the state. If startup itself failed, no peer could supply
-    // it.
+    // The log still has the votes, so a restart can repair the state. But if startup itself failed, no peer could
+    // supply a snapshot.
     if (error.code === 'CorruptSnapshot') return this.#hasStarted ? new ReplacementStop(error, true) : error;
     if (isUnusableDirectory(error)) this.#disk.updateIdentity({ unusable: error.code });
     return isUnusableDirectory(error) || error.code === 'DirectoryLost' ? new ReplacementStop(error, true) : error;
   }
 
   /**
-   * Waits briefly for the leader to accept or reject a directory without entries, so that the caller does not get a
-   * member that is about to restart.
+   * Waits briefly for the leader to accept or reject an empty directory, so that the caller does not get a member that
+   * is about to restart.
    */
   async untilSettled(): Promise<void> {
     this.#hasStarted = true;
