@@ -1,4 +1,4 @@
-/** The limits that bound a member's memory, each at its boundary. */
+/** Tests each of the limits that bound a member's memory at its boundary. */
 import { utf8 } from '@polder/core';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { parseLinkRules } from './api/http/faults.ts';
@@ -32,7 +32,7 @@ test.each<[name: string, max: number, attempt: (size: number) => unknown, error:
   expect(() => attempt(max + 1)).toThrow(error);
 });
 
-test('a copy of a state is rejected if any byte has changed', () => {
+test('a state snapshot is rejected if any byte has changed', () => {
   const bytes = new CopySource(1, [utf8('state')]).read(MIB);
   const isAccepted = (received: Uint8Array): boolean => {
     const copy = new CopyReceiver();
@@ -49,7 +49,7 @@ test('a copy of a state is rejected if any byte has changed', () => {
   );
 });
 
-test('a delayed link holds 16 MiB, and drops what exceeds that', () => {
+test('a delayed link buffers 16 MiB, and drops anything beyond that', () => {
   const link = new FaultyLink(() => 0);
   onTestFinished(() => link.close());
   link.set({ type: 'delay', delayMs: 60_000 });
@@ -59,13 +59,13 @@ test('a delayed link holds 16 MiB, and drops what exceeds that', () => {
 describe('sessions', () => {
   const DONE = { sequence: 1, checksum: 7, by: null, isByState: false };
 
-  test('the oldest one ends when more than 4096 are open', () => {
+  test('the oldest session ends when more than 4096 are open', () => {
     const records = new SessionRecords();
     for (let id = 1; id <= 4097; id++) records.open(id);
     expect([1, 2].map((id) => records.classify(id, 1, 0).type)).toEqual(['ended', 'new']);
   });
 
-  test('keep results of up to 64 KiB each and 32 MiB in total', () => {
+  test('cached results are limited to 64 KiB each and 32 MiB in total', () => {
     const records = new SessionRecords();
     const keepsResult = (id: number): boolean => {
       const verdict = records.classify(id, 1, 7);
@@ -87,7 +87,7 @@ describe('sessions', () => {
 });
 
 describe('SQLite transactions that wait for a leader', () => {
-  /** Starts calls that no leader answers, aborts them, and returns the code that each one failed with. */
+  /** Starts calls while there is no leader, aborts them, and returns the error code of each call. */
   async function callAndAbort(argumentBytes: readonly number[]): Promise<unknown[]> {
     const calls = new PendingTransactions({
       member: 1,
@@ -105,11 +105,11 @@ describe('SQLite transactions that wait for a leader', () => {
     return Promise.all(codes);
   }
 
-  test('have at most 1 MiB of arguments each', async () => {
+  test('the arguments of one transaction are limited to 1 MiB', async () => {
     expect(await callAndAbort([MIB - 100, MIB + 1])).toEqual(['Aborted', 'CommandTooLarge']);
   });
 
-  test('have at most 64 MiB of arguments together', async () => {
+  test('the arguments of all transactions together are limited to 64 MiB', async () => {
     expect((await callAndAbort(Array(65).fill(MIB - 100))).slice(63)).toEqual(['Aborted', 'TooManyRequests']);
   });
 });

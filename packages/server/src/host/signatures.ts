@@ -22,27 +22,27 @@ const KEYGEN_HINT =
 const SELF_TEST_MESSAGE = Buffer.from('polder');
 const SIGNATURE_BYTES = 64;
 /**
- * Size of the signature cache. It exceeds the number of votes that a view change resends: those on each batch since the
- * last checkpoint.
+ * Size of the signature cache. It exceeds the number of votes that a view change resends, which covers every batch
+ * since the last checkpoint.
  */
 const MAX_CACHED_SIGNATURES = 16_384;
 
-/** Throws `InvalidKey`. */
+/** Creates the signer of member `self`. Throws `InvalidKey` if a key is missing, unreadable or mismatched. */
 export function createSigner(
   { privateKey, publicKeys }: SigningKeys,
   self: MemberAddresses,
   all: readonly MemberAddresses[],
 ): Signer {
-  const own = parseKey('privateKey', () => createPrivateKey(privateKey));
-  const known = new Map(all.map(({ id, name }) => [id, parsePublicKeys(name, publicKeys[name])]));
+  const ownKey = parseKey('privateKey', () => createPrivateKey(privateKey));
+  const keysByMember = new Map(all.map(({ id, name }) => [id, parsePublicKeys(name, publicKeys[name])]));
   const unknownName = Object.keys(publicKeys).find((name) => !all.some((member) => member.name === name));
   if (unknownName !== undefined)
-    throw invalid(`publicKeys has a key for ${unknownName}, which is not in the list of members`);
-  const signBytes: Signer['sign'] = (bytes) => sign(null, bytes, own);
+    throw invalidKeyError(`publicKeys has a key for ${unknownName}, which is not in the list of members`);
+  const signBytes: Signer['sign'] = (bytes) => sign(null, bytes, ownKey);
   const verifyBytes: Signer['verify'] = (member, bytes, signature) =>
-    known.get(member)?.some((key) => verify(null, bytes, key, signature)) === true;
+    keysByMember.get(member)?.some((key) => verify(null, bytes, key, signature)) === true;
   if (!verifyBytes(self.id, SELF_TEST_MESSAGE, signBytes(SELF_TEST_MESSAGE)))
-    throw invalid(`The private key does not belong to the public key of ${self.name} in publicKeys`);
+    throw invalidKeyError(`The private key does not belong to the public key of ${self.name} in publicKeys`);
   return {
     digest: (bytes) => createHash('sha256').update(bytes).digest('base64url'),
     ...withSignatureCache(self.id, { sign: signBytes, verify: verifyBytes }),
@@ -55,12 +55,12 @@ export function createSigner(
  * verification.
  */
 export function withSignatureCache(self: number, keys: Signing, max = MAX_CACHED_SIGNATURES): Signing {
-  const valid = new Set<string>();
+  const validSignatures = new Set<string>();
   const remember = (name: string): void => {
-    valid.add(name);
-    for (const oldest of valid) {
-      if (valid.size <= max) break;
-      valid.delete(oldest);
+    validSignatures.add(name);
+    for (const oldest of validSignatures) {
+      if (validSignatures.size <= max) break;
+      validSignatures.delete(oldest);
     }
   };
   return {
@@ -73,7 +73,7 @@ export function withSignatureCache(self: number, keys: Signing, max = MAX_CACHED
       // A fixed length keeps the cache key unambiguous, because it hashes the signature and the bytes together.
       if (signature.length !== SIGNATURE_BYTES) return false;
       const name = cacheKey(member, bytes, signature);
-      if (valid.has(name)) return true;
+      if (validSignatures.has(name)) return true;
       if (!keys.verify(member, bytes, signature)) return false;
       remember(name);
       return true;
@@ -85,10 +85,10 @@ function cacheKey(member: number, bytes: Uint8Array, signature: Uint8Array): str
   return `${member} ${createHash('sha256').update(signature).update(bytes).digest('base64url')}`;
 }
 
-function parsePublicKeys(name: string, given: string | readonly string[] | undefined): KeyObject[] {
-  const texts = typeof given === 'string' ? [given] : (given ?? []);
-  if (texts.length === 0) throw invalid(`publicKeys has no key for ${name}`);
-  return texts.map((text) =>
+function parsePublicKeys(name: string, configured: string | readonly string[] | undefined): KeyObject[] {
+  const encodedKeys = typeof configured === 'string' ? [configured] : (configured ?? []);
+  if (encodedKeys.length === 0) throw invalidKeyError(`publicKeys has no key for ${name}`);
+  return encodedKeys.map((text) =>
     parseKey(`publicKeys.${name}`, () =>
       text.includes('-----')
         ? createPublicKey(text)
@@ -97,17 +97,17 @@ function parsePublicKeys(name: string, given: string | readonly string[] | undef
   );
 }
 
-function parseKey(what: string, create: () => KeyObject): KeyObject {
+function parseKey(optionName: string, create: () => KeyObject): KeyObject {
   let key: KeyObject;
   try {
     key = create();
   } catch (cause) {
-    throw invalid(`signing.${what} cannot be read: ${(cause as Error).message}`, cause);
+    throw invalidKeyError(`signing.${optionName} cannot be read: ${(cause as Error).message}`, cause);
   }
   if (key.asymmetricKeyType === 'ed25519') return key;
-  throw invalid(`signing.${what} is a key for ${key.asymmetricKeyType}, and must be one for Ed25519`);
+  throw invalidKeyError(`signing.${optionName} is a key for ${key.asymmetricKeyType}, and must be one for Ed25519`);
 }
 
-function invalid(why: string, cause?: unknown): PolderError {
-  return new PolderError('InvalidKey', `${why}. The member was not started. ${KEYGEN_HINT}.`, { cause });
+function invalidKeyError(reason: string, cause?: unknown): PolderError {
+  return new PolderError('InvalidKey', `${reason}. The member was not started. ${KEYGEN_HINT}.`, { cause });
 }

@@ -14,7 +14,7 @@ interface Watcher {
 export class StatusWaiters {
   readonly #watchers = new Set<Watcher>();
 
-  /** Throws `Timeout`, `Aborted`, or `Unknown` if the member stops meanwhile. */
+  /** Resolves when the condition holds. Throws `Timeout`, `Aborted`, or `Unknown` if the member stops meanwhile. */
   async until(isOver: Condition, status: DriverStatus, { signal, timeoutMs }: CallOptions): Promise<void> {
     if (isOver(status)) return;
     const combinedSignal = AbortSignal.any([

@@ -17,7 +17,7 @@ import type { PeerTransport } from '../transport/peer-transport.ts';
 import { DiskMeter } from './measured-file-system.ts';
 
 export interface MemberTelemetryOptions {
-  /** The member's name; `member` is its id. */
+  /** The member's name. */
   readonly name: string;
   readonly member: number;
   readonly status: () => DriverStatus;
@@ -117,28 +117,28 @@ export class MemberTelemetry {
     processMetrics(out);
   }
 
-  /** `transport` is null if there are no peers over TCP. */
+  /** Writes the metrics of the peer connections. `transport` is null if there are no peers over TCP. */
   writePeers(out: Exposition, transport: Pick<PeerTransport, 'counters' | 'traffic'> | null): void {
     if (transport === null) return;
     const { counters } = transport;
     const traffic = transport.traffic();
     const idOf = (member: number): string => this.#options.idOf(member).toString(16);
-    const each = (label: 'To' | 'From', value: (peer: PeerTraffic) => number) =>
+    const seriesByPeer = (label: 'To' | 'From', value: (peer: PeerTraffic) => number) =>
       traffic.map((peer) => [{ [label]: idOf(peer.peer) }, value(peer)] as const);
     out.counter(
       'etcd_network_peer_sent_bytes_total',
       'Bytes sent to a peer.',
-      each('To', ({ bytesSent }) => bytesSent),
+      seriesByPeer('To', ({ bytesSent }) => bytesSent),
     );
     out.counter(
       'etcd_network_peer_received_bytes_total',
       'Bytes of frames received from a peer.',
-      each('From', ({ bytesReceived }) => bytesReceived),
+      seriesByPeer('From', ({ bytesReceived }) => bytesReceived),
     );
     out.counter(
       'etcd_network_peer_sent_failures_total',
       'Frames dropped because a peer was disconnected or too slow.',
-      each('To', ({ sendFailures }) => sendFailures),
+      seriesByPeer('To', ({ sendFailures }) => sendFailures),
     );
     const local = idOf(this.#options.member);
     out.gauge(

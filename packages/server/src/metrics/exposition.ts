@@ -6,7 +6,7 @@ import type { Histogram } from './histogram.ts';
 
 export type Labels = PrometheusLabels;
 
-/** Writes its metrics when they are requested. */
+/** A function that writes its metrics on each scrape. */
 export type MetricSource = (out: Exposition) => void;
 
 /** Builds a response in Prometheus's text format. All series of a metric are passed in one call. */

@@ -78,12 +78,12 @@ export class GrpcMetrics {
 
   write(out: Exposition): void {
     const methods = [...this.#methods].map(([path, method]) => ({ labels: methodLabels(path, method), method }));
-    const each = (value: (method: MethodMetrics) => number) =>
+    const seriesByMethod = (value: (method: MethodMetrics) => number) =>
       methods.map(({ labels, method }) => [labels, value(method)] as const);
     out.counter(
       'grpc_server_started_total',
       'Calls started.',
-      each(({ started }) => started),
+      seriesByMethod(({ started }) => started),
     );
     out.counter(
       'grpc_server_handled_total',
@@ -93,12 +93,12 @@ export class GrpcMetrics {
     out.counter(
       'grpc_server_msg_received_total',
       'Messages received.',
-      each(({ received }) => received),
+      seriesByMethod(({ received }) => received),
     );
     out.counter(
       'grpc_server_msg_sent_total',
       'Messages sent.',
-      each(({ sent }) => sent),
+      seriesByMethod(({ sent }) => sent),
     );
     out.histogram(
       'grpc_server_handling_seconds',

@@ -40,7 +40,7 @@ export const DISK_SECONDS = exponentialBuckets(0.001, 14);
 export const ROUND_TRIP_SECONDS = exponentialBuckets(0.0001, 16);
 /** Default bounds of Go's Prometheus client, which etcd's gRPC server uses. */
 export const CALL_SECONDS: readonly number[] = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
-/** Bounds for Polder's own metrics, fine enough to distinguish one fdatasync from two. */
+/** Bounds for Polder's own metrics, fine enough to tell whether a request needed one fdatasync or two. */
 export const REQUEST_SECONDS = exponentialBuckets(0.000125, 17);
 
 function exponentialBuckets(first: number, count: number): readonly number[] {

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { Exposition } from './exposition.ts';
 
-test('a label value cannot end its label or its line', () => {
+test('quotes, backslashes and newlines in a label value are escaped', () => {
   const out = new Exposition();
   out.counter('calls', 'Calls.', [[{ peer: '\\"\n\\"\n' }, 1]]);
   expect(out.toString().split('\n')).toContain(String.raw`calls{peer="\\\"\n\\\"\n"} 1`);

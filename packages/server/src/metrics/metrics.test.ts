@@ -39,21 +39,21 @@ async function scrape(member: Member): Promise<ReadonlyMap<string, Metric>> {
 beforeAll(async () => {
   const options = { transport: 'tcp', directory: temporaryDirectory(), timing: STABLE_TIMING } as const;
   const cluster = await startCluster(options, (member) => member.get('ready'));
-  ({ leader, before, after, status } = await withElections(0, () => withCurrentRoles(cluster), load));
+  ({ leader, before, after, status } = await withElections(0, () => withCurrentRoles(cluster), runLoad));
 });
 
-let keys = 0;
+let keyCount = 0;
 
-async function load({ leader: member }: Cluster) {
+async function runLoad({ leader: member }: Cluster) {
   const client = await Client.of(member);
   const first = await scrape(member);
-  for (let i = 0; i < PUTS; i++) await client.put(`key ${keys++}`, { value: utf8('x'.repeat(2_000)) });
+  for (let i = 0; i < PUTS; i++) await client.put(`key ${keyCount++}`, { value: utf8('x'.repeat(2_000)) });
   for (let i = 0; i < 20; i++) await client.get('key 1');
   await fetch(`${member.clientUrl}/health`);
   // The store is flushed periodically, after the puts were acknowledged.
   const last = await waitFor('the store to be written', async () => {
     const now = await scrape(member);
-    return STORE_METRICS.every((name) => total(metric(name, now), name) > total(metric(name, first), name)) && now;
+    return STORE_METRICS.every((name) => total(getMetric(name, now), name) > total(getMetric(name, first), name)) && now;
   });
   const page = (await (await fetch(`${member.clientUrl}/polder/status`)).json()) as StatusPage;
   await client.close();
@@ -62,56 +62,56 @@ async function load({ leader: member }: Cluster) {
 
 afterAll(closeMembers);
 
-function metric(name: string, at = after): Metric {
-  const found = at.get(name);
+function getMetric(name: string, metrics = after): Metric {
+  const found = metrics.get(name);
   if (found === undefined) throw new Error(`${name} is not among the metrics`);
   return found;
 }
 
-const sample = (name: string, labels: Readonly<Record<string, string>> = {}): number =>
-  metric(name)
+const sumSamples = (name: string, labels: Readonly<Record<string, string>> = {}): number =>
+  getMetric(name)
     .samples.filter((each) => Object.entries(labels).every(([label, value]) => each.labels[label] === value))
     .reduce((sum, { value }) => sum + value, 0);
 
-describe('after a little load, the metrics that etcd’s dashboard and alerts read', () => {
+describe('the metrics that etcd’s dashboard and alerts use, after a light load', () => {
   it.each(DASHBOARD.concat(LEGACY))('$name is a $type, and goes $moves', ({ name, type, moves, labels }: Series) => {
-    const found = metric(name);
+    const found = getMetric(name);
     expect(found.type).toBe(type);
     expect(found.help).not.toBe('');
     expect(found.samples.length).toBeGreaterThan(0);
     for (const label of labels ?? []) expect(found.samples[0]?.labels).toHaveProperty(label);
-    if (moves === 'up') expect(total(found, name)).toBeGreaterThan(total(metric(name, before), name));
+    if (moves === 'up') expect(total(found, name)).toBeGreaterThan(total(getMetric(name, before), name));
   });
 });
 
 describe('a member’s metrics', () => {
-  it('count calls, messages and syncs', () => {
+  it('the counters match the calls, messages and syncs', () => {
     const putLabels = { grpc_service: 'etcdserverpb.KV', grpc_method: 'Put', grpc_type: 'unary' };
-    const puts = (at: ReadonlyMap<string, Metric>): number =>
-      metric('grpc_server_handled_total', at)
+    const countPuts = (metrics: ReadonlyMap<string, Metric>): number =>
+      getMetric('grpc_server_handled_total', metrics)
         .samples.filter(({ labels }) => labels['grpc_method'] === 'Put' && labels['grpc_code'] === 'OK')
         .reduce((sum, { value }) => sum + value, 0);
-    expect(puts(after) - puts(before)).toBe(PUTS);
-    expect(sample('grpc_server_started_total', putLabels)).toBe(puts(after));
-    expect(sample('grpc_server_msg_received_total', putLabels)).toBe(puts(after));
-    expect(sample('etcd_mvcc_put_total') - total(metric('etcd_mvcc_put_total', before), 'etcd_mvcc_put_total')).toBe(
+    expect(countPuts(after) - countPuts(before)).toBe(PUTS);
+    expect(sumSamples('grpc_server_started_total', putLabels)).toBe(countPuts(after));
+    expect(sumSamples('grpc_server_msg_received_total', putLabels)).toBe(countPuts(after));
+    expect(sumSamples('etcd_mvcc_put_total') - total(getMetric('etcd_mvcc_put_total', before), 'etcd_mvcc_put_total')).toBe(
       PUTS,
     );
     // Each put waited for the previous one, so each had its own sync.
     const syncs = 'etcd_disk_wal_fsync_duration_seconds';
-    expect(total(metric(syncs), syncs) - total(metric(syncs, before), syncs)).toBeGreaterThanOrEqual(PUTS);
-    expect(sample('etcd_network_client_grpc_received_bytes_total')).toBeGreaterThan(PUTS * 2_000);
-    expect(sample('polder_store_file_used_bytes')).toBeLessThanOrEqual(sample('polder_store_file_bytes') ?? 0);
-    expect(sample('etcd_server_proposals_pending')).toBe(0);
-    for (const { name, value } of metric('etcd_network_peer_round_trip_time_seconds').samples) {
+    expect(total(getMetric(syncs), syncs) - total(getMetric(syncs, before), syncs)).toBeGreaterThanOrEqual(PUTS);
+    expect(sumSamples('etcd_network_client_grpc_received_bytes_total')).toBeGreaterThan(PUTS * 2_000);
+    expect(sumSamples('polder_store_file_used_bytes')).toBeLessThanOrEqual(sumSamples('polder_store_file_bytes') ?? 0);
+    expect(sumSamples('etcd_server_proposals_pending')).toBe(0);
+    for (const { name, value } of getMetric('etcd_network_peer_round_trip_time_seconds').samples) {
       if (name.endsWith('_count')) expect(value).toBeGreaterThan(0);
     }
   });
 
-  it('have histograms with etcd’s bounds, whose buckets add up to the count', () => {
+  it('histograms have etcd’s bounds, and their buckets add up to the count', () => {
     const bounds = (name: string): string[] => [
       ...new Set(
-        metric(name)
+        getMetric(name)
           .samples.filter((each) => each.name.endsWith('_bucket'))
           .map(({ labels }) => labels['le'] ?? ''),
       ),
@@ -121,28 +121,28 @@ describe('a member’s metrics', () => {
     expect(bounds('etcd_network_peer_round_trip_time_seconds').slice(0, 2)).toEqual(['0.0001', '0.0002']);
     expect(bounds('etcd_network_peer_round_trip_time_seconds').slice(-2)).toEqual(['3.2768', '+Inf']);
     expect(bounds('grpc_server_handling_seconds')).toHaveLength(12);
-    const fsync = metric('etcd_disk_wal_fsync_duration_seconds').samples;
+    const fsync = getMetric('etcd_disk_wal_fsync_duration_seconds').samples;
     const counts = fsync.filter(({ name }) => name.endsWith('_bucket')).map(({ value }) => value);
     expect(counts).toEqual([...counts].sort((a, b) => a - b));
     expect(counts.at(-1)).toBe(fsync.find(({ name }) => name.endsWith('_count'))?.value);
   });
 
-  it('agree with its status', () => {
-    expect(sample('etcd_server_proposals_committed_total')).toBe(status['commit']);
-    expect(sample('etcd_server_proposals_applied_total')).toBe(status['applied']);
-    expect(sample('polder_raft_last_index')).toBe(status['lastIndex']);
-    expect(sample('polder_raft_term')).toBe(status['term']);
-    expect(sample('etcd_debugging_mvcc_keys_total')).toBe(status['keys']);
-    expect(sample('etcd_debugging_mvcc_current_revision')).toBe(status['revision']);
-    expect(sample('etcd_server_quota_backend_bytes')).toBe(2 * 1024 ** 3);
-    expect(sample('polder_data_bytes')).toBeGreaterThan(PUTS * 2_000);
+  it('the metrics agree with the status page', () => {
+    expect(sumSamples('etcd_server_proposals_committed_total')).toBe(status['commit']);
+    expect(sumSamples('etcd_server_proposals_applied_total')).toBe(status['applied']);
+    expect(sumSamples('polder_raft_last_index')).toBe(status['lastIndex']);
+    expect(sumSamples('polder_raft_term')).toBe(status['term']);
+    expect(sumSamples('etcd_debugging_mvcc_keys_total')).toBe(status['keys']);
+    expect(sumSamples('etcd_debugging_mvcc_current_revision')).toBe(status['revision']);
+    expect(sumSamples('etcd_server_quota_backend_bytes')).toBe(2 * 1024 ** 3);
+    expect(sumSamples('polder_data_bytes')).toBeGreaterThan(PUTS * 2_000);
     // etcd's alerts compare these with the quota and with each other.
-    expect(sample('etcd_mvcc_db_total_size_in_bytes')).toBe(sample('polder_data_bytes'));
-    expect(sample('etcd_mvcc_db_total_size_in_use_in_bytes')).toBe(sample('polder_data_bytes'));
-    expect(sample('etcd_server_is_leader')).toBe(1);
+    expect(sumSamples('etcd_mvcc_db_total_size_in_bytes')).toBe(sumSamples('polder_data_bytes'));
+    expect(sumSamples('etcd_mvcc_db_total_size_in_use_in_bytes')).toBe(sumSamples('polder_data_bytes'));
+    expect(sumSamples('etcd_server_is_leader')).toBe(1);
   });
 
-  it('never use names that clients have chosen', async () => {
+  it('a method name that a client made up never appears in the metrics', async () => {
     const client = await Client.of(leader);
     await expect(client.call('made.Up/Name', RangeRequest)).rejects.toThrow();
     await client.close();

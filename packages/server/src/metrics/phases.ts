@@ -34,22 +34,22 @@ export function computePhaseTimes(proposal: ProposalTimes, progress: Progress): 
     applied: index === 0 ? null : appliedUs,
     answered: answeredUs,
   };
-  const moments: PhaseTime[] = [];
+  const phaseTimes: PhaseTime[] = [];
   for (const phase of PHASES) {
     const timeUs = times[phase];
-    // Clamp the time, because a watermark merges steps that follow each other closely.
-    if (timeUs !== null) moments.push({ phase, timeUs: Math.min(Math.max(timeUs, receivedUs), answeredUs) });
+    // Clamp the time to the request's duration, because a watermark merges updates that are close together.
+    if (timeUs !== null) phaseTimes.push({ phase, timeUs: Math.min(Math.max(timeUs, receivedUs), answeredUs) });
   }
-  return moments.sort((a, b) => a.timeUs - b.timeUs);
+  return phaseTimes.sort((a, b) => a.timeUs - b.timeUs);
 }
 
 /** Returns how long each phase took after the previous one, in milliseconds. The sum is the total time. */
-export function computePhaseDurations(moments: readonly PhaseTime[]): Partial<Record<Phase, number>> {
-  const parts: Partial<Record<Phase, number>> = {};
-  let beforeUs = moments[0]?.timeUs ?? 0;
-  for (const { phase, timeUs } of moments.slice(1)) {
-    parts[phase] = (timeUs - beforeUs) / 1_000;
-    beforeUs = timeUs;
+export function computePhaseDurations(phaseTimes: readonly PhaseTime[]): Partial<Record<Phase, number>> {
+  const durations: Partial<Record<Phase, number>> = {};
+  let previousUs = phaseTimes[0]?.timeUs ?? 0;
+  for (const { phase, timeUs } of phaseTimes.slice(1)) {
+    durations[phase] = (timeUs - previousUs) / 1_000;
+    previousUs = timeUs;
   }
-  return parts;
+  return durations;
 }

@@ -22,7 +22,7 @@ export const processMetrics: MetricSource = (out) => {
     'Time in which the event loop was busy. Near 1 per second, all requests wait.',
     performance.eventLoopUtilization().active / 1_000,
   );
-  const used = openFiles();
+  const used = countOpenFiles();
   if (used !== null) {
     out.gauge('process_open_fds', 'Open file descriptors.', used);
     out.gauge('os_fd_used', 'Open file descriptors.', used);
@@ -34,15 +34,15 @@ export const processMetrics: MetricSource = (out) => {
   }
 };
 
-function openFiles(): number | null {
+function countOpenFiles(): number | null {
   try {
-    return readdirSync('/proc/self/fd').length - 1; // one is the directory's own
+    return readdirSync('/proc/self/fd').length - 1; // excludes the descriptor that lists the directory
   } catch {
     return null;
   }
 }
 
-/** Returns null if the system does not report the limit. */
+/** Returns the maximum number of open files, or null if the system does not report it. */
 export function openFilesLimit(): number | null {
   try {
     const match = /^Max open files\s+(\d+)/m.exec(readFileSync('/proc/self/limits', 'utf8'));

@@ -15,7 +15,7 @@ export class Progress implements DriverObserver<RaftMessage | PaxosMessage> {
   /** Keyed by the driver's proposal id. The other phases use the log index. */
   readonly proposed = new Watermark();
   readonly durable = new Watermark();
-  /** On the leader, the index that a quorum has stored. Its own copy counts even before it is durable. */
+  /** On the leader, the index that a quorum has stored. The leader's own copy counts even before it is durable. */
   readonly replicated = new Watermark();
   readonly committed = new Watermark();
   readonly applied = new Watermark();
@@ -72,7 +72,7 @@ export class Progress implements DriverObserver<RaftMessage | PaxosMessage> {
 
   onDurable(): void {
     this.durable.reach(this.#writingIndex, this.#options.nowUs());
-    // A single voter is the majority, and nobody else acknowledges its entries.
+    // A sole voter is a majority by itself, and receives no acknowledgements.
     if (this.#options.configuration().members.filter(({ votes }) => votes).length === 1) {
       this.replicated.reach(this.#writingIndex, this.#options.nowUs());
     }

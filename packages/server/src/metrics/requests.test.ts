@@ -18,8 +18,8 @@ const CONFIGURATION = {
   nextMember: 4,
 };
 
-/** A member whose clock moves only when the test moves it. */
-function member(slowRequestMs = 500) {
+/** Creates the metrics of a member whose clock only the test advances. */
+function createMember(slowRequestMs = 500) {
   const clock = { us: 1_000_000 };
   const nowUs = (): number => clock.us;
   const lines: Line[] = [];
@@ -42,7 +42,7 @@ const appended = (matchIndex: number) => ({ type: 'appended', term: 7, round: 1,
 
 describe('the log of slow requests', () => {
   it('shows how long each phase of a proposal took; the sum is the total', async () => {
-    const { progress, requests, lines, passMs: advanceMs } = member();
+    const { progress, requests, lines, passMs: advanceMs } = createMember();
     requests.asked(1, 'proposal');
     advanceMs(10);
     progress.onProposed(1);
@@ -75,20 +75,20 @@ describe('the log of slow requests', () => {
   });
 
   it('omits requests below the threshold, and all requests if there is no threshold', async () => {
-    const { requests, lines, passMs: advanceMs } = member();
+    const { requests, lines, passMs: advanceMs } = createMember();
     requests.asked(1, 'proposal');
     advanceMs(499);
     requests.done(1, 1);
-    const silent = member(Number.POSITIVE_INFINITY);
-    silent.requests.asked(1, 'proposal');
-    silent.passMs(60_000);
-    silent.requests.done(1, 1);
+    const unlimited = createMember(Number.POSITIVE_INFINITY);
+    unlimited.requests.asked(1, 'proposal');
+    unlimited.passMs(60_000);
+    unlimited.requests.done(1, 1);
     await microtasks();
-    expect(lines.concat(silent.lines)).toEqual([]);
+    expect(lines.concat(unlimited.lines)).toEqual([]);
   });
 
   it('logs requests that got no response, with the member’s progress', async () => {
-    const { progress, requests, lines, passMs: advanceMs } = member();
+    const { progress, requests, lines, passMs: advanceMs } = createMember();
     requests.asked(1, 'proposal');
     progress.onProposed(1);
     progress.onAppended(9);
@@ -103,24 +103,24 @@ describe('the log of slow requests', () => {
   });
 
   it('writes at most ten lines per second, and counts the rest', async () => {
-    const { requests, lines, passMs: advanceMs } = member();
-    const slow = async (first: number, count: number): Promise<void> => {
+    const { requests, lines, passMs: advanceMs } = createMember();
+    const runSlowReads = async (first: number, count: number): Promise<void> => {
       for (let id = first; id < first + count; id++) requests.asked(id, 'read');
       advanceMs(600);
       for (let id = first; id < first + count; id++) requests.done(id, 1);
       await microtasks();
     };
-    await slow(1, 25);
+    await runSlowReads(1, 25);
     expect(lines.length).toBe(10);
     advanceMs(1_000);
-    await slow(100, 1);
+    await runSlowReads(100, 1);
     expect(lines.at(-1)?.suppressed).toBe(15);
   });
 });
 
 describe('the progress of a leader’s log', () => {
-  it('counts an entry as replicated once a majority has it, including the leader’s own copy before it is durable', () => {
-    const { progress, passMs: advanceMs } = member();
+  it('counts an entry as replicated once a majority has it, even if the leader’s copy is not durable yet', () => {
+    const { progress, passMs: advanceMs } = createMember();
     progress.onAppended(5);
     progress.onMessage(2, { type: 'appended', term: 7, round: 1, matchIndex: 3 });
     expect(progress.replicated.position).toBe(3);
@@ -131,7 +131,7 @@ describe('the progress of a leader’s log', () => {
   });
 
   it('ignores acknowledgements of an earlier term', () => {
-    const { progress } = member();
+    const { progress } = createMember();
     progress.onAppended(5);
     progress.onMessage(2, { type: 'appended', term: 6, round: 1, matchIndex: 2 });
     progress.onMessage(3, appended(1));
@@ -141,7 +141,7 @@ describe('the progress of a leader’s log', () => {
   });
 
   it('does not count an entry as durable if it was replaced while it was written', () => {
-    const { progress, passMs: advanceMs } = member();
+    const { progress, passMs: advanceMs } = createMember();
     progress.onAppended(5);
     progress.onWriting();
     progress.onAppended(4);
@@ -154,8 +154,8 @@ describe('the progress of a leader’s log', () => {
     expect(progress.durable.position).toBe(4);
   });
 
-  it('does not count an entry as durable because it replaced a durable one', () => {
-    const { progress, passMs: advanceMs } = member();
+  it('does not count an entry as durable when it replaces a durable entry', () => {
+    const { progress, passMs: advanceMs } = createMember();
     progress.onAppended(5);
     progress.onWriting();
     advanceMs(1);
@@ -166,7 +166,7 @@ describe('the progress of a leader’s log', () => {
   });
 
   it('counts batches of entries that took over 100 ms to apply', () => {
-    const { progress, passMs: advanceMs } = member();
+    const { progress, passMs: advanceMs } = createMember();
     for (const ms of [5, 150, 100]) {
       progress.onApplying();
       advanceMs(ms);

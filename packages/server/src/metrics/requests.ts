@@ -7,7 +7,7 @@ import type { Progress } from './progress.ts';
 import { SlowLog } from './slow-log.ts';
 import { endProposalSpan, type ProposalSpan, startProposalSpan } from './tracing.ts';
 
-/** Notified when a call starts (`asked`) and when it ends. */
+/** Notified when a call starts and when it ends. */
 export interface CallObserver<Value> {
   asked(id: number): void;
   done(id: number, value: Value): void;
@@ -85,7 +85,9 @@ export class RequestMetrics {
     this.#end(id, { index: 0, reason });
   }
 
-  /** Does nothing if the request has already ended: one that timed out may be applied later. */
+  /**
+   * Records the end of a request, unless it has already ended: a proposal that timed out may still be applied later.
+   */
   #end(id: number, outcome: Outcome): void {
     const pending = this.#pending.get(id);
     if (pending === undefined) return;

@@ -1,6 +1,6 @@
 import type { Logger } from 'pino';
 
-/** If the disk stalls, every request is slow. This many lines are enough to show that. */
+/** Rate limit for the log. If the disk stalls, every request is slow, and a few lines are enough to show that. */
 const LINES_PER_SECOND = 10;
 
 export interface SlowRequest {

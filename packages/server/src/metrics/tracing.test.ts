@@ -52,8 +52,8 @@ async function waitForSpan(exporter: InMemorySpanExporter): Promise<ReadableSpan
   return span;
 }
 
-/** Returns the spans of one put at that member, during which the leader did not change. */
-function spanOfPut(
+/** Performs one put on the leader or a follower and returns its span. Retries if the leader changes meanwhile. */
+function tracePut(
   at: 'leader' | 'follower',
   metadata: Readonly<Record<string, string>> = {},
 ): Promise<{ span: ReadableSpan; member: Member }> {
@@ -79,13 +79,14 @@ const eventTime = (span: ReadableSpan, name: string): number =>
   microseconds(span.events.find((event) => event.name === name)?.time ?? [0, 0]);
 
 describe('with OpenTelemetry’s SDK, a put', () => {
-  it('has a span with seven events in order on the leader', async () => {
-    const { span, member } = await spanOfPut('leader');
+  it('a put on the leader has a span with seven events in order', async () => {
+    const { span, member } = await tracePut('leader');
     expect(span.name).toBe('polder.propose');
     expect([...eventNames(span)].sort()).toEqual(
       ['received', 'proposed', 'durable', 'replicated', 'committed', 'applied', 'answered'].sort(),
     );
-    // The leader writes to its disk and to the network in parallel, so these two may be in either order.
+    // The leader writes to its disk and to the network in parallel, so `durable` and `replicated` may be in either
+    // order.
     const ordered = eventNames(span).filter((name) => name !== 'durable' && name !== 'replicated');
     expect(ordered).toEqual(['received', 'proposed', 'committed', 'applied', 'answered']);
     for (const name of ['durable', 'replicated']) {
@@ -100,8 +101,8 @@ describe('with OpenTelemetry’s SDK, a put', () => {
     expect(span.attributes['polder.index']).toBeGreaterThan(0);
   });
 
-  it('has a span without the `replicated` event on a follower that forwards it', async () => {
-    const { span, member } = await spanOfPut('follower');
+  it('a put that a follower forwards has a span without the `replicated` event', async () => {
+    const { span, member } = await tracePut('follower');
     expect([...eventNames(span)].sort()).toEqual(
       ['received', 'proposed', 'durable', 'committed', 'applied', 'answered'].sort(),
     );
@@ -109,36 +110,36 @@ describe('with OpenTelemetry’s SDK, a put', () => {
     expect(span.attributes).toMatchObject({ 'polder.member': member.name, 'polder.leads': false });
   });
 
-  it('continues the trace of the call’s traceparent', async () => {
-    const { span } = await spanOfPut('leader', { traceparent: `00-${TRACE}-${PARENT}-01` });
+  it('a put continues the trace from the call’s traceparent header', async () => {
+    const { span } = await tracePut('leader', { traceparent: `00-${TRACE}-${PARENT}-01` });
     expect(span.spanContext().traceId).toBe(TRACE);
     expect(span.parentSpanContext?.spanId).toBe(PARENT);
   });
 
-  it('has its own trace if the traceparent is invalid', async () => {
-    const { span } = await spanOfPut('leader', { traceparent: 'nonsense' });
+  it('a put starts a new trace if the traceparent header is invalid', async () => {
+    const { span } = await tracePut('leader', { traceparent: 'nonsense' });
     expect(span.parentSpanContext).toBeUndefined();
     expect(span.status.code).toBe(SpanStatusCode.UNSET);
   });
 });
 
-describe('with OpenTelemetry’s SDK, a put of an embedding process', () => {
-  it('is a child of the active span', async () => {
-    await using alone = await startMember();
-    await alone.put('ready', '1');
+describe('tracing a put in an embedding process', () => {
+  it('the put’s span is a child of the active span', async () => {
+    await using singleMember = await startMember();
+    await singleMember.put('ready', '1');
     const exporter = registerSdk();
     const caller = trace.getTracer('test').startSpan('caller');
-    await contexts.with(trace.setSpan(contexts.active(), caller), () => alone.put('key', 'value'));
+    await contexts.with(trace.setSpan(contexts.active(), caller), () => singleMember.put('key', 'value'));
     const span = await waitForSpan(exporter);
     expect(span.parentSpanContext?.spanId).toBe(caller.spanContext().spanId);
     expect(eventNames(span)).toContain('replicated');
   });
 
-  it('records its error code if it fails', async () => {
-    const alone = await startMember();
+  it('the span of a failed put records the error code', async () => {
+    const singleMember = await startMember();
     const exporter = registerSdk();
-    const put = alone.put('key', 'value');
-    await Promise.all([expect(put).rejects.toMatchObject({ code: 'Unknown' }), alone.close()]);
+    const put = singleMember.put('key', 'value');
+    await Promise.all([expect(put).rejects.toMatchObject({ code: 'Unknown' }), singleMember.close()]);
     const span = await waitForSpan(exporter);
     expect(span.status.code).toBe(SpanStatusCode.ERROR);
     expect(span.attributes['error.type']).toBe('Unknown');
@@ -146,7 +147,7 @@ describe('with OpenTelemetry’s SDK, a put of an embedding process', () => {
 });
 
 describe('without an SDK', () => {
-  it('creates nothing for a proposal, and does not even read the clock', () => {
+  it('a proposal creates no span, and does not even read the clock', () => {
     const wallMs = (): number => {
       throw new Error('asked for the time');
     };

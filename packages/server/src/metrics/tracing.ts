@@ -24,7 +24,9 @@ interface GlobalApi {
   readonly propagation?: TextMapPropagator<IncomingHttpHeaders>;
 }
 
-/** The API registers a proxy provider that delegates to the SDK's. Its types do not include this method. */
+/**
+ * The API registers a proxy provider that delegates to the SDK's provider. The API's types omit `getDelegateTracer`.
+ */
 interface MaybeProxy extends TracerProvider {
   getDelegateTracer?(name: string): Tracer | undefined;
 }
@@ -38,7 +40,7 @@ function globalApi(): GlobalApi {
   return (globalThis as { readonly [API]?: GlobalApi })[API] ?? {};
 }
 
-/** Returns null if no SDK is registered. */
+/** Returns the SDK's tracer, or null if no SDK is registered. */
 export function activeTracer(): Tracer | null {
   const { trace } = globalApi();
   if (trace?.getDelegateTracer === undefined) return trace?.getTracer(SCOPE) ?? null;
@@ -55,7 +57,7 @@ export function withCallerContext<Result>(headers: IncomingHttpHeaders, run: () 
 
 export interface ProposalSpan {
   readonly span: Span;
-  /** Wall-clock time at which the proposal was received, as spans need it. */
+  /** Wall-clock time at which the proposal was received. Spans use the wall clock. */
   readonly startMs: number;
 }
 

@@ -24,7 +24,7 @@ describe('a watermark', () => {
     );
   });
 
-  it('merges the steps of one tick, with the time of the first', () => {
+  it('merges the advances of one tick, and keeps the time of the first', () => {
     const watermark = new Watermark();
     watermark.reach(1, 100);
     watermark.reach(2, 110);
@@ -42,7 +42,7 @@ describe('a watermark', () => {
     expect([2, 3, 4, 5].map((position) => watermark.timeOf(position))).toEqual([200, 900, 900, null]);
   });
 
-  it('keeps the rest of a partly rewound step', () => {
+  it('keeps the time of earlier positions when an advance is partly rewound', () => {
     const watermark = new Watermark();
     watermark.reach(5, 100);
     watermark.rewind(3);
@@ -51,7 +51,7 @@ describe('a watermark', () => {
     expect(watermark.position).toBe(0);
   });
 
-  it('returns nothing rather than a guess if a time is too old', () => {
+  it('returns null for a position that has left the ring buffer', () => {
     const watermark = new Watermark();
     for (let position = 1; position <= 10_000; position++) watermark.reach(position, position * 100);
     expect(watermark.timeOf(1)).toBeNull();

@@ -1,11 +1,11 @@
-/** Size of the ring buffer of steps. */
+/** Size of the ring buffer, which holds one record each time the position advances. */
 const CAPACITY = 8192;
-/** Steps that are closer together than this belong to the same tick and are merged. */
+/** Advances that are closer together than this belong to the same tick and are merged. */
 const MERGE_WINDOW_US = 20;
 
 /**
- * Records when a growing position reached each value. It keeps one record per step, however many requests the step
- * included, so it costs almost nothing until a time is requested.
+ * Records when an increasing position, such as a log index, reached each value. It keeps one record per advance,
+ * regardless of how many requests the advance covered, so it costs almost nothing until a time is looked up.
  */
 export class Watermark {
   readonly #positions = new Float64Array(CAPACITY);
@@ -42,7 +42,7 @@ export class Watermark {
     }
   }
 
-  /** Returns null if the position was not reached yet, or has left the ring buffer. */
+  /** Returns when `position` was reached, or null if it has not been reached yet or has left the ring buffer. */
   timeOf(position: number): number | null {
     if (position > this.position) return null;
     let [low, high] = [this.#oldest, this.#next - 1];

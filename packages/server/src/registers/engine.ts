@@ -1,4 +1,7 @@
-/** Runs core's registers with their own log, channel and clock. An engine runs once, until it is stopped or fails. */
+/**
+ * Runs the registers of `@polder/core` with their own log, channel and clock. An engine cannot be restarted after it
+ * stops or fails.
+ */
 import { join } from 'node:path';
 import type { Membership, Network } from '@polder/core';
 import {
@@ -29,7 +32,7 @@ const TIMING: RegisterTiming = { ...REGISTER_TIMING, exchangeUs: 1_000_000, audi
 export type MemberHost = Pick<Host<never, never, never, never>, 'options' | 'openChannel' | 'onClose'>;
 
 export interface EngineOptions extends RegistersSettings, Pick<MemberEnvironment, 'fileSystem'> {
-  /** The members that the store was created with. */
+  /** The ids of the initial members, with which the register store was created. */
   readonly first: readonly number[];
   readonly network: Network;
   readonly onAnswer: (id: number, outcome: RegisterOutcome) => void;
@@ -98,7 +101,7 @@ export class RegistersEngine {
     throw error;
   }
 
-  /** Creates the engine. If that fails, the disk is released. */
+  /** Creates the engine, and closes the disk if that fails. */
   static async #create(
     disk: FileDisk | MemoryDisk,
     memberHost: MemberHost,

@@ -10,7 +10,7 @@ export class MeasuredDisk implements CompletingDisk {
   readonly #disk: CompletingDisk;
   readonly #sizes = new Map<string, number>();
   #sizeBytes = 0;
-  /** Pending `size` operations by token. They reveal the sizes of files from before the start. */
+  /** Pending `size` operations by token. Their results give the sizes of files that existed before startup. */
   readonly #pendingSizes = new Map<number, string>();
 
   constructor(disk: CompletingDisk) {
@@ -21,7 +21,7 @@ export class MeasuredDisk implements CompletingDisk {
     return this.#disk.releasesBytes === true;
   }
 
-  /** Read for every write of the member, to decide whether there is space. */
+  /** Total size of the files. The member reads it on every write to check its quota. */
   get sizeBytes(): number {
     return this.#sizeBytes;
   }

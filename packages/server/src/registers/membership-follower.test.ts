@@ -5,8 +5,8 @@ beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
 /**
- * Creates the `MembershipFollower` of a leader whose cluster has the voters `members`, while its registers have only
- * `voters`.
+ * Creates the `MembershipFollower` of a leader. `members` are the cluster's voters, `voters` are the registers' voters,
+ * and `voting` are the ones that have been heard from in the current epoch.
  */
 function createLeader({ members, voters, voting }: Record<'members' | 'voters' | 'voting', number[]>) {
   const configuration = { joint: false, members: members.map((id) => ({ id, votes: true, directory: id - 1 })) };
@@ -28,7 +28,7 @@ function createLeader({ members, voters, voting }: Record<'members' | 'voters' |
 }
 
 describe('while the registers have fewer voters than the cluster', () => {
-  it('no live voter is removed, so that they do not end up with a dead majority', () => {
+  it('no live voter is removed, so that the registers keep a live majority', () => {
     const { following: follower, machine } = createLeader({ members: [1, 2, 3, 4], voters: [1, 2], voting: [1, 2] });
     vi.advanceTimersByTime(10_000);
     expect(follower.whyRemovalMustWait([1, 3, 4])).toContain('Nobody was removed yet');
@@ -36,14 +36,14 @@ describe('while the registers have fewer voters than the cluster', () => {
     expect(follower.whyRemovalMustWait([1, 2, 3])).toBeNull();
   });
 
-  it('a voter that stays silent can be removed', () => {
+  it('an unresponsive voter can be removed', () => {
     const { following: follower } = createLeader({ members: [1, 2, 3], voters: [1, 2], voting: [1] });
     expect(follower.whyRemovalMustWait([1, 3])).toContain('Nobody was removed yet');
     vi.advanceTimersByTime(3_000);
     expect(follower.whyRemovalMustWait([1, 3])).toBeNull();
   });
 
-  it('the leader proposes once per epoch, and again as soon as the next one has begun', () => {
+  it('the leader proposes once per epoch, and again as soon as the next epoch begins', () => {
     const {
       following: follower,
       machine,

@@ -16,7 +16,7 @@ const CHECK_EVERY_MS = 250;
 /** Delay before a proposal is retried in the same epoch, because it may have been lost. */
 const RETRY_MS = 2_000;
 const NON_LEADER_DELAY_MS = 5_000;
-/** Time that a live voter may need to be heard in a new epoch. */
+/** A voter that has not been heard from this long after an epoch change is considered unresponsive. */
 const SILENT_AFTER_MS = 3_000;
 /** Maximum time for which a membership change waits until the registers have caught up with the previous one. */
 const MAX_WAIT_MS = 60_000;
@@ -32,12 +32,12 @@ export interface FollowedCluster {
 
 /** This member's registers. */
 export interface LocalRegisters {
-  /** Returns null if the registers are not running. */
+  /** Returns the status, or null if the registers are not running. */
   status(): HostStatus | null;
   move(membership: Membership): void;
-  /** Starts the registers if they do not run yet. */
+  /** Starts the registers if they are not running yet. */
   open(first: readonly number[]): void;
-  /** Closes the registers, if they run. */
+  /** Closes the registers if they are running. */
   leave(): void;
 }
 
@@ -81,7 +81,7 @@ export class MembershipFollower {
     if (status !== null) this.#isDone = this.#follow(status);
   }
 
-  /** Returns whether the registers have the members of the configuration. */
+  /** Takes the next step towards the cluster's membership. Returns whether the registers already match it. */
   #follow({ membership, voting }: HostStatus): boolean {
     const [agreed, configuration] = [this.#agreed, this.#cluster.status().configuration];
     if (agreed !== null && agreed.epoch > membership.epoch) {
@@ -110,8 +110,8 @@ export class MembershipFollower {
   }
 
   /**
-   * Returns why the cluster must not shrink to these members yet, or null. If members were removed faster than the
-   * registers can follow, writes that a quorum had acknowledged could be lost with them.
+   * Returns why the cluster must not shrink to these members yet, or null if it may. If members were removed faster
+   * than the registers can follow, writes that a quorum had acknowledged could be lost with them.
    */
   whyRemovalMustWait(members: readonly number[]): string | null {
     this.check();
@@ -130,13 +130,13 @@ export class MembershipFollower {
   }
 
   /**
-   * Whether the removal must wait until the registers have all voters of the cluster. They gain one voter per epoch, so
-   * quick replacements could leave them with so few that one dead member costs them their quorum. A silent member may
-   * be removed meanwhile, because it may be what prevents them from gaining voters.
+   * Whether the removal must wait until the registers have all voters of the cluster. The registers gain one voter per
+   * epoch, so quick replacements could leave so few voters that one failure breaks the quorum. An unresponsive member
+   * may be removed meanwhile, because it may be what blocks the addition of voters.
    */
-  #awaitsVoters({ membership, voting }: HostStatus, staying: readonly number[]): boolean {
+  #awaitsVoters({ membership, voting }: HostStatus, remaining: readonly number[]): boolean {
     const next = nextMembership(membership, this.#cluster.status().configuration);
     if (next === null || next.voters.every((id) => membership.voters.includes(id))) return false;
-    return voting.some((id) => !staying.includes(id)) || performance.now() < this.#changedMs + SILENT_AFTER_MS;
+    return voting.some((id) => !remaining.includes(id)) || performance.now() < this.#changedMs + SILENT_AFTER_MS;
   }
 }

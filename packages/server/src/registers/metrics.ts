@@ -13,7 +13,7 @@ interface RegistersSample {
   readonly sizeBytes: number;
 }
 
-/** Measures one request. Exactly one of these methods is called when it ends. */
+/** Measures one request. Exactly one of these methods is called when the request ends. */
 export interface RequestMeter {
   answered(level: Level): void;
   failed(outcome: 'notApplied' | 'unknown'): void;

@@ -73,7 +73,7 @@ export interface RegisterSiblings extends Service {
   readonly context: Uint8Array;
 }
 
-/** Siblings have no newest value, so there is no strong level. */
+/** Siblings have no single newest value, so the `strong` level is not available. */
 export type SiblingReadOptions = RequestOptions & WeakerOptions;
 
 export type SiblingWriteOptions = RequestOptions & {
@@ -123,12 +123,12 @@ export class RegistersClient {
     this.#authorize = authorize;
   }
 
-  /** Returns the same registers with a check of permissions. */
+  /** Returns a client for the same registers that checks each request with `authorize`. */
   guarded(authorize: (request: RegisterRequest) => void): RegistersClient {
     return new RegistersClient(this.#service, this.#addressesOf, this.#self, authorize);
   }
 
-  /** Throws `RegisterError`. If the outcome is unknown, the error contains the tag for a retry. */
+  /** Writes a value. Throws `RegisterError`. If the outcome is unknown, the error contains the tag for a retry. */
   async write(key: string, value: string | Uint8Array, options: RegisterWriteOptions = {}): Promise<RegisterWritten> {
     checkArgument(VALUE, value, 'value');
     return this.#write(key, typeof value === 'string' ? utf8(value) : value, options);
@@ -139,7 +139,7 @@ export class RegistersClient {
     return this.#write(key, null, options);
   }
 
-  /** Throws `RegisterError`. */
+  /** Reads the value of a key. Throws `RegisterError`. */
   async read(key: string, options: RegisterReadOptions = {}): Promise<RegisterRead> {
     checkArgument(TEXT, key, 'key');
     checkArgument(READ_OPTIONS, options, 'options');
@@ -230,7 +230,10 @@ export class RegistersClient {
     return deepClone(await this.#requireService(retriedTag).ask(deepClone(request), signal));
   }
 
-  /** `retriedTag` is the tag of an earlier attempt, which may have taken effect. */
+  /**
+   * Returns the service, or throws `NotServed`. `retriedTag` is the tag of an earlier attempt, which may have taken
+   * effect.
+   */
   #requireService(retriedTag?: string): RegistersService {
     if (this.#service !== null) return this.#service;
     if (retriedTag === undefined) throw new RegisterError('NotServed', 'notApplied');
@@ -243,7 +246,9 @@ function checkArgument(expectedKind: Kind, value: unknown, name: string): void {
   if (problem !== null) throw invalidRequest(problem);
 }
 
-/** Throws `SiblingsOnly` for the level strong, which only untyped callers can pass. */
+/**
+ * Like `parseTerms`, for siblings. Throws `SiblingsOnly` for the `strong` level, which only untyped callers can pass.
+ */
 function parseSiblingTerms<RequestedLevel extends WeakerLevel>(
   options: RequestOptions,
   level: RequestedLevel | undefined,
@@ -253,7 +258,10 @@ function parseSiblingTerms<RequestedLevel extends WeakerLevel>(
   return { ...terms, level: terms.level as RequestedLevel, degradeTo: null };
 }
 
-/** Throws `InvalidRequest`, which only untyped callers can cause. */
+/**
+ * Converts the options to the request's terms: consistency level, fallback level, timeout and session token. Throws
+ * `InvalidRequest` for invalid options.
+ */
 function parseTerms({ level = DEFAULT_LEVEL, degradeTo, timeoutMs, token }: RegisterReadOptions): Terms {
   for (const each of [level, degradeTo ?? level]) {
     if (!LEVELS.includes(each))

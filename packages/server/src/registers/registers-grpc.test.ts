@@ -49,8 +49,8 @@ function call(
   });
 }
 
-async function expectFailure(asked: Promise<unknown>): Promise<{ status: number; failure: Failure | null }> {
-  const error = await asked.then(
+async function expectFailure(pendingCall: Promise<unknown>): Promise<{ status: number; failure: Failure | null }> {
+  const error = await pendingCall.then(
     () => null,
     (reason: unknown) => reason as { code: number; metadata: Metadata },
   );
@@ -91,14 +91,14 @@ test('writes, reads, lists and deletes at a level, and names the members that to
   expect((await call(1, 'Read', { key: 'name', terms })).value).toBeUndefined();
 });
 
-test('a session’s token works at every member', async () => {
+test('a session token is valid on every member', async () => {
   const level = 'CAUSAL';
-  const asked = await call(0, 'Write', {
+  const pendingCall = await call(0, 'Write', {
     key: 'question',
     value: Buffer.from('why'),
     terms: { level, token: Buffer.alloc(0) },
   });
-  const seen = await call(2, 'Read', { key: 'question', terms: { level, token: asked.served.token } });
+  const seen = await call(2, 'Read', { key: 'question', terms: { level, token: pendingCall.served.token } });
   expect(seen.value?.toString()).toBe('why');
   expect((await call(0, 'Read', { key: 'question' })).served.token).toBeUndefined();
 });

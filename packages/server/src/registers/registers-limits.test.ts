@@ -38,7 +38,7 @@ async function scrapeMetrics(member: Member): Promise<(name: string, labels?: Re
   };
 }
 
-/** Real files. `before` runs before each write or sync of the registers' files. */
+/** Returns the real file system with a hook: `before` runs before each write or sync of the registers' files. */
 function hookedFileSystem(before: () => Promise<void>): FileSystem {
   return {
     ...realFileSystem,
@@ -73,14 +73,14 @@ async function expectOnlyStoreWorks(member: Member): Promise<void> {
 }
 
 describe('a failure of the registers does not affect the replicated store', () => {
-  it('when their log cannot be opened', async () => {
+  it('the store works when the registers’ log cannot be opened', async () => {
     await mkdir(join(directory, 'm1'));
     await writeFile(join(directory, 'm1', 'registers'), 'not a directory');
     const member = await startRegistersMember(directory, await loopbackMembers(1), 'm1');
     await expectOnlyStoreWorks(member);
   });
 
-  it('when their disk fails; requests in flight then have an unknown outcome', async () => {
+  it('the store works when the registers’ disk fails, and requests in flight have an unknown outcome', async () => {
     let isGone = false;
     const fileSystem = hookedFileSystem(async () => {
       if (isGone) throw Object.assign(new Error('the disk is gone'), { code: 'EIO' });
@@ -137,10 +137,10 @@ it('metrics count requests by level, operation and outcome, and show missing mem
   for (let n = 0; n < 3; n++) await one.registers.write('k', `${n}`, { level: 'causal' });
   await two.registers.read('k', { level: 'strong' });
   await setLinks(one, 'block');
-  const cut = { level: 'strong', timeoutMs: 100 } as const;
-  await expect(one.registers.write('k', 'cut', cut)).rejects.toMatchObject({ code: 'NoMajority' });
+  const shortStrong = { level: 'strong', timeoutMs: 100 } as const;
+  await expect(one.registers.write('k', 'cut', shortStrong)).rejects.toMatchObject({ code: 'NoMajority' });
   await retryOn(
-    () => one.registers.read('k', { ...cut, degradeTo: 'weak' }),
+    () => one.registers.read('k', { ...shortStrong, degradeTo: 'weak' }),
     ({ code }) => code === 'NoMajority',
   );
 

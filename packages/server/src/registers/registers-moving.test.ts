@@ -67,8 +67,8 @@ it('registers follow the members of the cluster, and keep what was written at ev
   await three.membership.replace('m2', 'm5', LONG_TIMEOUT);
   await two.stopped;
 
-  const present = [three, four.member, five.member];
-  for (const member of present) {
+  const currentMembers = [three, four.member, five.member];
+  for (const member of currentMembers) {
     await waitForRegisterMembers(member, ['m3', 'm4', 'm5']);
     for (const key of LEVELS) {
       expect(await readStrong(member, key)).toBe(`by ${key}`);

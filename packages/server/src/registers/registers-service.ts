@@ -47,10 +47,10 @@ export interface ServiceOptions extends Omit<EngineOptions, 'network' | 'onAnswe
 export function findInitialMembers(member: RegistersHostingMember): readonly number[] | null {
   const { options } = member;
   const { configuration } = member.status();
-  const isFirst = (id: number): boolean =>
+  const isInitialMember = (id: number): boolean =>
     id < configuration.nextMember && (memberOf(configuration, id)?.directory ?? 0) === 0;
-  const known = [...configuration.members, ...options.members].map(({ id }) => id);
-  const first = [...new Set(known)].filter(isFirst);
+  const knownIds = [...configuration.members, ...options.members].map(({ id }) => id);
+  const first = [...new Set(knownIds)].filter(isInitialMember);
   return first.includes(options.self.id) ? first : null;
 }
 
@@ -65,7 +65,7 @@ export class RegistersService {
   #held = 0;
   #stopped = false;
   #engine: RegistersEngine | null = null;
-  /** Resolves when the engine is open. It is null while this member has no registers. */
+  /** Resolves when the engine is open. The field is null while this member has no registers. */
   #opening: Promise<RegistersEngine | null> | null = null;
   #failure: Error | null = null;
   #hasData = false;
@@ -88,7 +88,7 @@ export class RegistersService {
     { first, ...options }: ServiceOptions,
   ): Promise<RegistersService> {
     const service = new RegistersService(memberHost, options);
-    // The member may stop while the engine is opening, so wait for it before releasing it.
+    // The member may stop while the engine is opening, so wait until the engine is open before stopping it.
     memberHost.onClose(async () => {
       service.#stop();
       await (await service.#opening)?.stop();
@@ -99,7 +99,7 @@ export class RegistersService {
     return service;
   }
 
-  /** Opens the registers, once. */
+  /** Opens the registers, unless they are already open. */
   async #open(first: readonly number[]): Promise<void> {
     if (this.#opening !== null || this.#stopped) return;
     const { isFull: _, ...options } = this.#options;
@@ -133,12 +133,15 @@ export class RegistersService {
     return this.#opening !== null;
   }
 
-  /** Returns why the cluster must not shrink to these members yet, or null. */
+  /** Returns why the cluster must not shrink to these members yet, or null if it may. */
   whyRemovalMustWait(members: readonly number[]): string | null {
     return this.#follower.whyRemovalMustWait(members);
   }
 
-  /** Throws `RegisterError`. The engine enforces the time limit. A signal cancels what can still be cancelled. */
+  /**
+   * Executes a request, or throws `RegisterError`. The engine enforces the timeout. Cancellation through `signal` is
+   * best effort.
+   */
   async ask(request: RegisterRequest, signal: AbortSignal | undefined): Promise<SuccessOutcome> {
     const meter = this.metrics.begin(request);
     try {
@@ -207,7 +210,7 @@ export class RegistersService {
     return !this.#hasData;
   }
 
-  /** Returns null if the registers could not be opened. */
+  /** Returns the engine's status, or null if the registers are not open. */
   status(): HostStatus | null {
     return this.#engine?.status() ?? null;
   }
@@ -226,14 +229,14 @@ export class RegistersService {
   }
 
   /**
-   * Creates the error for a rejected request. Its outcome is unknown if `mayHaveApplied`, or if it retries an earlier
-   * write, about which the rejection says nothing.
+   * Creates the error for a rejected request. The outcome is unknown if `mayHaveApplied` is set, or if the request
+   * retries an earlier write, which may have taken effect.
    */
   #rejectionError(request: RegisterRequest, code: RegisterErrorCode, mayHaveApplied = false): RegisterError {
     const retriedTag = repeatedTag(request);
     const outcome = retriedTag !== null || (mayHaveApplied && isWrite(request)) ? 'unknown' : 'notApplied';
-    const why = this.#failure?.message ?? 'they were not opened';
-    const message = `The registers of this member have failed (${why}). Ask another member.`;
+    const cause = this.#failure?.message ?? 'they were not opened';
+    const message = `The registers of this member have failed (${cause}). Ask another member.`;
     const tag = retriedTag === null ? null : formatTag(retriedTag);
     return new RegisterError(code, outcome, { tag, ...(code === 'Failed' ? { message } : {}) });
   }

@@ -1,4 +1,4 @@
-/** Registers of three real members with real sockets and files. */
+/** Tests the registers on three members with real sockets and files. */
 
 import { text } from '@polder/core';
 import { temporaryDirectory } from '@polder/test-support/directories';
@@ -25,7 +25,7 @@ async function readValue(registers: RegistersClient, key: string): Promise<strin
 }
 
 describe('registers', () => {
-  it('serve every level, and name the members that took part', async () => {
+  it('serves every level, and names the members that took part', async () => {
     const [one, two] = await startRegistersCluster('tcp');
     await one.registers.write('name', 'taken', { level: 'strong' });
     const read = await two.registers.read('name', { level: 'strong' });
@@ -46,8 +46,8 @@ describe('registers', () => {
     expect(range).toMatchObject({ level: 'strong', entries: [{ key: 'at/strong' }], more: false });
 
     const session = await one.registers.write('question', 'why', { level: 'causal', token: new Uint8Array(0) });
-    const moved = session.token === null ? {} : { token: session.token };
-    const seen = await two.registers.read('question', { level: 'causal', ...moved });
+    const tokenOption = session.token === null ? {} : { token: session.token };
+    const seen = await two.registers.read('question', { level: 'causal', ...tokenOption });
     expect(seen.value && text(seen.value)).toBe('why');
 
     await one.registers.delete('name', { level: 'strong' });
@@ -55,7 +55,7 @@ describe('registers', () => {
     expect(await one.get('at/weak')).toBeNull();
   });
 
-  it('reject strong requests without a majority, serve weaker ones, and converge when the links are restored', async () => {
+  it('without a majority only weaker requests succeed, and members converge when the links are restored', async () => {
     const [one, two, three] = await startRegistersCluster('tcp');
     await one.registers.write('x', 'old', { level: 'strong' });
     await setLinks(one, 'block');
@@ -90,18 +90,18 @@ describe('registers', () => {
     expect(two.registers.status().vector).toEqual(one.registers.status().vector);
   });
 
-  it('keep acknowledged writes across a restart, independently of the replicated store', async () => {
+  it('acknowledged writes survive a restart, independently of the replicated store', async () => {
     const addresses = await loopbackMembers(3);
     const first = await startRegistersMember(directory, addresses, 'm1');
     await first.registers.write('kept', 'here');
     await first.close();
-    const again = await startRegistersMember(directory, addresses, 'm1');
-    expect(await readValue(again.registers, 'kept')).toBe('here');
-    await again.close();
-    await expect(again.registers.read('kept')).rejects.toMatchObject({ code: 'Stopped', outcome: 'notApplied' });
+    const restarted = await startRegistersMember(directory, addresses, 'm1');
+    expect(await readValue(restarted.registers, 'kept')).toBe('here');
+    await restarted.close();
+    await expect(restarted.registers.read('kept')).rejects.toMatchObject({ code: 'Stopped', outcome: 'notApplied' });
   });
 
-  it('are served as JSON, and hint at keys of the replicated store', async () => {
+  it('the JSON API serves registers, and says if a missing key is in the replicated store', async () => {
     const [one] = await startRegistersCluster('tcp', {
       registers: { buckets: [{ prefix: 'carts/', admits: 'siblings' }] },
     });
@@ -154,7 +154,7 @@ describe('registers', () => {
     expect(status).toMatchObject({ state: 'ready', records: expect.any(Number), vector: expect.any(Object) });
   });
 
-  it('accept only strong writes in buckets with that rule, at every member', async () => {
+  it('a `strong` bucket accepts only strong writes', async () => {
     const registers = { buckets: [{ prefix: 'locks/', admits: 'strong' }] } as const;
     const [one] = await startRegistersCluster('memory', { registers });
     await one.registers.write('locks/a', 'mine', { level: 'strong' });
@@ -173,7 +173,7 @@ describe('registers', () => {
     }
   });
 
-  it('start with initial values, and keep siblings in buckets with that rule', async () => {
+  it('initial values are readable, and a `siblings` bucket keeps concurrent values', async () => {
     const registers = { buckets: [{ prefix: 'carts/', admits: 'siblings' }], initial: { motd: 'hello' } } as const;
     const [one, two] = await startRegistersCluster('memory', { registers });
     expect(await readValue(two.registers, 'motd')).toBe('hello');
@@ -192,7 +192,7 @@ describe('registers', () => {
     await expect(strong).rejects.toMatchObject({ code: 'SiblingsOnly', outcome: 'notApplied' });
   });
 
-  it('work without sockets and files', async () => {
+  it('registers work without sockets and files', async () => {
     const [one, two] = await startRegistersCluster('memory');
     await one.registers.write('k', 'v', { level: 'strong' });
     expect(text((await two.registers.read('k', { level: 'strong' })).value ?? new Uint8Array(0))).toBe('v');
@@ -203,7 +203,7 @@ describe('registers', () => {
     await expect(malformed).rejects.toMatchObject({ code: 'InvalidRequest', outcome: 'notApplied' });
   });
 
-  it('leave the outcome unknown if a retried write is rejected', async () => {
+  it('the outcome stays unknown if a retried write is rejected', async () => {
     const [one] = await startRegistersCluster('memory');
     const tag = '1.0@2.7.1';
     const retry = (signal?: AbortSignal) =>
@@ -218,19 +218,19 @@ describe('registers', () => {
 
 /** Code that must not compile. Nothing here runs. */
 export async function misuse({ registers }: Member): Promise<void> {
-  // @ts-expect-error: there is nothing less than eventual to fall back to here
+  // @ts-expect-error: only a strong request can have a fallback level
   await registers.write('k', 'v', { level: 'eventual', degradeTo: 'weak' });
-  // @ts-expect-error: strong is not less
+  // @ts-expect-error: the fallback level must be weaker than strong
   await registers.write('k', 'v', { level: 'strong', degradeTo: 'strong' });
-  // @ts-expect-error: only strong writes are repeated under their tag
+  // @ts-expect-error: only strong writes can be retried with a tag
   await registers.write('k', 'v', { level: 'causal', tag: '1.0@1.1.1' });
-  // @ts-expect-error: nor do they settle for less then
+  // @ts-expect-error: a retry with a tag cannot have a fallback level
   await registers.write('k', 'v', { level: 'strong', degradeTo: 'causal', tag: '1.0@1.1.1' });
-  // @ts-expect-error: a read has no tag to repeat
+  // @ts-expect-error: a read takes no tag
   await registers.read('k', { level: 'strong', tag: '1.0@1.1.1' });
-  // @ts-expect-error: siblings have no newest value, which strong would promise
+  // @ts-expect-error: siblings cannot be read at the strong level
   await registers.siblings('k', { level: 'strong' });
-  // @ts-expect-error: a sibling is durable
+  // @ts-expect-error: siblings must be durable, which the weak level does not guarantee
   await registers.writeSibling('k', 'v', { level: 'weak' });
   const valid: RegisterWriteOptions = { level: 'strong', tag: '1.0@1.1.1' };
   await registers.write('k', 'v', valid);

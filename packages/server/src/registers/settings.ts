@@ -19,26 +19,26 @@ const ADMITS: readonly Bucket['admits'][] = ['any', 'strong', 'siblings'];
 
 /** Validates settings from files and untyped callers. Throws `InvalidRegisters`. */
 export function checkRegistersSettings(settings: RegistersSettings): void {
-  if (!isObject(settings)) throw invalid('registers must be an object, such as { "buckets": [] }');
+  if (!isObject(settings)) throw invalidSettingsError('registers must be an object, such as { "buckets": [] }');
   const { buckets = [], initial = {}, ...unknown } = settings;
   const [name] = Object.keys(unknown);
-  if (name !== undefined) throw invalid(`registers has no option ${name}: it has buckets and initial`);
+  if (name !== undefined) throw invalidSettingsError(`registers has no option ${name}: it has buckets and initial`);
   if (!Array.isArray(buckets) || !buckets.every(isBucket)) {
-    throw invalid('a bucket must be { "prefix": "locks/", "admits": "strong" }, or "siblings", or "any"');
+    throw invalidSettingsError('a bucket must be { "prefix": "locks/", "admits": "strong" }, or "siblings", or "any"');
   }
   const prefixes = buckets.map(({ prefix }) => prefix);
-  if (new Set(prefixes).size !== prefixes.length) throw invalid('two buckets have the same prefix');
+  if (new Set(prefixes).size !== prefixes.length) throw invalidSettingsError('two buckets have the same prefix');
   checkInitial(initial);
 }
 
 function checkInitial(initial: NonNullable<RegistersSettings['initial']>): void {
   if (!isObject(initial) || !Object.values(initial).every(isValue)) {
-    throw invalid('initial must be an object of strings, such as { "motd": "hello" }');
+    throw invalidSettingsError('initial must be an object of strings, such as { "motd": "hello" }');
   }
   const entries = Object.entries(initial);
   const size = entries.reduce((sum, [key, value]) => sum + utf8(key).length + toBytes(value).length, 0);
   if (entries.length > MAX_INITIAL_KEYS || size > MAX_INITIAL_BYTES) {
-    throw invalid(
+    throw invalidSettingsError(
       `initial may have at most ${MAX_INITIAL_KEYS} keys and ${MAX_INITIAL_BYTES} bytes. Write the rest after the start.`,
     );
   }
@@ -65,6 +65,6 @@ function isBucket(bucket: unknown): boolean {
   return typeof prefix === 'string' && ADMITS.some((known) => known === admits);
 }
 
-function invalid(message: string): PolderError {
+function invalidSettingsError(message: string): PolderError {
   return new PolderError('InvalidRegisters', message);
 }

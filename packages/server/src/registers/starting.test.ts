@@ -5,7 +5,7 @@ import { LocalNetwork } from '../host/local-network.ts';
 
 const members = ['a', 'b', 'c'].map((name, at) => ({ name, id: at + 1 }));
 const STRONG = { level: 'strong', timeoutMs: 60_000 } as const;
-const BRIEF = { level: 'strong', timeoutMs: 100 } as const;
+const SHORT_TIMEOUT = { level: 'strong', timeoutMs: 100 } as const;
 let network = new LocalNetwork();
 let running: Member[] = [];
 
@@ -33,19 +33,19 @@ describe('a member of a new cluster', () => {
         registers.read('read', STRONG),
         registers.range('range', STRONG),
       ]);
-      await expect(registers.read('k', BRIEF)).rejects.toMatchObject({ code: 'NotJoined', outcome: 'notApplied' });
+      await expect(registers.read('k', SHORT_TIMEOUT)).rejects.toMatchObject({ code: 'NotJoined', outcome: 'notApplied' });
       await Promise.all([start('b', { consensus }), start('c', { consensus })]);
       expect((await responses).map(({ level }) => level)).toEqual(Array.from({ length: 5 }, () => 'strong'));
     },
   );
 
-  it('degrades, cancels and stops the requests that it holds', async () => {
+  it('held requests can fall back to a weaker level, be cancelled, or fail on close', async () => {
     const member = await start('a');
     const { registers } = member;
     const controller = new AbortController();
-    const codeOf = (error: { code: string }) => error.code;
-    const cancelled = registers.write('k', 'v', { ...STRONG, signal: controller.signal }).catch(codeOf);
-    const stopped = registers.write('k', 'v', STRONG).catch(codeOf);
+    const getCode = (error: { code: string }) => error.code;
+    const cancelled = registers.write('k', 'v', { ...STRONG, signal: controller.signal }).catch(getCode);
+    const stopped = registers.write('k', 'v', STRONG).catch(getCode);
     const degraded = await registers.read('k', { level: 'strong', degradeTo: 'eventual', timeoutMs: 4_000 });
     expect(degraded).toMatchObject({ level: 'eventual', value: null });
     controller.abort();
@@ -68,14 +68,14 @@ it('a member that is being added holds requests until it has the registers', asy
   expect(await writing).toMatchObject({ level: 'strong' });
 });
 
-it('a LocalNetwork separates groups from the unnamed members, and heal() ends partitions and cuts', async () => {
+it('partition() isolates a group from all other members, and heal() undoes partitions and cuts', async () => {
   const [a, b, c] = await Promise.all([start('a'), start('b'), start('c')]);
   for (const { registers } of running) await registers.read('k', STRONG);
   network.partition(['a']);
-  await expect(a.registers.read('k', BRIEF)).rejects.toMatchObject({ code: 'NoMajority' });
+  await expect(a.registers.read('k', SHORT_TIMEOUT)).rejects.toMatchObject({ code: 'NoMajority' });
   await b.registers.write('k', 'v', STRONG);
   network.cut('c');
-  await expect(b.registers.read('k', BRIEF)).rejects.toMatchObject({ code: 'NoMajority' });
+  await expect(b.registers.read('k', SHORT_TIMEOUT)).rejects.toMatchObject({ code: 'NoMajority' });
   network.heal();
   for (const { registers } of [a, c]) expect((await registers.read('k', STRONG)).value).toEqual(Uint8Array.of(118));
 });

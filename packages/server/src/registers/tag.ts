@@ -8,9 +8,9 @@ export function formatTag({ time, member, incarnation, boot }: Tag): string {
   return `${time.physicalMs}.${time.logical}@${member}.${incarnation}.${boot}`;
 }
 
-/** Throws `InvalidRequest`. */
-export function parseTag(given: string): Tag {
-  const numbers = TAG_PATTERN.exec(given)?.slice(1).map(Number) ?? [];
+/** Parses the output of `formatTag`. Throws `InvalidRequest` if the string is malformed. */
+export function parseTag(text: string): Tag {
+  const numbers = TAG_PATTERN.exec(text)?.slice(1).map(Number) ?? [];
   const [physicalMs, logical, member, incarnation, boot] = numbers;
   if (
     physicalMs === undefined ||

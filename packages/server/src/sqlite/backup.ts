@@ -17,33 +17,36 @@ export async function writeBackup(
   { signal, timeoutMs }: JobOptions,
 ): Promise<void> {
   const target = resolve(file);
-  const endMs = performance.now() + timeoutMs;
-  assertVacant(target);
+  const deadlineMs = performance.now() + timeoutMs;
+  assertTargetIsFree(target);
   await machine.replica.verify(() => {
     if (signal?.aborted === true) throw abortError(signal, false);
-    if (performance.now() > endMs) throw asReadError(timeoutError());
+    if (performance.now() > deadlineMs) throw asReadError(timeoutError());
   });
-  const draft = `${target}.${randomBytes(4).toString('hex')}.part`;
+  const tempPath = `${target}.${randomBytes(4).toString('hex')}.part`;
   const subprocess = new Subprocess();
   try {
-    await writeFile(draft, '', { mode: 0o600, flag: 'wx' });
+    await writeFile(tempPath, '', { mode: 0o600, flag: 'wx' });
     await subprocess.run(
-      { type: 'backup', path: machine.path, target: draft },
-      { signal, timeoutMs: endMs - performance.now() },
+      { type: 'backup', path: machine.path, target: tempPath },
+      { signal, timeoutMs: deadlineMs - performance.now() },
     );
-    await syncFile(draft);
-    // Another backup may have taken the name meanwhile.
-    assertVacant(target);
-    renameSync(draft, target);
+    await syncFile(tempPath);
+    // Another backup may have created the target file meanwhile.
+    assertTargetIsFree(target);
+    renameSync(tempPath, target);
     await syncDirectory(dirname(target));
   } finally {
     await subprocess.close();
-    for (const suffix of ['', '-journal']) await rm(`${draft}${suffix}`, { force: true });
+    for (const suffix of ['', '-journal']) await rm(`${tempPath}${suffix}`, { force: true });
   }
 }
 
-/** SQLite would replay another database's WAL or journal into the backup. */
-function assertVacant(target: string): void {
+/**
+ * Throws `NotEmpty` if the target, or a WAL or journal next to it, exists. SQLite would replay a leftover WAL or
+ * journal into the backup.
+ */
+function assertTargetIsFree(target: string): void {
   for (const path of [target, `${target}-wal`, `${target}-journal`]) {
     if ((statSync(path, { throwIfNoEntry: false })?.size ?? 0) === 0) continue;
     const message = `The output file ${path} already exists. Remove it, or choose another name.`;

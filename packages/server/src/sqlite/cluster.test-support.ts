@@ -1,4 +1,4 @@
-/** Members of a replicated database in the test's process. */
+/** Test helpers that run the members of a replicated database in-process. */
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { waitFor } from '@polder/test-support/waiting';
@@ -39,9 +39,9 @@ export class SqliteCluster {
   async startAll(): Promise<[ReplicatedSqlite, ReplicatedSqlite, ReplicatedSqlite]> {
     const all = await Promise.all(NAMES.map((name) => this.start(name)));
     await Promise.all(all.map((db) => db.read(() => null)));
-    const leads = (db: ReplicatedSqlite): number => Number(db.status().role === 'leader');
-    await waitFor('a leader', () => all.some((db) => leads(db) === 1));
-    return all.toSorted((one, other) => leads(other) - leads(one)) as [
+    const leaderRank = (db: ReplicatedSqlite): number => Number(db.status().role === 'leader');
+    await waitFor('a leader', () => all.some((db) => leaderRank(db) === 1));
+    return all.toSorted((one, other) => leaderRank(other) - leaderRank(one)) as [
       ReplicatedSqlite,
       ReplicatedSqlite,
       ReplicatedSqlite,

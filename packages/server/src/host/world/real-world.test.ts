@@ -54,7 +54,7 @@ test('simultaneous events are handled in one tick, later ones in another', async
   await new Promise((resolve) => setImmediate(() => setImmediate(resolve)));
   disk.deliver(8, { type: 'done' });
   await waitForTick(sink);
-  await new Promise((resolve) => setImmediate(() => setImmediate(resolve))); // no turn without a cause
+  await new Promise((resolve) => setImmediate(() => setImmediate(resolve))); // no tick without an event
   expect(sink.events).toEqual(['frame 2 3 200', 'disk 7 done', 'proposal', 'turn', 'disk 8 done', 'turn']);
 });
 
@@ -86,7 +86,7 @@ test('the clock wakes once, and not before the latest requested time', async () 
     woken = resolve;
   });
   expect(clock.monotonicUs()).toBeGreaterThanOrEqual(start + 20_000);
-  clock.wakeAt(start + 1e15); // beyond what one timer can hold: must not fire at once
+  clock.wakeAt(start + 1e15); // exceeds the maximum timer delay, and must not fire immediately
   clock.wakeAt(clock.monotonicUs() + 1_000);
   await new Promise<void>((resolve) => {
     woken = resolve;

@@ -15,7 +15,7 @@ import {
 /** Node's maximum timer delay. */
 const MAX_TIMEOUT_MS = 2 ** 31 - 1;
 
-/** The driver as the world sees it. The methods before `turn` only queue events. */
+/** The driver as the world sees it. The `on…` methods only queue events. */
 export interface EventSink {
   onFrame(from: number, frame: Uint8Array, directory: number): void;
   onDisk(token: number, result: DiskResult): void;
@@ -47,7 +47,8 @@ export class RealClock implements Clock {
   wakeAt(monotonicUs: number): void {
     this.#deadlineUs = monotonicUs;
     if (monotonicUs === Number.POSITIVE_INFINITY) return this.#cancel();
-    // Keep a timer that fires earlier and check again then. So a deadline that only moves later needs no new timer.
+    // If the current timer fires earlier, keep it and recheck the deadline then. That way, postponing a deadline needs
+    // no new timer.
     if (this.#timer !== null && this.#timerUs <= monotonicUs) return;
     this.#cancel();
     this.#arm();
@@ -135,11 +136,11 @@ export class RealWorld implements World {
   }
 
   /** Queues an event for the driver and schedules a tick. Does nothing after `stop`. */
-  run(queue: (sink: EventSink) => void): void {
+  run(enqueue: (sink: EventSink) => void): void {
     if (this.#stopped) return;
     assert(this.#sink !== null, 'a driver is attached');
     try {
-      queue(this.#sink);
+      enqueue(this.#sink);
     } catch (error) {
       return this.#fail(error);
     }

@@ -12,27 +12,27 @@ const TIME_ARGUMENT_INDEX: Readonly<Record<string, number>> = {
   strftime: 1,
   timediff: 0,
 };
-const CURRENT = ['date', 'time', 'timestamp'];
+const CURRENT_TIME_SUFFIXES = ['date', 'time', 'timestamp'];
 
 /**
  * Makes the clock and randomness deterministic, because each member executes the SQL at a different time. Call the
  * returned function before each migration with its time and log index, from which the values are derived.
  */
 export function replaceClock(database: DatabaseSync): (atMs: number, entry: number) => void {
-  const real = openDatabase(':memory:');
+  const referenceDatabase = openDatabase(':memory:');
   let [now, seed, randomCount] = ['', 0, 0];
   const call = (name: string, ...values: unknown[]): string => {
     const placeholders = values.map(() => '?').join(', ');
-    return real.prepare(`select ${name}(${placeholders}) as value`).get(...(values as string[]))?.['value'] as string;
+    return referenceDatabase.prepare(`select ${name}(${placeholders}) as value`).get(...(values as string[]))?.['value'] as string;
   };
   const options = { varargs: true, deterministic: true };
-  for (const [name, before] of Object.entries(TIME_ARGUMENT_INDEX)) {
+  for (const [name, timeIndex] of Object.entries(TIME_ARGUMENT_INDEX)) {
     database.function(name, options, (...values: unknown[]) => {
-      const given = values.length > before ? values : [...values, 'now'];
-      return call(name, ...given.map((value) => (String(value).toLowerCase() === 'now' ? now : value)));
+      const args = values.length > timeIndex ? values : [...values, 'now'];
+      return call(name, ...args.map((value) => (String(value).toLowerCase() === 'now' ? now : value)));
     });
   }
-  for (const name of CURRENT) {
+  for (const name of CURRENT_TIME_SUFFIXES) {
     database.function(`current_${name}`, options, () => call(name === 'timestamp' ? 'datetime' : name, now));
   }
   const nextRandomBytes = (): Buffer => createHash('sha512').update(`${seed}/${randomCount++}`).digest();

@@ -1,6 +1,7 @@
 /**
- * Commit ed9b8186 wrote the fixture. In the cluster `diverged`, only member b has a row in `strays`, and the note "cherry" is
- * only in the logs. The members of `stopped` had stopped at an update of a key with `collate nocase`.
+ * The fixture was written by commit ed9b8186, and holds two clusters. In `diverged`, only member b has a row in the
+ * table `strays`, and the note "cherry" exists only in the logs. In `stopped`, the members had halted on an update of a
+ * primary key with `collate nocase`.
  */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -38,7 +39,7 @@ async function expectWorking(db: ReplicatedSqlite, nextId: number): Promise<void
   expect(await queryColumn(db, "select rowid from search('apple OR date')")).toEqual([1, nextId]);
 }
 
-it('a cluster serves reads until its last member is upgraded, then converts, and each member reports its differences', async () => {
+it('a cluster is read-only until its last member is upgraded, then converts and reports any differences', async () => {
   const cluster = new SqliteCluster({}, unpack('diverged'));
   const [a, b] = await Promise.all([cluster.start('a'), cluster.start('b')]);
   await a.migrate(SCHEMA);
@@ -49,15 +50,15 @@ it('a cluster serves reads until its last member is upgraded, then converts, and
   const all = [a, b, await cluster.start('c')];
   for (const db of all) db.events.on('diverged', ({ members }) => reported.push(...members));
   await expectWorking(a, 4);
-  const fileOf = (name: string, file: string): string => join(cluster.directoryOf(name), file);
-  await expect.poll(() => NAMES.every((name) => existsSync(fileOf(name, 'before-conversion.db')))).toBe(true);
+  const memberFile = (name: string, file: string): string => join(cluster.directoryOf(name), file);
+  await expect.poll(() => NAMES.every((name) => existsSync(memberFile(name, 'before-conversion.db')))).toBe(true);
   const strays = await Promise.all(all.map((db) => queryColumn(db, 'select text from strays')));
   expect(strays).toEqual([strays[0], strays[0], strays[0]]);
   expect(reported.toSorted()).toEqual(strays[0]?.length === 0 ? ['b'] : ['a', 'c']);
-  expect(readFileSync(fileOf(reported[0] ?? '', 'conversion-differences.json'), 'utf8')).toContain(
+  expect(readFileSync(memberFile(reported[0] ?? '', 'conversion-differences.json'), 'utf8')).toContain(
     "1, 'only at the leader'",
   );
-  expect(new DatabaseSync(fileOf('b', 'before-conversion.db')).prepare('select id from strays').all()).toEqual([
+  expect(new DatabaseSync(memberFile('b', 'before-conversion.db')).prepare('select id from strays').all()).toEqual([
     { id: 1 },
   ]);
 
@@ -75,12 +76,12 @@ it('a member that misses the conversion and fetches a copy keeps its old file', 
   for (let row = 0; row < 30; row++) await a.execute('insert into users values (?)', [`user ${row}`]);
   await Promise.all([a.snapshot(), c.snapshot()]);
 
-  // The conversion waits until all members run, so b returns with its earlier directory in order to miss it.
+  // The conversion waits until all members are running. To make b miss it, restart b from a pre-conversion directory.
   const dataDirectory = join(unpack('diverged'), 'b');
   const lagging = await cluster.start('b', { dataDirectory });
   expect(await queryColumn(lagging, "select count(*) from users where mail like 'user %'")).toEqual([30]);
-  const kept = new DatabaseSync(join(dataDirectory, 'before-conversion.db'));
-  expect(kept.prepare('select id from strays').all()).toEqual([{ id: 1 }]);
+  const oldDatabase = new DatabaseSync(join(dataDirectory, 'before-conversion.db'));
+  expect(oldDatabase.prepare('select id from strays').all()).toEqual([{ id: 1 }]);
 });
 
 it('a cluster that was halted by a log entry restarts and skips that entry', async () => {

@@ -1,6 +1,6 @@
 /**
- * Converts a database of rules version 0, or a backup of one, to the current format, and compares the two. It runs in
- * the child process.
+ * Converts a legacy database (state-machine version 0), or a backup of one, to the current format, and compares the
+ * result with the original. This module runs in the child process.
  */
 import type { DatabaseSync } from 'node:sqlite';
 import { openDatabase, quoteName } from '../sql/database.ts';
@@ -41,7 +41,10 @@ export interface Comparison {
   readonly differences: readonly TableDifference[] | null;
 }
 
-/** Calls `onPinned` once later changes of the converted database no longer affect the result. */
+/**
+ * Compares the old database with the converted one. Calls `onPinned` once it holds a read snapshot, after which the
+ * converted database may change.
+ */
 export function compareWithConverted(oldPath: string, convertedPath: string, onPinned: () => void): Comparison {
   const database = openDatabase(convertedPath, { readOnly: true });
   try {

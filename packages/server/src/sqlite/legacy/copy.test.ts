@@ -6,7 +6,7 @@ import { expect, it } from 'vitest';
 import { LEGACY_FILE, restoreCopy } from '../machine/copy.ts';
 import { LegacyDatabase } from './legacy-database.ts';
 
-/** What happens to the database before and while it is copied. */
+/** Operations that run on the database before and during the copy. */
 const STEP = fc.constantFrom('few rows', 'many rows', 'checkpoint', 'delete', 'vacuum', 'read');
 const CASES = fc.record({ before: fc.array(STEP, { maxLength: 8 }), during: fc.array(STEP, { maxLength: 12 }) });
 const DUMP = 'select count(*) as rows, total(id) as ids, total(length(text)) as bytes from texts';

@@ -1,10 +1,10 @@
 /**
- * Copies a database of version 0 while it is used. The copy consists of the database file and the valid part of its write-ahead log
+ * Copies a legacy database while it is in use. The copy consists of the database file and the valid part of its write-ahead log
  * at one moment. SQLite changes neither as long as a read transaction of that moment is open:
  *
  * - A checkpoint writes only pages to the file that are in the copied part of the log, which replaces them.
  * - If the log was in the file completely, SQLite may restart the log, but does not change the file. The copied part
- *   of the log is then invalid, so the copy ends by saying so.
+ *   of the log is then invalid, which the last piece reports.
  */
 
 import { fstatSync, readSync } from 'node:fs';
@@ -44,7 +44,7 @@ export function* streamCopy({ database, log }: DatabaseFiles, end: () => void): 
   }
 }
 
-/** Returns the size of the WAL's current generation. Frames after that are left over from earlier ones. */
+/** Returns the size of the WAL's current generation. Any frames beyond it are left over from earlier generations. */
 function findValidWalBytes(log: number, salts: Buffer): number {
   const { size } = fstatSync(log);
   if (size < WAL_HEADER_BYTES) return 0;

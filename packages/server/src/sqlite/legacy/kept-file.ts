@@ -1,20 +1,23 @@
-/** A member's database of version 0 outlives the conversion, because it may have rows that the converted one lacks. */
+/**
+ * A member keeps its legacy database file after the conversion, because it may have rows that the converted database
+ * lacks.
+ */
 import { renameSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { syncDirectorySync } from '../../storage/disk/sync-directory.ts';
 
-/** Returns the path in the data directory for the database at `legacyPath`, which is in a store's directory. */
+/** Returns where the legacy database is kept after the conversion: in the data directory, one level above its store. */
 export function preConversionPath(legacyPath: string): string {
   return join(dirname(dirname(legacyPath)), 'before-conversion.db');
 }
 
-/** Moves the closed database out of its store, durably. With `discards`, it is deleted instead. */
+/** Durably moves the closed database out of its store directory, or deletes it if the option says so. */
 export function moveOutOfStore(legacyPath: string, { discards = false } = {}): void {
-  const kept = preConversionPath(legacyPath);
+  const keptPath = preConversionPath(legacyPath);
   // The WAL remains if another connection has the database open.
-  for (const suffix of ['-wal', '']) moveIfPresent(`${legacyPath}${suffix}`, discards ? null : `${kept}${suffix}`);
+  for (const suffix of ['-wal', '']) moveIfPresent(`${legacyPath}${suffix}`, discards ? null : `${keptPath}${suffix}`);
   rmSync(`${legacyPath}-shm`, { force: true });
-  for (const directory of [dirname(kept), dirname(legacyPath)]) syncDirectorySync(directory);
+  for (const directory of [dirname(keptPath), dirname(legacyPath)]) syncDirectorySync(directory);
 }
 
 function moveIfPresent(from: string, to: string | null): void {

@@ -1,7 +1,7 @@
 /**
- * A database under version 0 of the rules, which replicated changesets and ran each migration at every member. It replays
- * such entries and serves reads until it is converted. Its triggers are rows of `polder_triggers`, because applying a
- * changeset must not fire them.
+ * A legacy database (state-machine version 0). That version replicated changesets and ran each migration on every
+ * member. This class replays such log entries and serves reads until the database is converted. Triggers are stored as
+ * rows of `polder_triggers`, because applying a changeset must not fire them.
  */
 import { closeSync, fsync, openSync } from 'node:fs';
 import type { DatabaseSync } from 'node:sqlite';
@@ -20,7 +20,10 @@ const SETUP = `
   create table if not exists polder_parts (part integer primary key, batch integer not null, bytes blob not null);
   create table if not exists polder_triggers (name text not null primary key, sql text not null) without rowid;
   create table if not exists polder_migrations (digest blob not null primary key, entry integer not null) without rowid;`;
-/** Finds what made version 0 reject a migration: a deferred foreign key, or a table without a primary key. */
+/**
+ * Finds the schema features for which version 0 rejected a migration: a deferred foreign key, or a table without a
+ * primary key.
+ */
 const UNSUPPORTED_SCHEMA = `select 1 from sqlite_schema where sql like '%initially%deferred%' union all
   select 1 from pragma_table_list as t where schema = 'main' and type = 'table' and name not like 'sqlite\\_%' escape '\\'
   and not exists (select 1 from pragma_table_info(t.name) where pk > 0)`;
@@ -28,16 +31,16 @@ const MIGRATE = 1;
 
 export class LegacyDatabase {
   readonly path: string;
-  /** The record of the last commit before this start. */
+  /** The driver's record, as passed to the last `commit` before this startup. */
   readonly record: Uint8Array | null = null;
   readonly #database: DatabaseSync;
   readonly #reader: Reader;
   /** Closing these descriptors would drop SQLite's locks, so they stay open as long as the database. */
   readonly #files: DatabaseFiles;
   readonly #setClock: ReturnType<typeof replaceClock>;
-  /** The dedup table of calls. Members of version 0 need it in a copy. */
+  /** The dedup table of calls. It is maintained because members that still run version 0 expect it in a snapshot. */
   readonly #calls = new SessionTable();
-  /** The last entry that changed the data. */
+  /** The index of the last log entry that changed the data. */
   #base = 0;
   /** The commands of the open transaction, which must be replayed if a migration rolls it back. */
   #uncommitted: (readonly [command: Uint8Array, index: number])[] = [];
@@ -60,7 +63,7 @@ export class LegacyDatabase {
     this.record = state['record'] as Uint8Array;
   }
 
-  /** Throws `StateDiverged`. */
+  /** The connection for reads. Throws `StateDiverged` if this database differs from the leader's. */
   get reader(): Reader {
     if (!this.hasDiverged) return this.#reader;
     const what = "This member's database differs from the leader's, through a fault of the previous release";
@@ -73,7 +76,10 @@ export class LegacyDatabase {
     return name === digestToName(digest) && find.get(Buffer.from(digest, 'hex')) !== undefined ? digest : null;
   }
 
-  /** Returns whether the command had an effect. A command that would have stopped a member of version 0 has none. */
+  /**
+   * Applies a command and returns whether it had an effect. A command that would have halted a version 0 member is
+   * skipped.
+   */
   apply(command: Uint8Array, index: number): boolean {
     this.#begin();
     const reader = new ByteReader(command);
@@ -110,8 +116,8 @@ export class LegacyDatabase {
   #applyBatch(reader: ByteReader, index: number): boolean {
     const [base, changeset] = [reader.varint(), reader.bytes()];
     this.hasDiverged ||= base > this.#base;
-    const applies = (): boolean => changeset.length === 0 || this.#database.applyChangeset(changeset);
-    if (base !== this.#base || !this.#attempt(applies)) return false;
+    const applyChangeset = (): boolean => changeset.length === 0 || this.#database.applyChangeset(changeset);
+    if (base !== this.#base || !this.#attempt(applyChangeset)) return false;
     const counterCount = reader.varint();
     for (let at = 0; at < counterCount; at++) {
       const [table, counter] = [reader.string(), reader.varint()];

@@ -1,4 +1,4 @@
-/** Compares a member's database of version 0 with the converted one, and moves it out of the store. */
+/** Compares a member's legacy database with the converted one, and moves it out of the store. */
 import { writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { PolderError } from '@polder/core';

@@ -1,4 +1,4 @@
-/** Applies batches to the replica, each sequence number once. SPEC.md has the invariants. */
+/** Applies batches to the replica, at most one per sequence number. SPEC.md lists the invariants. */
 import { join } from 'node:path';
 import { ByteReader, type SessionTable } from '@polder/core';
 import { applyPatch } from '../pages/patch.ts';
@@ -31,7 +31,7 @@ export class Batches {
   /** The dedup table: the calls that have an outcome. */
   readonly calls: SessionTable;
 
-  /** Throws `CorruptStore`. */
+  /** Throws `CorruptStore` if the replica's checksum differs from the stored one. */
   constructor(
     directory: string,
     replica: Replica,
@@ -74,13 +74,15 @@ export class Batches {
   }
 
   /**
-   * Returns the batch if this part completes it, and otherwise whether the part was accepted. Throws `CorruptStore`.
+   * Applies one part of a batch. Returns the batch if this part completes it, and otherwise whether the part was
+   * accepted. Throws `CorruptStore`.
    */
   apply(command: Uint8Array): AppliedBatch | boolean {
     const part = decodePart(command);
     const batch = this.#findOrStartBatch(part);
     if (batch === null) return false;
-    // Patches are valid only against exactly the writer's pages. A diverged database could even have another page size.
+    // Patches are valid only against exactly the pages that the writer had. A diverged database could even have a
+    // different page size.
     if (part.checksumBefore !== this.#checksum) this.#replica.fail("its checksum differs from the cluster's");
     this.#stage(batch, part);
     if (part.end !== null) return this.#finish(batch, part.end);

@@ -2,10 +2,10 @@
 import { ByteReader, ByteWriter, PolderError } from '@polder/core';
 import { type CallId, readCallId, writeCallId } from '../write/call.ts';
 
-/** The first rules version that replicates pages. Version 0 replicated changesets. */
+/** The first state-machine version that replicates pages. Version 0 replicated changesets. */
 export const PAGES_VERSION = 1;
 
-/** The first byte of a command. 1 and 2 belong to version 0. */
+/** Command types, stored in the first byte. Types 1 and 2 were used by version 0. */
 const BEGIN = 0;
 const PART = 3;
 
@@ -68,7 +68,7 @@ export function encodePart({ sequence, batchId, index, checksumBefore, patches, 
   return writer.finish();
 }
 
-/** The part shares the command's memory. Throws `MalformedBytes`. */
+/** Decodes a part without copying: it shares the command's memory. Throws `MalformedBytes`. */
 export function decodePart(command: Uint8Array): Part {
   const reader = new ByteReader(command, 'shared');
   reader.u8();

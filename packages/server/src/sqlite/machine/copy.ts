@@ -10,10 +10,13 @@ import { spoolName } from './spool.ts';
 import { decodeState, writeState } from './state-file.ts';
 
 export const REPLICA_FILE = 'replica.sqlite';
-/** The database of version 0, until it is converted. */
+/** The legacy database (state-machine version 0), which exists until it is converted. */
 export const LEGACY_FILE = 'database.sqlite';
 
-/** The piece types. Version 0 knows the first four. The state is sent before the spool. */
+/**
+ * The piece types. Version 0 understands only the first four. The state piece is sent before the spool, the file that
+ * holds the parts of an unfinished batch.
+ */
 export const PIECE = {
   legacyDatabase: 0,
   legacyWal: 1,
