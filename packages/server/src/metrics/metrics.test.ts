@@ -74,7 +74,7 @@ const sumSamples = (name: string, labels: Readonly<Record<string, string>> = {})
     .reduce((sum, { value }) => sum + value, 0);
 
 describe('the metrics that etcd’s dashboard and alerts use, after a light load', () => {
-  it.each(DASHBOARD.concat(LEGACY))('$name is a $type, and goes $moves', ({ name, type, moves, labels }: Series) => {
+  it.each(DASHBOARD.concat(LEGACY))('$name is a $type, trend: $moves', ({ name, type, moves, labels }: Series) => {
     const found = getMetric(name);
     expect(found.type).toBe(type);
     expect(found.help).not.toBe('');

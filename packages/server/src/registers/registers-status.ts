@@ -15,9 +15,13 @@ export interface RegistersStatus {
   readonly hintBacklog: number;
   /** Number of versions that wait for their causal dependencies. */
   readonly uncovered: number;
+  /** Number of requests in flight. */
   readonly underway: number;
+  /** Number of versions that arrived after a newer version of the same key. */
   readonly superseded: number;
+  /** Number of tombstones that were garbage-collected. */
   readonly collected: number;
+  /** This member has seen every write older than this. It is null if no such bound is known. */
   readonly stalenessMs: number | null;
   readonly malformedFrames: number;
   /** Size of the registers' log on disk. */

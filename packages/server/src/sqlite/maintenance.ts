@@ -1,4 +1,7 @@
-/** The background work of a member: checkpoints, the scrub, and the upgrade from version 0. */
+/**
+ * The background work of a member: checkpoints, scrubbing (a periodic checksum scan), and the upgrade from the legacy
+ * format.
+ */
 import { encodeRaise } from '@polder/core';
 import { retireLegacyDatabase } from './legacy/retire.ts';
 import { PAGES_VERSION } from './machine/commands.ts';
@@ -27,7 +30,7 @@ export class Maintenance {
   readonly #retryAtMs = new Map<Task, number>();
   #scrubbedSlices = 0;
 
-  /** `subprocess` also runs the queries, so that a checkpoint finds a gap between two of them. */
+  /** `subprocess` also runs the queries, so a checkpoint runs between two queries and is not blocked by one. */
   constructor(member: SqliteMember, writes: WriteRouter, subprocess: Subprocess) {
     this.#member = member;
     this.#writes = writes;
@@ -71,7 +74,10 @@ export class Maintenance {
     this.#start('verification', () => machine.replica.verify(() => closed.throwIfAborted()));
   }
 
-  /** Finds damage in pages that no batch changes. Reads through SQLite verify no checksums. */
+  /**
+   * Verifies the next slice of pages. This finds corruption in pages that no batch changes, because reads through
+   * SQLite do not verify checksums.
+   */
   #scrub(machine: SqliteMachine): void {
     if (!machine.mayApply) return;
     const { replica, shadow } = machine;
@@ -93,7 +99,7 @@ export class Maintenance {
     await replica.checkpoint(() => this.#subprocess.run(job, { timeoutMs: LONG_TIMEOUT_MS }).catch(() => undefined));
   }
 
-  /** Keeps a follower's shadow close to its replica, so that it can take over quickly. */
+  /** Keeps a follower's shadow close to its replica, so that the follower can quickly take over as the writer. */
   async #updateShadow({ shadow }: SqliteMachine): Promise<void> {
     if (shadow.isFarBehind) await this.#writes.lock.holdLocally(async () => void (await shadow.catchUp()));
   }
@@ -103,8 +109,8 @@ export class Maintenance {
     const { host } = member;
     if (!member.isLeader || !host.catchUp.isDone) return;
     if (host.machine.rules.agreed < PAGES_VERSION) {
-      // Core raises the version only when every member supports it. An empty database must not wait for that, because
-      // four of five members may bootstrap a cluster.
+      // Core raises the version only when every member supports it. An empty database must not wait for that, because a
+      // cluster may be bootstrapped before all its members have started.
       if (
         machine.legacy !== null ||
         !host.reachable().every(({ id }) => (host.admission.supportOf(id) ?? -1) >= PAGES_VERSION)
@@ -119,7 +125,7 @@ export class Maintenance {
     }
   }
 
-  /** The member's signal `closed` must have aborted. */
+  /** Stops the background work. The member's `closed` signal must already be aborted. */
   async close(): Promise<void> {
     clearInterval(this.#timer);
     await this.#subprocess.close();

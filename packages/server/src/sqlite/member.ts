@@ -13,7 +13,7 @@ export type Hosted = HostedOnDisk<Uint8Array, boolean, null>;
 
 const POLL_MS = 10;
 const RETRY_MS = 100;
-/** The errors of a read that reached no leader, or must wait for a repair. */
+/** Error codes of a read that could not reach a leader or must wait for a repair. */
 const TRANSIENT_CODES = new Set(['NoLeader', 'NotApplied', 'Unknown', 'CorruptStore']);
 
 export class SqliteMember {
@@ -50,8 +50,8 @@ export class SqliteMember {
   }
 
   /**
-   * The state machine, or null while the database is corrupt or under repair, and after closing. A copy from the leader
-   * replaces it with a new instance.
+   * The state machine, or null while the database is corrupt or under repair, and after closing. Installing a snapshot
+   * from the leader replaces it with a new instance.
    */
   get machine(): SqliteMachine | null {
     if (this.closed.aborted || this.host.status().isRepairing) return null;
@@ -59,7 +59,7 @@ export class SqliteMember {
     return machine.isUsable ? machine : null;
   }
 
-  /** The state machine if batches can be made on it, otherwise null. */
+  /** The state machine if it is ready to create batches, otherwise null. */
   get writableMachine(): SqliteMachine | null {
     const { machine } = this;
     const usesPages = this.host.machine.rules.agreed >= PAGES_VERSION;
@@ -94,7 +94,7 @@ export class SqliteMember {
     }
   }
 
-  /** Resolves with the first truthy result of `find`. Throws the signal's reason. */
+  /** Polls `find`, and resolves with its first result other than null or false. Throws the signal's reason on abort. */
   async until<Value>(find: () => Value | null | false, signal: AbortSignal): Promise<Value> {
     for (;;) {
       signal.throwIfAborted();

@@ -11,7 +11,7 @@ import { SqliteMachine } from './machine/machine.ts';
 const SCHEMA = `create table accounts (note text); insert into accounts values ('balance=1000'); create table others (n); ${numbersCte(5)} insert into others select i from n`;
 const NOTES = 'select note from accounts';
 
-/** Runs in another process, because closing the file here would drop the member's POSIX locks. */
+/** Corrupts the file from another process, because closing it in this one would drop the member's POSIX locks. */
 function flipBit(path: string): void {
   const program = `const fs = require('node:fs'); const at = fs.readFileSync(process.argv[1]).lastIndexOf('balance=1000');
     if (at < 0) process.exit(1); fs.writeSync(fs.openSync(process.argv[1], 'r+'), '9', at + 8)`;
@@ -33,7 +33,7 @@ async function startWithData() {
   return { cluster, all, isSetAside };
 }
 
-describe('a stopped member fetches the database again', () => {
+describe('a member whose data was damaged while it was stopped fetches the database again', () => {
   it.each<[string, (path: string) => void]>([
     ['after a flipped bit', flipBit],
     ['after a write by another program', editWithSqlite],
@@ -57,7 +57,7 @@ describe('a stopped member fetches the database again', () => {
 it.each([
   ['leader', 0],
   ['follower', 1],
-] as const)('a running %s finds a flipped bit in a page that nobody writes, and is repaired', async (_, at) => {
+] as const)('a running %s detects a flipped bit in a page that is never written, and is repaired', async (_, at) => {
   const { all, isSetAside } = await startWithData();
   flipBit(`${all[at].file}-wal`);
   await expect.poll(() => isSetAside(all[at])).toBe(true);
@@ -65,7 +65,7 @@ it.each([
   for (const db of all) expect(await queryColumn(db, NOTES)).toEqual(['balance=1000']);
 });
 
-it('an error in the table of migrations fails the call, and not its member', async () => {
+it('an error in the migrations table fails the call, but does not stop the member', async () => {
   const db = await startAlone();
   await db.migrate(SCHEMA);
   const find = vi

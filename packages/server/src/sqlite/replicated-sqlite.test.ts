@@ -15,7 +15,7 @@ function book(sql: Sql, customer: string): number {
 }
 
 describe('a cluster', () => {
-  it('runs the transactions of all members one after another, and ends with equal files', async () => {
+  it('a cluster serializes the transactions of all members, and ends with identical files', async () => {
     const all = await new SqliteCluster().startAll();
     const books = all.map((db) => db.transaction('book', book));
     await Promise.all(all.map((db) => db.migrate(SEATS)));
@@ -28,7 +28,7 @@ describe('a cluster', () => {
     expect(new Set(files.map((file) => readFileSync(file, 'base64'))).size).toBe(1);
   });
 
-  it('executes each call once, also if its leader disappears meanwhile', async () => {
+  it('each call executes exactly once, even if the leader is partitioned meanwhile', async () => {
     const cluster = new SqliteCluster();
     const [leader, ...others] = await cluster.startAll();
     await leader.migrate('create table done (call integer)');
@@ -43,7 +43,7 @@ describe('a cluster', () => {
     expect((await others[0].execute('select count(*), count(distinct call) from done')).rows).toEqual([[300, 300]]);
   });
 
-  it('sends a snapshot to a member that was offline, while large transactions continue', async () => {
+  it('a member that was offline receives a snapshot while large transactions continue', async () => {
     const cluster = new SqliteCluster(SHORT_LOG);
     const [leader, , offline] = await cluster.startAll();
     await leader.migrate('create table blobs (id integer primary key, bytes blob not null)');
@@ -60,7 +60,7 @@ describe('a cluster', () => {
     expect(await queryColumn(restarted, 'pragma quick_check')).toEqual(['ok']);
   });
 
-  it('is bootstrapped by four of five members, and its first call and read wait for a leader', async () => {
+  it('four of five members can bootstrap a cluster, and the first call and read wait for a leader', async () => {
     const cluster = new SqliteCluster();
     const members = ['a', 'b', 'c', 'd', 'e'].map((name, at) => ({ name, id: at + 1 }));
     const first = await cluster.start('a', { members });
@@ -103,7 +103,7 @@ describe('during a deployment', () => {
 });
 
 describe('reads', () => {
-  it('see a new column in a statement that was prepared before', async () => {
+  it('a read sees a new column through a previously prepared statement', async () => {
     const db = await startAlone();
     await db.migrate('create table notes (id); insert into notes values (1)');
     const all = (sql: Sql) => sql.prepare('select * from notes').all();
@@ -112,7 +112,7 @@ describe('reads', () => {
     expect(await db.read(all)).toEqual([{ id: 1, text: 'x' }]);
   });
 
-  it('keep the values that they were called with', async () => {
+  it('a read is not affected if the caller later changes its array of values', async () => {
     const db = await startAlone();
     const values = [1];
     const both = Promise.all([db.execute('select ?', values), db.query('select ? as n', values)]);
@@ -120,7 +120,7 @@ describe('reads', () => {
     expect(await both).toMatchObject([{ rows: [[1]] }, [{ n: 1 }]]);
   });
 
-  it('stay current after a read has abandoned or returned an iterator', async () => {
+  it('reads stay current after an earlier read has abandoned or returned an iterator', async () => {
     const db = await startAlone();
     await db.migrate(SEATS);
     const rows = await db.read((sql) => {
@@ -138,7 +138,7 @@ describe('reads', () => {
     'pragma user_version = 1',
     "attach ':memory:' as other",
     "vacuum into 'x'",
-  ])('reject %s', async (text) => {
+  ])('a read rejects %s', async (text) => {
     const db = await startAlone();
     await expect(db.read((sql) => sql.prepare(text).run())).rejects.toMatchObject({ code: 'StatementRefused' });
     await expect(db.query(text)).rejects.toMatchObject({ code: 'StatementRefused' });
@@ -146,13 +146,13 @@ describe('reads', () => {
 });
 
 describe('queries', () => {
-  it("are answered one after another, and keep SQLite's error codes", async () => {
+  it("consecutive queries succeed, and errors keep SQLite’s codes", async () => {
     const db = await startAlone();
     for (const n of [1, 2, 3]) expect(await db.query('select ? as n', [n])).toEqual([{ n }]);
     await expect(db.query('select * from nowhere')).rejects.toMatchObject({ code: 'ERR_SQLITE_ERROR', errcode: 1 });
   });
 
-  it('are interrupted by their timeout, their signal, and the closing of their member', async () => {
+  it('a query is interrupted by its timeout, by its signal, and when the member closes', async () => {
     const db = await startAlone();
     await expect(db.query(ENDLESS, [], { timeoutMs: 500 })).rejects.toMatchObject({ code: 'Timeout' });
     await expect(db.query(ENDLESS, [], { signal: AbortSignal.timeout(500) })).rejects.toMatchObject({
@@ -182,7 +182,7 @@ it('another program can read the file and checkpoint it, but not write it', asyn
   expect(await queryColumn(db, 'select count(*) from seats')).toEqual([48]);
 });
 
-it('a database is made durable on demand', async () => {
+it('snapshot() makes the database durable on demand', async () => {
   const db = await startAlone();
   await db.migrate(SEATS);
   await db.execute('delete from seats');

@@ -40,14 +40,17 @@ export type SqliteOptions = Omit<
 export interface Transaction<Args extends unknown[], Result> {
   /** Resolves once the transaction is durable on a majority and visible at this member. */
   (...args: Args): Promise<Result>;
-  /** The same transaction with a timeout or a signal. These stop the waiting, but the transaction may still commit. */
+  /**
+   * Returns the same transaction with a timeout or a signal. Either one ends the wait, but the transaction may still
+   * commit.
+   */
   within(options: CallOptions): (...args: Args) => Promise<Result>;
 }
 
 export interface TransactionOptions {
   /**
-   * The leader runs a call only if it has the same version. Default: the function's source text, which does not cover
-   * the functions that it calls.
+   * The leader runs a call only if its definition has the same version. Default: the function's source text, which does
+   * not cover the functions that it calls.
    */
   readonly version?: string;
 }
@@ -83,7 +86,7 @@ export class ReplicatedSqlite extends HostedMember {
   readonly #writes: WriteRouter;
   readonly #maintenance: Maintenance;
   readonly #queries = new Subprocess(SUBPROCESS_IDLE_MS);
-  /** Migrations and backups, whose child processes must be gone before the directory is released. */
+  /** Running migrations and backups, whose child processes must exit before the directory is released. */
   readonly #longOperations = new Set<Promise<unknown>>();
 
   constructor(hosted: Hosted, listener: MachineListener) {
@@ -103,7 +106,9 @@ export class ReplicatedSqlite extends HostedMember {
     });
   }
 
-  /** The path of this member's database, which other programs may read. It changes when the member fetches a copy. */
+  /**
+   * The path of this member's database, which other programs may read. It changes when the member installs a snapshot.
+   */
   get file(): string {
     return this.#member.publish().path;
   }
@@ -129,9 +134,10 @@ export class ReplicatedSqlite extends HostedMember {
 
   /**
    * Defines a named transaction. Its arguments are sent to the leader, which calls `run`; if the leader lacks this
-   * version, this member does. `run` may use the clock and randomness, because only its effect is replicated. It may be
-   * retried before it takes effect, so it must have no side effects outside the database. It may be asynchronous if it
-   * awaits only its own statements. If it throws, the transaction is rolled back and the caller gets the error.
+   * version, this member calls `run` instead. `run` may use the clock and randomness, because only its effect is
+   * replicated. It may be retried before it takes effect, so it must have no side effects outside the database. It may
+   * be asynchronous if it awaits only its own statements. If it throws, the transaction is rolled back and the caller
+   * gets the error.
    */
   transaction<Args extends unknown[], Result>(
     name: string,
@@ -155,7 +161,10 @@ export class ReplicatedSqlite extends HostedMember {
     return Object.assign(within({}), { within });
   }
 
-  /** Runs one statement, as a database driver does: a `select` as a read, and any other as a transaction of its own. */
+  /**
+   * Runs one statement, as a database driver does: a `select` as a read, and any other statement as a separate
+   * transaction.
+   */
   async execute(
     text: string,
     values: readonly SQLInputValue[] = [],
@@ -223,7 +232,7 @@ export class ReplicatedSqlite extends HostedMember {
   ): Promise<Result> {
     checkArgument(FUNCTION, query, 'query');
     checkArgument(READ_OPTIONS, options, 'options');
-    const answer = await this.#whenReadable(
+    const outcome = await this.#whenReadable(
       (machine) =>
         runQuery(
           () => null,
@@ -231,9 +240,9 @@ export class ReplicatedSqlite extends HostedMember {
         ),
       options,
     );
-    if (answer.type === 'answer') return answer.value as Result;
-    this.#maintenance.onReadError(answer.error);
-    throw answer.error;
+    if (outcome.type === 'answer') return outcome.value as Result;
+    this.#maintenance.onReadError(outcome.error);
+    throw outcome.error;
   }
 
   /**
@@ -252,8 +261,8 @@ export class ReplicatedSqlite extends HostedMember {
     checkStandalone(text);
     const { readBigInts = false, signal, timeoutMs = QUERY_TIMEOUT_MS } = options;
     const statement = { text, values: copyValues(values), readBigInts };
-    return this.#inSubprocess({ ...options, timeoutMs }, ({ path }, leftMs) =>
-      this.#queries.run({ type: 'query', path, ...statement }, { signal, timeoutMs: leftMs }),
+    return this.#inSubprocess({ ...options, timeoutMs }, ({ path }, remainingMs) =>
+      this.#queries.run({ type: 'query', path, ...statement }, { signal, timeoutMs: remainingMs }),
     );
   }
 
@@ -266,29 +275,32 @@ export class ReplicatedSqlite extends HostedMember {
     checkArgument(READ_OPTIONS, options, 'options');
     const { timeoutMs = BACKUP_TIMEOUT_MS } = options;
     const signal = AbortSignal.any([this.#member.closed, ...(options.signal === undefined ? [] : [options.signal])]);
-    await this.#inSubprocess({ ...options, timeoutMs }, (machine, leftMs) =>
-      this.#track(writeBackup(machine, file, { signal, timeoutMs: leftMs })),
+    await this.#inSubprocess({ ...options, timeoutMs }, (machine, remainingMs) =>
+      this.#track(writeBackup(machine, file, { signal, timeoutMs: remainingMs })),
     );
   }
 
-  /** Retries if a copy from the leader, or the conversion, has removed the file meanwhile. */
+  /**
+   * Runs `read` against the database file. Retries if a snapshot from the leader, or the conversion, has removed the
+   * file meanwhile.
+   */
   async #inSubprocess<Value>(
     options: SqliteReadOptions & { timeoutMs: number },
-    read: (machine: SqliteMachine, leftMs: number) => Promise<Value>,
+    read: (machine: SqliteMachine, remainingMs: number) => Promise<Value>,
   ): Promise<Value> {
-    const endMs = performance.now() + options.timeoutMs;
+    const deadlineMs = performance.now() + options.timeoutMs;
     for (;;) {
       const machine = await this.#whenReadable((current) => current, {
         ...options,
-        timeoutMs: endMs - performance.now(),
+        timeoutMs: deadlineMs - performance.now(),
       });
       const { path } = machine;
       try {
-        return await read(machine, endMs - performance.now());
+        return await read(machine, deadlineMs - performance.now());
       } catch (error) {
         this.#maintenance.onReadError(error);
         const isMoved = this.#member.machine !== null && this.#member.machine.path !== path;
-        if (!isMoved || performance.now() >= endMs) throw error;
+        if (!isMoved || performance.now() >= deadlineMs) throw error;
       }
     }
   }
@@ -322,9 +334,9 @@ export async function replicatedSqlite(
 ): Promise<ReplicatedSqlite> {
   // Batches that are applied during the start belong to earlier incarnations.
   const listener: MachineListener = { onBatch: () => undefined, onDamage: () => undefined };
-  const own = { stateName: STATE_NAME, version: PAGES_VERSION, codecs: { command: BYTES } };
-  const all = { ...options, ...own, stateMachine: () => new SqliteMachine(listener) } as MachineOptions;
-  const hosted = await hostOnDisk(all, environment, { isSelfChecking: true });
+  const fixedOptions = { stateName: STATE_NAME, version: PAGES_VERSION, codecs: { command: BYTES } };
+  const machineOptions = { ...options, ...fixedOptions, stateMachine: () => new SqliteMachine(listener) } as MachineOptions;
+  const hosted = await hostOnDisk(machineOptions, environment, { isSelfChecking: true });
   const database = new ReplicatedSqlite(hosted, listener);
   await hosted.host.begin();
   return database;

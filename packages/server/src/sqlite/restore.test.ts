@@ -8,7 +8,9 @@ import { restoreSqlite } from './index.ts';
 
 const NOTES = `create table notes (text text); ${numbersCte(2_000)} insert into notes select printf('%100d', i) from n`;
 
-/** Returns a copy of the files, as the program leaves them if it is killed after these statements. */
+/**
+ * Runs the statements, and returns a copy of the database files as they would be if the program were killed afterwards.
+ */
 function simulateCrashAfter(text: string): string {
   const [directory, copy] = [temporaryDirectory(), temporaryDirectory()];
   const database = new DatabaseSync(join(directory, 'app.db'));
@@ -18,7 +20,7 @@ function simulateCrashAfter(text: string): string {
   return join(copy, 'app.db');
 }
 
-it('a backup is an ordinary database, from which a cluster begins with the same rowids, triggers and migrations', async () => {
+it('a backup is an ordinary database, and a restored cluster keeps its rowids, triggers and migrations', async () => {
   const db = await startAlone();
   const schema = `${NOTES}; delete from notes where rowid < 2000; create table log (text);
     create trigger noted after insert on notes begin insert into log values (new.text); end`;

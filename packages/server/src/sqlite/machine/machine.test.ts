@@ -1,4 +1,7 @@
-/** One machine makes batches on its shadow, and others apply them. Plain SQLite is the oracle. */
+/**
+ * One state machine creates batches on its shadow (a private copy of the database), and others apply them. Plain SQLite
+ * is the oracle.
+ */
 import { cpSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
@@ -26,7 +29,7 @@ const CHANGES = {
 
 let nextBatchId = 1;
 
-async function load(directory = temporaryDirectory()): Promise<SqliteMachine> {
+async function loadMachine(directory = temporaryDirectory()): Promise<SqliteMachine> {
   const machine = new SqliteMachine({ onBatch: () => undefined, onDamage: () => undefined });
   onTestFinished(() => machine.close());
   await machine.load(directory);
@@ -66,7 +69,7 @@ function dumpAfter(...texts: string[]): unknown {
   return dump(plain);
 }
 
-/** Returns the files as a killed process leaves them. */
+/** Copies the machine's directory as a killed process would leave it, and returns the copy. */
 function crash(machine: SqliteMachine): string {
   const directory = temporaryDirectory();
   cpSync(join(machine.path, '..'), directory, { recursive: true });
@@ -90,12 +93,12 @@ it.each([512, 4096, 65_536])('SQLite reads the published pages of %i bytes, also
       `pragma page_size = ${pageSize}; pragma synchronous = off; pragma auto_vacuum = ${steps.length % 2}; ${TABLE}`,
     );
     await restoreSqlite({ file, dataDirectory });
-    let machine = await load(
+    let machine = await loadMachine(
       join(dataDirectory, readdirSync(dataDirectory).find((name) => name.startsWith('store-')) ?? ''),
     );
     for (const step of [CHANGES.many, ...steps]) {
       if (step === 'discard') await makeBatch(machine, 'delete from texts; vacuum');
-      else if (step === 'crash') machine = await machine.sync().then(() => load(crash(machine)));
+      else if (step === 'crash') machine = await machine.sync().then(() => loadMachine(crash(machine)));
       else {
         plain.exec(step);
         await write(machine, step);
@@ -106,23 +109,23 @@ it.each([512, 4096, 65_536])('SQLite reads the published pages of %i bytes, also
   await fc.assert(property, { numRuns: 3 });
 });
 
-it('a checkpoint empties the WAL, but waits for an open copy, which stays a consistent snapshot', async () => {
-  const machine = await load();
+it('a checkpoint empties the WAL, but waits for a copy in progress, which stays consistent', async () => {
+  const machine = await loadMachine();
   const large = `${TABLE}; insert into texts (text) values (zeroblob(2e7))`;
   await write(machine, large);
   const copy = machine.copy();
   const pieces = [copy.next().value as Uint8Array];
   await write(machine, `delete from texts; ${CHANGES.few}`);
   expect(machine.replica.isCheckpointDue).toBe(false);
-  expect(dump((await load(await restore([...pieces, ...copy]))).reader.database)).toEqual(dumpAfter(large));
+  expect(dump((await loadMachine(await restore([...pieces, ...copy]))).reader.database)).toEqual(dumpAfter(large));
   await machine.replica.checkpoint(async () => undefined);
   expect(statSync(`${machine.path}-wal`).size).toBe(0);
   await write(machine, CHANGES.few);
   expect(dump(machine.reader.database)).toEqual(dumpAfter(CHANGES.few, CHANGES.few));
 });
 
-it('only the first complete batch with a sequence number counts (B1)', async () => {
-  const machine = await load();
+it('only the first complete batch for each sequence number is applied (B1)', async () => {
+  const machine = await loadMachine();
   const [abandoned, winner, loser] = [
     await makeBatch(machine, CHANGES.many),
     await makeBatch(machine, CHANGES.few),
@@ -137,26 +140,26 @@ it('only the first complete batch with a sequence number counts (B1)', async () 
 });
 
 it('a replay skips the batches that the file already has (B3)', async () => {
-  const machine = await load();
+  const machine = await loadMachine();
   await write(machine, CHANGES.few);
   await machine.sync();
   const log = [...(await write(machine, CHANGES.many)), ...(await write(machine, CHANGES.delete))];
-  const restarted = await load(crash(machine));
+  const restarted = await loadMachine(crash(machine));
   expect(restarted.batches.isReplaying).toBe(true);
   apply(restarted, [...log, ...(await write(machine, CHANGES.few))]);
   expect(dump(restarted.reader.database)).toEqual(dumpAfter(CHANGES.few, CHANGES.many, CHANGES.delete, CHANGES.few));
 });
 
-it('a large batch is invisible until its last part, and survives a restart and a copy before that (B4)', async () => {
-  const machine = await load();
+it('a large batch is invisible until its last part, and its earlier parts survive a restart or copy (B4)', async () => {
+  const machine = await loadMachine();
   await write(machine, CHANGES.few);
   const parts = await makeBatch(machine, CHANGES.many);
   apply(machine, parts.slice(0, 1));
   await machine.sync();
-  const copied = await load(await restore(machine.copy()));
+  const copied = await loadMachine(await restore(machine.copy()));
   apply(machine, parts.slice(1, -1));
   expect(dump(machine.reader.database)).toEqual(dumpAfter(CHANGES.few));
-  for (const other of [copied, await load(crash(machine))]) {
+  for (const other of [copied, await loadMachine(crash(machine))]) {
     apply(other, parts.slice(1));
     expect(dump(other.reader.database)).toEqual(dumpAfter(CHANGES.few, CHANGES.many));
     await other.sync();
@@ -165,7 +168,7 @@ it('a large batch is invisible until its last part, and survives a restart and a
 });
 
 it('a batch based on different pages is reported as corruption (B2)', async () => {
-  const [machine, other] = [await load(), await load()];
+  const [machine, other] = [await loadMachine(), await loadMachine()];
   await write(machine, CHANGES.few);
   await write(other, insert(4));
   const commands = await write(machine, CHANGES.few);
@@ -175,7 +178,7 @@ it('a batch based on different pages is reported as corruption (B2)', async () =
 
 it('commits and copies are durable when sync and restore resolve', async () => {
   const [directory, copyDirectory] = [temporaryDirectory(), temporaryDirectory()];
-  const machine = await load(directory);
+  const machine = await loadMachine(directory);
   await write(machine, CHANGES.few);
   apply(machine, (await makeBatch(machine, CHANGES.many)).slice(0, 1));
   // The database file has not changed since it was created.

@@ -11,7 +11,7 @@ import { LegacyDatabase } from '../legacy/legacy-database.ts';
 import { readAt } from '../pages/file-io.ts';
 import { createEmptyDatabase } from '../pages/format.ts';
 import { checksumPage, PageChecksums } from '../pages/page-checksums.ts';
-import { corruptDatabase, Replica } from '../pages/replica.ts';
+import { corruptDatabaseError, Replica } from '../pages/replica.ts';
 import { testPublishing } from '../pages/self-test.ts';
 import { Shadow } from '../pages/shadow.ts';
 import { getSqliteCode, isCorruption, SQLITE } from '../sql/database.ts';
@@ -27,27 +27,27 @@ const SHADOW_FILE = 'shadow.db';
 const SPOOL_PIECE_BYTES = 1024 * 1024;
 
 export interface MachineListener {
-  /** Called for each batch when it is applied, whichever member has made it. */
+  /** Called for each batch when it is applied, regardless of which member created it. */
   onBatch(batch: AppliedBatch): void;
   /** Called when `damage` is set. */
   onDamage(): void;
 }
 
-interface Parts {
+interface Components {
   readonly replica: Replica;
   readonly shadow: Shadow;
   readonly reader: Reader;
   readonly batches: Batches;
 }
 
-/** The result of a command is whether it took effect. */
+/** Applying a command returns whether the command took effect. */
 export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, null> {
   readonly #listener: MachineListener;
   #directory = '';
-  readonly #opened: Partial<{ -readonly [Name in keyof Parts]: Parts[Name] }> = {};
+  readonly #components: Partial<{ -readonly [Name in keyof Components]: Components[Name] }> = {};
   /**
-   * The database of version 0. It holds the data until the first batch, and is kept until it has been compared with the
-   * converted one.
+   * The legacy database (state-machine version 0). It holds the data until the first batch, and is kept until it has
+   * been compared with the converted database.
    */
   legacy: LegacyDatabase | null = null;
   #usesPages = false;
@@ -57,7 +57,7 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
   #durableSequence = 0;
   #isClosed = false;
   damage: PolderError | null = null;
-  /** The batch whose pages the shadow already has, because it was made there. */
+  /** The id of the batch that was created on this member's shadow, which therefore already has its pages. */
   ownBatchId = 0;
   /** Whether entries must wait, because the converted database is about to be compared with `legacy`. */
   isPaused = false;
@@ -67,33 +67,33 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
   }
 
   get replica(): Replica {
-    return defined(this.#opened.replica, 'the database is open');
+    return defined(this.#components.replica, 'the database is open');
   }
 
   get shadow(): Shadow {
-    return defined(this.#opened.shadow, 'the database is open');
+    return defined(this.#components.shadow, 'the database is open');
   }
 
   get batches(): Batches {
-    return defined(this.#opened.batches, 'the database is open');
+    return defined(this.#components.batches, 'the database is open');
   }
 
-  /** The database of version 0 if the replica does not have its data yet. */
+  /** The legacy database if it has not been converted yet, otherwise null. */
   get unconverted(): LegacyDatabase | null {
     return this.batches.sequence === 0 ? this.legacy : null;
   }
 
-  /** Whether a crash cannot bring back the state before the first batch. */
+  /** Whether the first batch is durable, so that a crash cannot undo the conversion. */
   get isFirstBatchDurable(): boolean {
     return this.#durableSequence > 0;
   }
 
-  /** The reader of the data, which sees the last `commit`. */
+  /** The read connection. It sees the data as of the last `commit`. */
   get reader(): Reader {
-    return this.unconverted?.reader ?? defined(this.#opened.reader, 'the database is open');
+    return this.unconverted?.reader ?? defined(this.#components.reader, 'the database is open');
   }
 
-  /** The file that has the data. */
+  /** The path of the file that currently holds the data. */
   get path(): string {
     return this.unconverted?.path ?? this.replica.path;
   }
@@ -120,11 +120,11 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
     const path = join(directory, REPLICA_FILE);
     if (!existsSync(path)) await createEmptyReplica(path);
     const replica = await Replica.open(path, (error) => this.#onDamage(error));
-    this.#opened.replica = replica;
+    this.#components.replica = replica;
     const fileSequence = this.#openReader(path);
     const position = stored ?? initialState();
-    this.#opened.batches = new Batches(directory, replica, fileSequence, position);
-    this.#opened.shadow = new Shadow(join(directory, SHADOW_FILE), replica);
+    this.#components.batches = new Batches(directory, replica, fileSequence, position);
+    this.#components.shadow = new Shadow(join(directory, SHADOW_FILE), replica);
     if (stored !== null && stored.spool !== null) await this.batches.recover(stored.spool);
     if (existsSync(join(directory, LEGACY_FILE))) this.legacy = new LegacyDatabase(join(directory, LEGACY_FILE));
     // Sync everything: data left by an earlier process counts as durable from now on, and SQLite has just created the
@@ -135,15 +135,15 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
     this.#record = (this.#usesPages ? null : this.legacy?.record) ?? stored?.record ?? null;
   }
 
-  /** Returns the sequence number in the file. */
+  /** Opens the read connection, and returns the sequence number stored in the file. */
   #openReader(path: string): number {
     try {
-      this.#opened.reader = new Reader(path);
-      return readSequence(this.#opened.reader.database) ?? this.replica.fail('its table polder_state has no valid row');
+      this.#components.reader = new Reader(path);
+      return readSequence(this.#components.reader.database) ?? this.replica.fail('its table polder_state has no valid row');
     } catch (cause) {
-      // Damage to the schema's text makes SQLite report a plain error.
+      // If the schema's SQL text is corrupted, SQLite reports a generic error.
       if (isCorruption(cause) || getSqliteCode(cause) === SQLITE.error)
-        throw corruptDatabase(path, (cause as Error).message, cause);
+        throw corruptDatabaseError(path, (cause as Error).message, cause);
       throw cause;
     }
   }
@@ -180,7 +180,10 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
     return true;
   }
 
-  /** Throws `CorruptStore` or `DiskFull`. The member then stops, but loses nothing, because it reapplies the entry. */
+  /**
+   * Runs `work`, and throws `CorruptStore` or `DiskFull` if the database cannot be written. The member then stops, but
+   * loses nothing, because it reapplies the entry after a restart.
+   */
   #write<Value>(work: () => Value): Value {
     if (this.damage !== null) throw this.damage;
     try {
@@ -255,15 +258,16 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
   }
 
   onReplaced(successor: this): void {
-    // A successor of version 0 has its own legacy file, which is kept when it is converted.
+    // A replacement that is still at version 0 has its own legacy file, and that file is kept when it is converted.
     if (this.legacy !== null && successor.legacy === null) moveOutOfStore(this.legacy.path);
   }
 
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    const { reader, shadow, replica } = this.#opened;
-    // The order matters: the last connection to close checkpoints the WAL into the database file, if it may write.
+    const { reader, shadow, replica } = this.#components;
+    // The order matters: the last connection to close checkpoints the WAL into the database file, provided that it is
+    // writable.
     for (const part of [this.legacy, reader, shadow, replica]) part?.close();
   }
 }

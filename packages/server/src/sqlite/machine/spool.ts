@@ -6,7 +6,7 @@ import { appendFileSync, existsSync } from 'node:fs';
 import { open, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
-import { corruptDatabase } from '../pages/replica.ts';
+import { corruptDatabaseError } from '../pages/replica.ts';
 
 const HEADER_BYTES = 8;
 const SPOOL_FILE = /^batch-\d+\.spool$/;
@@ -15,7 +15,7 @@ export function spoolName(batchId: number): string {
   return `batch-${batchId}.spool`;
 }
 
-/** `offset` is the spool's size so far. Returns its new size. */
+/** Appends a command to a spool whose current size is `offset`. Returns the new size. */
 export function appendToSpool(path: string, offset: number, command: Uint8Array): number {
   const header = Buffer.alloc(HEADER_BYTES);
   header.writeUInt32LE(command.length, 0);
@@ -24,9 +24,12 @@ export function appendToSpool(path: string, offset: number, command: Uint8Array)
   return offset + HEADER_BYTES + command.length;
 }
 
-/** Yields the commands in the first `bytes`, and truncates the rest, which the log replays. Throws `CorruptStore`. */
+/**
+ * Yields the commands in the first `bytes` bytes, and truncates the rest, which is replayed from the log. Throws
+ * `CorruptStore`.
+ */
 export async function* recoverSpool(path: string, bytes: number): AsyncGenerator<Uint8Array> {
-  if (!existsSync(path)) throw corruptDatabase(path, 'the file is missing');
+  if (!existsSync(path)) throw corruptDatabaseError(path, 'the file is missing');
   const file = await open(path, 'r+');
   try {
     await file.truncate(bytes);
@@ -35,7 +38,7 @@ export async function* recoverSpool(path: string, bytes: number): AsyncGenerator
       const command = new Uint8Array(Math.min(header.readUInt32LE(0), bytes - offset));
       await file.read(command, 0, command.length, offset + HEADER_BYTES);
       const isIntact = command.length > 0 && crc32(command) === header.readUInt32LE(4);
-      if (!isIntact) throw corruptDatabase(path, `the part at offset ${offset} fails its checksum`);
+      if (!isIntact) throw corruptDatabaseError(path, `the part at offset ${offset} fails its checksum`);
       yield command;
       offset += HEADER_BYTES + command.length;
     }
@@ -44,7 +47,10 @@ export async function* recoverSpool(path: string, bytes: number): AsyncGenerator
   }
 }
 
-/** `isNeeded` is called right before each removal, because a new batch may begin meanwhile. */
+/**
+ * Removes the spool files that are no longer needed. `isNeeded` is called right before each removal, because a new
+ * batch may start meanwhile.
+ */
 export async function removeSpools(directory: string, isNeeded: (name: string) => boolean): Promise<void> {
   for (const name of await readdir(directory)) {
     if (SPOOL_FILE.test(name) && !isNeeded(name)) await rm(join(directory, name), { force: true });

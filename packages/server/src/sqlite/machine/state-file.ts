@@ -4,16 +4,18 @@ import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { ByteReader, ByteWriter, SessionTable } from '@polder/core';
 import { syncDirectory } from '../../storage/disk/sync-directory.ts';
-import { corruptDatabase } from '../pages/replica.ts';
+import { corruptDatabaseError } from '../pages/replica.ts';
 
 export const STATE_FILE = 'state';
 const FORMAT = 1;
 const CHECKSUM_BYTES = 4;
 
 export interface StoredState {
-  /** The record of `DiskStateMachine.commit`. */
+  /** The driver's record, as passed to `DiskStateMachine.commit`. */
   readonly record: Uint8Array;
-  /** Whether the log has reached its first command with pages. Until then a database of version 0 holds the newest record. */
+  /**
+   * Whether the log has reached its first page-based command. Until then, the legacy database holds the newest record.
+   */
   readonly usesPages: boolean;
   readonly sequence: number;
   /** Checksum of the database after the batch with that sequence number. */
@@ -35,11 +37,11 @@ export function encodeState({ record, usesPages, sequence, checksum, calls, spoo
 
 /** Replaces the file atomically and durably. */
 export async function writeState(directory: string, state: Uint8Array): Promise<void> {
-  const draft = join(directory, `${STATE_FILE}.part`);
+  const tempPath = join(directory, `${STATE_FILE}.part`);
   const checksum = Buffer.alloc(CHECKSUM_BYTES);
   checksum.writeUInt32LE(crc32(state));
-  await writeFile(draft, Buffer.concat([checksum, state]), { mode: 0o600, flush: true });
-  await rename(draft, join(directory, STATE_FILE));
+  await writeFile(tempPath, Buffer.concat([checksum, state]), { mode: 0o600, flush: true });
+  await rename(tempPath, join(directory, STATE_FILE));
   await syncDirectory(directory);
 }
 
@@ -53,7 +55,7 @@ export async function readState(directory: string): Promise<Uint8Array | null> {
   if (bytes === null) return null;
   const state = new Uint8Array(bytes.subarray(CHECKSUM_BYTES));
   if (state[0] === FORMAT && bytes.readUInt32LE() === crc32(state)) return state;
-  throw corruptDatabase(directory, `${path} fails its checksum`);
+  throw corruptDatabaseError(directory, `${path} fails its checksum`);
 }
 
 export function decodeState(state: Uint8Array): StoredState {

@@ -5,7 +5,7 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, it } from 'vitest';
 import { readMigrations } from './folder.ts';
 
-function folderWith(files: Record<string, string | Uint8Array>): string {
+function createFolder(files: Record<string, string | Uint8Array>): string {
   const folder = temporaryDirectory();
   for (const [name, content] of Object.entries(files)) {
     mkdirSync(dirname(join(folder, name)), { recursive: true });
@@ -15,10 +15,10 @@ function folderWith(files: Record<string, string | Uint8Array>): string {
 }
 
 const journal = (...tags: string[]) => JSON.stringify({ entries: tags.map((tag) => ({ tag })) });
-const namesIn = async (path: string | URL) => (await readMigrations(path)).map(({ name }) => name);
+const readNames = async (path: string | URL) => (await readMigrations(path)).map(({ name }) => name);
 
-it('follows the order and the list of a drizzle-kit journal', async () => {
-  const folder = folderWith({
+it('reads the migrations that a drizzle-kit journal lists, in its order', async () => {
+  const folder = createFolder({
     'meta/_journal.json': `\ufeff${journal('0001_b', '0000_a')}`,
     '0000_a.sql': 'select 0',
     '0001_b.sql': 'select 1;--> statement-breakpoint\nselect 2',
@@ -31,7 +31,7 @@ it('follows the order and the list of a drizzle-kit journal', async () => {
 });
 
 it('sorts migration folders by name as Prisma does, also with timestamps of different lengths', async () => {
-  const folder = folderWith({
+  const folder = createFolder({
     'migration_lock.toml': 'provider = "sqlite"',
     'notes.sql': 'select 9',
     '20240301_c/migration.sql': 'select 2',
@@ -48,9 +48,9 @@ it('sorts migration folders by name as Prisma does, also with timestamps of diff
 
 it('sorts plain files naturally, and ignores down migrations, hidden files and other files', async () => {
   const names = ['10_c.SQL', '2_b.up.sql', '2_b.down.sql', '1_countdown.sql', '._1_countdown.sql', 'README.md'];
-  const folder = folderWith(Object.fromEntries(names.map((name) => [name, 'select 1'])));
+  const folder = createFolder(Object.fromEntries(names.map((name) => [name, 'select 1'])));
   for (const path of [folder, pathToFileURL(folder), pathToFileURL(folder).href]) {
-    expect(await namesIn(path)).toEqual(['1_countdown', '2_b', '10_c']);
+    expect(await readNames(path)).toEqual(['1_countdown', '2_b', '10_c']);
   }
 });
 
@@ -60,7 +60,7 @@ it.each([
   ['-- +migrate Up', '-- +migrate Down'],
   ['-- Up', '-- Down'],
 ])('omits the down section of a file with "%s"', async (up, down) => {
-  const folder = folderWith({ '1.sql': `${up}\ncreate table t (a);\n${down}\ndrop table t;\n` });
+  const folder = createFolder({ '1.sql': `${up}\ncreate table t (a);\n${down}\ndrop table t;\n` });
   expect(await readMigrations(folder)).toEqual([{ name: '1', sql: `${up}\ncreate table t (a);\n` }]);
 });
 
@@ -71,17 +71,17 @@ it.each([
   ['V1__users.sql', 'U1__users.sql'],
   ['1_scale_down.sql', '1_scale_down_down.sql'],
 ])('reads %s, but not %s', async (up, down) => {
-  expect(await readMigrations(folderWith({ [up]: 'up', [down]: 'down' }))).toMatchObject([{ sql: 'up' }]);
+  expect(await readMigrations(createFolder({ [up]: 'up', [down]: 'down' }))).toMatchObject([{ sql: 'up' }]);
 });
 
-it('keeps what follows a comment that only looks like a down section', async () => {
+it('keeps the SQL after a comment that only looks like a down marker', async () => {
   const sql = 'create table votes (\n-- down\ndown integer);';
-  expect(await readMigrations(folderWith({ '1.sql': sql }))).toEqual([{ name: '1', sql }]);
+  expect(await readMigrations(createFolder({ '1.sql': sql }))).toEqual([{ name: '1', sql }]);
 });
 
-it('reads the same SQL from UTF-8 and UTF-16, with a byte-order mark and either line end', async () => {
+it('reads the same SQL from UTF-8 and UTF-16, with a byte-order mark and either line ending', async () => {
   const windows = "\ufeffselect 'é';\r\nselect 2;";
-  const folder = folderWith({
+  const folder = createFolder({
     '1.sql': windows,
     '2.sql': Buffer.from(windows, 'utf16le'),
     '3.sql': Buffer.from(windows, 'utf16le').swap16(),
@@ -99,14 +99,14 @@ it.each<[string, Record<string, string | Uint8Array>, RegExp]>([
   ['a mix of layouts', { '1.sql': '', '2/migration.sql': '' }, /one layout/],
   ['Latin-1', { '1.sql': Buffer.from("select 'é'", 'latin1') }, /1\.sql.*not UTF-8/],
 ])('rejects %s', async (_, files, message) => {
-  await expect(readMigrations(folderWith(files))).rejects.toMatchObject({
+  await expect(readMigrations(createFolder(files))).rejects.toMatchObject({
     code: 'InvalidMigrationFolder',
     message: expect.stringMatching(message),
   });
 });
 
 it('rejects a missing folder, a file and a URL that is not a file URL', async () => {
-  const folder = folderWith({ '1.sql': '' });
+  const folder = createFolder({ '1.sql': '' });
   for (const path of [join(folder, 'missing'), join(folder, '1.sql'), new URL('data:,migrations')]) {
     await expect(readMigrations(path)).rejects.toMatchObject({ code: 'InvalidMigrationFolder' });
   }

@@ -39,7 +39,7 @@ it('an unnamed migration is recognized with either line ending', async () => {
   expect(await queryColumn(db, TABLES)).toEqual(['one']);
 });
 
-it('a baseline records the migrations up to it without running them', async () => {
+it('the migrations up to the baseline are recorded without being run', async () => {
   const db = await startAlone();
   const migrations = ['a', 'b', 'c'].map((name) => ({ name, sql: `create table ${name} (id)` }));
   await expect(db.migrate(migrations, { baseline: 'x' })).rejects.toMatchObject({ code: 'InvalidOptions' });
@@ -52,14 +52,14 @@ describe('foreign keys', () => {
   const rebuild = (table: string, columns: string): string =>
     `create table rebuilt (${columns}); insert into rebuilt select * from ${table}; drop table ${table}; alter table rebuilt rename to ${table};`;
 
-  it('delete no children when a table is rebuilt, whatever pragmas the migration has', async () => {
+  it('rebuilding a table deletes no child rows, regardless of the migration’s pragmas', async () => {
     const db = await startAlone();
     await db.migrate(FAMILY);
     await db.migrate(`PRAGMA foreign_keys=ON; BEGIN; ${rebuild('parents', 'id integer primary key not null')} COMMIT;`);
     expect(await queryColumn(db, 'select parent from children')).toEqual([1]);
   });
 
-  it('tolerate a violation that existed before, but not another one in its place', async () => {
+  it('an existing violation is tolerated, but a new one that replaces it is not', async () => {
     const [file, dataDirectory] = [join(temporaryDirectory(), 'old.db'), temporaryDirectory()];
     new DatabaseSync(file).exec(
       `pragma foreign_keys = off; ${FAMILY}; delete from children; insert into children (rowid, parent) values (5, 7), (6, 1)`,

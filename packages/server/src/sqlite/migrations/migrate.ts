@@ -1,4 +1,4 @@
-/** The kinds of rewrite: migrations, VACUUM and the conversion from version 0. */
+/** The kinds of rewrite (see rewrite.ts): migrations, VACUUM and the conversion of a legacy database. */
 import { OperationError } from '../../base/errors.ts';
 import type { SqliteMachine } from '../machine/machine.ts';
 import type { SqliteMember } from '../member.ts';
@@ -12,7 +12,7 @@ import type { Rewrite, Rewriter, RunJob } from './rewrite.ts';
 
 const NO_RESULT: StatementResult = { columns: [], rows: [], changes: 0, lastInsertRowid: 0 };
 
-/** Runs the migrations that are not recorded yet, each as a batch of its own. */
+/** Runs the migrations that are not recorded yet, each in a separate batch. */
 export async function migrate(
   member: SqliteMember,
   rewriter: Rewriter,
@@ -50,15 +50,15 @@ function createRewrite(migrations: readonly PlannedMigration[], source: Migratio
         await runSource(source, run);
         await run({ type: 'checkMigration', path: replica.path });
       } catch (error) {
-        throw migrationFailed(source.name, error);
+        throw migrationFailedError(source.name, error);
       }
     },
   };
 }
 
 /**
- * Filters out `pragma foreign_keys`, because generated migrations switch it on again before they rebuild the next
- * table.
+ * Filters out `pragma foreign_keys`, because generated migrations would re-enable foreign keys before rebuilding the
+ * next table.
  */
 function shouldRun(text: string): boolean {
   return checkStatement(text, 'migration') !== 'foreignKeys';
@@ -78,7 +78,7 @@ async function runSource(source: Migration, run: RunJob): Promise<void> {
   }
 }
 
-function migrationFailed(name: string, cause: unknown): OperationError {
+function migrationFailedError(name: string, cause: unknown): OperationError {
   const { message, code, ...sqliteFields } = describeError(cause);
   const what = `The migration${name === '' ? '' : ` ${JSON.stringify(name)}`} failed, and changed nothing: ${message}`;
   if (code === 'MigrationRefused' || code === 'SubprocessFailed')
@@ -101,7 +101,7 @@ export const VACUUM: Rewrite = {
   },
 };
 
-/** Replicates this member's database of version 0 as the first batch. */
+/** Converts this member's legacy database, and replicates it as the first batch. */
 export const CONVERSION: Rewrite = {
   name: '',
   isDone: (machine) => machine.unconverted === null,

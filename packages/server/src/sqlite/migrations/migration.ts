@@ -27,25 +27,31 @@ export interface MigrationProgress {
 }
 
 export interface MigrateOptions extends CallOptions {
-  /** The last migration that an existing database already has. It and the earlier ones are recorded without running. */
+  /**
+   * The name of the last migration that an existing database already has. That migration and all earlier ones are
+   * recorded without being run.
+   */
   readonly baseline?: string;
   /** Called when the stage changes, and twice a second. */
   readonly onProgress?: (progress: MigrationProgress) => void;
 }
 
 export interface PlannedMigration extends MigrationRecord {
-  /** The names under which it may be recorded. */
+  /** The names under which the migration may be recorded. */
   readonly aliases: readonly string[];
   /** The migration to run, or null if it is only recorded. */
   readonly source: Migration | null;
 }
 
-/** Throws `InvalidOptions`. */
+/**
+ * Determines the name and digest of each migration. Throws `InvalidOptions` for a duplicate name or an unknown
+ * baseline.
+ */
 export function planMigrations(
-  given: string | Migration | readonly Migration[],
+  migrations: string | Migration | readonly Migration[],
   baseline?: string,
 ): PlannedMigration[] {
-  const planned = typeof given === 'string' ? [planUnnamed(given)] : [given].flat().map(planNamed);
+  const planned = typeof migrations === 'string' ? [planUnnamed(migrations)] : [migrations].flat().map(planNamed);
   const names = new Set<string>();
   for (const { name } of planned) {
     if (names.has(name))
@@ -62,22 +68,25 @@ export function planMigrations(
   return planned.map((migration, at) => (at <= last ? { ...migration, source: null } : migration));
 }
 
-function withLineFeeds(text: string): string {
+function normalizeLineEndings(text: string): string {
   return text.replaceAll('\r\n', '\n');
 }
 
 function planNamed(source: Migration): PlannedMigration {
   return {
     name: source.name,
-    digest: 'sql' in source ? hashSql(withLineFeeds(source.sql)) : '',
+    digest: 'sql' in source ? hashSql(normalizeLineEndings(source.sql)) : '',
     aliases: [source.name],
     source,
   };
 }
 
-/** Version 0 recorded the digest of the exact string, so both kinds of line ending are aliases. */
+/**
+ * Plans a migration that is identified by its SQL. Version 0 recorded the digest of the exact string, so the digests
+ * for both kinds of line ending are aliases.
+ */
 function planUnnamed(sql: string): PlannedMigration {
-  const normalized = withLineFeeds(sql);
+  const normalized = normalizeLineEndings(sql);
   const aliases = [normalized, sql, normalized.replaceAll('\n', '\r\n')].map((text) => digestToName(hashSql(text)));
   const digest = hashSql(normalized);
   return { name: digestToName(digest), digest, aliases, source: { name: '', sql } };

@@ -1,6 +1,6 @@
 /**
- * A rewrite changes the shadow in a child process, and replicates the result as one batch. Migrations, VACUUM and the
- * conversion are rewrites.
+ * A rewrite changes the shadow (the private copy of the database) in a child process, and replicates the result as one
+ * batch. Migrations, VACUUM and the conversion of a legacy database are rewrites.
  */
 import { statSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -33,7 +33,7 @@ export interface Rewrite {
   /** True only for the conversion, the one rewrite that may run on an unconverted database. */
   readonly converts?: boolean;
   readonly records: readonly MigrationRecord[];
-  /** Must run the job `beginMigration`, and may run others. */
+  /** Makes the changes. It must run the `beginMigration` job, and may run other jobs after it. */
   readonly change: (run: RunJob, machine: SqliteMachine) => Promise<void>;
 }
 
@@ -62,11 +62,11 @@ export class Rewriter {
     this.#signal = AbortSignal.any([this.#abort.signal, member.closed, ...(signal === undefined ? [] : [signal])]);
     this.#timers = [
       setTimeout(() => this.#abort.abort(timeoutError()), timerMs(timeoutMs)),
-      setInterval(() => this.#report(), PROGRESS_MS),
+      setInterval(() => this.#reportProgress(), PROGRESS_MS),
     ];
   }
 
-  /** Settles when the child process has exited. */
+  /** Calls `use` with a new rewriter. Settles only after the child process has exited. */
   static async use(
     member: SqliteMember,
     lock: WriteLock,
@@ -82,17 +82,20 @@ export class Rewriter {
     }
   }
 
-  /** The signal already covers the timeout, so no step has its own. */
-  get #limits(): { readonly signal: AbortSignal; readonly timeoutMs: number } {
+  /** The signal already enforces the overall timeout, so individual steps have none. */
+  get #callOptions(): { readonly signal: AbortSignal; readonly timeoutMs: number } {
     return { signal: this.#signal, timeoutMs: Number.POSITIVE_INFINITY };
   }
 
-  /** Calls `read` once this member is current, and waits for a leader if necessary. */
+  /** Calls `read` once this member is up to date. Waits for a leader if necessary. */
   read<Value>(read: (machine: SqliteMachine) => Value): Promise<Value> {
-    return this.#withRetries(() => this.#member.whenCurrent(read, this.#limits));
+    return this.#withRetries(() => this.#member.whenCurrent(read, this.#callOptions));
   }
 
-  /** Throws the errors of `change`, `Timeout`, `Aborted` and `Stopped`. */
+  /**
+   * Performs a rewrite, retrying after conflicts and transient errors. Throws the errors of `change`, `Timeout`,
+   * `Aborted` and `Stopped`.
+   */
   async perform(rewrite: Rewrite): Promise<void> {
     const member = this.#member;
     this.#mayBeApplied = false;
@@ -100,7 +103,7 @@ export class Rewriter {
     const isReady = (): boolean =>
       rewrite.converts === true ? member.writableMachine !== null : member.writableMachine?.unconverted === null;
     const attempt = async (): Promise<boolean> => {
-      this.#enter('waiting', () => 0);
+      this.#enterStage('waiting', () => 0);
       await member.until(isReady, this.#signal);
       return this.#lock.hold(this.#signal, () => this.#attempt(rewrite));
     };
@@ -120,33 +123,33 @@ export class Rewriter {
     }
   }
 
-  /** Returns false if another batch came first. */
+  /** Tries the rewrite once. Returns false if another batch was applied first. */
   async #attempt({ isDone, change, records }: Rewrite): Promise<boolean> {
     const [member, signal] = [this.#member, this.#signal];
-    if (await member.whenCurrent(isDone, this.#limits)) return true;
+    if (await member.whenCurrent(isDone, this.#callOptions)) return true;
     const machine = member.writableMachine;
     if (machine === null) return false;
     const { shadow, batches } = machine;
     const base = batches.sequence;
     const subprocess = this.#subprocess;
-    const run: RunJob = (job) => subprocess.run(job, this.#limits);
+    const run: RunJob = (job) => subprocess.run(job, this.#callOptions);
     let isApplied = false;
     try {
       await shadow.lend();
       if (batches.sequence !== base || isDone(member.publish())) return false;
       const sizeBefore = fileSize(shadow.path);
-      this.#enter('running', () => Math.max(0, fileSize(shadow.path) - sizeBefore) + fileSize(`${shadow.path}-wal`));
+      this.#enterStage('running', () => Math.max(0, fileSize(shadow.path) - sizeBefore) + fileSize(`${shadow.path}-wal`));
       await untilAborted(change(run, machine), signal);
       await run({ type: 'endMigration', records, sequence: base + 1 });
       const changes = await shadow.changesOfBorrower();
-      const onPart = (pageBytes: number): void => this.#enter('replicating', () => pageBytes);
+      const onPart = (pageBytes: number): void => this.#enterStage('replicating', () => pageBytes);
       const onLastPart = (): void => {
         this.#mayBeApplied = true;
       };
       isApplied = await proposeBatch(member, { machine, base, changes, outcomes: [] }, { signal, onPart, onLastPart });
       return isApplied;
     } catch (error) {
-      // A repair or a copy from the leader has removed the files under the child process.
+      // A repair or a snapshot from the leader has removed the files that the child process was using.
       if (!machine.isUsable && !signal.aborted) return false;
       throw error;
     } finally {
@@ -158,13 +161,13 @@ export class Rewriter {
     }
   }
 
-  #enter(stage: MigrationProgress['stage'], bytes: () => number): void {
+  #enterStage(stage: MigrationProgress['stage'], bytes: () => number): void {
     const hasChanged = stage !== this.#progress.stage;
     this.#progress = { ...this.#progress, stage, bytes };
-    if (hasChanged) this.#report();
+    if (hasChanged) this.#reportProgress();
   }
 
-  #report(): void {
+  #reportProgress(): void {
     const { name, stage, startedMs, bytes } = this.#progress;
     if (startedMs === 0) return;
     try {

@@ -1,6 +1,6 @@
 /**
- * Runs one migration on the shadow, in the child process. It needs no transaction of its own: nothing is replicated before
- * it has ended, and after a failure the shadow is restored.
+ * Runs one migration on the shadow (the private copy of the database), in the child process. It needs no transaction:
+ * nothing is replicated until the migration ends, and the shadow is restored after a failure.
  */
 import type { DatabaseSync } from 'node:sqlite';
 import { isInTransaction, openDatabase, openShadowDatabase, quoteName } from '../sql/database.ts';
@@ -54,20 +54,23 @@ export class MigrationSession {
     return executeStatement({ prepare }, statement);
   }
 
-  /** Throws if a transaction is open, or if a row lacks its parent and the database at `originalPath` has no such row. */
+  /**
+   * Throws if a transaction is still open, or if there is a foreign key violation that the database at `originalPath`
+   * did not already have.
+   */
   check(originalPath: string): void {
     if (isInTransaction(this.#database)) {
       throw Object.assign(new Error('it begins a transaction, and does not commit it. Add COMMIT.'), {
         code: 'MigrationRefused',
       });
     }
-    const found = findViolations(this.#database);
-    if (found.length === 0) return;
+    const violations = findViolations(this.#database);
+    if (violations.length === 0) return;
     const original = openDatabase(originalPath, { readOnly: true });
     const tolerated = new Map<string, number>();
     for (const { key } of findViolations(original)) tolerated.set(key, (tolerated.get(key) ?? 0) + 1);
     original.close();
-    for (const { table, parent, key } of found) {
+    for (const { table, parent, key } of violations) {
       const count = tolerated.get(key) ?? 0;
       tolerated.set(key, count - 1);
       if (count > 0) continue;
@@ -77,14 +80,14 @@ export class MigrationSession {
     }
   }
 
-  /** Leaves all changes in the shadow's main file. */
+  /** Records the migrations, checkpoints all changes into the shadow's main file, and closes it. */
   end(records: readonly MigrationRecord[], sequence: number): void {
     const database = this.#database;
     database.exec('pragma query_only = off');
     unguardOwnTables(database);
     for (const record of records) recordMigration(database, record, new Date());
     database.prepare(STORE_SEQUENCE).run({ sequence });
-    // Unlike the checkpoint at closing, this one reports a failure.
+    // Unlike the implicit checkpoint on close, an explicit one reports failure.
     const { busy } = database.prepare('pragma main.wal_checkpoint(truncate)').get() ?? {};
     if (busy !== 0) throw new Error('SQLite could not write its changes to the file');
     database.close();
@@ -94,7 +97,7 @@ export class MigrationSession {
 interface Violation {
   readonly table: string;
   readonly parent: string;
-  /** The values that refer to no parent. Unlike names and rowids, they survive a rebuild of the table. */
+  /** The values of the dangling foreign key. Unlike names and rowids, they survive a rebuild of the table. */
   readonly key: string;
 }
 
@@ -104,7 +107,8 @@ function findViolations(database: DatabaseSync): Violation[] {
     try {
       return findViolationsIn(database, String(name));
     } catch (error) {
-      // A key that refers to no unique index fails the whole check. SQLite rejects each write to its table anyway.
+      // A foreign key that refers to no unique index makes the whole check fail. SQLite rejects all writes to such a
+      // table anyway.
       if ((error as { errcode?: number }).errcode === 1) return [];
       throw error;
     }

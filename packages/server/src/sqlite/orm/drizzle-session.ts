@@ -12,7 +12,7 @@ import {
 } from 'drizzle-orm/sqlite-core';
 import * as drizzleUtils from 'drizzle-orm/utils';
 import type { SQLInputValue, StatementResult } from '../index.ts';
-import { type Executor, interactiveTransaction, narrowInteger, rowArrays, rowObjects } from './executor.ts';
+import { type Executor, interactiveTransactionError, narrowInteger, rowArrays, rowObjects } from './executor.ts';
 import type { QueryWatcher } from './named-transaction.ts';
 import { Savepoints } from './savepoints.ts';
 
@@ -37,7 +37,7 @@ type NullableJoins = Record<string, boolean> | undefined;
 type Send = <Value>(text: string, values: unknown[], map: (result: StatementResult) => Value) => Promise<Value>;
 type ResultMapper = (rows: unknown[][]) => unknown;
 
-/** Every driver of Drizzle uses this function, but its declarations leave it out. */
+/** Every Drizzle driver uses this function, but Drizzle's type declarations omit it. */
 const { mapResultRow } = drizzleUtils as unknown as {
   mapResultRow: (fields: SelectedFieldsOrdered, row: unknown[], joins: NullableJoins) => unknown;
 };
@@ -73,12 +73,14 @@ export class Session<Tables extends Schema> extends SQLiteSession<
     return new PreparedQuery(this.#send, query, method, fields, mapper);
   }
 
-  /** Only the outer instance gets here: a `DrizzleTransaction` uses savepoints. */
+  /**
+   * Rejects interactive transactions. Only the top-level instance calls this; a `DrizzleTransaction` uses savepoints.
+   */
   transaction(): Promise<never> {
-    return Promise.reject(interactiveTransaction(NAMED_FORM));
+    return Promise.reject(interactiveTransactionError(NAMED_FORM));
   }
 
-  // Drizzle calls these four for raw SQL in a batch.
+  // Drizzle calls the four `extractRaw…` methods for raw SQL in a batch.
   extractRawRunValueFromBatchResult(result: StatementResult): RunResult {
     return toRunResult(result);
   }
@@ -172,7 +174,7 @@ class PreparedQuery extends SQLitePreparedQuery<PreparedQueryConfig & { type: 'a
   override mapGetResult(result: StatementResult): unknown {
     if (result.rows.length === 0) return undefined;
     const mapped = this.mapAllResult({ ...result, rows: result.rows.slice(0, 1) });
-    // The mapper of `findFirst` returns one row by itself.
+    // The mapper of `findFirst` already returns a single row.
     return this.#mapper === undefined ? (mapped as unknown[])[0] : mapped;
   }
 

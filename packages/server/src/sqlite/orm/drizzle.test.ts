@@ -51,7 +51,7 @@ function plainDrizzle(database: DatabaseSync) {
       const rows = unique.all(...values).map((row) => Object.values(row));
       return { rows: method === 'get' ? (rows[0] as unknown[]) : rows };
     },
-    // Without a function for batches, the driver ignores a part of its configuration.
+    // Without a batch callback, the driver ignores part of its configuration.
     async () => [],
     CONFIG,
   );
@@ -73,7 +73,7 @@ const VALUES = fc.record({
 });
 type Values = typeof VALUES extends fc.Arbitrary<infer Each> ? Each : never;
 
-const changesOf = (result: unknown) => (result as { changes: number }).changes;
+const getChanges = (result: unknown) => (result as { changes: number }).changes;
 const ON_USER = eq(posts.userId, users.id);
 const OPERATIONS = {
   insert: (orm, values) => orm.insert(users).values(values).returning(),
@@ -84,8 +84,8 @@ const OPERATIONS = {
       .insert(posts)
       .values({ userId: id, name: `by ${name}`, score: id / 4 })
       .returning({ id: posts.id }),
-  update: (orm, { id, isAdmin }) => orm.update(users).set({ isAdmin }).where(gt(users.id, id)).then(changesOf),
-  delete: (orm, { id }) => orm.delete(users).where(eq(users.id, id)).then(changesOf),
+  update: (orm, { id, isAdmin }) => orm.update(users).set({ isAdmin }).where(gt(users.id, id)).then(getChanges),
+  delete: (orm, { id }) => orm.delete(users).where(eq(users.id, id)).then(getChanges),
   get: (orm, { id }) => orm.select().from(users).where(eq(users.id, id)).get(),
   join: (orm) => orm.select().from(users).leftJoin(posts, ON_USER).orderBy(users.id, posts.id),
   count: (orm, { id }) => orm.$count(posts, gt(posts.id, id)),
@@ -232,7 +232,7 @@ describe('transactions', () => {
     await expect(add()).rejects.toMatchObject({ errcode: 2067 });
   });
 
-  it('fails without effect if the function waits for something else, or uses the outer instance', async () => {
+  it('a transaction fails without effect if it awaits anything else, or uses the outer instance', async () => {
     const [a] = await startWithTables();
     const mistakes = {
       wait: () => setImmediate(),
@@ -250,7 +250,7 @@ describe('transactions', () => {
     expect(await readNames(a)).toEqual(['later']);
   });
 
-  it('fails the call, and not the process, if a query that nobody awaits fails or comes too late', async () => {
+  it('an unawaited query that fails or runs too late fails the call, without crashing the process', async () => {
     const [a] = await startWithTables();
     // Code for Drizzle's synchronous drivers looks like this.
     const ported = a.namedTransaction('ported', (tx, ...names: string[]) => {
@@ -267,7 +267,7 @@ describe('transactions', () => {
     expect(await readNames(a)).toEqual(['ann', 'bob']);
   });
 
-  it('rejects an interactive transaction before it runs, and shows the named form', async () => {
+  it('rejects an interactive transaction before it runs, and suggests a named transaction', async () => {
     const [a] = await startWithTables();
     await expect(a.transaction(async (tx) => await tx.insert(users).values({ name: 'ann' }))).rejects.toMatchObject({
       code: 'InteractiveTransaction',
@@ -318,7 +318,7 @@ describe('migrate', () => {
 
   const readLog = async (orm: Orm) => (await orm.values(sql`select time from log`)).flat();
 
-  it('runs each migration once when all members start together, also one that a merge put out of order', async () => {
+  it('runs each migration once when all members start together, even if a merge reordered it', async () => {
     const orms = await startMembers((db) => drizzle(db, CONFIG));
     for (const times of [
       [10, 30],
@@ -330,12 +330,12 @@ describe('migrate', () => {
       await Promise.all(orms.map((orm) => migrate(orm, folder)));
       expect(await readLog(orms[0])).toEqual(times);
     }
-    // A member with the previous release restarts during a deployment.
+    // A member that runs the application's previous release restarts during a deployment.
     await migrate(orms[1], writeFolder(10, 30));
     expect(await readLog(orms[1])).toEqual([10, 30, 20, 40]);
   });
 
-  it("continues where Drizzle's migrator stopped, which can continue from a backup in turn", async () => {
+  it("continues where Drizzle’s migrator stopped, and that migrator can continue from a backup", async () => {
     const [before, after] = [join(temporaryDirectory(), 'before.db'), join(temporaryDirectory(), 'after.db')];
     await migratePlain(before, writeFolder(10, 20));
     const orms = await startMembers((db) => drizzle(db, CONFIG), before);
@@ -362,7 +362,7 @@ describe('migrate', () => {
   });
 });
 
-it('logs queries, and rejects a database that was not awaited and the option cache', async () => {
+it('logs queries, and rejects an unawaited database and the `cache` option', async () => {
   const [db] = await startMembers((each) => each);
   const logged: unknown[] = [];
   const orm = drizzle(db, { logger: { logQuery: (...query) => logged.push(query) } });

@@ -62,7 +62,7 @@ export class ReplicatedDrizzle<Tables extends Schema = Record<string, never>> ex
   static override readonly [entityKind]: string = 'PolderDatabase';
   readonly $client: ReplicatedSqlite;
   readonly #settings: Settings<Tables>;
-  readonly #limits: Pick<CallOptions, 'timeoutMs'>;
+  readonly #callOptions: Pick<CallOptions, 'timeoutMs'>;
 
   constructor(db: ReplicatedSqlite, options: DrizzleOptions<Tables>) {
     const settings = toSettings(options);
@@ -70,7 +70,7 @@ export class ReplicatedDrizzle<Tables extends Schema = Record<string, never>> ex
     super('async', settings.dialect, new Session(clusterExecutor(db, limits), settings), settings.schema);
     this.$client = db;
     this.#settings = settings;
-    this.#limits = limits;
+    this.#callOptions = limits;
   }
 
   /** Runs the queries as one transaction, and returns their results. */
@@ -84,14 +84,14 @@ export class ReplicatedDrizzle<Tables extends Schema = Record<string, never>> ex
       this.#settings.logger?.logQuery(text, values);
       return { text, values: values as SQLInputValue[], readBigInts: true };
     });
-    const results = await this.$client.batch(statements, this.#limits);
+    const results = await this.$client.batch(statements, this.#callOptions);
     return prepared.map((query, index) => query.mapResult(results[index], true)) as BatchResponse<Items>;
   }
 
   /**
-   * Defines a transaction like `db.transaction`, but `run` receives a Drizzle instance. It may await only the queries of
-   * that instance. The default version also covers the columns in the option `schema`, because a leader with an older
-   * schema would silently drop the values of columns that it does not know.
+   * Defines a transaction like `db.transaction`, but `run` receives a Drizzle instance. It may await only the queries
+   * of that instance. The default version also covers the columns in the `schema` option, because a leader with an
+   * older schema would silently drop the values of columns that it does not know.
    */
   namedTransaction<Args extends unknown[], Result>(
     name: string,
@@ -103,7 +103,9 @@ export class ReplicatedDrizzle<Tables extends Schema = Record<string, never>> ex
   }
 }
 
-/** Returns a Drizzle database in which each `select` is a linearizable read, and each write a transaction of its own. */
+/**
+ * Returns a Drizzle database in which each `select` is a linearizable read, and each write is a separate transaction.
+ */
 export function drizzle<Tables extends Schema = Record<string, never>>(
   db: ReplicatedSqlite,
   options: DrizzleOptions<Tables> = {},
@@ -132,7 +134,7 @@ export async function migrate<Tables extends Schema>(
     );
   }
   const times = await readMigrationTable(db, migrationsTable, 'created_at', options);
-  const baseline = options.baseline ?? lastApplied(journal, Math.max(...times.map(Number)));
+  const baseline = options.baseline ?? findLastApplied(journal, Math.max(...times.map(Number)));
   const table = quoteName(migrationsTable);
   const recorded = migrations.map(({ name, sql }, index) => {
     const hash = createHash('sha256').update(sql).digest('hex');
@@ -147,7 +149,7 @@ export async function migrate<Tables extends Schema>(
  * Returns the tag of the last applied migration. Drizzle identifies migrations by timestamp. A later journal entry
  * counts as new even if its timestamp is earlier, as after a merge. If no entry matches, the history was squashed.
  */
-function lastApplied(journal: readonly JournalEntry[], newestMs: number): string | undefined {
+function findLastApplied(journal: readonly JournalEntry[], newestMs: number): string | undefined {
   const exact = journal.findLast(({ when }) => when === newestMs);
   return (exact ?? journal.findLast(({ when = 0 }) => when <= newestMs))?.tag;
 }

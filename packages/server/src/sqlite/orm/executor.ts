@@ -20,7 +20,7 @@ export const DATABASE = kind(
 const SAVEPOINT = 'polder_nested';
 const [MIN_SAFE, MAX_SAFE] = [BigInt(Number.MIN_SAFE_INTEGER), BigInt(Number.MAX_SAFE_INTEGER)];
 
-/** Runs each `select` as a linearizable read, and every other statement as a transaction of its own. */
+/** Runs each `select` as a linearizable read, and every other statement as a separate transaction. */
 export function clusterExecutor(db: ReplicatedSqlite, options: Pick<CallOptions, 'timeoutMs'>): Executor {
   return async (text, values, signal) => {
     assertOutsideTransaction();
@@ -28,7 +28,7 @@ export function clusterExecutor(db: ReplicatedSqlite, options: Pick<CallOptions,
   };
 }
 
-/** Savepoints can share a name, because SQLite uses the innermost one. */
+/** Begins a nested transaction. Savepoints can share a name, because SQLite uses the innermost one. */
 export async function beginNested(execute: Executor): Promise<void> {
   await execute(`savepoint ${SAVEPOINT}`, []);
 }
@@ -42,8 +42,11 @@ export async function rollBackNested(execute: Executor): Promise<void> {
   await commitNested(execute);
 }
 
-/** The error for an ORM's own transaction. `namedForm` shows the replacement in that ORM's syntax. */
-export function interactiveTransaction(namedForm: string): OperationError {
+/**
+ * Creates the error that rejects an ORM's interactive transaction. `namedForm` is an example of the named transaction
+ * to use instead.
+ */
+export function interactiveTransactionError(namedForm: string): OperationError {
   return new OperationError(
     'InteractiveTransaction',
     'notApplied',
@@ -65,7 +68,7 @@ export function rowArrays({ rows }: StatementResult, readBigInts = false): SQLOu
   return rows.map((row) => row.map(convert));
 }
 
-/** Returns the rows as objects. Of columns with the same name, the last one wins. */
+/** Returns the rows as objects. If several columns have the same name, the last one wins. */
 export function rowObjects(result: StatementResult, readBigInts = false): Record<string, unknown>[] {
   return rowArrays(result, readBigInts).map((row) =>
     Object.fromEntries(result.columns.map((column, index) => [column, row[index]])),

@@ -21,7 +21,7 @@ import {
   beginNested,
   commitNested,
   type Executor,
-  interactiveTransaction,
+  interactiveTransactionError,
   rollBackNested,
   rowObjects,
 } from './executor.ts';
@@ -70,7 +70,10 @@ class ClusterAdapter extends SqliteAdapter {
     return true;
   }
 
-  /** Kysely's migrator would run at every member, statement by statement, and with foreign keys on. */
+  /**
+   * Rejects Kysely's own migrator, which would run on every member, statement by statement, and with foreign keys
+   * enabled.
+   */
   override acquireMigrationLock(): Promise<void> {
     const remedy = "Use migrate(orm, { provider }) from '@polder/server/sqlite/kysely'.";
     return Promise.reject(new PolderError('MigrationRefused', `Kysely's Migrator is not safe in a cluster. ${remedy}`));
@@ -120,7 +123,7 @@ class NestedDriver implements Driver {
     return Promise.resolve();
   }
 
-  /** The member belongs to the application, which closes it. */
+  /** Does nothing: the application owns the member and closes it. */
   destroy(): Promise<void> {
     return Promise.resolve();
   }
@@ -128,7 +131,7 @@ class NestedDriver implements Driver {
 
 class ClusterDriver extends NestedDriver {
   override beginTransaction(): Promise<void> {
-    return Promise.reject(interactiveTransaction(NAMED_FORM));
+    return Promise.reject(interactiveTransactionError(NAMED_FORM));
   }
 }
 
@@ -158,7 +161,7 @@ class Connection implements DatabaseConnection {
     const result = await this.execute(sql, parameters as SQLInputValue[], options?.signal);
     if (result.columns.length > 0) return { rows: rowObjects(result, this.#readBigInts) as Row[] };
     const numAffectedRows = BigInt(result.changes);
-    // After an insert that was ignored, the last rowid is that of another caller.
+    // After an ignored insert, the last rowid may belong to another caller's insert.
     return { rows: [], numAffectedRows, ...(numAffectedRows > 0n && { insertId: BigInt(result.lastInsertRowid) }) };
   }
 }

@@ -95,7 +95,7 @@ const OPERATIONS = {
 } satisfies Record<string, (orm: Orm, values: Values) => Promise<unknown>>;
 type Operation = keyof typeof OPERATIONS;
 
-it('random queries give the results and errors of Kysely on plain SQLite, alone and in named transactions', async () => {
+it('random queries match Kysely on plain SQLite in results and errors, in and outside named transactions', async () => {
   const orms = await startWithTables();
   const named = orms.map((orm) =>
     orm.namedTransaction(
@@ -134,7 +134,7 @@ it('keeps 64-bit integers and blobs exact, and reports no id for an ignored inse
   expect((await query.execute(kysely(b.$client, { readBigInts: true }))).rows).toMatchObject([{ id, two: 2n }]);
 });
 
-it('gives each of many concurrent inserts its own id, and leaves the member running when it is destroyed', async () => {
+it('concurrent inserts get distinct ids, and destroy() leaves the member running', async () => {
   const [a, b] = await startWithTables();
   const names = Array.from({ length: 30 }, (_, index) => `user ${index}`);
   const results = await Promise.all(
@@ -142,8 +142,8 @@ it('gives each of many concurrent inserts its own id, and leaves the member runn
   );
   await a.destroy();
   const rows = await kysely<Tables>(a.$client, CONFIG).selectFrom('users').selectAll().execute();
-  const nameOf = new Map(rows.map(({ id, fullName }) => [BigInt(id), fullName]));
-  expect(results.map(({ insertId = 0n }) => nameOf.get(insertId))).toEqual(names);
+  const nameById = new Map(rows.map(({ id, fullName }) => [BigInt(id), fullName]));
+  expect(results.map(({ insertId = 0n }) => nameById.get(insertId))).toEqual(names);
   expect(await readNames(b)).toHaveLength(30);
 });
 
@@ -185,7 +185,7 @@ describe('transactions', () => {
     await expect(run()).rejects.toMatchObject({ errcode: 2067 });
   });
 
-  it('fails without effect if the function waits for something else, or uses the outer instance', async () => {
+  it('a transaction fails without effect if it awaits anything else, or uses the outer instance', async () => {
     const [a] = await startWithTables();
     const run = a.namedTransaction('run', async (tx, waits: boolean) => {
       await add(tx, 'inner');
@@ -197,7 +197,7 @@ describe('transactions', () => {
     expect(await readNames(a)).toEqual(['later']);
   });
 
-  it('fails the call, and not the process, if the function returns before its queries have run', async () => {
+  it('returning before all queries have run fails the call, without crashing the process', async () => {
     const [a] = await startWithTables();
     const run = a.namedTransaction('run', async (tx) => {
       await add(tx, 'awaited');
@@ -207,7 +207,7 @@ describe('transactions', () => {
     expect(await readNames(a)).toEqual([]);
   });
 
-  it('rejects an interactive transaction before it runs, and shows the named form', async () => {
+  it('rejects an interactive transaction before it runs, and suggests a named transaction', async () => {
     const [a] = await startWithTables();
     const error = { code: 'InteractiveTransaction', message: expect.stringContaining('orm.namedTransaction(') };
     await expect(a.transaction().execute((tx) => add(tx, 'ann'))).rejects.toMatchObject(error);
@@ -265,7 +265,7 @@ describe('migrate', () => {
     expect(await readNames(orms[2])).toEqual(['a', 'b', 'c']);
   });
 
-  it("continues where Kysely's migrator stopped, which can continue from a backup in turn", async () => {
+  it("continues where Kysely’s migrator stopped, and that migrator can continue from a backup", async () => {
     const [before, after] = [join(temporaryDirectory(), 'before.db'), join(temporaryDirectory(), 'after.db')];
     await migratePlain(before, createProvider('a', 'b'));
     const orms = await startMembers((db) => kysely<Tables>(db, CONFIG), before);

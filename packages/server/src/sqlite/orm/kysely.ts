@@ -19,7 +19,7 @@ export interface KyselyOptions extends Omit<KyselyConfig, 'dialect'> {
 }
 
 export interface KyselyMigrateOptions extends MigrateOptions {
-  /** For example Kysely's `FileMigrationProvider`. */
+  /** The source of the migrations, for example Kysely's `FileMigrationProvider`. */
   readonly provider: MigrationProvider;
   /** Default: `kysely_migration`. */
   readonly migrationTableName?: string;
@@ -32,7 +32,7 @@ const CONNECT = Symbol('connect');
 /** A Kysely instance whose writes are replicated. Created by `kysely`. */
 export class ReplicatedKysely<Tables> extends Kysely<Tables> {
   readonly $client: ReplicatedSqlite;
-  /** The options that change what a transaction's queries do. */
+  /** The serialized options that affect a transaction's queries. They are part of its default version. */
   readonly #settings: string;
   readonly [CONNECT]: (execute: Executor) => Kysely<Tables>;
 
@@ -57,7 +57,9 @@ export class ReplicatedKysely<Tables> extends Kysely<Tables> {
   }
 }
 
-/** Returns a Kysely instance in which each `select` is a linearizable read, and each write a transaction of its own. */
+/**
+ * Returns a Kysely instance in which each `select` is a linearizable read, and each write is a separate transaction.
+ */
 export function kysely<Tables>(db: ReplicatedSqlite, options: KyselyOptions = {}): ReplicatedKysely<Tables> {
   checkArgument(DATABASE, db, 'db');
   checkArgument(OPTIONS, options, 'options');
@@ -87,15 +89,18 @@ export async function migrate<Tables>(
         async run(executeInMigration) {
           const execute: Executor = (text, values) => executeInMigration(text, values, { readBigInts: true });
           await migration.up(orm[CONNECT](execute));
-          await record(execute, quoteName(migrationTableName), name);
+          await recordMigration(execute, quoteName(migrationTableName), name);
         },
       }),
     );
   await orm.$client.migrate(pending, options);
 }
 
-/** Kysely orders its records by time, so the times must increase even if the members' clocks differ. */
-async function record(execute: Executor, table: string, name: string): Promise<void> {
+/**
+ * Records a migration in Kysely's table. Kysely orders the records by time, so the times must increase even if the
+ * members' clocks differ.
+ */
+async function recordMigration(execute: Executor, table: string, name: string): Promise<void> {
   const columns = '"name" varchar(255) not null primary key, "timestamp" varchar(255) not null';
   await execute(`create table if not exists ${table} (${columns})`, []);
   const { rows } = await execute(`select max("timestamp") from ${table}`, []);

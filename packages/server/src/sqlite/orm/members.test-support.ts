@@ -1,4 +1,4 @@
-/** Members for the adapters' tests. A test file that uses them calls `afterEach(closeMembers)`. */
+/** Starts members for the tests of the ORM adapters. Test files that use it must call `afterEach(closeMembers)`. */
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { track } from '@polder/test-support/in-process-cluster';

@@ -2,7 +2,7 @@
 import type { MigrateOptions, ReplicatedSqlite, SQLOutputValue } from '../index.ts';
 import { quoteName } from '../sql/database.ts';
 
-/** Returns one column of all rows, or nothing if the table does not exist. */
+/** Returns one column of all rows, or an empty array if the table does not exist. */
 export async function readMigrationTable(
   db: ReplicatedSqlite,
   table: string,
@@ -10,8 +10,8 @@ export async function readMigrationTable(
   options: MigrateOptions,
 ): Promise<SQLOutputValue[]> {
   const { baseline: _, ...limits } = options;
-  // This waits until the member is up to date, with a migration's long timeout, because the other members may not have
-  // started yet.
+  // Migrating an empty list waits until the member is up to date. It uses a migration's long timeout, which is needed
+  // because the other members may not have started yet.
   await db.migrate([], limits);
   return db.read(
     (sql) => {

@@ -1,6 +1,6 @@
 /**
- * Runs an ORM's code in a named transaction. A forgotten `await` must fail the call. As an unhandled rejection it would end the
- * leader's process, and then that of each new leader to which the call is retried.
+ * Runs an ORM's code in a named transaction. A forgotten `await` must fail only the call. As an unhandled rejection it
+ * would crash the leader, and then each new leader on which the call is retried.
  */
 import { checkArgument, FUNCTION } from '../../base/arguments.ts';
 import { OperationError } from '../../base/errors.ts';
@@ -32,7 +32,7 @@ export function defineTransaction<Orm, Args extends unknown[], Result>(
 class Attempt {
   readonly #sql: Sql;
   readonly #failures: { readonly query: WatchedPromise<unknown>; readonly error: unknown }[] = [];
-  /** Whether the function has finished, and the microtasks that it left behind are still running. */
+  /** Whether the function has returned, but microtasks that it scheduled are still running. */
   #isDraining = false;
   #strayStatement: string | null = null;
 
@@ -70,13 +70,16 @@ class Attempt {
 
   async #drain(): Promise<void> {
     this.#isDraining = true;
-    // A tick that a microtask schedules runs after all other microtasks.
+    // A `process.nextTick` callback that is scheduled from a microtask runs after all other microtasks.
     await new Promise((resolve) => queueMicrotask(() => process.nextTick(resolve)));
     this.#isDraining = false;
   }
 }
 
-/** `await` calls the `then` of a subclass, but not that of a plain promise. */
+/**
+ * A promise that records whether it was awaited. This works because `await` calls `then` on a Promise subclass, though
+ * not on a plain promise.
+ */
 class WatchedPromise<Value> extends Promise<Value> {
   static override readonly [Symbol.species] = Promise;
   isAwaited = false;

@@ -1,6 +1,6 @@
 /**
- * Isolates nested transactions that share one connection. A rollback undoes everything since its savepoint, so while one is
- * open, statements and savepoints from outside its function wait.
+ * Isolates nested transactions that share one connection. A rollback undoes everything since its savepoint, so while a
+ * nested transaction is open, statements and savepoints from outside it must wait.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { beginNested, commitNested, type Executor, rollBackNested } from './executor.ts';
@@ -31,7 +31,7 @@ class Level {
 }
 
 /** Shared by all transactions, because each AsyncLocalStorage instance slows down every promise of the process. */
-const running = new AsyncLocalStorage<{ readonly owner: Savepoints; readonly level: Level }>();
+const currentSavepoint = new AsyncLocalStorage<{ readonly owner: Savepoints; readonly level: Level }>();
 
 export class Savepoints {
   readonly #execute: Executor;
@@ -43,7 +43,7 @@ export class Savepoints {
 
   readonly execute: Executor = (...statement) => this.#callersLevel().runStatement(() => this.#execute(...statement));
 
-  /** If `nested` throws, only its own changes are undone. */
+  /** Runs `nested` in a savepoint. If it throws, only its own changes are undone. */
   run<Result>(nested: () => Promise<Result>): Promise<Result> {
     const level = new Level(this.#callersLevel());
     const finish = (end: typeof commitNested): Promise<void> => {
@@ -53,8 +53,8 @@ export class Savepoints {
     return this.#callersLevel().enqueue(async () => {
       await beginNested(this.#execute);
       try {
-        // Awaiting in the context also starts a lazy query there.
-        const result = await running.run({ owner: this, level }, async () => await nested());
+        // Await inside the async context, so that a lazily executed query also starts in that context.
+        const result = await currentSavepoint.run({ owner: this, level }, async () => await nested());
         await finish(commitNested);
         return result;
       } catch (error) {
@@ -65,7 +65,7 @@ export class Savepoints {
   }
 
   #callersLevel(): Level {
-    const context = running.getStore();
+    const context = currentSavepoint.getStore();
     let level = context?.owner === this ? context.level : null;
     while (level?.isOpen === false) level = level.parent;
     return level ?? this.#root;

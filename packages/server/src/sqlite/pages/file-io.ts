@@ -1,6 +1,6 @@
 import { readSync, writeSync } from 'node:fs';
 
-/** Fills `target` from the file. Bytes beyond its end are zeros, as they are for SQLite. */
+/** Fills `target` from the file. Bytes beyond the end of the file read as zeros, as they do in SQLite. */
 export function readAt(file: number, target: Buffer, position: number): Buffer {
   for (let done = 0; done < target.length; ) {
     const count = readSync(file, target, done, target.length - done, position + done);

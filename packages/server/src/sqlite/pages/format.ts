@@ -43,7 +43,7 @@ export function createEmptyDatabase(): Buffer {
   return page;
 }
 
-/** Frames count from 1. */
+/** Returns the byte offset of a frame in the WAL. Frames are numbered from 1. */
 export function frameOffset(frame: number, pageSize: number): number {
   return WAL_HEADER_BYTES + (frame - 1) * (FRAME_HEADER_BYTES + pageSize);
 }

@@ -1,4 +1,4 @@
-/** The checksum of each page, and that of the whole database, which follows from them. */
+/** Tracks the checksum of each page, and the checksum of the whole database that is derived from them. */
 import { crc32 } from 'node:zlib';
 
 const MODULUS = 2 ** 52;
@@ -8,7 +8,10 @@ export function checksumPage(pageNumber: number, page: Uint8Array): number {
   return crc32(page, pageNumber);
 }
 
-/** CRCs are linear, so without the weight two pages that swap places would often keep their sum. */
+/**
+ * Weights a checksum by its page number. CRCs are linear, so without the weight, swapping two pages would often leave
+ * the sum unchanged.
+ */
 function weigh(pageNumber: number, checksum: number): number {
   return checksum * (2 * (pageNumber % WEIGHTS) + 1);
 }
@@ -31,7 +34,9 @@ export class PageChecksums {
     return pageNumber <= this.#pageCount ? (this.#byPage[pageNumber] ?? 0) : 0;
   }
 
-  /** Returns what `total` would be after `update`. `changed` has all new pages, and none beyond `pageCount`. */
+  /**
+   * Returns what `total` would be after `update`. `changed` must include all new pages, and no page beyond `pageCount`.
+   */
   totalAfter(changed: ReadonlyMap<number, number>, pageCount: number): number {
     let total = this.#total;
     const replace = (pageNumber: number, checksum: number): void => {

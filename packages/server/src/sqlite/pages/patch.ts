@@ -7,7 +7,7 @@ import type { ByteReader, ByteWriter } from '@polder/core';
 
 const WORD_BYTES = 4;
 
-/** Both pages must start at a multiple of four bytes in their memory. */
+/** Writes the patch that turns `before` into `after`. Both pages must be 4-byte aligned. */
 export function writePatch(writer: ByteWriter, before: Uint8Array, after: Uint8Array): void {
   const words = after.length / WORD_BYTES;
   const old = new Int32Array(before.buffer, before.byteOffset, words);
@@ -26,7 +26,7 @@ export function writePatch(writer: ByteWriter, before: Uint8Array, after: Uint8A
   writer.varint(0);
 }
 
-/** Changes `page` in place. */
+/** Applies a patch to `page` in place. */
 export function applyPatch(reader: ByteReader, page: Uint8Array): void {
   let at = 0;
   for (let length = reader.varint(); length > 0; length = reader.varint()) {

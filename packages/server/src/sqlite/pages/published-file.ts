@@ -126,7 +126,7 @@ export class PublishedFile {
     this.#uncommitted = [];
   }
 
-  /** Forgets the uncommitted frames. The next ones overwrite them. */
+  /** Discards the uncommitted frames, which later frames overwrite. */
   rollback(): void {
     this.#tail = this.#header;
     this.#uncommitted = [];
@@ -155,7 +155,10 @@ export class PublishedFile {
     return promisify(fsync)(this.#files.wal);
   }
 
-  /** Returns whether this process holds the write lock, after trying to get it back. Nothing may be written without it. */
+  /**
+   * Reacquires the write lock if necessary, and returns whether this process holds it. Nothing may be written without
+   * the lock.
+   */
   ensureLock(): boolean {
     if (this.#hasLock) return true;
     try {
@@ -172,7 +175,10 @@ export class PublishedFile {
     return true;
   }
 
-  /** Lets a checkpoint of another connection copy all present frames, which the lock holder's older snapshot would prevent. */
+  /**
+   * Releases and reacquires the write lock. Otherwise the lock holder's old snapshot would keep another connection's
+   * checkpoint from copying all frames.
+   */
   renewLock(): void {
     this.#releaseLock();
     this.ensureLock();
@@ -189,7 +195,8 @@ export class PublishedFile {
   }
 
   #releaseLock(): void {
-    // A rollback would adopt the newest index header and keep the connection's outdated cache.
+    // Commit rather than roll back: a rollback would adopt the newest index header but keep the connection's stale
+    // cache.
     if (this.#hasLock) this.#lockHolder.exec('commit');
     this.#hasLock = false;
   }

@@ -86,7 +86,7 @@ export class Replica {
     return this.#unpublished.get(pageNumber) ?? this.#readVerified(this.#file.read, this.checksums, pageNumber, 1);
   }
 
-  /** Publishes, and returns the pages of the slice that starts at `first`. Throws `CorruptStore`. */
+  /** Publishes pending commits, and returns the slice of pages that starts at `first`. Throws `CorruptStore`. */
   readSlice(first: number): NumberedPage[] {
     this.publish();
     const count = Math.max(0, Math.min(this.slicePages, this.pageCount - first + 1));
@@ -123,18 +123,21 @@ export class Replica {
 
   /** Reports the file as damaged, and throws `CorruptStore`. */
   fail(evidence: string): never {
-    const error = corruptDatabase(this.path, evidence);
+    const error = corruptDatabaseError(this.path, evidence);
     this.#onDamage(error);
     throw error;
   }
 
-  /** Adds a page to the next commit, which may contain each page once. */
+  /** Adds a page to the next commit. Each page may be staged only once per commit. */
   stage(pageNumber: number, page: Uint8Array): void {
     this.#stagedChecksums.set(pageNumber, checksumPage(pageNumber, page));
     if (pageNumber !== lockPageNumber(this.pageSize)) this.#staged.set(pageNumber, page);
   }
 
-  /** Moves staged pages from memory into the WAL, where nobody sees them yet. One stays for the commit frame. */
+  /**
+   * Moves staged pages from memory into the WAL, where readers cannot see them yet. One page is held back for the
+   * commit frame.
+   */
   spill(): void {
     const pages = [...this.#staged].slice(1);
     if (pages.length === 0) return;
@@ -200,7 +203,7 @@ export class Replica {
   /** Returns false while another program holds the write lock. Reports the file as damaged if that program has committed. */
   ensureLock(): boolean {
     const hasLock = this.#file.ensureLock();
-    if (this.#file.hasForeignCommit) this.#onDamage(corruptDatabase(this.path, 'another program has changed it'));
+    if (this.#file.hasForeignCommit) this.#onDamage(corruptDatabaseError(this.path, 'another program has changed it'));
     return hasLock;
   }
 
@@ -209,7 +212,10 @@ export class Replica {
     return !isBusy && this.#file.walBytes >= CHECKPOINT_WAL_BYTES;
   }
 
-  /** `backfill` runs a passive checkpoint in another process, so that little work is left for this thread. */
+  /**
+   * Checkpoints the WAL. `backfill` runs a passive checkpoint in another process first, so that little work is left for
+   * this thread.
+   */
   async checkpoint(backfill: () => Promise<unknown>): Promise<void> {
     this.publish();
     this.#file.renewLock();
@@ -225,7 +231,7 @@ export class Replica {
   }
 }
 
-export function corruptDatabase(path: string, evidence: string, cause?: unknown): PolderError {
+export function corruptDatabaseError(path: string, evidence: string, cause?: unknown): PolderError {
   return new PolderError(
     'CorruptStore',
     `The database ${path} is damaged: ${evidence}. If this is the only member, run restoreSqlite on a backup or on this file.`,
@@ -240,7 +246,7 @@ async function openPublishedFile(path: string): Promise<PublishedFile> {
     } catch (cause) {
       // SQLite creates no WAL if the header names another journal mode.
       const isDamaged = isCorruption(cause) || (cause as NodeJS.ErrnoException).code === 'ENOENT';
-      if (isDamaged) throw corruptDatabase(path, (cause as Error).message, cause);
+      if (isDamaged) throw corruptDatabaseError(path, (cause as Error).message, cause);
       if (getSqliteCode(cause) !== SQLITE.busy) throw cause;
       if (waitedMs >= LOCK_TIMEOUT_MS) {
         const message = `Another program holds the write lock of ${path}. End that program, and start this member again.`;

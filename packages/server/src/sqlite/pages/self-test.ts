@@ -1,4 +1,7 @@
-/** Checks that this system's SQLite sees the pages that Polder publishes. That needs writes and memory maps to be coherent. */
+/**
+ * Checks that this system's SQLite sees the pages that Polder publishes, which requires file writes and memory maps to
+ * be coherent.
+ */
 import { mkdir, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { PolderError } from '@polder/core';
@@ -11,7 +14,7 @@ const USER_VERSION_AT = 60;
 /** Devices on which the test has passed in this process. */
 const passedDevices = new Set<number>();
 
-/** Works in a subdirectory, and removes it. Throws `UnsupportedSystem`, or the errors of the file system. */
+/** Runs the self-test in a temporary subdirectory. Throws `UnsupportedSystem` or a file system error. */
 export async function testPublishing(directory: string): Promise<void> {
   const { dev } = await stat(directory);
   if (passedDevices.has(dev)) return;

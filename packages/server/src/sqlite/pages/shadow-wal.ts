@@ -34,7 +34,10 @@ export class ShadowWal {
     return frameOffset(this.#frameCount + 1, this.#pageSize);
   }
 
-  /** Reads the commits since the last call. `onPage` is called for each of their frames, before `frames` has it. */
+  /**
+   * Reads the commits since the last call. `onPage` is called for each of their frames, before the frame is added to
+   * `frames`.
+   */
   follow(onPage: (pageNumber: number) => void): void {
     const salts = readAt(this.#file, Buffer.alloc(SALTS_BYTES), WAL_SALTS_AT);
     // The first write after a checkpoint restarts the WAL with new salts.
@@ -58,7 +61,7 @@ export class ShadowWal {
     this.hasDeadFrames = uncommitted.length > 0;
   }
 
-  /** Returns null if the page has no frame. */
+  /** Returns the page's newest frame, or null if the WAL has none. */
   readPage(pageNumber: number): Buffer | null {
     const frame = this.frames.get(pageNumber);
     if (frame === undefined) return null;

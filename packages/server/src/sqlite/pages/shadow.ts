@@ -64,7 +64,7 @@ export class Shadow {
       throw new PolderError('Stopped', `${this.path} is closed, because its member stops or has replaced it.`);
   }
 
-  /** Called for the pages of a batch that was not made on this shadow. */
+  /** Marks pages for copying from the replica. Called for the pages of a batch that was not created on this shadow. */
   markStale(pageNumbers: Iterable<number>): void {
     for (const pageNumber of pageNumbers) this.#stale.add(pageNumber);
   }
@@ -74,7 +74,10 @@ export class Shadow {
     this.#isVerified = false;
   }
 
-  /** Compares a slice of the replica with the file, and marks the pages that differ as stale. Returns their number. */
+  /**
+   * Compares a slice of the replica with the file, marks the pages that differ as stale, and returns how many there
+   * are.
+   */
   scrub(pages: readonly NumberedPage[]): number {
     if (this.#isLent) return 0;
     const isExpected = (pageNumber: number): boolean =>
@@ -86,9 +89,9 @@ export class Shadow {
 
   #findDifferences(pages: readonly NumberedPage[]): number[] {
     const { pageSize } = this.#replica;
-    const own = this.#readFile(pages[0]?.[0] ?? 1, pages.length);
+    const shadowPages = this.#readFile(pages[0]?.[0] ?? 1, pages.length);
     const isEqual = (page: Uint8Array, at: number): boolean =>
-      own.compare(page, 0, pageSize, at * pageSize, (at + 1) * pageSize) === 0;
+      shadowPages.compare(page, 0, pageSize, at * pageSize, (at + 1) * pageSize) === 0;
     return pages.filter(([, page], at) => !isEqual(page, at)).map(([pageNumber]) => pageNumber);
   }
 
@@ -99,14 +102,17 @@ export class Shadow {
   }
 
   /**
-   * Detects writes by other programs. Transactions do not verify pages that they only read, so this cannot wait for the
-   * scrub.
+   * Detects writes by other programs. This cannot wait for the scrub, because transactions do not verify pages that
+   * they only read.
    */
   #detectForeignWrites(): void {
     if (this.#updateModifiedTime()) this.distrust();
   }
 
-  /** Must follow each write of this process. Returns whether the time has changed. */
+  /**
+   * Records the file's modification time, and returns whether it has changed. Must be called after each write by this
+   * process.
+   */
   #updateModifiedTime(): boolean {
     if (this.#isClosed) return false;
     const before = this.#modifiedNs;
@@ -144,7 +150,7 @@ export class Shadow {
     }
   }
 
-  /** Returns whether all stale pages have been copied. */
+  /** Copies a bounded number of stale pages from the replica. Returns whether none are left. */
   #copyStalePages(): boolean {
     this.#assertOpen();
     const { pageSize, pageCount, slicePages } = this.#replica;
@@ -175,8 +181,8 @@ export class Shadow {
   }
 
   /**
-   * Returns what the connection has committed since `acceptChanges`. Throws `ShadowDamaged` if SQLite has changed a page
-   * that was damaged, because that damage would replicate with a valid checksum.
+   * Returns what the connection has committed since `acceptChanges`. Throws `ShadowDamaged` if SQLite has modified a
+   * corrupted page, because the corruption would otherwise be replicated with a valid checksum.
    */
   changes(): PageChanges {
     const wal = this.#connection?.wal;
@@ -235,7 +241,7 @@ export class Shadow {
       this.#write(() => database.close());
       this.#removeJournals();
     }
-    // The checkpoint at closing shortens the file if the discarded changes have shrunk the database.
+    // The checkpoint on close truncates the file if the discarded changes shrank the database.
     for (let pageNumber = wal.pageCount + 1; pageNumber <= this.#replica.pageCount; pageNumber++)
       this.#stale.add(pageNumber);
   }
@@ -261,8 +267,8 @@ export class Shadow {
   }
 
   /**
-   * `isReplicated` says whether the replica has the borrower's changes. The borrower must have closed the file, or be
-   * dead.
+   * Ends the loan. `isReplicated` says whether the replica has the borrower's changes. The borrower must have closed
+   * the file or exited.
    */
   takeBack(isReplicated: boolean): void {
     this.#isLent = false;

@@ -21,7 +21,7 @@ const [IS_INITIALIZED_AT, IS_BIG_ENDIAN_AT, PAGE_SIZE_AT] = [12, 13, 14];
 export interface IndexHeader extends WalTail {
   /** Increases with each commit, so that readers invalidate their caches. */
   readonly commitCount: number;
-  /** Meaningless while the WAL has no frames. */
+  /** The database size in pages. Meaningless while the WAL has no frames. */
   readonly pageCount: number;
 }
 
