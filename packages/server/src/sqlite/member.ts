@@ -79,8 +79,8 @@ export class SqliteMember {
    * the timeout.
    */
   async whenCurrent<Value>(use: (machine: SqliteMachine) => Value, options: CallOptions): Promise<Value> {
-    const endMs = performance.now() + (options.timeoutMs ?? CALL_TIMEOUT_MS);
-    for (let limits = options; ; limits = { ...options, timeoutMs: endMs - performance.now() }) {
+    const deadlineMs = performance.now() + (options.timeoutMs ?? CALL_TIMEOUT_MS);
+    for (let limits = options; ; limits = { ...options, timeoutMs: deadlineMs - performance.now() }) {
       try {
         // The host calls this in its own tick, where an exception would stop the member.
         const { value: outcome } = await this.host.whenCurrent(() => attempt(() => use(this.publish())), limits);
@@ -88,7 +88,7 @@ export class SqliteMember {
         return outcome.value;
       } catch (error) {
         const isTransient = error instanceof PolderError && TRANSIENT_CODES.has(error.code);
-        if (!isTransient || this.closed.aborted || performance.now() + 2 * RETRY_MS > endMs) throw error;
+        if (!isTransient || this.closed.aborted || performance.now() + 2 * RETRY_MS > deadlineMs) throw error;
       }
       await sleep(RETRY_MS);
     }

@@ -18,9 +18,12 @@ import { Replica } from './pages/replica.ts';
 import { isCorruption } from './sql/database.ts';
 import { Subprocess } from './subprocess/subprocess.ts';
 
-/** Name of the replicated state, by which members recognize each other. */
+/** Name of the replicated state. Members compare it to check that they run the same kind of state machine. */
 export const STATE_NAME = 'sqlite';
-/** A WAL may hold commits that the main file lacks, and a rollback journal may be needed to undo an unfinished one. */
+/**
+ * The files to copy. A WAL may hold commits that the main file lacks, and a rollback journal may be needed to undo an
+ * unfinished transaction.
+ */
 const SUFFIXES = ['', '-wal', '-journal'];
 /** Offset of the page size in the database header. The value 1 stands for 65,536. */
 const PAGE_SIZE_AT = 16;
@@ -29,7 +32,7 @@ const TIMEOUT_MS = 3_600_000;
 export interface RestoreSqliteOptions extends CallOptions {
   /** A file from `backup`, or any other SQLite database that is not in use. Its WAL or journal must be next to it. */
   readonly file: string;
-  /** Must be missing or empty. */
+  /** The directory to create. It must not exist, or be empty. */
   readonly dataDirectory: string;
   /** The name under which the member will be started. Default: "m1", the name of a single member. */
   readonly name?: string;
@@ -44,8 +47,9 @@ const OPTIONS = fields<RestoreSqliteOptions>(
 );
 
 /**
- * Resolves when the directory is durable, and leaves nothing in it after a failure. All first members of the new cluster must
- * be restored from the same file. Throws `NotEmpty`, `DamagedDatabase`, and the errors of the file system and of `FileDisk.open`.
+ * Restores a member from a database file. Resolves when the directory is durable, and leaves nothing in it after a
+ * failure. All initial members of the new cluster must be restored from the same file. Throws `NotEmpty`,
+ * `DamagedDatabase`, and the errors of the file system and of `FileDisk.open`.
  */
 export async function restoreSqlite(options: RestoreSqliteOptions): Promise<void> {
   checkArgument(OPTIONS, options, 'options');
@@ -83,10 +87,10 @@ async function checkSize(file: string): Promise<void> {
   const handle = await open(file);
   try {
     const { size } = await handle.stat();
-    if (size === 0) throw damagedDatabase(file, 'it is empty');
+    if (size === 0) throw damagedDatabaseError(file, 'it is empty');
     const { buffer: header } = await handle.read(Buffer.alloc(PAGE_SIZE_AT + 2), 0, PAGE_SIZE_AT + 2, 0);
     const stored = header.readUInt16BE(PAGE_SIZE_AT);
-    if (size % (stored === 1 ? 65_536 : stored) !== 0) throw damagedDatabase(file, 'it does not end with a whole page');
+    if (size % (stored === 1 ? 65_536 : stored) !== 0) throw damagedDatabaseError(file, 'it does not end with a whole page');
   } finally {
     await handle.close();
   }
@@ -96,15 +100,15 @@ async function adopt(path: string, { file, signal, timeoutMs = TIMEOUT_MS }: Res
   const subprocess = new Subprocess();
   try {
     const problems = await subprocess.run({ type: 'adopt', path }, { signal, timeoutMs });
-    if (problems.length > 0) throw damagedDatabase(file, problems.join('; ').replaceAll('\n', ' '));
+    if (problems.length > 0) throw damagedDatabaseError(file, problems.join('; ').replaceAll('\n', ' '));
   } catch (cause) {
-    throw isCorruption(cause) ? damagedDatabase(file, (cause as Error).message, cause) : cause;
+    throw isCorruption(cause) ? damagedDatabaseError(file, (cause as Error).message, cause) : cause;
   } finally {
     await subprocess.close();
   }
 }
 
-function damagedDatabase(file: string, evidence: string, cause?: unknown): PolderError {
+function damagedDatabaseError(file: string, evidence: string, cause?: unknown): PolderError {
   return new PolderError(
     'DamagedDatabase',
     `${file} is not an intact SQLite database: ${evidence}. Nothing was restored. Use another copy.`,

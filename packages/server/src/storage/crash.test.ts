@@ -43,7 +43,7 @@ const env = { ...process.env, NODE_COMPILE_CACHE: temporaryDirectory() };
 let directory = '';
 let processes: ChildProcess[] = [];
 
-// Node writes the cache at exit, which a killed child never reaches.
+// Warm the cache here, because Node writes it on exit, and killed children never exit normally.
 beforeAll(async () => {
   await promisify(execFile)(process.execPath, [fileURLToPath(new URL('../embed/member/member.ts', import.meta.url))], {
     env,
@@ -59,7 +59,7 @@ afterEach(async () => {
   processes = [];
 });
 
-/** Resolves when the member serves requests or is dead. */
+/** Starts a member process. Resolves when it serves requests or has exited. */
 async function start(
   members: MemberAddresses[],
   name: string,
@@ -100,8 +100,8 @@ function isAlive(child: ChildProcess): boolean {
   return child.exitCode === null && child.signalCode === null;
 }
 
-/** Every fifth value is large enough to be stored separately. */
-function valueOf(key: string): Uint8Array {
+/** Returns the value for a key. Every fifth value is large enough to be stored separately. */
+function expectedValue(key: string): Uint8Array {
   return utf8(/[05]$/.test(key) ? key.padEnd(3_000, '.') : key);
 }
 
@@ -116,7 +116,7 @@ class Client {
   }
 
   async put(key: string, shouldRetry: () => boolean): Promise<boolean> {
-    const request = PutRequest.encode({ ...PutRequest.decode(new Uint8Array(0)), key: utf8(key), value: valueOf(key) });
+    const request = PutRequest.encode({ ...PutRequest.decode(new Uint8Array(0)), key: utf8(key), value: expectedValue(key) });
     return (await this.#call('/etcdserverpb.KV/Put', request.finish(), shouldRetry)) !== null;
   }
 
@@ -130,7 +130,7 @@ class Client {
       key: Buffer.from(key).toString(),
       value,
     }));
-    return pairs.filter(({ key, value }) => Buffer.from(value).equals(valueOf(key))).map(({ key }) => key);
+    return pairs.filter(({ key, value }) => Buffer.from(value).equals(expectedValue(key))).map(({ key }) => key);
   }
 
   async close(): Promise<void> {
@@ -165,14 +165,14 @@ async function putUntil(client: Client, prefix: string, isEnough: (done: number)
   return acknowledged;
 }
 
-describe('R29: a member killed', () => {
-  it.each(SINGLE_MEMBER_CRASH_POINTS)('at "%s" loses no acknowledged write', async (point, passes) => {
+describe('R29: crash recovery', () => {
+  it.each(SINGLE_MEMBER_CRASH_POINTS)('a crash at "%s" loses no acknowledged write', async (point, passes) => {
     const members = await loopbackMembers(1);
     const client = new Client(members);
     const acknowledged: string[] = [];
     // On a busy machine the process may die before its first response. In that case, retry with a later crash.
-    for (let later = 0; later < 10 && acknowledged.length === 0; later++) {
-      const child = await start(members, 'm1', point, passes + later);
+    for (let extraPasses = 0; extraPasses < 10 && acknowledged.length === 0; extraPasses++) {
+      const child = await start(members, 'm1', point, passes + extraPasses);
       acknowledged.push(...(await putUntil(client, 'key', (done) => !isAlive(child) || done === 2_000)));
       expect(await waitForExit(child), 'it was killed where it should be').toBe('SIGKILL');
     }
@@ -182,7 +182,7 @@ describe('R29: a member killed', () => {
     await client.close();
   });
 
-  it('at each step of installing a peer’s snapshot starts again and catches up', async () => {
+  it('a member that is killed at any step of installing a peer’s snapshot restarts and catches up', async () => {
     const members = await loopbackMembers(3);
     const [first, second, third] = members;
     if (first === undefined || second === undefined || third === undefined) throw new Error('three members');
@@ -190,7 +190,8 @@ describe('R29: a member killed', () => {
     const client = new Client([first, second]);
     const laggingClient = new Client([third]);
     let lagging = started[2] as ChildProcess;
-    // All three members must have taken part before one may be missing. A successful read proves that.
+    // A new cluster tolerates no failure until all three members have participated. A successful read proves that a
+    // member has.
     for (const member of members) {
       const each = new Client([member]);
       await each.keys(false);
@@ -203,7 +204,8 @@ describe('R29: a member killed', () => {
       expect(await waitForExit(lagging), `killed at ${point}`).toBe('SIGKILL');
       lagging = await start(members, 'm3');
       await expect.poll(() => laggingClient.keys(true)).toEqual(expect.arrayContaining(acknowledged));
-      // The leader keeps older entries until, at one of its own snapshots, the member has caught up.
+      // The leader keeps older log entries until it takes a snapshot while the member is caught up, so write enough to
+      // trigger one.
       acknowledged.push(...(await putUntil(client, `${point}, after`, (done) => done === 45)));
       await expect.poll(() => laggingClient.keys(true)).toEqual(expect.arrayContaining(acknowledged));
     }

@@ -1,6 +1,6 @@
 /**
- * Defragments a store in a process of its own. Arguments: the store's path, and `write` to print each durable index until the process
- * is killed, or `fill` to print the outcome with 20 MB of data.
+ * Defragments a store in a separate process. The arguments are the store's path and a mode. `write` prints each durable
+ * index until the process is killed. `fill` writes 20 MB, defragments once, and prints the outcome.
  */
 import { readdirSync, writeSync } from 'node:fs';
 import { dirname } from 'node:path';

@@ -25,7 +25,7 @@ async function putMegabytes(store: TestStore, count: number): Promise<void> {
   await store.checkpoint();
 }
 
-test('shrinks the file, also a second time, while an open snapshot keeps its data (T12)', async () => {
+test('defragmenting shrinks the file, repeatedly, while an open snapshot keeps its data (T12)', async () => {
   const { path, store } = await openFilledStore();
   const { machine } = store.store;
   for (let time = 0; time < 2; time++) {
@@ -46,7 +46,7 @@ test('shrinks the file, also a second time, while an open snapshot keeps its dat
   expect(readdirSync(dirname(path)).sort()).toEqual(FILES);
 });
 
-test('keeps every change that is committed meanwhile (T12)', async () => {
+test('defragmenting keeps every change that is committed meanwhile (T12)', async () => {
   const [{ path, store }, { store: model }] = [await openFilledStore(), await openFilledStore()];
   for (const each of [store, model]) await putMegabytes(each, 20);
   let isDone = false;
@@ -82,7 +82,7 @@ test('does not give a damaged value a valid checksum (T12)', async () => {
   await damaged.close();
 });
 
-test('leaves no copy behind when it is aborted, when the store closes, or after a crash (T12)', async () => {
+test('defragmenting leaves no temporary copy after an abort, a close or a crash (T12)', async () => {
   const { path, store } = await openFilledStore();
   const digest = store.digest();
   await expect(store.engine.defragment(AbortSignal.abort())).rejects.toMatchObject({ code: 'Aborted' });
@@ -110,7 +110,7 @@ test.each([3, 8, 14])('loses no transaction when its process is killed (T12)', a
   await store.close();
 });
 
-test('fails with NoSpace if the copy does not fit, and changes nothing (T12)', ({ skip }) => {
+test('defragmenting fails with NoSpace if the copy does not fit, and changes nothing (T12)', ({ skip }) => {
   const disk = temporaryDirectory();
   const unshareArgs = ['--user', '--map-root-user', '--mount', 'sh', '-c'];
   const mount = `mount -t tmpfs -o size=40m tmpfs ${disk}`;

@@ -1,10 +1,10 @@
 /**
- * Copies a legacy database while it is in use. The copy consists of the database file and the valid part of its write-ahead log
- * at one moment. SQLite changes neither as long as a read transaction of that moment is open:
+ * Copies a legacy database while it is in use. The copy consists of the database file and the valid part of its WAL at
+ * one point in time. It stays consistent as long as a read transaction from that time is open:
  *
- * - A checkpoint writes only pages to the file that are in the copied part of the log, which replaces them.
- * - If the log was in the file completely, SQLite may restart the log, but does not change the file. The copied part
- *   of the log is then invalid, which the last piece reports.
+ * - A checkpoint overwrites only pages that are in the copied part of the WAL, and the WAL takes precedence.
+ * - If the WAL was already fully checkpointed, SQLite may restart it, but does not change the database file. The
+ *   copied part of the WAL is then invalid, which the last piece reports.
  */
 
 import { fstatSync, readSync } from 'node:fs';

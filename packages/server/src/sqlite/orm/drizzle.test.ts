@@ -102,7 +102,7 @@ const OPERATIONS = {
 } satisfies Record<string, (orm: Orm, values: Values) => PromiseLike<unknown>>;
 type Operation = keyof typeof OPERATIONS;
 
-it('random queries give the results and errors of Drizzle on plain SQLite, alone and in named transactions', async () => {
+it('random queries match Drizzle on plain SQLite, including errors, in and outside named transactions', async () => {
   const orms = await startWithTables();
   const named = orms.map((orm) =>
     orm.namedTransaction(

@@ -23,7 +23,10 @@ export class Connection {
     this.context = context;
   }
 
-  /** Needed after a schema change, because Node 22 caches a statement's column count. */
+  /**
+   * Clears the statement cache. This is needed after a schema change, because Node 22 caches a statement's column
+   * count.
+   */
   clearCache(): void {
     this.#cache.clear();
   }
@@ -51,7 +54,10 @@ export class Connection {
 /** One function call's use of a connection. */
 export class Scope {
   readonly #connection: Connection;
-  /** An open iterator keeps its read transaction, and its statement must outlive it. */
+  /**
+   * The open iterators with their statements. An open iterator holds a read transaction, and its statement must outlive
+   * it.
+   */
   readonly #iterators = new Map<Iterator<unknown>, StatementSync>();
   #hasEnded = false;
   /** The kinds of statements that were compiled. */
@@ -90,7 +96,7 @@ export class Scope {
       all: (...values) => this.#guard(() => statement.all(...(values as []))),
       run: (...values) => this.#guard(() => statement.run(...(values as []))),
       columns: () => this.#guard(() => requireColumnSupport(statement).columns()),
-      // Another use of the cached statement would reset the iterator.
+      // Compile a separate statement, because another use of the cached one would reset the iterator.
       iterate: (...values) => this.#guard(() => this.#iterate(this.#connection.compile(text, options), values as [])),
     };
   }

@@ -1,12 +1,15 @@
-/** Opens SQLite's connections, and reads its errors. The child process loads this too, so it imports nothing of Polder. */
+/**
+ * Opens SQLite connections and classifies SQLite errors. The child process loads this module too, so it imports nothing
+ * from Polder.
+ */
 import type { DatabaseSync, DatabaseSyncOptions } from 'node:sqlite';
 
 /** Primary result codes (https://www.sqlite.org/rescode.html). */
 export const SQLITE = { error: 1, busy: 5, ioError: 10, corrupt: 11, full: 13, notADatabase: 26 } as const;
 
 /**
- * Loads `node:sqlite` on first use. With a static import, a Node that lacks it would fail before this package can say
- * which version it needs.
+ * Opens a connection, loading `node:sqlite` on first use. With a static import, an old Node would fail before this
+ * package could say which version it needs.
  */
 export function openDatabase(path: string, options: DatabaseSyncOptions = {}): DatabaseSync {
   // Defensive mode, which newer versions of Node switch on, forbids writes to the tables behind a full-text index.
@@ -17,7 +20,7 @@ export function openDatabase(path: string, options: DatabaseSyncOptions = {}): D
 export function openShadowDatabase(path: string, options: DatabaseSyncOptions = {}): DatabaseSync {
   const database = openDatabase(path, options);
   try {
-    // The orphaned child of a killed member may hold the file for a moment.
+    // The orphaned child process of a killed member may briefly still lock the file.
     database.exec('pragma busy_timeout = 1000; pragma locking_mode = exclusive; pragma synchronous = off');
     return database;
   } catch (error) {
@@ -26,7 +29,7 @@ export function openShadowDatabase(path: string, options: DatabaseSyncOptions = 
   }
 }
 
-/** Node before 22.16 lacks `isTransaction`. */
+/** Whether a transaction is open. Has a fallback for Node before 22.16, which lacks `isTransaction`. */
 export function isInTransaction(database: DatabaseSync): boolean {
   if (typeof database.isTransaction === 'boolean') return database.isTransaction;
   try {
@@ -43,7 +46,10 @@ export function getSqliteCode(error: unknown): number | null {
   return typeof errcode === 'number' ? errcode & 0xff : null;
 }
 
-/** Ignores extended result codes, because they also report misuse, such as an outdated full-text index. */
+/**
+ * Whether the error reports a corrupt database. Extended result codes are not matched, because they also report misuse,
+ * such as an outdated full-text index.
+ */
 export function isCorruption(error: unknown): boolean {
   const errcode = (error as { errcode?: unknown } | null | undefined)?.errcode;
   return errcode === SQLITE.corrupt || errcode === SQLITE.notADatabase;

@@ -11,7 +11,7 @@ export interface ErrorFields {
   readonly errstr?: string;
 }
 
-/** Accepts whatever a function may throw. An ORM's error gets the `errcode` of its cause. */
+/** Extracts the fields from any thrown value. An ORM's error gets the `errcode` of its cause. */
 export function describeError(error: unknown): ErrorFields {
   try {
     const { message, code } = Object(error) as Record<string, unknown>;

@@ -1,7 +1,6 @@
 /**
  * Errors for work that a transaction's function starts outside its scope. Such code often lacks an `await`, so the
- * rejection is unhandled. That would crash the leader's process, and then that of each new leader at which the call is
- * retried.
+ * rejection is unhandled. That would crash the leader, and then each new leader on which the call is retried.
  */
 import { OperationError } from '../../base/errors.ts';
 
@@ -20,7 +19,7 @@ export function nestedCallError(): OperationError {
   return createMisuseError('StatementRefused', `${what}. Use the first argument of its function instead.`);
 }
 
-/** Until the event loop continues, an unhandled rejection with the returned error is only a warning. */
+/** Creates the error. Until the next event loop iteration, an unhandled rejection with it only emits a warning. */
 function createMisuseError(code: string, message: string): OperationError {
   const error = new OperationError(code, 'notApplied', message);
   misuseErrors.add(error);

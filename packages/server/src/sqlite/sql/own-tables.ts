@@ -7,7 +7,7 @@ const SCHEMA = `
   create table polder_state (id integer primary key, sequence integer not null, negated integer not null) without rowid;
   insert into polder_state values (1, 0, 0);
   create table if not exists polder_migrations (name text primary key, digest text not null, applied_at text) without rowid;`;
-const GUARDED = [
+const GUARDED_CHANGES = [
   ['polder_state', 'insert'],
   ['polder_state', 'delete'],
   ['polder_migrations', 'insert'],
@@ -28,19 +28,22 @@ export function createOwnTables(database: DatabaseSync): void {
   if (!hasTable(database, 'polder_state')) database.exec(SCHEMA);
 }
 
-/** Makes this connection reject changes of the tables, except for `STORE_SEQUENCE`, which overwrites any other update. */
+/**
+ * Makes this connection reject changes to Polder's tables. Updates of `polder_state` are not blocked, because
+ * `STORE_SEQUENCE` needs them and overwrites any others.
+ */
 export function guardOwnTables(database: DatabaseSync): void {
-  for (const [table, change] of GUARDED) {
+  for (const [table, change] of GUARDED_CHANGES) {
     database.exec(`create temp trigger ${GUARD_PREFIX}${table}_${change} before ${change} on main.${table}
       begin select raise(abort, 'the tables of Polder cannot be changed'); end`);
   }
 }
 
 export function unguardOwnTables(database: DatabaseSync): void {
-  for (const [table, change] of GUARDED) database.exec(`drop trigger temp.${GUARD_PREFIX}${table}_${change}`);
+  for (const [table, change] of GUARDED_CHANGES) database.exec(`drop trigger temp.${GUARD_PREFIX}${table}_${change}`);
 }
 
-/** Records the sequence number of the batch that is being made. Its parameter is `:sequence`. */
+/** Records the sequence number of the batch that is being built. Its parameter is `:sequence`. */
 export const STORE_SEQUENCE = 'update main.polder_state set id = 1, sequence = :sequence, negated = -:sequence';
 
 /** Returns the sequence number of the last batch that changed the file, or null if the row is damaged. */
@@ -52,7 +55,7 @@ export function readSequence(database: DatabaseSync): number | null {
 
 export interface MigrationRecord {
   readonly name: string;
-  /** SHA-256 of the SQL with LF line endings. It is empty for a function. */
+  /** SHA-256 of the SQL with LF line endings. It is empty if the migration is a function. */
   readonly digest: string;
 }
 

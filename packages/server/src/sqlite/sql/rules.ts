@@ -1,6 +1,6 @@
 /**
- * Decides which statements are allowed in which context. Call it before compiling: SQLite executes some pragmas at
- * compile time.
+ * Decides which statements are allowed in which context. Check a statement before compiling it, because SQLite executes
+ * some pragmas at compile time.
  */
 import { OperationError } from '../../base/errors.ts';
 import { isOwnName } from './own-tables.ts';
@@ -14,31 +14,34 @@ export type SqlContext = 'read' | 'transaction' | 'migration';
  */
 export type StatementKind = 'data' | 'schema' | 'setting' | 'pragma' | 'foreignKeys';
 
-const words = (list: string): ReadonlySet<string> => new Set(list.split(/\s+/));
+const wordSet = (list: string): ReadonlySet<string> => new Set(list.split(/\s+/));
 
-const DATA = words('select values with insert replace update delete');
-const SCHEMA = words('create drop alter');
-/** Pragmas that would change the files behind Polder's back, or the whole process. */
+const DATA_VERBS = wordSet('select values with insert replace update delete');
+const SCHEMA_VERBS = wordSet('create drop alter');
+/** Pragmas that would change the files without Polder's knowledge, or affect the whole process. */
 const STORAGE_PRAGMAS =
-  words(`auto_vacuum checkpoint_fullfsync data_store_directory default_cache_size encoding fullfsync
+  wordSet(`auto_vacuum checkpoint_fullfsync data_store_directory default_cache_size encoding fullfsync
   hard_heap_limit journal_mode journal_size_limit locking_mode max_page_count mmap_size page_size schema_version
   soft_heap_limit synchronous temp_store temp_store_directory wal_autocheckpoint writable_schema`);
 /** Pragmas whose argument only says what to report. */
-const REPORTING_PRAGMAS = words(`foreign_key_check foreign_key_list index_info index_list index_xinfo integrity_check
+const REPORTING_PRAGMAS = wordSet(`foreign_key_check foreign_key_list index_info index_list index_xinfo integrity_check
   quick_check table_info table_list table_xinfo`);
 /** Pragmas whose effect is stored in the database, or ends with the transaction. */
-const TRANSACTIONAL_PRAGMAS = words('application_id defer_foreign_keys incremental_vacuum optimize user_version');
+const TRANSACTIONAL_PRAGMAS = wordSet('application_id defer_foreign_keys incremental_vacuum optimize user_version');
 /** Pragmas that have side effects even without an argument. */
-const SIDE_EFFECT_PRAGMAS = words('incremental_vacuum optimize wal_checkpoint');
+const SIDE_EFFECT_PRAGMAS = wordSet('incremental_vacuum optimize wal_checkpoint');
 
-/** Throws `StatementRefused`, or `MigrationRefused` in a migration. */
+/**
+ * Returns the kind of the statement. If it is not allowed, throws `StatementRefused`, or `MigrationRefused` in a
+ * migration.
+ */
 export function checkStatement(text: string, context: SqlContext): StatementKind {
   const head = leadingWords(text, 5);
   const [verb = ''] = head;
   const reject = (problem: string): never => {
     throw new OperationError(context === 'migration' ? 'MigrationRefused' : 'StatementRefused', 'notApplied', problem);
   };
-  if (DATA.has(verb)) return 'data';
+  if (DATA_VERBS.has(verb)) return 'data';
   if (verb === 'pragma') return checkPragma(head, context, reject);
   if (verb === 'attach' || verb === 'detach') {
     reject(
@@ -49,7 +52,7 @@ export function checkStatement(text: string, context: SqlContext): StatementKind
   const isTransactionControl =
     ['begin', 'commit', 'end'].includes(verb) || (verb === 'rollback' && !head.includes('to'));
   const isWrite =
-    SCHEMA.has(verb) || ['savepoint', 'release', 'rollback', 'analyze', 'reindex', 'vacuum'].includes(verb);
+    SCHEMA_VERBS.has(verb) || ['savepoint', 'release', 'rollback', 'analyze', 'reindex', 'vacuum'].includes(verb);
   if (context === 'read' && (isWrite || isTransactionControl)) {
     reject(`${verb.toUpperCase()} is not allowed in a read. Use a transaction or a migration.`);
   }
@@ -59,7 +62,7 @@ export function checkStatement(text: string, context: SqlContext): StatementKind
   }
   if (context === 'transaction' && verb === 'vacuum')
     reject('VACUUM cannot run inside a transaction. Use db.vacuum().');
-  if (!SCHEMA.has(verb)) return 'data';
+  if (!SCHEMA_VERBS.has(verb)) return 'data';
   for (const { value } of tokenize(text)) {
     if (isOwnName(value))
       reject(`${verb.toUpperCase()} must not name ${value}: the tables of Polder cannot be changed.`);

@@ -2,7 +2,7 @@
 import { OperationError } from '../../base/errors.ts';
 import { leadingWords, tokenize } from './tokens.ts';
 
-const FALSE = new Set(['0', 'off', 'no', 'false']);
+const FALSE_VALUES = new Set(['0', 'off', 'no', 'false']);
 const COUNTERS = new Set(['last_insert_rowid', 'changes', 'total_changes']);
 
 /**
@@ -20,7 +20,7 @@ export function checkStandalone(text: string): void {
   }
 }
 
-/** Throws `StatementRefused` for the only statement of a call, if its effect would end with that call. */
+/** Checks the only statement of a call. Throws `StatementRefused` if its effect would not outlast the call. */
 export function checkLastingEffect(text: string): void {
   const [verb, modifier = ''] = leadingWords(text, 2);
   const isTemporary = verb === 'create' && ['temp', 'temporary'].includes(modifier);
@@ -36,10 +36,13 @@ function reject(message: string): never {
 function disablesForeignKeys(text: string): boolean {
   const head = leadingWords(text, 6);
   const [name, , value = ''] = head.slice(head[2] === '.' ? 3 : 1);
-  return head[0] === 'pragma' && name === 'foreign_keys' && FALSE.has(value);
+  return head[0] === 'pragma' && name === 'foreign_keys' && FALSE_VALUES.has(value);
 }
 
-/** Ignores a trigger's body and a RETURNING clause, which see the writes of their own statement. */
+/**
+ * Returns the per-connection counter function that the statement calls, or null. Ignores a trigger's body and a
+ * RETURNING clause, which see the writes of their own statement.
+ */
 function findCounter(text: string): string | null {
   if (!/last_insert_rowid|changes/i.test(text) || leadingWords(text, 1)[0] === 'create') return null;
   let [name, previous] = ['', ''];

@@ -1,7 +1,7 @@
 /** Splits SQL into tokens and statements, as far as Polder's rules need it. */
 
 export interface Token {
-  /** In lower case, and without quotes. */
+  /** The token's text, in lower case and without quotes. */
   readonly value: string;
   readonly isQuoted: boolean;
   readonly end: number;
@@ -10,8 +10,8 @@ export interface Token {
 /** White space, a comment, a word, or any other character. For SQLite a byte order mark is white space. */
 const TOKEN = /([ \t\n\f\r\ufeff]+|--[^\n]*)|[\w$\u0080-\uffff]+|\/\*|[\s\S]/y;
 const CLOSERS: Readonly<Record<string, string>> = { "'": "'", '"': '"', '`': '`', '[': ']', '/*': '*/' };
-const WRITING = new Set(['insert', 'replace', 'update', 'delete']);
-const READING = new Set(['select', 'values']);
+const WRITE_VERBS = new Set(['insert', 'replace', 'update', 'delete']);
+const READ_VERBS = new Set(['select', 'values']);
 
 export function* tokenize(text: string): Generator<Token> {
   for (let at = 0; at < text.length; ) {
@@ -24,7 +24,7 @@ export function* tokenize(text: string): Generator<Token> {
       yield { value: lexeme.toLowerCase(), isQuoted: false, end: at };
       continue;
     }
-    // A doubled quote reads as two adjacent tokens, which changes no statement's extent.
+    // An escaped (doubled) quote is read as two adjacent tokens, which does not affect where the statement ends.
     const found = text.indexOf(closer, at);
     const content = text.slice(at, found < 0 ? text.length : found);
     at += content.length + closer.length;
@@ -42,21 +42,21 @@ export function leadingWords(text: string, count: number): string[] {
   return words;
 }
 
-/** Whether the first statement is a SELECT or VALUES, also after common table expressions. */
+/** Whether the first statement is a SELECT or VALUES, with or without a leading WITH clause. */
 export function isSelect(text: string): boolean {
   const [first = ''] = leadingWords(text, 1);
-  if (first !== 'with') return READING.has(first);
+  if (first !== 'with') return READ_VERBS.has(first);
   let [depth, previous] = [0, ''];
   for (const { value, isQuoted } of tokenize(text)) {
     if (isQuoted) continue;
-    if (depth === 0 && previous === ')' && (READING.has(value) || WRITING.has(value))) return READING.has(value);
+    if (depth === 0 && previous === ')' && (READ_VERBS.has(value) || WRITE_VERBS.has(value))) return READ_VERBS.has(value);
     depth += Number(value === '(') - Number(value === ')');
     previous = value;
   }
   return false;
 }
 
-/** Omits empty statements. A trigger's body has semicolons, and ends with `; END`. */
+/** Splits SQL into its non-empty statements. A trigger's body contains semicolons, and ends with `; END`. */
 export function splitStatements(text: string): string[] {
   const statements: string[] = [];
   let start = 0;

@@ -18,16 +18,16 @@ export interface Statement<Result = Row> {
 }
 
 export interface StatementOptions {
-  /** Return integers as BigInts, which those above 2^53 need. Default: false. */
+  /** Return integers as BigInts, which is required for values above 2^53. Default: false. */
   readonly readBigInts?: boolean;
 }
 
 /**
- * The handle that a transaction or read receives. It and its statements throw `TransactionEnded` once that function has
- * finished.
+ * The handle that the function of a transaction or read receives. The handle and its statements throw
+ * `TransactionEnded` once the function has finished.
  */
 export interface Sql {
-  /** With `returnArrays`, rows are arrays, which keeps columns with equal names apart. Needs Node 22.16. */
+  /** With `returnArrays`, rows are arrays, so columns with the same name stay distinct. Needs Node 22.16. */
   prepare(text: string, options: StatementOptions & { readonly returnArrays: true }): Statement<SQLOutputValue[]>;
   /** Prepares one statement. Each string is compiled once, however often it is prepared. */
   prepare(text: string, options?: StatementOptions): Statement;

@@ -8,7 +8,10 @@ import { openDatabase } from '../sql/database.ts';
 import type { MigrationRecord } from '../sql/own-tables.ts';
 import type { BoundStatement, Row, StatementResult } from '../sql/types.ts';
 
-/** Stays open until the process is killed. Closing it would delete the WAL if the member's process had lost its POSIX locks. */
+/**
+ * The connection for checkpoints. It stays open until the process is killed, because closing it would delete the WAL if
+ * the member's process had lost its POSIX locks.
+ */
 let checkpointer: { readonly path: string; readonly database: DatabaseSync } | null = null;
 let session: MigrationSession | null = null;
 
@@ -64,7 +67,7 @@ export const JOBS = {
       return [];
     }),
 
-  /** Replaces the content of the shadow by that of a database of version 0. VACUUM INTO keeps all rowids. */
+  /** Replaces the shadow's contents with those of a legacy database. VACUUM INTO keeps all rowids. */
   convert({ oldPath, shadowPath }: { oldPath: string; shadowPath: string }): void {
     withDatabase(oldPath, true, (database) => {
       database.exec(`pragma page_size = ${DEFAULT_PAGE_SIZE}`);

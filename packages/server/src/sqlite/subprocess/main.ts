@@ -14,7 +14,7 @@ const WATCHDOG = `
   setInterval(() => process.ppid === parent || process.kill(process.pid, 'SIGKILL'), 200);`;
 
 function send(message: JobMessage): void {
-  // It fails only if the parent is gone, which ends this process anyway.
+  // Sending fails only if the parent is gone, which ends this process anyway.
   process.send?.(message, () => undefined);
 }
 
@@ -27,6 +27,7 @@ process.on('message', (job: Job) => {
   }
 });
 process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'));
-// A terminal or a service manager signals the whole process group, and the parent may want to finish its work first.
+// Ignore these signals: a terminal or service manager sends them to the whole process group, and the parent may want to
+// finish its work first.
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => undefined);
 new Worker(WATCHDOG, { eval: true, workerData: Number(process.argv[2]) }).unref();

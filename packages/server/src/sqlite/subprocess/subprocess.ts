@@ -10,7 +10,7 @@ import type { JobMessage } from './main.ts';
 
 export interface JobOptions {
   readonly signal?: AbortSignal | undefined;
-  /** Includes the time that the job waits for earlier ones. */
+  /** The timeout, including the time that the job waits in the queue. */
   readonly timeoutMs: number;
   readonly onProgress?: () => void;
 }
@@ -33,14 +33,17 @@ export class Subprocess {
   #isClosed = false;
 
   /**
-   * The process starts with the first job, and is killed after `idleMs` without a job. If that is null, it keeps
-   * running and keeps its state.
+   * The process starts with the first job, and is killed after `idleMs` without a job. If `idleMs` is null, the process
+   * keeps running and keeps its state.
    */
   constructor(idleMs: number | null = null) {
     this.#idleMs = idleMs;
   }
 
-  /** Throws the errors of SQLite, `Timeout`, `Aborted`, `Stopped` and `SubprocessFailed`. */
+  /**
+   * Queues a job and returns its result. Throws SQLite's errors, `Timeout`, `Aborted`, `Stopped` and
+   * `SubprocessFailed`.
+   */
   async run<Type extends JobType>(
     job: Job<Type>,
     { signal, timeoutMs, onProgress }: JobOptions,
@@ -61,7 +64,7 @@ export class Subprocess {
       signal?.removeEventListener('abort', onAbort);
       this.#queue.delete(pending);
       if (this.#running === pending) this.#kill();
-      // The caller continues first, so that a checkpoint can finish between two queries.
+      // Let the caller resume before the next job starts, so that a checkpoint can finish between two queries.
       setImmediate(() => this.#startNext());
     }
   }
@@ -80,7 +83,7 @@ export class Subprocess {
       this.#child.send(pending.job);
       this.#running = pending;
     } catch (cause) {
-      pending.reject(subprocessFailed(`did not get its job (${String(cause)})`, cause));
+      pending.reject(subprocessError(`did not get its job (${String(cause)})`, cause));
     }
   }
 
@@ -96,10 +99,10 @@ export class Subprocess {
       this.#running?.reject(error);
       this.#kill();
     };
-    child.on('error', (cause) => fail(subprocessFailed(`failed (${cause.message})`, cause)));
-    child.on('exit', (code, signal) => fail(subprocessFailed(`ended with ${signal ?? `exit code ${code}`}`)));
+    child.on('error', (cause) => fail(subprocessError(`failed (${cause.message})`, cause)));
+    child.on('exit', (code, signal) => fail(subprocessError(`ended with ${signal ?? `exit code ${code}`}`)));
     child.on('message', (message: JobMessage) => this.#child === child && this.#onMessage(message));
-    // The timer of a pending job keeps this process alive.
+    // The child need not keep this process alive, because the timer of a pending job does.
     child.unref();
     child.channel?.unref();
     return child;
@@ -135,7 +138,7 @@ export class Subprocess {
   }
 }
 
-function subprocessFailed(what: string, cause?: unknown): OperationError {
+function subprocessError(what: string, cause?: unknown): OperationError {
   const remedy = 'Nothing was changed. Check that this process may start others, and that memory is free';
   return new OperationError('SubprocessFailed', 'notApplied', `The child process for SQLite ${what}. ${remedy}.`, {
     cause,

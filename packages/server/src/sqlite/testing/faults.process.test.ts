@@ -1,6 +1,7 @@
 /**
- * Kills and pauses members in processes of their own, and cuts their power, while they transfer money. POLDER_FAULTS=1000
- * sets the number of faults, and POLDER_SEED chooses them. power-loss.fixture.ts says what a power loss does.
+ * Kills and pauses member processes, and simulates power losses, while the members transfer money between accounts.
+ * POLDER_FAULTS=1000 sets the number of faults, and POLDER_SEED sets the seed. power-loss.fixture.ts defines the effect
+ * of a power loss.
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -28,7 +29,7 @@ const PLAN = [
   { type: 'pause', members: 1 },
   { type: 'powerLoss', members: 2 },
 ] as const;
-/** Twice the size at which a member checkpoints its WAL. */
+/** Minimum volume of data to write: twice the size at which a member checkpoints its WAL. */
 const MIN_ATTACHED_BYTES = 32 * 1024 * 1024;
 
 const REPORT_FAULTS = 20;
@@ -39,7 +40,7 @@ const children = new Set<ChildProcess>();
 const acknowledged = new Set<string>();
 let attachedBytes = 0;
 let hasCrashed = false;
-/** The end of the members' logs and error output. */
+/** The tail of the members' logs and error output. */
 let output = '';
 
 afterEach(() => {
@@ -87,9 +88,9 @@ class MemberProcess {
   }
 
   async request(request: ToMember, response: FromMember['type']): Promise<FromMember> {
-    await until('a start', () => this.#received.get('started') ?? null);
+    await waitUntil('a start', () => this.#received.get('started') ?? null);
     this.child.send(request);
-    return until(`the response to "${request}"`, () => this.#received.get(response) ?? null);
+    return waitUntil(`the response to "${request}"`, () => this.#received.get(response) ?? null);
   }
 }
 
@@ -112,7 +113,7 @@ class Member {
   }
 }
 
-function until<Value>(what: string, probe: () => Value | null | false): Promise<Value> {
+function waitUntil<Value>(what: string, probe: () => Value | null | false): Promise<Value> {
   const probeUnlessCrashed = (): Value | null | false => {
     if (hasCrashed) throw new Error('A member exited by itself.');
     return probe();
@@ -123,19 +124,19 @@ function until<Value>(what: string, probe: () => Value | null | false): Promise<
 }
 
 /** Waits until each of these members has had further transfers acknowledged. */
-async function untilProgress(members: readonly Member[], what: string): Promise<void> {
+async function waitForProgress(members: readonly Member[], what: string): Promise<void> {
   const goals = members.map(({ process }) => [process, process.acknowledged + 5] as const);
-  await until(`transfers ${what}`, () => goals.every(([process, goal]) => process.acknowledged >= goal));
+  await waitUntil(`transfers ${what}`, () => goals.every(([process, goal]) => process.acknowledged >= goal));
 }
 
-it(`no acknowledged transaction is lost or happens twice, through ${FAULTS} faults`, {
+it(`no acknowledged transaction is lost or duplicated across ${FAULTS} faults`, {
   timeout: 600_000 + FAULTS * 20_000,
 }, async () => {
   const addresses = await loopbackMembers(3);
   const members = addresses.map(
     ({ name }) => new Member({ name, members: addresses, dataDirectory: join(directory, name) }),
   );
-  await untilProgress(members, 'after the start');
+  await waitForProgress(members, 'after the start');
 
   const random = new SeededRandom(SEED);
   const damage = new SeededRandom(SEED + 1);
@@ -158,10 +159,10 @@ it(`no acknowledged transaction is lost or happens twice, through ${FAULTS} faul
       if (count === 1) await sleep(random.below(300));
       for (const victim of victims) victim.restart();
     }
-    // Otherwise the next fault hits members that are still recovering.
-    if (random.chance(0.75)) await untilProgress(members, `after fault ${faults} (${type} of ${count})`);
+    // Usually wait for recovery, but sometimes let the next fault hit members that are still recovering.
+    if (random.chance(0.75)) await waitForProgress(members, `after fault ${faults} (${type} of ${count})`);
   }
-  await untilProgress(members, 'after the last fault');
+  await waitForProgress(members, 'after the last fault');
 
   await Promise.all(members.map(({ process }) => process.request('stop', 'idle')));
   const responses = await Promise.all(members.map(({ process }) => process.request('audit', 'audit')));

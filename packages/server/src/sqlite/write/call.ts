@@ -8,7 +8,9 @@ export interface CallId {
   /** The member's incarnation number. */
   readonly boot: number;
   readonly sequence: number;
-  /** The member no longer waits for any of its calls up to this one, so their dedup entries can be dropped. */
+  /**
+   * The member no longer waits for any of its calls up to this sequence number, so their dedup entries can be dropped.
+   */
   readonly acknowledgedThrough: number;
 }
 
@@ -28,14 +30,14 @@ export function readCallId(reader: ByteReader): CallId {
   return { member, boot, sequence: reader.varint(), acknowledgedThrough: reader.varint() };
 }
 
-/** Arguments and results may contain everything that SQLite stores, including bytes and BigInts. */
+/** Serializes arguments or a result. They may contain everything that SQLite stores, including bytes and BigInts. */
 export function encodeValue(value: unknown): Uint8Array {
   const opaque = typeof value === 'object' && value !== null ? findOpaqueObject(value) : null;
   if (opaque !== null) throw new TypeError(`An instance of ${opaque.constructor.name} has no public fields to copy.`);
   return serialize(value);
 }
 
-/** Copies the bytes, because byte arrays in the result would share them. */
+/** Deserializes a copy of the bytes, because byte arrays in the result would otherwise share their memory. */
 export function decodeValue(bytes: Uint8Array): unknown {
   return deserialize(new Uint8Array(bytes));
 }

@@ -1,6 +1,6 @@
 /**
- * The pending calls of this member's program. Each is sent to the current leader until this member applies its outcome.
- * Members deduplicate calls, so retries are idempotent.
+ * The pending calls that the application has made on this member. Each is sent to the current leader until this member
+ * applies its outcome. Members deduplicate calls, so retries are idempotent.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
@@ -38,7 +38,7 @@ export interface PendingTransactionsOptions {
 interface PendingCall {
   readonly definition: string;
   readonly args: Uint8Array;
-  /** The encoded call, or null until this incarnation has its number. */
+  /** The call with its id, or null until the incarnation number is known. */
   call: Call | null;
   readonly resolve: (value: unknown) => void;
   readonly reject: (error: Error) => void;
@@ -115,7 +115,7 @@ export class PendingTransactions {
     if (this.#incarnation === 0) return;
     for (const [sequence, waiting] of this.#waiting) {
       if (waiting.call === null || !this.#options.contains(waiting.call.id)) this.#send(sequence, waiting);
-      else waiting.reject(resultLost('this member was too far behind'));
+      else waiting.reject(resultLostError('this member was too far behind'));
     }
   }
 
@@ -126,7 +126,10 @@ export class PendingTransactions {
       : null;
   }
 
-  /** Called for all outcomes, also those of other members and earlier incarnations. */
+  /**
+   * Settles the pending call that has this outcome. Called for all outcomes, including those of other members and
+   * earlier incarnations.
+   */
   settle({ id, threw, value }: Outcome): void {
     const waiting = this.find(id) === null ? undefined : this.#waiting.get(id.sequence);
     if (waiting === undefined) return;
@@ -134,7 +137,7 @@ export class PendingTransactions {
       if (threw) waiting.reject(restoreError(decodeValue(value) as ErrorFields, 'TransactionFailed'));
       else waiting.resolve(decodeValue(value));
     } catch {
-      waiting.reject(resultLost("this member's Node cannot decode what the leader's newer one has encoded"));
+      waiting.reject(resultLostError("this member's Node cannot decode what the leader's newer one has encoded"));
     }
   }
 
@@ -163,7 +166,7 @@ function encodeArguments(values: readonly unknown[]): Uint8Array {
   throw new OperationError('CommandTooLarge', 'notApplied', message);
 }
 
-function resultLost(reason: string): OperationError {
+function resultLostError(reason: string): OperationError {
   return new OperationError(
     'ResultLost',
     'unknown',

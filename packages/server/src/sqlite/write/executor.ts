@@ -1,6 +1,6 @@
 /**
  * Executes the pending calls one after another on the shadow, and proposes their combined effect as a batch (group
- * commit). The next calls run when that batch is applied. Usually only the leader has any.
+ * commit). The next calls run once that batch is applied. Usually only the leader has pending calls.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ByteReader, ByteWriter, SessionTable } from '@polder/core';
@@ -15,7 +15,8 @@ import { type TransactionFunction, TransactionRunner } from './transaction-runne
 import type { WriteLock } from './write-lock.ts';
 
 /**
- * Time budget of a batch. After it, no further transaction begins, because other work such as heartbeats is waiting.
+ * Time budget of a batch. Once it is spent, no further transaction starts, so that other work such as heartbeats can
+ * run.
  */
 const BATCH_MS = 10;
 const BATCH_RESULT_BYTES = 4 * 1024 * 1024;
@@ -49,8 +50,8 @@ export class BatchExecutor {
   /** Queues a call. A retry of a queued call only refreshes it. */
   add(call: Call, run: TransactionFunction): void {
     const [key, receivedMs] = [callKey(call.id), performance.now()];
-    const known = this.#waiting.get(key);
-    if (known !== undefined) known.receivedMs = receivedMs;
+    const queued = this.#waiting.get(key);
+    if (queued !== undefined) queued.receivedMs = receivedMs;
     else this.#waiting.set(key, { call, run, receivedMs });
     if (this.#isRunning) return;
     this.#isRunning = true;
@@ -81,8 +82,8 @@ export class BatchExecutor {
   }
 
   /**
-   * Returns false after an error. Calls without an outcome stay queued, and the dedup table keeps them from running
-   * twice.
+   * Executes and proposes one batch. Returns false after an error. Calls without an outcome stay queued, and the dedup
+   * table keeps them from running twice.
    */
   async #runBatch(machine: SqliteMachine): Promise<boolean> {
     const member = this.#member;
@@ -109,7 +110,10 @@ export class BatchExecutor {
     }
   }
 
-  /** The shadow is restored after each failure. If that does not help, its disk is full or broken. */
+  /**
+   * The shadow is restored after each failure. If failures continue, the disk is full or broken, so a leader hands over
+   * leadership.
+   */
   #onFailure(error: unknown): void {
     const member = this.#member;
     if (this.#failures++ % MAX_FAILURES === 0)
@@ -117,7 +121,7 @@ export class BatchExecutor {
     if (this.#failures % MAX_FAILURES === 0 && member.isLeader) member.host.transferLeadership().catch(() => undefined);
   }
 
-  /** Returns null if there is nothing to propose. */
+  /** Runs the queued calls, and returns their batch, or null if there is nothing to propose. */
   async #execute(machine: SqliteMachine): Promise<Batch | null> {
     const { shadow, replica, batches } = machine;
     const base = batches.sequence;
@@ -133,17 +137,17 @@ export class BatchExecutor {
       pageCount: replica.pageCount,
       read: (pageNumber) => replica.readPage(pageNumber),
     };
-    const failAlone = (outcome: Outcome): Batch => {
+    const failSingleCall = (outcome: Outcome): Batch => {
       runner.isTainted = true;
       return { machine, base, changes: unchanged, outcomes: [outcome] };
     };
     if (runner.hasStorageError) {
       shadow.distrust();
-      return (await shadow.catchUp()) > 0 ? null : failAlone(last);
+      return (await shadow.catchUp()) > 0 ? null : failSingleCall(last);
     }
     const changedBytes = shadow.changes().pageNumbers.length * replica.pageSize;
-    // A transaction of this size ends its batch, so it is the last one.
-    if (changedBytes > MAX_CHANGED_BYTES) return failAlone(tooLargeOutcome(last.id, changedBytes));
+    // A transaction this large exhausts the batch's time budget, so it must be the last one.
+    if (changedBytes > MAX_CHANGED_BYTES) return failSingleCall(tooLargeOutcome(last.id, changedBytes));
     if (changedBytes > 0) runner.storeSequence(base + 1);
     return { machine, base, changes: shadow.changes(), outcomes };
   }

@@ -1,5 +1,5 @@
 /**
- * Keeps a transaction's function from calling other transactions. Those would commit on their own, and again at each
+ * Keeps a transaction's function from calling other transactions, which would commit independently, and again on each
  * retry.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
@@ -7,7 +7,9 @@ import { types } from 'node:util';
 import type { Scope } from '../sql/connection.ts';
 import { nestedCallError } from '../sql/misuse.ts';
 
-/** Only for `async` functions, because its first use slows down all promises on Node 22. */
+/**
+ * Used only for `async` functions, because the first use of an AsyncLocalStorage slows down all promises on Node 22.
+ */
 const asyncScope = new AsyncLocalStorage<Scope>();
 let syncScope: Scope | null = null;
 
@@ -21,7 +23,9 @@ export function runInScope(scope: Scope, run: (...args: never[]) => unknown, arg
   }
 }
 
-/** Throws `StatementRefused`, and fails the running transaction even if its function ignores that. */
+/**
+ * Throws `StatementRefused` inside a transaction. The transaction then fails even if its function catches the error.
+ */
 export function assertOutsideTransaction(): void {
   const scope = syncScope ?? asyncScope.getStore();
   if (scope === undefined || scope.hasEnded) return;

@@ -9,7 +9,7 @@ import { writePatch } from '../pages/patch.ts';
 import type { PageChanges } from '../pages/shadow.ts';
 import { sqliteVersion } from '../sql/database.ts';
 
-/** With the patch of one more page, a part stays below the limit of a command. */
+/** Target size of a part. It leaves room for one more page's patch within the maximum command size. */
 const PART_BYTES = 768 * 1024;
 /** Bounds the time to apply one part, however small its patches are. */
 const PART_PAGE_BYTES = 4 * 1024 * 1024;
@@ -24,7 +24,7 @@ export interface Batch {
 }
 
 export interface ProposeOptions {
-  /** Has no effect once the last part is proposed. */
+  /** Cancels the batch. It has no effect once the last part is proposed. */
   readonly signal: AbortSignal;
   /** Called before each part, with the size of the pages so far. */
   readonly onPart?: (pageBytes: number) => void;
@@ -32,7 +32,10 @@ export interface ProposeOptions {
   readonly onLastPart?: () => void;
 }
 
-/** Resolves with false if another batch came first. After an error of the last part's proposal, the batch may still be applied. */
+/**
+ * Proposes a batch, and resolves with false if another batch was applied first. If proposing the last part throws, the
+ * batch may still be applied.
+ */
 export async function proposeBatch(
   member: SqliteMember,
   batch: Batch,

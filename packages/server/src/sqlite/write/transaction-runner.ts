@@ -1,4 +1,4 @@
-/** Runs calls on the shadow's connection, each as a transaction of SQLite. */
+/** Runs calls on the shadow's connection, each as one SQLite transaction. */
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import { PolderError } from '@polder/core';
 import { isThenable } from '../../embed/state-machine/execution.ts';
@@ -31,7 +31,10 @@ export class TransactionRunner {
   /** Whether the last call failed because the shadow could not be read or written. */
   hasStorageError = false;
 
-  /** `endedTemporaryTables` is shared by all runners of a member, to explain why a table is missing. */
+  /**
+   * `endedTemporaryTables` holds the names of temporary tables that have been dropped with their transaction. All
+   * runners of a member share it, and use it to explain "no such table" errors.
+   */
   constructor(database: DatabaseSync, endedTemporaryTables: Set<string>) {
     createOwnTables(database);
     guardOwnTables(database);
@@ -49,7 +52,10 @@ export class TransactionRunner {
     return this.#connection.database;
   }
 
-  /** Returns a promise only for an asynchronous function. It settles before the event loop continues. */
+  /**
+   * Runs one call. Returns a promise only for an asynchronous function, and that promise settles before the event loop
+   * continues.
+   */
   run(call: Call, run: TransactionFunction): Outcome | Promise<Outcome> {
     const scope = new Scope(this.#connection);
     const commit = (result: unknown): Outcome => this.#commit(call, scope, result);
@@ -109,11 +115,14 @@ export class TransactionRunner {
     if (invalidText === null || getSqliteCode(fields) !== SQLITE.error) return error;
     const table = [...tokenize(invalidText)].find(({ value }) => this.#endedTemporaryTables.has(value));
     if (table === undefined) return error;
-    const why = `A temporary table such as ${table.value} ends with the transaction that created it`;
-    return { ...fields, code: 'StatementRefused', message: `${fields.message}. ${why}. Use a permanent table.` };
+    const explanation = `A temporary table such as ${table.value} ends with the transaction that created it`;
+    return { ...fields, code: 'StatementRefused', message: `${fields.message}. ${explanation}. Use a permanent table.` };
   }
 
-  /** Must follow the calls of a batch that has changed pages. */
+  /**
+   * Stores the batch's sequence number in the database. Must be called after the calls of any batch that has changed
+   * pages.
+   */
   storeSequence(sequence: number): void {
     if (this.isTainted) this.database.exec('pragma query_only = off');
     this.#statements.storeSequence.run({ sequence });
@@ -126,7 +135,7 @@ async function settleWithoutEventLoop(promise: unknown): Promise<unknown> {
   let isSettled = false;
   const countDown = (ticks: number): void => {
     if (isSettled) return;
-    // A tick that a microtask schedules runs after all other microtasks.
+    // A `process.nextTick` callback that is scheduled from a microtask runs after all other microtasks.
     if (ticks > 0) return queueMicrotask(() => process.nextTick(countDown, ticks - 1));
     const what = 'The transaction waited for something other than its own statements. Nothing was changed';
     reject(

@@ -10,7 +10,7 @@ const SCHEMA = `create table notes (id integer primary key, text text unique);
   create trigger no_spam before insert on notes when new.text = 'spam' begin select raise(rollback, 'spam'); end`;
 
 const add = (sql: Sql, text: string) => sql.prepare('insert into notes (text) values (?)').run(text);
-const executing = (text: string) => (sql: Sql) => sql.exec(text);
+const runSql = (text: string) => (sql: Sql) => sql.exec(text);
 
 async function start() {
   const db = await startAlone();
@@ -19,49 +19,49 @@ async function start() {
 }
 
 describe('a transaction that fails changes nothing, and does not affect the rest of its batch', () => {
-  const swallowingRollback = (sql: Sql): void => {
+  const catchRollback = (sql: Sql): void => {
     for (const text of ['spam', 'after the rollback']) {
       try {
         add(sql, text);
       } catch {
-        // The function goes on as if nothing had happened.
+        // Ignore the error and continue.
       }
     }
   };
-  const throwing = (value: unknown) => () => {
+  const throwValue = (value: unknown) => () => {
     throw value;
   };
-  const refused = (message: RegExp) => ({ code: 'StatementRefused', message: expect.stringMatching(message) });
+  const refusalMatching = (message: RegExp) => ({ code: 'StatementRefused', message: expect.stringMatching(message) });
 
   it.each<[string, (sql: Sql) => unknown, object]>([
     ['a unique index', (sql) => add(sql, 'before'), { code: 'ERR_SQLITE_ERROR', errcode: 2067 }],
-    ['a deferred key', executing('insert into replies values (99)'), { errcode: 787 }],
-    ['a rollback by a trigger, which the function catches', swallowingRollback, { message: 'spam', errcode: 1811 }],
+    ['a deferred key', runSql('insert into replies values (99)'), { errcode: 787 }],
+    ['a rollback by a trigger, which the function catches', catchRollback, { message: 'spam', errcode: 1811 }],
     [
       "an ORM's error",
-      throwing(new Error('wrapped', { cause: { errcode: 2067 } })),
+      throwValue(new Error('wrapped', { cause: { errcode: 2067 } })),
       { code: 'TransactionFailed', errcode: 2067 },
     ],
-    ['an error without a string form', throwing(Object.create(null)), { code: 'TransactionFailed' }],
+    ['an error without a string form', throwValue(Object.create(null)), { code: 'TransactionFailed' }],
     ['a result that cannot be sent', () => () => 1, { code: 'TransactionFailed' }],
     ['a result above the limit', () => new Uint8Array(65 * 2 ** 20), { code: 'ResultTooLarge' }],
     ['a timer', () => sleep(0), { code: 'NotSynchronous' }],
     ['a promise that never settles', () => new Promise(() => undefined), { code: 'NotSynchronous' }],
-    ['COMMIT', executing('/* now */ commit'), refused(/db\.transaction/)],
-    ['ATTACH', executing("attach ':memory:' as other"), refused(/ATTACH/)],
-    ['VACUUM', executing('vacuum'), refused(/db\.vacuum/)],
-    ['a pragma about storage', executing('explain pragma main."journal_mode" = off'), refused(/journal_mode/)],
+    ['COMMIT', runSql('/* now */ commit'), refusalMatching(/db\.transaction/)],
+    ['ATTACH', runSql("attach ':memory:' as other"), refusalMatching(/ATTACH/)],
+    ['VACUUM', runSql('vacuum'), refusalMatching(/db\.vacuum/)],
+    ['a pragma about storage', runSql('explain pragma main."journal_mode" = off'), refusalMatching(/journal_mode/)],
     [
       'a temporary trigger',
-      executing('create temp trigger t after delete on notes begin select 1; end'),
-      refused(/temporary/),
+      runSql('create temp trigger t after delete on notes begin select 1; end'),
+      refusalMatching(/temporary/),
     ],
     [
       "a change of Polder's rows",
-      executing('delete from polder_migrations'),
+      runSql('delete from polder_migrations'),
       { message: expect.stringMatching(/tables of Polder/) },
     ],
-    ["a change of Polder's tables", executing('drop table [POLDER_STATE]'), refused(/tables of Polder/)],
+    ["a change of Polder's tables", runSql('drop table [POLDER_STATE]'), refusalMatching(/tables of Polder/)],
   ])('%s', async (_, run, error) => {
     const { db, add: addAlone, texts } = await start();
     const failing = db.transaction('failing', (sql) => {
@@ -73,7 +73,7 @@ describe('a transaction that fails changes nothing, and does not affect the rest
     expect(await texts()).toEqual(['before', 'after']);
   });
 
-  it('changes above the limit', async () => {
+  it('a transaction whose changes exceed the size limit', async () => {
     const { db, add: addAlone, texts } = await start();
     const huge = db.execute('insert into notes values (99, null), (98, zeroblob(14e7))');
     await Promise.all([expect(huge).rejects.toMatchObject({ code: 'TransactionTooLarge' }), addAlone('after')]);
@@ -166,7 +166,7 @@ it('a statement can be used while an iterator over the same string is open', asy
   expect(await pairs()).toEqual(['a2', 'b2']);
 });
 
-it('execute returns what a driver needs, and never treats a value as named parameters', async () => {
+it('execute returns columns, rows and counters, and never treats a value as named parameters', async () => {
   const { db } = await start();
   expect(await db.execute("insert into notes values (?, 'a') returning text", [2n ** 60n])).toEqual({
     columns: ['text'],
@@ -217,7 +217,7 @@ it("rejects a statement that would read the counters of another caller's write",
 });
 
 it.each(['savepoint s', 'create temporary table t (a)'])(
-  'rejects "%s" alone, because it would end with its call',
+  'rejects "%s" as a single statement, because its effect would end with the call',
   async (text) => {
     await expect((await startAlone()).execute(text)).rejects.toMatchObject({ code: 'StatementRefused' });
   },

@@ -1,6 +1,6 @@
 /**
- * Lets one member at a time make a batch. The leader grants the lock in FIFO order. It is only an optimization: if two
- * members believe that they hold it, the first batch in the log wins and the other member retries.
+ * Lets one member at a time create a batch. The leader grants the lock in FIFO order. It is only an optimization: if
+ * two members believe that they hold it, the first batch in the log wins and the other member retries.
  */
 import { randomInt } from 'node:crypto';
 import type { LockFrame } from './frames.ts';
@@ -46,20 +46,23 @@ export class LockGrantor {
   }
 }
 
-/** A member's side of the lock. It is also the mutex among local users of the shadow, which safety does depend on. */
+/**
+ * A member's side of the lock. It is also the mutex among local users of the shadow, and in that role it is required
+ * for safety.
+ */
 export class WriteLock {
   readonly #sendToLeader: (frame: LockFrame) => void;
-  /** The local queue. The first waiter has asked the leader, or holds the lock. */
+  /** The local queue. The first waiter has requested the lock from the leader, or holds it. */
   readonly #waiters: { readonly ticket: number; readonly grant: () => void }[] = [];
   #localWork: Promise<void> | null = null;
-  /** Starts at random, so that a grant for an earlier incarnation is ignored. */
+  /** Starts at a random value, so that a grant for an earlier incarnation is ignored. */
   #nextTicket = randomInt(2 ** 40);
 
   constructor(sendToLeader: (frame: LockFrame) => void) {
     this.#sendToLeader = sendToLeader;
   }
 
-  /** Throws the signal's reason if it aborts before the grant. */
+  /** Runs `work` while holding the lock. Throws the signal's reason if it aborts before the lock is granted. */
   async hold<Result>(signal: AbortSignal, work: () => Promise<Result>): Promise<Result> {
     signal.throwIfAborted();
     const { promise, resolve, reject } = Promise.withResolvers<void>();
@@ -92,7 +95,7 @@ export class WriteLock {
     await running;
   }
 
-  /** Must be called regularly, and when the leader changes. */
+  /** Sends or renews the lock request. Must be called regularly, and when the leader changes. */
   renew(): void {
     const [first] = this.#waiters;
     if (first !== undefined) this.#sendToLeader({ type: 'LockRequest', ticket: first.ticket });

@@ -15,7 +15,7 @@ import { decodeFrame, encodeFrame, type Frame } from './frames.ts';
 import type { TransactionFunction } from './transaction-runner.ts';
 import { LockGrantor, WriteLock } from './write-lock.ts';
 
-/** The definition that every member has. Its argument is a list of statements. */
+/** The id of the built-in transaction that every member has. Its argument is a list of statements. */
 export const STATEMENTS = 'statements';
 const DEFINITION_LENGTH = 16;
 
@@ -51,7 +51,7 @@ export class WriteRouter {
       boot: async () => (await member.replicated.proposeAt(BEGIN_COMMAND)).index,
       contains: ({ member: caller, boot, sequence }) =>
         member.machine?.batches.calls.contains(caller, boot, sequence) ?? false,
-      // A member that repairs its database would miss the outcome.
+      // Do not send while the database is under repair, because this member would miss the outcome.
       send: (call) => void (member.machine !== null && this.#sendToLeader({ type: 'Call', call })),
     });
     host.notifications.on('leader', () => {
@@ -103,7 +103,7 @@ export class WriteRouter {
     else this.#grantor.onRelease(from, frame.ticket);
   }
 
-  /** Returns false if this member lacks the call's definition. */
+  /** Queues the call for execution. Returns false if this member lacks the call's definition. */
   #execute(call: Call): boolean {
     const run = this.#definitions.get(call.definition);
     if (run !== undefined) this.#executor.add(call, run);
@@ -119,7 +119,7 @@ export class WriteRouter {
     this.#member.logger.warn({ writer, own: sqliteVersion() }, `${message}: run the same version of Node everywhere`);
   }
 
-  /** Must be called several times a second. */
+  /** Renews and expires lock requests, and drops abandoned calls. Must be called several times a second. */
   tick(): void {
     const { id, host } = this.#member;
     const nowMs = performance.now();

@@ -14,19 +14,19 @@ const makeSnapshot = (length: number): Uint8Array => new Uint8Array(length).map(
 
 async function makeBackup(snapshot: Uint8Array): Promise<Buffer> {
   let at = 0;
-  const read = (sizeMax: number): Uint8Array => {
+  const readBackupBytes = (sizeMax: number): Uint8Array => {
     const piece = snapshot.subarray(at, at + sizeMax);
     at += piece.length;
     return piece;
   };
-  const backup = new Backup({ read, close: () => undefined });
+  const backup = new Backup({ read: readBackupBytes, close: () => undefined });
   const pieces: Uint8Array[] = [];
   while (!backup.isWhole) pieces.push(await backup.read());
   expect(await backup.read()).toHaveLength(0);
   return Buffer.concat(pieces);
 }
 
-async function read(bytes: Uint8Array): Promise<Buffer> {
+async function readBackupBytes(bytes: Uint8Array): Promise<Buffer> {
   const path = join(directory, 'backup');
   await writeFile(path, bytes);
   const pieces: Uint8Array[] = [];
@@ -38,7 +38,7 @@ it('a backup has a size that etcdctl accepts, and contains the snapshot', async 
   for (const length of [0, 1, 503, 504, 505, 512, 300_000]) {
     const backup = await makeBackup(makeSnapshot(length));
     expect(backup.length % 512).toBe(32);
-    expect((await read(backup)).equals(makeSnapshot(length))).toBe(true);
+    expect((await readBackupBytes(backup)).equals(makeSnapshot(length))).toBe(true);
   }
 });
 
@@ -46,34 +46,34 @@ it('an incomplete or damaged backup, or another file, is rejected', async () => 
   const backup = await makeBackup(makeSnapshot(700));
   const damagedAt = (at: number): Uint8Array => backup.map((byte, i) => (i === at ? byte ^ 1 : byte));
   const damaged = [0, 699, 700, 1_000, 1_016, 1_024, backup.length - 1].map(damagedAt);
-  const cut = [0, 39, 544, backup.length - 1].map((length) => backup.subarray(0, length));
-  for (const bytes of [...damaged, ...cut, makeSnapshot(1_056)]) {
-    await expect(read(bytes)).rejects.toMatchObject({ code: 'MalformedBytes' });
+  const truncated = [0, 39, 544, backup.length - 1].map((length) => backup.subarray(0, length));
+  for (const bytes of [...damaged, ...truncated, makeSnapshot(1_056)]) {
+    await expect(readBackupBytes(bytes)).rejects.toMatchObject({ code: 'MalformedBytes' });
   }
 });
 
-it('a backup from an earlier version, which ended with the snapshot, is not reported as damaged', async () => {
+it('a backup in the old format, which has no trailer, is not reported as damaged', async () => {
   const snapshot = Buffer.concat([Buffer.from('PLDS'), makeSnapshot(700)]);
   const end = Buffer.alloc(4);
   end.writeUInt32LE(crc32c(snapshot));
   const whole = Buffer.concat([snapshot, end]);
-  await expect(read(whole)).rejects.toMatchObject({
+  await expect(readBackupBytes(whole)).rejects.toMatchObject({
     code: 'UnknownFormat',
     message: expect.stringContaining('with the version that wrote it'),
   });
-  await expect(read(whole.subarray(0, -1))).rejects.toMatchObject({ code: 'MalformedBytes' });
+  await expect(readBackupBytes(whole.subarray(0, -1))).rejects.toMatchObject({ code: 'MalformedBytes' });
 });
 
 it('backups yield to the event loop after each chunk, however fast they are read', async () => {
-  let [iterations, reading] = [0, 2];
+  let [iterations, activeReaders] = [0, 2];
   const count = (): void => {
     iterations++;
-    if (reading > 0) setImmediate(count);
+    if (activeReaders > 0) setImmediate(count);
   };
   setImmediate(count);
   const backups = [1, 2].map(async () => {
     await makeBackup(makeSnapshot(640 * 1024));
-    reading--;
+    activeReaders--;
   });
   await Promise.all(backups);
   expect(iterations).toBeGreaterThanOrEqual(20);

@@ -18,8 +18,8 @@ const SECTOR_BYTES = 512;
 const LENGTH_BYTES = 8;
 const HASH_BYTES = 32;
 const PIECE_BYTES = 256 * 1024;
-/** Producing this much takes about a millisecond if the keys are small. */
-const STEP_BYTES = 64 * 1024;
+/** Size of one chunk. Producing it takes about a millisecond if the keys are small. */
+const CHUNK_BYTES = 64 * 1024;
 const NOTHING = new Uint8Array(0);
 /** First bytes of every snapshot. */
 const MAGIC = 'PLDS';
@@ -27,8 +27,8 @@ const MAGIC = 'PLDS';
 const CRC_BYTES = 4;
 
 /**
- * Produces a backup file in chunks, and yields to the event loop before each, however fast its reader is. The store
- * retains this state until the backup is closed.
+ * Produces a backup file in chunks. It yields to the event loop before each chunk, however fast the consumer is. The
+ * store retains the snapshotted state until the backup is closed.
  */
 export class Backup {
   readonly #snapshot: Pick<SnapshotEncoder, 'read' | 'close'>;
@@ -42,16 +42,19 @@ export class Backup {
     this.#snapshot = snapshot;
   }
 
-  /** Resolves to no bytes after the last piece, or if the backup was closed. Rejects with `StateReplaced`. */
+  /**
+   * Returns the next chunk, or an empty array after the last one or after `close`. Rejects with `StateReplaced` if the
+   * store was replaced.
+   */
   async read(): Promise<Uint8Array> {
     await yieldToEventLoop();
     if (this.isWhole || this.#isClosed) return NOTHING;
-    const piece = this.#snapshot.read(STEP_BYTES);
+    const piece = this.#snapshot.read(CHUNK_BYTES);
     this.#snapshotBytes += piece.length;
     this.#hash.update(piece);
     if (piece.length > 0) return piece;
     this.isWhole = true;
-    return this.#end();
+    return this.#encodeTrailer();
   }
 
   close(): void {
@@ -59,7 +62,7 @@ export class Backup {
     this.#snapshot.close();
   }
 
-  #end(): Uint8Array {
+  #encodeTrailer(): Uint8Array {
     const end = Buffer.alloc(backupFileBytes(this.#snapshotBytes) - this.#snapshotBytes);
     end.writeBigUInt64LE(BigInt(this.#snapshotBytes), end.length - HASH_BYTES - LENGTH_BYTES);
     this.#hash
@@ -79,14 +82,14 @@ export async function* readBackup(path: string): AsyncGenerator<Uint8Array, void
   const file = await open(path);
   try {
     const { size } = await file.stat();
-    let left = await readSnapshotLength(file, size);
+    let remaining = await readSnapshotLength(file, size);
     const hash = createHash('sha256');
     for (let at = 0; at < size - HASH_BYTES; ) {
       const piece = await readAt(file, at, Math.min(PIECE_BYTES, size - HASH_BYTES - at));
       at += piece.length;
       hash.update(piece);
-      if (left > 0) yield piece.subarray(0, left);
-      left -= piece.length;
+      if (remaining > 0) yield piece.subarray(0, remaining);
+      remaining -= piece.length;
     }
     if (!hash.digest().equals(await readAt(file, size - HASH_BYTES, HASH_BYTES))) throw corruptBackupError();
   } finally {

@@ -43,14 +43,14 @@ export class BoltFile {
     this.#writeAt = writeAt;
   }
 
-  /** Names of buckets, and keys within a bucket, must be added in ascending order. */
+  /** Adds a bucket. Buckets, and the keys within a bucket, must be added in ascending order. */
   addBucket(name: string, items: Iterable<BoltItem>): void {
     const value = Buffer.alloc(ITEM_BYTES);
     value.writeBigUInt64LE(BigInt(this.#writeTree(items, 0)));
     this.#buckets.push({ key: Buffer.from(name), value });
   }
 
-  /** Returns the size of the file. */
+  /** Finishes the file, and returns its size. */
   end(): number {
     const root = this.#writeTree(this.#buckets, IS_BUCKET);
     this.#writePage(FREE_LIST, 2, Buffer.alloc(0), 0);
@@ -58,7 +58,7 @@ export class BoltFile {
     return this.#nextPage * PAGE_BYTES;
   }
 
-  /** Returns the root page of the tree. */
+  /** Writes a B+ tree, and returns its root page. */
   #writeTree(items: Iterable<BoltItem>, flags: number): number {
     let level: Child[] = [];
     for (const leaf of packIntoPages(items, ({ key, value }) => key.length + value.length)) {
@@ -104,7 +104,7 @@ export class BoltFile {
     return id;
   }
 
-  /** Returns the number of pages written. */
+  /** Writes a page with any overflow pages, and returns the number of pages written. */
   #writePage(flags: number, id: number, body: Uint8Array, count: number): number {
     assert(count <= 0xffff, 'the items of a page are counted in two bytes');
     const pages = Math.ceil((HEADER_BYTES + body.length) / PAGE_BYTES);
@@ -119,7 +119,7 @@ export class BoltFile {
   }
 }
 
-/** Puts as many items on a page as fit. A larger item gets several pages of its own. */
+/** Puts as many items on a page as fit. An item larger than a page is stored alone, with overflow pages. */
 function* packIntoPages<Item>(items: Iterable<Item>, sizeOf: (item: Item) => number): Generator<Item[], void, void> {
   let page: Item[] = [];
   let bytes = HEADER_BYTES;

@@ -60,7 +60,7 @@ const put = (key: string, value: string): KvRequest => ({ type: 'put', key: utf8
 const deletion = (key: string) => ({ type: 'deleteRange', key: utf8(key) }) as const;
 
 describe('a backup converted to an etcd database', () => {
-  it('contains all versions and deletions in the order of their revisions', async () => {
+  it('an exported backup contains all versions and deletions in revision order', async () => {
     const success = [{ type: 'put', key: utf8('c'), value: utf8('4') }, deletion('b')] as const;
     const path = await exportToEtcd(put('b', '1'), put('a', '2'), put('b', '3'), {
       type: 'txn',
@@ -78,7 +78,7 @@ describe('a backup converted to an etcd database', () => {
     expect(readdirSync(directory).sort()).toEqual(['backup', 'etcd.db']);
   });
 
-  it('has as many pages as its keys need, and larger ones for large values', async () => {
+  it('an exported backup spans several pages, and large values use overflow pages', async () => {
     const requests = Array.from({ length: 600 }, (_, each) =>
       put(`k${each}`, 'x'.repeat(each % 100 === 0 ? 9_000 : 900)),
     );
@@ -88,7 +88,7 @@ describe('a backup converted to an etcd database', () => {
     );
   });
 
-  it.runIf(hasEtcdctl)('can be restored by etcdctl, which checks its hash', async () => {
+  it.runIf(hasEtcdctl)('etcdctl verifies and restores an exported backup', async () => {
     const lease: KvRequest = { type: 'leaseGrant', id: 7n, ttlSeconds: 60 };
     const compaction: KvRequest = { type: 'compact', revision: 3 };
     const path = await exportToEtcd(lease, put('a', '1'), put('a', '2'), put('b', '3'), deletion('b'), compaction);

@@ -30,8 +30,8 @@ interface VersionLocation {
 }
 
 /**
- * Omits users and roles, because their passwords are hashed differently. Throws `MalformedBytes` and errors of the file
- * system.
+ * Converts a backup to an etcd database file. Omits users and roles, because their passwords are hashed differently.
+ * Throws `MalformedBytes` and file system errors.
  */
 export async function writeEtcdFile(backup: string, to: string): Promise<KvSnapshotSummary> {
   const usage = "writeEtcdFile('store.backup', 'snapshot.db')";
@@ -51,7 +51,7 @@ export async function writeEtcdFile(backup: string, to: string): Promise<KvSnaps
     } finally {
       closeSync(file);
     }
-    // etcdctl checks that the file is complete by this hash.
+    // etcdctl uses this hash to check that the file is complete.
     const hash = createHash('sha256');
     for await (const piece of createReadStream(to)) hash.update(piece as Uint8Array);
     await appendFile(to, hash.digest(), { flush: true });
@@ -121,7 +121,7 @@ function writeBuckets(file: BoltFile, { keys, leases, compactRevision }: Content
   file.end();
 }
 
-/** See mvcc/revision.go in etcd. */
+/** Encodes a revision as a key. See mvcc/revision.go in etcd. */
 function revisionKey(main: number, sub: number, isTombstone: boolean): Uint8Array {
   const key = Buffer.alloc(isTombstone ? 18 : 17);
   key.writeBigUInt64BE(BigInt(main));
@@ -131,7 +131,7 @@ function revisionKey(main: number, sub: number, isTombstone: boolean): Uint8Arra
   return key;
 }
 
-/** See lease/leasepb/lease.proto in etcd. */
+/** Encodes a lease. See lease/leasepb/lease.proto in etcd. */
 function leaseItem({ id, ttlSeconds }: Lease): BoltItem {
   const key = Buffer.alloc(8);
   key.writeBigInt64BE(id);

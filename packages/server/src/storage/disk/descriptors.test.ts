@@ -1,4 +1,7 @@
-/** How a disk uses file descriptors. The kernel reports a lost write only once, and only to a descriptor that was open. */
+/**
+ * Tests how a disk uses file descriptors. The kernel reports a lost write only once, and only to a descriptor that was
+ * open at the time.
+ */
 import { basename } from 'node:path';
 import type { DiskOperation, DiskResult } from '@polder/core';
 import { temporaryDirectory } from '@polder/test-support/directories';

@@ -89,7 +89,7 @@ export class Choices extends SeededRandom {
     return this.list(1, 5, () => this.word()).join(' ');
   }
 
-  /** Returns a string that often equals another one under `nocase` or `rtrim` only. */
+  /** Returns a string that often equals another label only under the `nocase` or `rtrim` collation. */
   label(): string {
     const label = `${this.word()}${this.below(12)}`;
     return this.pick([label, label, label.toUpperCase(), `${label} `]);

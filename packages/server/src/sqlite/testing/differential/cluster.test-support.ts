@@ -18,8 +18,11 @@ const MEMBERS = ['a', 'b', 'c'].map((name, index) => ({ name, id: index + 1 }));
 const TIMING = { electionTimeoutUs: 300_000, heartbeatUs: 50_000, proposalTimeoutUs: 30_000_000 };
 /** With a short log, a member that was offline often needs a snapshot. */
 const SIZES = { snapshotEntries: 200, trailingEntries: 4 };
-/** Fails once the round is closed, so that a call with an unknown outcome cannot take effect later. */
-const RECORD = `update ${JOURNAL} set calls = case round when ? then json_insert(calls, '$[#]', cast(? as integer)) end`;
+/**
+ * Appends a call to the journal. It fails once the round is closed, so that a call with an unknown outcome cannot take
+ * effect later.
+ */
+const RECORD_CALL = `update ${JOURNAL} set calls = case round when ? then json_insert(calls, '$[#]', cast(? as integer)) end`;
 
 /** Identifies one of several concurrent calls in the journal. */
 export type Ticket = [round: number, call: number];
@@ -32,7 +35,7 @@ export class Member {
 
   constructor(db: ReplicatedSqlite) {
     const run = (sql: Sql, script: Script, ticket: Ticket | null): unknown => {
-      if (ticket !== null) sql.prepare(RECORD).run(...ticket);
+      if (ticket !== null) sql.prepare(RECORD_CALL).run(...ticket);
       return script.isAsync ? runAsyncScript(sql, script) : runScript(sql, script);
     };
     const closeRound = db.transaction('closeRound', (sql, round: number) => {
@@ -53,7 +56,7 @@ export class Member {
     const bound = script.statements.map(({ text, values = [] }) => ({ text, values, readBigInts: true }));
     const options = { ...CALL_LIMITS, readBigInts: true };
     if (api === 'query') return Promise.all(bound.map(({ text, values }) => this.db.query(text, values, options)));
-    const record = ticket === null ? [] : [{ text: RECORD, values: ticket }];
+    const record = ticket === null ? [] : [{ text: RECORD_CALL, values: ticket }];
     const results =
       api === 'batch'
         ? (await this.db.batch([...record, ...bound], CALL_LIMITS)).slice(record.length)
@@ -70,7 +73,10 @@ export function readJournal(sql: Sql, column: 'calls' | 'closed'): number[] {
 }
 
 export class Cluster {
-  /** Rejects when a member stops by itself, or logs damage: its repair would hide a divergence from the comparisons. */
+  /**
+   * Rejects when a member stops by itself or logs corruption. An automatic repair would hide a divergence from the
+   * comparisons.
+   */
   readonly crashed: Promise<never>;
   /** The current round of the journal. */
   round = 0;
@@ -93,15 +99,15 @@ export class Cluster {
     const columns = 'round integer primary key, calls text not null, closed text';
     const create = `create table ${JOURNAL} (${columns}); insert into ${JOURNAL} values (0, '[]', '[]')`;
     await this.member(0).db.migrate(create, CALL_LIMITS);
-    await this.#involveAll();
+    await this.#writeThroughEachMember();
   }
 
   /** A new cluster tolerates no failure until every member has participated. */
-  async #involveAll(): Promise<void> {
+  async #writeThroughEachMember(): Promise<void> {
     await Promise.all(this.available.map((member) => member.closeRound(-1)));
   }
 
-  /** The members that run and can reach a majority. */
+  /** The members that are running and can reach a majority. */
   get available(): Member[] {
     return MEMBERS.flatMap(({ name }) => (name === this.#faulty ? [] : (this.#running.get(name) ?? [])));
   }
@@ -118,7 +124,7 @@ export class Cluster {
     return target === 0 ? leader : this.member(target, leader);
   }
 
-  /** A stop or partition lasts until `heal`. */
+  /** Injects the fault. A stop or partition lasts until `heal`. */
   async inject({ type }: Fault, { db }: Member): Promise<void> {
     if (type === 'snapshot') {
       await Promise.all(this.available.map((member) => member.db.snapshot(CALL_LIMITS)));
@@ -132,13 +138,13 @@ export class Cluster {
     } else {
       this.#faulty = db.name;
       this.#running.delete(db.name);
-      // The cut keeps the member from sending anything while it closes.
+      // Disconnect the member first, so that it sends nothing while it closes.
       this.#network.cut(db.name);
       await db.close({ handOver: false });
     }
   }
 
-  /** Ends the partition, and starts the members that do not run. */
+  /** Ends the partition, and starts the members that are not running. */
   async heal(): Promise<void> {
     this.#network.heal();
     this.#faulty = null;
@@ -171,10 +177,12 @@ export class Cluster {
     this.#network = new LocalNetwork();
     await Promise.all(MEMBERS.map(({ name }) => restoreSqlite({ file, name, dataDirectory: join(directory, name) })));
     await this.heal();
-    await this.#involveAll();
+    await this.#writeThroughEachMember();
   }
 
-  /** Closes the members, which checkpoints their WALs, and returns their database files. All must be current. */
+  /**
+   * Closes the members, which checkpoints their WALs, and returns their database files. All members must be up to date.
+   */
   async closeAndReadFiles(): Promise<Buffer[]> {
     const paths = this.available.map(({ db }) => db.file);
     await this.#closeMembers();

@@ -50,13 +50,13 @@ export function readCleanup(sql: Sql): string[] {
       .prepare(text)
       .all()
       .map(({ name }) => String(name));
-  const ofType = (type: string) => names(`select name from sqlite_schema where type = '${type}' and ${IS_GENERATED}`);
+  const namesOfType = (type: string) => names(`select name from sqlite_schema where type = '${type}' and ${IS_GENERATED}`);
   const tables = names(
     `select name from (${TABLES}) where type <> 'shadow' and name <> 'sqlite_sequence' order by name desc`,
   );
   return [
-    ...ofType('trigger').map((name) => `drop trigger ${name}`),
-    ...ofType('view').map((name) => `drop view ${name}`),
+    ...namesOfType('trigger').map((name) => `drop trigger ${name}`),
+    ...namesOfType('view').map((name) => `drop view ${name}`),
     // Dropping a table deletes its rows first, which `on delete restrict` would reject.
     'pragma defer_foreign_keys = on',
     ...tables.map((name) => `drop table ${name}`),

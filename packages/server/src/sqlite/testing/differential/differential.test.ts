@@ -22,9 +22,12 @@ const DISABLED = POLDER_WITHOUT?.split(',') ?? [];
 /** Starting a cluster takes longer than a scenario. Each scenario begins by dropping the tables of the previous one. */
 const SEEDS_PER_CLUSTER = 50;
 const MAX_FAILURES = 20;
-/** Smaller samples may miss a rare feature. The default sample is known not to. */
+/**
+ * Whether the run must cover every feature. Fewer than 200 seeds may miss a rare one, but the default 40 are known to
+ * cover all.
+ */
 const IS_REPRESENTATIVE = DISABLED.length === 0 && (SEEDS >= 200 || (FIRST_SEED === 1 && SEEDS >= 40));
-/** From https://www.sqlite.org/rescode.html. */
+/** Extended result codes, from https://www.sqlite.org/rescode.html. */
 const ERRCODES = {
   error: 1,
   check: 275,
@@ -35,8 +38,8 @@ const ERRCODES = {
   unique: 2067,
 };
 
-// Each migration starts a child process, which spends half of its time stripping types unless they are cached. Members kill
-// their children before Node writes that cache, so one child runs here without a job.
+// Warms Node's compile cache. Each migration starts a child process, which otherwise spends half of its time stripping
+// types. Members kill their children before Node writes the cache, so one child is run here without a job.
 beforeAll(() => {
   vi.stubEnv('NODE_COMPILE_CACHE', temporaryDirectory());
   const main = fileURLToPath(new URL('../../subprocess/main.ts', import.meta.url));

@@ -12,7 +12,7 @@ import {
   toFailure,
 } from './script.test-support.ts';
 
-/** Any one of these errors is correct. Fields that are missing may have any value. */
+/** The expected result. With `errors`, any one of them is correct, and omitted fields may have any value. */
 export type Expected = { readonly value: unknown } | { readonly errors: readonly Partial<Failure>[] };
 
 export class PlainSqlite {
@@ -55,15 +55,15 @@ export class PlainSqlite {
       const [result] = runScript(this.sql, { statements: [statement], ending: 'return', isAsync: false });
       if (this.#database.isTransaction) return [result];
       // The function caught an error that rolled everything back. Plain SQLite would autocommit the remaining statements.
-      const ends = {
+      const errorsByEnding = {
         throw: [{ code: 'TransactionFailed' }],
         await: [{ code: 'NotSynchronous' }],
         return: [],
         leak: [],
       };
-      throw anyOf((result as { error: Failure }).error, { code: 'TransactionEnded' }, ...ends[script.ending]);
+      throw expectedFailure((result as { error: Failure }).error, { code: 'TransactionEnded' }, ...errorsByEnding[script.ending]);
     });
-    if (script.ending === 'await') throw anyOf({ code: 'NotSynchronous' });
+    if (script.ending === 'await') throw expectedFailure({ code: 'NotSynchronous' });
     return [...results, ...runScript(this.sql, { ...script, statements: [] })];
   }
 
@@ -89,7 +89,7 @@ export class PlainSqlite {
     const run = (): void => {
       const before = new Set(violations());
       for (const text of statements) this.#database.exec(text);
-      if (violations().some((violation) => !before.has(violation))) throw anyOf({});
+      if (violations().some((violation) => !before.has(violation))) throw expectedFailure({});
     };
     try {
       this.#transact(run, 'off');
@@ -104,7 +104,10 @@ export class PlainSqlite {
     this.#history.push(() => this.vacuum());
   }
 
-  /** Reverts the last operation that has committed. A rollback cannot replace this: only a commit checks deferred keys. */
+  /**
+   * Reverts the last committed operation by replaying all earlier ones. Rolling back instead of committing would not
+   * do, because only a commit checks deferred foreign keys.
+   */
   undo(): void {
     const history = this.#history.slice(0, -1);
     this.close();
@@ -133,7 +136,7 @@ export class PlainSqlite {
   }
 }
 
-function anyOf(...alternatives: Partial<Failure>[]): Error {
+function expectedFailure(...alternatives: Partial<Failure>[]): Error {
   return Object.assign(new Error('The call must fail.'), { alternatives });
 }
 

@@ -18,7 +18,7 @@ interface Observation {
 
 interface Response {
   readonly call: Call;
-  /** Null if the outcome is unknown for a documented reason. */
+  /** The outcome, or null if it is unknown for a documented reason. */
   readonly outcome: Outcome | null;
   readonly observation: Observation | null;
 }
@@ -46,7 +46,7 @@ export class ScenarioRun {
     }
   }
 
-  /** Removes the previous scenario of this cluster in the same step, which saves a migration. */
+  /** Creates the scenario's schema. The same step drops the previous scenario's tables, which saves a migration. */
   async #replaceSchema({ definitions, definedBy }: Scenario): Promise<void> {
     this.trace.push(`-- schema, by ${definedBy}\n${toSql(definitions)}`);
     const failure = this.#plain.migrate(definitions);
@@ -125,7 +125,10 @@ export class ScenarioRun {
     this.#coverage.features.add('concurrency');
   }
 
-  /** A call that failed has left no trace in the journal. It is correct if plain SQLite fails equally at any position. */
+  /**
+   * Replays the calls on plain SQLite in commit order. A failed call is not in the journal, so it counts as correct if
+   * plain SQLite fails in the same way at some position in that order.
+   */
   #replay(responses: readonly Response[], order: readonly number[], read: string): void {
     const unexplained = new Set(responses.filter(({ outcome }) => outcome !== null && 'error' in outcome));
     for (let position = 0; position <= order.length; position++) {
@@ -170,7 +173,7 @@ export class ScenarioRun {
       if (failure === null) assertExpected('The migration', outcome, { value: undefined });
       else {
         const { errcode, message = '' } = failure;
-        // The message adds the migration's name and a remedy to that of SQLite.
+        // Polder's message wraps SQLite's, adding the migration's name and a remedy.
         const hasMessage = 'error' in outcome && outcome.error.message.includes(message);
         const error = {
           code: 'MigrationFailed',
@@ -203,18 +206,21 @@ export class ScenarioRun {
 /** The error codes of a call whose member stops. */
 const INTERRUPTED: readonly unknown[] = ['Stopped', 'Unknown'];
 
-/** The caller's member skipped the call's log entry by installing a snapshot. Later comparisons check the effect. */
+/**
+ * Whether the caller's member skipped the call's log entry by installing a snapshot. Later comparisons still check the
+ * call's effect.
+ */
 function isResultLost(outcome: Outcome): boolean {
   return 'error' in outcome && outcome.error.code === 'ResultLost';
 }
 
 function assertExpected(what: string, outcome: Outcome, expected: Expected): void {
   if (isExpected(outcome, expected)) return;
-  const linesOf = (each: Outcome | Expected): string[] =>
+  const toLines = (each: Outcome | Expected): string[] =>
     'value' in each
       ? [each.value].flat().map((result, index) => `result ${index}: ${canonical(result)}`)
       : [JSON.stringify(each)];
-  throw new Error(`${what} differs from plain SQLite.\n${findDifference(linesOf(expected), linesOf(outcome))}`);
+  throw new Error(`${what} differs from plain SQLite.\n${findDifference(toLines(expected), toLines(outcome))}`);
 }
 
 /** Checks that exactly the successful calls took effect, once each, and that reads are linearizable. */

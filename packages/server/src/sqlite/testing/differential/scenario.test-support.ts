@@ -10,7 +10,9 @@ export interface Call {
   readonly script: Script;
   /** Selects one of the members that are available. */
   readonly member: number;
-  /** With `mixedVersions`, each member has another version of the transaction, so followers execute their own calls. */
+  /**
+   * With `mixedVersions`, each member has a different version of the transaction, so followers execute their own calls.
+   */
   readonly features: readonly Feature[];
 }
 
@@ -26,7 +28,7 @@ export interface MigrationStep {
   readonly type: 'migration';
   readonly form: 'text' | 'sql' | 'function';
   readonly statements: readonly string[];
-  /** The members that request it concurrently. */
+  /** The members that request the migration concurrently. */
   readonly members: readonly number[];
   readonly fault: Fault | null;
 }
@@ -34,7 +36,7 @@ export interface MigrationStep {
 export interface ConcurrentStep {
   readonly type: 'concurrent';
   readonly calls: readonly Call[];
-  /** Runs at another member after each call. */
+  /** A read that runs on another member after each call. */
   readonly read: GeneratedStatement;
   readonly fault: Fault | null;
 }
@@ -54,7 +56,7 @@ export interface Scenario {
 }
 
 const FAULTS = ['leaderTransfer', 'memberStop', 'partition', 'snapshot'] as const;
-/** An implementation might use some of these names for savepoints of its own. */
+/** Savepoint names, including some that an implementation might use internally. */
 const SAVEPOINTS = ['one', 'two', 'call', 'batch'];
 const INVALID = ['select * from missing', 'insert into audit values (1)', 'selec 1', "select json('{')"];
 
@@ -137,21 +139,21 @@ class ScenarioGenerator {
   #fragment(): GeneratedStatement[] {
     const choose = this.#choose;
     const features: Feature[] = [];
-    const other = (text: string): GeneratedStatement => ({ text, kind: 'other', features });
+    const toStatement = (text: string): GeneratedStatement => ({ text, kind: 'other', features });
     const table = choose.pick(this.#tables);
     if (choose.use('savepoint', 0.12, features)) {
       const name = choose.pick(SAVEPOINTS);
       const [release, rollback] = [`release ${name}`, `rollback to ${name}`];
       const end = choose.pick([[release], [rollback, release], [rollback], [], [`release ${choose.pick(SAVEPOINTS)}`]]);
-      return [other(`savepoint ${name}`), ...this.#fragment(), this.#write(), ...end.map(other)];
+      return [toStatement(`savepoint ${name}`), ...this.#fragment(), this.#write(), ...end.map(toStatement)];
     }
-    if (choose.use('transactionalDdl', 0.05, features)) return [...table.alter().map(other), table.read()];
+    if (choose.use('transactionalDdl', 0.05, features)) return [...table.alter().map(toStatement), table.read()];
     if (choose.use('temporaryTable', 0.05, features)) {
       return [
         `create temp table if not exists picked as select id from ${table.name} order by id limit 2`,
         `update ${table.name} set c = 'picked' where id in picked`,
         ...choose.pick([[], ['drop table picked']]),
-      ].map(other);
+      ].map(toStatement);
     }
     if (choose.use('pragma', 0.1, features)) {
       const pragma = choose.pick([
@@ -159,7 +161,7 @@ class ScenarioGenerator {
         'recursive_triggers = on',
         `user_version = ${choose.below(99)}`,
       ]);
-      return [other(`pragma ${pragma}`), table.write()];
+      return [toStatement(`pragma ${pragma}`), table.write()];
     }
     if (choose.chance(0.01)) return [{ text: choose.pick(INVALID), kind: 'read', features }];
     return [choose.chance(0.2) ? this.#read() : this.#write()];
@@ -175,7 +177,7 @@ class ScenarioGenerator {
 
   #migration(): MigrationStep {
     const choose = this.#choose;
-    const part = (): string[] => {
+    const generatePart = (): string[] => {
       const table = choose.pick(this.#tables);
       return choose.pick([
         () => table.alter(),
@@ -192,7 +194,7 @@ class ScenarioGenerator {
     return {
       type: 'migration',
       form: choose.has('namedMigration') ? choose.pick(['sql', 'function']) : 'text',
-      statements: choose.list(1, 3, part).flat(),
+      statements: choose.list(1, 3, generatePart).flat(),
       members: choose.list(1, choose.pick([1, 1, 3]), () => choose.below(3)),
       fault: this.#fault(40),
     };

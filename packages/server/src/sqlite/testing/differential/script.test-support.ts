@@ -8,8 +8,8 @@ export interface GeneratedStatement {
   readonly text: string;
   readonly values?: readonly SQLInputValue[];
   /**
-   * Decides which parts of the result are defined. `write` sets `changes`, and `insert` also sets `lastInsertRowid` if it
-   * changes a row. After other statements, these two are leftovers of the connection.
+   * Determines which parts of the result are defined. `write` sets `changes`, and `insert` also sets `lastInsertRowid`
+   * if it changes a row. After other statements, both fields hold stale values from earlier statements.
    */
   readonly kind: 'read' | 'write' | 'insert' | 'other';
   readonly features: readonly Feature[];
@@ -17,7 +17,7 @@ export interface GeneratedStatement {
 
 export interface ScriptStatement extends GeneratedStatement {
   readonly method: 'all' | 'get' | 'iterate' | 'run' | 'exec';
-  /** The function catches an error of this statement, and continues. */
+  /** Whether the function catches an error from this statement and continues. */
   readonly isCaught: boolean;
 }
 
@@ -28,7 +28,7 @@ export interface Script {
    * `leak`: it returns, and a callback runs them again later.
    */
   readonly ending: 'return' | 'throw' | 'await' | 'leak';
-  /** The function awaits a microtask before each statement. */
+  /** Whether the function awaits a microtask before each statement. */
   readonly isAsync: boolean;
 }
 

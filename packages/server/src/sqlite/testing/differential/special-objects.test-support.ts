@@ -49,7 +49,10 @@ function fullText(choose: Choices, name: string, module: string): Template {
   };
 }
 
-/** The index refers to rows by their implicit rowid, so it finds other rows if replication changes rowids. */
+/**
+ * A full-text index over another table. It refers to rows by their implicit rowid, so it returns wrong rows if
+ * replication changes rowids.
+ */
 function externalContent(choose: Choices): Template {
   const add = 'insert into article_index (rowid, body) values (new.rowid, new.body);';
   const remove = "insert into article_index (article_index, rowid, body) values ('delete', old.rowid, old.body);";
@@ -108,7 +111,7 @@ function view(choose: Choices, { name }: Table): Template {
   };
 }
 
-/** Its changes exceed one log entry, and its deletions leave long freelists. */
+/** A table with huge values. Its changes exceed one log entry, and its deletions leave long freelists. */
 function megabyteValue(choose: Choices): Template {
   const id = (): number => choose.between(1, 2);
   return {

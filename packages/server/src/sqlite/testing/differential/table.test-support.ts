@@ -5,7 +5,7 @@ import type { GeneratedStatement } from './script.test-support.ts';
 
 /** A part of a schema that generates its own statements. */
 export interface SchemaObject {
-  /** The statements that create it. */
+  /** The statements that create the object. */
   readonly definitions: readonly string[];
   write(): GeneratedStatement;
   read(): GeneratedStatement;
@@ -19,8 +19,8 @@ const ACTIONS = ['cascade', 'cascade', 'cascade', 'set null', 'set default', 're
 const MAX_ROWID = 2n ** 63n - 1n;
 
 /**
- * Every table has the columns `id`, `a` (integer), `b` (string), `c` (any value) and `parent`. Changes of the schema
- * keep them, so that statements can be generated without knowing which earlier ones have succeeded.
+ * Every table has the columns `id`, `a` (integer), `b` (string), `c` (any value) and `parent`. Schema changes keep
+ * these columns, so that a statement can be generated without knowing which earlier statements succeeded.
  */
 export class Table implements SchemaObject {
   readonly name: string;
@@ -138,8 +138,8 @@ export class Table implements SchemaObject {
       return '?';
     };
     const row = (): string => {
-      const own = [this.#keyValue(features), this.#integer(), choose.label(), this.#anyValue(features)];
-      return `(${own.map(choose.chance(0.5) ? bind : toLiteral).join(', ')}, ${this.#parentValue()})`;
+      const columnValues = [this.#keyValue(features), this.#integer(), choose.label(), this.#anyValue(features)];
+      return `(${columnValues.map(choose.chance(0.5) ? bind : toLiteral).join(', ')}, ${this.#parentValue()})`;
     };
     const head = `insert${this.#resolution(features)} into ${this.name} (id, a, b, c, parent)`;
     const isUpsert = choose.use('upsert', 0.3, features);
@@ -189,7 +189,10 @@ export class Table implements SchemaObject {
     ])();
   }
 
-  /** Returns the rebuild that Prisma writes. With foreign keys on, it would delete the rows of child tables. */
+  /**
+   * Returns the statements with which Prisma rebuilds a table. With foreign keys on, they would delete the rows of
+   * child tables.
+   */
   rebuild(): string[] {
     const { name } = this;
     return [
