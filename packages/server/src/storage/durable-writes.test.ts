@@ -77,17 +77,17 @@ const WRITES: Record<string, (directory: string) => unknown> = {
   'a backup converted for etcd': (directory) => writeEtcdFile(backups.store, join(directory, 'snapshot.db')),
 };
 
-/** LMDB syncs the content of its file in native code, where the oracle cannot see it. */
+/** LMDB syncs its file in native code, which `unsyncedAfter` cannot observe. */
 const LMDB_CONTENT = /store-\d+-\d+: its content/;
 
 describe.each(Object.entries(WRITES))('%s', (_, write) => {
-  test('survives a power loss', async () => {
+  test('the files survive a power loss', async () => {
     const directory = temporaryDirectory();
     const unsynced = await unsyncedAfter(directory, () => write(directory), TRANSIENT);
     expect(unsynced.filter((each) => !LMDB_CONTENT.test(each))).toEqual([]);
   });
 
-  test('is not accessible to other users', async () => {
+  test('the files are not accessible to other users', async () => {
     const directory = temporaryDirectory();
     await write(directory);
     expect(exposedFiles(directory)).toEqual([]);
@@ -108,7 +108,7 @@ test('opening a store syncs what an earlier process may have left unsynced', asy
   expect(await unsyncedAfter(directory, openAndClose, TRANSIENT)).toEqual([]);
 });
 
-test('the oracle reports a file that is written and renamed without any fsync', async () => {
+test('unsyncedAfter reports a file that is written and renamed without any fsync', async () => {
   const directory = temporaryDirectory();
   const write = (): void => {
     writeFileSync(join(directory, 'draft'), 'content');

@@ -1,4 +1,4 @@
-/** Durability as the Linux kernel sees it, below the seams at which other tests inject faults. */
+/** Tests durability against the real Linux kernel, below the interfaces at which other tests inject faults. */
 import { execFileSync } from 'node:child_process';
 import { readFileSync, statfsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -20,7 +20,7 @@ test.runIf(isLinux)('an error of fdatasync reaches the caller (R24)', async () =
   await file.close();
 });
 
-/** Counts the mapped pages of a file that await writeback. On tmpfs all pages do. */
+/** Returns the size of a file's mapped pages that await writeback. On tmpfs, all pages are dirty. */
 function countDirtyKibibytes(path: string): number {
   const mappings = readFileSync('/proc/self/smaps', 'utf8').split(/^(?=[0-9a-f]+-[0-9a-f]+ )/m);
   const sizes = mappings

@@ -1,23 +1,29 @@
 /**
- * Verifies the links of long keys (long-keys.ts). A link needs no checksum of its own: its bytes name the level behind it, and its count is
- * the number of keys there. So damage to either makes the two disagree.
+ * Verifies the links of long keys (see long-keys.ts). A link needs no checksum: its bytes determine the level that it
+ * points to, and its value is the number of keys in that level. So corrupting either makes the two disagree.
  */
 import { corruptStore } from '@polder/core/kv';
 import { afterLevel, LINK_BYTES } from './long-keys.ts';
 import type { ReadView } from './read-view.ts';
 import { decodeCount } from './store-state.ts';
 
-/** Levels with at least this many entries are verified only once in each view, because every page of a long read enters them. */
+/**
+ * Levels with at least this many entries are verified only once per view, because a paginated read visits them for
+ * every page.
+ */
 const LARGE_LEVEL = 64;
 const MAX_REMEMBERED = 10_000;
 const verified = new WeakMap<ReadView, Set<string>>();
 
-/** `level` is the level behind the link, and `stored` the link's value. Throws `CorruptStore`. */
+/**
+ * Checks that a link's count matches its level. `level` is the level that the link points to, and `stored` is the
+ * link's value. Throws `CorruptStore`.
+ */
 export function verifyLink(view: ReadView, tableName: string, level: Uint8Array, stored: Uint8Array): void {
   const expected = decodeCount(stored);
   const name = `${tableName} ${Buffer.from(level).toString('latin1')} ${expected}`;
-  const known = verified.get(view) ?? new Set();
-  if (known.has(name)) return;
+  const verifiedLinks = verified.get(view) ?? new Set();
+  if (verifiedLinks.has(name)) return;
   const table = view.file.table(tableName);
   let [entries, keys] = [0, 0];
   for (const key of table.getKeys({ start: level, end: afterLevel(level), ...view.options })) {
@@ -26,5 +32,5 @@ export function verifyLink(view: ReadView, tableName: string, level: Uint8Array,
     keys += count === null ? 1 : decodeCount(count ?? new Uint8Array(0));
   }
   if (keys !== expected) throw corruptStore(view.path, 'the link of a long key has a wrong count');
-  if (entries >= LARGE_LEVEL && known.size < MAX_REMEMBERED) verified.set(view, known.add(name));
+  if (entries >= LARGE_LEVEL && verifiedLinks.size < MAX_REMEMBERED) verified.set(view, verifiedLinks.add(name));
 }

@@ -25,8 +25,8 @@ function copyBytes(source: Uint8Array, start: number, length: number): Uint8Arra
   return target.subarray(used - length, used);
 }
 
-/** Options of every table. LMDB supports them, but its types lack them. */
-export const BYTES: object = {
+/** The encoder options for every table. The LMDB library supports them, but its types lack them. */
+export const BYTE_ENCODERS: object = {
   keyEncoder: {
     writeKey: (key: Uint8Array, target: Uint8Array, start: number): number => {
       target.set(key, start);
@@ -36,7 +36,7 @@ export const BYTES: object = {
   },
   encoder: {
     encode: (value: Uint8Array): Uint8Array => value,
-    /** LMDB sets `length` to that of the value, although its memory is larger. */
+    /** LMDB sets `length` to the value's length, although the underlying buffer is larger. */
     decode: (source: Uint8Array): Uint8Array => copyBytes(source, 0, source.length),
   },
 };

@@ -101,7 +101,7 @@ describe('an overlay over LMDB', () => {
 });
 
 describe('a store in LMDB', () => {
-  /** Enough changes for several steps. */
+  /** Enough changes that the writer needs several steps to queue them. */
   const LARGE = 50_000;
   const LONG = new Uint8Array(60_000).fill(0x61);
 
@@ -153,7 +153,7 @@ describe('a store in LMDB', () => {
 
   it('writes a large transaction atomically, without blocking the event loop (T2)', async () => {
     const subject = await TestEngine.open();
-    // The options of the engine's own handle, because both share the file's state in this process.
+    // Use the same options as the engine, because both handles share the file's state in this process.
     const options = {
       noSubdir: true,
       maxDbs: 3,

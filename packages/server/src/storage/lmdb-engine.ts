@@ -17,7 +17,7 @@ import {
   copyFailure,
   isNearlyFull,
   openFailure,
-  stateReplaced,
+  stateReplacedError,
 } from './lmdb-errors.ts';
 import { LmdbFile, META, STATE_KEY, treeTableNames } from './lmdb-file.ts';
 import { LmdbTree, type TreeSize } from './lmdb-tree.ts';
@@ -33,7 +33,7 @@ export interface LmdbEngineOptions {
   readonly trees: readonly string[];
   /** The subset of `trees` that is created lazily, by the first transaction that names them. Default: none. */
   readonly lateTrees?: readonly string[];
-  /** Owner of the data. A file of another owner is rejected. */
+  /** Owner of the data. A file with a different owner is rejected. */
   readonly owner: string;
   /** Called with the result of each `commit`. */
   readonly deliver: (token: number, result: DiskResult) => void;
@@ -138,7 +138,7 @@ export class LmdbEngine implements Engine {
   }
 
   tree(name: string): Tree {
-    // A late tree's tables may have been created after the read transaction began, which then cannot access them.
+    // The tables of a lazily created tree may be newer than the read transaction, which then cannot access them.
     if (this.#options.lateTrees?.includes(name) === true && !this.#state.sizes.has(name)) return EMPTY_TREE;
     return new LmdbTree(name, this.#view, this.#treeSize(name));
   }
@@ -200,12 +200,13 @@ export class LmdbEngine implements Engine {
   }
 
   /**
-   * Rewrites the file without its free pages. Transactions wait only for the last round, and open snapshots keep the old file.
-   * Calls run one after the other. Throws `NoSpace`, `CorruptStore`, `StateReplaced`, `Aborted` or `DiskError`, and then keeps the old file.
+   * Rewrites the file without its free pages. Transactions are blocked only during the last copy round, and open
+   * snapshots keep reading the old file. Concurrent calls run one after the other. Throws `NoSpace`, `CorruptStore`,
+   * `StateReplaced`, `Aborted` or `DiskError`, in which case the old file is kept.
    */
   defragment(signal: AbortSignal): Promise<DefragmentResult> {
-    const either = AbortSignal.any([signal, this.#closing.signal]);
-    const done = this.#background.then(() => this.#defragment(either));
+    const combinedSignal = AbortSignal.any([signal, this.#closing.signal]);
+    const done = this.#background.then(() => this.#defragment(combinedSignal));
     this.#background = done.catch(() => undefined);
     return done;
   }
@@ -232,7 +233,7 @@ export class LmdbEngine implements Engine {
       this.#copy = null;
       await copy?.file.root.close();
       await removeCopy(path);
-      if (this.#closing.signal.aborted) throw stateReplaced();
+      if (this.#closing.signal.aborted) throw stateReplacedError();
       const failure = await copyFailure(path, error, signal);
       if (isCorruptStore(failure)) this.#damage ??= failure;
       throw failure;
@@ -266,7 +267,10 @@ export class LmdbEngine implements Engine {
     }
   }
 
-  /** The copy is durable and has the same contents, so a crash may leave either file under the store's name. */
+  /**
+   * Renames the copy over the store. The copy is durable and has the same contents, so a crash may safely leave either
+   * file in place.
+   */
   async #replaceFile(file: LmdbFile): Promise<void> {
     const { path } = this.#options;
     const mismatched = this.#tableNames.find((name) => file.entriesOf(name) !== this.#file.entriesOf(name));
@@ -288,17 +292,17 @@ export class LmdbEngine implements Engine {
 
   #closeRetired(): void {
     if (this.#retiredFiles.length === 0) return;
-    const isRead = (file: LmdbFile): boolean => this.#views.some((view) => !view.ended && view.file === file);
-    const unread = this.#retiredFiles.filter((file) => !isRead(file));
-    this.#retiredFiles = this.#retiredFiles.filter(isRead);
-    this.#background = Promise.allSettled([this.#background, ...unread.map((file) => file.root.close())]);
+    const isInUse = (file: LmdbFile): boolean => this.#views.some((view) => !view.ended && view.file === file);
+    const unused = this.#retiredFiles.filter((file) => !isInUse(file));
+    this.#retiredFiles = this.#retiredFiles.filter(isInUse);
+    this.#background = Promise.allSettled([this.#background, ...unused.map((file) => file.root.close())]);
   }
 
   /** Waits for a commit in progress. The trees must not be used afterwards. */
   async close(): Promise<void> {
     if (this.#closing.signal.aborted) return;
     this.#closing.abort();
-    // The driver may never settle the last transaction now.
+    // After close, the driver may never settle the last transaction.
     this.#settled.resolve();
     await this.#background;
     await this.#written;
@@ -344,7 +348,9 @@ export class LmdbEngine implements Engine {
     return this.#state.sizes.get(name) ?? { keys: 0, longKeys: 0 };
   }
 
-  /** Records damage instead of throwing it, because a transaction must settle in any case. */
+  /**
+   * Reads the state record. Corruption is recorded instead of thrown, because the transaction must settle in any case.
+   */
   #readState(): State {
     const { path, trees } = this.#options;
     try {

@@ -1,4 +1,4 @@
-/** Translates LMDB's errors into errors that say what to do. */
+/** Translates LMDB's errors into actionable ones. */
 import { statfs } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { type DiskResult, PolderError } from '@polder/core';
@@ -10,7 +10,10 @@ import { abortError, OperationError } from '../base/errors.ts';
  * I/O error.
  */
 const FULL_BELOW_BYTES = 16 * 1024 * 1024;
-/** A new store needs about 30 KiB immediately, and the log may use some space after the check. */
+/**
+ * Free space required to create a store. It needs about 30 KiB immediately, and the log may use some space after the
+ * check.
+ */
 const NEW_STORE_BYTES = 256 * 1024;
 const MDB_INVALID = -30_793;
 const MDB_VERSION_MISMATCH = -30_794;
@@ -31,7 +34,9 @@ const MDB_DAMAGE: readonly number[] = Object.values({
   MDB_PROBLEM: -30_779,
   MDB_BAD_CHECKSUM: -30_778,
 });
-/** The LMDB library throws this without a code if a node has a longer key than any that can be written. */
+/**
+ * The message of the error, which has no code, that the LMDB library throws if a node's key exceeds the maximum size.
+ */
 const INVALID_KEY_SIZE = 'Invalid key size';
 const ENOSPC = 28;
 const EDQUOT = 122;
@@ -73,13 +78,13 @@ export async function openFailure(path: string, error: unknown): Promise<unknown
       cause,
     });
   }
-  if (isFull) return noSpaceFor(path, { cause });
+  if (isFull) return diskFullError(path, { cause });
   return new PolderError('DiskError', `Cannot open ${path}: ${cause.message}. Check the disk and its permissions.`, {
     cause,
   });
 }
 
-/** Returns `CorruptStore` if LMDB has found damage, and any other error as it is. */
+/** Maps an LMDB error that indicates corruption to `CorruptStore`, and returns any other error unchanged. */
 export function readFailure(path: string, error: unknown): unknown {
   const isDamage =
     error instanceof Error && (MDB_DAMAGE.includes(numericCode(error)) || error.message.startsWith(INVALID_KEY_SIZE));
@@ -91,7 +96,7 @@ function writeFailure(path: string, cause: Error, isFull: boolean): unknown {
   return isFull && numericCode(cause) === MDB_BAD_TXN ? cause : readFailure(path, cause);
 }
 
-export function stateReplaced(): PolderError {
+export function stateReplacedError(): PolderError {
   const message =
     'The state that was being read is gone: a newer one has replaced it, or the member has stopped. Start again.';
   return new PolderError('StateReplaced', message);
@@ -99,10 +104,10 @@ export function stateReplaced(): PolderError {
 
 /** Throws `NoSpace` unless the disk has room for `bytes` plus a reserve for the log. */
 export async function checkSpaceToCopy(path: string, bytes: number): Promise<void> {
-  if (await isNearlyFull(path, bytes + FULL_BELOW_BYTES)) throw noSpaceToCopy(path);
+  if (await isNearlyFull(path, bytes + FULL_BELOW_BYTES)) throw noSpaceToCopyError(path);
 }
 
-function noSpaceToCopy(path: string, options?: ErrorOptions): PolderError {
+function noSpaceToCopyError(path: string, options?: ErrorOptions): PolderError {
   const message = `The disk has no space for a defragmented copy of ${path}, so nothing was changed. Free some space and retry.`;
   return new OperationError('NoSpace', 'notApplied', message, options);
 }
@@ -111,14 +116,14 @@ function noSpaceToCopy(path: string, options?: ErrorOptions): PolderError {
 export async function copyFailure(path: string, error: unknown, signal: AbortSignal): Promise<unknown> {
   const cause = await resolveCause(error);
   const isFull = [ENOSPC, EDQUOT].includes(numericCode(cause)) || (await isNearlyFull(path));
-  const known = writeFailure(path, cause, isFull);
-  if (known instanceof PolderError) return known;
+  const classified = writeFailure(path, cause, isFull);
+  if (classified instanceof PolderError) return classified;
   if (signal.aborted) return abortError(signal, false);
-  if (isFull) return noSpaceToCopy(path, { cause });
+  if (isFull) return noSpaceToCopyError(path, { cause });
   return new PolderError('DiskError', `Cannot defragment ${path}: ${cause.message}. Check the disk.`, { cause });
 }
 
-function noSpaceFor(path: string, options?: ErrorOptions): PolderError {
+function diskFullError(path: string, options?: ErrorOptions): PolderError {
   return new PolderError(
     'DiskFull',
     `The disk is too full to open ${path}. Free some space, then start the member.`,
@@ -130,8 +135,8 @@ function noSpaceFor(path: string, options?: ErrorOptions): PolderError {
  * Checks the free space before a store is created. Without space for its first pages, LMDB would crash the process.
  * Throws `DiskFull`.
  */
-export async function checkSpaceFor(path: string): Promise<void> {
-  if (await isNearlyFull(path, NEW_STORE_BYTES)) throw noSpaceFor(path);
+export async function checkSpaceForNewStore(path: string): Promise<void> {
+  if (await isNearlyFull(path, NEW_STORE_BYTES)) throw diskFullError(path);
 }
 
 export const FOREIGN_STORE_ADVICE = 'Move it elsewhere, and start the member from its own data directory.';

@@ -3,7 +3,7 @@ import { defined, PolderError, utf8 } from '@polder/core';
 import { corruptStore } from '@polder/core/kv';
 import { type Database, open, type RootDatabase } from 'lmdb';
 import { FILE_MODE } from './disk/file-system.ts';
-import { BYTES } from './lmdb-bytes.ts';
+import { BYTE_ENCODERS } from './lmdb-bytes.ts';
 import { FOREIGN_STORE_ADVICE } from './lmdb-errors.ts';
 import { LmdbWriter, QUEUE_OPTIONS } from './lmdb-writer.ts';
 import { checkOwner, differInOneBit, encodeOwner, encodeTableName, isNameAmong, type State } from './store-state.ts';
@@ -28,7 +28,10 @@ interface TableStats {
   readonly entryCount: number;
 }
 
-/** Returns the names of a tree's two tables: for its keys, and for the rest of its long keys (long-keys.ts). */
+/**
+ * Returns the names of a tree's two tables: one for its keys, and one for the continuations of long keys
+ * (long-keys.ts).
+ */
 export function treeTableNames(tree: string): readonly [keys: string, longKeys: string] {
   return [tree, `${tree} long`];
 }
@@ -41,7 +44,7 @@ export class LmdbFile {
 
   /** Creates the file if needed. */
   constructor(path: string, trees: readonly string[]) {
-    // LMDB supports the file mode, but its types lack it.
+    // The LMDB library supports this option, but its types lack it.
     const access: object = { permissionsMode: FILE_MODE };
     this.root = open<Uint8Array, Uint8Array>({
       ...access,
@@ -83,9 +86,10 @@ export class LmdbFile {
   openTables(names: readonly string[]): void {
     const missing = names.filter((name) => !this.tables.has(name));
     if (missing.length === 0) return;
-    // Opening a table ends LMDB's current read transaction, even if it is in use. After a reset, ours is no longer the current one.
+    // Opening a table ends LMDB's current read transaction, even if it is in use. Reset first, so that the transaction
+    // of an open view is no longer the current one.
     this.root.resetReadTxn();
-    const openTable = (name: string) => [name, this.root.openDB<Uint8Array, Uint8Array>(name, { ...BYTES })] as const;
+    const openTable = (name: string) => [name, this.root.openDB<Uint8Array, Uint8Array>(name, { ...BYTE_ENCODERS })] as const;
     for (const [name, table] of this.root.transactionSync(() => missing.map(openTable))) this.tables.set(name, table);
   }
 
@@ -98,8 +102,8 @@ export class LmdbFile {
   }
 
   /**
-   * Whether LMDB's entry counts match the stored state. They differ if the state is damaged, or if a write missed its
-   * key.
+   * Whether LMDB's entry counts match the stored state. They differ if the state is corrupt, or if a write failed to
+   * find an existing key.
    */
   matches({ record, sizes }: State, trees: readonly string[]): boolean {
     if (this.entriesOf(META) !== (record === null ? 1 : 2)) return false;

@@ -26,7 +26,7 @@ const INTEGER_KEYS = 0x08;
 const MAX_DEPTH = 32;
 const MAX_KEY_BYTES = 4_026;
 const MAX_MAP_BYTES = 2 ** 44;
-/** Free pages at the end need not have been written, so the file may be shorter than its last page. */
+/** Free pages at the end may never have been written, so the file may end before its last page, by up to this much. */
 const MAX_UNWRITTEN_BYTES = 2 ** 32;
 const HAS_KNOWN_LAYOUT = endianness() === 'LE' && process.arch.includes('64');
 
@@ -44,9 +44,9 @@ interface Bounds {
 }
 
 /**
- * Verifies the meta pages immediately, and returns steps that each verify one page of the newest transaction. While
- * LMDB has the file open, a read transaction must pin those pages. The steps throw `CorruptStore`; the call itself also
- * throws `ForeignStore` and `UnknownFormat`.
+ * Verifies the meta pages immediately, and returns an iterator that verifies one page of the newest transaction per
+ * step. If LMDB has the file open, a read transaction must pin those pages. The iterator throws `CorruptStore`; the
+ * call itself also throws `ForeignStore` and `UnknownFormat`.
  */
 export function verifyPages(path: string, fd: number, scope: 'catalog' | 'all'): Iterable<void> {
   return HAS_KNOWN_LAYOUT ? new PageVerifier(path, fd).steps(scope) : [];
@@ -102,12 +102,12 @@ class PageVerifier {
   }
 
   #newestMeta(first: Buffer, second: Buffer): Buffer {
-    const versionOf = (meta: Buffer): number => meta.readUInt16LE(META.version);
-    if (hasMagic(first) && versionOf(first) !== VERSION && versionOf(first) === versionOf(second)) {
+    const readVersion = (meta: Buffer): number => meta.readUInt16LE(META.version);
+    if (hasMagic(first) && readVersion(first) !== VERSION && readVersion(first) === readVersion(second)) {
       throw new PolderError('UnknownFormat', `${this.#path} was written by another version of LMDB. Use that version.`);
     }
     for (const [page, meta] of [first, second].entries()) {
-      const isMeta = hasMagic(meta) && meta.readUInt16LE(PAGE.flags) === PAGE_TYPE.meta && versionOf(meta) === VERSION;
+      const isMeta = hasMagic(meta) && meta.readUInt16LE(PAGE.flags) === PAGE_TYPE.meta && readVersion(meta) === VERSION;
       const hasSizes = meta.readUInt32LE(META.free) === this.#pageSize && readU64(meta, META.mapSize) <= MAX_MAP_BYTES;
       this.#expect(isMeta && hasSizes, page);
     }
@@ -120,7 +120,7 @@ class PageVerifier {
   *#verifyTable(table: Buffer, kind: TableKind): Generator<void> {
     const depth = table.readUInt16LE(TABLE.depth);
     const isEmpty = table.readBigInt64LE(TABLE.root) === -1n;
-    // The free list's field also holds the flags of the whole file.
+    // The free list's flags field also holds the flags of the whole file.
     const flags = table.readUInt16LE(TABLE.flags) & (kind === 'free' ? TABLE_FLAGS : 0xffff);
     const isValid = flags === (kind === 'free' ? INTEGER_KEYS : 0) && depth <= MAX_DEPTH && isEmpty === (depth === 0);
     if (!isValid) throw corruptStore(this.#path, 'the header of a table is invalid');
@@ -199,7 +199,10 @@ class PageVerifier {
     if (kind === 'free') this.#freeLists.push(bytes.subarray(PAGE.bytes));
   }
 
-  /** LMDB would write in place to a page from a future transaction, through its read-only map. */
+  /**
+   * Checks a page header, including its transaction id. LMDB would modify a page from a future transaction in place,
+   * and crash on its read-only map.
+   */
   #checkHeader(page: Buffer, number: number, type: number): void {
     const isValid = readU64(page, PAGE.number) === number && page.readUInt16LE(PAGE.flags) === type;
     this.#expect(isValid && readU64(page, PAGE.txn) <= this.#txn, number);
@@ -210,13 +213,13 @@ class PageVerifier {
    * run of n pages.
    */
   #checkFreeList(list: Buffer): void {
-    const invalid = (): Error => corruptStore(this.#path, 'its list of free pages is invalid');
-    if (list.length < 8 || 8 * (readU64(list, 0) + 1) > list.length) throw invalid();
+    const invalidListError = (): Error => corruptStore(this.#path, 'its list of free pages is invalid');
+    if (list.length < 8 || 8 * (readU64(list, 0) + 1) > list.length) throw invalidListError();
     let pages = 1;
     for (let i = 1, length = readU64(list, 0); i <= length; i++) {
       const entry = Number(list.readBigInt64LE(8 * i));
-      if (entry > 0 && (entry < META_PAGES || entry + pages - 1 > this.#lastPage)) throw invalid();
-      for (let page = entry; entry > 0 && page < entry + pages; page++) if (this.#isUsed(page)) throw invalid();
+      if (entry > 0 && (entry < META_PAGES || entry + pages - 1 > this.#lastPage)) throw invalidListError();
+      for (let page = entry; entry > 0 && page < entry + pages; page++) if (this.#isUsed(page)) throw invalidListError();
       pages = entry < 0 ? -entry : 1;
     }
   }

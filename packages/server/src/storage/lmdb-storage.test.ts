@@ -68,7 +68,7 @@ it.skipIf(process.platform === 'win32')('creates files that only their owner can
 });
 
 describe('the key-value machine over LMDB', () => {
-  it('continues from its last checkpoint with the same bytes (R29 T4)', async () => {
+  it('a reopened machine continues from its last checkpoint, and reaches the same state (R29 T4)', async () => {
     const memory = new KvStateMachine();
     const subject = await TestMachine.open();
     for (let index = 1; index <= 20; index++)
@@ -102,14 +102,14 @@ describe('the key-value machine over LMDB', () => {
     apply(encodeRaise(3));
     await subject.do((machine) => machine.checkpoint(2, 3));
     expect(await hasTable()).toBe(false);
-    const [before, opened] = [subject.machine.openSnapshot(), memory.openSnapshot()];
+    const [before, expectedSnapshot] = [subject.machine.openSnapshot(), memory.openSnapshot()];
     for (const byte of [2, 3]) {
       putLarge(byte);
       await subject.do((machine) => machine.checkpoint(2, 3));
       expect(serialize(subject.machine)).toEqual(serialize(memory));
     }
     expect(await hasTable()).toBe(true);
-    expect(before.rest()).toEqual(opened.rest());
+    expect(before.rest()).toEqual(expectedSnapshot.rest());
     before.close();
     await subject.storage.close();
     subject = await TestMachine.open();
@@ -117,7 +117,7 @@ describe('the key-value machine over LMDB', () => {
     await subject.storage.close();
   });
 
-  it('can still be read when the table for large values is created right after another checkpoint (T9)', async () => {
+  it('the store stays readable if the large-value table is created right after a checkpoint (T9)', async () => {
     const memory = new KvStateMachine();
     const subject = await TestMachine.open();
     const large = encodeKvRequest({ type: 'put', key: utf8('k'), value: new Uint8Array(10_000) });
@@ -126,13 +126,13 @@ describe('the key-value machine over LMDB', () => {
       machine.apply({ ...put(2), command: encodeRaise(3) });
     }
     await subject.do((machine) => machine.checkpoint(2, 3));
-    const [before, opened] = [subject.machine.openSnapshot(), memory.openSnapshot()];
+    const [before, expectedSnapshot] = [subject.machine.openSnapshot(), memory.openSnapshot()];
     for (const machine of [memory, subject.machine]) machine.apply({ ...put(3), command: large });
     await subject.do((machine) => {
       machine.checkpoint(2, 3);
       expect(serialize(machine)).toEqual(serialize(memory));
     });
-    expect(before.rest()).toEqual(opened.rest());
+    expect(before.rest()).toEqual(expectedSnapshot.rest());
     before.close();
     await subject.storage.close();
   });

@@ -1,4 +1,4 @@
-/** Manages the LMDB files of a member. The log names the one that is valid. */
+/** Manages the LMDB files of a member. The log records which of them is the current store. */
 import { readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { assert, type DiskResult, defined, PolderError } from '@polder/core';
@@ -54,7 +54,8 @@ export class LmdbStorage implements MemberStorage {
       await this.#remove(name);
       await this.#open(name);
     };
-    // A running member waits for disk space. Only a starting one reports the error and stops.
+    // Report a full disk as ENOSPC, so that a running member waits for space. Only a member that is starting stops with
+    // the error.
     this.#queue(token, make, 'ENOSPC');
   }
 
@@ -62,11 +63,11 @@ export class LmdbStorage implements MemberStorage {
     return defined(this.#engines.get(name), 'the store is open');
   }
 
-  setAside(token: number, name: string, keeps: boolean): void {
+  setAside(token: number, name: string, shouldKeep: boolean): void {
     const { directory } = this.#options;
     this.#queue(token, async () => {
       await this.#close(name);
-      if (keeps) await rename(join(directory, name), join(directory, DAMAGED_STORE)).catch(ignoreMissing);
+      if (shouldKeep) await rename(join(directory, name), join(directory, DAMAGED_STORE)).catch(ignoreMissing);
       await this.#remove(name);
       await syncDirectory(directory);
     });

@@ -3,15 +3,15 @@ import { compareBytes, type DiskResult } from '@polder/core';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, onTestFinished, test } from 'vitest';
 import { LmdbEngine } from './lmdb-engine.ts';
-import { LINK_BYTES, levelBehind, TOP_LEVEL } from './long-keys.ts';
+import { LINK_BYTES, hashChildLevel, TOP_LEVEL } from './long-keys.ts';
 
 const EMPTY = new Uint8Array(0);
 const SHORT = [[0], [1], [1, 0], [1, 1], [2], [255], [255, 255]].map((bytes) => Uint8Array.from(bytes));
 
-/** Returns a link whose level ends with this byte, so that the neighbouring level's name needs a carry. */
+/** Returns a link whose level's hash ends with this byte, so that computing the neighbouring level needs a carry. */
 function linkToLevelEndingWith(byte: number): Uint8Array {
   const link = new Uint8Array(LINK_BYTES).fill(1);
-  for (let nonce = 0; levelBehind(TOP_LEVEL, link).at(-1) !== byte; nonce++) link.set([nonce >> 8, nonce], 2);
+  for (let nonce = 0; hashChildLevel(TOP_LEVEL, link).at(-1) !== byte; nonce++) link.set([nonce >> 8, nonce], 2);
   return link;
 }
 
@@ -41,17 +41,17 @@ test.each([
 ])('a tree of %s skips, counts and scans backward like a sorted array', async (_, keys) => {
   const tree = await createTree(keys);
   const bounds = [...SHORT, ...LONG];
-  const positionOf = (key: Uint8Array | null) => key && keys.findIndex((each) => compareBytes(each, key) === 0);
+  const indexOfKey = (key: Uint8Array | null) => key && keys.findIndex((each) => compareBytes(each, key) === 0);
   for (const [fromAt, from] of [EMPTY, ...bounds].entries()) {
     for (const [toAt, to] of [...bounds, null].entries()) {
       const inside = keys.filter((key) => compareBytes(from, key) <= 0 && (to === null || compareBytes(key, to) < 0));
       const backward: Uint8Array[] = [];
       tree.scanBackward(from, to, (key) => backward.push(Uint8Array.from(key)) > 0);
-      const skipped = [0, 1, 3].map((count) => positionOf(tree.skip(from, to, count)));
-      expect([tree.count(from, to), backward.map(positionOf), skipped], `bounds ${fromAt} and ${toAt}`).toEqual([
+      const skipped = [0, 1, 3].map((count) => indexOfKey(tree.skip(from, to, count)));
+      expect([tree.count(from, to), backward.map(indexOfKey), skipped], `bounds ${fromAt} and ${toAt}`).toEqual([
         inside.length,
-        inside.toReversed().map(positionOf),
-        [0, 1, 3].map((count) => positionOf(inside[count] ?? null)),
+        inside.toReversed().map(indexOfKey),
+        [0, 1, 3].map((count) => indexOfKey(inside[count] ?? null)),
       ]);
     }
   }

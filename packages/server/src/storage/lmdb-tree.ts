@@ -3,19 +3,21 @@ import { corruptStore, type Tree, type Visit } from '@polder/core/kv';
 import { verifyLink } from './link-counts.ts';
 import { readFailure } from './lmdb-errors.ts';
 import { type Table, treeTableNames } from './lmdb-file.ts';
-import { afterLevel, boundBehind, LINK_BYTES, levelBehind, locateKey, TOP_LEVEL, withLevel } from './long-keys.ts';
+import { afterLevel, boundInChildLevel, LINK_BYTES, hashChildLevel, locateKey, TOP_LEVEL, withLevel } from './long-keys.ts';
 import type { ReadView } from './read-view.ts';
 
 export interface TreeSize {
   readonly keys: number;
-  /** Number of these keys that are stored as long keys. */
+  /** How many of the keys are stored as long keys (see long-keys.ts). */
   readonly longKeys: number;
 }
 
-/** Makes `doesExist` ignore the value. The library's types do not allow `undefined` there. */
+/** Passed to `doesExist` so that it ignores the value. The library's types do not allow `undefined` there. */
 const ANY_VALUE = undefined as unknown as Uint8Array;
 
-/** For descending ranges. Without it the LMDB library omits a key that is a single zero byte. */
+/**
+ * An explicitly open end for descending ranges. Without it, the LMDB library omits a key that is a single zero byte.
+ */
 const NO_END = { end: undefined } as unknown as { end: Uint8Array };
 
 type Direction = 'ascending' | 'descending';
@@ -23,7 +25,7 @@ type Direction = 'ascending' | 'descending';
 const EMPTY_KEY = new Uint8Array(0);
 /** The lowest possible key, because LMDB rejects empty keys. */
 const FIRST_KEY = new Uint8Array(1);
-/** Sorts after all pieces. */
+/** A key piece that sorts after all others. */
 const LAST_PIECE = new Uint8Array(LINK_BYTES + 1).fill(0xff);
 
 /** A tree as one read transaction sees it. */
@@ -69,8 +71,8 @@ export class LmdbTree implements Tree {
   }
 
   /**
-   * Counts by visiting all keys, because LMDB has no index for that: about 0.1 µs per key, and ten times as long with
-   * long keys.
+   * Counts by visiting all keys, because LMDB has no index for that. It takes about 0.1 µs per key, or ten times as
+   * long if there are long keys.
    */
   count(from: Uint8Array, to: Uint8Array | null): number {
     if (to !== null && compareBytes(from, to) >= 0) return 0;
@@ -85,17 +87,20 @@ export class LmdbTree implements Tree {
     return count;
   }
 
-  /** LMDB skips a key in about 0.03 µs, unless there are long keys. */
+  /**
+   * Returns the key that is `keys` positions after `from`, or null. LMDB skips a key in about 0.03 µs, unless there are
+   * long keys.
+   */
   skip(from: Uint8Array, to: Uint8Array | null, keys: number): Uint8Array | null {
     let next: Uint8Array | null = null;
     if (this.#size.longKeys === 0) {
       const range = { ...shortRange(from, to), ...this.#view.options };
       return this.#read(() => [...this.#table(TOP_LEVEL).getKeys({ ...range, offset: keys, limit: 1 })][0] ?? null);
     }
-    let left = keys;
+    let remaining = keys;
     this.scan(from, to, (key) => {
-      if (left === 0) next = key;
-      return left-- > 0;
+      if (remaining === 0) next = key;
+      return remaining-- > 0;
     });
     return next;
   }
@@ -121,8 +126,8 @@ export class LmdbTree implements Tree {
   }
 
   /**
-   * Visits the keys of a level in order. Returns false if `visit` has stopped. `leading` holds the links to this level,
-   * which are joined only when a key is needed.
+   * Visits the keys of a level in order. Returns false if `visit` stopped the walk. `leading` holds the links that lead
+   * to this level; they are concatenated only when a whole key is needed.
    */
   #walk(
     level: Uint8Array,
@@ -131,7 +136,7 @@ export class LmdbTree implements Tree {
     visit: Visit<Uint8Array>,
   ): boolean {
     const { from, to, direction } = range;
-    const start = walkFrom(level, range);
+    const start = levelRange(level, range);
     let unchecked = start.start;
     for (const { key, value } of this.#table(level).getRange({
       ...start,
@@ -150,28 +155,31 @@ export class LmdbTree implements Tree {
         if (!visit(leading.length === 0 ? piece : concatBytes([...leading, piece]), value)) return false;
         continue;
       }
-      const behind = levelBehind(level, piece);
-      verifyLink(this.#view, this.#tables[1], behind, value);
-      const above = to === null ? 'above' : boundBehind(to, piece);
-      const below = boundBehind(from, piece);
-      if (above === 'below' || below === 'above') {
-        if (direction === (above === 'below' ? 'ascending' : 'descending')) return true;
+      const childLevel = hashChildLevel(level, piece);
+      verifyLink(this.#view, this.#tables[1], childLevel, value);
+      const upperBound = to === null ? 'above' : boundInChildLevel(to, piece);
+      const lowerBound = boundInChildLevel(from, piece);
+      if (upperBound === 'below' || lowerBound === 'above') {
+        if (direction === (upperBound === 'below' ? 'ascending' : 'descending')) return true;
         continue;
       }
       const inner = {
-        from: below === 'below' ? EMPTY_KEY : below,
-        to: above === 'above' ? null : above,
+        from: lowerBound === 'below' ? EMPTY_KEY : lowerBound,
+        to: upperBound === 'above' ? null : upperBound,
         direction,
       };
       leading.push(piece);
-      if (!this.#walk(behind, leading, inner, visit)) return false;
+      if (!this.#walk(childLevel, leading, inner, visit)) return false;
       leading.pop();
     }
     return true;
   }
 }
 
-/** Keys in the first table are shorter than a link, so longer bounds can be truncated. */
+/**
+ * Converts a range for a tree without long keys. All its keys are shorter than a link, so longer bounds can be
+ * truncated.
+ */
 function shortRange(from: Uint8Array, to: Uint8Array | null): { start: Uint8Array; end?: Uint8Array } {
   const start = from.length === 0 ? FIRST_KEY : from.subarray(0, LINK_BYTES);
   return to === null ? { start } : { start, end: to.subarray(0, LINK_BYTES) };
@@ -192,7 +200,7 @@ function isBeyond(piece: Uint8Array, to: Uint8Array | null): boolean {
 }
 
 /** Returns where a walk over a range of one level begins, and where the level ends. */
-function walkFrom(
+function levelRange(
   level: Uint8Array,
   { from, to, direction }: { readonly from: Uint8Array; readonly to: Uint8Array | null; readonly direction: Direction },
 ): { start?: Uint8Array; end?: Uint8Array; reverse?: boolean } {

@@ -12,7 +12,7 @@ import type { RootDatabase } from 'lmdb';
 import { yieldToEventLoop } from '../base/yield-to-event-loop.ts';
 import { resolveCause } from './lmdb-errors.ts';
 
-/** The part of LMDB's environment that its types lack. */
+/** The part of LMDB's environment object that the library's types lack. */
 interface Env {
   startWriting?(...args: readonly unknown[]): void;
 }
@@ -33,7 +33,7 @@ const STEP_MS = { min: 0.5, max: 2 } as const;
 export class LmdbWriter {
   readonly #root: RootDatabase<Uint8Array, Uint8Array>;
   readonly #table: string;
-  /** Resolves when the current transaction is complete. */
+  /** Resolves when all operations of the current transaction are queued. */
   #complete: Promise<void> = Promise.resolve();
 
   /** `table` is the name of any table in the file. */
@@ -48,8 +48,8 @@ export class LmdbWriter {
   }
 
   /**
-   * Resolves when the transaction is durable. Each step of `operations` queues some operations of the tables. If a step
-   * throws, the transaction changes nothing.
+   * Writes one transaction, and resolves when it is durable. Each step of the `operations` iterator queues some writes.
+   * If a step throws, the transaction changes nothing.
    */
   async write(operations: Iterator<void>): Promise<void> {
     let complete = (): void => undefined;
@@ -78,15 +78,15 @@ export class LmdbWriter {
   }
 
   /**
-   * Makes the transaction fail, because queued operations cannot be withdrawn. LMDB rejects a put that overwrites a
-   * table.
+   * Makes the transaction fail, because queued operations cannot be withdrawn. It queues a put that would overwrite a
+   * table, which LMDB rejects.
    */
   #poisonTransaction(): Promise<boolean> {
     return this.#root.put(utf8(`${this.#table}\0`), new Uint8Array(1));
   }
 }
 
-/** Returns whether there are more operations. */
+/** Queues operations for up to `stepMs`. Returns whether there are more. */
 function queueStep(operations: Iterator<void>, stepMs: number): boolean {
   const endMs = performance.now() + stepMs;
   while (operations.next().done !== true) if (performance.now() >= endMs) return true;

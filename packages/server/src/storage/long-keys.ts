@@ -30,17 +30,17 @@ export function locateKey(key: Uint8Array): KeyLocation {
   while (rest.length >= LINK_BYTES) {
     const piece = rest.subarray(0, LINK_BYTES);
     links.push({ level, piece });
-    level = levelBehind(level, piece);
+    level = hashChildLevel(level, piece);
     rest = rest.subarray(LINK_BYTES);
   }
   return { level, piece: rest, links };
 }
 
-export function levelBehind(level: Uint8Array, link: Uint8Array): Uint8Array {
+export function hashChildLevel(level: Uint8Array, link: Uint8Array): Uint8Array {
   return new Uint8Array(createHash('sha256').update(level).update(link).digest());
 }
 
-/** Adds the level to a piece, as the table of long keys stores it. */
+/** Prefixes a piece with its level, as the table of long keys stores it. */
 export function withLevel(level: Uint8Array, piece: Uint8Array): Uint8Array {
   if (level.length === 0) return piece;
   const bytes = new Uint8Array(level.length + piece.length);
@@ -49,8 +49,11 @@ export function withLevel(level: Uint8Array, piece: Uint8Array): Uint8Array {
   return bytes;
 }
 
-/** Converts a bound to the level after `link`: it is `below` or `above` all keys there, or among them. */
-export function boundBehind(bound: Uint8Array, link: Uint8Array): Uint8Array | 'below' | 'above' {
+/**
+ * Converts a range bound for use in the level that `link` points to. Returns the rest of the bound, or `below` or
+ * `above` if it lies outside that level.
+ */
+export function boundInChildLevel(bound: Uint8Array, link: Uint8Array): Uint8Array | 'below' | 'above' {
   const length = Math.min(bound.length, LINK_BYTES);
   for (let at = 0; at < length; at++) {
     if (bound[at] !== link[at]) return (bound[at] as number) < (link[at] as number) ? 'below' : 'above';

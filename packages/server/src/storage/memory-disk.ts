@@ -17,7 +17,7 @@ export class MemoryDisk implements Disk {
     this.#deliver = deliver;
   }
 
-  /** Memory always has space. */
+  /** Does nothing, because an in-memory disk is never full. */
   waitWhenFull(): void {}
 
   /** Executes the operation immediately and delivers its result later, in the order of submission. */
@@ -54,11 +54,11 @@ export class MemoryDisk implements Disk {
       case 'truncate':
       case 'rename':
       case 'remove':
-        return this.#onFile(operation, this.#files.get(operation.file));
+        return this.#runOnFile(operation, this.#files.get(operation.file));
     }
   }
 
-  #onFile(
+  #runOnFile(
     operation: Exclude<DiskOperation, { type: 'append' | 'syncDirectory' | 'list' }>,
     pieces: Pieces | undefined,
   ): DiskResult {
@@ -90,7 +90,7 @@ function sizeOf(pieces: Pieces): number {
   return pieces.reduce((sum, piece) => sum + piece.length, 0);
 }
 
-/** Returns fewer bytes than requested at the end of the file. */
+/** Reads a range. Returns fewer bytes than requested at the end of the file. */
 function read(pieces: Pieces, offset: number, length: number): Uint8Array {
   const bytes = new Uint8Array(Math.max(0, Math.min(length, sizeOf(pieces) - offset)));
   let at = 0;
@@ -103,7 +103,7 @@ function read(pieces: Pieces, offset: number, length: number): Uint8Array {
   return bytes;
 }
 
-/** Fills added bytes with zeros, as ftruncate does. */
+/** Truncates or extends a file. Added bytes are zeros, as with ftruncate. */
 function resize(pieces: Pieces, length: number): Uint8Array {
   const bytes = new Uint8Array(length);
   bytes.set(read(pieces, 0, length));

@@ -12,7 +12,7 @@ import { performance } from 'node:perf_hooks';
 import { setTimeout } from 'node:timers/promises';
 import { yieldToEventLoop } from '../base/yield-to-event-loop.ts';
 import { FILE_MODE } from './disk/file-system.ts';
-import { checkSpaceFor } from './lmdb-errors.ts';
+import { checkSpaceForNewStore } from './lmdb-errors.ts';
 import { verifyPages } from './lmdb-pages.ts';
 
 const MARKER_FILE = 'page-check';
@@ -30,7 +30,7 @@ export class PageCheck {
     this.#smallBytes = smallBytes;
   }
 
-  /** Whether `inBackground` has yet to pass. */
+  /** Whether the background check has yet to succeed. */
   get isPending(): boolean {
     return this.#isPending;
   }
@@ -40,13 +40,16 @@ export class PageCheck {
     return this.#hasFoundFile;
   }
 
-  /** Throws `CorruptStore`, `ForeignStore`, `UnknownFormat`, or `DiskFull` if a new file would not fit on the disk. */
+  /**
+   * Runs the checks that precede opening the file. Throws `CorruptStore`, `ForeignStore`, `UnknownFormat`, or
+   * `DiskFull` if a new file would not fit on the disk.
+   */
   async beforeOpen(): Promise<void> {
     let file: FileHandle;
     try {
       file = await open(this.#path, 'r');
     } catch (error) {
-      if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return checkSpaceFor(this.#path);
+      if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return checkSpaceForNewStore(this.#path);
       throw error;
     }
     try {
@@ -64,7 +67,10 @@ export class PageCheck {
     }
   }
 
-  /** The caller holds a read transaction until this settles, and starts no write before the call returns. Throws `CorruptStore`. */
+  /**
+   * Verifies all pages in the background. The caller must hold a read transaction until the promise settles, and must
+   * not start a write before the call returns. Throws `CorruptStore`.
+   */
   async inBackground(file: FileHandle, signal: AbortSignal): Promise<void> {
     const steps = verifyPages(this.#path, file.fd, 'all');
     await runSteps(steps, () => setTimeout(STEP_MS, undefined, { signal, ref: false }));
@@ -83,13 +89,16 @@ export class PageCheck {
     else if (sizeBytes > this.#smallBytes) await this.#writeMarker('closed');
   }
 
-  /** Must be called when the file is removed, because a new store may get its name. Keeps the marker of another store. */
+  /** Removes this store's marker. Must be called when the file is removed, because a new store may reuse its name. */
   async onRemoved(): Promise<void> {
     const marker = await readFile(this.#markerPath, 'utf8').catch(() => '');
     if (marker === this.#markerText('closed') || marker === this.#markerText('checking')) await this.#writeMarker(null);
   }
 
-  /** The marker is not synced, and failures are ignored: without it a start only verifies in the background. */
+  /**
+   * Writes or removes the marker. It is not synced, and failures are ignored: a missing marker only causes a background
+   * check at the next start.
+   */
   async #writeMarker(state: 'closed' | 'checking' | null): Promise<void> {
     const path = this.#markerPath;
     const done =

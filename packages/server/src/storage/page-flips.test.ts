@@ -1,4 +1,4 @@
-/** Flips bits in the pages of an open store, after the startup check could have found them. */
+/** Flips bits in the pages of an open store, where the startup check can no longer find them. */
 import { closeSync, openSync, readFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { defined, encodeRaise, utf8 } from '@polder/core';
@@ -12,7 +12,7 @@ const PAGE_BYTES = 4_096;
 /** Offsets of three page fields: the flags, the node count (times two), and the array of node offsets. */
 const [FLAGS, COUNT, NODES] = [18, 20, 24];
 const [BRANCH, LEAF] = [1, 2];
-const keyOf = (n: number): string => `inv/${String(n).padStart(6, '0')}`;
+const makeKey = (n: number): string => `inv/${String(n).padStart(6, '0')}`;
 
 interface Page {
   readonly number: number;
@@ -22,7 +22,7 @@ interface Page {
   readonly nodes: readonly { readonly at: number; readonly key: string }[];
 }
 
-/** Returns live and free pages alike. */
+/** Parses all pages, both live and free. */
 function parsePages(file: Buffer): Page[] {
   return Array.from({ length: file.length / PAGE_BYTES }, (_, number) => {
     const at = number * PAGE_BYTES;
@@ -36,18 +36,20 @@ function parsePages(file: Buffer): Page[] {
   });
 }
 
-/** Updates one key in a second transaction, so that the file has both copies of its leaf. */
+/**
+ * Fills a store, and then updates one key in a second transaction, so that the file has two copies of that key's leaf.
+ */
 async function openFilledStore() {
   const path = join(temporaryDirectory(), 'store-0-0');
   const store = await TestStore.open(path);
   store.apply(encodeRaise(CHECKSUM_RULES));
-  for (let n = 0; n < 400; n++) store.apply({ type: 'put', key: utf8(keyOf(n)), value: new Uint8Array(200) });
+  for (let n = 0; n < 400; n++) store.apply({ type: 'put', key: utf8(makeKey(n)), value: new Uint8Array(200) });
   await store.checkpoint();
-  store.apply({ type: 'put', key: utf8(keyOf(200)), value: utf8('balance-2') });
+  store.apply({ type: 'put', key: utf8(makeKey(200)), value: utf8('balance-2') });
   await store.checkpoint();
   const file = readFileSync(path);
   const pages = parsePages(file);
-  const copies = pages.filter(({ flags, nodes }) => flags === LEAF && nodes.some(({ key }) => key === keyOf(200)));
+  const copies = pages.filter(({ flags, nodes }) => flags === LEAF && nodes.some(({ key }) => key === makeKey(200)));
   const isLive = ({ at }: Page): boolean => file.subarray(at, at + PAGE_BYTES).includes('balance-2');
   const leaf = defined(copies.find(isLive), 'the file has the new leaf');
   const oldLeaf = defined(
@@ -85,15 +87,15 @@ const DAMAGE: Record<string, (file: FilledStore) => string> = {
   },
   'a branch has lost children': ({ branch, hideNodes }) => {
     hideNodes(branch);
-    return keyOf(399);
+    return makeKey(399);
   },
   'a branch points to another leaf': ({ oldLeaf, redirect }) => {
     redirect(oldLeaf.number - 2);
-    return keyOf(200);
+    return makeKey(200);
   },
   'a branch points to an older copy of its leaf': ({ oldLeaf, redirect }) => {
     redirect(oldLeaf.number);
-    return keyOf(200);
+    return makeKey(200);
   },
 };
 

@@ -1,6 +1,6 @@
 import { assert } from '@polder/core';
 import type { Transaction } from 'lmdb';
-import { stateReplaced } from './lmdb-errors.ts';
+import { stateReplacedError } from './lmdb-errors.ts';
 import type { LmdbFile } from './lmdb-file.ts';
 
 /**
@@ -16,7 +16,7 @@ export class ReadView {
   #refCount = 1;
   #ended = false;
 
-  /** Shows the last finished transaction of `file`. */
+  /** Opens a view of the last committed transaction of `file`. */
   constructor(path: string, file: LmdbFile, onEnd: () => void) {
     this.path = path;
     this.#onEnd = onEnd;
@@ -31,7 +31,7 @@ export class ReadView {
   /** Options for each read. Throws `StateReplaced` if the store was closed because a newer state replaced it. */
   get options(): { readonly transaction: Transaction } {
     if (!this.#ended) return this.#options;
-    throw stateReplaced();
+    throw stateReplacedError();
   }
 
   /** Switches the view to another file with the same contents. */
@@ -53,7 +53,7 @@ export class ReadView {
     if (this.#refCount === 0) this.end();
   }
 
-  /** Ends the transaction for all trees, because the store closes. */
+  /** Ends the transaction, even if trees still use it. Called when the store closes. */
   end(): void {
     if (this.#ended) return;
     this.#ended = true;

@@ -31,7 +31,7 @@ export interface SpaceMonitorOptions {
    * accepted again.
    */
   readonly onFull?: (why: string | null) => void;
-  /** Replaces the disk in tests. */
+  /** Returns the disk's free and total space. Tests override it. */
   readonly spaceOf?: (directory: string) => Promise<DiskSpace>;
   readonly everyMs?: number;
 }
@@ -45,15 +45,16 @@ export const QUOTA_BYTES = 2 * 1024 * 1024 * 1024;
 export const RESERVE_BYTES = 64 * 1024 * 1024;
 const CHECK_INTERVAL_MS = 1_000;
 /**
- * The disk is also checked after this member's requests have used 1/N of the reserve. Each request is written to the
- * log, to the store, and perhaps by other members on the same disk.
+ * The disk is also checked whenever this member's requests have used one Nth of the reserve, where N is this constant.
+ * Each request is written to the log, to the store, and perhaps by other members on the same disk.
  */
 const CHECKS_PER_RESERVE = 8;
-/** Accepted data is written to the log and to the store. */
+/** Accepted data is written twice: to the log and to the store. */
 const COPIES = 2;
 
 /**
- * Hysteresis: the quota counts as free again below this fraction. Otherwise a store near the limit would flood the log.
+ * Hysteresis: recovery from a full quota is reported only below this fraction. Otherwise a store near the limit would
+ * flood the log with messages.
  */
 const QUOTA_RESUME_FRACTION = 0.95;
 
@@ -65,11 +66,11 @@ const ALARM_REASON = 'a client raised the alarm NOSPACE; end it with "etcdctl al
 export class SpaceMonitor {
   readonly #options: SpaceMonitorOptions;
   readonly #timer: NodeJS.Timeout;
-  #diskIsShort = false;
+  #isDiskLow = false;
   #reserveBytes = RESERVE_BYTES;
   /** Free space at the last check, minus the bytes that were still to be written. */
   #freeBytes = Number.POSITIVE_INFINITY;
-  /** Size of the requests accepted since that check began. */
+  /** Size of the requests accepted since the last check began. */
   #admittedBytes = 0;
   #pendingCheck: Promise<void> | null = null;
   /** Last value that `onFull` was called with. */
@@ -114,17 +115,17 @@ export class SpaceMonitor {
   /** Like `whyFull`, but ignoring an alarm that a client raised. */
   get shortage(): string | null {
     const { usedBytes, quotaBytes, storeIsFull } = this.#options;
-    if (this.#diskIsShort) return DISK_FULL_REASON;
+    if (this.#isDiskLow) return DISK_FULL_REASON;
     if (storeIsFull()) return STORE_FULL_REASON;
-    return usedBytes() >= quotaBytes ? quotaReached(quotaBytes) : null;
+    return usedBytes() >= quotaBytes ? quotaReachedReason(quotaBytes) : null;
   }
 
   #report(): void {
     const { onFull, usedBytes, quotaBytes } = this.#options;
     // A full disk is reported through `onDisk` instead.
-    const why = this.#diskIsShort ? this.#reportedReason : this.whyFull;
+    const why = this.#isDiskLow ? this.#reportedReason : this.whyFull;
     if (why === this.#reportedReason) return;
-    const wasQuota = this.#reportedReason === quotaReached(quotaBytes);
+    const wasQuota = this.#reportedReason === quotaReachedReason(quotaBytes);
     if (why === null && wasQuota && usedBytes() >= quotaBytes * QUOTA_RESUME_FRACTION) return;
     this.#reportedReason = why;
     onFull?.(why);
@@ -133,20 +134,23 @@ export class SpaceMonitor {
   #reportRepair(): void {
     const { isRepairing, storeIsFull, onRepairShort } = this.#options;
     if (isRepairing?.() !== true) this.#hasReportedRepair = false;
-    else if (!this.#hasReportedRepair && (this.#diskIsShort || storeIsFull())) {
+    else if (!this.#hasReportedRepair && (this.#isDiskLow || storeIsFull())) {
       this.#hasReportedRepair = true;
       onRepairShort?.();
     }
   }
 
-  /** On a busy machine the next check may be late, so admit only as much as the last check found space for. */
+  /**
+   * Whether accepting these bytes could exhaust the space that the last check found. On a busy machine, the next check
+   * may be late.
+   */
   #mayFillDisk(bytes: number): boolean {
     return this.#freeBytes - COPIES * (this.#admittedBytes + bytes) < this.#reserveBytes / 2;
   }
 
   /**
-   * Checks the disk, unless a check is in progress; a network disk may hang. Twice the reserve must be free before
-   * writes are accepted again.
+   * Checks the disk, unless a check is already in progress (a network disk may hang). After a shortage, twice the
+   * reserve must be free before writes are accepted again.
    */
   check(): Promise<void> {
     this.#pendingCheck ??= this.#checkDisk().finally(() => {
@@ -164,9 +168,9 @@ export class SpaceMonitor {
     if (space === null) return;
     this.#reserveBytes = Math.min(RESERVE_BYTES, space.totalBytes / 20);
     this.#freeBytes = space.freeBytes - unwrittenBytes();
-    const isShort = this.#freeBytes < (this.#diskIsShort ? 2 : 1) * this.#reserveBytes;
-    if (isShort === this.#diskIsShort) return;
-    this.#diskIsShort = isShort;
+    const isShort = this.#freeBytes < (this.#isDiskLow ? 2 : 1) * this.#reserveBytes;
+    if (isShort === this.#isDiskLow) return;
+    this.#isDiskLow = isShort;
     onDisk?.(isShort);
   }
 
@@ -175,7 +179,7 @@ export class SpaceMonitor {
   }
 }
 
-function quotaReached(quotaBytes: number): string {
+function quotaReachedReason(quotaBytes: number): string {
   return `the data has reached its quota of ${quotaBytes} bytes; compact the history, delete keys, or raise --quota-bytes`;
 }
 
@@ -199,7 +203,7 @@ function requestGrowthBytes(request: KvRequest): number {
     case 'leaseList':
       return 0;
     case 'auth':
-      // Users and roles have a limit of their own, and a client that cannot log in could not free space.
+      // Users and roles have a separate size limit, and a client that cannot log in could not free space.
       return 0;
     case 'client':
       return requestGrowthBytes(request.request);

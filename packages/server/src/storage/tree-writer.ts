@@ -2,7 +2,7 @@ import { type Change, corruptStore } from '@polder/core/kv';
 import { verifyLink } from './link-counts.ts';
 import { treeTableNames } from './lmdb-file.ts';
 import type { TreeSize } from './lmdb-tree.ts';
-import { levelBehind, locateKey, TOP_LEVEL, withLevel } from './long-keys.ts';
+import { hashChildLevel, locateKey, TOP_LEVEL, withLevel } from './long-keys.ts';
 import type { ReadView } from './read-view.ts';
 import { decodeCount, encodeCount } from './store-state.ts';
 
@@ -49,7 +49,7 @@ export class TreeWriter {
       const count = (old === undefined ? 0 : decodeCount(old)) + more;
       if (!(count >= 0)) throw corruptStore(view.path, 'the link of a long key has a wrong count');
       // A count that is too low would remove the link while keys below it still exist.
-      if (count === 0 && old !== undefined) verifyLink(view, this.#tables[1], levelBehind(level, piece), old);
+      if (count === 0 && old !== undefined) verifyLink(view, this.#tables[1], hashChildLevel(level, piece), old);
       this.#write(table, key, count === 0 ? null : encodeCount(count));
       yield;
     }

@@ -1,7 +1,8 @@
 /**
- * Ensures that only one process uses a data directory. The kernel releases each lock when its process dies, and the lock
- * file names the holder. On Linux the lock is an abstract unix socket, named after the directory's inode, and a socket
- * in the directory for processes of other containers. Elsewhere it is the lock file itself.
+ * Ensures that only one process uses a data directory. The kernel releases each lock when its process dies, and the
+ * lock file names the holder. On Linux there are two locks: an abstract Unix socket named after the directory's inode,
+ * and a socket in the directory, which processes in other containers can see. On other systems the lock file itself is
+ * locked.
  */
 import { createServer, type Server } from 'node:net';
 import { join } from 'node:path';
@@ -19,7 +20,7 @@ export class DirectoryLock {
     this.#release = release;
   }
 
-  /** Throws `DirectoryLocked` or an error of the file system. */
+  /** Acquires the lock. Throws `DirectoryLocked` or a file system error. */
   static async take(directory: string, fileSystem: FileSystem): Promise<DirectoryLock> {
     const lock = fileSystem.locksFiles ? lockFile : lockWithSockets;
     return new DirectoryLock(await lock(directory, fileSystem));
@@ -32,7 +33,7 @@ export class DirectoryLock {
   }
 }
 
-/** Returns a function that releases the lock. */
+/** Locks the lock file, and returns a function that releases the lock. */
 async function lockFile(directory: string, fileSystem: FileSystem): Promise<() => Promise<void>> {
   const path = join(directory, LOCK_FILE);
   let file: OpenFile;
@@ -45,7 +46,7 @@ async function lockFile(directory: string, fileSystem: FileSystem): Promise<() =
   }
   await file.truncate(0);
   await writePid(file);
-  // The file stays. If it were removed, others could lock a new file of this name while one process holds the old one.
+  // Never remove the file: one process could then lock a new file of this name while another holds the old one.
   return async () => {
     await file.truncate(0);
     await file.close();
@@ -75,7 +76,7 @@ async function lockWithSockets(directory: string, fileSystem: FileSystem): Promi
     throw error;
   }
   return async () => {
-    await fileSystem.unlink(path).catch(() => {}); // a directory that is gone needs no lock
+    await fileSystem.unlink(path).catch(() => {}); // The directory may have been removed.
     await release();
   };
 }
@@ -90,13 +91,13 @@ async function lockForContainers(directory: string): Promise<SocketLock | null> 
   try {
     lock = await takeSocketLock(directory);
   } catch {
-    return null; // Some network file systems have no sockets.
+    return null; // Some network file systems do not support sockets.
   }
   if (lock === null) throw lockedError(directory, 'a process in another container');
   return lock;
 }
 
-/** Returns null if another process holds the lock. */
+/** Listens on an abstract Unix socket. Returns null if another process already does. */
 function listenAbstract(name: string): Promise<Server | null> {
   return new Promise((resolve, reject) => {
     const server = createServer((socket) => socket.destroy());

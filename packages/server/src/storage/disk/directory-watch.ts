@@ -8,7 +8,7 @@ import type { FileSystem } from './file-system.ts';
 import { IDENTITY_FILE, isLogSegment, REPLACE_ADVICE } from './identity.ts';
 
 const CHECK_EVERY_MS = 500;
-/** Other errors say nothing about the file, and surface at the next write. */
+/** The errors that mean that the file is gone. Other errors are inconclusive, and surface at the next write. */
 const MISSING_CODES: readonly unknown[] = ['ENOENT', 'ENOTDIR', 'ESTALE'];
 
 /** Device and inode number: null if the path does not exist, undefined if `stat` failed for another reason. */
@@ -61,7 +61,7 @@ export class DirectoryWatch {
   }
 
   async #check(): Promise<void> {
-    // On a stalled disk, further checks would occupy every thread of the pool.
+    // Do not overlap checks: on a stalled disk they would occupy every thread of the libuv pool.
     if (this.#isChecking) return;
     this.#isChecking = true;
     const loss = await this.#findLoss();
@@ -76,7 +76,8 @@ export class DirectoryWatch {
     for (const [name, inode] of this.#segments) {
       if ((await this.#hasChanged(name, inode)) && this.#segments.get(name) === inode) segment ??= name;
     }
-    // Checked last, so that the loss of the whole directory is not mistaken for that of a segment.
+    // Check the directory after the segments, so that the loss of the whole directory is not reported as a lost
+    // segment.
     if (!(await this.isInPlace())) return { error: this.#lostError('') };
     if ((await this.#statInode(IDENTITY_FILE)) === null) return { error: this.#lostError(IDENTITY_FILE) };
     return segment === undefined ? null : { error: this.#lostError(segment), segment };

@@ -47,7 +47,7 @@ function run(disk: FileDisk, operations: readonly DiskOperation[]): Promise<[num
     const results: [number, DiskResult][] = [];
     let submitting = true;
     disk.onComplete((token, result) => {
-      expect(submitting).toBe(false); // never from inside submit
+      expect(submitting).toBe(false); // results are never delivered from inside submit
       results.push([token, result]);
       if (results.length === operations.length) resolve(results);
     });
@@ -81,7 +81,7 @@ test('operations on one file are executed and reported in the order of submissio
   expect(byToken.get(9)).toEqual({ type: 'bytes', bytes: utf8('hello!') });
 });
 
-test('a list reflects all earlier operations, and hides files that do not belong to the log', async () => {
+test('a list operation reflects all earlier operations, and hides the lock and identity files', async () => {
   const results = await run(await openDisk(), [
     append('b', ''),
     append('a', 'x'),
@@ -105,7 +105,7 @@ test('reading a missing file fails', async () => {
   expect(existsSync(join(disk.directory, 'none'))).toBe(false);
 });
 
-test('names outside of the directory, of its lock or of its identity are rejected', async () => {
+test('paths outside the directory, and the names of the lock and identity files, are rejected', async () => {
   const disk = await openDisk();
   disk.onComplete(() => {});
   for (const file of ['../x', '/etc/passwd', '', '.', 'a/b', 'lock', 'identity.json']) {
@@ -186,7 +186,7 @@ test('a sync completes only after an fdatasync that started after all bytes were
   });
   disk.onComplete((token, result) => {
     fileSystem.events.push(`completed ${token} ${result.type}`);
-    if (token === 3) release(); // another file's operation, behind the sync that is held back
+    if (token === 3) release(); // an operation on another file, submitted after the blocked sync
     if (token === 2) finished();
   });
   disk.submit(1, append('log', 'sixish'));
@@ -260,7 +260,7 @@ test('a failed sync is reported, and the file is never synced again (R24)', asyn
   expect(fileSystem.events).toEqual(['written log', 'sync begins log']);
 });
 
-test('a full disk is an error with its own code', async ({ skip }) => {
+test('a full disk is reported as ENOSPC', async ({ skip }) => {
   if (!existsSync('/dev/full')) return skip('This system has no /dev/full');
   const disk = await openDisk();
   symlinkSync('/dev/full', join(disk.directory, 'log'));
@@ -432,7 +432,7 @@ test('a second process is rejected while the first one holds the directory, and 
   if (process.platform === 'linux') expect(await takeSocketLock(path)).toBeNull();
   child.kill('SIGKILL');
   await once(child, 'exit');
-  expect(existsSync(join(path, 'lock'))).toBe(true); // left behind, and stale
+  expect(existsSync(join(path, 'lock'))).toBe(true); // the stale lock file remains
   await openDisk(path);
   expect((await spawnLockHolder(path)).line).toContain(`in use by process ${process.pid}.`);
 });

@@ -44,7 +44,7 @@ interface Handle {
 interface CoalescableAppend {
   readonly syncs: number[];
   readonly isWritten: boolean;
-  /** The coalesced sync, or null if it has not started. */
+  /** The result of the coalesced sync, or null if it has not started. */
   synced: Promise<DiskResult> | null;
 }
 
@@ -64,14 +64,20 @@ export class FileDisk implements Disk {
   readonly #handles = new Map<string, Handle>();
   /** The last operation on each file. The promise resolves when it is done, and never rejects. */
   readonly #tails = new Map<string, Promise<void>>();
-  /** The last operation on each file, if it is an append that was submitted in this tick. */
-  readonly #joinable = new Map<string, CoalescableAppend>();
+  /**
+   * The last operation on each file, if it is an append that was submitted in this tick. A sync can be coalesced with
+   * it.
+   */
+  readonly #coalescable = new Map<string, CoalescableAppend>();
   /** Files whose write or sync failed. Their content is unknown, so they are not written again (zoo rule R24). */
   readonly #failed = new Map<string, Failure>();
   #deliver: ((token: number, result: DiskResult) => void) | null = null;
   readonly #closeController = new AbortController();
   readonly #watch: DirectoryWatch;
-  /** Once set, every operation fails, because its bytes would not survive a restart. */
+  /**
+   * The error for a lost directory or segment. Once it is set, every operation fails, because its data would not
+   * survive a restart.
+   */
   #loss: PolderError | null = null;
   #reportLoss: (error: PolderError) => void = () => {};
   #waitsWhenFull = false;
@@ -181,7 +187,7 @@ export class FileDisk implements Disk {
     const names = affectedFiles(operation);
     for (const name of names) assert(NAME.test(name) && !isReservedName(name), 'files go by plain names');
     if (operation.type === 'sync' && this.#coalesceSync(token, operation.file)) return;
-    for (const name of names) this.#joinable.delete(name);
+    for (const name of names) this.#coalescable.delete(name);
     // An operation on the whole directory waits for all earlier ones.
     const before = names.length === 0 ? [...this.#tails.values()] : names.map((name) => this.#tails.get(name));
     const tail =
@@ -190,32 +196,33 @@ export class FileDisk implements Disk {
         : this.#runAfter(before, token, operation);
     const keys = names.length === 0 ? [''] : names;
     for (const key of keys) this.#tails.set(key, tail);
-    // If the receiver throws, this becomes an unhandled rejection. The entry is removed only after the last operation.
+    // If the result callback throws, this becomes an unhandled rejection. Remove the entry only if no later operation
+    // has replaced it.
     void tail.finally(() => {
       for (const key of keys) if (this.#tails.get(key) === tail) this.#tails.delete(key);
     });
   }
 
   /**
-   * Coalesces a sync with the append before it. Both are then reported when both are done. Returns false if there is no
-   * such append.
+   * Coalesces a sync with the preceding append, so that both results are delivered together. Returns false if there is
+   * no such append.
    */
   #coalesceSync(token: number, file: string): boolean {
-    const joinable = this.#joinable.get(file);
-    if (joinable === undefined) return false;
-    joinable.syncs.push(token);
-    if (joinable.isWritten) joinable.synced ??= this.#attempt({ type: 'sync', file });
+    const coalescable = this.#coalescable.get(file);
+    if (coalescable === undefined) return false;
+    coalescable.syncs.push(token);
+    if (coalescable.isWritten) coalescable.synced ??= this.#attempt({ type: 'sync', file });
     return true;
   }
 
   /**
-   * Writes synchronously if the file is open and idle, so that the disk works while the member does other things.
-   * Returns the number of bytes written. An error surfaces when the rest is written.
+   * Writes synchronously if the file is open and idle, so that the sync can start while the member does other work.
+   * Returns the number of bytes written. Errors are ignored here, and surface when the rest is written.
    */
   #writeNow(before: Predecessors, { file, bytes }: Append): number {
     const handle = this.#handles.get(file);
-    const isFree = before.every((each) => each === undefined) && !this.#failed.has(file) && this.#loss === null;
-    if (!isFree || handle?.file.writeNow === undefined) return 0;
+    const isIdle = before.every((each) => each === undefined) && !this.#failed.has(file) && this.#loss === null;
+    if (!isIdle || handle?.file.writeNow === undefined) return 0;
     handle.dirty = true;
     try {
       return handle.file.writeNow(bytes);
@@ -247,16 +254,16 @@ export class FileDisk implements Disk {
     const written = this.#writeNow(before, operation);
     // An empty append must still create the file.
     const isWritten = written > 0 && written === bytes.length;
-    const joinable: CoalescableAppend = { syncs: [], isWritten, synced: null };
-    this.#joinable.set(file, joinable);
+    const coalescable: CoalescableAppend = { syncs: [], isWritten, synced: null };
+    this.#coalescable.set(file, coalescable);
     await Promise.all(before);
-    if (this.#joinable.get(file) === joinable) this.#joinable.delete(file);
+    if (this.#coalescable.get(file) === coalescable) this.#coalescable.delete(file);
     const rest = { ...operation, bytes: bytes.subarray(written) };
     const result: DiskResult = isWritten ? { type: 'done' } : await this.#attempt(rest);
-    if (joinable.syncs.length === 0) return this.#complete(token, result);
-    const synced = await (joinable.synced ?? this.#attempt({ type: 'sync', file }));
+    if (coalescable.syncs.length === 0) return this.#complete(token, result);
+    const synced = await (coalescable.synced ?? this.#attempt({ type: 'sync', file }));
     this.#complete(token, result);
-    for (const each of joinable.syncs) this.#complete(each, synced);
+    for (const each of coalescable.syncs) this.#complete(each, synced);
   }
 
   #complete(token: number, result: DiskResult): void {
@@ -354,7 +361,7 @@ export class FileDisk implements Disk {
     return { type: 'done' };
   }
 
-  /** Returns fewer bytes than requested at the end of the file. */
+  /** Reads a range of a file. Returns fewer bytes than requested at the end of the file. */
   async #read(name: string, offset: number, length: number): Promise<DiskResult> {
     assert(length >= 0 && length <= MAX_READ_BYTES, 'a read is bounded');
     const { file } = await this.#open(name, 'existing');
@@ -400,7 +407,7 @@ export class FileDisk implements Disk {
   async #closeIdle(except: string): Promise<void> {
     if (this.#handles.size <= MAX_OPEN_FILES) return;
     for (const [name, handle] of this.#handles) {
-      // An operation in progress may use this descriptor.
+      // Keep descriptors that have unsynced writes or may be used by an operation in progress.
       if (name === except || handle.dirty || this.#tails.has(name)) continue;
       await this.#closeHandle(name);
       return;

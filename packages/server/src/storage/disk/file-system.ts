@@ -41,7 +41,7 @@ export const FILE_MODE = 0o600;
 const GROUP_OTHER_BITS = 0o077;
 
 const { O_APPEND, O_CREAT, O_NONBLOCK, O_RDONLY, O_RDWR, O_TRUNC, O_WRONLY } = fs.constants;
-/** macOS and the BSDs lock a file when they open it with this flag, which Node does not name. */
+/** macOS and the BSDs lock a file when it is opened with this flag. Node has no constant for it. */
 const O_EXLOCK = 0x20;
 
 const FLAGS = {
@@ -56,7 +56,8 @@ const FLAGS = {
 const MAX_SYNC_WRITE_BYTES = 64 * 1024;
 
 /**
- * Uses callbacks, because every batch of the log passes here. node:fs/promises would roughly double the cost of a call.
+ * Uses the callback API, because every log write goes through this class. node:fs/promises would roughly double the
+ * cost of a call.
  */
 class RealFile implements OpenFile {
   readonly #handle: fs.FileHandle;
@@ -79,8 +80,9 @@ class RealFile implements OpenFile {
   }
 
   /**
-   * Syncing on the event loop would halve the wake-ups of a single put, but a stalled disk would then stop heartbeats
-   * and reads. These did not help: `O_DSYNC`, a single-thread pool, and pre-zeroed log segments.
+   * Syncs on the thread pool. Syncing on the event loop would halve the thread wake-ups of a single put, but a stalled
+   * disk would then block heartbeats and reads. `O_DSYNC`, a single-thread pool and pre-zeroed log segments were tried,
+   * and were no faster.
    */
   datasync(): Promise<void> {
     return new Promise((resolve, reject) => {

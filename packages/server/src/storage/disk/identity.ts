@@ -31,13 +31,19 @@ export interface Identity {
   readonly number?: number;
   /** Whether the directory was created to join a cluster, and so never bootstraps one. */
   readonly joins?: boolean;
-  /** Name of the last recovery that this member has done. */
+  /** Name of the last disaster recovery that this member has performed. */
   readonly recovered?: string;
-  /** Whether the directory was created to replace a lost one. Until it has a `number`, the member only requests one. */
+  /**
+   * Whether the directory was created to replace a lost one. Until the member has an id (`number`), all it does is
+   * request one from the cluster.
+   */
   readonly replaces?: boolean;
   /** Code of the error after which the member decided to replace itself. The next start quarantines the files. */
   readonly unusable?: string;
-  /** The `directory` of the next identity, for which the member requested a replacement while it was still running. */
+  /**
+   * The directory id that the next identity will use. The member named it in a replacement request while it was still
+   * running.
+   */
   readonly successor?: number;
   /**
    * A log segment that disappeared while the member ran. Without this record, the remaining segments would look like a
@@ -56,8 +62,8 @@ export interface Owner extends Pick<Identity, 'cluster' | 'member' | 'consensus'
 const RAFT = 'raft';
 
 /**
- * Throws `WrongDirectory`, `WrongConsensus`, `WrongState`, `CorruptIdentity`, `CorruptLog`, `UnknownFormat` or an error
- * of the file system.
+ * Reads and validates the identity, or creates one. Throws `WrongDirectory`, `WrongConsensus`, `WrongState`,
+ * `CorruptIdentity`, `CorruptLog`, `UnknownFormat` or a file system error.
  */
 export async function readOrMakeIdentity(path: string, owner: Owner, fileSystem: FileSystem): Promise<Identity> {
   const found = await readIdentity(path, fileSystem);
@@ -98,10 +104,10 @@ function checkOwner(path: string, found: Identity, owner: Owner): void {
   }
   const [logProtocol, ownProtocol] = [found.consensus ?? RAFT, owner.consensus ?? RAFT];
   if (logProtocol !== ownProtocol) {
-    const how = `Start the member with consensus "${logProtocol}", or give it an empty directory in a new cluster.`;
+    const remedy = `Start the member with consensus "${logProtocol}", or give it an empty directory in a new cluster.`;
     throw new PolderError(
       'WrongConsensus',
-      `${path} contains a log of ${logProtocol}, which ${ownProtocol} cannot read. ${how}`,
+      `${path} contains a log of ${logProtocol}, which ${ownProtocol} cannot read. ${remedy}`,
     );
   }
 }
@@ -119,9 +125,9 @@ async function checkStateKind(
     throw new PolderError('WrongState', `${what}. Nothing was changed. Choose another data directory.`);
   }
   // Keep a state machine name that was recorded earlier.
-  const known = storedKind.length > state.length ? storedKind : state;
-  if (found.state === known) return found;
-  const identity = { ...found, state: known };
+  const kindToRecord = storedKind.length > state.length ? storedKind : state;
+  if (found.state === kindToRecord) return found;
+  const identity = { ...found, state: kindToRecord };
   await writeIdentity(path, identity, fileSystem);
   return identity;
 }
@@ -150,8 +156,8 @@ export async function readIdentity(path: string, fileSystem: FileSystem): Promis
 }
 
 /**
- * Without checksums, a flipped bit would look like another member's directory. `number` has its own checksum, because
- * earlier releases add it to the file without updating the checksums.
+ * Checksums the identity, because a flipped bit would otherwise look like another member's directory. `number` has a
+ * separate checksum, because earlier releases add it to the file without updating the checksums.
  */
 function computeChecksums({ cluster, member, directory, consensus = RAFT, number }: Identity): number[] {
   const parts = [[cluster, member, directory, consensus], ...(number === undefined ? [] : [number])];
@@ -198,16 +204,16 @@ export async function makeIdentity(
 
 export async function writeIdentity(path: string, identity: Identity, fileSystem: FileSystem): Promise<void> {
   const bytes = utf8(`${JSON.stringify({ ...identity, checksums: computeChecksums(identity) })}\n`);
-  const draft = join(path, IDENTITY_TEMP_FILE);
-  const file = await fileSystem.open(draft, 'replace');
+  const tempPath = join(path, IDENTITY_TEMP_FILE);
+  const file = await fileSystem.open(tempPath, 'replace');
   try {
     const { bytesWritten } = await file.write(bytes, 0, bytes.length);
     if (bytesWritten !== bytes.length)
-      throw new PolderError('DiskFull', `The disk is full: only a part of ${draft} could be written.`);
+      throw new PolderError('DiskFull', `The disk is full: only a part of ${tempPath} could be written.`);
     await file.datasync();
   } finally {
     await file.close();
   }
-  await fileSystem.rename(draft, join(path, IDENTITY_FILE));
+  await fileSystem.rename(tempPath, join(path, IDENTITY_FILE));
   await syncDirectory(path, fileSystem);
 }

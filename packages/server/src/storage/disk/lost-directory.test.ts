@@ -108,7 +108,7 @@ test('quarantining loses no file, wherever it is interrupted', async () => {
     isInterrupted = (await setAside(path, OWNER, failing).catch(() => null)) === null;
     expect(await isSetAsideUnfinished(path, realFileSystem)).toBe(isInterrupted);
     if (isInterrupted) await setAside(path, OWNER, realFileSystem);
-    const identityIn = (...folder: string[]) =>
+    const readIdentity = (...folder: string[]) =>
       JSON.parse(readFileSync(join(path, ...folder, 'identity.json'), 'utf8'));
     expect(
       readdirSync(path)
@@ -116,8 +116,8 @@ test('quarantining loses no file, wherever it is interrupted', async () => {
         .sort(),
     ).toEqual(['identity.json', 'peer.crt', 'replaced-1']);
     expect(readdirSync(join(path, 'replaced-1')).sort()).toEqual(['identity.json', 'log-1.wal', 'log-2.wal']);
-    expect(identityIn('replaced-1')).toMatchObject(disk.identity);
-    expect(identityIn()).toMatchObject({ joins: true, replaces: true });
-    expect(identityIn().directory).not.toBe(disk.identity.directory);
+    expect(readIdentity('replaced-1')).toMatchObject(disk.identity);
+    expect(readIdentity()).toMatchObject({ joins: true, replaces: true });
+    expect(readIdentity().directory).not.toBe(disk.identity.directory);
   }
 });

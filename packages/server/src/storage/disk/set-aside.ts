@@ -1,5 +1,5 @@
 /**
- * Quarantines a member's files in a folder of its data directory, and gives the directory a new identity that applies to
+ * Quarantines a member's files in a folder of its data directory, and gives the directory a new identity that asks to
  * replace the old one. The data directory itself stays, because it may be a mount point.
  *
  *   create the unfinished folder ──► move the files ──► write the new identity ──► rename the folder
@@ -13,33 +13,36 @@ import type { FileSystem } from './file-system.ts';
 import { IDENTITY_FILE, isLogSegment, makeIdentity, type Owner, readIdentity } from './identity.ts';
 import { syncDirectory } from './sync-directory.ts';
 
-const UNFINISHED = 'replaced.part';
-const FINISHED = /^replaced-(\d{1,15})$/;
+const UNFINISHED_FOLDER = 'replaced.part';
+const FINISHED_FOLDER = /^replaced-(\d{1,15})$/;
 /** Matches the state files other than the log. Unrelated files, such as an operator's certificates, are not moved. */
-const STATE = /^(store-|snapshot[-.]|registers$|alarms\.json$|page-check$|damaged-)/;
+const STATE_FILE = /^(store-|snapshot[-.]|registers$|alarms\.json$|page-check$|damaged-)/;
 
 export async function isSetAsideUnfinished(directory: string, fileSystem: FileSystem): Promise<boolean> {
-  return (await fileSystem.readdir(directory).catch((): string[] => [])).includes(UNFINISHED);
+  return (await fileSystem.readdir(directory).catch((): string[] => [])).includes(UNFINISHED_FOLDER);
 }
 
-/** Returns the folder with the old files. Throws `DirectoryLocked` or an error of the file system. */
+/**
+ * Quarantines the member's files, and returns the folder that now holds them. Throws `DirectoryLocked` or a file system
+ * error.
+ */
 export async function setAside(directory: string, owner: Owner, fileSystem: FileSystem): Promise<string> {
   const lock = await DirectoryLock.take(directory, fileSystem);
   try {
-    const unfinished = join(directory, UNFINISHED);
+    const unfinished = join(directory, UNFINISHED_FOLDER);
     await fileSystem.mkdir(unfinished);
     await syncDirectory(directory, fileSystem);
     const moved = await fileSystem.readdir(unfinished);
     const names = await fileSystem.readdir(directory);
     for (const name of names) {
-      // After a crash, the identity here may be the new one.
-      const isOld = name === IDENTITY_FILE ? !moved.includes(name) : isLogSegment(name) || STATE.test(name);
+      // After a crash, the identity file in the data directory may already be the new one.
+      const isOld = name === IDENTITY_FILE ? !moved.includes(name) : isLogSegment(name) || STATE_FILE.test(name);
       if (isOld) await fileSystem.rename(join(directory, name), join(unfinished, name));
     }
     await syncDirectory(unfinished, fileSystem);
     const former = await readIdentity(unfinished, fileSystem).catch(() => null);
     await makeIdentity(directory, { ...owner, replaces: true }, fileSystem, former?.successor);
-    const numbers = names.flatMap((name) => FINISHED.exec(name)?.[1] ?? []).map(Number);
+    const numbers = names.flatMap((name) => FINISHED_FOLDER.exec(name)?.[1] ?? []).map(Number);
     await keepLargest(numbers.map((number) => join(directory, `replaced-${number}`)));
     const finished = join(directory, `replaced-${Math.max(0, ...numbers) + 1}`);
     await fileSystem.rename(unfinished, finished);
@@ -52,13 +55,13 @@ export async function setAside(directory: string, owner: Owner, fileSystem: File
 
 /** Deletes all folders but the largest. The latest ones may be nearly empty, while an earlier one has the data. */
 async function keepLargest(folders: readonly string[]): Promise<void> {
-  const sized = await Promise.all(folders.map(async (path) => ({ path, bytes: await sizeOf(path) })));
+  const sized = await Promise.all(folders.map(async (path) => ({ path, bytes: await folderSize(path) })));
   for (const { path } of sized.toSorted((a, b) => b.bytes - a.bytes).slice(1)) {
     await rm(path, { recursive: true, force: true });
   }
 }
 
-async function sizeOf(folder: string): Promise<number> {
+async function folderSize(folder: string): Promise<number> {
   let bytes = 0;
   for (const name of await readdir(folder, { recursive: true })) bytes += (await lstat(join(folder, name))).size;
   return bytes;

@@ -10,20 +10,20 @@ import { startReplicated } from '../../embed/state-machine/replicated.ts';
 import { realFileSystem } from './file-system.ts';
 import { findStateKind } from './state-kind.ts';
 
-const snapshotsIn = (directory: string) => readdirSync(directory).filter((name) => /^snapshot-\d+$/.test(name));
+const listSnapshots = (directory: string) => readdirSync(directory).filter((name) => /^snapshot-\d+$/.test(name));
 
-function kindOfSnapshotIn(directory: string) {
-  const alone = temporaryDirectory();
-  for (const name of snapshotsIn(directory)) copyFileSync(join(directory, name), join(alone, name));
-  return findStateKind(alone, realFileSystem);
+function detectKindFromSnapshot(directory: string) {
+  const snapshotOnlyDirectory = temporaryDirectory();
+  for (const name of listSnapshots(directory)) copyFileSync(join(directory, name), join(snapshotOnlyDirectory, name));
+  return findStateKind(snapshotOnlyDirectory, realFileSystem);
 }
 
 test('the snapshot of a store is recognized', async () => {
   const dataDirectory = temporaryDirectory();
   const member = await startMember({ dataDirectory, storage: 'memory' }, { sizes: { snapshotEntries: 3 } });
-  while (snapshotsIn(dataDirectory).length === 0) await member.put('a', '');
+  while (listSnapshots(dataDirectory).length === 0) await member.put('a', '');
   await member.close();
-  expect(await kindOfSnapshotIn(dataDirectory)).toBe('store');
+  expect(await detectKindFromSnapshot(dataDirectory)).toBe('store');
 });
 
 test('the snapshot of a state machine is recognized', async () => {
@@ -33,7 +33,7 @@ test('the snapshot of a state machine is recognized', async () => {
   await member.propose(1);
   await member.snapshot();
   await member.close();
-  expect(await kindOfSnapshotIn(dataDirectory)).toBe('machine');
+  expect(await detectKindFromSnapshot(dataDirectory)).toBe('machine');
 });
 
 test('an empty directory has no kind', async () => {

@@ -16,7 +16,9 @@ export interface SocketLock {
   release(): Promise<void>;
 }
 
-/** Returns null if a living process holds the lock. Throws if the file system has no sockets. */
+/**
+ * Acquires the lock, or returns null if a live process holds it. Throws if the file system does not support sockets.
+ */
 export async function takeSocketLock(directory: string): Promise<SocketLock | null> {
   const handle = await open(directory, 'r');
   try {
@@ -28,9 +30,9 @@ export async function takeSocketLock(directory: string): Promise<SocketLock | nu
 
 class Candidate {
   readonly #directory: string;
-  /** Sockets have short addresses (107 bytes), so the directory is named by its descriptor. */
+  /** The directory's path through /proc/self/fd, because socket addresses are limited to 107 bytes. */
   readonly #address: string;
-  readonly #draft = `lock-${randomUUID()}.draft`;
+  readonly #tempName = `lock-${randomUUID()}.draft`;
 
   constructor(directory: string, handle: FileHandle) {
     this.#directory = directory;
@@ -38,53 +40,53 @@ class Candidate {
   }
 
   async take(): Promise<SocketLock | null> {
-    // The socket listens before it gets its number. So a numbered socket that refuses connections belongs to a dead
-    // process.
-    const server = await listen(join(this.#address, this.#draft));
+    // The socket listens before it gets its numbered name, so a numbered socket that refuses connections belongs to a
+    // dead process.
+    const server = await listen(join(this.#address, this.#tempName));
     let number: number | null = null;
     try {
-      await chmod(join(this.#directory, this.#draft), 0o600);
+      await chmod(join(this.#directory, this.#tempName), 0o600);
       number = await this.#claimNumber();
     } finally {
-      await unlink(join(this.#directory, this.#draft));
+      await unlink(join(this.#directory, this.#tempName));
       if (number === null) await closeServer(server);
     }
     if (number === null) return null;
-    const own = this.#path(number);
+    const ownLock = this.#path(number);
     return {
       release: async () => {
-        await unlink(own).catch(() => undefined); // The directory may be gone.
+        await unlink(ownLock).catch(() => undefined); // The directory may be gone.
         await closeServer(server);
       },
     };
   }
 
-  /** Gives the socket the next number. Returns null if another socket is alive. */
+  /** Links the socket under the next free number. Returns null if another process's socket is alive. */
   async #claimNumber(): Promise<number | null> {
     for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
-      const before = await this.#numbers();
+      const before = await this.#listNumbers();
       if (await this.#isHeldByOther(before, 0)) return null;
-      const own = Math.max(0, ...before) + 1;
+      const ownLock = Math.max(0, ...before) + 1;
       try {
-        await link(join(this.#directory, this.#draft), this.#path(own));
+        await link(join(this.#directory, this.#tempName), this.#path(ownLock));
       } catch (error) {
         if ((error as NodeJS.ErrnoException).code === 'EEXIST') continue;
         throw error;
       }
       // Another process may have read the directory before this socket had its number.
-      const after = await this.#numbers();
-      if (await this.#isHeldByOther(after, own)) {
-        await unlink(this.#path(own));
+      const after = await this.#listNumbers();
+      if (await this.#isHeldByOther(after, ownLock)) {
+        await unlink(this.#path(ownLock));
         return null;
       }
-      for (const dead of after) if (dead !== own) await unlink(this.#path(dead)).catch(() => undefined);
-      return own;
+      for (const dead of after) if (dead !== ownLock) await unlink(this.#path(dead)).catch(() => undefined);
+      return ownLock;
     }
     return null;
   }
 
-  async #isHeldByOther(numbers: readonly number[], own: number): Promise<boolean> {
-    for (const number of numbers) if (number !== own && (await this.#isAlive(number))) return true;
+  async #isHeldByOther(numbers: readonly number[], ownLock: number): Promise<boolean> {
+    for (const number of numbers) if (number !== ownLock && (await this.#isAlive(number))) return true;
     return false;
   }
 
@@ -100,7 +102,7 @@ class Candidate {
     });
   }
 
-  async #numbers(): Promise<number[]> {
+  async #listNumbers(): Promise<number[]> {
     const names = await readdir(this.#directory);
     return names.flatMap((name) => NAME.exec(name)?.[1] ?? []).map(Number);
   }

@@ -14,22 +14,22 @@ beforeEach(() => {
 });
 
 const counter = () => ({ apply: ({ add }: { add: number }) => add, snapshot: () => 1, restore() {}, view: () => 1 });
-const small = { sizes: { snapshotEntries: 3, trailingEntries: 0, segmentBytes: 100 } };
+const SMALL_LOG = { sizes: { snapshotEntries: 3, trailingEntries: 0, segmentBytes: 100 } };
 
 async function writeStore(storage: 'lmdb' | 'memory', puts: number): Promise<void> {
-  const store = await startMember({ dataDirectory, storage }, small);
+  const store = await startMember({ dataDirectory, storage }, SMALL_LOG);
   for (let i = 0; i < puts; i++) await store.put('order', `${i}`);
   await store.close();
 }
 
 async function writeMachine(commands: number): Promise<void> {
-  const machine = await startReplicated({ dataDirectory, stateMachine: counter }, small);
+  const machine = await startReplicated({ dataDirectory, stateMachine: counter }, SMALL_LOG);
   for (let i = 0; i < commands; i++) await machine.propose({ add: i });
   await machine.close();
 }
 
 /** Rewrites the identity file as the first release wrote it, without the state kind. */
-async function forgetState(): Promise<void> {
+async function removeRecordedKind(): Promise<void> {
   const file = join(dataDirectory, 'identity.json');
   const { state: _, ...identity } = JSON.parse(await readFile(file, 'utf8'));
   await writeFile(file, JSON.stringify(identity));
@@ -42,9 +42,9 @@ describe('a data directory', () => {
     ['a store on disk', () => writeStore('lmdb', 1)],
     ['a store in memory, by its log', () => writeStore('memory', 1)],
     ['a store in memory, by its snapshot', () => writeStore('memory', 9)],
-  ])('of %s is rejected for a state machine, and left unchanged', async (_, populate) => {
+  ])('a state machine rejects the directory of %s, and leaves it unchanged', async (_, populate) => {
     await populate();
-    for (const forget of [async () => {}, forgetState]) {
+    for (const forget of [async () => {}, removeRecordedKind]) {
       await forget();
       await expect(startReplicated({ dataDirectory, stateMachine: counter })).rejects.toMatchObject({
         code: 'WrongState',
@@ -56,16 +56,16 @@ describe('a data directory', () => {
     await store.close();
   });
 
-  it.each([1, 9])('of a state machine is not mistaken for one of a store (%i commands)', async (commands) => {
+  it.each([1, 9])('a store rejects the directory of a state machine (%i commands)', async (commands) => {
     await writeMachine(commands);
-    for (const forget of [async () => {}, forgetState]) {
+    for (const forget of [async () => {}, removeRecordedKind]) {
       await forget();
       await expect(startMember({ dataDirectory })).rejects.toMatchObject({ code: 'WrongState' });
     }
     await writeMachine(1);
   });
 
-  it('records the name of a state machine once it has one', async () => {
+  it('the directory records a state machine’s name once it is given one', async () => {
     const open = async (state: 'machine' | 'machine a' | 'machine b'): Promise<void> => {
       await (await FileDisk.open(dataDirectory, { cluster: 'c', member: 'm', state })).close();
     };

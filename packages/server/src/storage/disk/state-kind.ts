@@ -1,6 +1,6 @@
 /**
- * The kind of state that a log's entries change: the store, or a user's state machine. A member that executed the
- * entries of another kind would stop permanently, and so would its cluster.
+ * The kind of state that a log's entries change: the key-value store, or a user's state machine. Applying entries of
+ * the wrong kind would halt a member permanently, and then its cluster.
  */
 import { join } from 'node:path';
 import { firstCommand, PolderError, segmentNumber } from '@polder/core';
@@ -22,13 +22,16 @@ export function machineKind(name = ''): StateKind {
   return name === '' ? MACHINE : `${MACHINE} ${name}`;
 }
 
-/** A state machine without a name matches any other, because it may get a name later. */
+/**
+ * Whether two kinds are compatible. An unnamed state machine matches any state machine, because it may be given a name
+ * later.
+ */
 export function isSameState(one: string, other: string): boolean {
   if (one === other) return true;
   return [one, other].includes(MACHINE) && [one, other].every((kind) => kind.startsWith(MACHINE));
 }
 
-/** Describes the kind for messages. */
+/** Describes the kind for error messages. */
 export function describeState(kind: string): string {
   if (kind === 'store') return 'the data of a store (startMember, polder serve)';
   return kind === MACHINE
@@ -42,7 +45,7 @@ export function describeState(kind: string): string {
  */
 export async function findStateKind(path: string, fileSystem: FileSystem): Promise<StateKind | null> {
   const names = (await fileSystem.readdir(path)).sort();
-  // Only members with a store have the directory of the registers.
+  // Only members with a key-value store have a `registers` directory.
   if (names.some((name) => isStoreName(name) || name === 'registers')) return 'store';
   for (const name of names) {
     const number = segmentNumber(name);

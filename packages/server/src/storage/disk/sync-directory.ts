@@ -1,4 +1,4 @@
-/** Makes the names in a directory durable. */
+/** Makes a directory's entries durable. */
 import { closeSync, fsyncSync, openSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { type FileSystem, realFileSystem } from './file-system.ts';
@@ -22,7 +22,7 @@ export async function syncFile(path: string): Promise<void> {
   }
 }
 
-/** The blocking variant, for small files that must be durable before the current tick ends. */
+/** The blocking variant of `syncDirectory`, for small files that must be durable before the current tick ends. */
 export function syncDirectorySync(path: string): void {
   // Windows cannot open directories and does not need this.
   if (process.platform === 'win32') return;

@@ -31,7 +31,7 @@ function run(disk: FileDisk, operations: readonly DiskOperation[]): Promise<Disk
 
 const append = (file: string, bytes: string): DiskOperation => ({ type: 'append', file, bytes: utf8(bytes) });
 
-test('all operations of the log work, also replacing, shortening and removing files that are in use', async () => {
+test('all log operations work, including replacing, truncating and removing files that are in use', async () => {
   const fileSystem = windowsFileSystem(windows.calls);
   const disk = await FileDisk.open(join(root, 'new', 'data'), { ...OWNER, fileSystem });
   const results = await run(disk, [
@@ -88,7 +88,7 @@ test('a file is replaced or removed as soon as a virus scanner has closed it', a
   expect([existsSync(from), existsSync(to)]).toEqual([false, false]);
 });
 
-test('a member keeps its data, with snapshots', async () => {
+test('a member keeps its data across restarts and snapshots', async () => {
   const environment = {
     fileSystem: windowsFileSystem(windows.calls),
     sizes: { snapshotEntries: 20, trailingEntries: 5, segmentBytes: 4_096 },

@@ -13,7 +13,7 @@ import type { FileSystem, OpenFile } from './file-system.ts';
 export type FileCalls = Pick<typeof promises, 'open' | 'mkdir' | 'rename' | 'unlink' | 'readdir' | 'readFile' | 'stat'>;
 
 const { O_CREAT, O_RDONLY, O_RDWR, O_TRUNC } = constants;
-/** Opens a file for one process only. Node does not name this flag of libuv. */
+/** libuv's flag for opening a file exclusively. Node has no constant for it. */
 export const UV_FS_O_EXLOCK = 0x1000_0000;
 const FLAGS = {
   // Windows cannot truncate a file that was opened for appending.
@@ -24,7 +24,7 @@ const FLAGS = {
   locked: O_RDWR | O_CREAT | UV_FS_O_EXLOCK,
 } as const;
 
-/** How long virus scanners and backup programs may keep a file open that is to be replaced or removed. */
+/** How long to wait for a virus scanner or backup program to close a file that must be replaced or removed. */
 const BUSY_TIMEOUT_MS = 10_000;
 const RETRY_MS = 20;
 
@@ -45,7 +45,7 @@ export function windowsFileSystem(calls: FileCalls): FileSystem {
   };
 }
 
-/** Writes at the end, as in mode O_APPEND. */
+/** A file that always writes at its end, emulating O_APPEND. */
 class WindowsFile implements OpenFile {
   protected readonly handle: FileHandle;
   #sizeBytes: number;
@@ -115,13 +115,13 @@ function isDenied({ code = '' }: NodeJS.ErrnoException): boolean {
 
 /** Retries a call while another program has the file open. */
 async function retryWhileBusy(call: () => Promise<void>): Promise<void> {
-  const untilMs = performance.now() + BUSY_TIMEOUT_MS;
+  const deadlineMs = performance.now() + BUSY_TIMEOUT_MS;
   for (;;) {
     try {
       return await call();
     } catch (error) {
       const { code = '' } = error as NodeJS.ErrnoException;
-      if (!['EPERM', 'EACCES', 'EBUSY'].includes(code) || performance.now() > untilMs) throw error;
+      if (!['EPERM', 'EACCES', 'EBUSY'].includes(code) || performance.now() > deadlineMs) throw error;
     }
     await sleep(RETRY_MS);
   }

@@ -4,22 +4,25 @@ import type { FileDisk } from '../disk/file-disk.ts';
 
 /** All members of a new cluster begin at this index with the same data. */
 export const FIRST_INDEX = 1;
-/** Upper bound of the first term, small enough to be readable. */
+/** Upper bound of the first term, small enough to be easy to read in logs. */
 const MAX_FIRST_TERM = 65_521;
 
 /**
- * Derives the first term from the data. Members restored from different files get different terms, and the first to
- * receive a message from the other's leader stops.
+ * Derives the first term from a checksum of the data. Members restored from different files get different terms, so a
+ * member stops when it hears from a leader that was restored from another file.
  */
-export function firstTerm(sum: number): number {
-  return 1 + (sum % MAX_FIRST_TERM);
+export function firstTerm(checksum: number): number {
+  return 1 + (checksum % MAX_FIRST_TERM);
 }
 
 export function firstStore(term: number): string {
   return `store-${FIRST_INDEX}-${term}`;
 }
 
-/** Records the store in the log. This must come last: until then the directory counts as an empty member's. */
+/**
+ * Records the store in the log. This must be the last step of a restore: until then, the directory looks like that of
+ * an empty member.
+ */
 export async function recordInLog(
   disk: FileDisk,
   completions: Completions,
@@ -50,7 +53,7 @@ export async function recordInLog(
   assert(log.persisted === 1, 'what was written is durable');
 }
 
-/** Throws `CorruptLog` or `DiskError`. */
+/** Throws the log's failure (`CorruptLog` or `DiskError`), if it has one. */
 function throwFailure({ failure }: Log): void {
   if (failure !== null) throw failure;
 }

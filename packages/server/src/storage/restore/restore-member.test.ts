@@ -11,7 +11,7 @@ const MEMBERS = [
   { name: 'm1', id: 1 },
   { name: 'm2', id: 2 },
 ];
-const LIMIT = { timeoutMs: 30_000 };
+const CALL_OPTIONS = { timeoutMs: 30_000 };
 
 let directory = '';
 let running: Member[] = [];
@@ -25,7 +25,7 @@ afterEach(async () => {
   running = [];
 });
 
-/** Creates a backup, and returns it with a later revision that a client has seen. */
+/** Creates a backup. Also returns `seen`, a later revision that a client has observed. */
 async function createBackup(): Promise<{ file: string; seen: number }> {
   const members = [{ name: 'm1', id: 1, clientHost: '127.0.0.1', clientPort: 0 }];
   const dataDirectory = join(directory, 'old');
@@ -44,8 +44,8 @@ async function restoreCluster(file: string, bumps: readonly (number | undefined)
   const members = MEMBERS.map(async ({ name }, i) => {
     const dataDirectory = join(directory, name);
     const bump = bumps[i];
-    const how = bump === undefined ? {} : { bumpRevision: bump };
-    await restoreMember({ file, dataDirectory, cluster: 'new', member: name, ...how });
+    const bumpOption = bump === undefined ? {} : { bumpRevision: bump };
+    await restoreMember({ file, dataDirectory, cluster: 'new', member: name, ...bumpOption });
     const started = await startMember({
       name,
       cluster: 'new',
@@ -60,19 +60,19 @@ async function restoreCluster(file: string, bumps: readonly (number | undefined)
   return Promise.all(members);
 }
 
-it('fails watches from revisions after the backup with Compacted, at every member', async () => {
+it('after a restore, a watch from a revision later than the backup fails with Compacted on every member', async () => {
   const { file, seen } = await createBackup();
   const members = await restoreCluster(file, []);
-  const { revision } = await (members[0] as Member).put('lock', 'shut', LIMIT);
+  const { revision } = await (members[0] as Member).put('lock', 'shut', CALL_OPTIONS);
   expect(revision).toBeGreaterThan(1_000_000_000);
   for (const member of members) {
-    const watch = member.watch('dike', { fromRevision: seen + 1, signal: AbortSignal.timeout(LIMIT.timeoutMs) });
+    const watch = member.watch('dike', { fromRevision: seen + 1, signal: AbortSignal.timeout(CALL_OPTIONS.timeoutMs) });
     await expect(watch.next()).rejects.toMatchObject({ code: 'Compacted' });
-    expect((await member.get('dike', LIMIT))?.value).toEqual(utf8('holds'));
+    expect((await member.get('dike', CALL_OPTIONS))?.value).toEqual(utf8('holds'));
   }
 });
 
-it('stops a member that was restored differently from the others, and says why', async () => {
+it('a member that was restored differently from the others stops with DataDiffers', async () => {
   const { file } = await createBackup();
   const members = await restoreCluster(file, [undefined, 0]);
   const error = await Promise.race(members.map((member) => member.stopped));

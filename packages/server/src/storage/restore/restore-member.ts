@@ -10,7 +10,7 @@ import { Completions, firstStore, firstTerm, recordInLog } from './first-log.ts'
 export interface RestoreOptions {
   /** A file from `polder snapshot save` or `etcdctl snapshot save`. */
   readonly file: string;
-  /** Must be missing or empty. */
+  /** The directory to create. It must not exist, or be empty. */
   readonly dataDirectory: string;
   /** The new cluster's name. It must differ from the old one, so that members of the two clusters reject each other. */
   readonly cluster: string;
@@ -46,8 +46,9 @@ const STAGED_BYTES_MAX = 16 * 1024 * 1024;
 const BUMP_REVISION = 1_000_000_000;
 
 /**
- * Resolves when the directory is durable. If it rejects, the directory contains nothing useful. Throws `MalformedBytes`
- * if the backup is damaged or incomplete, `InvalidRequest`, and the errors of `FileDisk.open`.
+ * Restores a member from a backup, and resolves when the directory is durable. If it rejects, the directory contains
+ * nothing useful. Throws `MalformedBytes` if the backup is damaged or incomplete, `InvalidRequest`, and the errors of
+ * `FileDisk.open`.
  */
 export async function restoreMember(options: RestoreOptions): Promise<void> {
   checkArgument(OPTIONS, options, 'options');
@@ -56,7 +57,7 @@ export async function restoreMember(options: RestoreOptions): Promise<void> {
   const disk = await FileDisk.open(dataDirectory, { cluster, member, consensus, state: 'store' });
   const completions = new Completions();
   disk.onComplete((token, result) => completions.deliver(token, result));
-  // The same name that the member uses when it starts.
+  // This must match the owner name that the member uses when it starts.
   const owner = `${cluster}/${member}#${disk.identity.directory}`;
   const deliver = (token: number, result: DiskResult): void => completions.deliver(token, result);
   const storage = new LmdbStorage({ directory: disk.directory, owner, deliver });
