@@ -34,7 +34,7 @@ export const SIGNAL = kind(isSignal, 'an AbortSignal, such as the `signal` of an
 /** Options of every operation that waits. */
 export const WAIT_OPTIONS = { signal: SIGNAL, timeoutMs: MILLISECONDS };
 
-export const PROPOSING = { ...WAIT_OPTIONS, forward: FLAG };
+export const PROPOSAL_FIELDS = { ...WAIT_OPTIONS, forward: FLAG };
 
 /**
  * Throws `InvalidRequest` if the argument is invalid. The message contains its `name`, and `usage` as an example of a

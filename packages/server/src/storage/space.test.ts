@@ -61,7 +61,7 @@ async function put(key: string, valueBytes = 10): Promise<void> {
 }
 
 /** Retries a put until it is accepted. */
-async function untilAccepted(key: string): Promise<void> {
+async function putUntilAccepted(key: string): Promise<void> {
   const attempt = () =>
     put(key).then(
       () => 'taken',
@@ -70,21 +70,21 @@ async function untilAccepted(key: string): Promise<void> {
   await expect.poll(attempt).toBe('taken');
 }
 
-async function untilRejected(key: string): Promise<void> {
+async function putUntilRejected(key: string): Promise<void> {
   await expect.poll(() => put(key).catch((error: unknown) => error)).toMatchObject(NO_SPACE);
 }
 
-async function count(): Promise<number> {
+async function countKeys(): Promise<number> {
   const all = { key: new Uint8Array([0]), rangeEnd: new Uint8Array([0]) };
   const request = RangeRequest.encode({ ...RangeRequest.decode(new Uint8Array(0)), ...all }).finish();
   return Number(RangeResponse.decode(await call('KV/Range', request)).count);
 }
 
-async function status(): Promise<StatusResponse> {
+async function fetchStatus(): Promise<StatusResponse> {
   return StatusResponse.decode(await call('Maintenance/Status', StatusRequest.encode({}).finish()));
 }
 
-async function alarms(): Promise<number[]> {
+async function fetchAlarms(): Promise<number[]> {
   const request = AlarmRequest.encode(AlarmRequest.decode(new Uint8Array(0))).finish();
   return AlarmResponse.decode(await call('Maintenance/Alarm', request)).alarms.map((each) => each.alarm);
 }
@@ -129,9 +129,9 @@ describe('a member without space', () => {
     await put('small');
     await put('large', 25_000);
     await expect(put('more')).rejects.toMatchObject(NO_SPACE);
-    expect(await count()).toBe(2);
-    expect(await alarms()).toEqual([AlarmType.NOSPACE]);
-    expect((await status()).errors).toEqual([expect.stringMatching(/^memberID:\d+ alarm:NOSPACE $/)]);
+    expect(await countKeys()).toBe(2);
+    expect(await fetchAlarms()).toEqual([AlarmType.NOSPACE]);
+    expect((await fetchStatus()).errors).toEqual([expect.stringMatching(/^memberID:\d+ alarm:NOSPACE $/)]);
 
     const fields = { key: utf8('large') };
     const request = DeleteRangeRequest.encode({ ...DeleteRangeRequest.decode(new Uint8Array(0)), ...fields });
@@ -140,9 +140,9 @@ describe('a member without space', () => {
     const compaction = { revision: header?.revision ?? 0n, physical: false };
     await call('KV/Compact', CompactionRequest.encode(compaction).finish());
     await put('more');
-    expect(await count()).toBe(2);
-    expect(await alarms()).toEqual([]);
-    expect((await status()).errors).toEqual([]);
+    expect(await countKeys()).toBe(2);
+    expect(await fetchAlarms()).toEqual([]);
+    expect((await fetchStatus()).errors).toEqual([]);
   });
 
   it('rejects puts when its disk is nearly full, and accepts them when there is space (T8)', async () => {
@@ -150,33 +150,33 @@ describe('a member without space', () => {
     await start({}, { space: { spaceOf: async () => ({ freeBytes: free, totalBytes: 2 ** 40 }), everyMs: 10 } });
     await expect(put('from the start')).rejects.toMatchObject(NO_SPACE);
     free = 10 * RESERVE_BYTES;
-    await untilAccepted('before');
+    await putUntilAccepted('before');
     free = RESERVE_BYTES - 1;
-    await untilRejected('full');
-    expect(await count()).toBeGreaterThan(0);
+    await putUntilRejected('full');
+    expect(await countKeys()).toBeGreaterThan(0);
     free = 10 * RESERVE_BYTES;
-    await untilAccepted('after');
+    await putUntilAccepted('after');
   });
 
   it('keeps running when its store hits ENOSPC, and has all data after a restart (T8 R29)', async () => {
-    const fullness = createFillableStorage();
-    await start({}, { createStorage: (options) => fullness.createStorage(options), sizes: QUICK_CHECKPOINTS });
+    const fillable = createFillableStorage();
+    await start({}, { createStorage: (options) => fillable.createStorage(options), sizes: QUICK_CHECKPOINTS });
     await put('before');
-    fullness.full = true;
-    await untilRejected('full');
-    expect(await count()).toBeGreaterThan(0);
-    fullness.full = false;
-    await untilAccepted('after');
-    const keys = await count();
+    fillable.full = true;
+    await putUntilRejected('full');
+    expect(await countKeys()).toBeGreaterThan(0);
+    fillable.full = false;
+    await putUntilAccepted('after');
+    const keys = await countKeys();
     await client?.close();
     await member?.close();
-    await start({}, { createStorage: (options) => fullness.createStorage(options) });
-    expect(await count()).toBe(keys);
+    await start({}, { createStorage: (options) => fillable.createStorage(options) });
+    expect(await countKeys()).toBe(keys);
   });
 });
 
 describe('an exhausted quota', () => {
-  it('is reported only once while usage hovers around the limit (T8)', () => {
+  it('an exhausted quota is reported only once while usage hovers around the limit (T8)', () => {
     let used = 99;
     const reports: (string | null)[] = [];
     const space = new SpaceMonitor({
@@ -196,7 +196,7 @@ describe('an exhausted quota', () => {
 });
 
 describe('free disk space', () => {
-  it('is low below the reserve, and sufficient again only with twice as much (T8)', async () => {
+  it('space counts as low below the reserve, and as sufficient again only at twice the reserve (T8)', async () => {
     let free = RESERVE_BYTES;
     const reports: boolean[] = [];
     const space = new SpaceMonitor({
@@ -222,7 +222,7 @@ describe('free disk space', () => {
     space.stop();
   });
 
-  it('counts as exhausted once admitted requests may have filled it, even if the next check hangs (T8)', async () => {
+  it('writes are rejected once admitted requests may have filled the disk, even if a check hangs (T8)', async () => {
     let space = Promise.resolve({ freeBytes: 3 * RESERVE_BYTES, totalBytes: 2 ** 40 });
     const monitor = new SpaceMonitor({
       directory,
@@ -237,14 +237,14 @@ describe('free disk space', () => {
     const put: KvRequest = { type: 'put', key: utf8('k'), value: new Uint8Array(RESERVE_BYTES / 8) };
     let admitted = 0;
     while (admitted < 100 && monitor.admits(put)) admitted++;
-    // Two reserves were free, and half a reserve must stay free. Each request counts twice: for the log and for the
-    // store.
+    // Twice the reserve was available, and half the reserve must stay free. Each request counts twice: for the log and
+    // for the store.
     expect(admitted).toBe(5);
     expect(monitor.admits({ type: 'deleteRange', key: utf8('k') })).toBe(true);
     monitor.stop();
   });
 
-  it('is rechecked after many admitted bytes, with at most one check in flight (T8)', async () => {
+  it('free space is rechecked after many admitted bytes, with at most one check in flight (T8)', async () => {
     let checks = 0;
     let resolveSpace: (space: DiskSpace) => void = () => {};
     const space = new SpaceMonitor({
@@ -275,7 +275,7 @@ describe('free disk space', () => {
   });
 });
 
-it('reports each repair that lacks disk space once, also if the disk was nearly full before', async () => {
+it('each repair that lacks disk space is reported once, even if the disk was nearly full before', async () => {
   vi.useFakeTimers();
   const state = { isRepairing: false, freeBytes: 0, reports: 0 };
   const monitor = new SpaceMonitor({

@@ -36,7 +36,7 @@ export class StoreCopy {
   /** Entries that settled transactions have written since the last round began. */
   #changed: Location[] = [];
 
-  /** `path` is the path of the original. */
+  /** `path` is the path of the store to copy. */
   constructor(path: string, trees: readonly string[]) {
     this.#path = path;
     this.file = new LmdbFile(defragPath(path), trees);
@@ -57,8 +57,8 @@ export class StoreCopy {
   }
 
   /**
-   * `view` must show the last settled transaction, and `tables` are its tables. Throws `CorruptStore`, `NoSpace` or
-   * LMDB's errors.
+   * Copies the next batch of entries. `view` must show the last settled transaction, and `tables` are the tables in
+   * that view. Throws `CorruptStore`, `NoSpace` or LMDB's errors.
    */
   async copyRound(view: ReadView, tables: readonly string[]): Promise<void> {
     const changed = this.#changed;
@@ -81,9 +81,9 @@ export class StoreCopy {
       const target = this.file.table(name);
       yield void (value === undefined ? target.remove(key) : target.put(key, value));
     }
-    let leftBytes = ROUND_BYTES;
+    let remainingBytes = ROUND_BYTES;
     for (const name of tables) {
-      if (leftBytes > 0 && this.#cursors.get(name) !== null) leftBytes = yield* this.#append(view, name, leftBytes);
+      if (remainingBytes > 0 && this.#cursors.get(name) !== null) remainingBytes = yield* this.#append(view, name, remainingBytes);
     }
   }
 
@@ -91,18 +91,18 @@ export class StoreCopy {
   *#append(view: ReadView, name: string, maxBytes: number): Generator<void, number> {
     const target: Table = this.file.table(name);
     let last = this.#cursors.get(name) ?? null;
-    let leftBytes = maxBytes;
+    let remainingBytes = maxBytes;
     const range = { start: last ?? FIRST_KEY, exclusiveStart: last !== null, ...view.options };
     for (const { key, value } of view.file.table(name).getRange(range)) {
-      // The copy would sort a corrupt key elsewhere, where reads of its true position could not detect it.
+      // The copy would move a corrupt key to a different position, hiding the corruption from later reads.
       if (last !== null && compareBytes(last, key) >= 0) throw corruptStore(this.#path, 'keys are out of order');
       last = key;
       // LMDB fills its pages completely when keys arrive in ascending order.
       yield void target.put(key, value);
-      leftBytes -= ENTRY_BYTES + key.length + value.length;
-      if (leftBytes <= 0) break;
+      remainingBytes -= ENTRY_BYTES + key.length + value.length;
+      if (remainingBytes <= 0) break;
     }
-    this.#cursors.set(name, leftBytes <= 0 ? last : null);
-    return leftBytes;
+    this.#cursors.set(name, remainingBytes <= 0 ? last : null);
+    return remainingBytes;
   }
 }

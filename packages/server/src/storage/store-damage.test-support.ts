@@ -26,10 +26,10 @@ function damage(original: Buffer, random: (below: number) => number): Buffer {
 }
 
 /**
- * Reads, writes and reads again. Falling back to the previous transaction is acceptable, as after a crash: the log has
- * the rest.
+ * Opens the store, reads, writes and reads again. It is acceptable if the store falls back to its previous transaction,
+ * as after a crash, because the log would replay the rest.
  */
-async function use(): Promise<string> {
+async function exerciseStore(): Promise<string> {
   const store = await TestStore.open(path);
   try {
     const before = store.digest();
@@ -46,12 +46,12 @@ await fillStore(store, 1, 6);
 await store.checkpoint();
 await store.close();
 const original = readFileSync(path);
-const expected = await use();
+const expected = await exerciseStore();
 for (let seed = Number(firstSeed); seed < Number(firstSeed) + Number(seeds); seed++) {
   writeSync(1, `${seed} `);
   for (const file of [path, `${path}-lock`]) rmSync(file, { force: true });
   writeFileSync(path, damage(original, createRandom(seed)));
-  const outcome = await use().then(
+  const outcome = await exerciseStore().then(
     (found) => (found === expected ? 'intact' : 'wrong data'),
     (error: unknown) => (error instanceof PolderError && error.code === 'CorruptStore' ? error.code : String(error)),
   );

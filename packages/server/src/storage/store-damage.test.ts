@@ -74,18 +74,18 @@ test('an intact store passes the check of its pages after any number of transact
 });
 
 describe('a file that is too large to verify at every start', () => {
-  const large = { smallFileBytes: 0 };
-  const markerOf = (path: string): string => join(dirname(path), 'page-check');
+  const TREAT_AS_LARGE = { smallFileBytes: 0 };
+  const markerPath = (path: string): string => join(dirname(path), 'page-check');
 
-  test('is verified in the background after a kill, and before opening once damage was found (T11)', async () => {
-    const path = await createStoreFile(large);
+  test('it is verified in the background after a kill, and before opening once damage was found (T11)', async () => {
+    const path = await createStoreFile(TREAT_AS_LARGE);
     flipAll(path, 'key/015/', 4, 0x40);
-    await (await TestStore.open(path, large)).close();
-    rmSync(markerOf(path));
-    const store = await TestStore.open(path, large);
+    await (await TestStore.open(path, TREAT_AS_LARGE)).close();
+    rmSync(markerPath(path));
+    const store = await TestStore.open(path, TREAT_AS_LARGE);
     await expect.poll(() => store.engine.damage).toMatchObject(corrupt);
     await store.close();
-    await expect(TestStore.open(path, large)).rejects.toMatchObject(corrupt);
+    await expect(TestStore.open(path, TREAT_AS_LARGE)).rejects.toMatchObject(corrupt);
   });
 
   // A node's flags are four bytes before its key.
@@ -97,7 +97,7 @@ describe('a file that is too large to verify at every start', () => {
     const key = utf8('the only key');
     let onResult = (_result: DiskResult): void => undefined;
     const deliver = (_token: number, result: DiskResult): void => onResult(result);
-    const open = () => LmdbEngine.open({ ...large, path, owner: 'me', trees: ['tree'], deliver });
+    const open = () => LmdbEngine.open({ ...TREAT_AS_LARGE, path, owner: 'me', trees: ['tree'], deliver });
     const write = async (engine: LmdbEngine, existed: boolean): Promise<void> => {
       const result = await new Promise<DiskResult>((resolve) => {
         onResult = resolve;
@@ -119,12 +119,12 @@ describe('a file that is too large to verify at every start', () => {
     await expect(scanAndWrite()).rejects.toMatchObject(corrupt);
   });
 
-  test('is not reported as damaged when it is written during the background check (T11)', async () => {
-    const path = await createStoreFile(large);
-    rmSync(markerOf(path));
-    const store = await TestStore.open(path, large);
+  test('writes during the background check are not reported as damage (T11)', async () => {
+    const path = await createStoreFile(TREAT_AS_LARGE);
+    rmSync(markerPath(path));
+    const store = await TestStore.open(path, TREAT_AS_LARGE);
     await fillStore(store, 2, 8);
-    await expect.poll(() => existsSync(markerOf(path))).toBe(false);
+    await expect.poll(() => existsSync(markerPath(path))).toBe(false);
     expect(store.engine.damage).toBeNull();
     await store.close();
   });

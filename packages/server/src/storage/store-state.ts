@@ -3,7 +3,7 @@ import { ByteReader, ByteWriter, equalBytes, PolderError, utf8 } from '@polder/c
 import { corruptStore } from '@polder/core/kv';
 import { FOREIGN_STORE_ADVICE } from './lmdb-errors.ts';
 import type { TreeSize } from './lmdb-tree.ts';
-import { unknownFormat } from './unknown-format.ts';
+import { unknownFormatError } from './unknown-format.ts';
 
 const MAGIC = 'polder store';
 const FORMAT = 1;
@@ -25,8 +25,9 @@ export function encodeOwner(owner: string): Uint8Array {
 }
 
 /**
- * Throws `CorruptStore`, `ForeignStore` or `UnknownFormat`. The record needs no checksum, because the data directory
- * names the owner too. Another member's record differs in a random number, so a single differing bit means corruption.
+ * Checks the stored owner record against `owner`. Throws `CorruptStore`, `ForeignStore` or `UnknownFormat`. The record
+ * needs no checksum, because the data directory names the owner too: another member's record would contain a different
+ * random id, so a single differing bit means corruption.
  */
 export function checkOwner(path: string, owner: string, bytes: Uint8Array | undefined): void {
   if (bytes !== undefined && isDamagedOwner(bytes, encodeOwner(owner)))
@@ -36,15 +37,15 @@ export function checkOwner(path: string, owner: string, bytes: Uint8Array | unde
     const reader = new ByteReader(bytes ?? utf8(''));
     if (reader.string() === MAGIC) {
       const format = reader.varint();
-      if (format !== FORMAT) throw unknownFormat(path, format, FORMAT);
+      if (format !== FORMAT) throw unknownFormatError(path, format, FORMAT);
       found = reader.string();
     }
   } catch (error) {
     if (!(error instanceof PolderError) || error.code !== 'MalformedBytes') throw error;
   }
   if (found === owner) return;
-  const whose = found === null ? 'is not one of Polder’s stores' : `belongs to ${found}, not to ${owner}`;
-  throw new PolderError('ForeignStore', `${path} ${whose}. ${FOREIGN_STORE_ADVICE}`);
+  const problem = found === null ? 'is not one of Polder’s stores' : `belongs to ${found}, not to ${owner}`;
+  throw new PolderError('ForeignStore', `${path} ${problem}. ${FOREIGN_STORE_ADVICE}`);
 }
 
 function isDamagedOwner(stored: Uint8Array, expected: Uint8Array): boolean {
@@ -70,11 +71,11 @@ export function encodeState({ record, sizes }: State): Uint8Array {
   return writer.finish();
 }
 
-/** Throws `MalformedBytes`. */
+/** Decodes the output of `encodeState`. Throws `MalformedBytes`. */
 export function decodeState(bytes: Uint8Array): State {
   const reader = new ByteReader(bytes);
   const sizes = new Map<string, TreeSize>();
-  for (let left = reader.varint(); left > 0; left--) {
+  for (let remaining = reader.varint(); remaining > 0; remaining--) {
     sizes.set(reader.string(), { keys: reader.varint(), longKeys: reader.varint() });
   }
   return { record: reader.rest(), sizes };
@@ -86,7 +87,7 @@ export function encodeCount(count: number): Uint8Array {
   return writer.finish();
 }
 
-/** Returns NaN if the bytes are not a count. */
+/** Decodes the key count of a link, or returns NaN if the bytes are not a valid count. */
 export function decodeCount(bytes: Uint8Array): number {
   try {
     const reader = new ByteReader(bytes);
@@ -97,7 +98,7 @@ export function decodeCount(bytes: Uint8Array): number {
   }
 }
 
-/** LMDB adds a zero byte to a table's name. */
+/** Returns a table's name as LMDB stores it, with a trailing zero byte. */
 export function encodeTableName(name: string): Uint8Array {
   return utf8(`${name}\0`);
 }

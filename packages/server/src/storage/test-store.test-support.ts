@@ -68,8 +68,8 @@ export class TestStore {
   digest(): string {
     const { machine } = this.store;
     const hash = createHash('sha256');
-    for (let n = 0; n < KEYS; n++) hash.update(machine.versions.get(keyOf(n))?.value ?? 'missing');
-    for (let n = 0; n < KEYS; n += 50) hash.update(`${machine.versions.current.count(keyOf(n), keyOf(n + 70))}`);
+    for (let n = 0; n < KEYS; n++) hash.update(machine.versions.get(makeKey(n))?.value ?? 'missing');
+    for (let n = 0; n < KEYS; n += 50) hash.update(`${machine.versions.current.count(makeKey(n), makeKey(n + 70))}`);
     const source = machine.openSnapshot();
     hash.update(source.rest());
     source.close();
@@ -88,8 +88,8 @@ export function createRandom(seed: number): (below: number) => number {
   return (below) => createHash('sha256').update(`${seed} ${count++}`).digest().readUInt32LE() % below;
 }
 
-/** Some keys are long, and share their first link. */
-function keyOf(n: number): Uint8Array {
+/** Returns the nth test key. Some keys are long keys that share their first link (see long-keys.ts). */
+function makeKey(n: number): Uint8Array {
   const group = `key/${String(Math.floor(n / 10)).padStart(3, '0')}`;
   return utf8(`${group}/${n % 100 < 3 ? 'x'.repeat(2_000 + 1_000 * (n % 100)) : ''}${n % 10}`);
 }
@@ -101,7 +101,7 @@ export async function fillStore(store: TestStore, seed: number, rounds: number):
   store.apply({ type: 'leaseGrant', id: 7n, ttlSeconds: 60 });
   for (let round = 0; round < rounds; round++) {
     for (let i = 0; i < 100; i++) {
-      const [key, kind] = [keyOf(random(KEYS)), random(30)];
+      const [key, kind] = [makeKey(random(KEYS)), random(30)];
       const value = new Uint8Array(kind === 0 ? 2_048 + random(9_000) : random(120)).fill(i);
       store.apply(
         kind > 25 ? { type: 'deleteRange', key } : { type: 'put', key, value, lease: kind % 5 === 1 ? 7n : 0n },

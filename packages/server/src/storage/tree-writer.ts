@@ -33,14 +33,14 @@ export class TreeWriter {
     this.#keys += more;
     if (links.length === 0 || more === 0) return;
     this.#longKeys += more;
-    for (const link of links) this.#count(link.level, link.piece, more);
+    for (const link of links) this.#adjustLinkCount(link.level, link.piece, more);
   }
 
   get size(): TreeSize {
     return { keys: this.#keys, longKeys: this.#longKeys };
   }
 
-  /** Call it after all changes. Throws `CorruptStore`. */
+  /** Updates the key counts of the affected links. Call it after all changes. Throws `CorruptStore`. */
   *writeLinks(): Generator<void> {
     const view = this.#view;
     for (const { level, piece, more } of this.#links.values()) {
@@ -59,7 +59,7 @@ export class TreeWriter {
     return this.#tables[level === TOP_LEVEL ? 0 : 1];
   }
 
-  #count(level: Uint8Array, piece: Uint8Array, more: number): void {
+  #adjustLinkCount(level: Uint8Array, piece: Uint8Array, more: number): void {
     const name = Buffer.from(withLevel(level, piece)).toString('latin1');
     const link = this.#links.get(name);
     if (link === undefined) this.#links.set(name, { level, piece, more });

@@ -1,4 +1,4 @@
-/** Members on real files whose disk hangs or whose store is damaged. */
+/** Tests members on real files whose disk hangs or whose store is damaged. */
 import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { PolderError, utf8 } from '@polder/core';
@@ -54,7 +54,8 @@ describe.each(['raft', 'paxos'] as const)('a damaged store under %s', (consensus
       { directory, transport: 'tcp' },
     );
     for (let i = 0; i < 30; i++) await cluster.leader.put(`key/${i}`, `${i}`);
-    // Wait for all followers: a snapshot in flight to a slow one would be mistaken for the one that a test expects.
+    // Wait for all followers. A snapshot in flight to a slow follower would be mistaken for the snapshot that a test
+    // expects.
     for (const member of cluster.members) await readValue(member, 'key/29');
     for (const member of cluster.members) {
       await waitFor('the end of transfers', async () =>
@@ -64,7 +65,7 @@ describe.each(['raft', 'paxos'] as const)('a damaged store under %s', (consensus
     return { ...cluster, starts, directory };
   }
 
-  it('is replaced at a running leader, whose watches and leases continue', async () => {
+  it('a running leader replaces its damaged store, and its watches and leases continue', async () => {
     const { leader, followers, starts, directory } = await start();
     const lease = await leader.grantLease({ ttlSeconds: 60 });
     const watch = leader.watch({ prefix: 'watched/' });
@@ -81,7 +82,7 @@ describe.each(['raft', 'paxos'] as const)('a damaged store under %s', (consensus
     expect(readdirSync(join(directory, leader.name))).toContain('damaged-store');
   });
 
-  it('is not propagated by a leader that finds the damage while it sends a snapshot', async () => {
+  it('a leader that finds damage while sending a snapshot does not propagate it', async () => {
     const { members, followers, starts } = await start();
     const damage = new PolderError('CorruptStore', 'A checksum has failed.');
     const read = (): never => {
@@ -100,7 +101,7 @@ describe.each(['raft', 'paxos'] as const)('a damaged store under %s', (consensus
     for (const member of members) expect(await readValue(member, 'key/29')).toBe('29');
   });
 
-  it('does not disable authentication, and tokens stay valid', async () => {
+  it('a repair does not disable authentication, and tokens stay valid', async () => {
     const {
       followers: [member],
       starts,
@@ -128,7 +129,7 @@ describe.each(['raft', 'paxos'] as const)('a damaged store under %s', (consensus
     });
   });
 
-  it('is replaced if its file is missing at startup, and nothing is served until then', async () => {
+  it('a store whose file is missing at startup is replaced, and nothing is served until then', async () => {
     const { leader, followers, starts, directory } = await start();
     const [lost, other] = followers;
     const store = join(directory, lost.name, 'store-0-0');
@@ -138,12 +139,12 @@ describe.each(['raft', 'paxos'] as const)('a damaged store under %s', (consensus
     for (const member of [lost, other, leader]) await member.close({ handOver: false });
     for (const file of readdirSync(join(store, '..'))) if (file.startsWith('store-')) rmSync(join(store, '..', file));
 
-    const again = await track(startMember(starts.get(lost.name)?.options, { sizes }));
-    expect(await get(again, '/health')).toMatchObject({ status: 503, body: expect.stringContaining('repairing') });
-    expect((await get(again, '/livez')).status).toBe(200);
-    await expect(again.get('key/1', { local: true })).rejects.toMatchObject({ code: 'NoLeader' });
+    const restarted = await track(startMember(starts.get(lost.name)?.options, { sizes }));
+    expect(await get(restarted, '/health')).toMatchObject({ status: 503, body: expect.stringContaining('repairing') });
+    expect((await get(restarted, '/livez')).status).toBe(200);
+    await expect(restarted.get('key/1', { local: true })).rejects.toMatchObject({ code: 'NoLeader' });
     await Promise.all([leader, other].map(({ name }) => track(startMember(starts.get(name)?.options, { sizes }))));
-    expect(await readValue(again, 'key/29')).toBe('29');
+    expect(await readValue(restarted, 'key/29')).toBe('29');
   });
 });
 

@@ -17,8 +17,8 @@ function compact(steps: number): KvRequest & { readonly type: 'compact' } {
 }
 
 /**
- * Returns the commands that a member proposes before the request itself. `here` is its local revision, and `newest` its
- * revision after a read barrier.
+ * Returns the commands that a member proposes before the request itself. `here` is the member's local revision, and
+ * `newest` is its revision after a read barrier.
  */
 async function stepsProposedBefore(
   request: KvRequest,
@@ -45,18 +45,18 @@ async function stepsProposedBefore(
 }
 
 describe('a compaction', () => {
-  it('is split into steps, so that no entry blocks a member for long (K17)', async () => {
+  it('a compaction is split into steps, so that no entry blocks a member for long (K17)', async () => {
     expect(await stepsProposedBefore(compact(3.5))).toEqual([compact(1), compact(2), compact(3)]);
     expect(await stepsProposedBefore(compact(3.5), { compacted: 2 * COMPACTION_STEP })).toEqual([compact(3)]);
     expect(await stepsProposedBefore(compact(1))).toEqual([]);
   });
 
-  it('removes nothing for a future revision, and a stale member runs a read barrier first (K5)', async () => {
+  it('compacting to a future revision removes nothing, and a stale member runs a read barrier first (K5)', async () => {
     expect(await stepsProposedBefore(compact(3), { here: 5, newest: 2 * COMPACTION_STEP })).toEqual([]);
     expect(await stepsProposedBefore(compact(3), { here: 5 })).toEqual([compact(1), compact(2)]);
   });
 
-  it('needs the caller’s permission at each step, and stops when it is missing', async () => {
+  it('each step needs the caller’s permission, and the compaction stops without it', async () => {
     const asClient = (request: KvRequest): KvRequest => ({ type: 'client', caller: ANN, request }) as KvRequest;
     expect(await stepsProposedBefore(compact(3), { isClient: true })).toEqual([
       asClient(compact(1)),

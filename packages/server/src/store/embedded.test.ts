@@ -1,4 +1,4 @@
-/** The store in one process, whose members are connected in memory. */
+/** Tests the embedded store, with members in one process that are connected in memory. */
 
 import { execFile } from 'node:child_process';
 import { on, once } from 'node:events';
@@ -30,7 +30,7 @@ function startOne(options: MemberOptions): Promise<Member> {
 }
 
 describe('a single member', () => {
-  it('needs no options to keep a store in memory', async () => {
+  it('a member without options keeps its store in memory', async () => {
     const member = await startOne({});
     expect(await member.put('greeting', 'hello')).toEqual({ revision: 2, previous: null });
     const found = await member.get('greeting');
@@ -38,14 +38,14 @@ describe('a single member', () => {
     expect(member.clientUrl).toBeNull();
   });
 
-  it('needs only a directory to keep its store on disk', async () => {
+  it('a member with only a data directory keeps its store on disk', async () => {
     const dataDirectory = temporaryDirectory();
     const first = await startMember({ dataDirectory, timing: FAST_TIMING });
     await first.put('key', 'value');
     await first.close();
-    const again = await startMember({ dataDirectory, timing: FAST_TIMING });
-    expect(text((await again.get('key'))?.value ?? new Uint8Array(0))).toBe('value');
-    await again.close();
+    const second = await startMember({ dataDirectory, timing: FAST_TIMING });
+    expect(text((await second.get('key'))?.value ?? new Uint8Array(0))).toBe('value');
+    await second.close();
   });
 
   it('supports etcd’s ranges, deletions, transactions, old revisions and compaction', async () => {
@@ -80,9 +80,9 @@ describe('a single member', () => {
     }
     for (const pair of [previous, found]) for (const bytes of [pair?.key, pair?.value]) bytes?.fill(0);
     await events.return();
-    const now = (await member.range({ prefix: '' })).kvs.map(({ key, value }) => `${text(key)}=${text(value)}`);
+    const current = (await member.range({ prefix: '' })).kvs.map(({ key, value }) => `${text(key)}=${text(value)}`);
     const before = await member.get('key', { revision: 2 });
-    expect([...now, text(before?.value ?? new Uint8Array(0))]).toEqual(['key=new', 'old']);
+    expect([...current, text(before?.value ?? new Uint8Array(0))]).toEqual(['key=new', 'old']);
   });
 
   it('deletes nothing if the upper bound is below all keys', async () => {
@@ -94,7 +94,7 @@ describe('a single member', () => {
     expect(await member.delete({ from: 'a' })).toMatchObject({ deleted: 2 });
   });
 
-  it('rejects a request that members could not read from the log, which would stop all of them', async () => {
+  it('rejects a request that could not be decoded from the log, which would stop all members', async () => {
     const member = await startOne({});
     const requests = [
       { success: [{ type: 'range', key: 'key', sortOrder: 'descending' }] },
@@ -119,13 +119,13 @@ describe('a single member', () => {
 });
 
 describe('members in one process', () => {
-  it('elect a leader, and a write through a follower can be read through another', async () => {
+  it('members elect a leader, and a write through one follower can be read through another', async () => {
     const { followers } = await startCluster();
     await followers[0].put('key', 'value');
     expect(text((await followers[1].get('key'))?.value ?? new Uint8Array(0))).toBe('value');
   });
 
-  it('reject writes on a follower if forwarding is off, and name the leader', async () => {
+  it('a follower rejects writes if forwarding is off, and names the leader', async () => {
     const { leader, followers } = await startCluster();
     const error = await followers[0].put('key', 'value', { forward: false }).catch((failure: unknown) => failure);
     expect(error).toBeInstanceOf(NotLeaderError);
@@ -133,7 +133,7 @@ describe('members in one process', () => {
     expect(await leader.put('key', 'value', { forward: false })).toMatchObject({ previous: null });
   });
 
-  it('report the leader, and its changes', () =>
+  it('members report the leader and leadership changes', () =>
     withElections(1, startCluster, async ({ leader, followers }) => {
       const [one] = followers;
       const emitted = once(leader.events, 'role');
@@ -146,7 +146,7 @@ describe('members in one process', () => {
       await expect(one.transferLeadership('nobody')).rejects.toMatchObject({ code: 'UnknownMember' });
     }));
 
-  it('report what they have applied, and that they have stopped', async () => {
+  it('members emit `applied` and `stopped` events', async () => {
     const { leader, followers } = await startCluster();
     const emitted = on(followers[0].events, 'applied');
     const { revision } = await leader.put('key', 'value');
@@ -157,7 +157,7 @@ describe('members in one process', () => {
     expect(await leader.stopped).toBeNull();
   });
 
-  it('report an abort or timeout in flight as unknown, and an earlier abort as not applied (R23)', async () => {
+  it('an abort or timeout in flight has an unknown outcome, and an earlier abort is not applied (R23)', async () => {
     const { network, leader, followers } = await startCluster();
     for (const { name } of followers) network.cut(name);
     const controller = new AbortController();
@@ -176,7 +176,7 @@ describe('members in one process', () => {
     await expect(leader.put('key', 'value')).rejects.toMatchObject({ code: 'Stopped', outcome: 'notApplied' });
   });
 
-  it('never claim that nothing was changed if they stop while they hand leadership over (R23)', async () => {
+  it('a leadership transfer has an unknown outcome if the member stops meanwhile (R23)', async () => {
     const { network, leader, followers } = await startCluster();
     const transfer = leader.transferLeadership(followers[0].name);
     const outcome = expect(transfer).rejects.toMatchObject({ outcome: 'unknown' });
@@ -185,14 +185,14 @@ describe('members in one process', () => {
     await outcome;
   });
 
-  it('report a timed-out read as not applied', async () => {
+  it('a timed-out read is reported as not applied', async () => {
     const { network, leader } = await startCluster();
     network.cut(leader.name);
     const read = leader.get('key', { timeoutMs: 5 });
     await expect(read).rejects.toMatchObject({ code: 'Timeout', outcome: 'notApplied', message: /Try again/ });
   });
 
-  it('hand leadership over when they close, unless asked not to', () =>
+  it('a closing leader hands over leadership, unless asked not to', () =>
     withElections(1, startCluster, async ({ leader, followers }) => {
       await leader.close();
       expect(leader.status().role).not.toBe('leader');
@@ -212,10 +212,10 @@ describe('a session', () => {
     const first = await session.txn({ success: [{ type: 'put', key: 'orders', value: '1' }] });
     expect(first).toMatchObject({ succeeded: true, responses: [{ type: 'put' }] });
     await leader.put('orders', '2');
-    const again = await (await followers[0].session(token)).txn({
+    const second = await (await followers[0].session(token)).txn({
       success: [{ type: 'put', key: 'orders', value: '1' }],
     });
-    expect(again).toEqual({ revision: first.revision, succeeded: true, responses: null });
+    expect(second).toEqual({ revision: first.revision, succeeded: true, responses: null });
     expect(text((await leader.get('orders'))?.value ?? new Uint8Array(0))).toBe('2');
   });
 
@@ -234,7 +234,7 @@ describe('a session', () => {
     expect((await two.get('count'))?.version).toBe(2);
   });
 
-  it('is rejected everywhere after it was closed', async () => {
+  it('a closed session is rejected by every member', async () => {
     const { leader, followers } = await startCluster();
     const session = await leader.session();
     await session.put('key', '1');
@@ -245,7 +245,7 @@ describe('a session', () => {
     expect((await leader.get('key'))?.version).toBe(1);
   });
 
-  it('can be closed again if that has failed', async () => {
+  it('a failed close can be retried', async () => {
     const member = await startOne({});
     const session = await member.session();
     await expect(session.close({ signal: AbortSignal.abort() })).rejects.toMatchObject({ code: 'Aborted' });
@@ -253,7 +253,7 @@ describe('a session', () => {
     expect((await member.range({ prefix: SESSION_PREFIX })).count).toBe(0);
   });
 
-  it('is not revived if its key is created again', async () => {
+  it('a session is not revived if its key is created again', async () => {
     const { leader } = await startCluster();
     const session = await leader.session();
     const key = `${SESSION_PREFIX}${session.token.id.split('@')[0]}`;
@@ -264,7 +264,7 @@ describe('a session', () => {
     expect(await leader.get('key')).toBeNull();
   });
 
-  it('rejects the slower one of two holders', async () => {
+  it('a holder with an outdated token is rejected', async () => {
     const { leader, followers } = await startCluster();
     const session = await leader.session();
     await session.put('key', '1');
@@ -292,8 +292,8 @@ describe('a session', () => {
     const session = await leader.session();
     network.cut(leader.name);
     await expect(session.put('key', '1', { timeoutMs: 10 })).rejects.toMatchObject({ outcome: 'unknown' });
-    const again = { retry: true, signal: AbortSignal.abort() };
-    await expect(session.put('key', '1', again)).rejects.toMatchObject({ code: 'Aborted', outcome: 'unknown' });
+    const second = { retry: true, signal: AbortSignal.abort() };
+    await expect(session.put('key', '1', second)).rejects.toMatchObject({ code: 'Aborted', outcome: 'unknown' });
     await leader.close();
     await expect(session.put('key', '1', { retry: true })).rejects.toMatchObject({ outcome: 'unknown' });
   });

@@ -10,7 +10,7 @@ import {
 import { OperationError } from '../base/errors.ts';
 
 /**
- * The store rejected a request, and nothing was changed. The `code` is the capitalized reason: `emptyKey` is
+ * The store rejected a request, and nothing was changed. `code` is the capitalized `reason`: `emptyKey` becomes
  * `EmptyKey`.
  */
 export class KvError extends OperationError {

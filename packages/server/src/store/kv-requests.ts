@@ -12,7 +12,7 @@ import type {
   TxnRequest,
 } from '@polder/core/kv';
 
-/** Strings are encoded as UTF-8. */
+/** A key or value. Strings are encoded as UTF-8. */
 export type Bytes = string | Uint8Array;
 
 /**
@@ -24,7 +24,7 @@ export type Span = { readonly prefix: Bytes } | { readonly from: Bytes; readonly
 /** A lease to attach keys to: one that `grantLease` returned, or any other by its id. */
 export type LeaseReference = Pick<Lease, 'id'>;
 
-/** etcd's types, with a string allowed for bytes and a lease allowed for its id. */
+/** A relaxed version of an etcd type, which accepts strings for bytes, and lease objects for lease ids. */
 export type Loose<T> = T extends Uint8Array
   ? Bytes
   : T extends LeaseId
@@ -36,7 +36,7 @@ export type Loose<T> = T extends Uint8Array
         : T;
 
 export interface TxnInput {
-  /** `success` is executed if all comparisons hold, or if there are none; otherwise `failure`. */
+  /** The conditions. `success` is executed if all of them hold or there are none, and `failure` otherwise. */
   readonly compare?: readonly Loose<Compare>[];
   readonly success?: readonly Loose<RequestOp>[];
   readonly failure?: readonly Loose<RequestOp>[];
@@ -52,13 +52,13 @@ export interface RangeInput {
   readonly countOnly?: boolean;
 }
 
-const TO_THE_END = new Uint8Array([0]);
+const ZERO_BYTE = new Uint8Array([0]);
 /** An empty range. */
 const EMPTY_RANGE = { key: new Uint8Array([1]), rangeEnd: new Uint8Array([1]) };
 
 /**
- * Returns a view, not a copy: the caller must encode or copy it before the owner can change the bytes. It is never a
- * Buffer, because a Buffer's `slice` shares memory.
+ * Converts a key or value to bytes. It returns a view, not a copy, so the caller must encode or copy it before the
+ * owner can change the bytes. The result is never a Buffer, because a Buffer's `slice` shares memory.
  */
 export function toBytes(value: Bytes): Uint8Array {
   return typeof value === 'string' ? utf8(value) : new Uint8Array(value.buffer, value.byteOffset, value.byteLength);
@@ -73,24 +73,25 @@ export function toKeyRange(span: Span): { readonly key: Uint8Array; readonly ran
   if ('prefix' in span) {
     const prefix = toBytes(span.prefix);
     // Keys are never empty, so an empty prefix means all keys.
-    return { key: prefix.length === 0 ? TO_THE_END : prefix, rangeEnd: prefixEnd(prefix) };
+    return { key: prefix.length === 0 ? ZERO_BYTE : prefix, rangeEnd: prefixEnd(prefix) };
   }
   const from = toBytes(span.from);
-  const key = from.length === 0 ? TO_THE_END : from;
-  if (span.to === undefined) return { key, rangeEnd: TO_THE_END };
+  const key = from.length === 0 ? ZERO_BYTE : from;
+  if (span.to === undefined) return { key, rangeEnd: ZERO_BYTE };
   const to = toBytes(span.to);
-  // No key sorts below an empty end or a single zero byte. etcd would read these as "one key" and "no end".
+  // The range is empty if its end is empty or a single zero byte, but etcd would read those as "a single key" and "no
+  // upper bound".
   return to.length === 0 || (to.length === 1 && to[0] === 0) ? EMPTY_RANGE : { key, rangeEnd: to };
 }
 
 export function rangeRequest(
-  where: { readonly key: Uint8Array; readonly rangeEnd?: Uint8Array },
+  keyRange: { readonly key: Uint8Array; readonly rangeEnd?: Uint8Array },
   input: RangeInput,
 ): RangeRequest {
   const { limit, revision, order, sortBy, keysOnly, countOnly } = input;
   return {
     type: 'range',
-    ...where,
+    ...keyRange,
     ...(limit === undefined ? {} : { limit }),
     ...(revision === undefined ? {} : { revision }),
     ...(order === undefined ? {} : { sortOrder: order }),
@@ -113,8 +114,8 @@ export function txnRequest({ compare = [], success = [], failure = [] }: TxnInpu
 const BYTE_FIELDS: ReadonlySet<string> = new Set(['key', 'rangeEnd', 'value']);
 
 function normalize<T extends Compare | KvRequest>(loose: Loose<T>): T {
-  const given = Object.entries(loose as object).filter(([, value]) => value !== undefined);
-  const fields = given.map(([name, value]: [string, unknown]) => {
+  const definedFields = Object.entries(loose as object).filter(([, value]) => value !== undefined);
+  const fields = definedFields.map(([name, value]: [string, unknown]) => {
     if (Array.isArray(value)) return [name, value.map((each: Loose<T>) => normalize(each))];
     if (name === 'lease') return [name, toLeaseId(value as LeaseId | LeaseReference)];
     return [name, BYTE_FIELDS.has(name) ? toBytes(value as Bytes) : value];
@@ -131,5 +132,5 @@ function prefixEnd(prefix: Uint8Array): Uint8Array {
     end[at] = byte + 1;
     return end;
   }
-  return TO_THE_END;
+  return ZERO_BYTE;
 }

@@ -23,7 +23,7 @@ export class LeaderlessNotifier {
     return setTimeout(wake, this.#afterMs / 3).unref();
   }
 
-  /** Checks for a leader, and calls the listener if that has changed. Throws the listener's errors. */
+  /** Checks whether there is a leader, and calls the listener if that has changed. Rethrows the listener's errors. */
   check(): void {
     const nowMs = performance.now();
     this.#leaderlessSinceMs = this.#hasLeader() ? null : (this.#leaderlessSinceMs ?? nowMs);

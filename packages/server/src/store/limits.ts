@@ -15,7 +15,7 @@ export interface LimitOptions {
 export class ClientLimits {
   readonly #rules: () => KvMachine['rules'];
   readonly #limits: RequestLimits;
-  /** Limits while the cluster may have members of the first release, which execute nothing larger. */
+  /** The limits while the cluster may have members of the first release, which cannot execute larger requests. */
   readonly #legacyLimits: RequestLimits;
 
   constructor(options: LimitOptions, rules: () => KvMachine['rules']) {

@@ -1,4 +1,4 @@
-/** Requests of an embedded member that are too large for one step. */
+/** Tests reads of an embedded member that are too large to run in one step. */
 import { text, utf8 } from '@polder/core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type Member, startMember } from '../embed/member/member.ts';

@@ -26,12 +26,12 @@ export async function runInSteps<Value>(
   }
 }
 
-let last: Promise<unknown> = Promise.resolve();
+let lastExclusiveRead: Promise<unknown> = Promise.resolve();
 
 /** Runs memory-intensive reads one at a time. */
 export function runExclusively<Value>(read: () => Promise<Value>): Promise<Value> {
-  const value = last.then(read);
-  last = value.catch(() => undefined);
+  const value = lastExclusiveRead.then(read);
+  lastExclusiveRead = value.catch(() => undefined);
   return value;
 }
 

@@ -14,7 +14,7 @@ const store = new MemberStore(host as unknown as KvHost, { watches: { isStopped:
 const methodsRequiring = (need: string): (keyof Store)[] =>
   (Object.keys(PERMISSIONS) as (keyof Store)[]).filter((part) => PERMISSIONS[part] === need);
 
-test('each part of the store that needs root rejects other clients, and serves root and this process', async () => {
+test('each root-only method rejects other clients, and serves root and this process', async () => {
   const refusal = (_: unknown, request: OwnRequest): KvErrorCode | null =>
     request === FOR_ROOT ? 'permissionDenied' : null;
   const [ann, root] = [store.for(NOBODY, { refusal }), store.for(NOBODY, { refusal: () => null })];

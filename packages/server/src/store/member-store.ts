@@ -43,9 +43,9 @@ export type KvMachine = KvStateMachine | DurableKvStateMachine;
 export type KvHost = Host<KvResult, KvRequest, KvResult, KvMachine>;
 
 /**
- * The permission that each part of a `Store` requires. `request`: permission for that specific request. `root`: the
- * role root. `nothing`: none here; the API layer checks watches by key and alarms by action. A new method does not
- * compile without an entry.
+ * The permission that each method or property of a `Store` requires. `request`: permission for that specific request.
+ * `root`: the root role. `nothing`: no check here; the API layer checks watches by key and alarms by action. A new
+ * method does not compile without an entry.
  */
 export const PERMISSIONS = {
   propose: 'request',
@@ -98,29 +98,30 @@ export class MemberStore implements Store {
     this.#client = client;
   }
 
-  /** Returns the store as this client may use it. */
+  /** Returns a view of the store that enforces this client's permissions. */
   for(caller: Caller, rights: Authorizer): MemberStore {
     return new MemberStore(this.#host, this.#parts, { caller, rights });
   }
 
   async propose(request: KvRequest, options: ProposeOptions = {}): Promise<StoreResponse> {
     checkRequest(request, this.limits);
-    // Nothing else is awaited before the request is encoded, because a caller in this process may then reuse its bytes.
+    // For in-process callers, nothing may be awaited before the request is encoded, because they could then reuse its
+    // bytes.
     if (this.#client !== null) await this.#authorize(request, options);
     const outgoing = this.#withCaller(request);
     checkNotCorrupt(this.alarms.corruption, outgoing);
     if (!this.#parts.space.admits(outgoing)) throw noSpaceError();
-    const own = unwrapRequest(outgoing);
-    if (own.type === 'compact') await this.#compactInSteps(outgoing, options);
+    const innerRequest = unwrapRequest(outgoing);
+    if (innerRequest.type === 'compact') await this.#compactInSteps(outgoing, options);
     const { term, index, value } = await this.#host.propose(encodeKvRequest(outgoing), options);
-    if (own.type === 'compact' && own.physical === true && value.type !== 'error') await this.#untilCompacted(options);
+    if (innerRequest.type === 'compact' && innerRequest.physical === true && value.type !== 'error') await this.#waitForCompaction(options);
     return { term, index, result: value };
   }
 
   /**
    * Waits until an applied compaction has removed its versions. It polls with reads, which fail on shutdown or timeout.
    */
-  async #untilCompacted(options: CallOptions): Promise<void> {
+  async #waitForCompaction(options: CallOptions): Promise<void> {
     try {
       while (this.#host.machine.versions.isCompacting) await this.confirm(options);
     } catch (cause) {
@@ -137,18 +138,18 @@ export class MemberStore implements Store {
    * a `KvError`.
    */
   async #authorize(request: KvRequest, options: CallOptions): Promise<void> {
-    const own = unwrapRequest(request);
-    if (own.type !== 'auth' && this.refusal(own) === null) return;
+    const innerRequest = unwrapRequest(request);
+    if (innerRequest.type !== 'auth' && this.refusal(innerRequest) === null) return;
     // The permission may be newer than this member's state.
     await this.confirm(options);
-    const refusal = this.refusal(own);
+    const refusal = this.refusal(innerRequest);
     if (refusal !== null) throw new KvError(refusal);
-    if (own.type === 'auth') this.#checkCommand(own.command);
+    if (innerRequest.type === 'auth') this.#checkCommand(innerRequest.command);
   }
 
-  /** Rejects changes of users and roles that the state machine would accept, but that are certainly mistakes. */
+  /** Rejects changes to users and roles that the state machine would accept, but that are certainly mistakes. */
   #checkCommand(command: AuthCommand): void {
-    // An empty key would mean all keys. The client has forgotten to set it.
+    // An empty key would mean all keys, and most likely the client forgot to set it.
     if (command.do === 'grantPermission' && command.permission.key.length === 0)
       throw new KvError('invalidAuthManagement');
     if (command.do !== 'enable' || this.#host.options.certificates.clients?.nameUsers === true) return;
@@ -186,7 +187,9 @@ export class MemberStore implements Store {
     return started instanceof Promise ? started.then(readToEnd) : readToEnd(started);
   }
 
-  /** Serves short serializable reads synchronously, because they need only this member's own state. */
+  /**
+   * Starts a read. Short serializable reads are served synchronously, because they need only this member's own state.
+   */
   begin(request: KvRequest, options: StoreReadOptions = {}): StoreReading | Promise<StoreReading> {
     checkRequest(request, this.limits);
     const outgoing = this.#withCaller(request);
@@ -292,7 +295,7 @@ export class MemberStore implements Store {
     return this.#host.clusterMembers.storeMembers;
   }
 
-  /** Throws a `KvError` if the client may not use this part of the store. */
+  /** Throws a `KvError` if the client may not use this method of the store. */
   #requirePermission(part: keyof Store): void {
     const refusal = PERMISSIONS[part] === 'root' ? this.refusal(FOR_ROOT) : null;
     if (refusal !== null) throw new KvError(refusal);

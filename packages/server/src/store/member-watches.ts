@@ -10,7 +10,7 @@ import { UniqueQueue } from './unique-queue.ts';
 
 /** Each watch takes about 4 KB of memory. */
 export const MAX_WATCHES = 100_000;
-/** The warning is logged again only after this fraction of the watches has become free. */
+/** The warning is logged again only after usage has dropped this fraction below the maximum. */
 const REARM_FREE_FRACTION = 0.1;
 /** Time budget for reads per event loop iteration. */
 const READ_BUDGET_MS = 1;
@@ -21,7 +21,7 @@ export interface WatchLimitOptions {
   readonly onFull?: (message: string) => void;
 }
 
-/** While a machine has `damage`, it may be empty or hold half of an entry. */
+/** While `damage` is set, the machine's state may be empty or include a partially applied entry. */
 type Machine = Watchable & { readonly damage?: PolderError | null };
 
 export class MemberWatches implements StoreWatches {
@@ -51,7 +51,7 @@ export class MemberWatches implements StoreWatches {
     return this.#isStopped;
   }
 
-  /** Readers stay queued during a repair, and continue on the new store. */
+  /** Whether reads are paused for a repair. Readers stay queued, and continue on the new store. */
   get #isPaused(): boolean {
     return !this.#isStopped && (this.#machine.damage ?? null) !== null;
   }
@@ -97,13 +97,13 @@ export class MemberWatches implements StoreWatches {
   };
 
   readonly #runReads = (): void => {
-    const untilMs = performance.now() + READ_BUDGET_MS;
+    const deadlineMs = performance.now() + READ_BUDGET_MS;
     const { current, behind } = this.#reads;
     // Each queue gets at least one read, so that frequent changes do not starve the watches that are catching up.
     for (const reads of [current, behind]) {
       while (reads.size > 0 && !this.#isPaused) {
         reads.take()?.();
-        if (performance.now() >= untilMs) break;
+        if (performance.now() >= deadlineMs) break;
       }
     }
     this.#isReading = false;

@@ -1,4 +1,4 @@
-/** Members that run Paxos in one process. */
+/** Tests members that run Paxos in one process. */
 
 import { temporaryDirectory } from '@polder/test-support/directories';
 import {
@@ -36,8 +36,8 @@ it('a data directory remembers which protocol wrote it, and rejects the other (R
   await first.put('key', 'value');
   await first.close();
   await expect(startMember({ dataDirectory })).rejects.toMatchObject({ code: 'WrongConsensus' });
-  const again = await startTrackedMember({ ...PAXOS, dataDirectory });
-  expect(text((await again.get('key'))?.value ?? new Uint8Array(0))).toBe('value');
+  const restarted = await startTrackedMember({ ...PAXOS, dataDirectory });
+  expect(text((await restarted.get('key'))?.value ?? new Uint8Array(0))).toBe('value');
 });
 
 it.each([{ leaseReads: false }, { leaseReads: true }])(
@@ -58,7 +58,7 @@ it.each([{ leaseReads: false }, { leaseReads: true }])(
     ),
 );
 
-it('grows from one member to two, and replaces the first (PI18 PI20)', async () => {
+it('a cluster grows from one member to two, and then replaces the first (PI18 PI20)', async () => {
   const network = new LocalNetwork();
   const start = (name: string, id: number) =>
     startTrackedMember({ ...PAXOS, name, members: [{ name, id }], join: id > 1, network });

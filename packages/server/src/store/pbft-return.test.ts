@@ -7,7 +7,7 @@ import { NAMES, optionsOf } from '../testing/pbft.test-support.ts';
 
 const readValue = async (member: Member, key: string) => text((await member.get(key))?.value ?? new Uint8Array(0));
 
-it('restarts with its data, and a member that was down gets a state transfer', async () => {
+it('a cluster restarts with its data, and a member that was down gets a state transfer', async () => {
   const directory = temporaryDirectory();
   let running: Member[] = [];
   try {
@@ -22,9 +22,9 @@ it('restarts with its data, and a member that was down gets a state transfer', a
     for (let i = 0; i < 300; i++) await a.put(`key ${i}`, 'value');
     await Promise.all([a, b, c].map((member) => member.close()));
     running = await Promise.all(NAMES.map(start));
-    const again = running[3] as Member;
-    expect(await readValue(again, 'first')).toBe('value');
-    expect(await readValue(again, 'key 299')).toBe('value');
+    const restarted = running[3] as Member;
+    expect(await readValue(restarted, 'first')).toBe('value');
+    expect(await readValue(restarted, 'key 299')).toBe('value');
   } finally {
     await Promise.all(running.map((member) => member.close()));
   }

@@ -1,4 +1,4 @@
-/** Members that run PBFT in one process. */
+/** Tests members that run PBFT in one process. */
 import { generateKeyPairSync } from 'node:crypto';
 import { afterEach, expect, it } from 'vitest';
 import { LocalNetwork, type Member, startMember, text } from '../index.ts';
@@ -31,10 +31,10 @@ it('a key can be replaced while the cluster runs', async () => {
   const next = generateKeyPairSync('ed25519');
   const both = [publicKeys['d'] as string, next.publicKey.export({ format: 'pem', type: 'spki' }) as string];
   const signing = { ...optionsOf('a').signing, publicKeys: { ...publicKeys, d: both } };
-  const withBoth = (name: string) => ({ ...optionsOf(name), signing: { ...signing, ...privateKeyOf(name) }, network });
-  running = await Promise.all(NAMES.slice(0, 3).map((name) => startMember(withBoth(name))));
+  const optionsWithBothKeys = (name: string) => ({ ...optionsOf(name), signing: { ...signing, ...privateKeyOf(name) }, network });
+  running = await Promise.all(NAMES.slice(0, 3).map((name) => startMember(optionsWithBothKeys(name))));
   const privateKey = next.privateKey.export({ format: 'pem', type: 'pkcs8' }) as string;
-  const d = await startMember({ ...withBoth('d'), signing: { ...signing, privateKey } });
+  const d = await startMember({ ...optionsWithBothKeys('d'), signing: { ...signing, privateKey } });
   running.push(d);
   await d.put('key', 'value');
   expect(await readValue(running[0] as Member, 'key')).toBe('value');

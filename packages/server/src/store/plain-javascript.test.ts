@@ -1,4 +1,4 @@
-/** Tests type errors by JavaScript callers, which must never stop the member. */
+/** Tests wrongly typed arguments from JavaScript callers, which must never stop the member. */
 import { text } from '@polder/core';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { type Member, startMember } from '../embed/member/member.ts';

@@ -42,7 +42,7 @@ function poison(key: string): void {
  * Expects only two members to stop: the third may never learn that the entry is committed, and remains without a
  * majority.
  */
-async function expectMostStopped(stopped: unknown[] = []): Promise<void> {
+async function expectMajorityStopped(stopped: unknown[] = []): Promise<void> {
   await new Promise<void>((resolve) => {
     if (stopped.length >= 2) resolve();
     for (const member of running) {
@@ -67,10 +67,10 @@ it('a poison entry loses no data: one member can export it, and a fixed version 
   await first?.put('a', 'b');
   poison('poison');
   await expect(first?.put('poison', '', { timeoutMs: 3_000 })).rejects.toMatchObject({ outcome: 'unknown' });
-  await expectMostStopped();
+  await expectMajorityStopped();
   // A member may reach the poisoned entry before its start completes.
-  const again = await Promise.allSettled(members.map((each) => start(members, each)));
-  await expectMostStopped(again.flatMap((each) => (each.status === 'rejected' ? [each.reason] : [])));
+  const restarts = await Promise.allSettled(members.map((each) => start(members, each)));
+  await expectMajorityStopped(restarts.flatMap((each) => (each.status === 'rejected' ? [each.reason] : [])));
 
   const alone = await start(members, members[0] as MemberAddresses);
   expect(await fetch(`${alone.clientUrl}/polder/snapshot`)).toMatchObject({ status: 200 });

@@ -18,7 +18,7 @@ async function startOne(): Promise<Member> {
 }
 
 describe('an argument', () => {
-  it('with an unknown name is rejected by that name, and nothing is changed', async () => {
+  it('an invalid or unknown argument is rejected by name, and nothing is changed', async () => {
     const member = await startOne();
     const { registers } = member;
     const session = await member.session();
@@ -59,7 +59,7 @@ describe('an argument', () => {
     expect(() => member.watch('k', { from: 5 } as never)).toThrow(/options has no field "from"/);
   });
 
-  it('may be a lease or its id, in a put and in a transaction', async () => {
+  it('a put and a transaction accept either a lease or its id', async () => {
     const member = await startOne();
     const lease = await member.grantLease({ ttlSeconds: 10 });
     await member.put('a', '', { lease: lease.id });
@@ -77,7 +77,7 @@ describe('an argument', () => {
 });
 
 describe('bytes', () => {
-  it('in a Buffer work like strings, and their caller may reuse them after the call', async () => {
+  it('Buffers work like strings, and the caller may reuse them after the call', async () => {
     const member = await startOne();
     for (const key of ['jobs/1', 'jobs/2']) await member.put(key, '');
     const prefix = Buffer.from('jobs/');
@@ -101,7 +101,7 @@ describe('bytes', () => {
 });
 
 describe('a watch', () => {
-  it('continues when the user removes all listeners', async () => {
+  it('a watch continues when the user removes all event listeners', async () => {
     const member = await startOne();
     const watch = member.watch('key');
     const next = watch.next();
@@ -113,21 +113,21 @@ describe('a watch', () => {
 });
 
 describe('a lease', () => {
-  it('is lost at the first check after its process was paused for too long', async () => {
+  it('a lease is lost at the first check after its process was paused for too long', async () => {
     const member = await startOne();
-    const [seen, passedOn] = [await member.grantLease({ ttlSeconds: 60 }), await member.grantLease({ ttlSeconds: 60 })];
-    const { lost } = passedOn;
-    expect([seen.lost.aborted, lost.aborted]).toEqual([false, false]);
+    const [lease, otherLease] = [await member.grantLease({ ttlSeconds: 60 }), await member.grantLease({ ttlSeconds: 60 })];
+    const { lost } = otherLease;
+    expect([lease.lost.aborted, lost.aborted]).toEqual([false, false]);
     const aborted = once(lost, 'abort');
     vi.spyOn(Date, 'now').mockReturnValue(Date.now() + 55_000);
-    expect(seen.lost.aborted).toBe(true);
+    expect(lease.lost.aborted).toBe(true);
     expect(() => lost.throwIfAborted()).toThrow(expect.objectContaining({ code: 'LeaseLost' }));
     await aborted;
   });
 });
 
 describe('the previous holder of a session', () => {
-  it('is rejected, and never gets the result of another holder’s command', async () => {
+  it('a previous holder is rejected, and never gets the result of another holder’s command', async () => {
     const member = await startOne();
     const first = await member.session();
     await first.put('key', '1');

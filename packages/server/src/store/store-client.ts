@@ -93,16 +93,16 @@ export interface WatchInput {
 }
 
 export interface PutResult {
-  /** Revision of the store that this put created. */
+  /** The store revision that this put created. */
   readonly revision: number;
-  /** The previous pair, or null if the key was new or `previous` was not set. */
+  /** The previous key-value pair, or null if the key was new or the `previous` option was not set. */
   readonly previous: KeyValue | null;
 }
 
 export interface DeleteResult {
   readonly revision: number;
   readonly deleted: number;
-  /** Empty if `previous` was not set. */
+  /** The deleted key-value pairs. Empty unless the `previous` option was set. */
   readonly previous: readonly KeyValue[];
 }
 
@@ -165,7 +165,7 @@ export class StoreClient extends HostedMember {
     return { revision: header.revision, succeeded, responses };
   }
 
-  /** Removes the history before this revision, which can no longer be read. */
+  /** Removes the history before this revision. Older revisions can then no longer be read. */
   async compact(revision: number, options: ProposeOptions = {}): Promise<void> {
     checkArgument(COUNT, revision, 'revision');
     unwrapResponse(await this.propose({ type: 'compact', revision }, options), 'compact');
@@ -185,8 +185,8 @@ export class StoreClient extends HostedMember {
   }
 
   /**
-   * Renews a lease that `propose` has granted. Resolves with its TTL in seconds, or 0 if there is no such lease. Leases of
-   * `grantLease` are renewed automatically.
+   * Renews a lease that was granted through `propose`. Resolves with its TTL in seconds, or 0 if there is no such
+   * lease. Leases from `grantLease` are renewed automatically.
    */
   async keepAlive(lease: LeaseId | LeaseReference, options: CallOptions = {}): Promise<number> {
     checkArgument(OBJECT, options, 'options', 'member.keepAlive(lease, { timeoutMs: 1000 })');
@@ -195,9 +195,9 @@ export class StoreClient extends HostedMember {
   }
 
   /**
-   * Yields every change of one or more keys, in the order in which this member applies them: `for await (const event of
-   * …)`. The watch begins now and ends with the loop. Throws `Compacted`, which says where to continue, `Aborted` and
-   * `Stopped`.
+   * Yields every change to one or more keys, in the order in which this member applies them: `for await (const event of
+   * …)`. The watch starts immediately, and ends when the loop exits. Throws `Compacted` (with the revision from which
+   * to resume), `Aborted` and `Stopped`.
    */
   watch(keyOrSpan: Bytes | Span, options: WatchInput = {}): WatchedEvents {
     checkArgument(KEY_OR_SPAN, keyOrSpan, 'which');
@@ -212,7 +212,7 @@ export class StoreClient extends HostedMember {
     return new WatchedEvents(this.#store.watches, watchOptions, signal, notifier, this.#catchUp);
   }
 
-  /** Executes a request in etcd's form. */
+  /** Executes a raw etcd-style request. */
   async propose(request: KvRequest, options: ProposeOptions): Promise<KvResult> {
     checkArgument(WRITE_OPTIONS, options, 'options');
     return this.#propose(request, options);
@@ -233,16 +233,16 @@ export class StoreClient extends HostedMember {
    */
   async #proposeOnceCaughtUp(request: KvRequest, options: ProposeOptions): Promise<StoreResponse> {
     if (!this.#catchUp.isBehind) return this.#store.propose(request, options);
-    const untilMs = performance.now() + (options.timeoutMs ?? Number.POSITIVE_INFINITY);
+    const deadlineMs = performance.now() + (options.timeoutMs ?? Number.POSITIVE_INFINITY);
     // The caller may reuse its bytes meanwhile.
     const copy = decodeKvRequest(encodeKvRequest(request));
     await this.#store.confirm(options);
-    const remaining = options.timeoutMs === undefined ? {} : { timeoutMs: untilMs - performance.now() };
+    const remaining = options.timeoutMs === undefined ? {} : { timeoutMs: deadlineMs - performance.now() };
     return this.#store.propose(copy, { ...options, ...remaining });
   }
 
   async #read(request: RequestOp, { local = false, ...callOptions }: ReadOptions): Promise<KvResult> {
-    // The round trip copies the request, because the caller may reuse its bytes. It also rejects wrong types, which
+    // Encoding and decoding copies the request, whose bytes the caller may reuse. It also rejects wrong types, which
     // would stop the member.
     const copy = decodeKvRequest(encodeKvRequest(request));
     if (local && !this.#catchUp.isDone) await this.#catchUp.wait(callOptions);

@@ -46,7 +46,7 @@ export const SESSION_PREFIX = 'polder/sessions/';
 
 /** The outcome of an operation. If it was deduplicated, its responses are lost. */
 export interface OnceResult {
-  /** Revision of the store that the operation created. */
+  /** The store revision that the operation created. */
   readonly revision: number;
   /** For a transaction: whether `success` was executed. Always true for a put or a delete. */
   readonly succeeded: boolean;
@@ -56,20 +56,20 @@ export interface OnceResult {
 
 const TOKEN = tokenValidator(/@\d+$/);
 
-/** Opens a new session, or continues the one of `token`. */
+/** Opens a new session, or resumes the session that `token` identifies. */
 export async function openStoreSession(
   store: StoreClient,
   token: SessionToken | undefined,
   options: CallOptions,
 ): Promise<StoreSession> {
   checkArgument(fields<CallOptions>(WAIT_OPTIONS), options, 'options');
-  if (token === undefined || token === null) return new StoreSession(store, await newSession(store, options), true);
+  if (token === undefined || token === null) return new StoreSession(store, await createSession(store, options), true);
   checkArgument(TOKEN, token, 'token');
   return new StoreSession(store, token, false);
 }
 
 /** Creates the session's key. A retry finds the key and keeps it. */
-async function newSession(store: StoreClient, options: CallOptions): Promise<SessionToken> {
+async function createSession(store: StoreClient, options: CallOptions): Promise<SessionToken> {
   const name = randomUUID();
   const key = sessionKey(name);
   const absent: Compare = { key, target: 'version', result: 'equal', version: 0 };
@@ -79,8 +79,8 @@ async function newSession(store: StoreClient, options: CallOptions): Promise<Ses
     success: [putRecord(key, { sequence: 0, succeeded: true, checksum: 0, holder: 0 })],
     failure: [{ type: 'range', key }],
   };
-  return retryUntilSettled(async (each) => {
-    const { header, responses } = unwrapResponse(await store.propose(open, each), 'txn');
+  return retryUntilSettled(async (attemptOptions) => {
+    const { header, responses } = unwrapResponse(await store.propose(open, attemptOptions), 'txn');
     const [firstResponse] = responses;
     const createRevision = firstResponse?.type === 'range' ? firstResponse.kvs[0]?.createRevision : header.revision;
     assert(createRevision !== undefined, 'a session that nobody knows yet is not closed');
@@ -135,7 +135,7 @@ export class StoreSession implements AsyncDisposable {
     return this.#sequence.end((next) => {
       const success: RequestOp[] = [{ type: 'deleteRange', key: this.#key }];
       const close: TxnRequest = { type: 'txn', compare: this.#preconditions(next), success, failure: [] };
-      return retryUntilSettled((each) => this.#store.propose(close, each), options);
+      return retryUntilSettled((attemptOptions) => this.#store.propose(close, attemptOptions), options);
     });
   }
 
@@ -158,7 +158,7 @@ export class StoreSession implements AsyncDisposable {
     // Copy the request now, because its caller may change the bytes while it waits for earlier operations.
     const copy = deepClone(request);
     return this.#sequence.run(
-      (sequence, each, accepted) => this.#attempt({ sequence, claim: accepted }, copy, each),
+      (sequence, attemptOptions, accepted) => this.#attempt({ sequence, claim: accepted }, copy, attemptOptions),
       options,
     );
   }
@@ -169,12 +169,12 @@ export class StoreSession implements AsyncDisposable {
     options: CallOptions,
   ): Promise<OnceResult> {
     const { compare, success, failure } = request;
-    const done = { sequence, checksum: crc32c(encodeKvRequest(request)), holder: this.#holder };
+    const record = { sequence, checksum: crc32c(encodeKvRequest(request)), holder: this.#holder };
     const operation: TxnRequest = {
       type: 'txn',
       compare,
-      success: [...success, putRecord(this.#key, { ...done, succeeded: true })],
-      failure: [...failure, putRecord(this.#key, { ...done, succeeded: false })],
+      success: [...success, putRecord(this.#key, { ...record, succeeded: true })],
+      failure: [...failure, putRecord(this.#key, { ...record, succeeded: false })],
     };
     const readRecord: RangeRequest = { type: 'range', key: this.#key };
     const guarded: TxnRequest = {
@@ -189,8 +189,8 @@ export class StoreSession implements AsyncDisposable {
       const { revision } = response.header;
       return { revision, succeeded: inner.succeeded, responses: inner.responses.slice(0, -1) };
     }
-    const { holder, ...result } = earlierOutcome(
-      done,
+    const { holder, ...result } = readEarlierOutcome(
+      record,
       this.#createRevision,
       inner?.type === 'range' ? inner.kvs[0] : undefined,
     );
@@ -230,8 +230,11 @@ function sessionKey(name: string): Uint8Array {
   return toBytes(`${SESSION_PREFIX}${name}`);
 }
 
-/** Returns the outcome that an earlier attempt left, and its holder. The holder is 0 if an earlier version wrote it. */
-function earlierOutcome(
+/**
+ * Returns the outcome that an earlier attempt recorded, and the holder that made it. The holder is 0 if an older
+ * release wrote the record.
+ */
+function readEarlierOutcome(
   { sequence, checksum }: Pick<SessionRecord, 'sequence' | 'checksum'>,
   createRevision: number,
   found: KeyValue | undefined,

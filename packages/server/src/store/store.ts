@@ -32,7 +32,7 @@ export interface StoreReading extends Omit<StoreResponse, 'result'> {
   readonly result: KvResult | LongRange;
 }
 
-/** The responding member, as a response header names it. */
+/** Identifies the responding member in a response header. */
 export interface StoreOrigin {
   readonly clusterId: bigint;
   /** This member's id, as in `StoreMember.number`. */
@@ -44,7 +44,7 @@ export interface StoreStatus {
   readonly clusterId: bigint;
   /** This member's id, as in `StoreMember.number`. */
   readonly member: number;
-  /** The name from this member's options. The configuration may not have the member yet. */
+  /** The name from this member's options. The cluster configuration may not include the member yet. */
   readonly name: string;
   readonly role: 'follower' | 'precandidate' | 'candidate' | 'leader';
   readonly term: number;
@@ -76,7 +76,7 @@ export interface StoreStatus {
   readonly whyNoSpace: string | null;
   /** The state-machine version that the cluster has agreed on, as far as this member knows. */
   readonly rulesVersion: number;
-  /** Maximum for `sizeBytes`. */
+  /** The quota, which `sizeBytes` must not exceed. */
   readonly quotaBytes: number;
   /** Number of leader changes that this process has seen. */
   readonly leaderChanges: number;
@@ -110,15 +110,15 @@ export interface StoreWatches {
   scheduleRead(read: () => void, isBehind?: boolean): void;
 }
 
-/** The members with etcd's alarm NOSPACE, by their etcd ids. */
+/** The members for which etcd's NOSPACE alarm is raised, by their etcd ids. */
 export interface Alarms {
   readonly corruption: CorruptionAlarms;
   list(): readonly bigint[];
-  /** Stops the writes of the whole cluster. Clients may name any id, even 0. */
+  /** Raises the alarm, which stops writes in the whole cluster. Clients may name any id, even 0. */
   raise(id: bigint): void;
   /**
-   * Ends an alarm that a client raised. Returns false if there is none. A member that lacks space keeps its alarm until
-   * it has space.
+   * Clears an alarm that a client raised. Returns false if there is none. A member that is out of space keeps its alarm
+   * until it has space.
    */
   disarm(id: bigint): boolean;
 }
@@ -136,15 +136,20 @@ export interface StoreReadOptions extends CallOptions {
  */
 export interface Store {
   propose(request: KvRequest, options?: ProposeOptions): Promise<StoreResponse>;
-  /** Serves short serializable reads synchronously. */
+  /** Executes a read. Short serializable reads are served synchronously. */
   read(request: KvRequest, options?: StoreReadOptions): StoreResponse | Promise<StoreResponse>;
-  /** Like `read`, but returns a long range unread. The caller reads it with `runInSteps`, and closes it. */
+  /**
+   * Like `read`, but returns a long range without reading it. The caller must read it with `runInSteps`, and close it.
+   */
   begin(request: KvRequest, options?: StoreReadOptions): StoreReading | Promise<StoreReading>;
   /** A read barrier: resolves once a quorum has confirmed that this member's state is up to date. */
   confirm(options: CallOptions): Promise<void>;
   /** Opens a snapshot of this member's own state, which may be stale. The caller must close it. Throws `Stopped`. */
   snapshot(): SnapshotEncoder;
-  /** Opens all versions of all keys in this member's own state. The caller must close both parts. Throws `Stopped`. */
+  /**
+   * Opens a view of all versions of all keys in this member's own state. The caller must close its `current` and `past`
+   * trees. Throws `Stopped`.
+   */
   versions(): VersionsView;
   /** Rewrites this member's file without its free pages. */
   defragment(signal: AbortSignal): Promise<void>;
@@ -153,7 +158,8 @@ export interface Store {
   /** Limits for clients' requests. */
   readonly limits: RequestLimits;
   /**
-   * Authorizes a request against this member's own state. Returns the error code, or null if the caller may make it.
+   * Authorizes a request against this member's own state. Returns the error code for denying it, or null if it is
+   * allowed.
    */
   refusal(request: OwnRequest): KvErrorCode | null;
   status(): StoreStatus;

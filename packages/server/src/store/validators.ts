@@ -12,7 +12,7 @@ import {
   kind,
   listOf,
   oneOf,
-  PROPOSING,
+  PROPOSAL_FIELDS,
   TEXT,
   WAIT_OPTIONS,
 } from '../base/arguments.ts';
@@ -28,10 +28,10 @@ const LEASE = kind(
   'a lease, or the id of one',
 );
 
-const PREFIX = fields<Extract<Span, { prefix: unknown }>>({ prefix: BYTES }, 'prefix');
-const FROM = fields<Extract<Span, { from: unknown }>>({ from: BYTES, to: BYTES }, 'from');
+const PREFIX_SPAN = fields<Extract<Span, { prefix: unknown }>>({ prefix: BYTES }, 'prefix');
+const FROM_TO_SPAN = fields<Extract<Span, { from: unknown }>>({ from: BYTES, to: BYTES }, 'from');
 export const SPAN: Kind = (value, name) =>
-  typeof value === 'object' && value !== null && 'prefix' in value ? PREFIX(value, name) : FROM(value, name);
+  typeof value === 'object' && value !== null && 'prefix' in value ? PREFIX_SPAN(value, name) : FROM_TO_SPAN(value, name);
 export const KEY_OR_SPAN: Kind = (value, name) =>
   typeof value === 'object' && !isUint8Array(value) ? SPAN(value, name) : BYTES(value, name);
 
@@ -43,7 +43,7 @@ const RANGE: KindsOf<RangeInput> = {
   keysOnly: FLAG,
   countOnly: FLAG,
 };
-const WRITE_FIELDS = { ...PROPOSING, previous: FLAG };
+const WRITE_FIELDS = { ...PROPOSAL_FIELDS, previous: FLAG };
 
 export const GET_OPTIONS = fields<ReadOptions & Pick<RangeInput, 'revision'>>({
   ...WAIT_OPTIONS,

@@ -12,7 +12,7 @@ import {
   kind,
   listOf,
   orNull,
-  PROPOSING,
+  PROPOSAL_FIELDS,
   TEXT,
   WAIT_OPTIONS,
 } from '../../base/arguments.ts';
@@ -168,7 +168,7 @@ export function withSnapshots(
 }
 
 const CALL_OPTIONS = fields<CallOptions>(WAIT_OPTIONS);
-const PROPOSE_OPTIONS = fields<CommandOptions>({ ...PROPOSING, waitForCapacity: FLAG, waitForRoom: FLAG });
+const PROPOSE_OPTIONS = fields<CommandOptions>({ ...PROPOSAL_FIELDS, waitForCapacity: FLAG, waitForRoom: FLAG });
 /** Default timeout and polling interval of `waitForCapacity`. */
 const CAPACITY_TIMEOUT_MS = 30_000;
 const CAPACITY_POLL_MS = 10;

@@ -12,7 +12,7 @@ import { type FileHandle, open } from 'node:fs/promises';
 import { crc32c, PolderError, type SnapshotEncoder } from '@polder/core';
 import { checkArgument, TEXT } from '../../base/arguments.ts';
 import { yieldToEventLoop } from '../../base/yield-to-event-loop.ts';
-import { olderBackup } from '../unknown-format.ts';
+import { olderBackupError } from '../unknown-format.ts';
 
 const SECTOR_BYTES = 512;
 const LENGTH_BYTES = 8;
@@ -133,7 +133,7 @@ async function invalidBackupError(file: FileHandle, size: number): Promise<Polde
   }
   const written = Buffer.from(await readAt(file, Math.max(0, size - CRC_BYTES), Math.min(size, CRC_BYTES)));
   if (written.length < CRC_BYTES || written.readUInt32LE() !== crc) return corruptBackupError();
-  return olderBackup();
+  return olderBackupError();
 }
 
 function backupFileBytes(snapshotBytes: number): number {

@@ -5,7 +5,7 @@
 import { randomInt } from 'node:crypto';
 import { join } from 'node:path';
 import { crc32c, PolderError, text, utf8 } from '@polder/core';
-import { unknownFormat } from '../unknown-format.ts';
+import { unknownFormatError } from '../unknown-format.ts';
 import type { FileSystem } from './file-system.ts';
 import { describeState, findStateKind, isSameState, type StateKind } from './state-kind.ts';
 import { syncDirectory } from './sync-directory.ts';
@@ -94,7 +94,7 @@ async function checkLogSegments(path: string, found: Identity, fileSystem: FileS
 }
 
 function checkOwner(path: string, found: Identity, owner: Owner): void {
-  if (found.formatVersion !== FORMAT_VERSION) throw unknownFormat(path, found.formatVersion, FORMAT_VERSION);
+  if (found.formatVersion !== FORMAT_VERSION) throw unknownFormatError(path, found.formatVersion, FORMAT_VERSION);
   if (found.cluster !== owner.cluster || found.member !== owner.member) {
     throw new PolderError(
       'WrongDirectory',

@@ -1,19 +1,19 @@
 import type { KvRequest } from '@polder/core/kv';
 import { OperationError } from '../../base/errors.ts';
 
-/** The members with etcd's alarm CORRUPT, by their etcd ids. */
+/** The members for which etcd's CORRUPT alarm is raised, by their etcd ids. */
 export interface CorruptionAlarms {
   list(): readonly bigint[];
   /**
-   * Whether the alarm stops writes: hashes have differed, or a client has raised it. A member's own damage does not
-   * stop writes.
+   * Whether the alarm stops writes, which it does if hashes differed or a client raised it. Damage to a single member's
+   * own store does not stop writes.
    */
   readonly stopsWrites: boolean;
   /** Why this member is unhealthy, or null if no alarm concerns it. */
   readonly reason: string | null;
-  /** Stops writes in the whole cluster. `id` is 0 if it is unknown which member is corrupt. */
+  /** Raises the alarm, which stops writes in the whole cluster. `id` is 0 if it is unknown which member is corrupt. */
   raise(id: bigint): void;
-  /** Returns false if there is no such alarm. */
+  /** Clears the alarm. Returns false if there is no such alarm. */
   disarm(id: bigint): boolean;
 }
 

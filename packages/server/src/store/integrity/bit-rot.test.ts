@@ -1,4 +1,4 @@
-/** Detection, repair, alarms and replacement together, with real damage to real files. */
+/** End-to-end tests of detection, repair, alarms and replacement, with real corruption in real files. */
 import { closeSync, existsSync, openSync, readdirSync, readFileSync, rmSync, writeFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
@@ -17,8 +17,8 @@ afterEach(closeMembers);
 
 async function startCluster(settings: Settings) {
   const [root, members] = [temporaryDirectory(), await loopbackMembers(3)];
-  const start = (name: string, more: Settings = {}, sizes: Partial<typeof SIZES> = SIZES): Promise<Member> => {
-    const options = { ...settings, ...more, name, members, timing: TIMING, dataDirectory: join(root, name) };
+  const start = (name: string, overrides: Settings = {}, sizes: Partial<typeof SIZES> = SIZES): Promise<Member> => {
+    const options = { ...settings, ...overrides, name, members, timing: TIMING, dataDirectory: join(root, name) };
     return track(startMember(options, { sizes }));
   };
   const [m1, m2, m3] = await Promise.all([start('m1'), start('m2'), start('m3')]);
@@ -31,7 +31,7 @@ async function startCluster(settings: Settings) {
   return { m1, m2, m3, start, directory, fileOf: findFile, store: () => findFile(/^store-\d+-\d+$/) };
 }
 
-/** Writes enough for a snapshot. */
+/** Writes enough entries to trigger a snapshot. */
 async function fill(member: Member): Promise<void> {
   for (let i = 0; i < 25; i++) await expect.poll(() => member.put(`key/${i}`, `${i}`)).toBeDefined();
 }
@@ -130,7 +130,7 @@ test('a damaged log raises CORRUPT at the others, until the member is replaced',
   const log = findFile(/^log-/);
   writeFileSync(log, readFileSync(log).fill(0x55, 20, 60));
   writeFileSync(join(directory, 'page-check'), 'store-0-0 closed\n');
-  // The member waits only briefly for its peers, which a busy machine can miss.
+  // Retry, because the member waits only briefly to notify its peers, which may not be enough on a busy machine.
   const alarmsAfterStart = async (): Promise<object[][]> => {
     await expect(start('m3')).rejects.toMatchObject({ code: 'CorruptLog' });
     return Promise.all([m1, m2].map(fetchAlarms));
@@ -147,7 +147,8 @@ test('the last member of a cluster that has shrunk keeps a damaged snapshot in p
   const { m1, m2, m3, start, directory } = await startCluster({ autoReplace: true, storage: 'memory' });
   await fill(m3);
   await m3.close();
-  // It takes no further snapshot, so its log shows that it is alone.
+  // Restart it with the default sizes, so that it takes no further snapshot and its log shows that it is the only
+  // member.
   const last = await start('m3', {}, {});
   for (const { name } of [m1, m2]) {
     const removeAndList = async (): Promise<string[]> => {

@@ -9,12 +9,12 @@ const VERIFY_STEP_BYTES = 256 * 1024;
 /** After this long the file is rewritten even if a compaction is not on disk yet. */
 const SETTLE_MS = 60_000;
 
-/** Verifies and rewrites the member's file, if it has one. Throws the errors of `LmdbEngine.defragment`. */
+/** Verifies and rewrites the member's store file, if it has one. Throws the errors of `LmdbEngine.defragment`. */
 export async function defragmentStore({ machine, options }: KvHost, signal: AbortSignal): Promise<void> {
   const store = machine instanceof DurableKvStateMachine ? machine.openStore : null;
   if (store === null || !(store.engine instanceof LmdbEngine)) return;
   const { engine } = store;
-  await untilCompactionIsDurable(store, AbortSignal.any([signal, AbortSignal.timeout(SETTLE_MS)]));
+  await waitForDurableCompaction(store, AbortSignal.any([signal, AbortSignal.timeout(SETTLE_MS)]));
   try {
     if (store.damage !== null) throw store.damage;
     for (const _ of store.checksums.verifyAll(VERIFY_STEP_BYTES)) {
@@ -34,14 +34,14 @@ export async function defragmentStore({ machine, options }: KvHost, signal: Abor
  * Waits until a running compaction is on disk. Operators defragment right after a compaction, when the removed versions
  * are still in the file.
  */
-async function untilCompactionIsDurable(store: OpenStore, signal: AbortSignal): Promise<void> {
-  const until = async (condition: () => boolean): Promise<void> => {
+async function waitForDurableCompaction(store: OpenStore, signal: AbortSignal): Promise<void> {
+  const waitUntil = async (condition: () => boolean): Promise<void> => {
     while (!condition() && !signal.aborted && store.damage === null) await sleep(POLL_MS, undefined, { ref: false });
   };
-  await until(() => !store.machine.versions.isCompacting);
+  await waitUntil(() => !store.machine.versions.isCompacting);
   // Wait for two checkpoints, because the one in progress may have started before the compaction ended.
   for (let checkpoints = 0; checkpoints < 2; checkpoints++) {
     const { durable } = store;
-    await until(() => store.overlayBytes === 0 || store.durable !== durable);
+    await waitUntil(() => store.overlayBytes === 0 || store.durable !== durable);
   }
 }

@@ -1,6 +1,7 @@
 /**
- * Collects the members' hashes of all versions up to one revision. The request also names the compacted revision, so the hashes
- * are comparable however far each member has applied the log or compacted. A member that cannot compute exactly that hash declines.
+ * Collects the members' hashes of all versions up to one revision. The request also names the compacted revision, so
+ * the hashes are comparable regardless of how far each member has applied or compacted. A member that cannot compute
+ * exactly that hash declines.
  */
 import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -8,15 +9,15 @@ import { ByteReader, ByteWriter, type Network, PolderError } from '@polder/core'
 import { canHashAt, VersionsHash, type VersionsView } from '@polder/core/kv';
 import { CHANNELS } from '../../base/channels.ts';
 
-/** Hashing this much takes about a millisecond if the keys are small. */
+/** Bytes to hash per step. This takes about a millisecond if the keys are small. */
 const STEP_BYTES = 64 * 1024;
 const PAUSE_MS = 2;
-/** Time for a lagging member to reach the revision. */
+/** How long a lagging member waits to reach the requested revision. */
 const CATCH_UP_MS = 5_000;
 /** Response timeout for peers: this long, plus a multiple of the time that this member needs for the hash. */
 const RESPONSE_TIMEOUT_MS = 2 * CATCH_UP_MS;
 const SLOW_PEER_FACTOR = 5;
-/** A request may be lost, or reach a peer that is still starting or busy with an earlier one. */
+/** Requests are retransmitted, because they may be lost, or reach a peer that is still starting or busy. */
 const RETRANSMIT_MS = 1_000;
 const MESSAGE = { request: 0, hash: 1, declined: 2 } as const;
 
@@ -70,7 +71,10 @@ export class HashExchange {
     this.#network = options.openChannel(CHANNELS.hashes, (from, _, frame) => this.#onFrame(from, frame));
   }
 
-  /** Calls must not overlap. Resolves with null if this member cannot be read now. */
+  /**
+   * Collects the hashes of this member and its peers. Calls must not overlap. Resolves with null if this member's store
+   * cannot be read now.
+   */
   async collect(peers: readonly number[]): Promise<CollectedHashes | null> {
     const { self, openView, signal } = this.#options;
     const view = openView();
@@ -92,9 +96,9 @@ export class HashExchange {
     try {
       request();
       const startMs = performance.now();
-      const own = await hashAndClose(view, round, signal);
-      if (own === null) return null;
-      round.hashes.set(self, own);
+      const ownHash = await hashAndClose(view, round, signal);
+      if (ownHash === null) return null;
+      round.hashes.set(self, ownHash);
       const limitMs = RESPONSE_TIMEOUT_MS + SLOW_PEER_FACTOR * (performance.now() - startMs);
       const options = { signal: AbortSignal.any([signal, complete.signal]), ref: false };
       if (round.awaited.size > 0) await sleep(limitMs, undefined, options).catch(() => undefined);
@@ -111,7 +115,7 @@ export class HashExchange {
     this.#network.send(to, writer.finish());
   }
 
-  /** A response to an earlier round is as good as a new one if it has the same target. */
+  /** Handles a request or response. A response to an earlier round is accepted if it has the same target. */
   #onFrame(from: number, frame: Uint8Array): void {
     const message = decode(frame);
     if (message === null || !this.#options.isMember(from)) return;

@@ -1,7 +1,7 @@
 /**
- * Paces the background work that protects a member's data: the indexes, the scrub, the comparison of hashes, and the backfill of checksums.
- * The leader compares regularly. A member whose store has no checksums yet compares for itself, and begins the backfill only if
- * all members agree.
+ * Paces the background work that protects a member's data: building the checksum indexes, scrubbing, comparing hashes
+ * between members, and backfilling checksums. The leader compares hashes regularly. A member whose store has no
+ * checksums yet runs its own comparison, and starts the backfill only if all members agree.
  */
 import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -22,14 +22,20 @@ import { type CorruptionAlarms, HASHES_DIFFER } from './alarms.ts';
 import { type CollectedHashes, HashExchange, type HashedView } from './hash-exchange.ts';
 
 const IDLE_MS = 1_000;
-/** A step takes about a millisecond. The start of the first pass is fast, so that a small store is checked in seconds. */
+/**
+ * Pacing of the scrub. A step takes about a millisecond. The first `fastBytes` are scrubbed with shorter pauses, so
+ * that a small store is checked in seconds.
+ */
 const SCRUB = { stepBytes: 64 * 1024, pauseMs: 400, fastBytes: 8 * 1024 * 1024, fastPauseMs: 20 } as const;
 /** The pause between two passes is a multiple of a pass's duration. */
 const SCRUB_REST = { minMs: 10_000, factor: 4 } as const;
-/** Reads are not fully verified until the indexes are complete, so they are built fast. */
+/** Pacing of index building. It is fast, because reads are not fully verified until the indexes are complete. */
 const INDEXING = { stepBytes: 256 * 1024, pauseMs: 1 } as const;
 const BACKFILL = { stepBytes: 64 * 1024, pauseMs: 2, waitMs: 50 } as const;
-/** The first comparison waits longer for a large store, so that it does not slow down a rolling restart. */
+/**
+ * Pacing of hash comparisons. The first one is delayed longer for a large store, so that it does not slow down a
+ * rolling restart.
+ */
 const COMPARE = { firstMs: 3_000, firstMsPerByte: 1e-3, everyMs: 300_000, restFactor: 50, retryMs: 1_000 } as const;
 /** Errors that only mean that the store was replaced or closed during a step. */
 const INTERRUPTIONS: readonly unknown[] = ['StateReplaced', 'ABORT_ERR'];
@@ -50,7 +56,7 @@ export class IntegrityMonitor {
   #scrubPasses = 0;
   #passStartMs: number | null = null;
   #nextPassMs = 0;
-  /** The store that is cleared for the checksum backfill, because the hashes have agreed. */
+  /** The store whose checksum backfill may start, because all members' hashes agreed. */
   #backfillApprovedStore: OpenStore | null = null;
   #isBackfilling = false;
   #nextComparisonMs: number;
@@ -111,8 +117,8 @@ export class IntegrityMonitor {
   }
 
   /**
-   * Older releases do not respond. PBFT compares digests in its own checkpoints, and a Byzantine member could fake a
-   * mismatch.
+   * Whether hashes can be compared. Not with older releases, which do not respond, and not under PBFT, which compares
+   * digests in its own checkpoints and where a Byzantine member could fake a mismatch.
    */
   get #mayCompare(): boolean {
     const host = this.#host;
@@ -126,7 +132,7 @@ export class IntegrityMonitor {
     return { ...this.#host.machine.versions.view(), onError: (error) => this.#onError(error, store) };
   }
 
-  /** Runs `step` in a loop. It returns the pause before the next run, in milliseconds. */
+  /** Runs `step` in a loop. `step` returns the pause before its next run, in milliseconds. */
   async #runLoop(step: () => number | Promise<number>): Promise<void> {
     const { signal } = this.#stopped;
     for (let pauseMs: number = SCRUB.pauseMs; ; ) {
@@ -143,8 +149,8 @@ export class IntegrityMonitor {
   }
 
   /**
-   * `store` is the store that was read. A read reports checksum failures itself, but not a wrong count or a malformed
-   * entry.
+   * Handles an error from reading `store`. Reads report checksum failures themselves, but a wrong count or a malformed
+   * entry must be reported here.
    */
   #onError(error: unknown, store: OpenStore | null): void {
     if (this.#stopped.signal.aborted || INTERRUPTIONS.includes((error as { code?: unknown }).code)) return;
@@ -166,7 +172,7 @@ export class IntegrityMonitor {
     return this.#backfill(store) ?? this.#scrub(store);
   }
 
-  /** Returns null if there is nothing to do. */
+  /** Runs one backfill step. Returns the pause before the next step, or null if there is nothing to backfill. */
   #backfill(store: OpenStore): number | null {
     const { state } = store.checksums;
     const isBackfilling = state === 'partial' || (state === 'none' && this.#backfillApprovedStore === store);
@@ -224,7 +230,10 @@ export class IntegrityMonitor {
     return SCRUB.pauseMs;
   }
 
-  /** The alarm stops the cluster, so it needs two mismatches without an agreement in between. */
+  /**
+   * Logs the verdict, and raises the alarm after two mismatches with no agreement in between. One is not enough,
+   * because the alarm stops all writes.
+   */
   #onVerdict(verdict: HashVerdict, { revision, compacted, hashes }: CollectedHashes): void {
     const { cluster, logger } = this.#host.options;
     this.#comparisons[verdict.type]++;

@@ -52,7 +52,7 @@ async function fetchAlarms(member: Member): Promise<object[]> {
   return (await post<{ alarms?: object[] }>(member, 'maintenance/alarm')).alarms ?? [];
 }
 
-async function corruptAlarmOf(member: Member): Promise<object> {
+async function expectedCorruptAlarm(member: Member): Promise<object> {
   const { header } = await post<{ header: { member_id: string } }>(member, 'maintenance/status');
   return { memberID: header.member_id, alarm: 'CORRUPT' };
 }
@@ -62,11 +62,11 @@ async function metric(member: Member, series: string): Promise<number> {
   return Number(lines.find((line) => line.startsWith(`${series} `))?.slice(series.length));
 }
 
-const metricOfAll = (series: string) => (): Promise<number[]> =>
+const metricReader = (series: string) => (): Promise<number[]> =>
   Promise.all(members.map((member) => metric(member, series)));
-const checksums = metricOfAll('polder_store_checksums_complete');
-const comparisons = async (result: string): Promise<number> =>
-  (await metricOfAll(`polder_hash_comparisons_total{result="${result}"}`)()).reduce((sum, count) => sum + count);
+const readChecksumFlags = metricReader('polder_store_checksums_complete');
+const countComparisons = async (result: string): Promise<number> =>
+  (await metricReader(`polder_hash_comparisons_total{result="${result}"}`)()).reduce((sum, count) => sum + count);
 const fetchStatus = async (member: Member, path: string): Promise<number> =>
   (await fetch(`${member.clientUrl}${path}`)).status;
 const readBalance = async (member: Member): Promise<string> =>
@@ -89,9 +89,9 @@ describe('a cluster from a release without checksums', () => {
     }
   });
 
-  test('gets checksums in the background, and keeps its data (I4)', async () => {
+  test('checksums are added in the background, and the data is kept (I4)', async () => {
     await startAll();
-    await expect.poll(checksums).toEqual([1, 1, 1]);
+    await expect.poll(readChecksumFlags).toEqual([1, 1, 1]);
     await stopAll();
     for (const member of await startAll()) {
       const { kvs } = await member.range({ prefix: 'key/' });
@@ -102,10 +102,10 @@ describe('a cluster from a release without checksums', () => {
     }
   });
 
-  test('raises CORRUPT if a value differs, adds no checksums and overwrites nothing (I6)', async () => {
+  test('if a value differs, CORRUPT is raised, no checksums are added and nothing is overwritten (I6)', async () => {
     flipBalance('m3');
     const [m1, m2, m3] = await startAll();
-    const alarm = await corruptAlarmOf(m3);
+    const alarm = await expectedCorruptAlarm(m3);
     for (const member of members) await expect.poll(() => fetchAlarms(member)).toEqual([alarm]);
     await expect(m1.put('k', 'v')).rejects.toMatchObject({ code: 'CorruptCluster', outcome: 'notApplied' });
     expect(await post(m2, 'kv/put', { key: 'aw==' })).toMatchObject({
@@ -116,18 +116,18 @@ describe('a cluster from a release without checksums', () => {
     const probes = ['/health', '/health?exclude=CORRUPT', '/readyz', '/livez'].map((path) => fetchStatus(m1, path));
     expect(await Promise.all(probes)).toEqual([503, 200, 503, 200]);
     expect(await Promise.all(members.map(readBalance))).toEqual(['amount=1000', 'amount=1000', 'amount=9000']);
-    expect(await checksums()).toEqual([0, 0, 0]);
+    expect(await readChecksumFlags()).toEqual([0, 0, 0]);
 
     await stopAll();
     const path = join(directory, 'm3', 'store-0-0');
     writeFileSync(path, readFileSync(path, 'latin1').replaceAll('amount=9000', 'amount=1000'), 'latin1');
-    const [again] = await startAll();
-    expect(await post(again, 'maintenance/alarm', { action: 'DEACTIVATE', ...alarm })).toMatchObject({
+    const [restarted] = await startAll();
+    expect(await post(restarted, 'maintenance/alarm', { action: 'DEACTIVATE', ...alarm })).toMatchObject({
       alarms: [alarm],
     });
     for (const member of members) await expect.poll(() => fetchAlarms(member)).toEqual([]);
-    await again.put('k', 'v');
-    await expect.poll(checksums).toEqual([1, 1, 1]);
+    await restarted.put('k', 'v');
+    await expect.poll(readChecksumFlags).toEqual([1, 1, 1]);
   });
 });
 
@@ -154,11 +154,11 @@ test.each(['raft', 'paxos'] as const)(
     await m3.close();
     for (let i = 0; i < 50; i++) await m1.put(`key/${i % 7}`, `${i}`);
     members = [m1, m2, await start('m3', { consensus })];
-    for (let i = 0; (await comparisons('agreed')) === 0; i++) {
+    for (let i = 0; (await countComparisons('agreed')) === 0; i++) {
       await Promise.all([m1.put(`key/${i % 7}`, `${i}`), m2.delete(`key/${i % 5}`)]);
       if (i % 3 === 0) await m1.compact(m1.status().revision);
     }
-    expect([await comparisons('mismatch'), await fetchAlarms(m1)]).toEqual([0, []]);
+    expect([await countComparisons('mismatch'), await fetchAlarms(m1)]).toEqual([0, []]);
   },
 );
 
@@ -175,7 +175,7 @@ test('Defragment after a compaction lowers dbSize, and the data survives a resta
   expect(await dbSize()).toBeLessThan(500_000);
   await member.put('after', 'v');
   await stopAll();
-  const again = await startMember(options);
-  members = [again];
-  expect([(await again.get('large'))?.value[0], (await again.get('after'))?.value]).toEqual([49, Uint8Array.of(0x76)]);
+  const restarted = await startMember(options);
+  members = [restarted];
+  expect([(await restarted.get('large'))?.value[0], (await restarted.get('after'))?.value]).toEqual([49, Uint8Array.of(0x76)]);
 });

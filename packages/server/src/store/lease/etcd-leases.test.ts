@@ -1,4 +1,4 @@
-/** Compares etcd's Lease service with etcd 3.4.23, using etcd's own clients. */
+/** Checks that Polder's Lease service behaves like that of etcd 3.4.23, using etcd's own clients. */
 import { connect } from 'node:http2';
 import { GrpcClient } from '@polder/client/grpc/client';
 import { FrameReader, frameMessage } from '@polder/client/grpc/frame';
@@ -17,7 +17,7 @@ beforeAll(async () => {
   // The same timing as etcd's, because the minimum TTL depends on it.
   const timing = { electionTimeoutUs: 1_000_000, electionSpreadUs: 0 };
   member = await startMember({ name: 'a', members: [{ name: 'a', id: 1, clientPort: 0 }], timing });
-  client = await GrpcClient.connect('127.0.0.1', portOf(member), timeoutMs);
+  client = await GrpcClient.connect('127.0.0.1', getClientPort(member), timeoutMs);
 });
 
 afterAll(async () => {
@@ -25,7 +25,7 @@ afterAll(async () => {
   await member.close();
 });
 
-function portOf({ clientUrl }: Member): number {
+function getClientPort({ clientUrl }: Member): number {
   return Number(new URL(clientUrl ?? '').port);
 }
 
@@ -109,7 +109,7 @@ describe('etcd’s Lease service', () => {
   });
 
   it('supports the lease class of the etcd3 client', async () => {
-    const etcd = new Etcd3({ hosts: `127.0.0.1:${portOf(member)}` });
+    const etcd = new Etcd3({ hosts: `127.0.0.1:${getClientPort(member)}` });
     try {
       const lease = etcd.lease(2);
       await lease.put('by etcd3').value('here');

@@ -6,7 +6,7 @@ import { type LeaseHost, LeaseKeeper } from './lease-keeper.ts';
 
 const LONG_TIMEOUT = { timeoutMs: 200_000 };
 
-function follower() {
+function createFollower() {
   const sent: { readonly to: number; readonly number: number }[] = [];
   const status = { role: 'follower', leader: 2 };
   let receive: (from: number, directory: number, frame: Uint8Array) => void;
@@ -36,7 +36,7 @@ function follower() {
 }
 
 test('a keep-alive without a response is retried at the new leader, and the late response is ignored', async () => {
-  const { keeper, sent, status, respond } = follower();
+  const { keeper, sent, status, respond } = createFollower();
   const renewed = keeper.keepAlive(7n, LONG_TIMEOUT);
   status.leader = 3;
   const send = sent.push.bind(sent);
@@ -50,7 +50,7 @@ test('a keep-alive without a response is retried at the new leader, and the late
 });
 
 test('malformed frames and requests of later releases are ignored', async () => {
-  const { keeper, sent, deliver, respond } = follower();
+  const { keeper, sent, deliver, respond } = createFollower();
   const renewed = keeper.keepAlive(7n, LONG_TIMEOUT);
   deliver(new Uint8Array(0));
   deliver(Uint8Array.of(99, 1));
@@ -59,7 +59,7 @@ test('malformed frames and requests of later releases are ignored', async () => 
 });
 
 test('a keep-alive in flight has an unknown outcome when its member stops', async () => {
-  const { keeper, close } = follower();
+  const { keeper, close } = createFollower();
   const renewed = keeper.keepAlive(7n, LONG_TIMEOUT);
   await close();
   await expect(renewed).rejects.toMatchObject({ code: 'Stopped', outcome: 'unknown' });

@@ -6,7 +6,7 @@ export type LeaseRequestType = 'keepAlive' | 'remaining';
 
 export type LeaseFrame =
   | { readonly type: 'question'; readonly number: number; readonly question: LeaseRequestType; readonly id: LeaseId }
-  /** `seconds` is null if the request must be retried. */
+  /** The response. `seconds` is null if the request must be retried. */
   | { readonly type: 'answer'; readonly number: number; readonly seconds: number | null };
 
 const RESPONSE = 0;
@@ -21,7 +21,7 @@ export function encodeLeaseFrame(frame: LeaseFrame): Uint8Array {
   return writer.finish();
 }
 
-/** Returns null if this version does not know the request type. Throws `MalformedBytes`. */
+/** Decodes a frame. Returns null if this version does not know the request type. Throws `MalformedBytes`. */
 export function decodeLeaseFrame(bytes: Uint8Array): LeaseFrame | null {
   const reader = new ByteReader(bytes);
   const kind = reader.u8();

@@ -36,15 +36,15 @@ export class HeldLease implements AsyncDisposable {
   }
 
   /**
-   * Aborted when the lease may have expired although nobody closed it: it was revoked, or no leader responded within
-   * its TTL. Work that relies on the keys must then stop: `work({ signal: lease.lost })`. Reading `aborted` checks the
-   * clock, so it is correct immediately after the process was paused.
+   * Aborted when the lease may have ended without being closed: it was revoked, or no leader responded within its TTL.
+   * Work that relies on the keys must then stop: `work({ signal: lease.lost })`. Reading `aborted` checks the clock, so
+   * the value is correct even right after the process was paused.
    */
   get lost(): AbortSignal {
     return this.#renewal.lost;
   }
 
-  /** Deletes the lease's keys. If no leader can be reached, the lease expires by itself. */
+  /** Revokes the lease, which deletes its keys. If no leader can be reached, the lease expires by itself. */
   async close(): Promise<void> {
     try {
       await this.#renewal.close();

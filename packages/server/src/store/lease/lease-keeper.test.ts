@@ -9,7 +9,7 @@ const LEADER = { role: 'leader', term: 3, leader: 1 } as const;
 class SlowLeader {
   readonly #machine = new KvStateMachine();
   readonly #lessor = new Lessor();
-  readonly #behind: KvRequest[] = [];
+  readonly #unapplied: KvRequest[] = [];
   readonly keeper: LeaseKeeper;
 
   constructor() {
@@ -30,11 +30,11 @@ class SlowLeader {
   }
 
   committed(request: KvRequest): void {
-    this.#behind.push(request);
+    this.#unapplied.push(request);
   }
 
   #catchUp(): void {
-    for (const request of this.#behind.splice(0)) {
+    for (const request of this.#unapplied.splice(0)) {
       const index = this.#machine.appliedIndex() + 1;
       const origin = { member: 2, boot: 1, sequence: index, acknowledgedThrough: 0 };
       const result = this.#machine.apply({ term: 3, index, origin, command: encodeKvRequest(request) });

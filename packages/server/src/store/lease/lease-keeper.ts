@@ -30,7 +30,8 @@ export class LeaseKeeper {
   readonly #closed = new AbortController();
   readonly #waiting = new Map<number, (seconds: number | null) => void>();
   /**
-   * The next request id. It starts at random, so that responses from before a restart are not mistaken for new ones.
+   * The next request id. It starts at a random value, so that responses from before a restart are not mistaken for new
+   * ones.
    */
   #nextRequestId = randomInt(2 ** 47);
 
@@ -47,8 +48,8 @@ export class LeaseKeeper {
   }
 
   /**
-   * Builds a request, with a new id if `id` is 0. As in etcd, the TTL is at least one and a half election timeouts,
-   * because a shorter lease could expire during an election.
+   * Builds a grant request, with a new id if `id` is 0. As in etcd, the TTL is at least one and a half election
+   * timeouts, because a shorter lease could expire during an election.
    */
   grantRequest(id: LeaseId, ttlSeconds: number): LeaseGrantRequest {
     const { electionTimeoutUs = 1_000_000 } = this.#host.options.timing ?? {};
@@ -58,7 +59,8 @@ export class LeaseKeeper {
 
   /**
    * Renews a lease and resolves with its TTL in seconds, or 0 if there is no such lease. Throws `Timeout` if no leader
-   * responded, `NoLeader` if this member is cut off, `Aborted` and `Stopped`; the lease may or may not be renewed then.
+   * responded, `NoLeader` if this member is partitioned from the majority, `Aborted` and `Stopped`. After an error, the
+   * lease may or may not have been renewed.
    */
   keepAlive(id: LeaseId, options: CallOptions = {}): Promise<number> {
     return this.#request('keepAlive', id, options);
@@ -88,7 +90,7 @@ export class LeaseKeeper {
     }
   }
 
-  /** Resolves with null if the request must be retried. */
+  /** Makes one attempt, locally or through the leader. Resolves with null if the request must be retried. */
   async #attempt(requestType: LeaseRequestType, id: LeaseId, timeoutMs: number): Promise<number | null> {
     const { role, leader } = this.#host.status();
     if (role === 'leader') return this.#serve(requestType, id, timeoutMs);
@@ -104,8 +106,8 @@ export class LeaseKeeper {
     if (found.value.type === 'error') return 0;
     if (requestType === 'remaining') return Math.floor(this.#lessor.remainingUs(this.#host.nowUs(), id) / 1_000_000);
     const { response } = found.value;
-    // An expired lease is about to be revoked. Retry until then, so that a client that learns of the expiry finds none
-    // of the keys.
+    // An expired lease is about to be revoked. Make the caller retry until it is, so that a client that learns of the
+    // expiry no longer finds any of its keys.
     if (response.type !== 'leaseGet' || !this.#lessor.renew(this.#host.nowUs(), id)) return null;
     return response.lease.ttlSeconds;
   }
@@ -146,7 +148,7 @@ export class LeaseKeeper {
   }
 }
 
-/** Returns null if the frame cannot be understood. */
+/** Decodes a frame, or returns null if it is malformed or unknown. */
 function readFrame(bytes: Uint8Array): LeaseFrame | null {
   try {
     return decodeLeaseFrame(bytes);

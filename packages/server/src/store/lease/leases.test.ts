@@ -1,4 +1,4 @@
-/** Leases in one process, whose members are connected in memory. */
+/** Tests leases, with members in one process that are connected in memory. */
 
 import { once } from 'node:events';
 import { temporaryDirectory } from '@polder/test-support/directories';
@@ -7,7 +7,7 @@ import { waitFor } from '@polder/test-support/waiting';
 import { afterEach, describe, expect, it } from 'vitest';
 import { type HeldLease, type Member, startMember, text } from '../../index.ts';
 
-const UNRENEWED = 2n ** 62n;
+const UNRENEWED_LEASE_ID = 2n ** 62n;
 
 afterEach(closeMembers);
 
@@ -21,28 +21,28 @@ async function waitForLoss({ lost }: HeldLease): Promise<unknown> {
 }
 
 describe('a held lease', () => {
-  it('keeps its keys while an unrenewed one expires, whichever member holds it', async () => {
+  it('a held lease keeps its keys while an unrenewed lease expires, on any member', async () => {
     const { leader, followers } = await startCluster();
     for (const [at, member] of [leader, ...followers].entries()) {
       const lease = await member.grantLease({ ttlSeconds: 1 });
       await member.put(`held/${at}`, '', { lease });
     }
-    await leader.propose({ type: 'leaseGrant', id: UNRENEWED, ttlSeconds: 1 }, {});
-    await leader.put('silent', '', { lease: { id: UNRENEWED } });
+    await leader.propose({ type: 'leaseGrant', id: UNRENEWED_LEASE_ID, ttlSeconds: 1 }, {});
+    await leader.put('silent', '', { lease: { id: UNRENEWED_LEASE_ID } });
     await waitForDeletion(leader, 'silent');
     expect((await leader.range({ prefix: 'held/' })).count).toBe(3);
   });
 
-  it('can also be renewed by its owner, at any member', async () => {
+  it('a lease can also be renewed manually, through any member', async () => {
     const { followers } = await startCluster();
-    await followers[0].propose({ type: 'leaseGrant', id: UNRENEWED, ttlSeconds: 5 }, {});
-    expect(await followers[1].keepAlive(UNRENEWED)).toBe(5);
-    await followers[0].propose({ type: 'leaseRevoke', id: UNRENEWED }, {});
-    expect(await followers[1].keepAlive({ id: UNRENEWED })).toBe(0);
+    await followers[0].propose({ type: 'leaseGrant', id: UNRENEWED_LEASE_ID, ttlSeconds: 5 }, {});
+    expect(await followers[1].keepAlive(UNRENEWED_LEASE_ID)).toBe(5);
+    await followers[0].propose({ type: 'leaseRevoke', id: UNRENEWED_LEASE_ID }, {});
+    expect(await followers[1].keepAlive({ id: UNRENEWED_LEASE_ID })).toBe(0);
     await expect(followers[1].keepAlive(7 as never)).rejects.toThrow(/lease/);
   });
 
-  it('deletes its keys when it is disposed', async () => {
+  it('disposing a lease deletes its keys', async () => {
     const { leader } = await startCluster();
     let held: HeldLease;
     {
@@ -57,7 +57,7 @@ describe('a held lease', () => {
     await expect(late).rejects.toMatchObject({ code: 'LeaseNotFound', outcome: 'notApplied' });
   });
 
-  it('reports the deletion of all its keys to watches at one revision', async () => {
+  it('watches see the deletion of all of a lease’s keys at one revision', async () => {
     const { leader, followers } = await startCluster();
     const watched = followers[0].watch({ prefix: 'service/' });
     const lease = await leader.grantLease({ ttlSeconds: 10 });
@@ -72,14 +72,14 @@ describe('a held lease', () => {
     expect(seen.slice(2)).toEqual([`delete service/a ${revision}`, `delete service/b ${revision}`]);
   });
 
-  it('reports its loss when somebody else revokes it', async () => {
+  it('a lease reports its loss when somebody else revokes it', async () => {
     const { leader, followers } = await startCluster();
     const lease = await followers[0].grantLease({ ttlSeconds: 1 });
     await leader.propose({ type: 'leaseRevoke', id: lease.id }, {});
     expect(await waitForLoss(lease)).toMatchObject({ code: 'LeaseLost' });
   });
 
-  it('is lost at a leader that is cut off before another member deletes its keys', async () => {
+  it('a partitioned leader reports its lease as lost before another member deletes the keys', async () => {
     const { network, leader, followers } = await startCluster();
     const lease = await leader.grantLease({ ttlSeconds: 1 });
     await leader.put('mine', '', { lease });
@@ -89,33 +89,33 @@ describe('a held lease', () => {
     expect(await gone).toBe(true);
   });
 
-  it('survives its leader', async () => {
+  it('a lease survives a leader failure', async () => {
     const { leader, followers } = await startCluster();
     const [one, two] = followers;
     const lease = await one.grantLease({ ttlSeconds: 2 });
     await one.put('held', '', { lease });
     await leader.close({ handOver: false });
-    await two.propose({ type: 'leaseGrant', id: UNRENEWED, ttlSeconds: 3 }, {});
-    await two.put('silent', '', { lease: { id: UNRENEWED } });
+    await two.propose({ type: 'leaseGrant', id: UNRENEWED_LEASE_ID, ttlSeconds: 3 }, {});
+    await two.put('silent', '', { lease: { id: UNRENEWED_LEASE_ID } });
     await waitForDeletion(two, 'silent');
     expect(await one.get('held')).not.toBeNull();
     expect(lease.lost.aborted).toBe(false);
   });
 
-  it('exists with its keys after a restart from disk', async () => {
+  it('a lease and its keys survive a restart from disk', async () => {
     const dataDirectory = temporaryDirectory();
     const first = await startMember({ dataDirectory });
-    await first.propose({ type: 'leaseGrant', id: UNRENEWED, ttlSeconds: 1_000 }, {});
-    for (const key of ['a', 'b']) await first.put(key, '', { lease: { id: UNRENEWED } });
+    await first.propose({ type: 'leaseGrant', id: UNRENEWED_LEASE_ID, ttlSeconds: 1_000 }, {});
+    for (const key of ['a', 'b']) await first.put(key, '', { lease: { id: UNRENEWED_LEASE_ID } });
     await first.close();
-    const again = await startTrackedMember({ dataDirectory });
-    expect((await again.get('a'))?.lease).toBe(UNRENEWED);
-    await again.propose({ type: 'leaseRevoke', id: UNRENEWED }, {});
-    expect((await again.range({ prefix: '' })).count).toBe(0);
-    await again.close();
+    const restarted = await startTrackedMember({ dataDirectory });
+    expect((await restarted.get('a'))?.lease).toBe(UNRENEWED_LEASE_ID);
+    await restarted.propose({ type: 'leaseRevoke', id: UNRENEWED_LEASE_ID }, {});
+    expect((await restarted.range({ prefix: '' })).count).toBe(0);
+    await restarted.close();
   });
 
-  it('is lost when its member closes', async () => {
+  it('a lease is lost when its member closes', async () => {
     const member = await startMember();
     const lease = await member.grantLease({ ttlSeconds: 100 });
     await member.close();
