@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { afterEach, expect, it } from 'vitest';
 import { LocalNetwork, type Member, startMember } from '../index.ts';
-import { NAMES, optionsOf } from '../testing/pbft.test-support.ts';
+import { NAMES, pbftOptions } from '../testing/pbft.test-support.ts';
 
 let running: Member[] = [];
 
@@ -16,7 +16,7 @@ async function waitForLeader(member: Member, hasLeader: boolean): Promise<void> 
 
 it('a PBFT member that started a view change while cut off serves again in the others’ view', async () => {
   const network = new LocalNetwork();
-  running = await Promise.all(NAMES.map((name) => startMember({ ...optionsOf(name), network })));
+  running = await Promise.all(NAMES.map((name) => startMember({ ...pbftOptions(name), network })));
   const d = running[3] as Member;
   await d.put('key', 'before');
   network.cut('d');

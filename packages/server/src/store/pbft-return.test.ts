@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, it } from 'vitest';
 import { LocalNetwork, type Member, startMember, text } from '../index.ts';
-import { NAMES, optionsOf } from '../testing/pbft.test-support.ts';
+import { NAMES, pbftOptions } from '../testing/pbft.test-support.ts';
 
 const readValue = async (member: Member, key: string) => text((await member.get(key))?.value ?? new Uint8Array(0));
 
@@ -12,7 +12,7 @@ it('a cluster restarts with its data, and a member that was down gets a state tr
   let running: Member[] = [];
   try {
     const network = new LocalNetwork();
-    const start = (name: string) => startMember({ ...optionsOf(name), network, dataDirectory: join(directory, name) });
+    const start = (name: string) => startMember({ ...pbftOptions(name), network, dataDirectory: join(directory, name) });
     const [a, b, c, d] = (await Promise.all(NAMES.map(start))) as [Member, Member, Member, Member];
     running = [a, b, c, d];
     await a.put('first', 'value');

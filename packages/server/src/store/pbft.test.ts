@@ -2,7 +2,7 @@
 import { generateKeyPairSync } from 'node:crypto';
 import { afterEach, expect, it } from 'vitest';
 import { LocalNetwork, type Member, startMember, text } from '../index.ts';
-import { NAMES, optionsOf, privateKeyOf, publicKeys } from '../testing/pbft.test-support.ts';
+import { NAMES, pbftOptions, privateKeyOption, publicKeys } from '../testing/pbft.test-support.ts';
 
 let running: Member[] = [];
 
@@ -15,7 +15,7 @@ const readValue = async (member: Member, key: string) => text((await member.get(
 
 it('four members replicate a store, and tolerate the loss of the primary', async () => {
   const network = new LocalNetwork();
-  running = await Promise.all(NAMES.map((name) => startMember({ ...optionsOf(name), network })));
+  running = await Promise.all(NAMES.map((name) => startMember({ ...pbftOptions(name), network })));
   for (const [i, member] of running.entries()) await member.put(`key ${i}`, `value ${i}`);
   for (const member of running) expect(await readValue(member, 'key 3')).toBe('value 3');
   const [primary, ...others] = running as [Member, Member, Member, Member];
@@ -30,8 +30,8 @@ it('a key can be replaced while the cluster runs', async () => {
   const network = new LocalNetwork();
   const next = generateKeyPairSync('ed25519');
   const both = [publicKeys['d'] as string, next.publicKey.export({ format: 'pem', type: 'spki' }) as string];
-  const signing = { ...optionsOf('a').signing, publicKeys: { ...publicKeys, d: both } };
-  const optionsWithBothKeys = (name: string) => ({ ...optionsOf(name), signing: { ...signing, ...privateKeyOf(name) }, network });
+  const signing = { ...pbftOptions('a').signing, publicKeys: { ...publicKeys, d: both } };
+  const optionsWithBothKeys = (name: string) => ({ ...pbftOptions(name), signing: { ...signing, ...privateKeyOption(name) }, network });
   running = await Promise.all(NAMES.slice(0, 3).map((name) => startMember(optionsWithBothKeys(name))));
   const privateKey = next.privateKey.export({ format: 'pem', type: 'pkcs8' }) as string;
   const d = await startMember({ ...optionsWithBothKeys('d'), signing: { ...signing, privateKey } });
@@ -42,20 +42,20 @@ it('a key can be replaced while the cluster runs', async () => {
 
 it('refuses to start with missing or mismatched keys', async () => {
   const network = new LocalNetwork();
-  const { signing, ...rest } = optionsOf('a');
+  const { signing, ...rest } = pbftOptions('a');
   await expect(startMember({ ...rest, network, dataDirectory: 'never-created' })).rejects.toMatchObject({
     code: 'InvalidOptions',
   });
   const wrong = { ...publicKeys, a: publicKeys['b'] as string };
   await expect(
-    startMember({ ...rest, network, signing: { ...privateKeyOf('a'), publicKeys: wrong } }),
+    startMember({ ...rest, network, signing: { ...privateKeyOption('a'), publicKeys: wrong } }),
   ).rejects.toMatchObject({
     code: 'InvalidKey',
     message: expect.stringContaining('does not belong to the public key of a'),
   });
   const { d: _, ...few } = publicKeys;
   await expect(
-    startMember({ ...rest, network, signing: { ...privateKeyOf('a'), publicKeys: few } }),
+    startMember({ ...rest, network, signing: { ...privateKeyOption('a'), publicKeys: few } }),
   ).rejects.toMatchObject({
     message: expect.stringContaining('publicKeys has no key for d'),
   });

@@ -1,4 +1,4 @@
-/** Watches in the same process: `for await (const event of member.watch(…))`. */
+/** Tests in-process watches: `for await (const event of member.watch(…))`. */
 import { EventEmitter } from 'node:events';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { utf8 } from '@polder/core';
@@ -26,8 +26,8 @@ async function startOne(options: MemberOptions = {}): Promise<Member> {
 
 function formatEvent(event: WatchEvent): string {
   const { revision, key, previous } = event;
-  const now = event.type === 'put' ? `=${text(event.kv.value)}` : ' deleted';
-  return `${revision} ${text(key)}${now}${previous === null ? '' : ` (was ${text(previous.value)})`}`;
+  const change = event.type === 'put' ? `=${text(event.kv.value)}` : ' deleted';
+  return `${revision} ${text(key)}${change}${previous === null ? '' : ` (was ${text(previous.value)})`}`;
 }
 
 async function take(events: AsyncIterable<WatchEvent>, count: number): Promise<string[]> {
@@ -37,7 +37,7 @@ async function take(events: AsyncIterable<WatchEvent>, count: number): Promise<s
 }
 
 describe('a watch', () => {
-  it('starts immediately, and yields the changes of its keys', async () => {
+  it('a watch starts immediately, and yields the changes to its keys', async () => {
     const member = await startOne();
     const [one, some] = [member.watch('b', { previous: true }), member.watch({ prefix: 'b' })];
     for (const key of ['a', 'b', 'b/1', 'b']) await member.put(key, key);
@@ -46,7 +46,7 @@ describe('a watch', () => {
     expect(await take(some, 4)).toEqual(['3 b=b', '4 b/1=b/1', '5 b=b', '6 b deleted']);
   });
 
-  it('marks the last event of each revision', async () => {
+  it('isLast marks the last event of each revision', async () => {
     const member = await startOne();
     const events = member.watch({ prefix: '' });
     await member.txn({ success: ['a', 'b', 'c'].map((key) => ({ type: 'put', key, value: '' })) });
@@ -56,7 +56,7 @@ describe('a watch', () => {
     expect(last).toEqual([false, false, true, true]);
   });
 
-  it('waits for changes', async () => {
+  it('a watch waits for future changes', async () => {
     const member = await startOne();
     const taken = take(member.watch('key'), 2);
     await member.put('key', '1');
@@ -65,7 +65,7 @@ describe('a watch', () => {
     expect(await taken).toEqual(['2 key=1', '3 key=2']);
   });
 
-  it('can start at an old revision, or names the oldest available one after a compaction', async () => {
+  it('a watch can start at an old revision, and reports the oldest available one after a compaction', async () => {
     const member = await startOne();
     for (const value of ['1', '2', '3']) await member.put('key', value);
     expect(await take(member.watch('key', { fromRevision: 3 }), 2)).toEqual(['3 key=2', '4 key=3']);
@@ -75,7 +75,7 @@ describe('a watch', () => {
     expect(await take(member.watch('key', { fromRevision: 4 }), 1)).toEqual(['4 key=3']);
   });
 
-  it('ends with its loop, its signal, or its member', async () => {
+  it('a watch ends when it is returned, when its signal aborts, or when its member closes', async () => {
     const member = await startOne();
     const controller = new AbortController();
     const aborted = take(member.watch('key', { signal: controller.signal }), 1);
@@ -103,19 +103,19 @@ describe('a watch', () => {
       reports.push(isWaiting);
       if (!isWaiting) ended.abort();
     };
-    // The leader returns once its absence has been reported.
+    // Simulate a leader that comes back as soon as its absence has been reported.
     const notifier = new LeaderlessNotifier(() => reports.length > 0, onWaiting, 10);
     const events = new WatchedEvents(watches, { keys, fromRevision: 0, withPrevious: false }, ended.signal, notifier);
     await expect(take(events, 1)).rejects.toMatchObject({ code: 'Aborted' });
     expect(reports).toEqual([true, false]);
   });
 
-  it('rejects invalid keys', async () => {
+  it('watching an empty key is rejected', async () => {
     const member = await startOne();
     expect(() => member.watch('')).toThrow(expect.objectContaining({ code: 'EmptyKey' }));
   });
 
-  it('works at a follower with the data that it has applied', async () => {
+  it('watches on all members see the same events', async () => {
     const network = new LocalNetwork();
     const members = ['a', 'b', 'c'].map((name, i) => ({ name, id: i + 1 }));
     const all = await Promise.all(members.map(({ name }) => startOne({ name, members, network })));

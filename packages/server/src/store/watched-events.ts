@@ -20,7 +20,7 @@ export class CompactedError extends OperationError {
 /** `isLast` marks the last event of a revision, so a later watch can resume at `revision + 1`. */
 export type WatchedEvent = WatchEvent & { readonly isLast: boolean };
 
-/** The events of a key range since the watch was created, however late they are read. */
+/** Iterates over all events in a key range since the watch was created, even if they are read much later. */
 export class WatchedEvents implements AsyncIterableIterator<WatchedEvent, void, void> {
   readonly #watches: StoreWatches;
   #watch: Watch;
@@ -33,8 +33,8 @@ export class WatchedEvents implements AsyncIterableIterator<WatchedEvent, void, 
   #wake: () => void = () => undefined;
 
   /**
-   * If the member is still catching up, the watch starts afterwards, because old writes would otherwise look new.
-   * Throws `Stopped`, `Aborted` and `TooManyWatches`.
+   * If the member is still catching up, the watch starts only when that is done, because replayed writes would
+   * otherwise look new. Throws `Stopped`, `Aborted` and `TooManyWatches`.
    */
   constructor(
     watches: StoreWatches,
@@ -48,8 +48,8 @@ export class WatchedEvents implements AsyncIterableIterator<WatchedEvent, void, 
     this.#watches = watches;
     this.#signal = signal;
     this.#watch = watches.open(options, () => this.#onReadable());
-    const isEarly = options.fromRevision === 0 && catchUp?.isBehind === true;
-    this.#deferredStart = isEarly ? this.#beginOnceCurrent(catchUp, options) : null;
+    const isDeferred = options.fromRevision === 0 && catchUp?.isBehind === true;
+    this.#deferredStart = isDeferred ? this.#startOnceCaughtUp(catchUp, options) : null;
     this.#events = this.#read();
     signal?.addEventListener('abort', this.#onAbort, { once: true });
   }
@@ -58,7 +58,7 @@ export class WatchedEvents implements AsyncIterableIterator<WatchedEvent, void, 
     return this;
   }
 
-  /** Throws `Compacted`, `Aborted` and `Stopped`, which end the watch. */
+  /** Returns the next event. Throws `Compacted`, `Aborted` and `Stopped`, each of which ends the watch. */
   next(): Promise<IteratorResult<WatchedEvent, void>> {
     return this.#events.next();
   }
@@ -68,7 +68,7 @@ export class WatchedEvents implements AsyncIterableIterator<WatchedEvent, void, 
     return this.#events.return();
   }
 
-  async #beginOnceCurrent(catchUp: Pick<CatchUp, 'isBehind' | 'nextPoll'>, options: WatchOptions): Promise<void> {
+  async #startOnceCaughtUp(catchUp: Pick<CatchUp, 'isBehind' | 'nextPoll'>, options: WatchOptions): Promise<void> {
     const isWanted = (): boolean => !this.#isEnded && !this.#watches.isStopped && this.#signal?.aborted !== true;
     while (isWanted() && catchUp.isBehind) await catchUp.nextPoll();
     if (!isWanted()) return;

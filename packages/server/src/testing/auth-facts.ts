@@ -1,4 +1,7 @@
-/** Sends a fixed sequence of user and role requests to an etcd-compatible server, and returns one line per response. */
+/**
+ * Sends a fixed sequence of user and role requests to an etcd-compatible server, and returns one line (a "fact") per
+ * response, for comparison with etcd's.
+ */
 
 import { Permission_Type as Type } from '@polder/client/generated/authpb/auth';
 import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
@@ -7,7 +10,7 @@ import { GrpcError } from '@polder/client/grpc/status';
 import { utf8 } from '@polder/core';
 
 const TIMEOUT_MS = 30_000;
-const NONE = new Uint8Array(0);
+const EMPTY_BYTES = new Uint8Array(0);
 
 /** Sends a request as `user` ('' for unauthenticated), and records its response. */
 type Probe = <Request extends object>(
@@ -18,7 +21,7 @@ type Probe = <Request extends object>(
   show?: (response: Uint8Array) => unknown,
 ) => Promise<void>;
 
-export async function authFacts(host: string, port: number): Promise<string[]> {
+export async function collectAuthFacts(host: string, port: number): Promise<string[]> {
   const client = await GrpcClient.connect(host, port, TIMEOUT_MS);
   const facts: string[] = [];
   const tokens = new Map<string, string>();
@@ -29,7 +32,7 @@ export async function authFacts(host: string, port: number): Promise<string[]> {
     fields = {},
   ) => {
     const token = tokens.get(user);
-    const message = requests.encode({ ...requests.decode(NONE), ...fields }).finish();
+    const message = requests.encode({ ...requests.decode(EMPTY_BYTES), ...fields }).finish();
     const metadata = token === undefined ? {} : { token };
     return client.call(`/etcdserverpb.${path}`, message, { timeoutMs: TIMEOUT_MS, metadata });
   };
@@ -52,8 +55,8 @@ export async function authFacts(host: string, port: number): Promise<string[]> {
     for (const name of ['root', 'ann']) await login(name, name);
     await login('ann', 'wrong');
     await login('nix', 'ann');
-    for (const user of ['', 'ann']) await useKeys(probe, user);
-    for (const user of ['', 'ann', 'root']) await useUsers(probe, user);
+    for (const user of ['', 'ann']) await probeKeys(probe, user);
+    for (const user of ['', 'ann', 'root']) await probeUsers(probe, user);
     await probe('root', 'Auth/RoleDelete', rpc.AuthRoleDeleteRequest, { role: 'some' });
     await probe('ann', 'KV/Put', rpc.PutRequest, { key: utf8('a') });
     await probe('root', 'Auth/AuthDisable', rpc.AuthDisableRequest);
@@ -92,7 +95,7 @@ async function createUsersAndRoles(probe: Probe): Promise<void> {
   await probe('', 'Auth/RoleRevokePermission', rpc.AuthRoleRevokePermissionRequest, { role: 'some', key: utf8('x') });
 }
 
-async function useKeys(probe: Probe, user: string): Promise<void> {
+async function probeKeys(probe: Probe, user: string): Promise<void> {
   for (const [key, rangeEnd] of [
     ['a', ''],
     ['b', 'c'],
@@ -109,7 +112,7 @@ async function useKeys(probe: Probe, user: string): Promise<void> {
   }
 }
 
-async function useUsers(probe: Probe, user: string): Promise<void> {
+async function probeUsers(probe: Probe, user: string): Promise<void> {
   const names = (response: Uint8Array): string => rpc.AuthUserListResponse.decode(response).users.join();
   await probe(user, 'Auth/UserList', rpc.AuthUserListRequest, {}, names);
   await probe(user, 'Auth/RoleList', rpc.AuthRoleListRequest, {}, names);

@@ -8,7 +8,7 @@ import { text, utf8 } from '@polder/core';
 import type { Member } from '../embed/member/member.ts';
 
 const TIMEOUT_MS = 30_000;
-const NONE = new Uint8Array(0);
+const EMPTY_BYTES = new Uint8Array(0);
 
 /** A client of one member, authenticated or anonymous. */
 export class Client {
@@ -27,13 +27,13 @@ export class Client {
     return new Client(await GrpcClient.connect(hostname, Number(port), TIMEOUT_MS, credentials), href, token);
   }
 
-  /** Missing fields have their default values. */
+  /** Makes a unary call. Fields that are omitted get their default values. */
   async call<Request extends object>(
     path: string,
     requests: rpc.MessageFns<Request>,
     fields: object = {},
   ): Promise<Uint8Array> {
-    const message = requests.encode({ ...requests.decode(NONE), ...fields }).finish();
+    const message = requests.encode({ ...requests.decode(EMPTY_BYTES), ...fields }).finish();
     return this.#client.call(`/etcdserverpb.${path}`, message, { timeoutMs: TIMEOUT_MS, metadata: this.#metadata });
   }
 
@@ -53,17 +53,17 @@ export class Client {
     return new Client(this.#client, this.#url, '', { ...this.#metadata, ...metadata });
   }
 
-  put(key: string, more: object = {}): Promise<Uint8Array> {
-    return this.call('KV/Put', rpc.PutRequest, { key: utf8(key), value: utf8('v'), ...more });
+  put(key: string, overrides: object = {}): Promise<Uint8Array> {
+    return this.call('KV/Put', rpc.PutRequest, { key: utf8(key), value: utf8('v'), ...overrides });
   }
 
-  async get(key: string, more: object = {}): Promise<string[]> {
-    const response = await this.call('KV/Range', rpc.RangeRequest, { key: utf8(key), ...more });
+  async get(key: string, overrides: object = {}): Promise<string[]> {
+    const response = await this.call('KV/Range', rpc.RangeRequest, { key: utf8(key), ...overrides });
     return rpc.RangeResponse.decode(response).kvs.map((kv) => text(kv.value));
   }
 
   async *watch(key: string, fields: object = {}): AsyncGenerator<rpc.WatchResponse> {
-    const create = { ...rpc.WatchCreateRequest.decode(NONE), key: utf8(key), ...fields };
+    const create = { ...rpc.WatchCreateRequest.decode(EMPTY_BYTES), key: utf8(key), ...fields };
     const message = rpc.WatchRequest.encode({ requestUnion: { $case: 'createRequest', value: create } }).finish();
     const options = { signal: AbortSignal.timeout(TIMEOUT_MS), metadata: this.#metadata };
     for await (const response of this.#client.stream('/etcdserverpb.Watch/Watch', message, options)) {
@@ -81,10 +81,10 @@ export class Client {
     return this.#client.call('/v3lockpb.Lock/Lock', message, { timeoutMs: TIMEOUT_MS, metadata: this.#metadata });
   }
 
-  async http(path: string, body?: object, more: Record<string, string> = {}): Promise<[number, string]> {
-    const headers = { 'content-type': 'application/json', ...this.#metadata, ...more };
-    const sent = body === undefined ? { headers } : { method: 'POST', headers, body: JSON.stringify(body) };
-    const response = await fetch(new URL(path, this.#url), sent);
+  async http(path: string, body?: object, overrides: Record<string, string> = {}): Promise<[number, string]> {
+    const headers = { 'content-type': 'application/json', ...this.#metadata, ...overrides };
+    const init = body === undefined ? { headers } : { method: 'POST', headers, body: JSON.stringify(body) };
+    const response = await fetch(new URL(path, this.#url), init);
     return [response.status, await response.text()];
   }
 
@@ -93,8 +93,10 @@ export class Client {
   }
 }
 
-/** Creates `root`, and `ann`, who may read and write keys from `a` to `b`. Then enables authentication. */
-export async function guard(client: Client): Promise<void> {
+/**
+ * Creates the users `root` and `ann`, and enables authentication. `ann` may read and write the keys from `a` to `b`.
+ */
+export async function enableAuth(client: Client): Promise<void> {
   for (const name of ['root', 'ann'])
     await client.call('Auth/UserAdd', rpc.AuthUserAddRequest, { name, password: name });
   for (const [user, role] of [

@@ -8,7 +8,7 @@ export type SeriesType = 'gauge' | 'counter' | 'histogram';
 export interface Series {
   readonly name: string;
   readonly type: SeriesType;
-  /** How the metric reacts to a little load. `steady`: it has a value, which need not change. */
+  /** How the metric reacts to a light load. `up`: it increases. `steady`: it has a value, which need not change. */
   readonly moves: 'up' | 'steady';
   /** Labels that the expressions use. */
   readonly labels?: readonly string[];

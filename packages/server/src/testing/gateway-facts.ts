@@ -1,18 +1,21 @@
-/** Requests for the JSON gateway of an empty etcd-compatible server, and etcd's responses. */
-const b = (text: string): string => Buffer.from(text).toString('base64');
+/**
+ * Requests for the JSON gateway of an empty etcd-compatible server, and the responses ("facts") that etcd gives to
+ * them.
+ */
+const base64 = (text: string): string => Buffer.from(text).toString('base64');
 const LEASE = '7587862072907233792';
 const HOLDER = BigInt(LEASE).toString(16);
-const IS_NEW = { target: 'CREATE', key: b('q'), create_revision: 0 };
+const IS_NEW = { target: 'CREATE', key: base64('q'), create_revision: 0 };
 
-/** The request is an object or literal text. For an endless stream, a number says how many lines to read. */
+/** Each request is an object or a raw body. For an endless stream, `lines` says how many lines to read. */
 const REQUESTS: readonly (readonly [path: string, request: object | string, lines?: number])[] = [
-  ['/v3/kv/put', { key: b('foo'), value: b('bar') }],
-  ['/v3/kv/put', { key: b('foo'), value: b('<&>'), prev_kv: true }],
-  ['/v3/kv/range', { key: b('foo') }],
-  ['/v3beta/kv/range', { key: b('foo'), countOnly: true, 'of a later version': { key: 1 } }],
+  ['/v3/kv/put', { key: base64('foo'), value: base64('bar') }],
+  ['/v3/kv/put', { key: base64('foo'), value: base64('<&>'), prev_kv: true }],
+  ['/v3/kv/range', { key: base64('foo') }],
+  ['/v3beta/kv/range', { key: base64('foo'), countOnly: true, 'of a later version': { key: 1 } }],
   ['/v3/kv/range', { key: 'AA==', range_end: 'AA==', limit: '1', sort_order: 'DESCEND', sort_target: 3 }],
-  ['/v3/kv/range', `{"key":"${b('foo')}"} and more`],
-  ['/v3/kv/range', { key: b('foo'), revision: 99 }],
+  ['/v3/kv/range', `{"key":"${base64('foo')}"} and more`],
+  ['/v3/kv/range', { key: base64('foo'), revision: 99 }],
   ['/v3/kv/range', {}],
   ['/v3/kv/range', ''],
   ['/v3/kv/nowhere', {}],
@@ -23,32 +26,32 @@ const REQUESTS: readonly (readonly [path: string, request: object | string, line
   ['/v3/kv/lease/timetolive', { ID: '5' }],
   ['/v3/lease/leases', {}],
   ['/v3/lease/revoke', { ID: 5 }],
-  ['/v3/watch', { create_request: { key: b('foo'), start_revision: 1, prev_kv: true } }, 2],
-  ['/v3/watch', { create_request: { key: b('foo'), range_end: b('fon') } }, 1],
+  ['/v3/watch', { create_request: { key: base64('foo'), start_revision: 1, prev_kv: true } }, 2],
+  ['/v3/watch', { create_request: { key: base64('foo'), range_end: base64('fon') } }, 1],
   [
     '/v3/kv/txn',
     {
       compare: [IS_NEW],
-      success: [{ request_put: { key: b('q'), lease: LEASE } }, { requestRange: { key: b('q') } }],
+      success: [{ request_put: { key: base64('q'), lease: LEASE } }, { requestRange: { key: base64('q') } }],
     },
   ],
-  ['/v3/kv/txn', { compare: [IS_NEW], failure: [{ request_delete_range: { key: b('q'), prev_kv: true } }] }],
-  ['/v3/kv/deleterange', { key: b('foo'), prev_kv: true }],
+  ['/v3/kv/txn', { compare: [IS_NEW], failure: [{ request_delete_range: { key: base64('q'), prev_kv: true } }] }],
+  ['/v3/kv/deleterange', { key: base64('foo'), prev_kv: true }],
   ['/v3/kv/compaction', { revision: 99 }],
   ['/v3/kv/compaction', { revision: 2 }],
   ['/v3/cluster/member/remove', { ID: 1 }],
   ['/v3/maintenance/defragment', {}],
   ['/v3/maintenance/transfer-leadership', { targetID: 1 }],
-  ['/v3/lock/lock', { name: b('l'), lease: LEASE }],
-  ['/v3/lock/lock', { name: b('l'), lease: 5 }],
-  ['/v3/lock/unlock', { key: b(`l/${HOLDER}`) }],
-  ['/v3/election/leader', { name: b('e') }],
-  ['/v3/election/campaign', { name: b('e'), value: b('v'), lease: LEASE }],
-  ['/v3/election/leader', { name: b('e') }],
-  ['/v3/election/observe', { name: b('e') }, 1],
+  ['/v3/lock/lock', { name: base64('l'), lease: LEASE }],
+  ['/v3/lock/lock', { name: base64('l'), lease: 5 }],
+  ['/v3/lock/unlock', { key: base64(`l/${HOLDER}`) }],
+  ['/v3/election/leader', { name: base64('e') }],
+  ['/v3/election/campaign', { name: base64('e'), value: base64('v'), lease: LEASE }],
+  ['/v3/election/leader', { name: base64('e') }],
+  ['/v3/election/observe', { name: base64('e') }, 1],
 ];
 
-export async function gatewayFacts(address: string): Promise<readonly string[]> {
+export async function collectGatewayFacts(address: string): Promise<readonly string[]> {
   const facts: string[] = [];
   for (const [path, request, lines] of REQUESTS) {
     const body = typeof request === 'string' ? request : JSON.stringify(request);

@@ -22,7 +22,7 @@ import type {
 export const CLUSTER_ID = 0xcdf818194e3a8c33n;
 export const MEMBER_ID = 0x8e9e05c52164694dn;
 
-/** A single member without a log: the real state machine, for tests of the APIs. */
+/** A fake single-member store for API tests. It runs the real state machine without a log. */
 export class MemoryStore implements Store {
   readonly machine = new KvStateMachine();
   readonly #events: MemberEvents = new EventEmitter();
@@ -41,7 +41,7 @@ export class MemoryStore implements Store {
   /** If set, the member reports that it rejects writes for this reason. */
   whyNoSpace: string | null = null;
   catchUp: StoreStatus['catchUp'] = 'done';
-  /** If set, requests wait for their deadline. */
+  /** If set, requests hang until their deadline. */
   stuck = false;
   snapshotsOpen = 0;
 

@@ -1,6 +1,6 @@
 /**
  * Sends lease, membership and maintenance requests, mostly invalid ones, to an etcd-compatible server, and returns one
- * line per response.
+ * line (a "fact") per response, for comparison with etcd's.
  */
 import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
 import { GrpcClient } from '@polder/client/grpc/client';
@@ -9,7 +9,7 @@ import { utf8 } from '@polder/core';
 import { freePort } from '@polder/test-support/ports';
 
 const TIMEOUT_MS = 30_000;
-const NONE = new Uint8Array(0);
+const EMPTY_BYTES = new Uint8Array(0);
 const UNKNOWN = 5n;
 const LEASE = 7n;
 const MAX_TTL = 9_000_000_000n;
@@ -23,12 +23,12 @@ type Probe = <Request extends object>(
   show?: (response: Uint8Array) => unknown,
 ) => Promise<Uint8Array>;
 
-/** The server must be the only member of a new cluster. */
-export async function operationFacts(host: string, port: number): Promise<string[]> {
+/** Sends all requests, and returns the recorded lines. The server must be the only member of a new cluster. */
+export async function collectOperationFacts(host: string, port: number): Promise<string[]> {
   const client = await GrpcClient.connect(host, port, TIMEOUT_MS);
   const facts: string[] = [];
   const probe: Probe = async (what, path, requests, fields = {}, show = () => 'done') => {
-    const message = requests.encode({ ...requests.decode(NONE), ...fields }).finish();
+    const message = requests.encode({ ...requests.decode(EMPTY_BYTES), ...fields }).finish();
     try {
       const response = await client.call(`/etcdserverpb.${path}`, message, { timeoutMs: TIMEOUT_MS, metadata: {} });
       facts.push(`${what}: ${String(show(response))}`);
@@ -36,7 +36,7 @@ export async function operationFacts(host: string, port: number): Promise<string
     } catch (error) {
       if (!(error instanceof GrpcError)) throw error;
       facts.push(`${what}: ${error.code} ${error.message}`);
-      return NONE;
+      return EMPTY_BYTES;
     }
   };
   try {
@@ -113,43 +113,43 @@ async function probeMembers(probe: Probe): Promise<void> {
   const list = rpc.MemberListResponse.decode(
     await probe('members', 'Cluster/MemberList', rpc.MemberListRequest, { linearizable: true }),
   );
-  const own = list.members[0]?.ID ?? 0n;
-  const taken = list.members.flatMap(({ peerURLs }) => peerURLs);
-  const lead = (what: string, targetID: bigint): Promise<Uint8Array> =>
+  const ownId = list.members[0]?.ID ?? 0n;
+  const usedUrls = list.members.flatMap(({ peerURLs }) => peerURLs);
+  const moveLeaderTo = (what: string, targetID: bigint): Promise<Uint8Array> =>
     probe(`make ${what} the leader`, 'Maintenance/MoveLeader', rpc.MoveLeaderRequest, { targetID });
-  await lead('the leader', own);
-  await lead('an unknown member', UNKNOWN);
-  await lead('nobody', 0n);
-  const unstarted = `http://127.0.0.1:${await freePort()}`;
+  await moveLeaderTo('the leader', ownId);
+  await moveLeaderTo('an unknown member', UNKNOWN);
+  await moveLeaderTo('nobody', 0n);
+  const unusedUrl = `http://127.0.0.1:${await freePort()}`;
   for (const [what, peerURLs] of [
     ['no URL', []],
     ['a word as URL', ['word']],
     ['a URL without a port', ['http://127.0.0.1']],
-    ['a URL with a path', [`${unstarted}/path`]],
+    ['a URL with a path', [`${unusedUrl}/path`]],
     ['another scheme', ['ftp://127.0.0.1:1']],
-    ['the URL of another member', taken],
+    ['the URL of another member', usedUrls],
   ] as const) {
     await probe(`add a member with ${what}`, 'Cluster/MemberAdd', rpc.MemberAddRequest, { peerURLs });
   }
   await probe('move an unknown member', 'Cluster/MemberUpdate', rpc.MemberUpdateRequest, {
     ID: UNKNOWN,
-    peerURLs: [unstarted],
+    peerURLs: [unusedUrl],
   });
   const promote = (what: string, ID: bigint): Promise<Uint8Array> =>
     probe(`promote ${what}`, 'Cluster/MemberPromote', rpc.MemberPromoteRequest, { ID });
   const remove = (what: string, ID: bigint): Promise<Uint8Array> =>
     probe(`remove ${what}`, 'Cluster/MemberRemove', rpc.MemberRemoveRequest, { ID });
-  await promote('a voter', own);
+  await promote('a voter', ownId);
   await promote('an unknown member', UNKNOWN);
   await remove('an unknown member', UNKNOWN);
-  await remove('the only member', own);
+  await remove('the only member', ownId);
   const added = rpc.MemberAddResponse.decode(
-    await probe('add a learner', 'Cluster/MemberAdd', rpc.MemberAddRequest, { peerURLs: [unstarted], isLearner: true }),
+    await probe('add a learner', 'Cluster/MemberAdd', rpc.MemberAddRequest, { peerURLs: [unusedUrl], isLearner: true }),
   );
   const learner = added.member?.ID ?? 0n;
   await promote('a learner that has not started', learner);
-  await lead('a learner', learner);
-  await remove('the only voter', own);
+  await moveLeaderTo('a learner', learner);
+  await remove('the only voter', ownId);
   await remove('the learner', learner);
   await remove('the learner again', learner);
   await promote('a removed member', learner);

@@ -10,16 +10,16 @@ export const publicKeys = Object.fromEntries(
   [...pairs].map(([name, { publicKey }]) => [name, publicKey.export({ format: 'pem', type: 'spki' }) as string]),
 );
 
-export function privateKeyOf(name: string): { readonly privateKey: string } {
+export function privateKeyOption(name: string): { readonly privateKey: string } {
   return { privateKey: pairs.get(name)?.privateKey.export({ format: 'pem', type: 'pkcs8' }) as string };
 }
 
-export function optionsOf(name: string) {
+export function pbftOptions(name: string) {
   return {
     consensus: 'pbft',
     timing: TIMING,
     name,
     members,
-    signing: { ...privateKeyOf(name), publicKeys },
+    signing: { ...privateKeyOption(name), publicKeys },
   } as const satisfies MemberOptions;
 }

@@ -5,7 +5,7 @@ import { type ClusterLayout, startCluster, startTrackedMember } from '@polder/te
 import { waitFor } from '@polder/test-support/waiting';
 import type { Member, MemberAddresses, MemberEnvironment, MemberOptions } from '../index.ts';
 
-/** Elections may happen at any time, so proposals wait for them. */
+/** A long proposal timeout, because an election may happen at any time. */
 const TIMING = { proposalTimeoutUs: 30_000_000 };
 const NOT_JOINED_YET = ['NotJoined', 'NoMajority', 'TimedOut'];
 
@@ -34,7 +34,7 @@ export async function startRegistersCluster(
   return (await startCluster({ ...layout, timing: TIMING, ...options }, waitUntilJoined)).members;
 }
 
-/** Waits until the member knows the others' directories. A new store needs all members for that. */
+/** Waits until the member's registers have joined, which in a new cluster requires hearing from all members. */
 function waitUntilJoined({ name, registers }: Member): Promise<unknown> {
   return waitFor(`the registers of ${name} to join`, () =>
     registers.read('anything', { level: 'strong', timeoutMs: 2_000 }).catch((error: { code: string }) => {

@@ -36,11 +36,11 @@ export type Call = (request: object) => Promise<Record<string, never>>;
 export interface WatchClient {
   /** Unary calls by the name of their KV method. */
   readonly kv: Readonly<Record<'put' | 'deleteRange' | 'txn' | 'compact', Call>>;
-  open(metadata?: Readonly<Record<string, string>>): Conversation;
+  open(metadata?: Readonly<Record<string, string>>): WatchStream;
   close(): void;
 }
 
-export function watchClient(address: string): WatchClient {
+export function createWatchClient(address: string): WatchClient {
   const options = { includeDirs: [INCLUDES], keepCase: true, longs: String, enums: String, defaults: true };
   const loaded = loadPackageDefinition(loadSync(PROTO, options)) as never as {
     etcdserverpb: Record<'KV' | 'Watch', new (address: string, credentials: unknown, options: object) => never>;
@@ -65,7 +65,7 @@ export function watchClient(address: string): WatchClient {
     open: (given = {}) => {
       const metadata = new Metadata();
       for (const [name, value] of Object.entries(given)) metadata.set(name, value);
-      return new Conversation(watch.watch(metadata));
+      return new WatchStream(watch.watch(metadata));
     },
     close: () => {
       (kv['close'] as () => void).call(kv);
@@ -74,7 +74,7 @@ export function watchClient(address: string): WatchClient {
   };
 }
 
-export class Conversation {
+export class WatchStream {
   readonly #stream: ClientDuplexStream<object, WatchResponse>;
   readonly #received: (WatchResponse | ServiceError | null)[] = [];
   #onReceived: () => void = () => undefined;
@@ -174,6 +174,6 @@ function formatEvent({ type, kv, prev_kv: before }: WatchResponse['events'][numb
 
 /** Formats a pair as `key=value (createRevision modRevision version)`. */
 function formatPair({ key, value, create_revision: create, mod_revision: mod, version }: KeyValue): string {
-  const long = value.length > 20 ? `${value.length} bytes` : value.toString();
-  return `${key}=${long} (${create} ${mod} ${version})`;
+  const shownValue = value.length > 20 ? `${value.length} bytes` : value.toString();
+  return `${key}=${shownValue} (${create} ${mod} ${version})`;
 }

@@ -1,12 +1,15 @@
-/** Runs watch scenarios against an empty etcd-compatible server, and returns its responses. */
-import { type Conversation, type WatchClient, watchClient } from './watch-client.ts';
+/**
+ * Runs watch scenarios against an empty etcd-compatible server, and returns its responses ("facts") for comparison with
+ * etcd's.
+ */
+import { type WatchStream, type WatchClient, createWatchClient } from './watch-client.ts';
 
 const bytes = (text: string): Buffer => Buffer.from(text);
 const ALL = bytes('\0');
 const LARGE = 'x'.repeat(700_000);
 
-/** Triggers a server response, or returns responses that were already received. */
-type Step = (stream: Conversation, store: Writer) => unknown;
+/** One step of a scenario. It either triggers one server response, or returns the responses that it has read itself. */
+type Step = (stream: WatchStream, store: Writer) => unknown;
 
 class Writer {
   readonly #kv: WatchClient['kv'];
@@ -35,9 +38,9 @@ class Writer {
 }
 
 const create =
-  (key: string, more: object = {}): Step =>
+  (key: string, overrides: object = {}): Step =>
   (stream) =>
-    stream.create({ key: bytes(key), ...more });
+    stream.create({ key: bytes(key), ...overrides });
 const put =
   (key: string, value: string): Step =>
   (_, store) =>
@@ -124,8 +127,8 @@ const SCENARIOS: Readonly<Record<string, readonly Step[]>> = {
   ],
 };
 
-export async function watchFacts(address: string): Promise<Record<string, readonly string[]>> {
-  const client = watchClient(address);
+export async function collectWatchFacts(address: string): Promise<Record<string, readonly string[]>> {
+  const client = createWatchClient(address);
   const store = new Writer(client.kv);
   const facts: Record<string, readonly string[]> = {};
   for (const [name, steps] of Object.entries(SCENARIOS)) {

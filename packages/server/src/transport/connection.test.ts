@@ -1,4 +1,4 @@
-/** One side of a peer connection, on a stream whose chunks and time the test controls. */
+/** Tests one side of a peer connection, on a stream whose chunks and timing the test controls. */
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import { wrapFrame } from '@polder/core';

@@ -31,8 +31,8 @@ const TLS_HANDSHAKE = 0x16;
 export interface ConnectionOptions {
   readonly socket: Socket;
   /**
-   * Whether this side opened the connection. The dialling side speaks first and sends frames; the accepting side only
-   * receives.
+   * Whether this side opened the connection. The dialling side sends its hello first, and then frames; the accepting
+   * side only receives frames.
    */
   readonly dialled: boolean;
   readonly ours: Omit<Hello, 'to'>;
@@ -65,8 +65,8 @@ export class Connection {
   constructor(options: ConnectionOptions) {
     this.#options = options;
     const { socket } = options;
-    const why = options.dialled && options.to !== ANYONE ? describeSilence(options.to) : 'no handshake in time';
-    this.#timer = setTimeout(() => this.#abort('handshakeTimeouts', why), HANDSHAKE_TIMEOUT_MS);
+    const reason = options.dialled && options.to !== ANYONE ? describeSilence(options.to) : 'no handshake in time';
+    this.#timer = setTimeout(() => this.#abort('handshakeTimeouts', reason), HANDSHAKE_TIMEOUT_MS);
     socket.setNoDelay(true);
     socket.on('data', (chunk: Uint8Array) => this.#onData(chunk));
     // 'close' follows every error.
@@ -113,9 +113,9 @@ export class Connection {
     socket.end(() => socket.destroy());
   }
 
-  #sendHello(to: number, greets: boolean): void {
+  #sendHello(to: number, shouldGreet: boolean): void {
     const { socket, ours, greeting = null } = this.#options;
-    socket.write(encodeHelloAndGreeting({ ...ours, to }, greets ? greeting : null));
+    socket.write(encodeHelloAndGreeting({ ...ours, to }, shouldGreet ? greeting : null));
   }
 
   #onError(error: Error): void {
@@ -204,7 +204,7 @@ export class Connection {
     onOpen(hello);
   }
 
-  /** Closes the connection. If the other side opened it, it is told why. */
+  /** Rejects the handshake and closes the connection. If the other side opened it, that side is sent the reason. */
   #reject(rejection: HandshakeRejection): void {
     const { counters, logger, dialled, socket } = this.#options;
     counters[rejection.code]++;
@@ -215,10 +215,10 @@ export class Connection {
     else socket.end(encodeRejection(rejection), () => socket.destroy());
   }
 
-  #abort(counter: 'garbage' | 'oversize' | 'checksum' | 'handshakeTimeouts', why: string): void {
+  #abort(counter: 'garbage' | 'oversize' | 'checksum' | 'handshakeTimeouts', reason: string): void {
     const { counters, logger, socket } = this.#options;
     counters[counter]++;
-    logger.warn({ counter, remote: remoteAddress(socket) }, `peer connection cut: ${why}`);
+    logger.warn({ counter, remote: remoteAddress(socket) }, `peer connection cut: ${reason}`);
     this.#end();
   }
 

@@ -4,9 +4,9 @@ export interface TransportCounters {
   framesReceived: number;
   bytesSent: number;
   bytesReceived: number;
-  /** Frames for a peer without a connection. */
+  /** Frames dropped because the peer was not connected. */
   droppedDisconnected: number;
-  /** Frames for a peer that reads too slowly. */
+  /** Frames dropped because the peer reads too slowly. */
   droppedQueueFull: number;
   /** Frames dropped by a fault that `setLink` injected. */
   droppedByFault: number;
@@ -15,10 +15,14 @@ export interface TransportCounters {
   connectionsFailed: number;
   /** Connections that do not speak Polder's protocol. */
   garbage: number;
+  /** Connections closed because a frame exceeded the size limit. */
   oversize: number;
+  /** Connections closed because a frame failed its checksum. */
   checksum: number;
   handshakeTimeouts: number;
+  /** Connections dropped because too many handshakes were already pending. */
   tooManyStrangers: number;
+  /** This and the next three count the handshakes that this member rejected, by rejection code. */
   WrongCluster: number;
   WrongMember: number;
   DirectoryMismatch: number;

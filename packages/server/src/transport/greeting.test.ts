@@ -3,13 +3,16 @@ import { afterEach, expect, it } from 'vitest';
 import { CHANNELS } from '../base/channels.ts';
 import { PeerTransport } from './peer-transport.ts';
 
-const open: PeerTransport[] = [];
+const openTransports: PeerTransport[] = [];
 
 afterEach(async () => {
-  await Promise.all(open.splice(0).map((transport) => transport.close()));
+  await Promise.all(openTransports.splice(0).map((transport) => transport.close()));
 });
 
-/** A null `greeting` simulates the first release. Otherwise the member rejects peers whose greeting is "no". */
+/**
+ * Starts a transport. A null `greeting` simulates the first release, which has no greetings. Otherwise the member
+ * rejects peers whose greeting is "no".
+ */
 async function startTransport(member: number, greeting: string | null) {
   const received: string[] = [];
   const warnings: string[] = [];
@@ -32,16 +35,16 @@ async function startTransport(member: number, greeting: string | null) {
     onFrame: (_, __, frame, channel) => received.push(`${channel}: ${text(frame)}`),
     ...(greeting === null ? {} : { admission }),
   });
-  open.push(transport);
+  openTransports.push(transport);
   await transport.listen();
   return { transport, received, warnings };
 }
 
-async function until(condition: () => boolean): Promise<void> {
+async function waitUntil(condition: () => boolean): Promise<void> {
   while (!condition()) await new Promise((resolve) => setImmediate(resolve));
 }
 
-const addressOf = (id: number, { transport }: { transport: PeerTransport }) => ({
+const peerAddress = (id: number, { transport }: { transport: PeerTransport }) => ({
   id,
   host: '127.0.0.1',
   port: transport.port,
@@ -49,8 +52,8 @@ const addressOf = (id: number, { transport }: { transport: PeerTransport }) => (
 
 it('a member that is rejected because of its greeting learns the reason', async () => {
   const [one, two] = [await startTransport(1, 'yes'), await startTransport(2, 'no')];
-  two.transport.setPeers([addressOf(1, one)]);
-  await until(() => two.transport.counters.refusedByPeer > 0);
+  two.transport.setPeers([peerAddress(1, one)]);
+  await waitUntil(() => two.transport.counters.refusedByPeer > 0);
   expect(one.received).toEqual(['no']);
   expect(one.warnings).toEqual(['peer rejected: not like this']);
   expect(two.warnings).toEqual(['rejected by member 1: not like this']);
@@ -58,20 +61,20 @@ it('a member that is rejected because of its greeting learns the reason', async 
 
 it('members of the first release and later ones understand each other', async () => {
   const [older, newer] = [await startTransport(1, null), await startTransport(2, 'yes')];
-  newer.transport.setPeers([addressOf(1, older)]);
-  await until(() => newer.transport.reachable().length === 1);
+  newer.transport.setPeers([peerAddress(1, older)]);
+  await waitUntil(() => newer.transport.reachable().length === 1);
   expect(newer.received).toEqual(['no greeting']);
-  // The greeting follows the hello and is ignored there.
+  // The older member ignores the greeting that follows the hello.
   expect(older.received).toEqual([]);
   newer.transport.send(1, utf8('frame'));
-  await until(() => older.received.length > 0);
+  await waitUntil(() => older.received.length > 0);
   expect(older.received).toEqual(['0: frame']);
 });
 
 it('a probe gets a greeting in response, except from the first release', async () => {
   const [older, newer] = [await startTransport(1, null), await startTransport(2, 'yes')];
-  const found = await older.transport.ask(addressOf(2, newer), 5_000);
+  const found = await older.transport.ask(peerAddress(2, newer), 5_000);
   expect([found.member, text(found.greeting ?? utf8(''))]).toEqual([2, 'yes']);
-  expect(await newer.transport.ask(addressOf(1, older), 5_000)).not.toHaveProperty('greeting');
+  expect(await newer.transport.ask(peerAddress(1, older), 5_000)).not.toHaveProperty('greeting');
   expect(newer.received).not.toContain(`${CHANNELS.greetings}: yes`);
 });

@@ -9,7 +9,7 @@ import { type MemberContext, readMemberContext, writeMemberContext } from './mem
 
 export const PROTOCOL_VERSION = 2;
 export const PREAMBLE_BYTES = 8;
-/** Limit for data from a process that has not identified itself. */
+/** Maximum frame size from a process that has not identified itself yet. */
 export const MAX_HANDSHAKE_FRAME_BYTES = 2048;
 export const MAX_CLUSTER_BYTES = 256;
 
@@ -30,20 +30,25 @@ export interface Hello {
   readonly directory: number;
   /** Id of the member that the sender wants to reach, or `ANYONE`. */
   readonly to: number;
-  /** The sender's addresses. A lagging receiver may not know them yet, but must be able to respond. */
+  /**
+   * The sender's addresses. A lagging receiver may not have them in its configuration yet, but must be able to respond.
+   */
   readonly about: MemberContext;
   /** Whether the sender was started to join a running cluster. */
   readonly joins: boolean;
 }
 
-/** The addressee of a probe, which only asks who listens at an address. */
+/** The recipient id of a probe: a handshake that only finds out which member listens at an address. */
 export const ANYONE = 0;
 
 export interface HandshakeRejection {
   readonly code: RejectionCode;
   /** What differs, and what to do about it. */
   readonly message: string;
-  /** True if the rejecting member has already logged its reason, so that it needs no warning. It is not sent. */
+  /**
+   * True if the rejecting member has already logged the reason, so that no further warning is needed. This field is not
+   * sent.
+   */
   readonly isExpected?: boolean;
 }
 
@@ -58,7 +63,7 @@ export function encodeHello(hello: Hello, version = PROTOCOL_VERSION): Uint8Arra
   return withPreamble(wrapFrame(CHANNELS.hello, writer.finish()), version);
 }
 
-/** Throws `MalformedBytes`. */
+/** Decodes the payload of a hello frame. Throws `MalformedBytes`. */
 export function decodeHello(payload: Uint8Array): Hello {
   const reader = new ByteReader(payload);
   const cluster = reader.string();
@@ -71,7 +76,10 @@ export function decodeHello(payload: Uint8Array): Hello {
   return { cluster, member, directory, to, about, joins };
 }
 
-/** Encodes both frames for a single write, because a rejection could be lost if more bytes arrived after it. */
+/**
+ * Encodes the hello and the greeting for a single write. If the greeting arrived after the peer had closed the
+ * connection, the resulting reset could discard the peer's rejection.
+ */
 export function encodeHelloAndGreeting(hello: Hello, greeting: Uint8Array | null): Uint8Array {
   const first = encodeHello(hello);
   if (greeting === null) return first;
@@ -89,7 +97,7 @@ export function encodeRejection(rejection: HandshakeRejection): Uint8Array {
   return withPreamble(wrapFrame(CHANNELS.rejection, writer.finish()), PROTOCOL_VERSION);
 }
 
-/** Throws `MalformedBytes`. */
+/** Decodes the payload of a rejection frame. Throws `MalformedBytes`. */
 export function decodeRejection(payload: Uint8Array): HandshakeRejection {
   const reader = new ByteReader(payload);
   const name = reader.string();
@@ -147,14 +155,17 @@ export function wrongMember(message: string): HandshakeRejection {
   return { code: 'WrongMember', message };
 }
 
-/** The peer's certificate belongs to another host, or the peer has moved. */
-export function wrongHost(member: number, hosts: readonly string[]): HandshakeRejection {
+/**
+ * Creates the rejection for a peer whose certificate does not match its known host: the certificate is wrong, or the
+ * peer has moved.
+ */
+export function wrongHostRejection(member: number, hosts: readonly string[]): HandshakeRejection {
   const known = `Member ${member} has the address ${hosts.join(' and ')}, but its certificate is for another host`;
   return wrongMember(`${known}. Give it the right certificate, or, if it has moved, run "polder member update" first.`);
 }
 
-/** The process has the member's name but another data directory than the known one (zoo rule R26). */
-export function wrongDirectory({ member, directory }: Hello, known: number): HandshakeRejection {
+/** Creates the rejection for a process that has a member's id but not that member's data directory (zoo rule R26). */
+export function wrongDirectoryRejection({ member, directory }: Hello, known: number): HandshakeRejection {
   const message =
     `Member ${member} has data directory ${directory}, but the one with ${known} is already connected. ` +
     'Two processes have the same number. Give this one another number.';

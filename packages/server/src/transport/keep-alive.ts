@@ -11,11 +11,12 @@ export const KEEP_ALIVE_FRAME = wrapFrame(CHANNELS.keepAlive, new Uint8Array(0))
 export const KEEP_ALIVE_MS = 1_000;
 /** Number of missed keep-alives after which a peer counts as dead. etcd also waits 5 s. */
 const DEAD_AFTER_MISSES = 5;
-/** A peer that has missed fewer keep-alives is certainly alive. */
+/** A peer that has missed fewer keep-alives than this is considered alive. */
 const SUSPECT_AFTER_MISSES = 2;
 
 /**
- * A failure detector for one peer. It counts checks rather than time, because this process may have been paused itself.
+ * A failure detector for one peer. It counts missed checks rather than elapsed time, because this process itself may
+ * have been paused.
  */
 export class FailureDetector {
   #connection: Connection | null = null;
@@ -39,7 +40,7 @@ export class FailureDetector {
       this.#missedChecks = 0;
       return false;
     }
-    // Compare received bytes, because a large frame takes long on a slow connection.
+    // Any received bytes count, because a large frame can delay keep-alives on a slow connection.
     this.#missedChecks = connection.bytesRead === this.#bytesRead ? this.#missedChecks + 1 : 0;
     this.#bytesRead = connection.bytesRead;
     return this.#missedChecks >= DEAD_AFTER_MISSES;

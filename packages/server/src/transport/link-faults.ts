@@ -1,4 +1,4 @@
-/** Injects faults into links between members. They affect frames, while the sockets below keep working. */
+/** Injects faults into links between members. The faults affect frames, while the underlying sockets keep working. */
 import { assert, type ByzantineFault } from '@polder/core';
 
 export type LinkFault =
@@ -87,7 +87,7 @@ export interface LinkRule {
   readonly lie?: ByzantineFault;
 }
 
-/** Applies faults. Only members that allow fault injection offer this to their clients. */
+/** Applies link faults. A member exposes this to its clients only if it allows fault injection. */
 export interface Faults {
   apply(rules: readonly LinkRule[]): void;
   /** Descriptions of the current faults. */

@@ -1,11 +1,11 @@
 /**
- * What other members need to know about a member. The configuration stores it as the member's context. A process also
- * sends it in its hello, before it is a member.
+ * What other members need to know about a member: its name and addresses. The cluster configuration stores this as the
+ * member's opaque context. A process also sends it in its hello, even before it is a member.
  */
 import { ByteReader, ByteWriter, PolderError, withReplacementStage } from '@polder/core';
 
 export interface MemberContext {
-  /** Unique among the current members. A later member may reuse it. */
+  /** The member's name, unique among the current members. A later member may reuse it. */
   readonly name: string;
   readonly peerHost: string;
   readonly peerPort: number;
@@ -22,7 +22,7 @@ export function encodeMemberContext(context: MemberContext): Uint8Array {
   return writer.finish();
 }
 
-/** Throws `MalformedBytes`. */
+/** Decodes the output of `encodeMemberContext`. Throws `MalformedBytes`. */
 export function decodeMemberContext(bytes: Uint8Array): MemberContext {
   const reader = new ByteReader(withReplacementStage(bytes, null));
   const context = readMemberContext(reader);

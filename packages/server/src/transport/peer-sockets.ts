@@ -20,7 +20,10 @@ export const PLAIN_TCP: PeerSockets = {
   isAt: () => true,
 };
 
-/** Both sides need a certificate of the trusted CA for the address that the cluster knows. */
+/**
+ * Sockets with mutual TLS. Each side needs a certificate from the trusted CA that is valid for its host in the cluster
+ * configuration.
+ */
 export function tlsSockets(certificates: Certificates): PeerSockets {
   // The type requires a CA, but JavaScript callers may omit it, which would let anybody connect.
   assert(certificates.current().ca !== undefined, 'peerTls names a trustedCaFile');
@@ -37,9 +40,9 @@ export function tlsSockets(certificates: Certificates): PeerSockets {
         host,
         port,
         minVersion: 'TLSv1.2',
-        checkServerIdentity: (called, certificate) => {
+        checkServerIdentity: (hostname, certificate) => {
           const code = certificates.whyRejected(certificate.raw);
-          return code === null ? checkServerIdentity(called, certificate) : Object.assign(new Error(code), { code });
+          return code === null ? checkServerIdentity(hostname, certificate) : Object.assign(new Error(code), { code });
         },
       });
     },

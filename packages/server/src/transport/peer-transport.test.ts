@@ -34,7 +34,7 @@ class TestPeer {
       host: '127.0.0.1',
       port: 0,
       about: { name: `m${member}`, clientHost: '127.0.0.1', clientPort: member },
-      // Nobody listens on port 1. The real address follows when it is known.
+      // A placeholder: nothing listens on port 1. The test sets the real address once it is known.
       peers: peers.map((id) => ({ id, host: '127.0.0.1', port: 1 })),
       logger,
       onFrame: (from, directory, frame, channel) => {
@@ -42,7 +42,7 @@ class TestPeer {
       },
       ...options,
     });
-    open.push(this.transport);
+    openTransports.push(this.transport);
   }
 
   /** Checks the condition in every event loop iteration. */
@@ -55,15 +55,15 @@ class TestPeer {
   }
 }
 
-const peerAddress = (id: number, probe: TestPeer) => ({ id, host: '127.0.0.1', port: probe.transport.port });
+const peerAddress = (id: number, peer: TestPeer) => ({ id, host: '127.0.0.1', port: peer.transport.port });
 const ABOUT = { name: 'm2', peerHost: '127.0.0.1', peerPort: 1, clientHost: '127.0.0.1', clientPort: 2 };
 
-const open: PeerTransport[] = [];
+const openTransports: PeerTransport[] = [];
 const sockets: Socket[] = [];
 
 afterEach(async () => {
   for (const socket of sockets.splice(0)) socket.destroy();
-  await Promise.all(open.splice(0).map((transport) => transport.close()));
+  await Promise.all(openTransports.splice(0).map((transport) => transport.close()));
 });
 
 async function createPair(first: Partial<PeerTransportOptions> = {}, second: Partial<PeerTransportOptions> = {}) {
@@ -83,7 +83,7 @@ async function connectPair(first: Partial<PeerTransportOptions> = {}, second: Pa
   return { one, two };
 }
 
-/** Returns all bytes that an unknown client receives until the member disconnects. */
+/** Sends raw bytes as an unknown client, and returns everything that is received until the member disconnects. */
 function sendRaw(port: number, bytes: Uint8Array): Promise<Buffer> {
   return new Promise((resolve) => {
     const socket = connect({ host: '127.0.0.1', port });
@@ -126,7 +126,7 @@ test('a member skips its backoff and dials a peer as soon as that peer connects 
   await one.until(() => one.transport.reachable().includes(2));
 });
 
-test('a member of another cluster is rejected by name on both sides', async () => {
+test('a member of another cluster is rejected on both sides, with both cluster names in the warning', async () => {
   const { one, two } = await createPair({}, { cluster: 'other' });
   await one.until(() => one.transport.counters.WrongCluster > 0 && one.transport.counters.refusedByPeer > 0);
   expect(one.warnings.join('\n')).toContain('belongs to cluster "other", and this one to "test"');
@@ -335,15 +335,15 @@ test('a member that falls silent right after it has connected is disconnected', 
 
 test('an unanswered connection attempt times out and is retried, instead of waiting for TCP backoff', async () => {
   let isLost = false;
-  const lost = (): Socket => {
+  const connectToBlackHole = (): Socket => {
     isLost = true;
     const socket = connect({ host: 'lost.invalid', port: 1, lookup: () => undefined });
     // Simulates a successful DNS lookup followed by an unanswered SYN.
     process.nextTick(() => socket.emit('connectionAttempt'));
     return socket;
   };
-  const toOther = (address: Address): Socket => (isLost || address.port === 1 ? PLAIN_TCP.connect(address) : lost());
-  const sockets = { ...PLAIN_TCP, connect: toOther };
+  const connectLosingFirst = (address: Address): Socket => (isLost || address.port === 1 ? PLAIN_TCP.connect(address) : connectToBlackHole());
+  const sockets = { ...PLAIN_TCP, connect: connectLosingFirst };
   const { one } = await createPair({ sockets });
   await one.until(() => one.transport.reachable().includes(2));
   expect(one.warnings.join()).toContain('member 2 is silent');

@@ -11,8 +11,8 @@ import {
   type HandshakeRejection,
   type Hello,
   MAX_CLUSTER_BYTES,
-  wrongDirectory,
-  wrongHost,
+  wrongDirectoryRejection,
+  wrongHostRejection,
   wrongMember,
 } from './handshake.ts';
 import {} from './keep-alive.ts';
@@ -24,7 +24,10 @@ import { type PeerSockets, PLAIN_TCP } from './peer-sockets.ts';
 
 const MAX_QUEUE_BYTES = 16 * 1024 * 1024;
 const MAX_PENDING_HANDSHAKES = 64;
-/** Maximum number of connected members that are not in this member's configuration: new or removed ones. */
+/**
+ * Maximum number of guests: connected members that are not in this member's configuration, because they are new or were
+ * removed.
+ */
 const MAX_GUESTS = 32;
 /** Idle time before TCP keep-alive probes start. It matters only for releases that send no keep-alive frames. */
 const TCP_KEEP_ALIVE_MS = 5_000;
@@ -53,10 +56,10 @@ export interface PeerTransportOptions {
   /** Whether this process waits to be added to a running cluster. Default: no. */
   readonly joins?: () => boolean;
   readonly peers: readonly PeerAddress[];
-  /** Default: plain TCP. */
+  /** How connections are opened. Default: plain TCP. */
   readonly sockets?: PeerSockets;
   readonly logger: TransportLogger;
-  /** Called within the socket's event. `channel` is 0 unless the sender chose another one. */
+  /** Called synchronously from the socket's data event. `channel` is 0 unless the sender chose another one. */
   readonly onFrame: (from: number, directory: number, frame: Uint8Array, channel: number) => void;
   /**
    * Returns the data directory that the cluster has registered for a member (zoo rule R26), or 0 if there is none yet.
@@ -71,7 +74,7 @@ export interface PeerTransportOptions {
     /** Returns the rejection to send if peers may still know this member under another id, or null. */
     renumbering?(): HandshakeRejection | null;
   };
-  /** Called when the connection for sending opens or closes. */
+  /** Called when the outgoing connection to a peer opens or closes. */
   readonly onLink?: (peer: number, up: boolean) => void;
   /** Returns a number in [0, 1), for jitter and for lossy links. */
   readonly random?: () => number;
@@ -83,8 +86,8 @@ export interface PeerTransportOptions {
 
 /**
  * The transport also accepts unknown members of the same cluster as **guests**. A guest may be a new member, even the
- * leader, that this one has not heard of yet. Or it was removed and does not know that. The replica decides whether to
- * trust it.
+ * leader, that this member has not heard of yet, or a member that does not know that it was removed. The replica
+ * decides whether to trust it.
  */
 export class PeerTransport implements Network {
   readonly counters: Readonly<TransportCounters>;
@@ -127,7 +130,7 @@ export class PeerTransport implements Network {
   }
 
   /**
-   * Starts to listen, and to connect to all peers for as long as the transport is open. Throws `PortInUse` or
+   * Starts listening, and keeps connections to all peers until the transport is closed. Throws `PortInUse` or
    * `ListenFailed`.
    */
   async listen(): Promise<void> {
@@ -162,13 +165,13 @@ export class PeerTransport implements Network {
   }
 
   /**
-   * Probes which member listens at an address. `ours` replaces this member's usual greeting. Throws `NotReachable`, or
-   * the code of a rejection.
+   * Probes which member listens at an address. `customGreeting` replaces this member's usual greeting. Throws
+   * `NotReachable`, or the code of a rejection.
    */
-  ask(address: Address, timeoutMs: number, ours?: Uint8Array): Promise<Hello & { readonly greeting?: Uint8Array }> {
+  ask(address: Address, timeoutMs: number, customGreeting?: Uint8Array): Promise<Hello & { readonly greeting?: Uint8Array }> {
     return new Promise((resolve, reject) => {
-      const where = `${address.host}:${address.port}`;
-      const fail = (code: string, why: string): void => reject(new PolderError(code, `${where}: ${why}`));
+      const target = `${address.host}:${address.port}`;
+      const fail = (code: string, reason: string): void => reject(new PolderError(code, `${target}: ${reason}`));
       const socket = this.#sockets.connect(address);
       let failureReason = 'no member of this cluster answers';
       socket.on('error', (error) => {
@@ -179,7 +182,7 @@ export class PeerTransport implements Network {
       const connection = new Connection({
         ...this.#connectionOptions(socket, () => null),
         // Rate-limit the warnings, because the leader probes an absent member every second.
-        ...(ours === undefined ? {} : { greeting: ours, logger: this.#warnings }),
+        ...(customGreeting === undefined ? {} : { greeting: customGreeting, logger: this.#warnings }),
         dialled: true,
         to: ANYONE,
         onOpen: (hello) => {
@@ -192,7 +195,7 @@ export class PeerTransport implements Network {
         onRejected: ({ code, message }) => fail(code, message),
         onClose: () => {
           clearTimeout(timer);
-          // The first release closes the connection without a greeting.
+          // A member of the first release closes the connection without sending a greeting.
           if (found !== null) resolve(found);
           else fail('NotReachable', failureReason);
         },
@@ -251,12 +254,15 @@ export class PeerTransport implements Network {
     if (!passed) this.#counters.droppedByFault++;
   }
 
-  /** Sends all frames of this tick now, instead of at its end. */
+  /** Sends all frames that were queued in this tick now, without waiting for the tick to end. */
   flush(): void {
     for (const peer of this.#peers.values()) peer.flush();
   }
 
-  /** Closes the connection from a member that `admission` rejects. The member learns the reason when it reconnects. */
+  /**
+   * Closes the incoming connection from a member that `admission` now rejects. The member learns the reason when it
+   * reconnects.
+   */
   hangUp(id: number): void {
     this.#peers.get(id)?.incoming?.close();
   }
@@ -305,9 +311,9 @@ export class PeerTransport implements Network {
     if (wasListening) await new Promise<void>((resolve) => this.#server.close(() => resolve()));
   }
 
-  #peer(id: number, why: string): Peer {
+  #peer(id: number, reason: string): Peer {
     const peer = this.#peers.get(id);
-    assert(peer !== undefined, why);
+    assert(peer !== undefined, reason);
     return peer;
   }
 
@@ -360,16 +366,16 @@ export class PeerTransport implements Network {
     // The certificate proves the sender's host, and the configuration has the member's host. So no member can pretend
     // to be another.
     const hosts = peer?.known === true ? peer.hosts : [about.peerHost];
-    if (!hosts.some((host) => this.#sockets.isAt(socket, host))) return wrongHost(member, hosts);
+    if (!hosts.some((host) => this.#sockets.isAt(socket, host))) return wrongHostRejection(member, hosts);
     if (peer === undefined) {
       const guests = [...this.#peers.values()].filter(({ known }) => !known).length;
       return guests < MAX_GUESTS ? null : wrongMember('Too many unknown members are connected.');
     }
-    // A member with the wrong data directory is accepted, so that the replica can notify it. But it must not displace
-    // the connection of the right one.
+    // A member with the wrong data directory is accepted, so that the replica can tell it so. But it must not displace
+    // the connection from the process with the right directory.
     const directory = this.#options.directoryOf?.(member) ?? 0;
     const displaces = directory !== 0 && hello.directory !== directory && peer.incoming?.isOpen === true;
-    return displaces ? wrongDirectory(hello, directory) : null;
+    return displaces ? wrongDirectoryRejection(hello, directory) : null;
   }
 
   #admit({ member, about }: Hello, connection: Connection): Peer {

@@ -58,7 +58,8 @@ export class Peer {
   /** Connection on which this member sends. */
   #outgoing: Connection | null = null;
   /**
-   * The configured addresses. They and the announced one are tried round-robin; the handshake verifies who responds.
+   * The configured addresses. These and the address that the peer announced are tried round-robin; the handshake
+   * verifies which member responds.
    */
   #addresses: readonly Address[] = [];
   #announcedAddress: Address | null = null;
@@ -102,7 +103,7 @@ export class Peer {
     return [...new Set(this.#addresses.map(({ host }) => host))];
   }
 
-  /** Sets the addresses. Connects immediately if the first one is new and not in use already. */
+  /** Sets the addresses. Reconnects immediately if the first address has changed and is not the one in use. */
   setAddresses(addresses: readonly Address[]): void {
     const [before, now] = [this.#addresses[0], addresses[0]];
     this.#addresses = addresses;
@@ -120,7 +121,7 @@ export class Peer {
     if (this.#retryTimer !== null) this.#dial();
   }
 
-  /** Keeps a connection to the member until `close`. */
+  /** Connects to the peer, and keeps reconnecting until `close`. */
   startDialling(): void {
     if (this.#isDialling) return;
     this.#isDialling = true;
@@ -133,7 +134,7 @@ export class Peer {
     if (this.incoming !== null) this.#failureDetector.onKeepAlive(this.incoming);
   }
 
-  /** Drops the connections to a silent peer. Only new connections can show whether it is back. */
+  /** Drops both connections to an unresponsive peer. Only a new connection can show whether the peer is back. */
   reconnect(): void {
     this.incoming?.close();
     this.#outgoing?.close();
@@ -161,7 +162,7 @@ export class Peer {
     }
   }
 
-  /** Sends the frames of this tick now, instead of at its end. */
+  /** Sends the frames that were queued in this tick now, without waiting for the tick to end. */
   flush(): void {
     this.#outgoing?.flush();
   }
@@ -233,7 +234,8 @@ export class Peer {
     if (!this.#isDialling) return;
     const ceiling = Math.min(MAX_BACKOFF_MS, MIN_BACKOFF_MS * 2 ** Math.min(this.#failures, 10));
     this.#failures++;
-    // Exponential backoff with jitter, so that members do not reconnect in lockstep. It counts from the last attempt.
+    // Exponential backoff with jitter, so that members do not reconnect in lockstep. The delay is measured from the
+    // start of the last attempt.
     const delayMs = Math.floor(ceiling * (0.5 + random() / 2)) - (performance.now() - this.#dialledMs);
     this.#retryTimer = setTimeout(() => this.#dial(), Math.max(MIN_BACKOFF_MS, delayMs));
   }

@@ -1,6 +1,6 @@
 /**
  * Writes the log to a pipe that may be full. pino's own destination buffers without limit, and retries forever when the
- * process exits. This one drops lines beyond a limit, and reports that when the reader has caught up.
+ * process exits. This destination drops lines beyond a limit, and reports the loss once the reader has caught up.
  */
 import { writeSync } from 'node:fs';
 import { Socket } from 'node:net';
@@ -36,9 +36,9 @@ export class BoundedLog {
 
   /** Blocks until everything is written, but no longer than `timeoutMs`. */
   flushSync(timeoutMs: number): void {
-    const endMs = performance.now() + timeoutMs;
+    const deadlineMs = performance.now() + timeoutMs;
     const neverNotified = new Int32Array(new SharedArrayBuffer(4));
-    while (!this.#writeQueued() && performance.now() < endMs) Atomics.wait(neverNotified, 0, 0, 5);
+    while (!this.#writeQueued() && performance.now() < deadlineMs) Atomics.wait(neverNotified, 0, 0, 5);
   }
 
   #enqueue(line: string): void {
@@ -51,7 +51,7 @@ export class BoundedLog {
     this.#retry = this.#writeQueued() ? null : setTimeout(() => this.#drain(), RETRY_MS).unref();
   }
 
-  /** Returns false if the pipe is full. */
+  /** Writes as much of the queue as possible. Returns false if the pipe is full. */
   #writeQueued(): boolean {
     for (let first = this.#queue[0]; first !== undefined; first = this.#queue[0]) {
       const written = this.#tryWrite(first);
@@ -83,20 +83,21 @@ export class BoundedLog {
 }
 
 /** Shared by all members in a process, so that their lines do not interleave. */
-let shared: BoundedLog | undefined;
+let sharedLog: BoundedLog | undefined;
 
 /**
- * Returns undefined if pino's own destination is to be used: for files and terminals, in worker threads, on Windows, where
- * pipes always block, and if the program has replaced `process.stdout.write`. Node has made any other stdout non-blocking.
+ * Returns the bounded log for stdout, or undefined if pino's own destination should be used: for files and terminals,
+ * in worker threads, on Windows (where pipes always block), and if the program has replaced `process.stdout.write`. In
+ * all other cases, Node has made stdout non-blocking.
  */
 export function stdoutLog(): BoundedLog | undefined {
   const { stdout, platform } = process;
   const isPipe = stdout instanceof Socket && !stdout.isTTY;
   if (!isPipe || platform === 'win32' || stdout.write !== Socket.prototype.write) return undefined;
-  if (shared === undefined) {
+  if (sharedLog === undefined) {
     const log = new BoundedLog((bytes) => writeSync(STDOUT, bytes));
     process.once('exit', () => log.flushSync(EXIT_FLUSH_MS));
-    shared = log;
+    sharedLog = log;
   }
-  return shared;
+  return sharedLog;
 }

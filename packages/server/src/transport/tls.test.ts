@@ -13,7 +13,7 @@ import { Certificates, type PeerTlsFiles } from './tls/certificates.ts';
 
 let directory: string;
 let authority: TestAuthority;
-const open: PeerTransport[] = [];
+const openTransports: PeerTransport[] = [];
 let warnings: string[] = [];
 let frames: string[] = [];
 
@@ -23,7 +23,7 @@ beforeAll(async () => {
 });
 
 afterEach(async () => {
-  await Promise.all(open.splice(0).map((transport) => transport.close()));
+  await Promise.all(openTransports.splice(0).map((transport) => transport.close()));
   [warnings, frames] = [[], []];
 });
 
@@ -56,7 +56,7 @@ async function startTransport(
     onFrame: (from, _, frame) => void frames.push(`${from} ${Buffer.from(frame).toString()}`),
     ...tls,
   });
-  open.push(transport);
+  openTransports.push(transport);
   await transport.listen();
   return transport;
 }
@@ -104,7 +104,7 @@ test('a process without a certificate from the CA is ignored, whatever it sends'
 test('a member cannot pretend to be another one, because its certificate is for another host', async () => {
   const one = await startTransport(1, await authority.issue('m1'));
   const three = await startTransport(3, await authority.issue('m3'));
-  // The member with number 2 has a certificate for another host.
+  // The certificate of this member 2 is not valid for localhost, where member 1 expects it.
   const impostor = await startTransport(2, await authority.issue('impostor'));
   one.setPeers([{ id: 2, host: 'localhost', port: 1 }, peerAddress(3, three)]);
   impostor.setPeers([peerAddress(1, one)]);
@@ -134,13 +134,13 @@ test('a member whose certificate lacks the allowed name can neither connect nor 
   for (const rule of [{ allowedCn: 'm1' }, { allowedHostname: 'db.example' }]) {
     warnings = [];
     const strict = await startTransport(1, { ...one, ...rule });
-    const alike = await startTransport(3, { ...one, ...rule });
-    strict.setPeers([peerAddress(2, other), peerAddress(3, alike)]);
-    alike.setPeers([peerAddress(1, strict)]);
-    const why = 'its certificate does not have the allowed name';
-    await expect.poll(() => warnings.join('\n')).toContain(`no connection to member 2: ${why}`);
+    const sameName = await startTransport(3, { ...one, ...rule });
+    strict.setPeers([peerAddress(2, other), peerAddress(3, sameName)]);
+    sameName.setPeers([peerAddress(1, strict)]);
+    const reason = 'its certificate does not have the allowed name';
+    await expect.poll(() => warnings.join('\n')).toContain(`no connection to member 2: ${reason}`);
     other.setPeers([peerAddress(1, strict)]);
-    await expect.poll(() => warnings.join('\n')).toContain(`a connection was rejected: ${why}`);
+    await expect.poll(() => warnings.join('\n')).toContain(`a connection was rejected: ${reason}`);
     await expect.poll(() => strict.reachable()).toEqual([3]);
   }
 });

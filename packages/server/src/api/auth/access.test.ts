@@ -8,7 +8,7 @@ import { loopbackMembers } from '@polder/test-support/ports';
 import { Etcd3 } from 'etcd3';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { type Member, startMember } from '../../embed/member/member.ts';
-import { Client, grant, guard } from '../../testing/client.ts';
+import { Client, grant, enableAuth } from '../../testing/client.ts';
 
 const DENIED = { code: 7, message: 'etcdserver: permission denied' };
 const USER_EMPTY = { code: 3, message: 'etcdserver: user name is empty' };
@@ -31,7 +31,7 @@ describe('one member with authentication', () => {
     await member.put('secret', 'hidden');
     await member.registers.write('secret', 'hidden');
     anonymous = await Client.of(member);
-    await guard(anonymous);
+    await enableAuth(anonymous);
     root = await anonymous.as('root');
     ann = await anonymous.as('ann');
   });
@@ -160,7 +160,7 @@ describe('members of a cluster', () => {
     clients = await Promise.all(members.map((member) => Client.of(member)));
     const [first] = clients;
     if (first === undefined) throw new Error('there are three');
-    await guard(first);
+    await enableAuth(first);
     for (let round = 0; round < 3; round++) {
       const token = await first.login('ann', 'ann');
       for (const member of members) {
@@ -178,7 +178,7 @@ describe('members of a cluster', () => {
     if (last === undefined) throw new Error('there are three');
     const client = await Client.of(last);
     clients.push(client);
-    await guard(client);
+    await enableAuth(client);
     await Promise.all(others.map((member) => member.close()));
     const readStatus = async (user: string, key: string): Promise<number> => {
       const authorization = `Basic ${Buffer.from(user).toString('base64')}`;
@@ -205,7 +205,7 @@ describe('members of a cluster', () => {
       return client;
     };
     const before = await start();
-    await guard(before);
+    await enableAuth(before);
     const password = 'correct-horse-battery';
     const root = await before.as('root');
     await root.call('Auth/UserChangePassword', rpc.AuthUserChangePasswordRequest, { name: 'ann', password });

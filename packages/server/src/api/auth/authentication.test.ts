@@ -14,7 +14,7 @@ import { TestAuthority } from '@polder/test-support/certificates';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { type Member, startMember } from '../../embed/member/member.ts';
-import { Client, guard } from '../../testing/client.ts';
+import { Client, enableAuth } from '../../testing/client.ts';
 
 const SELF = { name: 'm1', members: [{ name: 'm1', id: 1, clientPort: 0 }] };
 const KEY_A = 'YQ==';
@@ -29,7 +29,7 @@ describe('a member with users', () => {
   beforeEach(async () => {
     member = await startMember(SELF);
     anonymous = await Client.of(member);
-    await guard(anonymous);
+    await enableAuth(anonymous);
     root = await anonymous.as('root');
   });
 
@@ -207,7 +207,7 @@ describe('client certificates', () => {
     if (root === undefined || ann === undefined || stranger === undefined) throw new Error('there are three');
     await member.put('a', 'for ann');
     await member.put('secret', 'hidden');
-    await guard(root);
+    await enableAuth(root);
     expect(await ann.get('a')).toEqual(['for ann']);
     await expect(ann.get('secret')).rejects.toMatchObject({ code: 7 });
     expect(await root.get('secret')).toEqual(['hidden']);
@@ -221,7 +221,7 @@ describe('client certificates', () => {
   test('HTTP clients are identified by certificate only if they prove that they are no proxy or web page', async () => {
     const [member, root] = await startWithClients(true, ['root']);
     if (root === undefined) throw new Error('there is one');
-    await guard(root);
+    await enableAuth(root);
     const url = member.clientUrl ?? '';
     const { certFile, keyFile } = await authority.issue('root');
     const tls = { ca: pem(authority.caFile), cert: pem(certFile), key: pem(keyFile) };
@@ -248,7 +248,7 @@ describe('client certificates', () => {
   test('clients are not identified by certificate if client-cert-auth is off', async () => {
     const [member, root] = await startWithClients(false, ['root']);
     if (root === undefined) throw new Error('there is one');
-    await guard(root);
+    await enableAuth(root);
     await expect(root.get('a')).rejects.toMatchObject({ message: 'etcdserver: user name is empty' });
     await root.close();
     await member.close();

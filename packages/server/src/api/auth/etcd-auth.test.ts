@@ -1,7 +1,7 @@
 import { askEtcd, hasEtcd } from '@polder/test-support/etcd-process';
 import { expect, test } from 'vitest';
 import { startMember } from '../../embed/member/member.ts';
-import { authFacts } from '../../testing/auth-facts.ts';
+import { collectAuthFacts } from '../../testing/auth-facts.ts';
 
 /** The responses of etcd 3.4.23. */
 const ETCD_RESPONSES = `
@@ -107,7 +107,7 @@ test('users, roles and permissions give the same responses as in etcd', async ()
   const member = await startMember({ name: 'm1', members: [{ name: 'm1', id: 1, clientPort: 0 }] });
   try {
     const { hostname, port } = new URL(member.clientUrl ?? '');
-    expect(joinLines(await authFacts(hostname, Number(port)))).toBe(ETCD_RESPONSES);
+    expect(joinLines(await collectAuthFacts(hostname, Number(port)))).toBe(ETCD_RESPONSES);
   } finally {
     await member.close();
   }
@@ -116,7 +116,7 @@ test('users, roles and permissions give the same responses as in etcd', async ()
 test.skipIf(!(await hasEtcd()))('etcd itself gives the recorded responses', async () => {
   const facts = await askEtcd((address) => {
     const { hostname, port } = new URL(`http://${address}`);
-    return authFacts(hostname, Number(port));
+    return collectAuthFacts(hostname, Number(port));
   });
   expect(joinLines(facts)).toBe(ETCD_RESPONSES);
 });

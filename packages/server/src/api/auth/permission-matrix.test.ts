@@ -10,7 +10,7 @@ import { utf8 } from '@polder/core';
 import { loopbackMembers } from '@polder/test-support/ports';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { type Member, startMember } from '../../embed/member/member.ts';
-import { Client, guard } from '../../testing/client.ts';
+import { Client, enableAuth } from '../../testing/client.ts';
 
 const PROTO_DIRECTORY = join(import.meta.dirname, '../../../proto');
 const EMPTY = new Uint8Array(0);
@@ -127,7 +127,7 @@ beforeAll(async () => {
   anonymous = new Client(connection, href);
   await anonymous.call('Lease/LeaseGrant', rpc.LeaseGrantRequest, { ID, TTL: 3_600n });
   await anonymous.put('secret', { lease: ID });
-  await guard(anonymous);
+  await enableAuth(anonymous);
   annToken = await anonymous.login('ann', 'ann');
   ann = new Client(connection, href, annToken);
 });

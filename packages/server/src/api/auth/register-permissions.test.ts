@@ -5,7 +5,7 @@ import { utf8 } from '@polder/core';
 import { loopbackMembers } from '@polder/test-support/ports';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type Member, startMember } from '../../embed/member/member.ts';
-import { Client, guard } from '../../testing/client.ts';
+import { Client, enableAuth } from '../../testing/client.ts';
 
 const TIMEOUT_MS = 60_000;
 
@@ -17,7 +17,7 @@ beforeAll(async () => {
   const buckets = ['read/cart', 'write/cart'].map((prefix) => ({ prefix, admits: 'siblings' as const }));
   member = await startMember({ name: 'm1', members: await loopbackMembers(1), registers: { buckets } });
   anonymous = await Client.of(member);
-  await guard(anonymous);
+  await enableAuth(anonymous);
   const root = await anonymous.as('root');
   for (const [name, permType] of [
     ['read', Type.READ],

@@ -7,7 +7,7 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { loopbackMembers } from '@polder/test-support/ports';
 import { afterEach, expect, test } from 'vitest';
 import { type Member, startMember } from '../../embed/member/member.ts';
-import { Client, guard } from '../../testing/client.ts';
+import { Client, enableAuth } from '../../testing/client.ts';
 import { readAuthToken } from './json-web-tokens.ts';
 
 const directory = temporaryDirectory();
@@ -37,7 +37,7 @@ test('all members accept a token until users or roles change, without an entry i
   const [first] = members;
   if (first === undefined) throw new Error('there are three');
   const anonymous = await connect(first);
-  await guard(anonymous);
+  await enableAuth(anonymous);
   const before = first.status().appliedIndex;
   const token = await anonymous.login('ann', 'ann');
   expect(first.status().appliedIndex).toBe(before);
@@ -63,7 +63,7 @@ test('a token survives a restart but not a password change, and may name a futur
     return member;
   };
   const anonymous = await connect(await start());
-  await guard(anonymous);
+  await enableAuth(anonymous);
   const token = await anonymous.login('ann', 'ann');
   await members[0]?.close();
   const member = await start();

@@ -8,7 +8,7 @@ import { loopbackMembers } from '@polder/test-support/ports';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import type { MemberAddresses } from '../../base/member-addresses.ts';
 import { type Member, type MemberOptions, startMember } from '../../embed/member/member.ts';
-import { Client, guard } from '../../testing/client.ts';
+import { Client, enableAuth } from '../../testing/client.ts';
 import { type GuardedHost, StartGuard } from './start-guard.ts';
 
 const TIMING = { electionTimeoutUs: 300_000, heartbeatUs: 20_000 };
@@ -77,7 +77,7 @@ describe('a member that was down when authentication was enabled', () => {
     await stop('m3');
     // Writes a backlog that the member cannot apply within a few requests.
     for (let n = 0; n < 10; n++) await Promise.all(Array.from({ length: 200 }, (_, i) => first.put(`k${n * 200 + i}`)));
-    await guard(first);
+    await enableAuth(first);
     const lateClient = await start('m3', 'lmdb');
     const responses = await Promise.all(Array.from({ length: 50 }, () => lateClient.http('/v3/kv/range', SECRET)));
     expect(new Set(responses.map(([status]) => status))).toEqual(new Set([400]));
@@ -145,7 +145,7 @@ describe.each(['lmdb', 'memory'] as const)('a member with its storage in %s that
     const [first, , third] = await startAll(storage);
     await running.get('m1')?.put('secret', 'hidden');
     await writeRegister('secret', 'hidden');
-    await guard(first);
+    await enableAuth(first);
     await (await third.as('root')).get('secret');
     await stop('m1', 'm2', 'm3');
     const alone = await start('m3', storage);
@@ -162,7 +162,7 @@ describe.each(['lmdb', 'memory'] as const)('a member with its storage in %s that
 
   test('serves registers to its cached users', async () => {
     const [first, , third] = await startAll(storage);
-    await guard(first);
+    await enableAuth(first);
     await writeRegister('a', 'v');
     await (await third.as('root')).get('secret');
     await stop('m1', 'm2', 'm3');

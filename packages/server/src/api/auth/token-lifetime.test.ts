@@ -1,7 +1,7 @@
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { type Member, startMember } from '../../embed/member/member.ts';
-import { Client, guard } from '../../testing/client.ts';
+import { Client, enableAuth } from '../../testing/client.ts';
 
 const INVALID_TOKEN = { code: 16, message: 'etcdserver: invalid auth token' };
 
@@ -19,7 +19,7 @@ async function connect(member: Member, token?: string): Promise<Client> {
 
 async function issueToken(member: Member): Promise<string> {
   const client = await connect(member);
-  await guard(client);
+  await enableAuth(client);
   return client.login('ann', 'ann');
 }
 

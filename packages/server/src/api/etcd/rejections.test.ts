@@ -4,8 +4,8 @@ import { askEtcd, hasEtcd } from '@polder/test-support/etcd-process';
 import { freePort } from '@polder/test-support/ports';
 import { expect, test } from 'vitest';
 import { startMember } from '../../embed/member/member.ts';
-import { Client, guard } from '../../testing/client.ts';
-import { operationFacts } from '../../testing/operation-facts.ts';
+import { Client, enableAuth } from '../../testing/client.ts';
+import { collectOperationFacts } from '../../testing/operation-facts.ts';
 
 /** The responses of etcd 3.4.23. */
 const ETCD_RESPONSES = `
@@ -84,7 +84,7 @@ test('lease, member and maintenance requests get the same responses as in etcd',
   try {
     const { hostname, port } = new URL(member.clientUrl ?? '');
     const expected = DIFFERENCES.reduce((facts, [etcd, polder]) => facts.replaceAll(etcd, polder), ETCD_RESPONSES);
-    expect(joinLines(await operationFacts(hostname, Number(port)))).toBe(expected);
+    expect(joinLines(await collectOperationFacts(hostname, Number(port)))).toBe(expected);
   } finally {
     await member.close();
   }
@@ -93,7 +93,7 @@ test('lease, member and maintenance requests get the same responses as in etcd',
 test.skipIf(!(await hasEtcd()))('etcd itself gives the recorded responses', async () => {
   const facts = await askEtcd((address) => {
     const { hostname, port } = new URL(`http://${address}`);
-    return operationFacts(hostname, Number(port));
+    return collectOperationFacts(hostname, Number(port));
   });
   expect(joinLines(facts)).toBe(ETCD_RESPONSES);
 });
@@ -102,7 +102,7 @@ test('with authentication on, status and alarms need a login, but health probes 
   const member = await startMember({ name: 'm1', members: [{ name: 'm1', id: 1, clientPort: 0 }] });
   const anonymous = await Client.of(member);
   try {
-    await guard(anonymous);
+    await enableAuth(anonymous);
     const ann = await anonymous.as('ann');
     for (const [path, requests] of [
       ['Maintenance/Status', StatusRequest],

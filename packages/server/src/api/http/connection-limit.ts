@@ -2,7 +2,7 @@ import type { Socket } from 'node:net';
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import type { Exposition } from '../../metrics/exposition.ts';
 import { openFilesLimit } from '../../metrics/process-metrics.ts';
-import { addressOf } from '../../transport/tls/server.ts';
+import { connectionKey } from '../../transport/tls/server.ts';
 import { send } from './bodies.ts';
 import { type HttpRequest, type HttpResponse, requestPath } from './exchange.ts';
 import { OPEN_PATHS } from './routes.ts';
@@ -53,7 +53,7 @@ export class ConnectionLimit {
 
   add(socket: Socket): void {
     this.sockets.add(socket);
-    const name = addressOf(socket);
+    const name = connectionKey(socket);
     socket.once('close', () => {
       this.sockets.delete(socket);
       this.#spare.delete(name);
@@ -74,13 +74,13 @@ export class ConnectionLimit {
   /** Rechecks whether the connection is within the limit. Called once the client's protocol is known. */
   admit(socket: Socket): void {
     if (this.#spare.size === 0) return;
-    const name = addressOf(socket);
+    const name = connectionKey(socket);
     if (this.sockets.size - this.#spare.size < this.#max) this.#spare.delete(name);
     if (this.#spare.has(name)) this.#rejectedCount++;
   }
 
   isBeyond(socket: Socket): boolean {
-    return this.#spare.size > 0 && this.#spare.has(addressOf(socket));
+    return this.#spare.size > 0 && this.#spare.has(connectionKey(socket));
   }
 
   /**

@@ -5,8 +5,8 @@ import { askEtcd, hasEtcd } from '@polder/test-support/etcd-process';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { ETCD_FACTS } from '../../testing/etcd-facts.ts';
 import { MemoryStore } from '../../testing/memory-store.ts';
-import { type WatchClient, watchClient } from '../../testing/watch-client.ts';
-import { watchFacts } from '../../testing/watch-facts.ts';
+import { type WatchClient, createWatchClient } from '../../testing/watch-client.ts';
+import { collectWatchFacts } from '../../testing/watch-facts.ts';
 import { type ClientListener, startClientListener } from './listener.ts';
 
 let store: MemoryStore;
@@ -19,7 +19,7 @@ beforeEach(async () => {
   store = new MemoryStore();
   const onBug = (error: unknown): void => void bugs.push(error);
   listener = await startClientListener({ host: '127.0.0.1', port: 0, store, faults: null, onBug });
-  client = watchClient(`127.0.0.1:${listener.port}`);
+  client = createWatchClient(`127.0.0.1:${listener.port}`);
 });
 
 afterEach(async () => {
@@ -42,11 +42,11 @@ async function metric(name: string): Promise<number> {
 }
 
 test('all responses match those of etcd 3.4.23', async () => {
-  expect(await watchFacts(`127.0.0.1:${listener.port}`)).toEqual(ETCD_FACTS);
+  expect(await collectWatchFacts(`127.0.0.1:${listener.port}`)).toEqual(ETCD_FACTS);
 });
 
 test.skipIf(!(await hasEtcd()))('etcd itself gives the recorded responses', async () => {
-  expect(await askEtcd(watchFacts)).toEqual(ETCD_FACTS);
+  expect(await askEtcd(collectWatchFacts)).toEqual(ETCD_FACTS);
 });
 
 test('a watch from the compacted revision reports a deletion at that revision', async () => {
@@ -81,7 +81,7 @@ describe('a slow client', () => {
   });
 
   test('does not delay clients on other connections', async () => {
-    const other = watchClient(`127.0.0.1:${listener.port}`);
+    const other = createWatchClient(`127.0.0.1:${listener.port}`);
     const [slow, quick] = [client.open(), other.open()];
     for (const stream of [slow, quick]) {
       stream.create(ALL);

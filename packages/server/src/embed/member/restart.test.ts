@@ -7,7 +7,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { MemberAddresses } from '../../base/member-addresses.ts';
 import { LocalNetwork, type Replicated, startReplicated } from '../../index.ts';
 import { Client } from '../../testing/client.ts';
-import { NAMES, optionsOf } from '../../testing/pbft.test-support.ts';
+import { NAMES, pbftOptions } from '../../testing/pbft.test-support.ts';
 import { type Member, type MemberOptions, startMember } from './member.ts';
 
 const FAST_TIMING = { electionTimeoutUs: 150_000, heartbeatUs: 15_000, proposalTimeoutUs: 30_000_000 };
@@ -144,7 +144,7 @@ describe.each([
 it('a member with PBFT serves no weak read from its stale state', async () => {
   const start = async (name: string): Promise<Member> => {
     const dataDirectory = join(directory, name);
-    const member = await startMember({ ...optionsOf(name), network, dataDirectory });
+    const member = await startMember({ ...pbftOptions(name), network, dataDirectory });
     running.push(member);
     return member;
   };

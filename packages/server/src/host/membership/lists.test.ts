@@ -4,7 +4,7 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { freePort } from '@polder/test-support/ports';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type Member, type MemberOptions, startMember } from '../../index.ts';
-import { NAMES, optionsOf, publicKeys } from '../../testing/pbft.test-support.ts';
+import { NAMES, pbftOptions, publicKeys } from '../../testing/pbft.test-support.ts';
 
 const TIMING = { electionTimeoutUs: 500_000, heartbeatUs: 25_000, proposalTimeoutUs: 5_000_000 };
 
@@ -117,7 +117,7 @@ describe.each(['raft', 'paxos'] as const)(
 it('PBFT members keep their keys if their list grows, and the new ones bootstrap no second cluster', async () => {
   const list = await createMemberList(4);
   const pbft = (name: string, names: readonly string[]) => {
-    const { signing, consensus } = optionsOf(name);
+    const { signing, consensus } = pbftOptions(name);
     const known = Object.fromEntries(names.map((each) => [each, publicKeys[each] ?? '']));
     return { consensus, signing: { ...signing, publicKeys: known } };
   };

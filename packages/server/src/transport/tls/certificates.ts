@@ -68,7 +68,7 @@ export class Certificates {
   readonly logger: TlsLogger;
   /** Whether a client certificate's common name is used as the user name. */
   readonly nameUsers: boolean;
-  /** Node's option `ciphers`. */
+  /** The `ciphers` option for Node's TLS functions. */
   readonly ciphers: { readonly ciphers?: string };
   readonly #files: TlsFiles & Pick<PeerTlsFiles, 'allowedCn'>;
   #current: Credentials;
@@ -76,7 +76,7 @@ export class Certificates {
   #problem = '';
   readonly #revocations: Revocations | null;
 
-  /** Throws `InvalidCertificate`, which names the file and says what to do. */
+  /** Loads and validates the files. Throws `InvalidCertificate`, which names the file and says what to do. */
   constructor(files: ClientTlsFiles | PeerTlsFiles, logger: TlsLogger) {
     this.#files = files;
     this.ciphers = files.cipherSuites === undefined ? {} : { ciphers: toOpenSslCiphers(files.cipherSuites) };
@@ -109,8 +109,8 @@ export class Certificates {
   }
 
   /**
-   * Returns the certificates for a new handshake. Replaced files are used once they are complete and match; until then
-   * the previous ones are.
+   * Returns the certificates for a new handshake. Replaced files are used once they are complete and the key matches
+   * the certificate. Until then, the previous certificates stay in use.
    */
   current(): Credentials {
     try {
@@ -194,7 +194,7 @@ function isSame(one: Credentials, other: Credentials): boolean {
   return one.cert === other.cert && one.key === other.key && one.ca === other.ca;
 }
 
-/** Finds problems that would make each handshake fail. */
+/** Throws `InvalidCertificate` for problems that would make every handshake fail. */
 function validateCredentials(
   { cert, key, ca }: Credentials,
   { certFile, keyFile, trustedCaFile = '' }: TlsFiles,
@@ -214,8 +214,8 @@ function parseOrThrow<T>(path: string, what: string, parse: () => T): T {
   try {
     return parse();
   } catch (cause) {
-    const why = cause instanceof Error ? cause.message : String(cause);
-    throw invalidCertificate(`${path} does not hold ${what} in PEM (${why}): give one that does`, cause);
+    const reason = cause instanceof Error ? cause.message : String(cause);
+    throw invalidCertificate(`${path} does not hold ${what} in PEM (${reason}): give one that does`, cause);
   }
 }
 

@@ -1,4 +1,4 @@
-/** Cipher suites by the names that etcd's `--cipher-suites` takes, which are those of Go and the RFCs. */
+/** Maps the cipher suite names of etcd's `--cipher-suites`, which are those of Go and the RFCs, to OpenSSL's names. */
 
 /** The suites of TLS 1.2 that both Go and OpenSSL have. */
 const SUITES = new Map([
@@ -30,7 +30,7 @@ export function isCipherSuite(name: unknown): boolean {
   return typeof name === 'string' && (SUITES.has(name) || TLS13_SUITES.includes(name));
 }
 
-/** Returns the option `ciphers` of Node's TLS. */
+/** Returns the value for the `ciphers` option of Node's TLS functions. */
 export function toOpenSslCiphers(suites: readonly string[]): string {
   return [...TLS13_SUITES, ...suites.flatMap((suite) => SUITES.get(suite) ?? [])].join(':');
 }

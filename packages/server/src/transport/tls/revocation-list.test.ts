@@ -25,7 +25,7 @@ test.each([
     signingAlgorithm,
   });
   const der = Buffer.from(list.rawData);
-  // The key of another CA allows only one digest.
+  // Add another CA whose key allows only one digest algorithm.
   const single = { hashAlgorithm: 'sha512', mgf1HashAlgorithm: 'sha512' };
   const { publicKey } = generateKeyPairSync('rsa-pss', { modulusLength: 2048, ...single });
   const authorities = [{ publicKey } as unknown as X509Certificate, ca];

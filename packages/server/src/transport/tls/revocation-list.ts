@@ -16,24 +16,27 @@ export interface RevocationList {
 /** The position of a DER element. Lists can have 100,000 entries, so no buffers are created for them. */
 interface Element {
   readonly tag: number;
-  /** Start of its header. */
+  /** Offset of the element's header. */
   readonly at: number;
-  /** Start of its content. */
+  /** Offset of the element's content. */
   readonly from: number;
   readonly end: number;
 }
 
 const [INTEGER, BIT_STRING, UTC_TIME, GENERALIZED_TIME, SEQUENCE] = [0x02, 0x03, 0x17, 0x18, 0x30];
-/** Some tools omit "X509". */
+/** Matches a revocation list in PEM. Some tools omit "X509" from the label. */
 const PEM = /-----BEGIN (?:X509 )?CRL-----([^-]+)-----END (?:X509 )?CRL-----/g;
 
-/** Returns the lists in a file, each in DER. A file in PEM can have several. */
+/** Returns the revocation lists in a file, each in DER. A PEM file can contain several. */
 export function splitLists(file: Buffer): Buffer[] {
   const texts = [...file.toString('latin1').matchAll(PEM)];
   return texts.length === 0 ? [file] : texts.map(([, base64 = '']) => Buffer.from(base64, 'base64'));
 }
 
-/** Throws a RangeError if `der` is not a list. Returns null if none of these CAs signed it. */
+/**
+ * Parses and verifies a revocation list. Throws a RangeError if `der` is not one. Returns null if none of these CAs
+ * signed it.
+ */
 export function readRevocationList(der: Buffer, authorities: readonly X509Certificate[]): RevocationList | null {
   const [signed, , signature] = readChildren(der, readElement(der, 0), SEQUENCE);
   const parts = readChildren(der, signed, SEQUENCE);
@@ -57,7 +60,7 @@ export function normalizeSerial(hexadecimal: string): string {
   return hexadecimal.slice(start).toUpperCase();
 }
 
-/** Each entry begins with a serial number. */
+/** Reads the revoked serial numbers, one from the start of each entry. */
 function readSerials(der: Buffer, { from, end }: Element): Set<string> {
   const found = new Set<string>();
   for (let at = from; at < end; ) {
@@ -70,7 +73,9 @@ function readSerials(der: Buffer, { from, end }: Element): Set<string> {
   return found;
 }
 
-/** Tries the common signature algorithms instead of parsing the one that the list names. */
+/**
+ * Whether the signature is valid. Tries the common signature algorithms instead of parsing the one that the list names.
+ */
 function isSigned(data: Buffer, key: KeyObject, signature: Buffer): boolean {
   const { asymmetricKeyType: type = '', asymmetricKeyDetails: details } = key;
   // Some keys for RSASSA-PSS allow a single digest, and OpenSSL throws for all others.

@@ -18,7 +18,7 @@ export class Revocations {
   /** The current problem with the file, so that it is logged only once. */
   #problem = '';
 
-  /** `ca`: the trusted CAs in PEM. Throws `InvalidCertificate`, which names the file and says what to do. */
+  /** `ca` holds the trusted CAs in PEM. Throws `InvalidCertificate`, which names the file and says what to do. */
   constructor(file: string, ca: string, logger: TlsLogger) {
     this.#file = file;
     this.#logger = logger;
@@ -68,13 +68,13 @@ export class Revocations {
     return this.#lists.some(({ ca, serials }) => serials.has(serial) && certificate.checkIssued(ca));
   }
 
-  /** Returns whether the lists were reloaded. */
+  /** Loads the lists if the file or the CAs have changed, and returns whether it did. */
   #load(ca: string): boolean {
-    const state = this.#readFingerprint();
-    if (state === this.#loadedFingerprint && ca === this.#ca) return false;
+    const fingerprint = this.#readFingerprint();
+    if (fingerprint === this.#loadedFingerprint && ca === this.#ca) return false;
     const authorities = (ca.match(CERTIFICATE) ?? []).map(parseCertificate);
     this.#lists = this.#readLists(authorities);
-    [this.#loadedFingerprint, this.#ca, this.#authorities] = [state, ca, authorities];
+    [this.#loadedFingerprint, this.#ca, this.#authorities] = [fingerprint, ca, authorities];
     return true;
   }
 
@@ -87,11 +87,11 @@ export class Revocations {
   #readLists(authorities: readonly X509Certificate[]): RevocationList[] {
     const bytes = this.#accessFile(() => readFileSync(this.#file));
     if (bytes.length === 0)
-      throw invalid(`${this.#file} is empty. Provide a signed revocation list, even if it revokes nothing.`);
+      throw invalidCertificateError(`${this.#file} is empty. Provide a signed revocation list, even if it revokes nothing.`);
     return splitLists(bytes).map((der) => {
       const list = this.#parse(der, authorities);
       if (list !== null) return list;
-      throw invalid(
+      throw invalidCertificateError(
         `No trusted CA has signed the revocation list ${this.#file} with SHA-256 or better. ` +
           'Add the certificate of the CA that signed it to the trusted CA file, or give the list of a CA in that file.',
       );
@@ -103,8 +103,8 @@ export class Revocations {
       return readRevocationList(der, authorities);
     } catch (cause) {
       if (!(cause instanceof RangeError)) throw cause;
-      const why = 'code' in cause ? 'it ends too early' : cause.message;
-      throw invalid(`${this.#file} has no valid revocation list (${why}). Give one in PEM or DER.`, cause);
+      const reason = 'code' in cause ? 'it ends too early' : cause.message;
+      throw invalidCertificateError(`${this.#file} has no valid revocation list (${reason}). Give one in PEM or DER.`, cause);
     }
   }
 
@@ -113,7 +113,7 @@ export class Revocations {
       return operation();
     } catch (cause) {
       const { code = 'unreadable' } = cause as NodeJS.ErrnoException;
-      throw invalid(
+      throw invalidCertificateError(
         `Cannot read the revocation list ${this.#file} (${code}). Name a file that this process may read.`,
         cause,
       );
@@ -136,10 +136,10 @@ function parseCertificate(pem: string): X509Certificate {
   try {
     return new X509Certificate(pem);
   } catch (cause) {
-    throw invalid('One of the certificates in the trusted CA file is damaged. Replace it.', cause);
+    throw invalidCertificateError('One of the certificates in the trusted CA file is damaged. Replace it.', cause);
   }
 }
 
-function invalid(message: string, cause?: unknown): PolderError {
+function invalidCertificateError(message: string, cause?: unknown): PolderError {
   return new PolderError('InvalidCertificate', message, cause === undefined ? undefined : { cause });
 }

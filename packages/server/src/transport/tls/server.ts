@@ -10,23 +10,23 @@ const WARN_EVERY_MS = 1_000;
 
 export interface TlsServerOptions {
   readonly certificates: Certificates;
-  /** Protocols in order of preference. */
+  /** ALPN protocols in order of preference. */
   readonly protocols?: readonly string[];
   /** Time limit for a whole handshake, however slowly its bytes arrive. */
   readonly handshakeTimeoutMs: number;
 }
 
 /**
- * Creates a server that passes on connections after their TLS handshake. Each handshake uses the certificates that are
+ * Creates a server that calls `onConnection` after each TLS handshake. Each handshake uses the certificates that are
  * current when it begins. If there is a trusted CA, connections without a certificate from it are rejected.
  */
 export function createTlsServer(options: TlsServerOptions, onConnection: (socket: TLSSocket) => void): Server {
   const { certificates, protocols = [], handshakeTimeoutMs } = options;
   const { logger } = certificates;
-  let used = certificates.current();
+  let activeCredentials = certificates.current();
   const server = nodeTls().createServer({
-    ...secureContextOptions(used, certificates),
-    requestCert: used.ca !== undefined,
+    ...secureContextOptions(activeCredentials, certificates),
+    requestCert: activeCredentials.ca !== undefined,
     rejectUnauthorized: true,
     ALPNProtocols: [...protocols],
   });
@@ -38,11 +38,11 @@ export function createTlsServer(options: TlsServerOptions, onConnection: (socket
   };
   // This must run before the server's own listener, which starts the handshake.
   server.prependListener('connection', (socket) => {
-    const now = certificates.current();
-    if (now !== used) server.setSecureContext(secureContextOptions(now, certificates));
-    used = now;
-    const address = addressOf(socket);
-    // Node's own timeout restarts with every byte.
+    const latest = certificates.current();
+    if (latest !== activeCredentials) server.setSecureContext(secureContextOptions(latest, certificates));
+    activeCredentials = latest;
+    const address = connectionKey(socket);
+    // Use a separate timer, because Node's own handshake timeout restarts with every byte.
     const timer = setTimeout(() => socket.destroy(), handshakeTimeoutMs);
     timers.set(address, timer);
     socket.once('close', () => {
@@ -61,9 +61,9 @@ export function createTlsServer(options: TlsServerOptions, onConnection: (socket
     logger.warn({ remote }, `a connection was rejected: ${reason}`);
   };
   server.on('secureConnection', (socket) => {
-    forget(addressOf(socket));
+    forget(connectionKey(socket));
     socket.on('error', () => socket.destroy());
-    const rejection = used.ca === undefined ? null : certificates.whyRejected(socket.getPeerCertificate().raw);
+    const rejection = activeCredentials.ca === undefined ? null : certificates.whyRejected(socket.getPeerCertificate().raw);
     if (rejection === null) return onConnection(socket);
     logRejection({ code: rejection, message: rejection }, socket.remoteAddress);
     socket.destroy();
@@ -78,12 +78,13 @@ export function createTlsServer(options: TlsServerOptions, onConnection: (socket
 }
 
 function secureContextOptions(credentials: Credentials, { ciphers }: Certificates) {
-  // HTTP/2 forbids renegotiation, and other clients do not need it. It costs the server more than the client.
+  // Disable renegotiation. HTTP/2 forbids it, other clients do not need it, and it costs the server more than the
+  // client.
   const secureOptions = constants.SSL_OP_NO_RENEGOTIATION;
   return { ...credentials, ...ciphers, minVersion: 'TLSv1.2' as const, secureOptions };
 }
 
-/** Returns a key for a connection. Its TLS socket is a different object with the same addresses. */
-export function addressOf({ remoteAddress, remotePort, localAddress }: Socket): string {
+/** Returns a key that identifies a connection by its addresses, which its TCP socket and its TLS socket share. */
+export function connectionKey({ remoteAddress, remotePort, localAddress }: Socket): string {
   return `${remoteAddress} ${remotePort} ${localAddress}`;
 }

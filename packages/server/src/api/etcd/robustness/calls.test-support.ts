@@ -2,7 +2,7 @@ import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
 import { GrpcClient } from '@polder/client/grpc/client';
 import { onTestFinished } from 'vitest';
 import { Client } from '../../../testing/client.ts';
-import { type Conversation, watchClient } from '../../../testing/watch-client.ts';
+import { type WatchStream, createWatchClient } from '../../../testing/watch-client.ts';
 
 export const ALL_KEYS = { key: Buffer.from([0]), range_end: Buffer.from([0]) };
 
@@ -19,8 +19,8 @@ export async function connectClient({ clientUrl }: HasClientUrl): Promise<Client
 }
 
 /** Opens a stream with one watch, and waits until the watch is created. */
-export async function openWatch({ clientUrl }: HasClientUrl, request: object): Promise<Conversation> {
-  const client = watchClient(new URL(clientUrl ?? '').host);
+export async function openWatch({ clientUrl }: HasClientUrl, request: object): Promise<WatchStream> {
+  const client = createWatchClient(new URL(clientUrl ?? '').host);
   const stream = client.open();
   onTestFinished(() => {
     stream.leave();
@@ -39,7 +39,7 @@ export async function readState(client: Client): Promise<{ revision: bigint | un
 }
 
 /** Reads events up to and including revision `last`, and returns their revisions. */
-export async function readRevisionsThrough(stream: Conversation, last: number): Promise<number[]> {
+export async function readRevisionsThrough(stream: WatchStream, last: number): Promise<number[]> {
   const revisions: number[] = [];
   while ((revisions.at(-1) ?? 0) < last) {
     const { events, canceled } = await stream.next();

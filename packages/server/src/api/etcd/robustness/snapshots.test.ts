@@ -9,7 +9,7 @@ import { closeMembers, STABLE_TIMING, startClusterOf } from '@polder/test-suppor
 import { afterEach, expect, test } from 'vitest';
 import { type Member, startMember } from '../../../embed/member/member.ts';
 import { LmdbStorage, type LmdbStorageOptions } from '../../../storage/lmdb-storage.ts';
-import { guard } from '../../../testing/client.ts';
+import { enableAuth } from '../../../testing/client.ts';
 import { ALL_KEYS, connectClient, openWatch, readRevisionsThrough, readState, sequence } from './calls.test-support.ts';
 
 const SHORT_LOG = {
@@ -85,7 +85,7 @@ function isCurrent(member: Member, leader: Member): boolean {
 test('a member that learns of users from a snapshot authorizes writes as the others do', async () => {
   const { leader, forceSnapshot, expectEqualMembers } = await setUp();
   const anonymous = await connectClient(leader);
-  await forceSnapshot(() => guard(anonymous));
+  await forceSnapshot(() => enableAuth(anonymous));
   const ann = await anonymous.as('ann');
   await ann.put('allowed');
   await expect(ann.put('forbidden')).rejects.toThrow('permission denied');

@@ -5,7 +5,7 @@ import { utf8 } from '@polder/core';
 import { askEtcd, hasEtcd } from '@polder/test-support/etcd-process';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { startMember } from '../../../embed/member/member.ts';
-import { ETCD_GATEWAY_FACTS, gatewayFacts } from '../../../testing/gateway-facts.ts';
+import { ETCD_GATEWAY_FACTS, collectGatewayFacts } from '../../../testing/gateway-facts.ts';
 import { MemoryStore } from '../../../testing/memory-store.ts';
 import { etcdMethods } from '../../etcd/service.ts';
 import { type ClientListener, startClientListener } from '../listener.ts';
@@ -19,14 +19,14 @@ describe('the JSON gateway', () => {
   test('gives the same responses as etcd 3.4.23, byte for byte', async () => {
     const member = await startMember({ name: 'a', members: [{ name: 'a', id: 1, clientPort: 0 }] });
     try {
-      expect(await gatewayFacts(new URL(member.clientUrl ?? '').host)).toEqual(ETCD_GATEWAY_FACTS);
+      expect(await collectGatewayFacts(new URL(member.clientUrl ?? '').host)).toEqual(ETCD_GATEWAY_FACTS);
     } finally {
       await member.close();
     }
   });
 
   test.skipIf(!isEtcdInstalled)('the recorded responses match those of a real etcd', async () => {
-    expect(await askEtcd(gatewayFacts)).toEqual(ETCD_GATEWAY_FACTS);
+    expect(await askEtcd(collectGatewayFacts)).toEqual(ETCD_GATEWAY_FACTS);
   });
 
   test('has a path for every method of etcd’s API that a member serves', () => {
