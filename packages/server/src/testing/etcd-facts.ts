@@ -1,5 +1,5 @@
 /**
- * etcd 3.4.23's responses to `watchFacts`. The numbers in parentheses are the create revision, mod revision and
+ * etcd 3.4.23's responses to `collectWatchFacts`. The numbers in parentheses are the create revision, mod revision and
  * version.
  */
 export const ETCD_FACTS: Readonly<Record<string, readonly string[]>> = {
