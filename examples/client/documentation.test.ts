@@ -1,10 +1,10 @@
-/** The samples of the pages for programmers compile, and run against members and servers on loopback. */
+/** Checks that the code samples in the API guides compile and run against members and servers on loopback. */
 
 import { freePort, loopbackMembers } from '@polder/test-support/ports';
 import { expect, it } from 'vitest';
 import { runSamples, samplesOf } from './run-samples.test-support.ts';
 
-/** A web server at `address`, whose first answer is a 503. */
+/** Code that starts a web server at `address`, whose first response is a 503. */
 const SERVER = `
 import { createServer } from 'node:http';
 let requests = 0;
@@ -13,7 +13,7 @@ await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
 const address = '127.0.0.1:' + (server.address() as { port: number }).port;
 `;
 
-/** What the client's samples take for granted. `signal` is aborted after a while, because some of them would run for ever. */
+/** Definitions that the samples assume. `signal` aborts after 3 s, because some samples never end. */
 const CLIENT = `
 import { ClientError, inProcess, key, put, type RemoteStore } from '@polder/client';
 import { connect } from '@polder/client';
@@ -47,7 +47,7 @@ async function sample(work: (store: RemoteStore, signal: AbortSignal) => Promise
 }
 `;
 
-/** Returns code that starts a cluster of one member, and has its endpoints as its value. */
+/** Returns an expression that starts a single-member cluster and evaluates to its endpoints. */
 async function cluster(name: string): Promise<string> {
   const options = { name: 'm1', cluster: name, members: await loopbackMembers(1), dataDirectory: name };
   return `await start(${JSON.stringify(options)})`;
@@ -59,7 +59,7 @@ async function runWithStore(name: string, before: string, samples: readonly stri
   return runSamples(name, [SERVER, CLIENT, endpoints, before, ...calls].join('\n'));
 }
 
-it('the samples of docs/CLIENT.md compile and do what they say', async () => {
+it('the samples in docs/CLIENT.md compile and behave as documented', async () => {
   const samples = (await samplesOf('CLIENT')).map((code) =>
     code
       .replace(/\['10\.0\.0\.1:2379'.*?\]/, 'endpoints')
@@ -74,7 +74,7 @@ it('the samples of docs/CLIENT.md compile and do what they say', async () => {
   expect(printed).toContainEqual(expect.stringMatching(/^services 127\.0\.0\.1:\d+,127\.0\.0\.1:\d+$/));
 });
 
-it('the samples of docs/QUEUES.md and docs/QUEUE-PAGE.md compile and do what they say', async () => {
+it('the samples in docs/QUEUES.md and docs/QUEUE-PAGE.md compile and behave as documented', async () => {
   const [jobs = '', rateLimit = '', schedule = '', ...others] = await samplesOf('QUEUES');
   const [page = '', metrics = '', ...rest] = await samplesOf('QUEUE-PAGE');
   expect([...others, ...rest]).toEqual([]);
@@ -104,7 +104,7 @@ const status = async (headers = {}) => (await fetch('http://127.0.0.1:${port}/ad
     expect(printed).toContain(line);
 });
 
-it('the samples of docs/EMBEDDING.md after its first programs compile and do what they say', async () => {
+it('the code fragments in docs/EMBEDDING.md compile and behave as documented', async () => {
   const [, first = '', ...rest] = await samplesOf('EMBEDDING');
   const ports = [await freePort(), await freePort(), await freePort(), await freePort()];
   const [listed = '', reads, apply, store, session, change, backup, local, ...others] = rest.map((code) =>
@@ -148,7 +148,7 @@ try { ${store} } catch (error) { console.log((error as { code: string }).code); 
     expect(printed).toContain(line);
 });
 
-it('the samples of docs/REGISTERS.md and the backup of docs/SQLITE.md compile and do what they say', async () => {
+it('the samples in docs/REGISTERS.md and the backup sample in docs/SQLITE.md behave as documented', async () => {
   const [registers] = await samplesOf('REGISTERS');
   const [seats = '', , backup = ''] = await samplesOf('SQLITE');
   const printed = await runSamples(
@@ -168,7 +168,7 @@ console.log('restored', await restored.read((sql) => sql.prepare('select custome
   for (const line of ['registers v 1', 'restored ann']) expect(printed).toContain(line);
 });
 
-it('the samples of docs/RESILIENCE.md retry a request that was answered with 503, and poll until a job ends', async () => {
+it('the samples in docs/RESILIENCE.md retry after a 503 and poll until a job ends', async () => {
   const [fetching = '', piped = '', polling = ''] = await samplesOf('RESILIENCE');
   const blocks = [fetching, piped].map((code) => {
     const local = code.replace("'https://example.org/users'", "'http://' + address");

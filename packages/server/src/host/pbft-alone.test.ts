@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { afterEach, expect, it } from 'vitest';
 import { LocalNetwork, type Member, startMember } from '../index.ts';
-import { NAMES, optionsOf } from '../testing/pbft.test-support.ts';
+import { NAMES, pbftOptions } from '../testing/pbft.test-support.ts';
 
 let running: Member[] = [];
 
@@ -9,14 +9,14 @@ afterEach(async () => {
   await Promise.all(running.map((member) => member.close()));
 });
 
-/** Resolves once the member knows a leader (`hasLeader`), or knows none. */
+/** Resolves once the member knows a leader, or, if `hasLeader` is false, once it knows none. */
 async function waitForLeader(member: Member, hasLeader: boolean): Promise<void> {
   while ((member.leader() !== null) !== hasLeader) await once(member.events, 'leader');
 }
 
 it('a PBFT member that started a view change while cut off serves again in the others’ view', async () => {
   const network = new LocalNetwork();
-  running = await Promise.all(NAMES.map((name) => startMember({ ...optionsOf(name), network })));
+  running = await Promise.all(NAMES.map((name) => startMember({ ...pbftOptions(name), network })));
   const d = running[3] as Member;
   await d.put('key', 'before');
   network.cut('d');

@@ -2,7 +2,7 @@ import { type Change, corruptStore } from '@polder/core/kv';
 import { verifyLink } from './link-counts.ts';
 import { treeTableNames } from './lmdb-file.ts';
 import type { TreeSize } from './lmdb-tree.ts';
-import { levelBehind, locateKey, TOP_LEVEL, withLevel } from './long-keys.ts';
+import { hashChildLevel, locateKey, TOP_LEVEL, withLevel } from './long-keys.ts';
 import type { ReadView } from './read-view.ts';
 import { decodeCount, encodeCount } from './store-state.ts';
 
@@ -33,14 +33,14 @@ export class TreeWriter {
     this.#keys += more;
     if (links.length === 0 || more === 0) return;
     this.#longKeys += more;
-    for (const link of links) this.#count(link.level, link.piece, more);
+    for (const link of links) this.#adjustLinkCount(link.level, link.piece, more);
   }
 
   get size(): TreeSize {
     return { keys: this.#keys, longKeys: this.#longKeys };
   }
 
-  /** Call it after all changes. Throws `CorruptStore`. */
+  /** Updates the key counts of the affected links. Call it after all changes. Throws `CorruptStore`. */
   *writeLinks(): Generator<void> {
     const view = this.#view;
     for (const { level, piece, more } of this.#links.values()) {
@@ -49,7 +49,7 @@ export class TreeWriter {
       const count = (old === undefined ? 0 : decodeCount(old)) + more;
       if (!(count >= 0)) throw corruptStore(view.path, 'the link of a long key has a wrong count');
       // A count that is too low would remove the link while keys below it still exist.
-      if (count === 0 && old !== undefined) verifyLink(view, this.#tables[1], levelBehind(level, piece), old);
+      if (count === 0 && old !== undefined) verifyLink(view, this.#tables[1], hashChildLevel(level, piece), old);
       this.#write(table, key, count === 0 ? null : encodeCount(count));
       yield;
     }
@@ -59,7 +59,7 @@ export class TreeWriter {
     return this.#tables[level === TOP_LEVEL ? 0 : 1];
   }
 
-  #count(level: Uint8Array, piece: Uint8Array, more: number): void {
+  #adjustLinkCount(level: Uint8Array, piece: Uint8Array, more: number): void {
     const name = Buffer.from(withLevel(level, piece)).toString('latin1');
     const link = this.#links.get(name);
     if (link === undefined) this.#links.set(name, { level, piece, more });

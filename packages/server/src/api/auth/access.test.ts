@@ -8,7 +8,7 @@ import { loopbackMembers } from '@polder/test-support/ports';
 import { Etcd3 } from 'etcd3';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { type Member, startMember } from '../../embed/member/member.ts';
-import { Client, grant, guard } from '../../testing/client.ts';
+import { Client, grant, enableAuth } from '../../testing/client.ts';
 
 const DENIED = { code: 7, message: 'etcdserver: permission denied' };
 const USER_EMPTY = { code: 3, message: 'etcdserver: user name is empty' };
@@ -31,7 +31,7 @@ describe('one member with authentication', () => {
     await member.put('secret', 'hidden');
     await member.registers.write('secret', 'hidden');
     anonymous = await Client.of(member);
-    await guard(anonymous);
+    await enableAuth(anonymous);
     root = await anonymous.as('root');
     ann = await anonymous.as('ann');
   });
@@ -70,7 +70,7 @@ describe('one member with authentication', () => {
     expect(member.status().appliedIndex).toBe(before);
   });
 
-  test('hides other keys from a watch at any revision, and ends it when its permission is revoked (etcd issue 12385)', async () => {
+  test('limits a watch to permitted keys, and cancels it when permission is revoked (etcd issue 12385)', async () => {
     const rejection = { created: true, canceled: true, watchId: -1n };
     for (const fields of [{ startRevision: 1n }, { rangeEnd: utf8('\0') }]) {
       const { value } = await ann.watch('secret', fields).next();
@@ -99,8 +99,8 @@ describe('one member with authentication', () => {
     await expect(ann.put('a', { lease })).rejects.toMatchObject(DENIED);
     await expect(anonymous.keepAlive(lease)).rejects.toMatchObject(USER_EMPTY);
     await expect(grantLease(anonymous)).rejects.toMatchObject(USER_EMPTY);
-    const show = { ID: lease, keys: true };
-    await expect(ann.call('Lease/LeaseTimeToLive', rpc.LeaseTimeToLiveRequest, show)).rejects.toMatchObject(DENIED);
+    const timeToLiveRequest = { ID: lease, keys: true };
+    await expect(ann.call('Lease/LeaseTimeToLive', rpc.LeaseTimeToLiveRequest, timeToLiveRequest)).rejects.toMatchObject(DENIED);
     expect((await ann.lock('a/lock')).length).toBeGreaterThan(0);
     await expect(ann.lock('secret')).rejects.toMatchObject({ message: DENIED.message });
   });
@@ -154,13 +154,13 @@ describe('members of a cluster', () => {
     [members, clients] = [[], []];
   });
 
-  test('accept each other’s tokens immediately', async () => {
+  test('a token issued by one member is accepted by the others immediately', async () => {
     const addresses = await loopbackMembers(3);
     members = await Promise.all(addresses.map(({ name }) => startMember({ name, members: addresses })));
     clients = await Promise.all(members.map((member) => Client.of(member)));
     const [first] = clients;
     if (first === undefined) throw new Error('there are three');
-    await guard(first);
+    await enableAuth(first);
     for (let round = 0; round < 3; round++) {
       const token = await first.login('ann', 'ann');
       for (const member of members) {
@@ -171,14 +171,14 @@ describe('members of a cluster', () => {
     }
   });
 
-  test('check names and passwords even when cut off from the others', async () => {
+  test('a partitioned member still checks names and passwords', async () => {
     const addresses = await loopbackMembers(3);
     members = await Promise.all(addresses.map(({ name }) => startMember({ name, members: addresses })));
     const [last, ...others] = members;
     if (last === undefined) throw new Error('there are three');
     const client = await Client.of(last);
     clients.push(client);
-    await guard(client);
+    await enableAuth(client);
     await Promise.all(others.map((member) => member.close()));
     const readStatus = async (user: string, key: string): Promise<number> => {
       const authorization = `Basic ${Buffer.from(user).toString('base64')}`;
@@ -191,7 +191,7 @@ describe('members of a cluster', () => {
     ]).toEqual([200, 403, 401]);
   });
 
-  test('require authentication after a restart, and store no passwords or tokens in their files', async () => {
+  test('a member requires authentication after a restart, and stores no plaintext passwords or tokens', async () => {
     const directory = temporaryDirectory();
     const start = async (): Promise<Client> => {
       const member = await startMember({
@@ -205,7 +205,7 @@ describe('members of a cluster', () => {
       return client;
     };
     const before = await start();
-    await guard(before);
+    await enableAuth(before);
     const password = 'correct-horse-battery';
     const root = await before.as('root');
     await root.call('Auth/UserChangePassword', rpc.AuthUserChangePasswordRequest, { name: 'ann', password });

@@ -2,7 +2,7 @@ import type { Socket } from 'node:net';
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import type { Exposition } from '../../metrics/exposition.ts';
 import { openFilesLimit } from '../../metrics/process-metrics.ts';
-import { addressOf } from '../../transport/tls/server.ts';
+import { connectionKey } from '../../transport/tls/server.ts';
 import { send } from './bodies.ts';
 import { type HttpRequest, type HttpResponse, requestPath } from './exchange.ts';
 import { OPEN_PATHS } from './routes.ts';
@@ -15,8 +15,9 @@ export const MAX_CONNECTIONS = 32_768;
  */
 const FILE_DESCRIPTOR_FRACTION = 0.75;
 /**
- * Spare connections beyond the limit. They serve only health checks, and explain the limit to other clients. A
- * supervisor that got no response would kill the member, which would not help.
+ * Number of spare connections accepted beyond the limit: a share of the limit, clamped to min and max. They serve
+ * health checks, and return an error to other clients. A supervisor that got no response would kill the member
+ * needlessly.
  */
 const SPARE_CONNECTIONS = { min: 64, max: 1_024, share: 0.1 };
 const SERVED_BEYOND_LIMIT = [...OPEN_PATHS, '/polder/status'];
@@ -52,7 +53,7 @@ export class ConnectionLimit {
 
   add(socket: Socket): void {
     this.sockets.add(socket);
-    const name = addressOf(socket);
+    const name = connectionKey(socket);
     socket.once('close', () => {
       this.sockets.delete(socket);
       this.#spare.delete(name);
@@ -73,13 +74,13 @@ export class ConnectionLimit {
   /** Rechecks whether the connection is within the limit. Called once the client's protocol is known. */
   admit(socket: Socket): void {
     if (this.#spare.size === 0) return;
-    const name = addressOf(socket);
+    const name = connectionKey(socket);
     if (this.sockets.size - this.#spare.size < this.#max) this.#spare.delete(name);
     if (this.#spare.has(name)) this.#rejectedCount++;
   }
 
   isBeyond(socket: Socket): boolean {
-    return this.#spare.size > 0 && this.#spare.has(addressOf(socket));
+    return this.#spare.size > 0 && this.#spare.has(connectionKey(socket));
   }
 
   /**

@@ -5,8 +5,8 @@ import { askEtcd, hasEtcd } from '@polder/test-support/etcd-process';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { ETCD_FACTS } from '../../testing/etcd-facts.ts';
 import { MemoryStore } from '../../testing/memory-store.ts';
-import { type WatchClient, watchClient } from '../../testing/watch-client.ts';
-import { watchFacts } from '../../testing/watch-facts.ts';
+import { type WatchClient, createWatchClient } from '../../testing/watch-client.ts';
+import { collectWatchFacts } from '../../testing/watch-facts.ts';
 import { type ClientListener, startClientListener } from './listener.ts';
 
 let store: MemoryStore;
@@ -19,7 +19,7 @@ beforeEach(async () => {
   store = new MemoryStore();
   const onBug = (error: unknown): void => void bugs.push(error);
   listener = await startClientListener({ host: '127.0.0.1', port: 0, store, faults: null, onBug });
-  client = watchClient(`127.0.0.1:${listener.port}`);
+  client = createWatchClient(`127.0.0.1:${listener.port}`);
 });
 
 afterEach(async () => {
@@ -32,7 +32,7 @@ const put = (key: string, value: string | Uint8Array): Promise<unknown> => {
   const bytes = typeof value === 'string' ? utf8(value) : value;
   return store.propose({ type: 'put', key: utf8(key), value: bytes });
 };
-/** An encoded create request for all keys. */
+/** An encoded WatchRequest that watches all keys. */
 const WATCH_ALL = Uint8Array.of(0x0a, 6, 0x0a, 1, 0, 0x12, 1, 0);
 const ALL = { key: utf8('\0'), range_end: utf8('\0') };
 
@@ -42,11 +42,11 @@ async function metric(name: string): Promise<number> {
 }
 
 test('all responses match those of etcd 3.4.23', async () => {
-  expect(await watchFacts(`127.0.0.1:${listener.port}`)).toEqual(ETCD_FACTS);
+  expect(await collectWatchFacts(`127.0.0.1:${listener.port}`)).toEqual(ETCD_FACTS);
 });
 
 test.skipIf(!(await hasEtcd()))('etcd itself gives the recorded responses', async () => {
-  expect(await askEtcd(watchFacts)).toEqual(ETCD_FACTS);
+  expect(await askEtcd(collectWatchFacts)).toEqual(ETCD_FACTS);
 });
 
 test('a watch from the compacted revision reports a deletion at that revision', async () => {
@@ -61,7 +61,7 @@ test('a watch from the compacted revision reports a deletion at that revision', 
 });
 
 describe('a slow client', () => {
-  test('uses no memory, is counted, and gets every event in the end', async () => {
+  test('causes no buffering, is counted in the metrics, and eventually gets every event', async () => {
     const stream = client.open();
     stream.create({ ...ALL, prev_kv: true });
     await stream.hear();
@@ -81,7 +81,7 @@ describe('a slow client', () => {
   });
 
   test('does not delay clients on other connections', async () => {
-    const other = watchClient(`127.0.0.1:${listener.port}`);
+    const other = createWatchClient(`127.0.0.1:${listener.port}`);
     const [slow, quick] = [client.open(), other.open()];
     for (const stream of [slow, quick]) {
       stream.create(ALL);

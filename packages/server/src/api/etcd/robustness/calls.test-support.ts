@@ -2,7 +2,7 @@ import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
 import { GrpcClient } from '@polder/client/grpc/client';
 import { onTestFinished } from 'vitest';
 import { Client } from '../../../testing/client.ts';
-import { type Conversation, watchClient } from '../../../testing/watch-client.ts';
+import { type WatchStream, createWatchClient } from '../../../testing/watch-client.ts';
 
 export const ALL_KEYS = { key: Buffer.from([0]), range_end: Buffer.from([0]) };
 
@@ -10,7 +10,7 @@ interface HasClientUrl {
   readonly clientUrl: string | null;
 }
 
-/** The connection is closed after the test. */
+/** Connects to a member. The connection is closed after the test. */
 export async function connectClient({ clientUrl }: HasClientUrl): Promise<Client> {
   const { hostname, port, href } = new URL(clientUrl ?? '');
   const client = new Client(await GrpcClient.connect(hostname, Number(port), 60_000), href);
@@ -18,9 +18,9 @@ export async function connectClient({ clientUrl }: HasClientUrl): Promise<Client
   return client;
 }
 
-/** Opens a stream with one watch, and waits until that is created. */
-export async function openWatch({ clientUrl }: HasClientUrl, request: object): Promise<Conversation> {
-  const client = watchClient(new URL(clientUrl ?? '').host);
+/** Opens a stream with one watch, and waits until the watch is created. */
+export async function openWatch({ clientUrl }: HasClientUrl, request: object): Promise<WatchStream> {
+  const client = createWatchClient(new URL(clientUrl ?? '').host);
   const stream = client.open();
   onTestFinished(() => {
     stream.leave();
@@ -38,8 +38,8 @@ export async function readState(client: Client): Promise<{ revision: bigint | un
   return { revision: header?.revision, hash };
 }
 
-/** Reads events up to the one of revision `last`, and returns their revisions. */
-export async function readRevisionsThrough(stream: Conversation, last: number): Promise<number[]> {
+/** Reads events up to and including revision `last`, and returns their revisions. */
+export async function readRevisionsThrough(stream: WatchStream, last: number): Promise<number[]> {
   const revisions: number[] = [];
   while ((revisions.at(-1) ?? 0) < last) {
     const { events, canceled } = await stream.next();
