@@ -7,13 +7,13 @@ import {
   type Model,
 } from '@polder/core/checkers';
 import { textLog } from '@polder/test-support/text-log';
-import { picker, type RegisterHistoryOptions, registerHistory, withStaleRead } from './histories.ts';
+import { createPicker, type RegisterHistoryOptions, registerHistory, withStaleRead } from './histories.ts';
 import { wingGong } from './wing-gong.ts';
 
 const HISTORIES = 10_000;
 const WARM_UP = 500;
 const PEER_STEPS = 200_000;
-/** As in the logs of Jepsen's tests of etcd: five clients, few values, hardly a pause between operations. */
+/** Modelled on Jepsen's etcd histories: five clients, few distinct values, and almost no pause between operations. */
 const CRASHING: RegisterHistoryOptions = { operations: 100, clients: 5, values: 5, swapPercent: 30, crashPercent: 5 };
 const CROWDED: RegisterHistoryOptions = { ...CRASHING, clients: 8 };
 const UNIQUE: RegisterHistoryOptions = {
@@ -44,7 +44,7 @@ const TEXT: Model<string> = {
   complaint: () => null,
 };
 
-interface Timed {
+interface Measurement {
   readonly seconds: number;
   /** CPU time, which other load on the machine hardly affects. */
   readonly cpuSeconds: number;
@@ -53,49 +53,55 @@ interface Timed {
 }
 
 export interface CheckersReport {
-  /** 10,000 histories of one register, 100 operations each, 5 % of them timed out; every fourth with a stale read. */
-  readonly many: Timed;
-  /** The same histories, checked by the peer. It stops after 200,000 steps, and must agree otherwise. */
-  readonly manyByPeer: Timed;
-  /** As many histories, with eight clients each. */
-  readonly crowded: Timed;
-  /** A million reads and writes of values that are written once. */
-  readonly unique: Timed;
-  /** 100,000 operations on one register, checked incrementally and as one batch. */
-  readonly streamed: Timed & { readonly mostKept: number };
-  readonly atOnce: Timed;
+  /**
+   * 10,000 single-register histories of 100 operations each. 5% of the operations time out, and every fourth history
+   * has a stale read.
+   */
+  readonly many: Measurement;
+  /**
+   * The histories of `many`, checked by the peer. It gives up after 200,000 steps; any verdict that it reaches must
+   * match ours.
+   */
+  readonly manyByPeer: Measurement;
+  /** Like `many`, but with eight clients per history. */
+  readonly crowded: Measurement;
+  /** One history of a million reads and writes, in which every written value is unique. */
+  readonly unique: Measurement;
+  /** 100,000 operations on one register, checked incrementally (`streamed`) and as one batch (`atOnce`). */
+  readonly streamed: Measurement & { readonly mostKept: number };
+  readonly atOnce: Measurement;
   /** Ten logs of 50 clients that put, append to and get ten strings. */
-  readonly texts: Timed;
-  /** The same logs, checked key by key by the peer, with at most 200,000 steps per key. */
-  readonly textsByPeer: Timed;
+  readonly texts: Measurement;
+  /** The logs of `texts`, checked key by key by the peer, with at most 200,000 steps per key. */
+  readonly textsByPeer: Measurement;
   /** Ten clients add unique values to a set. `halfSet` has half as many adds. */
-  readonly set: Timed;
-  readonly halfSet: Timed;
+  readonly set: Measurement;
+  readonly halfSet: Measurement;
   readonly peakMemoryMb: number;
 }
 
 export function benchCheckers(): CheckersReport {
-  const histories = corpus(CRASHING);
+  const histories = generateCorpus(CRASHING);
   for (const history of histories.slice(0, WARM_UP)) checkLinearizable(history);
-  const answers: string[] = [];
-  const many = timed(histories, (history) => {
+  const verdictList: string[] = [];
+  const many = measure(histories, (history) => {
     const { result } = checkLinearizable(history);
-    answers.push(result);
+    verdictList.push(result);
     return result;
   });
-  let asked = 0;
-  const manyByPeer = timed(histories, (history) => {
+  let historyIndex = 0;
+  const manyByPeer = measure(histories, (history) => {
     const answer = wingGong(history, PEER_STEPS);
     const result = answer === null ? 'unknown' : answer ? 'valid' : 'invalid';
-    if (answer !== null && result !== answers[asked]) throw new Error(`history ${asked}: the two do not agree`);
-    asked++;
+    if (answer !== null && result !== verdictList[historyIndex]) throw new Error(`history ${historyIndex}: the two do not agree`);
+    historyIndex++;
     return result;
   });
-  const crowded = timed(corpus(CROWDED), (history) => checkLinearizable(history).result);
-  const long = [registerHistory(picker(1), LONG)];
+  const crowded = measure(generateCorpus(CROWDED), (history) => checkLinearizable(history).result);
+  const long = [registerHistory(createPicker(1), LONG)];
   let mostKept = 0;
-  const atOnce = timed(long, (history) => checkLinearizable(history).result);
-  const streamed = timed(long, (history) => {
+  const atOnce = measure(long, (history) => checkLinearizable(history).result);
+  const streamed = measure(long, (history) => {
     const checker = new LinearizabilityChecker('cas-register');
     for (const [i, event] of history.entries()) {
       checker.add(event);
@@ -103,12 +109,12 @@ export function benchCheckers(): CheckersReport {
     }
     return checker.verdict().result;
   });
-  const unique = timed([registerHistory(picker(2), UNIQUE)], (history) => checkLinearizable(history).result);
-  const logs = Array.from({ length: TEXT_LOGS }, (_, seed) => textLog(picker(seed), 50, TEXT_KEYS, 1_350));
-  const texts = timed(logs, (history) => checkLinearizable(history, { model: TEXT }).result);
-  const textsByPeer = timed(logs, textsAnswer);
-  const halfSet = timed([setHistory(SET_ADDS / 2)], (history) => checkLinearizable(history, { model: 'set' }).result);
-  const set = timed([setHistory(SET_ADDS)], (history) => checkLinearizable(history, { model: 'set' }).result);
+  const unique = measure([registerHistory(createPicker(2), UNIQUE)], (history) => checkLinearizable(history).result);
+  const logs = Array.from({ length: TEXT_LOGS }, (_, seed) => textLog(createPicker(seed), 50, TEXT_KEYS, 1_350));
+  const texts = measure(logs, (history) => checkLinearizable(history, { model: TEXT }).result);
+  const textsByPeer = measure(logs, checkTextsWithPeer);
+  const halfSet = measure([generateSetHistory(SET_ADDS / 2)], (history) => checkLinearizable(history, { model: 'set' }).result);
+  const set = measure([generateSetHistory(SET_ADDS)], (history) => checkLinearizable(history, { model: 'set' }).result);
   const peakMemoryMb = Math.round(process.resourceUsage().maxRSS / 1024);
   return {
     many,
@@ -131,9 +137,9 @@ function textStep(state: unknown, f: string, value: unknown): string | undefined
 }
 
 /** Combines the peer's verdicts for all keys. */
-function textsAnswer(history: readonly HistoryEvent[]): string {
+function checkTextsWithPeer(history: readonly HistoryEvent[]): string {
   const keys = [...new Set(history.map(({ key }) => key))];
-  const answers = keys.map((key) => {
+  const verdictList = keys.map((key) => {
     return wingGong(
       history.filter((event) => event.key === key),
       PEER_STEPS,
@@ -141,21 +147,21 @@ function textsAnswer(history: readonly HistoryEvent[]): string {
       '',
     );
   });
-  return answers.includes(false) ? 'invalid' : answers.includes(null) ? 'unknown' : 'valid';
+  return verdictList.includes(false) ? 'invalid' : verdictList.includes(null) ? 'unknown' : 'valid';
 }
 
-function setHistory(adds: number): HistoryEvent[] {
+function generateSetHistory(adds: number): HistoryEvent[] {
   const clients = 10;
   const events: HistoryEvent[] = [];
-  const say = (process: number, type: 'invoke' | 'ok', f: string, value: unknown): void => {
+  const emit = (process: number, type: 'invoke' | 'ok', f: string, value: unknown): void => {
     events.push({ index: events.length, process, type, f, key: '', value, time: 0 });
   };
   for (let i = 0; i < adds + clients; i++) {
-    if (i >= clients) say(i % clients, 'ok', 'add', i - clients);
-    if (i < adds) say(i % clients, 'invoke', 'add', i);
+    if (i >= clients) emit(i % clients, 'ok', 'add', i - clients);
+    if (i < adds) emit(i % clients, 'invoke', 'add', i);
   }
-  say(clients, 'invoke', 'read', null);
-  say(
+  emit(clients, 'invoke', 'read', null);
+  emit(
     clients,
     'ok',
     'read',
@@ -164,18 +170,18 @@ function setHistory(adds: number): HistoryEvent[] {
   return events;
 }
 
-function corpus(options: RegisterHistoryOptions): (readonly HistoryEvent[])[] {
+function generateCorpus(options: RegisterHistoryOptions): (readonly HistoryEvent[])[] {
   return Array.from({ length: HISTORIES }, (_, seed) => {
-    const pick = picker(seed);
+    const pick = createPicker(seed);
     const events = registerHistory(pick, options);
     return seed % 4 === 0 ? withStaleRead(pick, events) : events;
   });
 }
 
-function timed(
+function measure(
   histories: readonly (readonly HistoryEvent[])[],
   check: (history: readonly HistoryEvent[]) => string,
-): Timed {
+): Measurement {
   const verdicts: Record<string, number> = {};
   const startMs = performance.now();
   const before = process.cpuUsage();
@@ -191,14 +197,14 @@ function timed(
 }
 
 export function formatCheckers(report: CheckersReport): string {
-  const line = (name: string, { seconds, cpuSeconds, operations, verdicts }: Timed, more = ''): string => {
+  const line = (name: string, { seconds, cpuSeconds, operations, verdicts }: Measurement, more = ''): string => {
     const rate = Math.round(operations / seconds).toLocaleString('en');
     const counts = Object.entries(verdicts).map(([verdict, count]) => `${count} ${verdict}`);
     return `  ${name.padEnd(44)} ${seconds.toFixed(2)} s (${cpuSeconds.toFixed(2)} of CPU), ${rate} operations/s, ${counts.join(', ')}${more}`;
   };
   const { many, manyByPeer, crowded, unique, streamed, atOnce, peakMemoryMb } = report;
   const { texts, textsByPeer, set, halfSet } = report;
-  const times = (a: Timed, b: Timed): string => `; ${(a.cpuSeconds / b.cpuSeconds).toFixed(1)} times as long`;
+  const formatRatio = (a: Measurement, b: Measurement): string => `; ${(a.cpuSeconds / b.cpuSeconds).toFixed(1)} times as long`;
   return [
     'checkers: linearizability, one thread',
     line('10,000 registers x 100 operations, 5 % crash', many),
@@ -208,9 +214,9 @@ export function formatCheckers(report: CheckersReport): string {
     line('100,000 operations at once', atOnce),
     line('100,000 operations streamed', streamed, `; at most ${streamed.mostKept} records kept`),
     line('10 logs of 50 clients, 10 texts each', texts),
-    line('the same by Wing and Gong', textsByPeer, times(textsByPeer, texts)),
+    line('the same by Wing and Gong', textsByPeer, formatRatio(textsByPeer, texts)),
     line('10,000 adds to a set', halfSet),
-    line('20,000 adds to a set', set, times(set, halfSet)),
+    line('20,000 adds to a set', set, formatRatio(set, halfSet)),
     `  peak memory of the whole benchmark, histories included: ${peakMemoryMb} MB`,
   ].join('\n');
 }

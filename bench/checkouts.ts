@@ -1,18 +1,18 @@
 /**
- * Compares this checkout with another one. Each has a process, and their rounds alternate, so that other load on the
- * machine slows both equally.
+ * Compares this checkout with another one. Each runs in a separate process, and their rounds alternate, so that
+ * background load slows both equally.
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { resolve } from 'node:path';
 
 export interface ComparisonOptions {
   /**
-   * The module that the processes run. It gets a checkout and `args`, signals readiness, and then responds to each
-   * `Seeds` message.
+   * The module that each process runs. It receives the checkout path and `args`, signals readiness, and then responds
+   * to each `Seeds` message.
    */
   readonly subject: string;
   readonly args?: readonly string[];
-  /** The other built checkout; null: this one runs alone. */
+  /** Path of the other built checkout, or null to run only this one. */
   readonly against: string | null;
   /** Seeds per round. */
   readonly seeds: number;
@@ -27,29 +27,29 @@ export interface Seeds {
 }
 
 /** Returns the results of the measured rounds: first this checkout's, then the other's. */
-export async function runAlternating<Answer>(turns: ComparisonOptions): Promise<Answer[][]> {
-  const { subject, args = [], against, seeds, warmUps, counted } = turns;
+export async function runAlternating<Result>(options: ComparisonOptions): Promise<Result[][]> {
+  const { subject, args = [], against, seeds, warmUps, counted } = options;
   const checkouts = [resolve(import.meta.dirname, '..'), ...(against === null ? [] : [resolve(against)])];
   const children = checkouts.map((checkout) => fork(subject, [checkout, ...args]));
-  const answers = children.map((): Answer[] => []);
+  const results = children.map((): Result[] => []);
   try {
     await Promise.all(children.map(nextMessage));
-    for (let turn = 0; turn < warmUps + counted; turn++) {
-      for (const [at, child] of turn % 2 === 0 ? children.entries() : [...children.entries()].reverse()) {
-        child.send({ from: 1 + turn * seeds, seeds } satisfies Seeds);
+    for (let round = 0; round < warmUps + counted; round++) {
+      for (const [at, child] of round % 2 === 0 ? children.entries() : [...children.entries()].reverse()) {
+        child.send({ from: 1 + round * seeds, seeds } satisfies Seeds);
         const answer = await nextMessage(child);
-        if (turn >= warmUps) answers[at]?.push(answer as Answer);
+        if (round >= warmUps) results[at]?.push(answer as Result);
       }
     }
   } finally {
     for (const child of children) child.kill();
   }
-  return answers;
+  return results;
 }
 
 function nextMessage(child: ChildProcess): Promise<unknown> {
-  return new Promise((answered, failed) => {
-    child.removeAllListeners('exit').once('message', answered);
-    child.once('exit', () => failed(new Error(`the simulation has ended early: ${child.spawnargs.join(' ')}`)));
+  return new Promise((resolve, reject) => {
+    child.removeAllListeners('exit').once('message', resolve);
+    child.once('exit', () => reject(new Error(`the simulation has ended early: ${child.spawnargs.join(' ')}`)));
   });
 }

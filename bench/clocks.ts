@@ -11,15 +11,16 @@ const MEMBERS = [3, 10, 100] as const;
 const PAIRS = 400;
 const WARM_UP_ROUNDS = 40;
 const ROUNDS = 160;
-/** Short enough that some rounds are not interrupted, on a busy machine too. */
+/** Rounds are short, so that even on a busy machine some of them run uninterrupted. */
 const ROUND_MS = 2;
 
 type Operation = 'compare' | 'merge';
 type Counts = Record<string, number>;
 
 /**
- * `one lineage`: clocks that came from one another or were compared before. `other members`: one member is missing in
- * the second. `from the wire`: the second is decoded first, from bytes here and with JSON.parse there.
+ * The kinds of clock pairs. `one lineage`: both clocks have the same members, as when one derives from the other.
+ * `other members`: the second clock lacks one member. `from the wire`: the second clock is decoded first, from bytes
+ * for Polder and with JSON.parse for the other libraries.
  */
 const KINDS = ['one lineage', 'other members', 'from the wire'] as const;
 type Kind = (typeof KINDS)[number];
@@ -34,16 +35,16 @@ export interface ClockRow {
   readonly thingNs: number;
 }
 
-/** Of every four pairs one is equal, one before, one after and one concurrent. */
-function countsOf(members: number, pair: number, kind: Kind): [Counts, Counts] {
-  const idOf = (i: number): string => `member-${String(i).padStart(3, '0')}`;
+/** Builds a pair of clocks. The pairs cycle through four relations: equal, before, after and concurrent. */
+function buildClockPair(members: number, pair: number, kind: Kind): [Counts, Counts] {
+  const memberId = (i: number): string => `member-${String(i).padStart(3, '0')}`;
   const a: Counts = {};
-  for (let i = 0; i < members; i++) a[idOf(i)] = 10 + ((i * 7 + pair) % 50);
+  for (let i = 0; i < members; i++) a[memberId(i)] = 10 + ((i * 7 + pair) % 50);
   const b = { ...a };
-  const [first, last] = [idOf(0), idOf(members - 1)];
+  const [first, last] = [memberId(0), memberId(members - 1)];
   if (pair % 4 === 1 || pair % 4 === 3) b[last] = (b[last] ?? 0) + 1;
   if (pair % 4 === 2 || pair % 4 === 3) a[first] = (a[first] ?? 0) + 1;
-  if (kind === 'other members') delete b[idOf(members >> 1)];
+  if (kind === 'other members') delete b[memberId(members >> 1)];
   return [a, b];
 }
 
@@ -102,7 +103,7 @@ function measureNs(pass: Pass): number {
   return Math.min(...perOperation);
 }
 
-function checkAnswers(pairs: readonly [Counts, Counts][]): void {
+function checkLibrariesAgree(pairs: readonly [Counts, Counts][]): void {
   const sign = { before: -1, after: 1, equal: 0, concurrent: 0 };
   for (const [a, b] of pairs) {
     const [x, y] = [VectorClock.from(Object.entries(a)), VectorClock.from(Object.entries(b))];
@@ -118,8 +119,8 @@ export function benchClocks(): ClockRow[] {
   for (const operation of ['compare', 'merge'] as const) {
     for (const members of MEMBERS) {
       for (const kind of KINDS) {
-        const pairs = Array.from({ length: PAIRS }, (_, pair) => countsOf(members, pair, kind));
-        checkAnswers(pairs);
+        const pairs = Array.from({ length: PAIRS }, (_, pair) => buildClockPair(members, pair, kind));
+        checkLibrariesAgree(pairs);
         rows.push({
           operation,
           members,
@@ -137,7 +138,7 @@ export function benchClocks(): ClockRow[] {
 export function formatClocks(rows: readonly ClockRow[]): string {
   const line = (cells: readonly string[]): string =>
     `  ${cells.map((cell, i) => (i === 0 ? cell.padEnd(28) : cell.padStart(i === 1 ? 7 : 22))).join('')}`;
-  const times = (ns: number, base: number): string => `${Math.round(ns)} (${(ns / base).toFixed(1)}x)`;
+  const formatWithRatio = (ns: number, base: number): string => `${Math.round(ns)} (${(ns / base).toFixed(1)}x)`;
   return [
     `vector clocks: ns per operation, fastest of ${ROUNDS} rounds; a quarter each before, after, equal, concurrent`,
     line(['', 'polder', 'vectorclock 0.0.0', '@thi.ng/vclock 0.1.10']),
@@ -145,8 +146,8 @@ export function formatClocks(rows: readonly ClockRow[]): string {
       line([
         `${operation}, ${members}, ${kind}`,
         polderNs.toFixed(polderNs < 100 ? 1 : 0),
-        times(vectorclockNs, polderNs),
-        times(thingNs, polderNs),
+        formatWithRatio(vectorclockNs, polderNs),
+        formatWithRatio(thingNs, polderNs),
       ]),
     ),
   ].join('\n');

@@ -1,4 +1,7 @@
-/** Writes with Raft, Multi-Paxos, PBFT and the strong registers: the same load, in alternation, on real members. */
+/**
+ * Compares write performance of Raft, Multi-Paxos, PBFT and the strong registers. Real clusters get the same load in
+ * alternating rounds.
+ */
 
 import { generateKeyPairSync } from 'node:crypto';
 import { existsSync, writeFileSync } from 'node:fs';
@@ -11,7 +14,7 @@ import { polderRequestsOf } from './registers/requests.ts';
 
 type Write = 'put' | 'strong write';
 
-/** The registers are part of every member, whatever its protocol. */
+/** Every member serves the registers regardless of its consensus protocol, so the registers row uses a Raft cluster. */
 const PROTOCOLS: readonly { title: string; name: string; members: number; write: Write }[] = [
   { title: 'Raft', name: 'raft', members: 3, write: 'put' },
   { title: 'Multi-Paxos', name: 'paxos', members: 3, write: 'put' },
@@ -44,18 +47,18 @@ export async function benchConsensus(progress: (line: string) => void, quick: bo
     const flagsOf = (member: string, root: string): string[] => [
       '--consensus',
       name,
-      ...keysOf(name, members, member, root),
+      ...createKeyFlags(name, members, member, root),
     ];
     const cluster = await Cluster.start({ name: 'polder', members, flagsOf });
     loads.push(await Load.start<Write>({ cluster, requestsOf: polderRequestsOf, keys: KEYS, valueBytes: VALUE_BYTES }));
   }
-  const turnsWith = (callers: number) =>
+  const createMeasures = (callers: number) =>
     loads.map((load, i) => (ms: number) => load.run(PROTOCOLS[i]?.write ?? 'put', callers, ms));
-  for (const turn of turnsWith(WARM_UP.callers)) await warmUpByCount(turn, WARM_UP.requests);
+  for (const measure of createMeasures(WARM_UP.callers)) await warmUpByCount(measure, WARM_UP.requests);
   const rows: Row[] = [];
   for (const callers of plan.callers) {
     progress(`measuring writes, callers: ${callers}`);
-    const slices = await measureAlternating(turnsWith(callers), plan);
+    const slices = await measureAlternating(createMeasures(callers), plan);
     for (const [i, { title: protocol, members }] of PROTOCOLS.entries()) {
       rows.push({ protocol, members, callers, ...summarize(slices[i] ?? []) });
     }
@@ -68,7 +71,7 @@ export async function benchConsensus(progress: (line: string) => void, quick: bo
 }
 
 /** Returns the flags that give a member its keys, if the protocol needs any. */
-export function keysOf(protocol: string, members: number, member: string, root: string): string[] {
+export function createKeyFlags(protocol: string, members: number, member: string, root: string): string[] {
   if (protocol !== 'pbft') return [];
   const publicKeysFile = join(root, 'public-keys');
   if (!existsSync(publicKeysFile)) {
@@ -82,8 +85,8 @@ export function keysOf(protocol: string, members: number, member: string, root: 
   return ['--signing-key-file', join(root, `${member}.key`), '--public-keys-file', publicKeysFile];
 }
 
-/** As docs/BENCHMARKS.md shows it. */
-export function tableOfConsensus({ rows, load }: ConsensusReport): string {
+/** Formats the Markdown table for docs/BENCHMARKS.md. */
+export function formatConsensusTable({ rows, load }: ConsensusReport): string {
   const head = ['protocol', 'members', 'callers', 'writes/s', 'median ms', 'p99 ms', 'CPU µs per write'];
   const lines = rows.map(({ protocol, members, callers, opsPerSecond, p50Ms, p99Ms, serverCpuUs }) => [
     protocol,

@@ -39,14 +39,14 @@ export interface Downtimes {
 }
 
 const MEMBERS = 5;
-/** A cluster is replaced by a new one after so many trials, since its log only grows. */
+/** The cluster is replaced after this many trials, because its log is never compacted. */
 const TRIALS_PER_CLUSTER = 50;
 const SETTLE_LIMIT_US = 10_000_000;
 const SETTLE_ATTEMPTS = 20;
-/** Heartbeats between the last change of the network or the logs and the leader's crash. */
-const BEATS_BEFORE = 2;
+/** Number of heartbeats to wait after setting up the network and the logs, before crashing the leader. */
+const HEARTBEATS_BEFORE_CRASH = 2;
 const FAST_DISK = { minLatencyUs: 20, maxLatencyUs: 50 };
-const DRAW = { order: 1, crash: 2, latency: 3, start: 4 } as const;
+const RANDOM_STREAM = { order: 1, crash: 2, latency: 3, start: 4 } as const;
 const PUT = { type: 'put', key: utf8('k'), value: utf8('v') } as const;
 
 export function measureDowntimes(options: TrialOptions): Downtimes {
@@ -81,7 +81,7 @@ export function measureDowntimes(options: TrialOptions): Downtimes {
 export function broadcastMs({ minLatencyUs, maxLatencyUs }: LatencyRange, rounds = 10_000): number {
   const random = new RandomStreams(1);
   const latencyUs = (peer: number): number => {
-    return minLatencyUs + random.below(DRAW.latency, peer, maxLatencyUs - minLatencyUs + 1);
+    return minLatencyUs + random.below(RANDOM_STREAM.latency, peer, maxLatencyUs - minLatencyUs + 1);
   };
   let sumUs = 0;
   for (let i = 0; i < rounds; i++) sumUs += Math.max(...[1, 2, 3, 4].map((peer) => latencyUs(peer) + latencyUs(peer)));
@@ -102,43 +102,43 @@ class ElectionTrial {
     this.#random = random;
   }
 
-  /** Microseconds from the crash to the next leader. */
+  /** Runs one trial, and returns the microseconds from the crash until a new leader is elected. */
   run(): number | 'repeat' | 'unfinished' {
     const cluster = this.#cluster;
     const { timing, weather, slowHeartbeats, unequalLogs, limitUs } = this.#options;
     this.count++;
     this.#settle();
     const leader = cluster.leader();
-    const wanted = unequalLogs ? this.#wantedLogs(leader) : [];
-    let lastBeatUs = 0;
-    const judge = lagging(leader, new Map(wanted));
+    const targetIndexes = unequalLogs ? this.#pickTargetIndexes(leader) : [];
+    let lastHeartbeatUs = 0;
+    const lagFilter = createLagFilter(leader, new Map(targetIndexes));
     cluster.filter = (from, to, message) => {
-      if (from === leader && message.type === 'append') lastBeatUs = cluster.nowUs;
-      return judge(from, to, message);
+      if (from === leader && message.type === 'append') lastHeartbeatUs = cluster.nowUs;
+      return lagFilter(from, to, message);
     };
-    if (unequalLogs) this.#spreadLogs(leader, wanted);
+    if (unequalLogs) this.#replicateToTargets(leader, targetIndexes);
     if (slowHeartbeats) cluster.setWeather(weather);
-    for (let beat = 0; beat <= BEATS_BEFORE; beat++) {
+    for (let beat = 0; beat <= HEARTBEATS_BEFORE_CRASH; beat++) {
       const before = cluster.nowUs;
-      cluster.runUntil(() => lastBeatUs > before, 2 * timing.heartbeatUs);
+      cluster.runUntil(() => lastHeartbeatUs > before, 2 * timing.heartbeatUs);
     }
-    cluster.run(this.#random.below(DRAW.crash, 0, timing.heartbeatUs));
-    const led = cluster.leader() === leader && cluster.status().every((status) => status?.leader === leader);
-    const asWanted = wanted.every(([member, last]) => cluster.member(member).status()?.lastIndex === last);
+    cluster.run(this.#random.below(RANDOM_STREAM.crash, 0, timing.heartbeatUs));
+    const keptLeadership = cluster.leader() === leader && cluster.status().every((status) => status?.leader === leader);
+    const logsMatchTargets = targetIndexes.every(([member, last]) => cluster.member(member).status()?.lastIndex === last);
     const crashedUs = cluster.nowUs;
     cluster.setWeather(weather);
     cluster.crash(leader);
     const elected = cluster.runUntil(() => cluster.leader() !== 0, limitUs);
     const downtimeUs = cluster.nowUs - crashedUs;
     cluster.restart(leader);
-    if (!led || !asWanted) return 'repeat';
+    if (!keptLeadership || !logsMatchTargets) return 'repeat';
     return elected ? downtimeUs : 'unfinished';
   }
 
-  /** Everyone runs, follows one leader and has all that it has. */
+  /** Waits until all members are up, follow the same leader, and have committed its whole log. */
   #settle(): void {
     const cluster = this.#cluster;
-    const settled = (): boolean => {
+    const isSettled = (): boolean => {
       const leader = cluster.leader();
       if (leader === 0) return false;
       const lastIndex = cluster.member(leader).status()?.lastIndex;
@@ -147,38 +147,42 @@ class ElectionTrial {
     cluster.filter = null;
     cluster.setWeather(NORMAL_NETWORK);
     for (let attempt = 0; attempt < SETTLE_ATTEMPTS; attempt++) {
-      if (cluster.runUntil(settled, SETTLE_LIMIT_US)) return;
-      // Without randomness members whose timeouts run out together do so for ever: they are started one by one.
+      if (cluster.runUntil(isSettled, SETTLE_LIMIT_US)) return;
+      // With fixed timeouts, members that time out together split the vote forever. Stagger them by restarting them one
+      // by one.
       for (const id of cluster.ids) {
         cluster.crash(id);
-        cluster.run(5_000 + this.#random.below(DRAW.start, id, 20_000));
+        cluster.run(5_000 + this.#random.below(RANDOM_STREAM.start, id, 20_000));
         cluster.restart(id);
       }
     }
     throw new Error('a calm cluster elects no leader: this benchmark needs a look');
   }
 
-  /** The last index for each follower: two get two more entries, one gets one of them, one gets none. */
-  #wantedLogs(leader: number): [number, number][] {
+  /**
+   * Returns the target last index of each follower: two followers get two more entries, one gets one, and one gets
+   * none.
+   */
+  #pickTargetIndexes(leader: number): [number, number][] {
     const lastIndex = this.#cluster.member(leader).status()?.lastIndex ?? 0;
-    const followers = this.#shuffled(this.#cluster.ids.filter((id) => id !== leader));
+    const followers = this.#shuffle(this.#cluster.ids.filter((id) => id !== leader));
     return followers.map((id, i) => [id, lastIndex + (i < 2 ? 2 : 3 - i)]);
   }
 
-  #spreadLogs(leader: number, wanted: readonly [number, number][]): void {
+  #replicateToTargets(leader: number, targetIndexes: readonly [number, number][]): void {
     const cluster = this.#cluster;
     const lastIndex = cluster.member(leader).status()?.lastIndex ?? 0;
     for (let entries = 1; entries <= 2; entries++) {
       cluster.propose(leader, PUT);
-      const arrived = ([id, last]: readonly [number, number]): boolean =>
+      const hasArrived = ([id, last]: readonly [number, number]): boolean =>
         cluster.member(id).status()?.lastIndex === Math.min(last, lastIndex + entries);
-      cluster.runUntil(() => wanted.every(arrived), 5_000);
+      cluster.runUntil(() => targetIndexes.every(hasArrived), 5_000);
     }
   }
 
-  #shuffled(members: number[]): number[] {
+  #shuffle(members: number[]): number[] {
     for (let i = members.length - 1; i > 0; i--) {
-      const j = this.#random.below(DRAW.order, i, i + 1);
+      const j = this.#random.below(RANDOM_STREAM.order, i, i + 1);
       [members[i], members[j]] = [members[j] ?? 0, members[i] ?? 0];
     }
     return members;
@@ -186,13 +190,14 @@ class ElectionTrial {
 }
 
 /**
- * Lets nobody's log grow beyond what is wanted, while all keep hearing the leader. It is not told that they lag, or it
- * would send the entries with every heartbeat, and a heartbeat that is dropped is not heard.
+ * Returns a message filter that keeps each follower's log at or below its target index. Conflict responses are dropped
+ * too. Otherwise the leader would attach the missing entries to every heartbeat, the filter would drop these, and the
+ * follower would time out.
  */
-function lagging(leader: number, most: ReadonlyMap<number, number>): Filter {
+function createLagFilter(leader: number, maxIndexes: ReadonlyMap<number, number>): Filter {
   return (from, to, message) => {
-    if (most.size > 0 && to === leader && message.type === 'conflict') return 'drop';
+    if (maxIndexes.size > 0 && to === leader && message.type === 'conflict') return 'drop';
     const last = from === leader && message.type === 'append' ? message.entries.at(-1) : undefined;
-    return last !== undefined && last.index > (most.get(to) ?? last.index) ? 'drop' : 'deliver';
+    return last !== undefined && last.index > (maxIndexes.get(to) ?? last.index) ? 'drop' : 'deliver';
   };
 }

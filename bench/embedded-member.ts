@@ -21,7 +21,7 @@ const KEYS = 10_000;
 export const SCHEMA = `create table bench (id integer primary key, value blob);
   create table scattered (id text not null primary key, rank integer, value blob); create index by_rank on scattered (rank)`;
 
-/** `checkout`: another built checkout, whose SQLite is used. */
+/** If `checkout` is given, the SQLite implementation is loaded from that built checkout. */
 export async function startEmbedded(
   kind: EmbeddedKind,
   options: EmbeddedOptions & Placement,
@@ -31,7 +31,7 @@ export async function startEmbedded(
     case 'store': {
       const member = await startMember(options);
       let next = 0;
-      return embedded(member, (value) => member.put(`bench/${next++ % KEYS}`, value));
+      return toEmbedded(member, (value) => member.put(`bench/${next++ % KEYS}`, value));
     }
     case 'sqlite': {
       const entry = pathToFileURL(resolve(checkout, 'packages/server/dist/sqlite/index.js')).href;
@@ -49,7 +49,7 @@ export async function startEmbedded(
       void db.migrate(SCHEMA).catch(() => undefined);
       let next = 0;
       const writeRandom = (value: Uint8Array) => insert(randomUUID(), value);
-      return { ...embedded(db, (value) => put(next++ % KEYS, value)), reads: db, writeRandom };
+      return { ...toEmbedded(db, (value) => put(next++ % KEYS, value)), reads: db, writeRandom };
     }
     case 'machine': {
       const bytes = { encode: (value: Uint8Array) => value, decode: (value: Uint8Array) => value };
@@ -68,12 +68,12 @@ export async function startEmbedded(
         };
       };
       const replicated = await startReplicated({ ...options, stateMachine: machine, codecs: { command: bytes } });
-      return embedded(replicated, (value) => replicated.propose(value));
+      return toEmbedded(replicated, (value) => replicated.propose(value));
     }
   }
 }
 
-function embedded(
+function toEmbedded(
   member: Pick<Embedded, 'events' | 'status' | 'transferLeadership' | 'close'>,
   write: Embedded['write'],
 ): Embedded {

@@ -4,7 +4,7 @@ import { loopbackMembers } from '@polder/test-support/ports';
 import { ProcessCluster, type ProcessMember } from '@polder/test-support/process-cluster';
 import { waitFor } from '@polder/test-support/waiting';
 import { type Embedded, type EmbeddedKind, startEmbedded } from './embedded-member.ts';
-import { cpuMsOf, pidsOf } from './kv/cluster.ts';
+import { readCpuMs, listPids } from './kv/cluster.ts';
 import { track, untrack } from './kv/running.ts';
 
 const FOLLOWER = fileURLToPath(new URL('embedded-follower.ts', import.meta.url));
@@ -20,17 +20,17 @@ export interface Trio {
 export async function startTrio(kind: EmbeddedKind, checkout = ''): Promise<Trio> {
   const addresses = await loopbackMembers(3);
   const members = addresses.map(({ name, id, peerPort }) => ({ name, id, peerPort }));
-  const optionsOf = ({ name, directory }: ProcessMember) => ({ name, members, dataDirectory: directory });
+  const memberOptions = ({ name, directory }: ProcessMember) => ({ name, members, dataDirectory: directory });
   const cluster = new ProcessCluster(
     {
       name: kind,
-      command: (member) => [process.execPath, FOLLOWER, kind, JSON.stringify(optionsOf(member)), 'm1', checkout],
+      command: (member) => [process.execPath, FOLLOWER, kind, JSON.stringify(memberOptions(member)), 'm1', checkout],
     },
     addresses,
   );
   const [first, ...followers] = cluster.members as [ProcessMember, ...ProcessMember[]];
   for (const follower of followers) cluster.startMember(follower);
-  const starting = startEmbedded(kind, optionsOf(first), checkout);
+  const starting = startEmbedded(kind, memberOptions(first), checkout);
   const started = {
     stop: async (): Promise<void> => {
       untrack(started);
@@ -46,7 +46,7 @@ export async function startTrio(kind: EmbeddedKind, checkout = ''): Promise<Trio
   await waitFor('the member in this process to lead', () => leader.status().role === 'leader');
   return {
     leader,
-    followersCpuMs: () => pidsOf(cluster).reduce((sum, pid) => sum + cpuMsOf(pid), 0),
+    followersCpuMs: () => listPids(cluster).reduce((sum, pid) => sum + readCpuMs(pid), 0),
     stop: started.stop,
   };
 }

@@ -1,6 +1,6 @@
 /**
- * Measures in-process proposals: proposer and leader share this process, and two followers have their own. Each
- * acknowledgement follows fdatasync on a majority. The baseline is etcd's best put rate over gRPC.
+ * Measures in-process proposals: the proposer and the leader share this process, and two followers run in separate
+ * processes. Each acknowledgement follows fdatasync on a majority. The baseline is etcd's best put rate over gRPC.
  */
 
 import { etcdVersion } from '@polder/test-support/etcd-process';
@@ -13,7 +13,7 @@ import { requestsOf } from './kv/requests.ts';
 import { formatCompact, formatInteger, markdownTable } from './markdown.ts';
 
 const VALUE = new Uint8Array(256).fill(0x61);
-const WARM_UP_PROPOSALS = 1024;
+const WARM_UP_CONCURRENCY = 1024;
 const ETCD_CALLERS = [256, 1024] as const;
 const FULL = { concurrency: [1, 16, 64, 256, 1024], rounds: 3, sliceMs: 2_000, warmUpMs: 5_000 } as const;
 const QUICK = { concurrency: [1, 64, 1024], rounds: 1, sliceMs: 1_000, warmUpMs: 1_000 } as const;
@@ -57,16 +57,16 @@ export async function benchEmbedded(progress: (line: string) => void, quick: boo
   const rows: EmbeddedRow[] = [];
   const version = etcdVersion();
   const etcd = version === null ? null : await EtcdPuts.start();
-  for (const kind of ['machine', 'store'] as const) rows.push(...(await rowsOf(kind, plan, etcd, progress)));
+  for (const kind of ['machine', 'store'] as const) rows.push(...(await measureRows(kind, plan, etcd, progress)));
   const etcdPutsPerSecond = etcd?.best() ?? null;
   await etcd?.stop();
   const { memoryFileSystem, load } = describeMachine();
   const { rounds, sliceMs } = plan;
-  const circumstances = { valueBytes: VALUE.length, rounds, sliceMs, memoryFileSystem, load };
-  return { ...circumstances, etcdVersion: version, etcdPutsPerSecond, rows };
+  const conditions = { valueBytes: VALUE.length, rounds, sliceMs, memoryFileSystem, load };
+  return { ...conditions, etcdVersion: version, etcdPutsPerSecond, rows };
 }
 
-async function rowsOf(
+async function measureRows(
   kind: EmbeddedKind,
   plan: Plan,
   etcd: EtcdPuts | null,
@@ -74,17 +74,17 @@ async function rowsOf(
 ): Promise<EmbeddedRow[]> {
   const trio = await startTrio(kind);
   try {
-    await slice(trio, WARM_UP_PROPOSALS, plan.warmUpMs);
+    await measureSlice(trio, WARM_UP_CONCURRENCY, plan.warmUpMs);
     const rows: EmbeddedRow[] = [];
     for (const concurrency of plan.concurrency) {
       progress(`measuring ${kind}, concurrent: ${concurrency}`);
       const slices: Slice[] = [];
       for (let round = 0; round < plan.rounds; round++) {
-        slices.push(await slice(trio, concurrency, plan.sliceMs));
+        slices.push(await measureSlice(trio, concurrency, plan.sliceMs));
       }
       if (trio.leader.status().role !== 'leader')
         throw new Error('leadership moved: the machine is too busy to measure');
-      rows.push(rowOf(kind, concurrency, slices));
+      rows.push(toRow(kind, concurrency, slices));
       await etcd?.measure(plan.sliceMs);
     }
     return rows;
@@ -93,8 +93,8 @@ async function rowsOf(
   }
 }
 
-/** A failed proposal ends the benchmark, so that errors never count as throughput. */
-export async function slice({ leader, followersCpuMs }: Trio, concurrency: number, durationMs: number): Promise<Slice> {
+/** Measures one time slice. A failed proposal ends the benchmark, so that errors never count as throughput. */
+export async function measureSlice({ leader, followersCpuMs }: Trio, concurrency: number, durationMs: number): Promise<Slice> {
   const latenciesMs: number[] = [];
   const followersBefore = followersCpuMs();
   const leaderBefore = process.cpuUsage();
@@ -115,18 +115,18 @@ export async function slice({ leader, followersCpuMs }: Trio, concurrency: numbe
   return { seconds, latenciesMs, leaderCpuMs: (user + system) / 1_000, followersCpuMs: followersSpentMs };
 }
 
-/** Medians over the slices; latencies over all proposals. */
-function rowOf(kind: EmbeddedKind, concurrency: number, slices: readonly Slice[]): EmbeddedRow {
+/** Throughput and CPU are medians over the slices. Latency percentiles are computed over all proposals. */
+function toRow(kind: EmbeddedKind, concurrency: number, slices: readonly Slice[]): EmbeddedRow {
   const latenciesMs = Float64Array.from(slices.flatMap((each) => each.latenciesMs)).sort();
-  const below = (share: number): number =>
+  const quantile = (share: number): number =>
     latenciesMs[Math.min(latenciesMs.length - 1, Math.floor(latenciesMs.length * share))] ?? 0;
   const medianOf = (measure: (each: Slice) => number): number => median(slices.map(measure));
   return {
     kind,
     concurrency,
     opsPerSecond: medianOf((each) => each.latenciesMs.length / each.seconds),
-    p50Ms: below(0.5),
-    p99Ms: below(0.99),
+    p50Ms: quantile(0.5),
+    p99Ms: quantile(0.99),
     leaderCpuUs: medianOf((each) => (each.leaderCpuMs * 1_000) / each.latenciesMs.length),
     followersCpuUs: medianOf((each) => (each.followersCpuMs * 1_000) / each.latenciesMs.length),
   };
@@ -155,7 +155,7 @@ class EtcdPuts {
     }
   }
 
-  /** The higher median. */
+  /** Returns the best median put rate among the concurrency levels. */
   best(): number {
     return Math.max(...[...this.#rates.values()].map(median));
   }
@@ -166,8 +166,8 @@ class EtcdPuts {
   }
 }
 
-/** As docs/BENCHMARKS.md shows it. */
-export function tableOfEmbedded({ rows, etcdPutsPerSecond: etcd, load }: EmbeddedReport): string {
+/** Formats the Markdown table for docs/BENCHMARKS.md. */
+export function formatEmbeddedTable({ rows, etcdPutsPerSecond: etcd, load }: EmbeddedReport): string {
   const columns = ['minimal', 'store'];
   const head = [
     'proposals at once',

@@ -26,7 +26,7 @@ export interface EventLogReport {
   readonly recordUs: number;
   /** Time to parse and validate the file. */
   readonly loadSeconds: number;
-  /** Memory of the log's columns, and of its strings, which retain the file. */
+  /** Memory used by the log's columns (`columnsMb`) and by its strings (`heapMb`), which keep the file's text alive. */
   readonly columnsMb: number;
   readonly heapMb: number;
   readonly happensBeforeNs: number;
@@ -35,21 +35,23 @@ export interface EventLogReport {
   readonly concurrentCountNs: number;
 }
 
-/** Every second event is local, the others are sent and received with up to 50 messages in flight. */
-function record(): string {
+/**
+ * Generates the log. Half of the events are local; the rest are sends and receives, with up to 50 messages in flight.
+ */
+function generateLog(): string {
   const lines: string[] = [shiVizHeader('polder')];
   const recorders = Array.from({ length: PROCESSES }, (_, i) => {
     return new EventRecorder({ process: `node-${i}`, sink: (event) => lines.push(formatShiViz(event, 'polder')) });
   });
-  const underWay: VectorClock[] = [];
+  const inFlight: VectorClock[] = [];
   for (let i = 0; lines.length <= EVENTS; i++) {
-    const below = (concern: number, bound: number): number => scaled(draw(SEED, concern, 0, i), bound);
-    const recorder = recorders[below(1, PROCESSES)] as EventRecorder;
-    const choice = below(2, 4);
-    if (choice < 2) recorder.local('does some work', { key: `key-${below(3, KEYS)}` });
-    else if (choice === 2 && underWay.length < MAX_IN_FLIGHT) underWay.push(recorder.send('asks for something').clock);
-    else if (underWay.length > 0) {
-      const [clock = null] = underWay.splice(below(4, underWay.length), 1);
+    const randomBelow = (stream: number, bound: number): number => scaled(draw(SEED, stream, 0, i), bound);
+    const recorder = recorders[randomBelow(1, PROCESSES)] as EventRecorder;
+    const choice = randomBelow(2, 4);
+    if (choice < 2) recorder.local('does some work', { key: `key-${randomBelow(3, KEYS)}` });
+    else if (choice === 2 && inFlight.length < MAX_IN_FLIGHT) inFlight.push(recorder.send('asks for something').clock);
+    else if (inFlight.length > 0) {
+      const [clock = null] = inFlight.splice(randomBelow(4, inFlight.length), 1);
       recorder.receive(clock, 'hears of it');
     }
   }
@@ -58,13 +60,13 @@ function record(): string {
 
 export function benchEventLog(): EventLogReport {
   const recordStartMs = performance.now();
-  const text = record();
+  const text = generateLog();
   const recordMs = performance.now() - recordStartMs;
-  const before = memory();
+  const before = measureMemory();
   const loadStartMs = performance.now();
   const [trace] = readShiViz(text);
   const loadMs = performance.now() - loadStartMs;
-  const after = memory();
+  const after = measureMemory();
   if (trace?.result.type !== 'valid') throw new Error('the log of this benchmark is malformed');
   const { log } = trace.result;
   return {
@@ -75,27 +77,27 @@ export function benchEventLog(): EventLogReport {
     loadSeconds: loadMs / 1e3,
     columnsMb: (after.arrayBuffers - before.arrayBuffers) / 1e6,
     heapMb: (after.heapUsed - before.heapUsed) / 1e6,
-    happensBeforeNs: query(log, (a, b) => Number(log.happensBefore(a, b))),
-    pastCountNs: query(log, (a) => log.past(a).count),
-    futureCountNs: query(log, (a) => log.future(a).count),
-    concurrentCountNs: query(log, (a) => log.concurrent(a).count),
+    happensBeforeNs: measureQueryNs(log, (a, b) => Number(log.happensBefore(a, b))),
+    pastCountNs: measureQueryNs(log, (a) => log.past(a).count),
+    futureCountNs: measureQueryNs(log, (a) => log.future(a).count),
+    concurrentCountNs: measureQueryNs(log, (a) => log.concurrent(a).count),
   };
 }
 
-function query(log: EventLog, ask: (a: number, b: number) => number): number {
+function measureQueryNs(log: EventLog, runQuery: (a: number, b: number) => number): number {
   const events = Array.from({ length: QUERIES + 1 }, (_, i) => scaled(draw(SEED, 5, 0, i), log.size));
   let sum = 0;
   let startMs = 0;
   // The first pass warms up the JIT compiler.
   for (let pass = 0; pass < 2; pass++) {
     startMs = performance.now();
-    for (let i = 0; i < QUERIES; i++) sum += ask(events[i] as number, events[i + 1] as number);
+    for (let i = 0; i < QUERIES; i++) sum += runQuery(events[i] as number, events[i + 1] as number);
   }
   if (sum === 0) throw new Error('a benchmark computed nothing');
   return ((performance.now() - startMs) * 1e6) / QUERIES;
 }
 
-function memory(): NodeJS.MemoryUsage {
+function measureMemory(): NodeJS.MemoryUsage {
   setFlagsFromString('--expose-gc');
   (runInNewContext('gc') as () => void)();
   return process.memoryUsage();

@@ -19,8 +19,8 @@ import {
 } from '@polder/core/explore';
 import { twoPhaseCommit } from '../test/models/two-phase-commit.ts';
 
-const NOTHING: SystemBounds = { timeouts: 0, proposals: 0, crashes: 0, duplicates: 0, drops: 0, persists: 'immediate' };
-const PIECE_STATES = 20_000;
+const ZERO_BOUNDS: SystemBounds = { timeouts: 0, proposals: 0, crashes: 0, duplicates: 0, drops: 0, persists: 'immediate' };
+const STATES_PER_BATCH = 20_000;
 
 export interface ExploreReport {
   readonly name: string;
@@ -35,7 +35,7 @@ export interface ExploreReport {
   readonly bytesPerState: number;
 }
 
-const raft = (bounds: Partial<SystemBounds>) => new SystemModel(raftSystem(), { ...NOTHING, ...bounds });
+const raft = (bounds: Partial<SystemBounds>) => new SystemModel(raftSystem(), { ...ZERO_BOUNDS, ...bounds });
 
 export function benchExplore(): ExploreReport[] {
   explore(raft({ timeouts: 2 }));
@@ -52,11 +52,11 @@ export function benchExplore(): ExploreReport[] {
 
 function run<State, Action>(name: string, model: Model<State, Action>): ExploreReport {
   const startMs = performance.now();
-  return reportOf(name, explore(model), performance.now() - startMs);
+  return toReport(name, explore(model), performance.now() - startMs);
 }
 
-function reportOf<State, Action>(name: string, walk: Exploration<State, Action>, elapsedMs: number): ExploreReport {
-  const { states, transitions, depth, complete, violation, memoryBytes } = walk;
+function toReport<State, Action>(name: string, exploration: Exploration<State, Action>, elapsedMs: number): ExploreReport {
+  const { states, transitions, depth, complete, violation, memoryBytes } = exploration;
   const seconds = elapsedMs / 1_000;
   const figures = { seconds, statesPerSecond: states / seconds, bytesPerState: memoryBytes / states };
   return { name, states, transitions, depth, complete, violation: violation?.sentence ?? null, ...figures };
@@ -76,7 +76,7 @@ function format(report: ExploreReport): string {
   ].join('\n');
 }
 
-// ── bounds of its own ─────────────────────────────────────────────────────────────────────────────────────────
+// ── custom bounds ─────────────────────────────────────────────────────────────────────────────────────────────
 
 async function main(): Promise<void> {
   const number = { type: 'string' } as const;
@@ -94,41 +94,41 @@ async function main(): Promise<void> {
       notices: { type: 'boolean' },
     },
   });
-  const of = (text: string | undefined, otherwise: number) => (text === undefined ? otherwise : Number(text));
+  const numberOr = (text: string | undefined, otherwise: number) => (text === undefined ? otherwise : Number(text));
   const { timeouts, proposals, crashes, duplicates, drops } = values;
   const bounds: SystemBounds = {
-    timeouts: of(timeouts, 1),
-    proposals: of(proposals, 0),
-    crashes: of(crashes, 0),
-    duplicates: of(duplicates, 0),
-    drops: of(drops, 0),
+    timeouts: numberOr(timeouts, 1),
+    proposals: numberOr(proposals, 0),
+    crashes: numberOr(crashes, 0),
+    duplicates: numberOr(duplicates, 0),
+    drops: numberOr(drops, 0),
     persists: values.delayed === true ? 'delayed' : 'immediate',
   };
-  const system = raftSystem({ members: of(values.members, 3), notices: values.notices === true });
+  const system = raftSystem({ members: numberOr(values.members, 3), notices: values.notices === true });
   const model = new SystemModel(system, bounds);
   const unlimited = Number.POSITIVE_INFINITY;
   const explorer = new Explorer(model, {
-    maxStates: of(values['max-states'], unlimited),
-    maxDepth: of(values['max-depth'], unlimited),
+    maxStates: numberOr(values['max-states'], unlimited),
+    maxDepth: numberOr(values['max-depth'], unlimited),
   });
   let interrupted = false;
   process.once('SIGINT', () => {
     interrupted = true;
   });
   const startMs = performance.now();
-  while (!interrupted && !explorer.advance(PIECE_STATES)) {
+  while (!interrupted && !explorer.advance(STATES_PER_BATCH)) {
     const { states, depth, waiting } = explorer.progress();
     process.stderr.write(`\r${states} states, depth ${depth}, ${waiting} waiting   `);
     await new Promise((resolve) => setImmediate(resolve));
   }
   process.stderr.write('\n');
-  const walk = explorer.result();
-  console.log(format(reportOf(`Raft within ${JSON.stringify(bounds)}`, walk, performance.now() - startMs)));
+  const exploration = explorer.result();
+  console.log(format(toReport(`Raft within ${JSON.stringify(bounds)}`, exploration, performance.now() - startMs)));
   const { locals, steps } = model.computed;
   const residentMb = Math.round(process.memoryUsage().rss / 2 ** 20);
   console.log(`    ${locals} states of single members, ${steps} steps of them; ${residentMb} MiB resident`);
-  for (const line of walk.violation?.described ?? []) console.log(`    ${line}`);
-  if (walk.violation !== null) process.exitCode = 1;
+  for (const line of exploration.violation?.described ?? []) console.log(`    ${line}`);
+  if (exploration.violation !== null) process.exitCode = 1;
 }
 
 if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) await main();

@@ -44,9 +44,9 @@ const BOTTOM: readonly Range[] = [
 
 const TRIALS = 1_000;
 const LIMIT_US = 10_000_000;
-/** A server answers late because its disk was slow, and not all disks are slow at once. */
+/** Models slow disks as message latency. The range is wide, because the disks are not all slow at the same time. */
 const PAPER_LATENCY: LatencyRange = { minLatencyUs: 100, maxLatencyUs: 10_200 };
-const PAPER_WEATHER = toNetworkConditions(PAPER_LATENCY);
+const PAPER_NETWORK = toNetworkConditions(PAPER_LATENCY);
 const FIGURES = new URL('../docs/figures/', import.meta.url);
 
 export interface Summary {
@@ -71,7 +71,7 @@ interface Measured {
 export interface ElectionsReport {
   readonly broadcastMs: number;
   readonly figure: readonly Summary[];
-  /** The same with heartbeats as slow as votes, and the same with pre-vote, as Polder runs. */
+  /** Variants of `figure`: with heartbeats as slow as votes, and with pre-vote (Polder's default). */
   readonly slowHeartbeats: readonly Summary[];
   readonly preVote: readonly Summary[];
   readonly defaults: readonly Summary[];
@@ -79,18 +79,18 @@ export interface ElectionsReport {
 }
 
 /** Writes `docs/figures/figure-16.svg` and `docs/figures/default-elections.svg`. */
-export function benchElections(say: (line: string) => void): ElectionsReport {
+export function benchElections(progress: (line: string) => void): ElectionsReport {
   const startMs = performance.now();
-  const variant = (name: string, options: Partial<TrialOptions>): Measured[] => {
+  const measureVariant = (name: string, options: Partial<TrialOptions>): Measured[] => {
     return [...TOP, ...BOTTOM.slice(0, -1)].map((range) => {
-      say(`${name}: ${range.fromMs}–${range.toMs} ms`);
+      progress(`${name}: ${range.fromMs}–${range.toMs} ms`);
       return measureRange(range, options);
     });
   };
-  const figure = variant('as in the paper', {});
-  const slowHeartbeats = variant('slow heartbeats', { slowHeartbeats: true });
-  const preVote = variant('with pre-vote', { rules: RAFT_RULES });
-  say('default time-outs');
+  const figure = measureVariant('as in the paper', {});
+  const slowHeartbeats = measureVariant('slow heartbeats', { slowHeartbeats: true });
+  const preVote = measureVariant('with pre-vote', { rules: RAFT_RULES });
+  progress('default time-outs');
   const defaults = measureDefaults();
   mkdirSync(FIGURES, { recursive: true });
   writeFileSync(new URL('figure-16.svg', FIGURES), drawCumulativeChart(figureChart(figure.map(({ line }) => line))));
@@ -121,7 +121,7 @@ function measureRange({ fromMs, toMs, published }: Range, options: Partial<Trial
     trials,
     timing,
     rules: { ...RAFT_RULES, asksFirst: () => false },
-    weather: PAPER_WEATHER,
+    weather: PAPER_NETWORK,
     slowHeartbeats: false,
     unequalLogs: true,
     limitUs: LIMIT_US,
@@ -137,8 +137,8 @@ function measureDefaults(): Measured[] {
   return [
     measure('quiet network', '', { ...base, weather: NORMAL_NETWORK, unequalLogs: false }),
     measure('5 % of messages lost', '', { ...base, weather: lossy, unequalLogs: false }),
-    measure('slow network', '', { ...base, weather: PAPER_WEATHER, unequalLogs: false }),
-    measure('slow, two logs behind', '', { ...base, weather: PAPER_WEATHER, unequalLogs: true }),
+    measure('slow network', '', { ...base, weather: PAPER_NETWORK, unequalLogs: false }),
+    measure('slow, two logs behind', '', { ...base, weather: PAPER_NETWORK, unequalLogs: true }),
   ];
 }
 
@@ -208,22 +208,22 @@ function defaultsChart(lines: readonly Line[]): CumulativeChart {
 }
 
 export function formatElections(report: ElectionsReport): string {
-  const rounded = (ms: number | null): string => (ms === null ? '> 10 s' : `${Math.round(ms)} ms`);
+  const formatMs = (ms: number | null): string => (ms === null ? '> 10 s' : `${Math.round(ms)} ms`);
   const row = (cells: readonly string[]): string =>
     `  ${cells.map((cell, i) => (i === 0 ? cell.padEnd(24) : cell.padStart(10))).join('')}`;
   const line = ({ name, medianMs, meanMs, worstMs, unfinished, trials, published }: Summary): string => {
-    const mean = unfinished === 0 ? rounded(meanMs) : '';
+    const mean = unfinished === 0 ? formatMs(meanMs) : '';
     const remarks = [
       ...(unfinished === 0 ? [] : [`${unfinished} of ${trials} over 10 s`]),
       ...(published === '' ? [] : [`paper: ${published}`]),
     ];
-    return `${row([name, rounded(medianMs), mean, rounded(worstMs)])}   ${remarks.join('; ')}`.trimEnd();
+    return `${row([name, formatMs(medianMs), mean, formatMs(worstMs)])}   ${remarks.join('; ')}`.trimEnd();
   };
-  const also = report.figure.map(({ name, medianMs, worstMs }, i) => {
-    const [slow, asking] = [report.slowHeartbeats[i], report.preVote[i]];
+  const variantRows = report.figure.map(({ name, medianMs, worstMs }, i) => {
+    const [slow, preVote] = [report.slowHeartbeats[i], report.preVote[i]];
     const pair = (summary: { medianMs: number | null; worstMs: number | null } | undefined): string[] =>
-      summary === undefined ? [] : [rounded(summary.medianMs), rounded(summary.worstMs)];
-    return row([name, ...pair({ medianMs, worstMs }), ...pair(slow), ...pair(asking)]);
+      summary === undefined ? [] : [formatMs(summary.medianMs), formatMs(summary.worstMs)];
+    return row([name, ...pair({ medianMs, worstMs }), ...pair(slow), ...pair(preVote)]);
   });
   return [
     `Figure 16 of the Raft paper: five servers, broadcast time ${report.broadcastMs.toFixed(1)} ms (${report.seconds.toFixed(0)} s)`,
@@ -232,12 +232,12 @@ export function formatElections(report: ElectionsReport): string {
     '',
     'The same, median and worst, when heartbeats are as slow as votes, and with pre-vote, as Polder runs',
     row(['election time-outs', 'figure', '', 'slow', '', 'pre-vote', '']),
-    ...also,
+    ...variantRows,
     '',
     'Polder’s default time-outs (1 to 2 s, heartbeat 100 ms, pre-vote): time without a leader after a crash',
     row(['', 'median', 'p99', 'worst']),
     ...report.defaults.map(({ name, medianMs, p99Ms, worstMs }) =>
-      row([name, ...[medianMs, p99Ms, worstMs].map(rounded)]),
+      row([name, ...[medianMs, p99Ms, worstMs].map(formatMs)]),
     ),
     `Trials done again because a time-out ran out before the crash: ${report.figure.reduce((sum, { repeated }) => sum + repeated, 0)}`,
   ].join('\n');

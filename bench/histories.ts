@@ -4,7 +4,7 @@ import type { HistoryEvent } from '@polder/core/checkers';
 
 export type Pick = (bound: number) => number;
 
-export function picker(seed: number): Pick {
+export function createPicker(seed: number): Pick {
   let n = 0;
   return (bound) => scaled(draw(seed, 1, 0, n++), bound);
 }
@@ -32,9 +32,9 @@ interface Call {
 export function registerHistory(pick: Pick, options: RegisterHistoryOptions): HistoryEvent[] {
   const events: HistoryEvent[] = [];
   const calls: Call[] = [];
-  const lost: Call[] = [];
-  let present: unknown = null;
-  let begun = 0;
+  const timedOutCalls: Call[] = [];
+  let currentValue: unknown = null;
+  let startedCount = 0;
   let processes = options.clients;
   const free = Array.from({ length: options.clients }, (_, process) => process);
   const emit = ({ process, f }: Call, type: HistoryEvent['type'], value: unknown): void => {
@@ -42,26 +42,26 @@ export function registerHistory(pick: Pick, options: RegisterHistoryOptions): Hi
   };
   const apply = (call: Call): void => {
     call.done = true;
-    call.result = present;
-    if (call.f === 'write') present = call.value;
-    else if (call.f === 'cas' && (call.value as unknown[])[0] === present) present = (call.value as unknown[])[1];
+    call.result = currentValue;
+    if (call.f === 'write') currentValue = call.value;
+    else if (call.f === 'cas' && (call.value as unknown[])[0] === currentValue) currentValue = (call.value as unknown[])[1];
   };
-  const value = (): number => (options.values === 0 ? begun + 1 : 1 + pick(options.values));
-  const begin = (): void => {
+  const value = (): number => (options.values === 0 ? startedCount + 1 : 1 + pick(options.values));
+  const startCall = (): void => {
     const process = free.splice(pick(free.length), 1)[0] as number;
-    const dice = pick(100);
-    const f = dice < options.swapPercent ? 'cas' : dice % 2 === 0 ? 'read' : 'write';
-    const asked = f === 'read' ? null : f === 'write' ? value() : [pick(2) === 0 ? present : value(), value()];
-    const call: Call = { process, f, value: asked, done: false, result: null };
-    begun++;
-    emit(call, 'invoke', asked);
+    const roll = pick(100);
+    const f = roll < options.swapPercent ? 'cas' : roll % 2 === 0 ? 'read' : 'write';
+    const argument = f === 'read' ? null : f === 'write' ? value() : [pick(2) === 0 ? currentValue : value(), value()];
+    const call: Call = { process, f, value: argument, done: false, result: null };
+    startedCount++;
+    emit(call, 'invoke', argument);
     calls.push(call);
   };
-  const end = (at: number, call: Call): void => {
+  const finishCall = (at: number, call: Call): void => {
     calls.splice(at, 1);
     if (pick(100) < options.crashPercent) {
       emit(call, 'info', call.value);
-      lost.push(call);
+      timedOutCalls.push(call);
       free.push(processes++);
       return;
     }
@@ -70,23 +70,23 @@ export function registerHistory(pick: Pick, options: RegisterHistoryOptions): Hi
     emit(call, swapped ? 'ok' : 'fail', call.f === 'read' ? call.result : call.value);
     free.push(call.process);
   };
-  while (begun < options.operations || calls.length > 0) {
-    const late = lost[pick(4 * options.clients)];
+  while (startedCount < options.operations || calls.length > 0) {
+    const late = timedOutCalls[pick(4 * options.clients)];
     if (late !== undefined && !late.done) apply(late);
-    if (begun < options.operations && free.length > 0 && pick(2) === 0) {
-      begin();
+    if (startedCount < options.operations && free.length > 0 && pick(2) === 0) {
+      startCall();
       continue;
     }
     const at = pick(options.clients);
     const call = calls[at];
     if (call === undefined) continue;
     if (!call.done && pick(2) === 0) apply(call);
-    else end(at, call);
+    else finishCall(at, call);
   }
   return events;
 }
 
-/** The same history with one read changed to a value that was there at some other time, if it holds such a read. */
+/** Returns a copy of the history in which one random read returns the result of another random read. */
 export function withStaleRead(pick: Pick, events: readonly HistoryEvent[]): readonly HistoryEvent[] {
   const reads = events.filter((event) => event.type === 'ok' && event.f === 'read');
   const [victim, other] = [reads[pick(reads.length)], reads[pick(reads.length)]];

@@ -1,6 +1,7 @@
 /**
- * Makes the calls of a Kubernetes API server with about 1,000 nodes, at its usual rates, and checks each answer: pages of a
- * fixed revision, compare-and-set transactions, watches with progress notifications, leases and compactions.
+ * Replays the workload of a Kubernetes API server with about 1,000 nodes at typical rates, and checks each response. It
+ * covers paginated lists at a fixed revision, compare-and-set transactions, watches with progress notifications, leases
+ * and compactions.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterPrefix, EtcdClient, type EtcdRequest, messageOf } from '@polder/client/etcd';
@@ -59,10 +60,10 @@ class ApiServer {
   readonly failures: string[] = [];
   readonly durations = new Map<string, number[]>();
   readonly #client: EtcdClient;
-  /** Revisions of the objects, as the cache of an API server knows them. */
-  readonly #known = new Map<string, bigint>();
+  /** The last known revision of each object, as in an API server's cache. */
+  readonly #revisions = new Map<string, bigint>();
   /** Objects whose last write has an unknown outcome. */
-  readonly #unsure = new Set<string>();
+  readonly #uncertainKeys = new Set<string>();
 
   constructor(endpoints: readonly string[]) {
     this.#client = new EtcdClient(endpoints);
@@ -72,7 +73,7 @@ class ApiServer {
     this.#client.close();
   }
 
-  async timed<Answer>(kind: string, call: () => Promise<Answer>): Promise<Answer | null> {
+  async timed<Result>(kind: string, call: () => Promise<Result>): Promise<Result | null> {
     const startMs = performance.now();
     try {
       const answer = await call();
@@ -87,34 +88,35 @@ class ApiServer {
   /** Creates an object that must not exist, or replaces the version that this server knows. */
   async write(kind: string, key: Uint8Array, lease = 0n): Promise<void> {
     const name = Buffer.from(key).toString();
-    const known = this.#known.get(name) ?? 0n;
+    const known = this.#revisions.get(name) ?? 0n;
     const value = text.encode('x'.repeat(OBJECT_BYTES));
     const answer = await this.timed(kind, () =>
       this.#client.call('write', 'txn', {
-        compare: [isAt(key, known)],
+        compare: [compareRevision(key, known)],
         success: [{ request: { $case: 'requestPut', value: messageOf(PutRequest, { key, value, lease }) } }],
-        failure: [getOf(key)],
+        failure: [rangeOp(key)],
       }),
     );
     if (answer === null) {
-      this.#unsure.add(name);
+      this.#uncertainKeys.add(name);
       return;
     }
-    const wasUnsure = this.#unsure.delete(name);
+    const wasUncertain = this.#uncertainKeys.delete(name);
     if (answer.succeeded) {
-      this.#known.set(name, answer.header?.revision ?? 0n);
+      this.#revisions.set(name, answer.header?.revision ?? 0n);
       return;
     }
-    // Nobody else writes. As the API server does, continue from the version in the answer.
-    if (!wasUnsure) this.faults.push(`${kind}: ${name} was not at revision ${known}`);
+    // There is no other writer, so a conflict is a fault unless the previous write's outcome was unknown. Like the API
+    // server, continue from the revision in the response.
+    if (!wasUncertain) this.faults.push(`${kind}: ${name} was not at revision ${known}`);
     const response = answer.responses[0]?.response;
     const found = response?.$case === 'responseRange' ? response.value.kvs[0] : undefined;
-    this.#known.set(name, found?.modRevision ?? 0n);
+    this.#revisions.set(name, found?.modRevision ?? 0n);
   }
 
   /**
-   * Reads all objects in pages, as they were at the revision of the first page. Returns how often they were written, or
-   * null if a call failed.
+   * Lists all objects page by page, at the revision of the first page. Returns the sum of their versions (the total
+   * number of writes), or null if a request failed.
    */
   async list(): Promise<number | null> {
     const prefix = text.encode('/registry/pods/');
@@ -144,7 +146,7 @@ class ApiServer {
     seen.add(name);
   }
 
-  /** Retries the list until every page succeeds. */
+  /** Returns the total number of writes to the objects, retrying the list until every page succeeds. */
   async writes(): Promise<number> {
     for (;;) {
       const writes = await this.list();
@@ -177,16 +179,16 @@ class ApiServer {
   }
 }
 
-function isAt(key: Uint8Array, modRevision: bigint): Compare {
+function compareRevision(key: Uint8Array, modRevision: bigint): Compare {
   const targetUnion = { $case: 'modRevision', value: modRevision } as const;
   return { key, rangeEnd: new Uint8Array(0), result: Result.EQUAL, target: Target.MOD, targetUnion };
 }
 
-function getOf(key: Uint8Array): RequestOp {
+function rangeOp(key: Uint8Array): RequestOp {
   return { request: { $case: 'requestRange', value: messageOf(RangeRequest, { key }) } };
 }
 
-/** One of the many watches. Each must report every change of the objects once and in order. */
+/** A watch on one resource type. It must report every change exactly once and in order. */
 class Watch {
   events = 0;
   progress = 0;
@@ -213,14 +215,14 @@ class Watch {
     const message = WatchRequest.encode(request).finish();
     try {
       for await (const bytes of client.stream('/etcdserverpb.Watch/Watch', message, { signal, metadata }))
-        this.#onAnswer(decodeWatchResponse(bytes));
+        this.#onResponse(decodeWatchResponse(bytes));
       if (!signal.aborted) this.#faults.push('watch: ended by itself');
     } catch (error) {
       this.#faults.push(`watch: ${String(error)}`);
     }
   }
 
-  #onAnswer({ events, created, canceled, header }: WatchResponse): void {
+  #onResponse({ events, created, canceled, header }: WatchResponse): void {
     if (canceled) this.#faults.push('watch: canceled');
     if (events.length === 0 && !created) this.progress++;
     for (const { kv } of events) {
@@ -242,8 +244,8 @@ export async function benchKubernetes(
   const cluster = await Cluster.start({ name: 'polder', members: MEMBERS, flagsOf: () => flags });
   const endpoints = cluster.members.map(({ host, clientPort }) => `${host}:${clientPort}`);
   const server = new ApiServer(endpoints);
-  for (let n = 0; n < OBJECTS; n += 50) await together(50, (i) => server.write('create', podKey(n + i)));
-  for (let n = 0; n < NODES; n += 50) await together(50, (i) => server.write('create', leaseKey(n + i)));
+  for (let n = 0; n < OBJECTS; n += 50) await runConcurrently(50, (i) => server.write('create', podKey(n + i)));
+  for (let n = 0; n < NODES; n += 50) await runConcurrently(50, (i) => server.write('create', leaseKey(n + i)));
   progress(`${OBJECTS} objects and ${NODES} node leases are stored`);
 
   const stop = new AbortController();
@@ -260,10 +262,10 @@ export async function benchKubernetes(
   const residentBytesBefore = cluster.residentBytes();
   const written = await server.writes();
   await drive(server, minutes, progress);
-  // The objects count their versions, also those whose writer got no answer.
+  // Count changes by object versions, which also include writes whose response was lost.
   const podChanges = (await server.writes()) - written;
 
-  // Every watch receives all changes in the end, however busy the machine is.
+  // Give the watches time to catch up, because the machine may be busy.
   const endMs = performance.now() + GRACE_MS;
   while (watches.some(({ events }) => events < podChanges) && performance.now() < endMs) await sleep(100);
   const wrong = watches.filter(({ events }) => events !== podChanges);
@@ -278,7 +280,7 @@ export async function benchKubernetes(
   await cluster.stop();
   return {
     minutes,
-    calls: Object.fromEntries([...server.durations].map(([kind, list]) => [kind, summary(list)])),
+    calls: Object.fromEntries([...server.durations].map(([kind, list]) => [kind, summarize(list)])),
     watches: WATCHES + IDLE_WATCHES,
     events: watches.reduce((sum, { events }) => sum + events, 0),
     progressNotifications: idle.reduce((sum, each) => sum + each.progress, 0),
@@ -289,7 +291,10 @@ export async function benchKubernetes(
   };
 }
 
-/** Makes the calls of each second. A second takes longer if the members need longer. */
+/**
+ * Issues one second's worth of requests per iteration. If the members are slow, an iteration takes longer than a
+ * second.
+ */
 async function drive(server: ApiServer, minutes: number, progress: (line: string) => void): Promise<void> {
   const startMs = performance.now();
   const endMs = startMs + minutes * 60_000;
@@ -299,8 +304,8 @@ async function drive(server: ApiServer, minutes: number, progress: (line: string
   while (performance.now() < endMs) {
     const first = second * RENEWALS_PER_SECOND;
     await Promise.all([
-      together(RENEWALS_PER_SECOND, (i) => server.write('renew node', leaseKey((first + i) % NODES))),
-      together(CHANGES_PER_SECOND, (i) => server.write('update', podKey((second * CHANGES_PER_SECOND + i) % OBJECTS))),
+      runConcurrently(RENEWALS_PER_SECOND, (i) => server.write('renew node', leaseKey((first + i) % NODES))),
+      runConcurrently(CHANGES_PER_SECOND, (i) => server.write('update', podKey((second * CHANGES_PER_SECOND + i) % OBJECTS))),
       server.write('event', text.encode(`/registry/events/default/event-${second}`), lease),
       server.count(),
     ]);
@@ -310,7 +315,7 @@ async function drive(server: ApiServer, minutes: number, progress: (line: string
       listMs = performance.now() + LIST_EVERY_MS;
     }
     if (performance.now() > compactMs) {
-      // What was current five minutes ago.
+      // Compact up to the revision that was current five minutes ago.
       await server.compact(compactTo);
       compactTo = await server.revision();
       compactMs += COMPACT_EVERY_MS;
@@ -324,11 +329,11 @@ async function drive(server: ApiServer, minutes: number, progress: (line: string
   await listing;
 }
 
-async function together(count: number, act: (i: number) => Promise<unknown>): Promise<void> {
+async function runConcurrently(count: number, act: (i: number) => Promise<unknown>): Promise<void> {
   await Promise.all(Array.from({ length: count }, (_, i) => act(i)));
 }
 
-function summary(durations: readonly number[]): KubernetesReport['calls'][string] {
+function summarize(durations: readonly number[]): KubernetesReport['calls'][string] {
   const sorted = durations.toSorted((a, b) => a - b);
   const at = (share: number): number => Math.round((sorted[Math.floor(share * (sorted.length - 1))] ?? 0) * 10) / 10;
   return { count: sorted.length, p50Ms: at(0.5), p99Ms: at(0.99), maxMs: at(1) };

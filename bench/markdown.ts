@@ -1,14 +1,14 @@
-/** Tables as the documents show them. */
+/** Helpers that format Markdown tables for the docs. */
 export function markdownTable(head: readonly string[], rows: readonly (readonly string[])[]): string {
-  const lineOf = (cells: readonly string[]): string => `| ${cells.join(' | ')} |`;
-  return [lineOf(head), `|${'---|'.repeat(head.length)}`, ...rows.map(lineOf)].join('\n');
+  const formatRow = (cells: readonly string[]): string => `| ${cells.join(' | ')} |`;
+  return [formatRow(head), `|${'---|'.repeat(head.length)}`, ...rows.map(formatRow)].join('\n');
 }
 
 export function formatInteger(value: number): string {
   return Math.round(value).toLocaleString('en');
 }
 
-/** Formats with one decimal if there is only one digit before the point. */
+/** Formats with one decimal below 10, and as an integer otherwise. */
 export function formatCompact(value: number): string {
   return value < 10 ? value.toFixed(1) : formatInteger(value);
 }

@@ -3,17 +3,17 @@ import { parseArgs } from 'node:util';
 
 export interface BenchOptions {
   readonly json: boolean;
-  /** Print the Markdown table of the part, if it has one. */
+  /** Whether to print the benchmark's Markdown table, if it has one. */
   readonly markdown: boolean;
   /** A shorter run with rough figures. */
   readonly quick: boolean;
   /** Duration of `idle` and `queue-soak`. */
   readonly minutes: number | null;
-  /** Number of busy-loop processes beside `idle`. */
+  /** Number of busy-loop processes that compete for CPU during `idle`. */
   readonly busy: number;
   /** The rows of `client`, `profile`, `simulator` or `size`; all if empty. */
   readonly rows: readonly string[];
-  /** `client --row queue`: only these shapes of workers, such as `16x1`, and only jobs of these durations. */
+  /** Filters for `client --row queue`: worker configurations such as `16x1`, and job durations. */
   readonly shapes: readonly string[];
   readonly jobMs: readonly string[];
   /** Numbers of keys or watches for `size`, or of queues for `queue-count`; the defaults if empty. */
@@ -22,7 +22,7 @@ export interface BenchOptions {
   readonly axes: readonly string[];
   /** The folder for the graphs of `profile`. Default: `bench-profiles/`. */
   readonly out: string | null;
-  /** `async`, `simulator`: another built checkout, with which this one is compared. */
+  /** Path of another built checkout to compare with, for benchmarks such as `async` and `simulator`. */
   readonly against: string | null;
 }
 
@@ -76,7 +76,7 @@ export function selectNames<Name extends string>(
   named: readonly string[],
   flag: string,
 ): Name[] {
-  const wrong = named.find((name) => !known.some((each) => each === name));
-  if (wrong !== undefined) throw new Error(`${flag} is one of ${known.join(', ')}, not ${wrong}`);
+  const unknownName = named.find((name) => !known.some((each) => each === name));
+  if (unknownName !== undefined) throw new Error(`${flag} is one of ${known.join(', ')}, not ${unknownName}`);
   return known.filter((each) => named.length === 0 || named.includes(each));
 }

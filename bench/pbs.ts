@@ -1,6 +1,6 @@
 /**
- * The published table of Probabilistically Bounded Staleness (Bailis and others, VLDB 2012, tables 3 and 4), and what Polder's
- * own Monte Carlo of the same model gives. Nothing of it is timed.
+ * Compares the published results of Probabilistically Bounded Staleness (Bailis et al., VLDB 2012, tables 3 and 4) with
+ * Polder's Monte Carlo simulation of the same model. This checks accuracy, not speed.
  */
 import { type Latency, missProbability, type WarsReplica, WarsTrials, withinVersions } from '@polder/core/simulation';
 
@@ -9,8 +9,8 @@ const QUICK_TRIALS = 100_000;
 const REPLICAS = 3;
 /** Relative tolerance for tail latencies. Probabilities must be within one percentage point. */
 const TAIL_TOLERANCE = 0.2;
-const POINTS = 1;
-/** A time below the table's precision, which it prints as 0. */
+const PERCENTAGE_POINT_TOLERANCE = 1;
+/** Times below this threshold appear as 0 in the published table. */
 const PUBLISHED_ZERO_MS = 0.05;
 
 type Row = readonly [r: number, w: number, readMs: number, writeMs: number, visibleMs: number];
@@ -33,11 +33,11 @@ const pareto = (minMs: number, alpha: number): Latency => ({
   alphaThousandths: alpha * 1_000,
 });
 const exponential = (lambda: number): Latency => ({ type: 'exponential', minUs: 0, meanUs: 1_000 / lambda });
-const mixture = (share: number, body: Latency, tail: Latency): Latency => ({
+const mixture = (share: number, body: Latency, compareTail: Latency): Latency => ({
   type: 'mixture',
   parts: [
     { perMillion: Math.round(share * 1_000_000), latency: body },
-    { perMillion: Math.round((1 - share) * 1_000_000), latency: tail },
+    { perMillion: Math.round((1 - share) * 1_000_000), latency: compareTail },
   ],
 });
 
@@ -115,7 +115,7 @@ interface PbsRow {
 interface PbsStore {
   readonly name: string;
   readonly rows: readonly PbsRow[];
-  /** Percent. */
+  /** The probability, in percent, that a read sees a write `afterMs` after its acknowledgement. */
   readonly seen: readonly (Figure & { readonly afterMs: number })[];
 }
 
@@ -147,18 +147,18 @@ function measure({ name, w, ars, rows, seen }: Store, trials: number): PbsStore 
     rows: rows.map(([r, write, readMs, writeMs, visibleMs]) => ({
       r,
       w: write,
-      read: tail(readMs, wars.readUs(r, 0.999) / 1_000),
-      write: tail(writeMs, wars.writeUs(write, 0.999) / 1_000),
-      visible: tail(visibleMs, wars.visibleUs(r, write, 0.999) / 1_000),
+      read: compareTail(readMs, wars.readUs(r, 0.999) / 1_000),
+      write: compareTail(writeMs, wars.writeUs(write, 0.999) / 1_000),
+      visible: compareTail(visibleMs, wars.visibleUs(r, write, 0.999) / 1_000),
     })),
     seen: seen.map(([afterMs, published]) => {
       const ours = 100 * wars.visibleWithin(1, 1, afterMs * 1_000);
-      return { afterMs, published, ours, within: Math.abs(ours - published) <= POINTS };
+      return { afterMs, published, ours, within: Math.abs(ours - published) <= PERCENTAGE_POINT_TOLERANCE };
     }),
   };
 }
 
-function tail(published: number, ours: number): Figure {
+function compareTail(published: number, ours: number): Figure {
   const within = published === 0 ? ours < PUBLISHED_ZERO_MS : Math.abs(ours / published - 1) <= TAIL_TOLERANCE;
   return { published, ours, within };
 }
@@ -168,7 +168,7 @@ export function formatPbs({ trials, stores, figures, within }: PbsReport): strin
   for (const { name, rows, seen } of stores) {
     lines.push(`  ${name}`);
     for (const { r, w, read, write, visible } of rows) {
-      lines.push(`    R=${r} W=${w}  read ${shown(read)}   write ${shown(write)}   visible ${shown(visible)}`);
+      lines.push(`    R=${r} W=${w}  read ${formatFigure(read)}   write ${formatFigure(write)}   visible ${formatFigure(visible)}`);
     }
     for (const { afterMs, published, ours, within: isWithin } of seen) {
       const difference = `${ours >= published ? '+' : ''}${(ours - published).toFixed(1)} points`;
@@ -181,11 +181,11 @@ export function formatPbs({ trials, stores, figures, within }: PbsReport): strin
   lines.push(
     `  closed form, R=W=1: misses the last write ${(100 * missProbability(sizes)).toFixed(1)} %; within versions ${versions}`,
   );
-  lines.push(`  ${within} of ${figures} within ${100 * TAIL_TOLERANCE} % (tails) and ${POINTS} point (probabilities)`);
+  lines.push(`  ${within} of ${figures} within ${100 * TAIL_TOLERANCE} % (tails) and ${PERCENTAGE_POINT_TOLERANCE} point (probabilities)`);
   return lines.join('\n');
 }
 
-function shown({ published, ours, within }: Figure): string {
+function formatFigure({ published, ours, within }: Figure): string {
   const difference =
     published === 0 ? '' : ` ${ours >= published ? '+' : ''}${(100 * (ours / published - 1)).toFixed(0)} %`;
   return `${published} → ${ours.toFixed(2)}${difference}${within ? '' : ' NOT WITHIN'}`;

@@ -1,4 +1,4 @@
-/** What the benchmarks use of packages that bring no types, or need not be installed. */
+/** Minimal type declarations for benchmark dependencies that ship no types or are optional. */
 declare module 'opossum' {
   interface Options {
     timeout?: number | false;

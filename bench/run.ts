@@ -5,30 +5,30 @@ import { benchAsyncMembers, formatAsyncMembers } from './async-members.ts';
 import { benchBalancer, formatBalancer } from './balancer.ts';
 import { benchCheckers, formatCheckers } from './checkers.ts';
 import { benchClient } from './client/client.ts';
-import { benchQueueCount, tableOfQueueCount } from './client/queue-count.ts';
-import { benchQueueSoak, tableOfQueueSoak } from './client/queue-soak.ts';
-import { formatClient, tableOfClient } from './client/report.ts';
+import { benchQueueCount, formatQueueCountTable } from './client/queue-count.ts';
+import { benchQueueSoak, formatQueueSoakTable } from './client/queue-soak.ts';
+import { formatClient, formatClientTable } from './client/report.ts';
 import { benchClocks, formatClocks } from './clocks.ts';
-import { benchConsensus, tableOfConsensus } from './consensus.ts';
-import { benchEmbedded, formatEmbedded, tableOfEmbedded } from './embedded.ts';
+import { benchConsensus, formatConsensusTable } from './consensus.ts';
+import { benchEmbedded, formatEmbedded, formatEmbeddedTable } from './embedded.ts';
 import { benchEventLog, formatEventLog } from './event-log.ts';
 import { benchExplore, formatExplore } from './explore.ts';
 import { benchExpress, formatExpress } from './express/express.ts';
 import { benchElections, formatElections } from './figure-16.ts';
 import { benchKubernetes, formatKubernetes } from './kubernetes.ts';
-import { benchAgainst, tableOfAgainst } from './kv/against.ts';
-import { benchCpuAgainst, tableOfCpuAgainst } from './kv/cpu-against.ts';
-import { benchCpuRatio, tableOfCpuRatio } from './kv/cpu-ratio.ts';
-import { benchFailover, formatFailover, tableOfFailover } from './kv/failover.ts';
-import { benchGrowth, formatGrowth, tableOfGrowth } from './kv/growth.ts';
-import { benchIdle, formatIdle, heldElections, tableOfIdle } from './kv/idle.ts';
-import { benchKv, formatKv, tableOfKv } from './kv/kv.ts';
+import { benchAgainst, formatAgainstTable } from './kv/against.ts';
+import { benchCpuAgainst, formatCpuAgainstTable } from './kv/cpu-against.ts';
+import { benchCpuRatio, formatCpuRatioTable } from './kv/cpu-ratio.ts';
+import { benchFailover, formatFailover, formatFailoverTable } from './kv/failover.ts';
+import { benchGrowth, formatGrowth, formatGrowthTable } from './kv/growth.ts';
+import { benchIdle, formatIdle, hadSpuriousElection, formatIdleTable } from './kv/idle.ts';
+import { benchKv, formatKv, formatKvTable } from './kv/kv.ts';
 import { benchProfiles, formatProfiles } from './kv/profile.ts';
-import { benchReconnect, formatReconnect, tableOfReconnect } from './kv/reconnect.ts';
+import { benchReconnect, formatReconnect, formatReconnectTable } from './kv/reconnect.ts';
 import { killAll, stopAll } from './kv/running.ts';
-import { benchUp, formatUp, tableOfUp } from './kv/up.ts';
+import { benchUp, formatUp, formatUpTable } from './kv/up.ts';
 import { benchLab } from './lab/lab.ts';
-import { tableOfLab } from './lab/report.ts';
+import { formatLabTable } from './lab/report.ts';
 import { type BenchOptions, parseOptions } from './options.ts';
 import { benchPbs, formatPbs } from './pbs.ts';
 import { benchAgreement } from './plan/agreement.ts';
@@ -51,17 +51,17 @@ interface Part {
 }
 
 const PARTS: ReadonlyMap<string, Part> = new Map([
-  ['kv', { usual: true, run: withTable(benchKv, formatKv, tableOfKv) }],
-  ['against', { usual: false, run: withTable(benchAgainst, tableOfAgainst, tableOfAgainst) }],
-  ['cpu-against', { usual: false, run: withTable(benchCpuAgainst, tableOfCpuAgainst, tableOfCpuAgainst) }],
-  ['cpu-ratio', { usual: false, run: withTable(benchCpuRatio, tableOfCpuRatio, tableOfCpuRatio) }],
-  ['embedded', { usual: true, run: withTable(benchEmbedded, formatEmbedded, tableOfEmbedded) }],
+  ['kv', { usual: true, run: withTable(benchKv, formatKv, formatKvTable) }],
+  ['against', { usual: false, run: withTable(benchAgainst, formatAgainstTable, formatAgainstTable) }],
+  ['cpu-against', { usual: false, run: withTable(benchCpuAgainst, formatCpuAgainstTable, formatCpuAgainstTable) }],
+  ['cpu-ratio', { usual: false, run: withTable(benchCpuRatio, formatCpuRatioTable, formatCpuRatioTable) }],
+  ['embedded', { usual: true, run: withTable(benchEmbedded, formatEmbedded, formatEmbeddedTable) }],
   ['sqlite', { usual: false, run: withTable(benchSqlite, formatSqlite, tableOfSqlite) }],
   [
     'consensus',
     {
       usual: false,
-      run: async (say, quick) => printReport(await benchConsensus(progress, quick), tableOfConsensus, say),
+      run: async (say, quick) => printReport(await benchConsensus(progress, quick), formatConsensusTable, say),
     },
   ],
   [
@@ -76,8 +76,8 @@ const PARTS: ReadonlyMap<string, Part> = new Map([
   ],
   ['registers', { usual: false, run: withTable(benchRegisters, formatRegisters, tableOfRegisters) }],
   ['rest', { usual: false, run: withTable(benchRest, formatRest, tableOfRest) }],
-  ['failover', { usual: false, run: withTable(benchFailover, formatFailover, tableOfFailover) }],
-  ['reconnect', { usual: false, run: withTable(benchReconnect, formatReconnect, tableOfReconnect) }],
+  ['failover', { usual: false, run: withTable(benchFailover, formatFailover, formatFailoverTable) }],
+  ['reconnect', { usual: false, run: withTable(benchReconnect, formatReconnect, formatReconnectTable) }],
   [
     'idle',
     {
@@ -85,21 +85,21 @@ const PARTS: ReadonlyMap<string, Part> = new Map([
       run: async (say, quick, options) => {
         const reports = printReport(
           await benchIdle(progress, quick, options),
-          options.markdown ? tableOfIdle : formatIdle,
+          options.markdown ? formatIdleTable : formatIdle,
           say,
         );
-        if (heldElections(reports)) process.exitCode = 1;
+        if (hadSpuriousElection(reports)) process.exitCode = 1;
         return reports;
       },
     },
   ],
-  ['up', { usual: false, run: withTable(benchUp, formatUp, tableOfUp) }],
+  ['up', { usual: false, run: withTable(benchUp, formatUp, formatUpTable) }],
   [
     'growth',
     {
       usual: false,
       run: async (say, quick, options) =>
-        printReport(await benchGrowth(progress, quick, options), options.markdown ? tableOfGrowth : formatGrowth, say),
+        printReport(await benchGrowth(progress, quick, options), options.markdown ? formatGrowthTable : formatGrowth, say),
     },
   ],
   [
@@ -144,10 +144,10 @@ const PARTS: ReadonlyMap<string, Part> = new Map([
     'balancer',
     { usual: false, run: async (say, quick) => printReport(await benchBalancer(progress, quick), formatBalancer, say) },
   ],
-  ['client', { usual: false, run: withTable(benchClient, formatClient, tableOfClient) }],
-  ['queue-soak', { usual: false, run: withTable(benchQueueSoak, tableOfQueueSoak, tableOfQueueSoak) }],
-  ['queue-count', { usual: false, run: withTable(benchQueueCount, tableOfQueueCount, tableOfQueueCount) }],
-  ['lab', { usual: false, run: async (say, quick) => printReport(await benchLab(progress, quick), tableOfLab, say) }],
+  ['client', { usual: false, run: withTable(benchClient, formatClient, formatClientTable) }],
+  ['queue-soak', { usual: false, run: withTable(benchQueueSoak, formatQueueSoakTable, formatQueueSoakTable) }],
+  ['queue-count', { usual: false, run: withTable(benchQueueCount, formatQueueCountTable, formatQueueCountTable) }],
+  ['lab', { usual: false, run: async (say, quick) => printReport(await benchLab(progress, quick), formatLabTable, say) }],
   ['pbs', { usual: false, run: (say, quick) => printReport(benchPbs(progress, quick), formatPbs, say) }],
   [
     'plan',

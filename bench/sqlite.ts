@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import type { ReplicatedSqlite } from '@polder/server/sqlite';
 import { temporaryDirectory } from '@polder/test-support/directories';
-import { slice } from './embedded.ts';
+import { measureSlice } from './embedded.ts';
 import { type Embedded, SCHEMA } from './embedded-member.ts';
 import { startTrio, type Trio } from './embedded-trio.ts';
 import { describeMachine, median } from './kv/kv.ts';
@@ -32,7 +32,7 @@ interface Workload {
 }
 
 async function transactionsPerSecond(trio: Trio, callers: number, forMs: number): Promise<number> {
-  const { latenciesMs, seconds } = await slice(trio, callers, forMs);
+  const { latenciesMs, seconds } = await measureSlice(trio, callers, forMs);
   return latenciesMs.length / seconds;
 }
 
@@ -77,7 +77,7 @@ export async function benchSqlite(
   try {
     if (against !== null) trios.push(await startTrio('sqlite', against));
     const [own, other] = trios as [Trio, Trio?];
-    for (const trio of trios) await slice(trio, 64, 3 * sliceMs);
+    for (const trio of trios) await measureSlice(trio, 64, 3 * sliceMs);
     for (let round = 1; round <= rounds; round++) {
       progress(`measuring round ${round}`);
       for (const { onTrio, onPlain, rates, ratios } of samples) {

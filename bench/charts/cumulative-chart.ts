@@ -1,6 +1,6 @@
 /** Draws cumulative distributions of durations as SVG: a line for each sample, a panel for each comparison. */
 import { escapeMarkup } from '@polder/core/clocks';
-import { durationLabel, type LogScale, positionPx, ticksMs } from './log-scale.ts';
+import { formatDuration, type LogScale, positionPx, ticksMs } from './log-scale.ts';
 
 export interface Line {
   readonly name: string;
@@ -92,13 +92,13 @@ function drawPanel({ title, lines, anchors, fromMs, toMs }: Panel, topPx: number
   for (const ms of ticksMs(scale)) {
     const x = roundPx(positionPx(scale, ms));
     parts.push(`<path class="g" d="M${x} ${plotTopPx}V${bottomPx}"/>`);
-    parts.push(`<text class="m s" x="${x}" y="${bottomPx + 18}">${durationLabel(ms)}</text>`);
+    parts.push(`<text class="m s" x="${x}" y="${bottomPx + 18}">${formatDuration(ms)}</text>`);
   }
   for (const [i, line] of lines.entries()) {
-    parts.push(drawLine(line, scale, yPx, colourOf(i, lines.length)));
+    parts.push(drawLine(line, scale, yPx, pickColour(i, lines.length)));
   }
-  parts.push(...anchors.map((anchor) => drawAnchor(anchor, scale, yPx, colourOf(anchor.line, lines.length))));
-  parts.push(...lines.map((line, i) => drawName(line, toMs, plotTopPx + 8 + i * 38, colourOf(i, lines.length))));
+  parts.push(...anchors.map((anchor) => drawAnchor(anchor, scale, yPx, pickColour(anchor.line, lines.length))));
+  parts.push(...lines.map((line, i) => drawLegendEntry(line, toMs, plotTopPx + 8 + i * 38, pickColour(i, lines.length))));
   return parts.join('\n');
 }
 
@@ -114,17 +114,17 @@ function drawAnchor(
   return `${shape}<text class="${css}" x="${x + dx}" y="${y + dy}" style="fill:${colour}">${escapeMarkup(text)}</text>`;
 }
 
-function drawName({ name, ms, trials }: Line, toMs: number, yPx: number, colour: string): string {
+function drawLegendEntry({ name, ms, trials }: Line, toMs: number, yPx: number, colour: string): string {
   const x = PLOT.rightPx + 18;
   const median = ms[Math.ceil(trials / 2) - 1];
-  const about =
+  const caption =
     median === undefined
-      ? `${trials - ms.length} of ${trials} over ${durationLabel(toMs)}`
-      : `median ${medianLabel(median)}`;
-  return `<path d="M${x} ${yPx}h18" stroke="${colour}" stroke-width="3" stroke-linecap="round"/><text x="${x + 27}" y="${yPx + 4}" style="fill:${colour};font-weight:600">${escapeMarkup(name)}</text><text class="s" x="${x + 27}" y="${yPx + 20}">${about}</text>`;
+      ? `${trials - ms.length} of ${trials} over ${formatDuration(toMs)}`
+      : `median ${formatMedian(median)}`;
+  return `<path d="M${x} ${yPx}h18" stroke="${colour}" stroke-width="3" stroke-linecap="round"/><text x="${x + 27}" y="${yPx + 4}" style="fill:${colour};font-weight:600">${escapeMarkup(name)}</text><text class="s" x="${x + 27}" y="${yPx + 20}">${caption}</text>`;
 }
 
-/** Omits points that are less than a pixel apart. A dot marks the slowest trial. */
+/** Draws one cumulative curve, omitting points that are less than a pixel apart. A dot marks the slowest trial. */
 function drawLine({ ms, trials }: Line, scale: LogScale, yPx: (part: number) => number, colour: string): string {
   const [first, last] = [ms[0], ms.at(-1)];
   if (first === undefined || last === undefined) return '';
@@ -136,18 +136,18 @@ function drawLine({ ms, trials }: Line, scale: LogScale, yPx: (part: number) => 
     path += `L${x} ${yPx((i + 1) / trials)}`;
     lastX = x;
   }
-  const isWhole = ms.length === trials;
-  const end = isWhole
+  const allFinished = ms.length === trials;
+  const end = allFinished
     ? `<circle cx="${roundPx(positionPx(scale, last))}" cy="${yPx(1)}" r="3.5" fill="${colour}"/>`
     : '';
-  return `<path class="l" stroke="${colour}" d="${path}${isWhole ? '' : `H${scale.toPx}`}"/>${end}`;
+  return `<path class="l" stroke="${colour}" d="${path}${allFinished ? '' : `H${scale.toPx}`}"/>${end}`;
 }
 
-function medianLabel(ms: number): string {
+function formatMedian(ms: number): string {
   return ms < 1_000 ? `${Math.round(ms)} ms` : `${(ms / 1_000).toFixed(2)} s`;
 }
 
-function colourOf(line: number, lines: number): string {
+function pickColour(line: number, lines: number): string {
   const step = lines > 1 ? (COLOURS.length - 1) / (lines - 1) : 0;
   return COLOURS[Math.round(line * step)] ?? '#161c24';
 }

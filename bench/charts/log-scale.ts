@@ -8,8 +8,8 @@ export interface LogScale {
 }
 
 export function positionPx({ fromMs, toMs, fromPx, toPx }: LogScale, ms: number): number {
-  const part = Math.log(ms / fromMs) / Math.log(toMs / fromMs);
-  return fromPx + Math.min(Math.max(part, 0), 1) * (toPx - fromPx);
+  const fraction = Math.log(ms / fromMs) / Math.log(toMs / fromMs);
+  return fromPx + Math.min(Math.max(fraction, 0), 1) * (toPx - fromPx);
 }
 
 /** Returns ticks at 1, 2 and 5 times each power of ten, and more on a short axis. */
@@ -22,6 +22,6 @@ export function ticksMs({ fromMs, toMs }: LogScale): number[] {
   return ticks;
 }
 
-export function durationLabel(ms: number): string {
+export function formatDuration(ms: number): string {
   return ms < 1_000 ? `${ms} ms` : `${ms / 1_000} s`;
 }

@@ -11,7 +11,7 @@ const WARM_UP_CALLS = 4_000;
 export interface CallsRow {
   readonly operation: Operation;
   readonly callers: number;
-  /** In the order of `SUBJECTS`. */
+  /** One result per client, in the order of `SUBJECTS`. */
   readonly measured: readonly (Measured & { readonly subject: Subject })[];
 }
 
@@ -22,18 +22,18 @@ export async function benchCalls(
 ): Promise<CallsRow[]> {
   const plan = quick ? QUICK : FULL;
   const subjects = await Promise.all(SUBJECTS.map((subject) => SubjectProcess.start(subject, endpoint)));
-  const turns = (operation: Operation, callers: number): Measure[] =>
+  const createMeasures = (operation: Operation, callers: number): Measure[] =>
     subjects.map((subject) => (durationMs) => subject.order('load', { operation, callers, durationMs }));
   progress('client: warming up');
   // Puts come first, so that the gets find their keys.
   for (const operation of OPERATIONS.toReversed()) {
-    for (const turn of turns(operation, WARM_UP_CALLERS)) await warmUpByCount(turn, WARM_UP_CALLS);
+    for (const measure of createMeasures(operation, WARM_UP_CALLERS)) await warmUpByCount(measure, WARM_UP_CALLS);
   }
   const rows: CallsRow[] = [];
   for (const operation of OPERATIONS) {
     for (const callers of plan.callers) {
       progress(`client: ${operation}, callers: ${callers}`);
-      const slices = await measureAlternating(turns(operation, callers), plan);
+      const slices = await measureAlternating(createMeasures(operation, callers), plan);
       const measured = SUBJECTS.map((subject, at) => ({ subject, ...summarize(slices[at] ?? []) }));
       rows.push({ operation, callers, measured });
     }

@@ -1,4 +1,6 @@
-/** `npm run bench -- client`: `@polder/client` beside other clients on the same etcd, and its queue beside BullMQ. */
+/**
+ * `npm run bench -- client`: compares `@polder/client` with other clients on the same etcd, and its queue with BullMQ.
+ */
 import { Cluster } from '../kv/cluster.ts';
 import { describeMachine } from '../kv/kv.ts';
 import { type BenchOptions, selectNames } from '../options.ts';
@@ -10,7 +12,7 @@ import { benchWatches, type WatchesRow } from './watches.ts';
 const ROWS = ['calls', 'locks', 'watches', 'queue'] as const;
 
 export interface ClientReport {
-  /** null: only the queue was measured, which needs no etcd. */
+  /** Null if only the queue was measured, which needs no etcd. */
   readonly etcdVersion: string | null;
   readonly load: number;
   readonly seconds: number;

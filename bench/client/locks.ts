@@ -34,45 +34,45 @@ export async function benchLocks(
 ): Promise<LocksRow[]> {
   const store = await connect([endpoint], { timeout: '30s' });
   const [one, other] = [await SubjectProcess.start('polder', endpoint), await SubjectProcess.start('polder', endpoint)];
-  const ours = (round: number): Contender => {
+  const polderContender = (round: number): Contender => {
     const client = round % 2 === 0 ? one : other;
     return { holds: client.order('lock', 'locks/polder'), release: () => void client.order('release', null) };
   };
   const rounds = quick ? QUICK_ROUNDS : ROUNDS;
   progress('client: locks');
-  const rows = [rowOf('polder', await handOvers(store, 'locks/polder', rounds, ours))];
+  const rows = [toRow('polder', await measureHandOvers(store, 'locks/polder', rounds, polderContender))];
   if (spawnSync('etcdctl', ['version']).status === 0) {
-    const theirs = (): Contender => etcdctl(endpoint, 'locks/etcdctl');
-    rows.push(rowOf('etcdctl lock', await handOvers(store, 'locks/etcdctl', rounds, theirs)));
+    const etcdctlContender = (): Contender => startEtcdctlLock(endpoint, 'locks/etcdctl');
+    rows.push(toRow('etcdctl lock', await measureHandOvers(store, 'locks/etcdctl', rounds, etcdctlContender)));
   } else progress('client: etcdctl is not on PATH, so nothing is compared with its locks (Debian: etcd-client)');
   await Promise.all([one.stop(), other.stop(), store.close()]);
   return rows;
 }
 
-async function handOvers(
+async function measureHandOvers(
   store: RemoteStore,
   name: string,
   rounds: number,
   contend: (round: number) => Contender,
 ): Promise<number[]> {
-  const tookMs: number[] = [];
+  const durationsMs: number[] = [];
   let holder = contend(0);
   await holder.holds;
   for (let round = 1; round <= rounds; round++) {
     const next = contend(round);
-    await untilQueued(store, name);
+    await waitUntilQueued(store, name);
     const startMs = performance.now();
     holder.release();
     await next.holds;
-    tookMs.push(performance.now() - startMs);
+    durationsMs.push(performance.now() - startMs);
     holder = next;
     await sleep(SETTLE_MS);
   }
   holder.release();
-  return tookMs;
+  return durationsMs;
 }
 
-async function untilQueued(store: RemoteStore, name: string): Promise<void> {
+async function waitUntilQueued(store: RemoteStore, name: string): Promise<void> {
   const endMs = performance.now() + LIMIT_MS;
   while ((await store.range({ prefix: `${name}/` })).entries.length < 2) {
     if (performance.now() > endMs) throw new Error(`nobody waits for the lock ${name}`);
@@ -82,7 +82,7 @@ async function untilQueued(store: RemoteStore, name: string): Promise<void> {
 }
 
 /** `etcdctl lock` prints the key once it holds the lock, and releases it on SIGINT. */
-function etcdctl(endpoint: string, name: string): Contender {
+function startEtcdctlLock(endpoint: string, name: string): Contender {
   const [command, args] = tiedToParent('etcdctl', ['--endpoints', endpoint, 'lock', name]);
   const child: ChildProcess = spawn(command, args, { stdio: ['ignore', 'pipe', 'inherit'] });
   const started = { stop: async () => started.kill(), kill: () => void child.kill('SIGKILL') };
@@ -94,6 +94,6 @@ function etcdctl(endpoint: string, name: string): Contender {
   };
 }
 
-function rowOf(subject: LocksRow['subject'], tookMs: readonly number[]): LocksRow {
-  return { subject, medianMs: median(tookMs), mostMs: Math.max(...tookMs) };
+function toRow(subject: LocksRow['subject'], durationsMs: readonly number[]): LocksRow {
+  return { subject, medianMs: median(durationsMs), mostMs: Math.max(...durationsMs) };
 }

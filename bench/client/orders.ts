@@ -1,4 +1,4 @@
-/** The commands that the benchmark sends to a client's process. Each has one response. */
+/** The commands that the benchmark sends to a client process. Each command gets exactly one response. */
 import type { Slice } from '../kv/load.ts';
 
 export const SUBJECTS = ['polder', 'polder, batch', 'etcd3', 'grpc-js'] as const;
@@ -15,7 +15,7 @@ export interface Commands {
     readonly given: { readonly operation: Operation; readonly callers: number; readonly durationMs: number };
     readonly answer: Slice;
   };
-  /** Watches the keys `PREFIX0`, `PREFIX1` … Responds when each has had an event. */
+  /** Watches the keys `PREFIX0`, `PREFIX1` and so on. Responds once every key has had an event. */
   readonly watch: { readonly given: { readonly prefix: string; readonly keys: number }; readonly answer: true };
   /** Responds when this process holds the lock. */
   readonly lock: { readonly given: string; readonly answer: true };
@@ -24,7 +24,7 @@ export interface Commands {
 
 export type QueueSubject = 'polder' | 'bullmq';
 
-/** A number of jobs for one queue. `atOnce` is the concurrency. */
+/** A batch of jobs for one queue. `atOnce` is the concurrency. */
 export interface Jobs {
   readonly queue: string;
   readonly jobs: number;
@@ -41,7 +41,7 @@ export interface Timing {
 export interface Backlog {
   readonly queue: string;
   readonly jobs: number;
-  /** Number of groups among which Polder's jobs are spread. 0: no job has a `key`. */
+  /** Number of groups across which Polder's jobs are spread, or 0 if the jobs have no `key`. */
   readonly groups: number;
   readonly workers: number;
   readonly concurrency: number;
@@ -60,23 +60,23 @@ export interface Usage {
 }
 
 export interface QueueCommands {
-  /** Each caller adds one job after the other. */
+  /** Adds jobs with concurrent callers, each of which adds one job at a time. */
   readonly add: { readonly given: Jobs; readonly answer: Timing };
-  /** Adds jobs in the fastest way that the library has. */
+  /** Adds jobs with the library's fastest bulk method. */
   readonly fill: { readonly given: Jobs; readonly answer: Timing };
   /** Starts a worker. Responds when the store has recorded the completion of the given number of jobs. */
   readonly work: { readonly given: Jobs; readonly answer: Timing };
   /** Adds the backlog, and connects its workers without starting them. */
   readonly prepare: { readonly given: Backlog; readonly answer: true };
-  /** Runs the prepared workers until the store has recorded the end of all jobs. */
+  /** Runs the prepared workers until the store has recorded the completion of all jobs. */
   readonly drain: {
     readonly given: null;
     readonly answer: Timing & { readonly done: number; readonly bytesRead: number };
   };
   readonly disconnect: { readonly given: null; readonly answer: true };
-  /** Size of the data with its history. null: the server keeps no history. */
+  /** Returns the size of the stored data including its history, or null if the server keeps no history. */
   readonly storedBytes: { readonly given: null; readonly answer: number | null };
-  /** Polder only. Starts this many queues with a worker each, and responds when each has completed a job. */
+  /** Polder only. Starts this many queues with one worker each, and responds once every worker has completed a job. */
   readonly startQueues: { readonly given: number; readonly answer: Timing };
   /** Polder only. Starts workers, and a producer that adds this many jobs a second. */
   readonly startFlow: { readonly given: number; readonly answer: true };
@@ -85,17 +85,17 @@ export interface QueueCommands {
   readonly usage: { readonly given: null; readonly answer: Usage };
 }
 
-export type Given<Order> = Order extends { readonly given: infer Value } ? Value : never;
-export type Answer<Order> = Order extends { readonly answer: infer Value } ? Value : never;
+export type RequestOf<Command> = Command extends { readonly given: infer Value } ? Value : never;
+export type ResponseOf<Command> = Command extends { readonly answer: infer Value } ? Value : never;
 
 /** Executes the benchmark's commands in a client's process, which exits with the benchmark. */
-export function serveCommands<Known>(
-  work: { [Type in keyof Known]: (given: Given<Known[Type]>) => Promise<Answer<Known[Type]>> },
+export function serveCommands<CommandMap>(
+  handlers: { [Type in keyof CommandMap]: (given: RequestOf<CommandMap[Type]>) => Promise<ResponseOf<CommandMap[Type]>> },
 ): void {
   process.on('disconnect', () => process.exit());
-  process.on('message', ([type, given]: [keyof Known, never]) => {
+  process.on('message', ([type, given]: [keyof CommandMap, never]) => {
     // A failed command ends this process, and with it the benchmark.
-    void work[type](given).then((answer) => process.send?.(answer));
+    void handlers[type](given).then((answer) => process.send?.(answer));
   });
   process.send?.('ready');
 }

@@ -5,7 +5,7 @@ import type { BenchOptions } from '../options.ts';
 import { SubjectProcess } from './subject.ts';
 
 const COUNTS = [100, 200, 1_000];
-/** A multiple of the time between two renewals of a worker's lease. */
+/** A multiple of the workers' lease renewal interval. */
 const IDLE_MS = 10_000;
 
 export interface QueueCountRow {
@@ -22,7 +22,7 @@ export interface QueueCountRow {
   readonly idleMemberShare: number;
 }
 
-/** `--size` chooses other numbers of queues. Each row has a fresh process and a fresh member. */
+/** `--size` overrides the queue counts. Each row uses a fresh client process and a fresh member. */
 export async function benchQueueCount(
   progress: (line: string) => void,
   _quick: boolean,
@@ -55,7 +55,7 @@ export async function benchQueueCount(
   return rows;
 }
 
-export function tableOfQueueCount(rows: readonly QueueCountRow[]): string {
+export function formatQueueCountTable(rows: readonly QueueCountRow[]): string {
   return markdownTable(
     [
       'queues',

@@ -19,9 +19,9 @@ const VALUE = { text: 'v'.repeat(89) };
 const LARGE_VALUE = { text: 'v'.repeat(989) };
 const BULK_JOBS = 500;
 
-/** Workers that are connected, and have not started. */
+/** Workers that are connected but not yet started. */
 interface WorkerPool {
-  /** Resolves with the number of jobs whose end the store has recorded. */
+  /** Resolves with the number of jobs whose completion the store has recorded. */
   drain(): Promise<number>;
   close(): Promise<unknown>;
 }
@@ -107,10 +107,10 @@ async function polder(endpoints: string): Promise<Library> {
       return async () => undefined;
     },
     addBacklog: ({ queue, jobs, groups }) => {
-      const keyOf = (at: number): string | undefined => (groups === 0 ? undefined : `key-${at % groups}`);
+      const groupKey = (at: number): string | undefined => (groups === 0 ? undefined : `key-${at % groups}`);
       return store
         .queue(queue)
-        .addAll(Array.from({ length: jobs }, (_, at) => ({ value: LARGE_VALUE, key: keyOf(at) })));
+        .addAll(Array.from({ length: jobs }, (_, at) => ({ value: LARGE_VALUE, key: groupKey(at) })));
     },
     connectWorkers: (backlog) => connectPolderWorkers(endpoints, backlog),
     storedBytes: async () =>
@@ -123,16 +123,16 @@ async function bullmq(endpoint: string): Promise<Library> {
   const { hostname: host, port } = new URL(`redis://${endpoint}`);
   const connection = { host, port: Number(port) };
   const queues = new Map<string, InstanceType<typeof Queue>>();
-  const queueOf = (name: string): InstanceType<typeof Queue> => {
-    // Polder keeps no finished jobs either.
+  const getQueue = (name: string): InstanceType<typeof Queue> => {
+    // Remove completed jobs, as Polder does.
     const queue = queues.get(name) ?? new Queue(name, { connection, defaultJobOptions: { removeOnComplete: true } });
     queues.set(name, queue);
     return queue;
   };
   return {
-    add: (queue) => queueOf(queue).add('job', VALUE),
+    add: (queue) => getQueue(queue).add('job', VALUE),
     addMany: (queue, count) =>
-      queueOf(queue).addBulk(Array.from({ length: count }, () => ({ name: 'job', data: VALUE }))),
+      getQueue(queue).addBulk(Array.from({ length: count }, () => ({ name: 'job', data: VALUE }))),
     work: ({ queue, jobs, atOnce }) =>
       new Promise((resolve, reject) => {
         const worker = new Worker(queue, async () => undefined, { connection, concurrency: atOnce });
@@ -145,7 +145,7 @@ async function bullmq(endpoint: string): Promise<Library> {
     addBacklog: async ({ queue, jobs }) => {
       for (let left = jobs; left > 0; left -= BULK_JOBS) {
         const length = Math.min(left, BULK_JOBS);
-        await queueOf(queue).addBulk(Array.from({ length }, () => ({ name: 'job', data: LARGE_VALUE })));
+        await getQueue(queue).addBulk(Array.from({ length }, () => ({ name: 'job', data: LARGE_VALUE })));
       }
     },
     connectWorkers: (backlog) => connectBullmqWorkers(connection, backlog),
@@ -153,7 +153,7 @@ async function bullmq(endpoint: string): Promise<Library> {
   };
 }
 
-async function timed<Result>(run: () => Promise<Result>): Promise<[Timing, Result]> {
+async function measure<Result>(run: () => Promise<Result>): Promise<[Timing, Result]> {
   const cpu = process.cpuUsage();
   const startMs = performance.now();
   const result = await run();
@@ -175,19 +175,19 @@ serveCommands<QueueCommands>({
     const caller = async (): Promise<void> => {
       while (left-- > 0) await library.add(queue);
     };
-    const [took] = await timed(() => Promise.all(Array.from({ length: atOnce }, caller)));
-    return took;
+    const [timing] = await measure(() => Promise.all(Array.from({ length: atOnce }, caller)));
+    return timing;
   },
   fill: async ({ queue, jobs, atOnce }) => {
-    const [took] = await timed(async () => {
+    const [timing] = await measure(async () => {
       for (let left = jobs; left > 0; left -= atOnce) await library.addMany(queue, Math.min(left, atOnce));
     });
-    return took;
+    return timing;
   },
   work: async (jobs) => {
-    const [took, stop] = await timed(() => library.work(jobs));
+    const [timing, stop] = await measure(() => library.work(jobs));
     await stop();
-    return took;
+    return timing;
   },
   prepare: async (backlog) => {
     await library.addBacklog(backlog);
@@ -196,16 +196,16 @@ serveCommands<QueueCommands>({
     return true;
   },
   drain: async () => {
-    const [took, done] = await timed(() => pool.drain());
-    return { ...took, done, bytesRead: (sockets ?? []).reduce((sum, socket) => sum + socket.bytesRead, 0) };
+    const [timing, done] = await measure(() => pool.drain());
+    return { ...timing, done, bytesRead: (sockets ?? []).reduce((sum, socket) => sum + socket.bytesRead, 0) };
   },
   disconnect: async () => {
     await pool.close();
     return true;
   },
   storedBytes: () => library.storedBytes(),
-  startQueues: async (count) => (await timed(() => startQueues(endpoints.split(','), count)))[0],
+  startQueues: async (count) => (await measure(() => startQueues(endpoints.split(','), count)))[0],
   startFlow: (jobsPerSecond) => startFlow(endpoints.split(','), jobsPerSecond).then(() => true),
-  idle: async (ms) => (await timed(() => sleep(ms)))[0],
+  idle: async (ms) => (await measure(() => sleep(ms)))[0],
   usage: async () => measureUsage(),
 });

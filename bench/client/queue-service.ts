@@ -1,4 +1,4 @@
-/** The part of `queue-process.ts` that runs as a long-lived service does: many queues, or a steady flow of jobs. */
+/** Commands of `queue-process.ts` that imitate a long-lived service: many queues, or a steady flow of jobs. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
@@ -26,8 +26,9 @@ export async function startQueues(endpoints: readonly string[], count: number): 
 }
 
 /**
- * Adds and does jobs of 1 kB until the process ends. A quarter of them are in groups that are never used again, a tenth is
- * delayed, and one in a hundred fails once. Any other error than a timeout is an unhandled rejection, which ends the benchmark.
+ * Adds and processes 1 kB jobs until the process exits. A quarter of the jobs belong to short-lived groups, a tenth are
+ * delayed, and one in a hundred fails once. Any error other than a timeout becomes an unhandled rejection, which ends
+ * the benchmark.
  */
 export async function startFlow(endpoints: readonly string[], jobsPerSecond: number): Promise<void> {
   type Value = { readonly number: number; readonly text: string };
@@ -52,7 +53,7 @@ export async function startFlow(endpoints: readonly string[], jobsPerSecond: num
       }));
       jobsAdded += length;
       await queue.addAll(jobs).catch((error: unknown) => {
-        // A busy machine must not end a long run.
+        // Ignore timeouts, so that a busy machine does not abort a long run.
         if (!(error instanceof ClientError && error.code === 'Timeout')) throw error;
       });
     }

@@ -1,4 +1,7 @@
-/** `npm run bench -- queue-soak`: whether disk and memory level off under a steady flow of jobs, with a retention set. */
+/**
+ * `npm run bench -- queue-soak`: checks that disk and memory use level off under a steady flow of jobs, with
+ * auto-compaction enabled.
+ */
 import { loadavg } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Cluster } from '../kv/cluster.ts';
@@ -9,7 +12,7 @@ import { SubjectProcess } from './subject.ts';
 
 const MEMBERS = 3;
 const JOBS_PER_SECOND = 200;
-/** Short, so that a run covers many compactions. */
+/** The history retention is short, so that a run covers many compactions. */
 const RETENTION = '30s';
 const MINUTES = 15;
 const QUICK_MINUTES = 2;
@@ -19,7 +22,7 @@ const SAMPLE_MS = 5_000;
 interface Sample extends Usage {
   /** Data and history, as the quota counts them. */
   readonly storedBytes: number;
-  /** Average over the members. */
+  /** Disk usage, averaged over the members. */
   readonly diskBytes: number;
   /** Resident memory of the largest member. */
   readonly memberResidentBytes: number;
@@ -27,7 +30,7 @@ interface Sample extends Usage {
 
 export interface SoakReport {
   readonly load: number;
-  /** The highest values in each period, because each compaction and snapshot lowers them. */
+  /** The peak values of each period. Single samples would fluctuate with each compaction and snapshot. */
   readonly periods: readonly (Sample & { readonly endMinutes: number })[];
 }
 
@@ -54,7 +57,7 @@ export async function benchQueueSoak(
         memberResidentBytes: Math.max(...cluster.residentBytes()),
       });
     } while (performance.now() - startMs < period * periodMs);
-    periods.push({ ...peaksOf(samples), endMinutes: (period * periodMs) / 60_000 });
+    periods.push({ ...computePeaks(samples), endMinutes: (period * periodMs) / 60_000 });
     progress(`queue-soak: ${formatInteger(periods.at(-1)?.jobsDone ?? 0)} jobs done, load ${loadavg()[0]?.toFixed(1)}`);
   }
   await client.stop();
@@ -62,7 +65,7 @@ export async function benchQueueSoak(
   return { load: loadavg()[1] ?? 0, periods };
 }
 
-function peaksOf(samples: readonly Sample[]): Sample {
+function computePeaks(samples: readonly Sample[]): Sample {
   const max = (field: keyof Sample): number => Math.max(...samples.map((sample) => sample[field]));
   return {
     jobsDone: max('jobsDone'),
@@ -75,7 +78,7 @@ function peaksOf(samples: readonly Sample[]): Sample {
   };
 }
 
-export function tableOfQueueSoak({ load, periods }: SoakReport): string {
+export function formatQueueSoakTable({ load, periods }: SoakReport): string {
   const head = [
     'minute',
     'jobs done',

@@ -28,7 +28,7 @@ interface QueueRow {
   readonly atOnce: number;
   /** Size of the backlog in the same queue, besides the measured jobs. */
   readonly waiting: number;
-  /** In the order of `subjects`. */
+  /** One result per queue library, in the order of `subjects`. */
   readonly measured: readonly QueueFigures[];
 }
 
@@ -38,12 +38,12 @@ interface BacklogRow {
   readonly seconds: number;
   /** Resident memory of the largest server. */
   readonly residentMb: number;
-  /** Average over the servers. */
+  /** Disk usage, averaged over the servers. */
   readonly diskMb: number;
 }
 
 export interface QueuesReport {
-  /** null: there is no Redis, and BullMQ was left out. */
+  /** Null if Redis is not installed, in which case BullMQ is skipped. */
   readonly redisVersion: string | null;
   readonly subjects: readonly QueueSubject[];
   readonly workers: readonly WorkersRow[];
@@ -51,7 +51,7 @@ export interface QueuesReport {
   readonly backlog: readonly BacklogRow[];
 }
 
-/** With `--shape` or `--job-ms`, only those rows are measured. */
+/** Runs the queue benchmarks. With `--shape` or `--job-ms`, only the matching worker rows are measured. */
 export async function benchQueues(
   progress: (line: string) => void,
   quick: boolean,
@@ -62,8 +62,8 @@ export async function benchQueues(
   if (version === null) progress('client: redis-server is not on PATH, so BullMQ is left out (Debian: redis-server)');
   const contenders = await startComparedQueues(version !== null);
   const workers = await benchWorkers(contenders, selection, progress, quick);
-  const isNarrowed = options.shapes.length + options.jobMs.length > 0;
-  const oneWorker = isNarrowed ? { rows: [], backlog: [] } : await benchOneWorker(contenders, progress, quick);
+  const isFiltered = options.shapes.length + options.jobMs.length > 0;
+  const oneWorker = isFiltered ? { rows: [], backlog: [] } : await benchOneWorker(contenders, progress, quick);
   await stopComparedQueues(contenders);
   return { redisVersion: version, subjects: contenders.map(({ subject }) => subject), workers, ...oneWorker };
 }
@@ -74,23 +74,23 @@ async function benchOneWorker(
   quick: boolean,
 ): Promise<Pick<QueuesReport, 'rows' | 'backlog'>> {
   const plan = quick ? QUICK : FULL;
-  const rowOf = async (queue: string, atOnce: number, waiting: number, rounds: number): Promise<QueueRow> => {
+  const measureRow = async (queue: string, atOnce: number, waiting: number, rounds: number): Promise<QueueRow> => {
     const jobs = { queue, atOnce, jobs: (JOBS.get(atOnce) ?? 0) * plan.share };
     return { atOnce, waiting, measured: await measureAlternating(contenders, jobs, rounds) };
   };
   progress('client: queue, warming up');
-  await rowOf('warm', MAX_CONCURRENCY, 0, 1);
+  await measureRow('warm', MAX_CONCURRENCY, 0, 1);
   const rows: QueueRow[] = [];
   for (const atOnce of JOBS.keys()) {
     progress(`client: queue, jobs at once: ${atOnce}`);
-    rows.push(await rowOf(`at-once-${atOnce}`, atOnce, 0, plan.rounds));
+    rows.push(await measureRow(`at-once-${atOnce}`, atOnce, 0, plan.rounds));
   }
   const backlog: BacklogRow[] = [];
   for (const contender of contenders) {
     progress(`client: queue, ${contender.subject} adds ${plan.backlog} jobs`);
     backlog.push(await fill(contender, { queue: 'long', jobs: plan.backlog, atOnce: FILL_CONCURRENCY }));
   }
-  rows.push(await rowOf('long', MAX_CONCURRENCY, plan.backlog, plan.rounds));
+  rows.push(await measureRow('long', MAX_CONCURRENCY, plan.backlog, plan.rounds));
   return { rows, backlog };
 }
 
@@ -100,14 +100,14 @@ async function measureAlternating(
   jobs: Jobs,
   rounds: number,
 ): Promise<QueueFigures[]> {
-  const turns = contenders.map((): QueueFigures[] => []);
+  const results = contenders.map((): QueueFigures[] => []);
   for (let round = 0; round < rounds; round++) {
-    for (const [at, contender] of contenders.entries()) turns[at]?.push(await measureRound(contender, jobs));
+    for (const [at, contender] of contenders.entries()) results[at]?.push(await measureRound(contender, jobs));
   }
-  return turns.map((own) => ({
-    addedPerSecond: median(own.map(({ addedPerSecond }) => addedPerSecond)),
-    donePerSecond: median(own.map(({ donePerSecond }) => donePerSecond)),
-    cpuUs: median(own.map(({ cpuUs }) => cpuUs)),
+  return results.map((figures) => ({
+    addedPerSecond: median(figures.map(({ addedPerSecond }) => addedPerSecond)),
+    donePerSecond: median(figures.map(({ donePerSecond }) => donePerSecond)),
+    cpuUs: median(figures.map(({ cpuUs }) => cpuUs)),
   }));
 }
 

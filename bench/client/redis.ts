@@ -1,16 +1,16 @@
-/** One Redis on loopback that syncs each write before it responds. */
+/** A single Redis server on loopback that fsyncs each write before it responds. */
 
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { tiedToParent } from '@polder/test-support/child-processes';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { freePort } from '@polder/test-support/ports';
-import { cpuMsOf, diskBytesOf, residentBytesOf } from '../kv/cluster.ts';
+import { readCpuMs, readDiskBytes, readResidentBytes } from '../kv/cluster.ts';
 import { HOST } from '../kv/ports.ts';
 import { track, untrack } from '../kv/running.ts';
 
 const REDIS = 'redis-server';
 const START_MS = 30_000;
-/** The log has every write, so snapshots would only cost time. BullMQ requires `noeviction`. */
+/** Snapshots are disabled, because the append-only file records every write. BullMQ requires `noeviction`. */
 const SETTINGS = { appendonly: 'yes', appendfsync: 'always', save: '', 'maxmemory-policy': 'noeviction' };
 
 /** Returns null when there is no Redis on PATH. */
@@ -46,17 +46,17 @@ export class Redis {
     return redis;
   }
 
-  /** Leaves out the processes that Redis starts to rewrite its log. */
+  /** CPU time of the server, excluding the child processes that rewrite its append-only file. */
   cpuMs(): number {
-    return cpuMsOf(this.#child.pid as number);
+    return readCpuMs(this.#child.pid as number);
   }
 
   residentBytes(): number[] {
-    return [residentBytesOf(this.#child.pid as number)];
+    return [readResidentBytes(this.#child.pid as number)];
   }
 
   diskBytes(): number {
-    return diskBytesOf(this.#directory);
+    return readDiskBytes(this.#directory);
   }
 
   async stop(): Promise<void> {

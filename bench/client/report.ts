@@ -24,38 +24,38 @@ const WORKERS_HEAD = [
 ];
 
 export function formatClient(report: ClientReport): string {
-  return [...tablesOf(report).map(aligned), ...notes(report)].join('\n\n');
+  return [...buildTables(report).map(alignColumns), ...formatNotes(report)].join('\n\n');
 }
 
-/** The tables in docs/BENCHMARKS.md. */
-export function tableOfClient(report: ClientReport): string {
-  return tablesOf(report)
+/** Formats the Markdown tables for docs/BENCHMARKS.md. */
+export function formatClientTable(report: ClientReport): string {
+  return buildTables(report)
     .map(([head = [], ...rows]) => markdownTable(head, rows))
     .join('\n\n');
 }
 
-function tablesOf({ calls, watches, locks, queues }: ClientReport): Table[] {
+function buildTables({ calls, watches, locks, queues }: ClientReport): Table[] {
   const subjects = SUBJECTS.flatMap((subject) => [`${subject}/s`, 'ms', 'CPU µs']);
   return [
-    [['operation', 'callers', ...subjects], ...calls.map(cellsOfCalls)],
-    [['watched keys', '', 'all watched, ms', 'memory, MB', 'all have an event, ms'], ...watches.map(cellsOfWatches)],
-    [['lock', 'median ms', 'most'], ...locks.map(cellsOfLocks)],
-    ...(queues === null ? [] : tablesOfQueues(queues)),
+    [['operation', 'callers', ...subjects], ...calls.map(formatCallsRow)],
+    [['watched keys', '', 'all watched, ms', 'memory, MB', 'all have an event, ms'], ...watches.map(formatWatchesRow)],
+    [['lock', 'median ms', 'most'], ...locks.map(formatLocksRow)],
+    ...(queues === null ? [] : buildQueueTables(queues)),
   ].filter((table) => table.length > 1);
 }
 
-function tablesOfQueues({ subjects, workers, rows, backlog }: QueuesReport): Table[] {
+function buildQueueTables({ subjects, workers, rows, backlog }: QueuesReport): Table[] {
   const head = subjects.flatMap((subject) => [`${subject}: added/s`, 'done/s', 'CPU µs']);
-  const cellsOf = ({ addedPerSecond, donePerSecond, cpuUs }: QueueFigures): string[] =>
+  const toCells = ({ addedPerSecond, donePerSecond, cpuUs }: QueueFigures): string[] =>
     [addedPerSecond, donePerSecond, cpuUs].map(formatInteger);
   return [
-    [WORKERS_HEAD, ...workers.map(cellsOfWorkers)],
+    [WORKERS_HEAD, ...workers.map(formatWorkersRow)],
     [
       ['jobs at once', 'other jobs waiting', ...head],
       ...rows.map(({ atOnce, waiting, measured }) => [
         String(atOnce),
         formatInteger(waiting),
-        ...measured.flatMap(cellsOf),
+        ...measured.flatMap(toCells),
       ]),
     ],
     [
@@ -69,7 +69,7 @@ function tablesOfQueues({ subjects, workers, rows, backlog }: QueuesReport): Tab
   ];
 }
 
-function cellsOfWorkers({ workers, concurrency, groups, jobMs, target, measured, ratios }: WorkersRow): string[] {
+function formatWorkersRow({ workers, concurrency, groups, jobMs, target, measured, ratios }: WorkersRow): string[] {
   const [ours, theirs] = measured;
   if (ours === undefined) return [];
   const kilobytes = (bytes: number | null): string => (bytes === null ? '' : (bytes / 1_000).toFixed(2));
@@ -88,7 +88,7 @@ function cellsOfWorkers({ workers, concurrency, groups, jobMs, target, measured,
   ];
 }
 
-function cellsOfCalls({ operation, callers, measured }: CallsRow): string[] {
+function formatCallsRow({ operation, callers, measured }: CallsRow): string[] {
   const figures = measured.flatMap(({ opsPerSecond, p50Ms, loaderCpuUs }) => [
     formatInteger(opsPerSecond),
     p50Ms.toFixed(1),
@@ -97,24 +97,24 @@ function cellsOfCalls({ operation, callers, measured }: CallsRow): string[] {
   return [operation, String(callers), ...figures];
 }
 
-function cellsOfWatches({ subject, keys, watchedMs, residentMb, heardMs }: WatchesRow): string[] {
+function formatWatchesRow({ subject, keys, watchedMs, residentMb, heardMs }: WatchesRow): string[] {
   const ms = (value: number | null): string => (value === null ? 'failed' : formatInteger(value));
   return [formatInteger(keys), subject, ms(watchedMs), formatInteger(residentMb), ms(heardMs)];
 }
 
-function cellsOfLocks({ subject, medianMs, mostMs }: LocksRow): string[] {
+function formatLocksRow({ subject, medianMs, mostMs }: LocksRow): string[] {
   return [subject, medianMs.toFixed(1), mostMs.toFixed(1)];
 }
 
-function notes({ etcdVersion, queues, load, seconds }: ClientReport): string[] {
+function formatNotes({ etcdVersion, queues, load, seconds }: ClientReport): string[] {
   return [
     ...(etcdVersion === null ? [] : [`calls, watches and locks: etcd ${etcdVersion}, one member; ms: median`]),
-    ...(queues === null ? [] : notesOfQueues(queues)),
+    ...(queues === null ? [] : formatQueueNotes(queues)),
     `load at the end ${load.toFixed(1)}; ${formatInteger(seconds)} s`,
   ];
 }
 
-function notesOfQueues({ redisVersion }: QueuesReport): string[] {
+function formatQueueNotes({ redisVersion }: QueuesReport): string[] {
   const ours =
     'polder: three members. An added job is on the disks of two, and outlives the loss of any one machine. ' +
     'It runs at least once; what it writes to the store together with its end is written exactly once.';
@@ -132,7 +132,7 @@ function notesOfQueues({ redisVersion }: QueuesReport): string[] {
   ];
 }
 
-function aligned(table: Table): string {
+function alignColumns(table: Table): string {
   const widths = (table[0] ?? []).map((_, at) => Math.max(...table.map((row) => row[at]?.length ?? 0)));
   return table.map((row) => row.map((cell, at) => cell.padStart(widths[at] ?? 0)).join('  ')).join('\n');
 }

@@ -1,4 +1,7 @@
-/** One client in a process of its own, so that its CPU and memory can be measured. It ends with the benchmark. */
+/**
+ * Runs one client in a separate process, so that its CPU and memory can be measured. The process exits with the
+ * benchmark.
+ */
 import type { Slice } from '../kv/load.ts';
 import { type Commands, KEYS, type Subject, serveCommands, VALUE_BYTES } from './orders.ts';
 import { open } from './subjects.ts';
@@ -18,9 +21,9 @@ serveCommands<Commands>({
       for (let nowMs = performance.now(); nowMs < startMs + durationMs; ) {
         const key = `calls/${next++ % KEYS}`;
         await (operation === 'get' ? client.get(key) : client.put(key, value));
-        const thenMs = performance.now();
-        latenciesMs.push(thenMs - nowMs);
-        nowMs = thenMs;
+        const finishedMs = performance.now();
+        latenciesMs.push(finishedMs - nowMs);
+        nowMs = finishedMs;
       }
     };
     await Promise.all(Array.from({ length: callers }, caller));

@@ -2,12 +2,12 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { tiedToParent } from '@polder/test-support/child-processes';
-import { residentBytesOf } from '../kv/cluster.ts';
+import { readResidentBytes } from '../kv/cluster.ts';
 import { track, untrack } from '../kv/running.ts';
-import type { Answer, Commands, Given, QueueCommands, QueueSubject, Subject } from './orders.ts';
+import type { ResponseOf, Commands, RequestOf, QueueCommands, QueueSubject, Subject } from './orders.ts';
 
-/** A client in a process of its own. */
-export class SubjectProcess<Known = Commands> {
+/** A handle to a client that runs in a child process. */
+export class SubjectProcess<CommandMap = Commands> {
   readonly #child: ChildProcess;
   readonly #failed: Promise<never>;
 
@@ -36,13 +36,13 @@ export class SubjectProcess<Known = Commands> {
   }
 
   /** Sends a command. Only one may be in flight. */
-  order<Type extends keyof Known>(type: Type, given: Given<Known[Type]>): Promise<Answer<Known[Type]>> {
+  order<Type extends keyof CommandMap>(type: Type, given: RequestOf<CommandMap[Type]>): Promise<ResponseOf<CommandMap[Type]>> {
     this.#child.send([type, given]);
-    return this.#answer() as Promise<Answer<Known[Type]>>;
+    return this.#answer() as Promise<ResponseOf<CommandMap[Type]>>;
   }
 
   residentBytes(): number {
-    return residentBytesOf(this.#child.pid as number);
+    return readResidentBytes(this.#child.pid as number);
   }
 
   async stop(): Promise<void> {

@@ -1,4 +1,4 @@
-/** The clients that are compared, each as its documentation shows it. */
+/** The clients under comparison, each used as its documentation recommends. */
 import { credentials, Client as GrpcJsClient } from '@grpc/grpc-js';
 import { connect } from '@polder/client';
 import { PutRequest, PutResponse, RangeRequest, RangeResponse } from '@polder/client/generated/etcdserverpb/rpc';
@@ -56,7 +56,7 @@ interface Codec<Message> {
   decode(bytes: Uint8Array): Message;
 }
 
-/** Only the transport, with the messages of `@polder/client`. */
+/** A bare `@grpc/grpc-js` transport, using the message codecs of `@polder/client`. */
 function grpcJs(endpoint: string): Client {
   const client = new GrpcJsClient(endpoint, credentials.createInsecure());
   const call = <Request, Response>(
@@ -73,10 +73,10 @@ function grpcJs(endpoint: string): Client {
         else reject(error);
       });
     });
-  const noRange = RangeRequest.decode(new Uint8Array(0));
-  const noPut = PutRequest.decode(new Uint8Array(0));
+  const emptyRange = RangeRequest.decode(new Uint8Array(0));
+  const emptyPut = PutRequest.decode(new Uint8Array(0));
   return {
-    get: (key) => call('Range', RangeRequest, RangeResponse, { ...noRange, key: Buffer.from(key) }),
-    put: (key, value) => call('Put', PutRequest, PutResponse, { ...noPut, key: Buffer.from(key), value }),
+    get: (key) => call('Range', RangeRequest, RangeResponse, { ...emptyRange, key: Buffer.from(key) }),
+    put: (key, value) => call('Put', PutRequest, PutResponse, { ...emptyPut, key: Buffer.from(key), value }),
   };
 }

@@ -6,11 +6,11 @@ import { SubjectProcess } from './subject.ts';
 
 const KEYS = 10_000;
 const QUICK_KEYS = 1_000;
-/** etcd's limit for one transaction. */
+/** etcd's limit on the number of operations in one transaction. */
 const MAX_OPERATIONS = 128;
 /** Time limit per client, which keeps the whole benchmark below 3 minutes. */
 const LIMIT_MS = 30_000;
-const FORGET_MS = 5_000;
+const CLEANUP_TIMEOUT_MS = 5_000;
 const POLL_MS = 20;
 
 export interface WatchesRow {
@@ -31,29 +31,29 @@ export async function benchWatches(
   const rows: WatchesRow[] = [];
   for (const subject of ['polder', 'etcd3'] as const) {
     progress(`client: watches of ${subject}`);
-    rows.push(await watches(subject, endpoint, quick ? QUICK_KEYS : KEYS));
+    rows.push(await measureWatches(subject, endpoint, quick ? QUICK_KEYS : KEYS));
   }
   return rows;
 }
 
-async function watches(subject: Subject, endpoint: string, keys: number): Promise<WatchesRow> {
+async function measureWatches(subject: Subject, endpoint: string, keys: number): Promise<WatchesRow> {
   const client = await SubjectProcess.start(subject, endpoint);
   const before = client.residentBytes();
   const prefix = `watched/${subject}/`;
   const startMs = performance.now();
   const endMs = startMs + LIMIT_MS;
-  const heard = client.order('watch', { prefix, keys });
-  const watchedMs = (await untilWatched(endpoint, keys, endMs)) ? performance.now() - startMs : null;
+  const allEventsReceived = client.order('watch', { prefix, keys });
+  const watchedMs = (await waitForWatchCount(endpoint, keys, endMs)) ? performance.now() - startMs : null;
   const residentMb = (client.residentBytes() - before) / 1e6;
-  const heardMs = watchedMs === null ? null : await timeOf(heard, endMs, () => putAll(endpoint, prefix, keys));
-  heard.catch(() => undefined);
+  const heardMs = watchedMs === null ? null : await measureUntilDone(allEventsReceived, endMs, () => putAll(endpoint, prefix, keys));
+  allEventsReceived.catch(() => undefined);
   await client.stop();
   // Waits until the server has dropped these watches, before the next client starts.
-  await untilWatched(endpoint, 0, performance.now() + FORGET_MS);
+  await waitForWatchCount(endpoint, 0, performance.now() + CLEANUP_TIMEOUT_MS);
   return { subject, keys, watchedMs, residentMb, heardMs };
 }
 
-async function timeOf(done: Promise<unknown>, endMs: number, start: () => Promise<void>): Promise<number | null> {
+async function measureUntilDone(done: Promise<unknown>, endMs: number, start: () => Promise<void>): Promise<number | null> {
   const startMs = performance.now();
   await start();
   const isDone = await Promise.race([done, sleep(Math.max(0, endMs - performance.now()), false, { ref: false })]);
@@ -73,7 +73,7 @@ async function putAll(endpoint: string, prefix: string, keys: number): Promise<v
 }
 
 /** Returns false if the server does not report `keys` watches in time. */
-async function untilWatched(endpoint: string, keys: number, endMs: number): Promise<boolean> {
+async function waitForWatchCount(endpoint: string, keys: number, endMs: number): Promise<boolean> {
   while (performance.now() < endMs) {
     const metrics = await (await fetch(`http://${endpoint}/metrics`)).text();
     if (Number(/^etcd_debugging_mvcc_watcher_total (\S+)/m.exec(metrics)?.[1]) === keys) return true;

@@ -1,10 +1,13 @@
-/** How the queue scales with workers and groups: each shape drains a backlog of 1 kB jobs, in turns with BullMQ. */
+/**
+ * Measures how the queue scales with workers and groups. Each shape (worker configuration) drains a backlog of 1 kB
+ * jobs, alternating with BullMQ.
+ */
 import { median } from '../kv/kv.ts';
 import { type BenchOptions, selectNames } from '../options.ts';
 import type { QueueUnderTest } from './contenders.ts';
 import type { Backlog } from './orders.ts';
 
-/** `target`: the minimum throughput, as a ratio to BullMQ, which runs every shape without groups. */
+/** `target` is the minimum throughput relative to BullMQ. BullMQ runs every shape without groups. */
 const SHAPES = {
   '1x16': { workers: 1, concurrency: 16, groups: 0, target: 0.7 },
   '4x4': { workers: 4, concurrency: 4, groups: 0, target: 0.7 },
@@ -28,7 +31,10 @@ export interface DrainFigures {
   readonly serverCpuUs: number;
   /** Bytes per job that the workers received on their sockets. */
   readonly bytesRead: number;
-  /** Bytes per job that count toward the quota, from its add to its completion. null: BullMQ, or the turn timed out. */
+  /**
+   * Bytes per job that count toward the quota, from adding the job to completing it. Null for BullMQ, and if the round
+   * timed out.
+   */
   readonly historyBytes: number | null;
 }
 
@@ -60,9 +66,9 @@ export async function benchWorkers(
   quick: boolean,
 ): Promise<WorkersRow[]> {
   const { rounds, jobs, limitMs } = quick ? QUICK : FULL;
-  let turns = 0;
+  let queueCount = 0;
   const runRound = async ({ workers, concurrency, groups }: Shape, jobMs: number): Promise<DrainFigures[]> => {
-    const backlog = { queue: `q${++turns}`, jobs, workers, concurrency, groups, jobMs, limitMs };
+    const backlog = { queue: `q${++queueCount}`, jobs, workers, concurrency, groups, jobMs, limitMs };
     const figures: DrainFigures[] = [];
     for (const contender of contenders) figures.push(await drain(contender, backlog));
     return figures;
@@ -76,7 +82,7 @@ export async function benchWorkers(
     for (const jobMs of selection.jobMs) {
       const results: DrainFigures[][] = [];
       for (let round = 0; round < rounds; round++) results.push(await runRound(shape, jobMs));
-      const measured = contenders.map((_, at) => mediansOf(results.flatMap((figures) => figures[at] ?? [])));
+      const measured = contenders.map((_, at) => computeMedians(results.flatMap((figures) => figures[at] ?? [])));
       const ratios = results.flatMap(([ours, theirs]) =>
         ours === undefined || theirs === undefined ? [] : ours.donePerSecond / theirs.donePerSecond,
       );
@@ -104,7 +110,7 @@ async function drain({ client, servers }: QueueUnderTest, backlog: Backlog): Pro
   };
 }
 
-function mediansOf(rounds: readonly DrainFigures[]): DrainFigures {
+function computeMedians(rounds: readonly DrainFigures[]): DrainFigures {
   const histories = rounds.flatMap(({ historyBytes }) => historyBytes ?? []);
   return {
     donePerSecond: median(rounds.map(({ donePerSecond }) => donePerSecond)),

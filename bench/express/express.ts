@@ -1,4 +1,4 @@
-/** How fast three members of an Express service are simulated, also beside another checkout. */
+/** Measures the simulation speed of a three-member Express service, optionally against another checkout. */
 import { resolve } from 'node:path';
 import { runAlternating } from '../checkouts.ts';
 import type { Round } from './subject.ts';
@@ -6,7 +6,7 @@ import type { Round } from './subject.ts';
 const SEEDS = 2;
 
 export interface ExpressReport {
-  /** This checkout, and then the other one. */
+  /** Totals for this checkout, followed by those for the other checkout, if any. */
   readonly totals: readonly Round[];
   /** For each pair of rounds, this checkout's speed divided by the other's. Sorted. */
   readonly ratios: readonly number[];
@@ -16,24 +16,24 @@ export async function benchExpress(quick: boolean, against: string | null): Prom
   const subject = resolve(import.meta.dirname, 'subject.ts');
   const rounds = await runAlternating<Round>({ subject, against, seeds: SEEDS, warmUps: 1, counted: quick ? 3 : 10 });
   const [own = [], other = []] = rounds;
-  const ratios = other.map((round, i) => speedOf(own[i] as Round) / speedOf(round));
-  return { totals: rounds.map(totalOf), ratios: ratios.sort((a, b) => a - b) };
+  const ratios = other.map((round, i) => computeSpeed(own[i] as Round) / computeSpeed(round));
+  return { totals: rounds.map(sumRounds), ratios: ratios.sort((a, b) => a - b) };
 }
 
-function totalOf(rounds: readonly Round[]): Round {
+function sumRounds(rounds: readonly Round[]): Round {
   const sum = (name: keyof Round): number => rounds.reduce((total, round) => total + round[name], 0);
   return { simulatedUs: sum('simulatedUs'), operations: sum('operations'), cpuUs: sum('cpuUs') };
 }
 
-function speedOf({ simulatedUs, cpuUs }: Round): number {
+function computeSpeed({ simulatedUs, cpuUs }: Round): number {
   return simulatedUs / cpuUs;
 }
 
 export function formatExpress({ totals: [own, other], ratios }: ExpressReport): string {
-  const described = (round: Round): string =>
-    `${speedOf(round).toFixed(2)} virtual seconds and ${Math.round((1e6 * round.operations) / round.cpuUs)} operations per second of CPU time`;
-  const first = `an Express service runs at ${described(own as Round)}`;
+  const describe = (round: Round): string =>
+    `${computeSpeed(round).toFixed(2)} virtual seconds and ${Math.round((1e6 * round.operations) / round.cpuUs)} operations per second of CPU time`;
+  const first = `an Express service runs at ${describe(own as Round)}`;
   if (own === undefined || other === undefined) return first;
-  const [ratio, least, most] = [speedOf(own) / speedOf(other), ratios[0], ratios.at(-1)].map((it) => it?.toFixed(2));
-  return `${first}\nthat is ${ratio} times the other checkout's ${described(other)}; ${least} to ${most} in ${ratios.length} pairs`;
+  const [ratio, least, most] = [computeSpeed(own) / computeSpeed(other), ratios[0], ratios.at(-1)].map((it) => it?.toFixed(2));
+  return `${first}\nthat is ${ratio} times the other checkout's ${describe(other)}; ${least} to ${most} in ${ratios.length} pairs`;
 }

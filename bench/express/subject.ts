@@ -2,7 +2,7 @@
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 
-/** What a round has simulated, and the processor time of all threads for it. */
+/** The work simulated in one round, and the CPU time that all threads spent on it. */
 export interface Round {
   readonly simulatedUs: number;
   readonly operations: number;
@@ -39,7 +39,7 @@ const notes = scenario({ replicas })
   .faults(swarm(partition(), network.any(), crash(), disk.slow()))
   .check(written);
 
-async function play(seeds: { readonly from: number; readonly seeds: number }): Promise<Round> {
+async function runRound(seeds: { readonly from: number; readonly seeds: number }): Promise<Round> {
   const before = process.cpuUsage();
   const { simulatedUs, operations, violations } = await run(notes, seeds);
   const { user, system } = process.cpuUsage(before);
@@ -47,5 +47,5 @@ async function play(seeds: { readonly from: number; readonly seeds: number }): P
   return { simulatedUs, operations: operations.ok, cpuUs: user + system };
 }
 
-process.on('message', (seeds: Parameters<typeof play>[0]) => void play(seeds).then((round) => process.send?.(round)));
+process.on('message', (seeds: Parameters<typeof runRound>[0]) => void runRound(seeds).then((round) => process.send?.(round)));
 process.send?.('ready');

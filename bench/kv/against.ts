@@ -14,27 +14,31 @@ const LARGE_BYTES = { '4k': 4_096, '16k': 16_384, '64k': 65_536 } as const;
 const CALLERS = [1, 16, 64, 256];
 const LARGE_CALLERS = 64;
 const LARGE_ROUNDS = 3;
-/** Two clusters of the same code differ by up to a fifth, as V8 compiles each in its own way. So there are several `starts`. */
+/**
+ * Two clusters running the same code differ by up to 20%, because V8 optimizes each process differently. So the
+ * measurement is repeated on `starts` fresh clusters.
+ */
 const FULL = { starts: 3, rounds: 6, sliceMs: 700 } as const;
 const QUICK = { starts: 1, rounds: 3, sliceMs: 700 } as const;
 /** The warm-up alternates too, because V8 shrinks the heap of a process that is idle for long. */
 const WARM_UP = { rounds: 7, sliceMs: 1_000 } as const;
 /**
- * A single caller reaches another member in each round, and the leader responds much faster than followers. Its rate is
- * also sensitive to short load spikes. So it gets many short rounds, equally many per connection.
+ * The plan for a single caller. That caller uses a different connection in each round, the leader responds much faster
+ * than followers, and short load spikes distort the rate. So the plan has many short rounds, the same number per
+ * connection.
  */
-const LONE = { rounds: 64, sliceMs: 100 } as const;
+const SINGLE_CALLER = { rounds: 64, sliceMs: 100 } as const;
 const WATCHES = 1_000;
-/** The history of large values is not compacted during a run. */
+/** A large quota, because the history of large values is not compacted during a run. */
 const QUOTA = ['--quota-bytes', String(16 * 1024 ** 3)];
 
 type Plan = typeof FULL | typeof QUICK;
-/** This checkout first. */
+/** One value per checkout: this checkout first, then the other. */
 type Pair<Each> = readonly [Each, Each];
 
 export interface AgainstReport {
   readonly loads: readonly { readonly title: string; readonly pair: Pair<Measured> }[];
-  /** Medians over the turns. */
+  /** Median times over all rounds. */
   readonly times: readonly { readonly title: string; readonly ms: Pair<number> }[];
   readonly load: number;
 }
@@ -50,8 +54,8 @@ export async function benchAgainst(
   const [loads, times]: [AgainstReport['loads'][number][], AgainstReport['times'][number][]] = [[], []];
   for (const row of selectNames(ROWS, rows, '--row')) {
     progress(`measuring ${row}`);
-    if (row === 'waits') times.push(...(await waits(checkouts, plan)));
-    else loads.push(...(await overStarts(checkouts, row, plan)));
+    if (row === 'waits') times.push(...(await measureLatencies(checkouts, plan)));
+    else loads.push(...(await measureOnFreshClusters(checkouts, row, plan)));
   }
   return { loads, times, load: loadavg()[0] ?? 0 };
 }
@@ -60,7 +64,7 @@ type Checkouts = Pair<string | undefined>;
 /** Measurements by row title. */
 type Slices = ReadonlyMap<string, Pair<Slice[]>>;
 
-async function overStarts(
+async function measureOnFreshClusters(
   checkouts: Checkouts,
   row: 'small' | keyof typeof LARGE_BYTES,
   plan: Plan,
@@ -68,23 +72,23 @@ async function overStarts(
   const starts: Slices[] = [];
   while (starts.length < plan.starts) {
     starts.push(
-      await (row === 'small' ? smallValues(checkouts, plan) : largeValues(checkouts, LARGE_BYTES[row], plan)),
+      await (row === 'small' ? measureSmallValues(checkouts, plan) : measureLargeValues(checkouts, LARGE_BYTES[row], plan)),
     );
   }
-  const allOf = (title: string, side: 0 | 1): Measured =>
+  const summarizeSide = (title: string, side: 0 | 1): Measured =>
     summarize(starts.flatMap((each) => each.get(title)?.[side] ?? []));
-  return [...(starts[0]?.keys() ?? [])].map((title) => ({ title, pair: [allOf(title, 0), allOf(title, 1)] }));
+  return [...(starts[0]?.keys() ?? [])].map((title) => ({ title, pair: [summarizeSide(title, 0), summarizeSide(title, 1)] }));
 }
 
-function smallValues(checkouts: Checkouts, plan: Plan): Promise<Slices> {
-  return onLoads(checkouts, { keys: 10_000, valueBytes: 256 }, async (loads) => {
+function measureSmallValues(checkouts: Checkouts, plan: Plan): Promise<Slices> {
+  return withLoads(checkouts, { keys: 10_000, valueBytes: 256 }, async (loads) => {
     const rows = new Map<string, Pair<Slice[]>>();
     for (const operation of ['put', 'read'] as const) {
       await measure(loads, operation, LARGE_CALLERS, WARM_UP);
       for (const callers of CALLERS) {
-        // Batches of one use other code, which V8 has not optimized yet.
+        // An extra warm-up: single-request batches take a code path that V8 has not optimized yet.
         if (callers === 1) await measure(loads, operation, callers, plan);
-        const slices = await measure(loads, operation, callers, callers === 1 ? LONE : plan);
+        const slices = await measure(loads, operation, callers, callers === 1 ? SINGLE_CALLER : plan);
         rows.set(`${operation}, 256 B, ${callers} at once`, slices);
       }
     }
@@ -92,10 +96,10 @@ function smallValues(checkouts: Checkouts, plan: Plan): Promise<Slices> {
   });
 }
 
-function largeValues(checkouts: Checkouts, valueBytes: number, plan: Plan): Promise<Slices> {
-  return onLoads(checkouts, { keys: 1_000, valueBytes }, async (loads) => {
+function measureLargeValues(checkouts: Checkouts, valueBytes: number, plan: Plan): Promise<Slices> {
+  return withLoads(checkouts, { keys: 1_000, valueBytes }, async (loads) => {
     for (const load of loads) {
-      // Large values are too few to make V8 optimize the code soon.
+      // Warm up with small values, because too few large puts complete per second to trigger V8's optimizer.
       const small = await Load.start({ cluster: load.cluster, requestsOf, keys: 1_000, valueBytes: 256 });
       await warmUpByCount((ms) => small.run('put', LARGE_CALLERS, ms));
       small.close();
@@ -106,7 +110,7 @@ function largeValues(checkouts: Checkouts, valueBytes: number, plan: Plan): Prom
   });
 }
 
-async function onLoads<Result>(
+async function withLoads<Result>(
   checkouts: Checkouts,
   shape: { readonly keys: number; readonly valueBytes: number },
   use: (loads: readonly Load<Operation>[]) => Promise<Result>,
@@ -132,17 +136,17 @@ async function measure(
   callers: number,
   plan: { readonly rounds: number; readonly sliceMs: number },
 ): Promise<Pair<Slice[]>> {
-  const turns = loads.map((load) => (ms: number) => load.run(operation, callers, ms));
-  const [here = [], there = []] = await measureAlternating(turns, plan);
+  const measures = loads.map((load) => (ms: number) => load.run(operation, callers, ms));
+  const [here = [], there = []] = await measureAlternating(measures, plan);
   return [here, there];
 }
 
-/** Single members: how long a put waits beside other puts and watches, and after a restart. */
-async function waits(checkouts: Checkouts, { rounds }: Plan): Promise<AgainstReport['times']> {
+/** Measures on a single member how long a put takes while other puts and watches are active, and after a restart. */
+async function measureLatencies(checkouts: Checkouts, { rounds }: Plan): Promise<AgainstReport['times']> {
   const subjects: Subject[] = [];
   for (const checkout of checkouts) subjects.push(await Subject.start('polder', checkout));
   for (const subject of subjects) await prepareWatchedPuts(subject, WATCHES);
-  const waitsOf = async (count: number, run: (subject: Subject) => Promise<Cost>): Promise<Pair<number>> => {
+  const measureMedianMs = async (count: number, run: (subject: Subject) => Promise<Cost>): Promise<Pair<number>> => {
     const ms: Pair<number[]> = [[], []];
     for (let round = 0; round < count; round++) {
       for (const [i, subject] of subjects.entries()) ms[i]?.push((await run(subject)).putMs);
@@ -150,25 +154,25 @@ async function waits(checkouts: Checkouts, { rounds }: Plan): Promise<AgainstRep
     return [median(ms[0]), median(ms[1])];
   };
   const times = [
-    { title: 'longest wait of a put beside 2,000 puts and 1,000 watches', ms: await waitsOf(3 * rounds, watchedPuts) },
-    { title: 'restart of a single member', ms: await waitsOf(rounds, (subject) => subject.restart()) },
+    { title: 'longest wait of a put beside 2,000 puts and 1,000 watches', ms: await measureMedianMs(3 * rounds, watchedPuts) },
+    { title: 'restart of a single member', ms: await measureMedianMs(rounds, (subject) => subject.restart()) },
   ];
   for (const subject of subjects) await subject.stop();
   return times;
 }
 
-export function tableOfAgainst({ loads, times, load }: AgainstReport): string {
+export function formatAgainstTable({ loads, times, load }: AgainstReport): string {
   const ratio = ([here, there]: Pair<Measured>, figure: keyof Measured): string =>
     (here[figure] / there[figure]).toFixed(2);
-  const ofLoads = loads.map(({ title, pair }) => [
+  const loadRows = loads.map(({ title, pair }) => [
     title,
     ...pair.map(({ opsPerSecond }) => formatInteger(opsPerSecond)),
     ...(['opsPerSecond', 'p99Ms', 'serverCpuUs'] as const).map((figure) => ratio(pair, figure)),
   ]);
-  const ofTimes = times.map(({ title, ms }) => [title, ...ms.map(formatCompact), (ms[0] / ms[1]).toFixed(2)]);
+  const timeRows = times.map(({ title, ms }) => [title, ...ms.map(formatCompact), (ms[0] / ms[1]).toFixed(2)]);
   return [
-    ...(loads.length > 0 ? [markdownTable(['', 'this/s', 'other/s', 'throughput', 'p99', 'CPU'], ofLoads)] : []),
-    ...(times.length > 0 ? [markdownTable(['', 'this ms', 'other ms', 'ratio'], ofTimes)] : []),
+    ...(loads.length > 0 ? [markdownTable(['', 'this/s', 'other/s', 'throughput', 'p99', 'CPU'], loadRows)] : []),
+    ...(times.length > 0 ? [markdownTable(['', 'this ms', 'other ms', 'ratio'], timeRows)] : []),
     `Load of the machine at the end: ${load.toFixed(1)}`,
   ].join('\n\n');
 }

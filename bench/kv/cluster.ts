@@ -1,4 +1,7 @@
-/** The stores under load: a `ProcessCluster` that is ready when it acknowledges puts, and whose resource use is measured. */
+/**
+ * Starts the stores under test. A `Cluster` is a `ProcessCluster` that waits until it acknowledges puts, and reports
+ * its resource use.
+ */
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -18,7 +21,7 @@ const BLOCK_BYTES = 512;
 /** The unit of CPU times in /proc: Linux's USER_HZ. */
 const TICK_MS = 10;
 
-/** The server of a package that is installed with the benchmarks. */
+/** The server script of the `antietcd` npm package. */
 const ANTIETCD = fileURLToPath(new URL('antietcd-app.js', import.meta.resolve('antietcd')));
 
 /** The stores that have etcd's gRPC API. */
@@ -53,7 +56,7 @@ export class Cluster extends ProcessCluster {
     return cluster;
   }
 
-  /** Returns when the processes are started, long before they serve. */
+  /** Returns as soon as the processes are spawned, without waiting for them to serve requests. */
   static async spawn(options: ClusterOptions): Promise<Cluster> {
     const cluster = new Cluster(options, await loopbackMembers(options.members));
     track(cluster.#tracked);
@@ -76,17 +79,17 @@ export class Cluster extends ProcessCluster {
   }
 
   cpuMsByMember(): number[] {
-    return pidsOf(this).map(cpuMsOf);
+    return listPids(this).map(readCpuMs);
   }
 
   /** Resident memory of each member. */
   residentBytes(): number[] {
-    return pidsOf(this).map(residentBytesOf);
+    return listPids(this).map(readResidentBytes);
   }
 
   /** Allocated disk space of all members, which is less than the size of their sparse files. */
   diskBytes(): number {
-    return diskBytesOf(this.directory);
+    return readDiskBytes(this.directory);
   }
 
   /** Shuts down gracefully, so that the members flush their data. */
@@ -96,7 +99,7 @@ export class Cluster extends ProcessCluster {
   }
 }
 
-/** One port serves clients and peers. */
+/** antietcd serves clients and peers on the same port. */
 function antietcdProgram({ flagsOf }: ClusterOptions): ServerProgram {
   return {
     name: 'antietcd',
@@ -109,11 +112,11 @@ function antietcdProgram({ flagsOf }: ClusterOptions): ServerProgram {
   };
 }
 
-export function pidsOf({ members }: ProcessCluster): number[] {
+export function listPids({ members }: ProcessCluster): number[] {
   return members.flatMap(({ child }) => (child?.pid === undefined ? [] : [child.pid]));
 }
 
-/** One put over a connection of its own; false when it is not acknowledged in time. */
+/** Sends one put over a new connection. Returns false if it is not acknowledged in time. */
 export async function put(member: Pick<ProcessMember, 'host' | 'clientPort'>, timeoutMs: number): Promise<boolean> {
   let connection: Http2Connection;
   try {
@@ -121,7 +124,7 @@ export async function put(member: Pick<ProcessMember, 'host' | 'clientPort'>, ti
   } catch {
     return false;
   }
-  const answered = new Promise<boolean>((resolve) => {
+  const response = new Promise<boolean>((resolve) => {
     const timer = setTimeout(() => resolve(false), timeoutMs);
     const { path, at } = requestsOf('put', new Uint8Array(1));
     connection.call(path, at(0), (bytes) => {
@@ -129,7 +132,7 @@ export async function put(member: Pick<ProcessMember, 'host' | 'clientPort'>, ti
       resolve(bytes !== null);
     });
   });
-  const acknowledged = await answered;
+  const acknowledged = await response;
   connection.close();
   return acknowledged;
 }
@@ -139,19 +142,19 @@ export function installedStores(): ComparedStore[] {
 }
 
 /** User and system time of a process since it was started. */
-export function cpuMsOf(pid: number): number {
+export function readCpuMs(pid: number): number {
   const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
   // Skips the command name, which may contain any character.
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
   return (Number(fields[11]) + Number(fields[12])) * TICK_MS;
 }
 
-export function residentBytesOf(pid: number): number {
+export function readResidentBytes(pid: number): number {
   const [, kilobytes] = /^VmRSS:\s+(\d+) kB$/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8')) ?? [];
   return Number(kilobytes) * 1_024;
 }
 
-export function diskBytesOf(directory: string): number {
+export function readDiskBytes(directory: string): number {
   const entries = readdirSync(directory, { recursive: true, encoding: 'utf8' });
   return entries.reduce((sum, entry) => {
     const stat = statSync(join(directory, entry), { throwIfNoEntry: false });

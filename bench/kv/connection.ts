@@ -1,7 +1,7 @@
 /** `bytes` is the size of the response message, or null if the request failed. */
 export type Done = (bytes: number | null) => void;
 
-/** What a load needs of a connection, whatever the protocol. */
+/** The protocol-independent interface through which the load generator sends requests. */
 export interface Connection {
   /** The caller may reuse `message` as soon as this returns. */
   call(path: string, message: Uint8Array, done: Done): void;

@@ -17,7 +17,7 @@ const dataDirectory = mkdtempSync(join(tmpdir(), 'polder-'));
 const value = new Uint8Array(256).fill(0x61);
 const member = await server.startMember({ name: 'a', members: [{ name: 'a', id: 1, peerPort: 0 }], dataDirectory });
 
-async function cpuUsOf(call: (key: string) => Promise<unknown>, count: number): Promise<number> {
+async function measureCpuUs(call: (key: string) => Promise<unknown>, count: number): Promise<number> {
   const before = process.cpuUsage();
   for (let done = 0; done < count; done += BURST) {
     await Promise.all(Array.from({ length: BURST }, (_, i) => call(`key-${((done + i) * 7_919) % KEYS}`)));
@@ -29,8 +29,8 @@ async function cpuUsOf(call: (key: string) => Promise<unknown>, count: number): 
 try {
   const us: number[] = [];
   for (const call of [(key: string) => member.put(key, value), (key: string) => member.get(key)]) {
-    await cpuUsOf(call, WARM_UP);
-    us.push(await cpuUsOf(call, MEASURED));
+    await measureCpuUs(call, WARM_UP);
+    us.push(await measureCpuUs(call, MEASURED));
   }
   process.stdout.write(`${JSON.stringify({ put: us[0], read: us[1] })}\n`);
 } finally {

@@ -1,6 +1,7 @@
 /**
- * Processor time of small requests in this checkout and in another built one. Two single members do the same work at the
- * same time, under the same noise. No network dilutes the cost of the store.
+ * Compares the CPU time of small requests in this checkout and in another built one. Two single members run the same
+ * work concurrently, so both see the same background load. They are embedded, so network overhead does not mask the
+ * cost of the store.
  */
 import { execFile } from 'node:child_process';
 import { loadavg } from 'node:os';
@@ -11,14 +12,14 @@ import type { BenchOptions } from '../options.ts';
 import { median } from './kv.ts';
 
 const OPERATIONS = ['put', 'read'] as const;
-const HERE = join(import.meta.dirname, '../..');
+const THIS_CHECKOUT = join(import.meta.dirname, '../..');
 const MEMBER = join(import.meta.dirname, 'cpu-against-member.ts');
 const RUN_TIMEOUT_MS = 300_000;
 
 type CpuUs = Readonly<Record<(typeof OPERATIONS)[number], number>>;
 
 export interface CpuAgainstReport {
-  /** Several pairs of processes, because V8 compiles each process in its own way. */
+  /** Results of several pairs of processes, because V8 optimizes each process differently. */
   readonly pairs: readonly { readonly here: CpuUs; readonly there: CpuUs }[];
   readonly load: number;
 }
@@ -31,7 +32,7 @@ export async function benchCpuAgainst(
   if (against === null) throw new Error('name the other checkout: --against CHECKOUT');
   const pairs: CpuAgainstReport['pairs'][number][] = [];
   while (pairs.length < (quick ? 5 : 15)) {
-    const [here, there] = await Promise.all([measure(HERE), measure(against)]);
+    const [here, there] = await Promise.all([measure(THIS_CHECKOUT), measure(against)]);
     pairs.push({ here, there });
     progress(`pair ${pairs.length}: ${JSON.stringify({ here, there })}`);
   }
@@ -43,7 +44,7 @@ async function measure(checkout: string): Promise<CpuUs> {
   return JSON.parse(stdout) as CpuUs;
 }
 
-export function tableOfCpuAgainst({ pairs, load }: CpuAgainstReport): string {
+export function formatCpuAgainstTable({ pairs, load }: CpuAgainstReport): string {
   const rows = OPERATIONS.map((operation) => {
     const us = (['here', 'there'] as const).map((side) => median(pairs.map((pair) => pair[side][operation])));
     const ratios = pairs.map(({ here, there }) => here[operation] / there[operation]);

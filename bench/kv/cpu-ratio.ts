@@ -1,6 +1,6 @@
 /**
- * Processor time of three members of Polder and of the `etcd` on PATH for the same work: puts of large values, and the
- * creation of objects through `kube-apiserver`. The two stores alternate, so that a noisy machine affects both alike.
+ * Compares the CPU time of three-member Polder and etcd clusters for the same work: putting large values, and creating
+ * objects through `kube-apiserver`. The two stores alternate, so that background load affects both equally.
  */
 import { loadavg } from 'node:os';
 import { etcdVersion } from '@polder/test-support/etcd-process';
@@ -15,7 +15,7 @@ const ROWS = ['16k', '64k', 'kubernetes'] as const;
 const VALUE_BYTES = { '16k': 16_384, '64k': 65_536 } as const;
 const CALLERS = 64;
 const SLICE_MS = 500;
-/** All rounds together stay below the default quota of both stores. */
+/** Bytes written per round, chosen so that the total stays below the default quota of both stores. */
 const ROUND_BYTES = 64 * 1024 * 1024;
 const OBJECTS = 4_400;
 const OBJECT_ROUNDS = 4;
@@ -54,7 +54,7 @@ export async function benchCpuRatio(
       continue;
     }
     progress(`measuring ${row}`);
-    measured.push(await compare(row === 'kubernetes' ? KUBERNETES : putsOf(VALUE_BYTES[row], quick), against));
+    measured.push(await compare(row === 'kubernetes' ? KUBERNETES : createPutPlan(VALUE_BYTES[row], quick), against));
   }
   return { etcd, rows: measured, load: loadavg()[0] ?? 0 };
 }
@@ -71,7 +71,7 @@ const KUBERNETES: Plan = {
   },
 };
 
-function putsOf(valueBytes: number, quick: boolean): Plan {
+function createPutPlan(valueBytes: number, quick: boolean): Plan {
   const start = async (cluster: Cluster): Promise<Workload> => {
     const load = await Load.start({ cluster, requestsOf, keys: 1_000, valueBytes });
     const round = async (): Promise<number> => {
@@ -85,7 +85,7 @@ function putsOf(valueBytes: number, quick: boolean): Plan {
   return { title, warmUpRounds: quick ? 1 : 2, rounds: quick ? 3 : 6, start };
 }
 
-/** Counts what a cluster does during the other's rounds too, because both defer work such as checkpoints. */
+/** Each cluster's CPU time includes the other cluster's rounds, because both stores defer work such as checkpoints. */
 async function compare(plan: Plan, checkout: string | null): Promise<CpuRatioReport['rows'][number]> {
   const sides: { cluster: Cluster; workload: Workload; operations: number }[] = [];
   for (const name of ['polder', 'etcd'] as const) {
@@ -107,7 +107,7 @@ async function compare(plan: Plan, checkout: string | null): Promise<CpuRatioRep
   return { title: plan.title, polderUs, etcdUs };
 }
 
-export function tableOfCpuRatio({ etcd, rows, load }: CpuRatioReport): string {
+export function formatCpuRatioTable({ etcd, rows, load }: CpuRatioReport): string {
   const cells = rows.map(({ title, polderUs, etcdUs }) => [
     title,
     formatInteger(polderUs),

@@ -1,11 +1,11 @@
-/** From the loss of the leader to the next acknowledged write, at the stores' default settings. */
+/** Measures the time from losing the leader to the next acknowledged write, with each store's default settings. */
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { etcdVersion } from '@polder/test-support/etcd-process';
 import { isAlive, type ProcessMember } from '@polder/test-support/process-cluster';
-import { keysOf } from '../consensus.ts';
+import { createKeyFlags } from '../consensus.ts';
 import { Cluster, put, type StoreName } from './cluster.ts';
-import { median, tableOfTimes } from './kv.ts';
+import { median, formatTimesTable } from './kv.ts';
 
 const PROTOCOLS = [
   { title: 'Raft', name: 'raft', members: 3 },
@@ -13,14 +13,17 @@ const PROTOCOLS = [
   { title: 'PBFT', name: 'pbft', members: 4 },
 ] as const;
 const ETCD_MEMBERS = 3;
-/** The kernel closes the connections of a killed process. A stopped one keeps them and is silent, like a lost machine. */
+/**
+ * The kernel closes the connections of a killed process. A stopped process keeps them open but never responds, like a
+ * machine that has lost power.
+ */
 const SIGNALS = { killed: 'SIGKILL', vanished: 'SIGSTOP' } as const;
 const ROUNDS = 7;
 const QUICK_ROUNDS = 2;
 const SETTLE_MS = 500;
 /** A request that finds no leader may hang long after the election, so the client sends a new one at this interval. */
-const ATTEMPT_MS = 200;
-const ANSWER_MS = 5_000;
+const ATTEMPT_INTERVAL_MS = 200;
+const RESPONSE_TIMEOUT_MS = 5_000;
 const RETRY_MS = 5;
 const OUTAGE_MAX_MS = 60_000;
 
@@ -31,7 +34,7 @@ export interface Failover {
   /** Polder's protocol, or etcd with its version. */
   readonly title: string;
   readonly loss: Loss;
-  /** Ascending. */
+  /** Outage durations in ascending order. */
   readonly outagesMs: readonly number[];
 }
 
@@ -45,7 +48,7 @@ export async function benchFailover(progress: (line: string) => void, quick: boo
   for (let round = 0; round < rounds; round++) {
     for (const { title, cluster, loss, outagesMs } of rows) {
       progress(`round ${round + 1} of ${rounds}: ${title}, leader ${loss}`);
-      outagesMs.push(await loseLeader(cluster, loss));
+      outagesMs.push(await measureFailover(cluster, loss));
     }
   }
   for (const cluster of clusters.values()) await cluster.stop();
@@ -60,7 +63,7 @@ export async function benchFailover(progress: (line: string) => void, quick: boo
 async function startClusters(): Promise<Map<string, Cluster>> {
   const clusters = new Map<string, Cluster>();
   for (const { title, name, members } of PROTOCOLS) {
-    const flagsOf = (member: string, root: string) => ['--consensus', name, ...keysOf(name, members, member, root)];
+    const flagsOf = (member: string, root: string) => ['--consensus', name, ...createKeyFlags(name, members, member, root)];
     clusters.set(title, await Cluster.start({ name: 'polder', members, flagsOf }));
   }
   const version = etcdVersion();
@@ -68,7 +71,7 @@ async function startClusters(): Promise<Map<string, Cluster>> {
   return clusters;
 }
 
-async function loseLeader(cluster: Cluster, loss: Loss): Promise<number> {
+async function measureFailover(cluster: Cluster, loss: Loss): Promise<number> {
   const leader = await cluster.leader();
   const { child } = leader;
   if (child === null) throw new Error(`${leader.name} has no process`);
@@ -76,30 +79,31 @@ async function loseLeader(cluster: Cluster, loss: Loss): Promise<number> {
   const ended = once(child, 'exit');
   child.kill(SIGNALS[loss]);
   const startMs = performance.now();
-  // The first acknowledgement counts, because a client knows all members.
-  const outagesMs = await Promise.all(survivors.map((member) => untilAcknowledged(member, startMs)));
+  // The earliest acknowledgement ends the outage, because a client can use any member.
+  const outagesMs = await Promise.all(survivors.map((member) => measureOutageMs(member, startMs)));
   child.kill('SIGKILL');
   await ended;
   cluster.startMember(leader);
   await cluster.untilServing(leader);
   await sleep(SETTLE_MS);
-  // PBFT doubles its timeout with a view change, and halves it with each quick request.
+  // PBFT doubles its timeout on each view change and halves it after each fast request, so these puts bring it back
+  // down.
   for (const member of cluster.members) await cluster.untilServing(member);
   return Math.min(...outagesMs);
 }
 
 /** Earlier attempts stay open, because on a busy machine each write may take longer than the time between attempts. */
-async function untilAcknowledged(member: ProcessMember, startMs: number): Promise<number> {
+async function measureOutageMs(member: ProcessMember, startMs: number): Promise<number> {
   const timesMs: number[] = [];
   const done = new AbortController();
   const acknowledged = once(done.signal, 'abort');
   const attempt = async (): Promise<void> => {
-    if (!(await put(member, ANSWER_MS))) return sleep(RETRY_MS);
+    if (!(await put(member, RESPONSE_TIMEOUT_MS))) return sleep(RETRY_MS);
     timesMs.push(performance.now() - startMs);
     done.abort();
   };
   while (isAlive(member) && performance.now() - startMs < OUTAGE_MAX_MS) {
-    await Promise.race([attempt(), sleep(ATTEMPT_MS), acknowledged]);
+    await Promise.race([attempt(), sleep(ATTEMPT_INTERVAL_MS), acknowledged]);
     if (timesMs[0] !== undefined) return timesMs[0];
   }
   throw new Error(`${member.name} has ended, or has not served for a minute`);
@@ -120,7 +124,7 @@ export function formatFailover(reports: readonly Failover[]): string {
   return lines.join('\n');
 }
 
-/** As docs/BENCHMARKS.md shows it. */
-export function tableOfFailover(reports: readonly Failover[]): string {
-  return tableOfTimes(reports.map(({ title, loss, outagesMs }) => [`${title}, ${loss}`, outagesMs]));
+/** Formats the Markdown table for docs/BENCHMARKS.md. */
+export function formatFailoverTable(reports: readonly Failover[]): string {
+  return formatTimesTable(reports.map(({ title, loss, outagesMs }) => [`${title}, ${loss}`, outagesMs]));
 }

@@ -36,7 +36,7 @@ export function readProfiles(directory: string): Frame {
     if (!name.endsWith('.cpuprofile')) continue;
     merge(root, JSON.parse(readFileSync(join(directory, name), 'utf8')) as CpuProfile);
   }
-  sumUp(root);
+  computeTotals(root);
   return root;
 }
 
@@ -50,19 +50,19 @@ function merge(root: Frame, profile: CpuProfile): void {
     into.selfUs += selfUs.get(node.id) ?? 0;
     for (const id of node.children ?? []) {
       const child = byId.get(id);
-      if (child === undefined || isNoWork(child)) continue;
-      walk(child, childOf(into, nameOf(child)));
+      if (child === undefined || isIdleOrProfiler(child)) continue;
+      walk(child, getOrAddChild(into, formatFrameName(child)));
     }
   };
   const [first] = profile.nodes;
   if (first !== undefined) walk(first, root);
 }
 
-function isNoWork({ callFrame: { functionName, url } }: ProfileNode): boolean {
+function isIdleOrProfiler({ callFrame: { functionName, url } }: ProfileNode): boolean {
   return functionName === '(idle)' || url === 'node:inspector' || url.endsWith('/recording.ts');
 }
 
-function nameOf({ callFrame: { functionName, url, lineNumber } }: ProfileNode): string {
+function formatFrameName({ callFrame: { functionName, url, lineNumber } }: ProfileNode): string {
   const file = url.slice(url.lastIndexOf('/') + 1);
   return `${functionName === '' ? '(anonymous)' : functionName}${file === '' ? '' : ` ${file}:${lineNumber + 1}`}`;
 }
@@ -71,17 +71,17 @@ function newFrame(name: string): Frame {
   return { name, selfUs: 0, totalUs: 0, children: new Map() };
 }
 
-function childOf(frame: Frame, name: string): Frame {
+function getOrAddChild(frame: Frame, name: string): Frame {
   const known = frame.children.get(name);
   if (known !== undefined) return known;
-  const made = newFrame(name);
-  frame.children.set(name, made);
-  return made;
+  const created = newFrame(name);
+  frame.children.set(name, created);
+  return created;
 }
 
-function sumUp(frame: Frame): number {
+function computeTotals(frame: Frame): number {
   frame.totalUs = frame.selfUs;
-  for (const child of frame.children.values()) frame.totalUs += sumUp(child);
+  for (const child of frame.children.values()) frame.totalUs += computeTotals(child);
   return frame.totalUs;
 }
 
@@ -97,23 +97,23 @@ export function selfTimes(root: Frame): { name: string; selfUs: number }[] {
 }
 
 /** Draws the most detailed flame graph that fits into `maxBytes`. */
-export function flameGraphWithin(maxBytes: number, root: Frame, title: string): string {
+export function drawFlameGraphWithin(maxBytes: number, root: Frame, title: string): string {
   let svg = '';
   for (const minWidth of MIN_WIDTHS) {
-    svg = flameGraph(root, title, minWidth);
+    svg = drawFlameGraph(root, title, minWidth);
     if (Buffer.byteLength(svg) <= maxBytes) break;
   }
   return svg;
 }
 
-function flameGraph(root: Frame, title: string, minWidth: number): string {
+function drawFlameGraph(root: Frame, title: string, minWidth: number): string {
   const boxes: string[] = [];
   let maxDepth = 0;
   const draw = (frame: Frame, x: number, depth: number): void => {
     const width = (frame.totalUs / root.totalUs) * WIDTH;
     if (width < minWidth) return;
     maxDepth = Math.max(maxDepth, depth);
-    boxes.push(box(frame, root, x, depth, width));
+    boxes.push(drawBox(frame, root, x, depth, width));
     let at = x;
     for (const child of [...frame.children.values()].sort((a, b) => b.totalUs - a.totalUs)) {
       draw(child, at, depth + 1);
@@ -130,7 +130,7 @@ function flameGraph(root: Frame, title: string, minWidth: number): string {
   ].join('\n');
 }
 
-function box(frame: Frame, root: Frame, x: number, depth: number, width: number): string {
+function drawBox(frame: Frame, root: Frame, x: number, depth: number, width: number): string {
   const y = (depth + 1) * ROW_HEIGHT + 4;
   const share = ((frame.totalUs / root.totalUs) * 100).toFixed(1);
   const letters = Math.floor(width / 6.2) - 1;

@@ -7,7 +7,7 @@ import { selectNames } from '../options.ts';
 import { Cluster, installedStores, type StoreName } from './cluster.ts';
 import { type Measured, measureAlternating, summarize, warmUpByCount } from './kv.ts';
 import { Load } from './load.ts';
-import { type Panel, svgOf } from './log-chart.ts';
+import { type Panel, drawPanels } from './log-chart.ts';
 import { type Operation, requestsOf } from './requests.ts';
 
 const FILE = 'bench-profiles/growth.svg';
@@ -15,12 +15,15 @@ const CALLERS = 64;
 const BASE = { members: 3, valueBytes: 256, keys: 1_000 } as const;
 const FULL = { rounds: 3, sliceMs: 1_500, warmUpRequests: 40_000, maxKeys: Number.POSITIVE_INFINITY } as const;
 const QUICK = { rounds: 1, sliceMs: 500, warmUpRequests: 4_000, maxKeys: 100_000 } as const;
-/** No data point starts after this time. */
+/** Time budget for the whole run. Data points that have not started by then are skipped. */
 const BUDGET_MS = 9 * 60_000;
 /** A data point is skipped if it would leave less free disk space than this. */
 const MIN_FREE_BYTES = 2e9;
-/** Disk bytes per byte written once: log, snapshot, store and spare pages of both stores, with a margin. */
-const BYTES_PER_KEY_BYTE = 12;
+/**
+ * Estimated disk bytes per byte of data. It covers the log, snapshot, store and free pages of both stores, with a
+ * margin.
+ */
+const DISK_AMPLIFICATION = 12;
 const COLORS = { polder: '#2f7fd6', etcd: '#d6802f' } as const;
 
 const AXES = [
@@ -65,12 +68,12 @@ export async function benchGrowth(
   { axes }: GrowthOptions,
 ): Promise<GrowthReport> {
   const plan = quick ? QUICK : FULL;
-  const along = selectNames(
+  const selectedAxes = selectNames(
     AXES.map(({ name }) => name),
     axes,
     '--axis',
   );
-  const wanted = AXES.filter(({ name }) => along.includes(name)).flatMap(({ name: axis, values }) =>
+  const wanted = AXES.filter(({ name }) => selectedAxes.includes(name)).flatMap(({ name: axis, values }) =>
     values.filter((value) => axis !== 'keys' || value <= plan.maxKeys).map((value) => ({ axis, value })),
   );
   const startMs = performance.now();
@@ -80,12 +83,12 @@ export async function benchGrowth(
     progress(
       `${i + 1} of ${wanted.length}, after ${(elapsedMs / 1_000).toFixed(0)} s: measuring puts, ${axis}: ${value}`,
     );
-    // All axes share their middle point, which is measured once.
-    const same = value === BASE[axis] ? points.find((point) => point.value === BASE[point.axis]) : undefined;
-    points.push({ ...(same ?? (await measurePoint({ ...BASE, [axis]: value }, plan, elapsedMs))), axis, value });
+    // The base configuration lies on every axis, and is measured only once.
+    const basePoint = value === BASE[axis] ? points.find((point) => point.value === BASE[point.axis]) : undefined;
+    points.push({ ...(basePoint ?? (await measurePoint({ ...BASE, [axis]: value }, plan, elapsedMs))), axis, value });
   }
   mkdirSync(dirname(FILE), { recursive: true });
-  writeFileSync(FILE, svgOf(panelsOf(points), 2));
+  writeFileSync(FILE, drawPanels(buildPanels(points), 2));
   return { file: FILE, seconds: (performance.now() - startMs) / 1_000, points };
 }
 
@@ -93,7 +96,7 @@ export async function benchGrowth(
 async function measurePoint(shape: Shape, plan: Plan, elapsedMs: number): Promise<Pick<Point, 'measured' | 'missing'>> {
   if (elapsedMs > BUDGET_MS) return { measured: [], missing: 'no time was left' };
   const { bavail, bsize } = statfsSync(tmpdir());
-  const needBytes = MIN_FREE_BYTES + shape.keys * shape.valueBytes * shape.members * BYTES_PER_KEY_BYTE;
+  const needBytes = MIN_FREE_BYTES + shape.keys * shape.valueBytes * shape.members * DISK_AMPLIFICATION;
   if (bavail * bsize < needBytes)
     return { measured: [], missing: `the disk has no ${(needBytes / 1e9).toFixed(0)} GB` };
   const loads: Load<Operation>[] = [];
@@ -114,7 +117,7 @@ async function measurePoint(shape: Shape, plan: Plan, elapsedMs: number): Promis
   }
 }
 
-/** Warms up the JIT compiler with small values. Large ones are too few per second for that. */
+/** Warms up the JIT compiler with small values, because too few large puts complete per second. */
 async function warmUp(cluster: Cluster, plan: Plan): Promise<void> {
   const load = await Load.start({ cluster, requestsOf, keys: BASE.keys, valueBytes: BASE.valueBytes });
   await warmUpByCount((durationMs) => load.run('put', CALLERS, durationMs), plan.warmUpRequests);
@@ -123,9 +126,9 @@ async function warmUp(cluster: Cluster, plan: Plan): Promise<void> {
 
 async function measure(loads: readonly Load<Operation>[], plan: Plan): Promise<StorePoint[]> {
   for (const load of loads) await load.fill('put');
-  const turns = loads.map((load) => (durationMs: number) => load.run('put', CALLERS, durationMs));
-  for (const turn of turns) await warmUpByCount(turn, plan.warmUpRequests);
-  const slices = await measureAlternating(turns, plan);
+  const measures = loads.map((load) => (durationMs: number) => load.run('put', CALLERS, durationMs));
+  for (const measureSlice of measures) await warmUpByCount(measureSlice, plan.warmUpRequests);
+  const slices = await measureAlternating(measures, plan);
   return loads.map(({ cluster }, i) => ({
     store: cluster.name,
     put: summarize(slices[i] ?? []),
@@ -133,14 +136,14 @@ async function measure(loads: readonly Load<Operation>[], plan: Plan): Promise<S
   }));
 }
 
-function panelsOf(points: readonly Point[]): Panel[] {
+function buildPanels(points: readonly Point[]): Panel[] {
   return AXES.filter(({ name }) => points.some(({ axis }) => axis === name)).flatMap(({ name, title }) => {
-    const here = points.filter(({ axis }) => axis === name);
+    const axisPoints = points.filter(({ axis }) => axis === name);
     const lines = (figure: (put: Measured) => number): Panel['lines'] =>
       (['polder', 'etcd'] as const).map((store) => ({
         name: store,
         color: COLORS[store],
-        points: here.flatMap(({ value, measured }) => {
+        points: axisPoints.flatMap(({ value, measured }) => {
           const found = measured.find((each) => each.store === store);
           return found === undefined ? [] : [{ x: value, y: figure(found.put) }];
         }),
@@ -173,8 +176,8 @@ export function formatGrowth({ file, seconds, points }: GrowthReport): string {
   return [...lines, `drawn in ${file}, after ${seconds.toFixed(0)} s`].join('\n');
 }
 
-/** As docs/BENCHMARKS.md shows it: one row for both stores. */
-export function tableOfGrowth({ points }: GrowthReport): string {
+/** Formats the Markdown table for docs/BENCHMARKS.md, with both stores in each row. */
+export function formatGrowthTable({ points }: GrowthReport): string {
   const figures: readonly (readonly [string, (point: StorePoint) => string])[] = [
     ['/s', ({ put }) => formatInteger(put.opsPerSecond)],
     [' p99 ms', ({ put }) => formatCompact(put.p99Ms)],

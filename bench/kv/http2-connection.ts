@@ -11,7 +11,7 @@ const GRPC_HEADER_BYTES = 5;
 const MAX_FRAME_BYTES = 16_384;
 const WINDOW_BYTES = 2 ** 30;
 /** Initial flow-control window of each stream and of the connection. */
-const FIRST_WINDOW_BYTES = 65_535;
+const DEFAULT_WINDOW_BYTES = 65_535;
 const INITIAL_WINDOW_SETTING = 4;
 const SETTING_BYTES = 6;
 const FIRST_DYNAMIC_INDEX = 62;
@@ -49,8 +49,8 @@ export class Http2Connection implements Connection {
   /** HPACK's dynamic table: the insertion index of each field. */
   readonly #inserted = new Map<string, number>();
   readonly #blocks = new Map<string, Buffer>();
-  #window = FIRST_WINDOW_BYTES;
-  #streamWindow = FIRST_WINDOW_BYTES;
+  #window = DEFAULT_WINDOW_BYTES;
+  #streamWindow = DEFAULT_WINDOW_BYTES;
   /** Ordered by stream id. */
   #unsent: Unsent[] = [];
   #received = 0;
@@ -73,8 +73,8 @@ export class Http2Connection implements Connection {
     window.writeUInt32BE(WINDOW_BYTES);
     const initialWindow = Buffer.concat([Buffer.from([0, 4]), window]);
     this.#append(Buffer.from(PREFACE));
-    this.#frame(SETTINGS, 0, 0, initialWindow);
-    this.#frame(WINDOW_UPDATE, 0, 0, window);
+    this.#writeFrame(SETTINGS, 0, 0, initialWindow);
+    this.#writeFrame(WINDOW_UPDATE, 0, 0, window);
     this.#flush();
   }
 
@@ -97,11 +97,11 @@ export class Http2Connection implements Connection {
     this.#nextStream += 2;
     const call = { done, bytes: 0, window: this.#streamWindow };
     this.#calls.set(stream, call);
-    this.#frame(HEADERS, END_HEADERS, stream, this.#headers(path));
+    this.#writeFrame(HEADERS, END_HEADERS, stream, this.#encodeHeaders(path));
     const length = GRPC_HEADER_BYTES + message.length;
     if (length <= MAX_FRAME_BYTES && length <= Math.min(this.#window, call.window)) {
-      this.#frameHeader(length, DATA, END_STREAM, stream);
-      this.#prefix(message.length);
+      this.#writeFrameHeader(length, DATA, END_STREAM, stream);
+      this.#writeGrpcHeader(message.length);
       this.#append(message);
       this.#window -= length;
     } else {
@@ -109,7 +109,7 @@ export class Http2Connection implements Connection {
       framed.writeUInt32BE(message.length, 1);
       framed.set(message, GRPC_HEADER_BYTES);
       this.#unsent.push({ stream, call, rest: framed });
-      this.#sendMore();
+      this.#sendPending();
     }
     this.#flushLater();
   }
@@ -118,7 +118,7 @@ export class Http2Connection implements Connection {
     this.#socket.destroy();
   }
 
-  #prefix(length: number): void {
+  #writeGrpcHeader(length: number): void {
     this.#reserve(GRPC_HEADER_BYTES);
     this.#out[this.#outLength] = 0;
     this.#out.writeUInt32BE(length, this.#outLength + 1);
@@ -126,7 +126,7 @@ export class Http2Connection implements Connection {
   }
 
   /** Sends as much of each message as the stream's and the connection's window allow. */
-  #sendMore(): void {
+  #sendPending(): void {
     const unsent = this.#unsent;
     this.#unsent = [];
     for (const { stream, call, rest } of unsent) {
@@ -134,7 +134,7 @@ export class Http2Connection implements Connection {
       while (at < rest.length) {
         const take = Math.min(rest.length - at, MAX_FRAME_BYTES, this.#window, call.window);
         if (take <= 0) break;
-        this.#frame(DATA, at + take === rest.length ? END_STREAM : 0, stream, rest.subarray(at, at + take));
+        this.#writeFrame(DATA, at + take === rest.length ? END_STREAM : 0, stream, rest.subarray(at, at + take));
         this.#window -= take;
         call.window -= take;
         at += take;
@@ -145,17 +145,17 @@ export class Http2Connection implements Connection {
 
   // ── HPACK ─────────────────────────────────────────────────────────────────────────────────────────────────
 
-  #headers(path: string): Buffer {
+  #encodeHeaders(path: string): Buffer {
     const known = this.#blocks.get(path);
     if (known !== undefined) return known;
     const before = this.#inserted.size;
     const parts = [
       Buffer.from([0x83, 0x86]),
-      this.#field(4, ':path', path),
-      this.#field(1, ':authority', this.#authority),
-      this.#field(31, 'content-type', 'application/grpc'),
-      this.#field(58, 'user-agent', 'polder-bench/1'),
-      this.#field(0, 'te', 'trailers'),
+      this.#encodeField(4, ':path', path),
+      this.#encodeField(1, ':authority', this.#authority),
+      this.#encodeField(31, 'content-type', 'application/grpc'),
+      this.#encodeField(58, 'user-agent', 'polder-bench/1'),
+      this.#encodeField(0, 'te', 'trailers'),
     ];
     const block = Buffer.concat(parts);
     // A header block that inserts into the table is not cached, because it shifts the indexes of earlier entries.
@@ -164,7 +164,7 @@ export class Http2Connection implements Connection {
     return block;
   }
 
-  #field(staticName: number, name: string, value: string): Buffer {
+  #encodeField(staticName: number, name: string, value: string): Buffer {
     const key = `${name}:${value}`;
     const ordinal = this.#inserted.get(key);
     if (ordinal !== undefined) return Buffer.from([0x80 | (FIRST_DYNAMIC_INDEX + this.#inserted.size - 1 - ordinal)]);
@@ -176,12 +176,12 @@ export class Http2Connection implements Connection {
 
   // ── writing ───────────────────────────────────────────────────────────────────────────────────────────────
 
-  #frame(type: number, flags: number, stream: number, payload: Uint8Array): void {
-    this.#frameHeader(payload.length, type, flags, stream);
+  #writeFrame(type: number, flags: number, stream: number, payload: Uint8Array): void {
+    this.#writeFrameHeader(payload.length, type, flags, stream);
     this.#append(payload);
   }
 
-  #frameHeader(length: number, type: number, flags: number, stream: number): void {
+  #writeFrameHeader(length: number, type: number, flags: number, stream: number): void {
     this.#reserve(FRAME_HEADER_BYTES);
     const at = this.#outLength;
     this.#out.writeUIntBE(length, at, 3);
@@ -260,7 +260,7 @@ export class Http2Connection implements Connection {
         if ((flags & ACK) === 0) this.#onSettings(bytes, at, length);
         return;
       case PING:
-        if ((flags & ACK) === 0) this.#frame(PING, ACK, 0, bytes.subarray(at, at + length));
+        if ((flags & ACK) === 0) this.#writeFrame(PING, ACK, 0, bytes.subarray(at, at + length));
         return;
       case WINDOW_UPDATE:
         return this.#onWindow(stream, bytes.readUInt32BE(at));
@@ -278,7 +278,7 @@ export class Http2Connection implements Connection {
     const window = Buffer.alloc(4);
     window.writeUInt32BE(this.#received);
     this.#received = 0;
-    this.#frame(WINDOW_UPDATE, 0, 0, window);
+    this.#writeFrame(WINDOW_UPDATE, 0, 0, window);
   }
 
   #onSettings(bytes: Buffer, start: number, length: number): void {
@@ -288,15 +288,15 @@ export class Http2Connection implements Connection {
       for (const call of this.#calls.values()) call.window += window - this.#streamWindow;
       this.#streamWindow = window;
     }
-    this.#frame(SETTINGS, ACK, 0, new Uint8Array(0));
-    this.#sendMore();
+    this.#writeFrame(SETTINGS, ACK, 0, new Uint8Array(0));
+    this.#sendPending();
   }
 
   #onWindow(stream: number, bytes: number): void {
     const call = this.#calls.get(stream);
     if (stream === 0) this.#window += bytes;
     else if (call !== undefined) call.window += bytes;
-    this.#sendMore();
+    this.#sendPending();
   }
 
   /** A failed unary call has a trailers-only response, so any message means success. */

@@ -15,7 +15,7 @@ const SETTLE_MS = 3_000;
 const SAMPLE_INTERVAL_MS = 30_000;
 
 export interface IdleOptions {
-  /** Null means ten minutes, or twenty seconds with `--quick`. */
+  /** Duration of the run. Null means ten minutes, or twenty seconds with `--quick`. */
   readonly minutes: number | null;
   /** Number of busy-loop processes that compete for CPU. */
   readonly busy: number;
@@ -41,20 +41,20 @@ export async function benchIdle(
   { minutes, busy }: IdleOptions,
 ): Promise<Idle[]> {
   const idleMs = (minutes ?? (quick ? QUICK_MINUTES : MINUTES)) * 60_000;
-  const watches: IdleSampler[] = [];
-  for (const name of installedStores()) watches.push(new IdleSampler(await Cluster.start({ name, members: MEMBERS })));
+  const samplers: IdleSampler[] = [];
+  for (const name of installedStores()) samplers.push(new IdleSampler(await Cluster.start({ name, members: MEMBERS })));
   const stopSpinning = spawnBusyLoops(busy, idleMs + 10 * SETTLE_MS);
   await sleep(SETTLE_MS);
-  for (const watch of watches) await watch.begin();
+  for (const sampler of samplers) await sampler.begin();
   const endMs = performance.now() + idleMs;
   for (let leftMs = idleMs; leftMs > 0; leftMs = endMs - performance.now()) {
     progress(`idle for ${(leftMs / 1_000).toFixed(0)} s more, load ${loadavg()[0]?.toFixed(1)}`);
     await sleep(Math.min(SAMPLE_INTERVAL_MS, leftMs));
-    for (const watch of watches) await watch.look();
+    for (const sampler of samplers) await sampler.look();
   }
-  const reports = watches.map((watch) => watch.report());
+  const reports = samplers.map((sampler) => sampler.report());
   stopSpinning();
-  for (const { cluster } of watches) await cluster.stop();
+  for (const { cluster } of samplers) await cluster.stop();
   return reports;
 }
 
@@ -74,7 +74,7 @@ function spawnBusyLoops(count: number, maxMs: number): () => void {
 
 class IdleSampler {
   readonly cluster: Cluster;
-  #beganMs = 0;
+  #startMs = 0;
   #cpuMs: readonly number[] = [];
   #counts: readonly number[] = [];
   #elections = 0;
@@ -87,7 +87,7 @@ class IdleSampler {
 
   async begin(): Promise<void> {
     this.#counts = await readElectionCounts(this.cluster);
-    this.#beganMs = performance.now();
+    this.#startMs = performance.now();
     this.#cpuMs = this.cluster.cpuMsByMember();
   }
 
@@ -99,7 +99,7 @@ class IdleSampler {
   }
 
   report(): Idle {
-    const idleMs = performance.now() - this.#beganMs;
+    const idleMs = performance.now() - this.#startMs;
     const coreShares = this.cluster.cpuMsByMember().map((cpuMs, i) => (cpuMs - (this.#cpuMs[i] ?? 0)) / idleMs);
     const { name: store } = this.cluster;
     const load = loadavg()[0] ?? 0;
@@ -122,8 +122,8 @@ function readElectionCounts(cluster: Cluster): Promise<number[]> {
   );
 }
 
-/** Whether Polder missed its target of no elections without failures. */
-export function heldElections(reports: readonly Idle[]): boolean {
+/** Whether Polder held an election although nothing failed, which counts as a missed target. */
+export function hadSpuriousElection(reports: readonly Idle[]): boolean {
   return reports.some(({ store, elections }) => store === 'polder' && elections > 0);
 }
 
@@ -147,18 +147,18 @@ export function formatIdle(reports: readonly Idle[]): string {
       ].join('  '),
     );
   }
-  if (heldElections(reports)) lines.push('MISSED: Polder held an election while nothing failed.');
+  if (hadSpuriousElection(reports)) lines.push('MISSED: Polder held an election while nothing failed.');
   return lines.join('\n');
 }
 
-/** As docs/BENCHMARKS.md shows it. */
-export function tableOfIdle(reports: readonly Idle[]): string {
-  const between = (values: readonly number[], digits: number): string =>
+/** Formats the Markdown table for docs/BENCHMARKS.md. */
+export function formatIdleTable(reports: readonly Idle[]): string {
+  const formatRange = (values: readonly number[], digits: number): string =>
     [Math.min(...values), Math.max(...values)].map((value) => value.toFixed(digits)).join('–');
   const rows = reports.map(({ store, coreShares, residentBytes, elections }) => {
     const percent = coreShares.map((share) => share * 100);
     const megabytes = residentBytes.map((bytes) => bytes / 1e6);
-    return [store === 'polder' ? 'Polder' : store, between(percent, 1), between(megabytes, 0), String(elections)];
+    return [store === 'polder' ? 'Polder' : store, formatRange(percent, 1), formatRange(megabytes, 0), String(elections)];
   });
   return markdownTable(['', '% of a core', 'resident MB', 'elections'], rows);
 }

@@ -1,4 +1,4 @@
-/** The `kube-apiserver` on PATH, on loopback, with a cluster as its store. */
+/** Runs the `kube-apiserver` from PATH on loopback, backed by the given cluster. */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { generateKeyPairSync, randomUUID } from 'node:crypto';
 import { once } from 'node:events';

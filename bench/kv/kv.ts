@@ -1,4 +1,4 @@
-/** Puts and reads against Polder and etcd: the same load, in alternation, on clusters of the same size. */
+/** Compares puts and reads of Polder and etcd. Clusters of the same size get the same load in alternating rounds. */
 import { statfsSync } from 'node:fs';
 import { loadavg, tmpdir } from 'node:os';
 import { etcdVersion } from '@polder/test-support/etcd-process';
@@ -62,8 +62,8 @@ export async function benchKv(progress: (line: string) => void, quick: boolean):
   for (const operation of OPERATIONS) {
     for (const callers of plan.callers) {
       progress(`measuring ${operation}, callers: ${callers}`);
-      const turns = loads.map((load) => (durationMs: number) => load.run(operation, callers, durationMs));
-      const slices = await measureAlternating(turns, plan);
+      const measures = loads.map((load) => (durationMs: number) => load.run(operation, callers, durationMs));
+      const slices = await measureAlternating(measures, plan);
       const [polder, etcd] = slices.map(summarize);
       if (polder === undefined) throw new Error('Polder was measured');
       rows.push({ operation, callers, polder, etcd: etcd ?? null });
@@ -77,7 +77,7 @@ export async function benchKv(progress: (line: string) => void, quick: boolean):
   return { ...common, ...describeMachine(), rows };
 }
 
-/** Describes the machine. Call it at the end of a run. */
+/** Returns the load average, file system type and etcd version. Call it at the end of a run. */
 export function describeMachine(): Pick<KvReport, 'load' | 'memoryFileSystem' | 'etcdVersion'> {
   const memoryFileSystem = statfsSync(tmpdir()).type === TMPFS;
   return { load: loadavg()[0] ?? 0, memoryFileSystem, etcdVersion: etcdVersion() };
@@ -91,14 +91,14 @@ async function warmUp(loads: readonly Load<Operation>[]): Promise<void> {
   }
 }
 
-/** Warms up by request count, not by time, which would leave the slower store colder. */
-export async function warmUpByCount(turn: Measure, requests: number = WARM_UP.requests): Promise<void> {
+/** Warms up by request count. A fixed duration would give the slower store less warm-up. */
+export async function warmUpByCount(measure: Measure, requests: number = WARM_UP.requests): Promise<void> {
   for (let done = 0, slices = 0; done < requests && slices < WARM_UP.maxSlices; slices++) {
-    done += (await turn(WARM_UP.sliceMs)).latenciesMs.length;
+    done += (await measure(WARM_UP.sliceMs)).latenciesMs.length;
   }
 }
 
-/** Measures for about this duration. */
+/** Runs the load for about the given duration, and returns the measurements. */
 export type Measure = (durationMs: number) => Promise<Slice>;
 
 /**
@@ -106,18 +106,18 @@ export type Measure = (durationMs: number) => Promise<Slice>;
  * by subject.
  */
 export async function measureAlternating(
-  turns: readonly Measure[],
+  measures: readonly Measure[],
   plan: { readonly rounds: number; readonly sliceMs: number },
 ): Promise<Slice[][]> {
-  const slices = turns.map((): Slice[] => []);
+  const slices = measures.map((): Slice[] => []);
   for (let round = 0; round < plan.rounds; round++) {
-    const order = round % 2 === 0 ? [...turns.entries()] : [...turns.entries()].reverse();
-    for (const [i, turn] of order) slices[i]?.push(await turn(plan.sliceMs));
+    const order = round % 2 === 0 ? [...measures.entries()] : [...measures.entries()].reverse();
+    for (const [i, measure] of order) slices[i]?.push(await measure(plan.sliceMs));
   }
   return slices;
 }
 
-/** Medians over the slices; latencies over all requests. */
+/** Throughput and CPU are medians over the slices. Latency percentiles are computed over all requests. */
 export function summarize(slices: readonly Slice[]): Measured {
   const latenciesMs = new Float64Array(slices.reduce((sum, slice) => sum + slice.latenciesMs.length, 0));
   let at = 0;
@@ -126,12 +126,12 @@ export function summarize(slices: readonly Slice[]): Measured {
     at += slice.latenciesMs.length;
   }
   latenciesMs.sort();
-  const below = (share: number): number => latenciesMs[Math.min(at - 1, Math.floor(at * share))] ?? 0;
+  const quantile = (share: number): number => latenciesMs[Math.min(at - 1, Math.floor(at * share))] ?? 0;
   const medianOf = (measure: (slice: Slice) => number): number => median(slices.map(measure));
   return {
     opsPerSecond: medianOf(({ latenciesMs: { length }, seconds }) => length / seconds),
-    p50Ms: below(0.5),
-    p99Ms: below(0.99),
+    p50Ms: quantile(0.5),
+    p99Ms: quantile(0.99),
     serverCpuUs: medianOf((slice) => (slice.serverCpuMs * 1_000) / slice.latenciesMs.length),
     loaderCpuUs: medianOf((slice) => (slice.loaderCpuMs * 1_000) / slice.latenciesMs.length),
     loaderShare: medianOf(({ loaderCpuMs, serverCpuMs }) => loaderCpuMs / (loaderCpuMs + serverCpuMs)),
@@ -163,8 +163,8 @@ export function formatNotes(report: Pick<KvReport, 'load' | 'memoryFileSystem' |
     report.etcdVersion === null
       ? 'NO PEER: etcd is not on PATH, so nothing here is compared with anything. Install etcd and run again.'
       : `etcd ${report.etcdVersion}; both: default settings, loopback, the same disk, the same loader; load at the end ${report.load.toFixed(1)}.`;
-  const free = 'The data lay in memory: fsync was free. Set TMPDIR to a directory on a disk.';
-  return report.memoryFileSystem ? [peer, free] : [peer];
+  const tmpfsWarning = 'The data lay in memory: fsync was free. Set TMPDIR to a directory on a disk.';
+  return report.memoryFileSystem ? [peer, tmpfsWarning] : [peer];
 }
 
 const NAMES: Readonly<Record<Operation, string>> = {
@@ -173,8 +173,8 @@ const NAMES: Readonly<Record<Operation, string>> = {
   serializable: 'serializable read',
 };
 
-/** One row for each store, of the times of all rounds. */
-export function tableOfTimes(stores: readonly (readonly [string, readonly number[]])[]): string {
+/** Formats a table with one row per store: the median, minimum and maximum time over all rounds. */
+export function formatTimesTable(stores: readonly (readonly [string, readonly number[]])[]): string {
   const lines = stores.map(([store, timesMs]) => {
     const figures = [median(timesMs), Math.min(...timesMs), Math.max(...timesMs)].map(
       (ms) => `${formatInteger(ms)} ms`,
@@ -185,8 +185,8 @@ export function tableOfTimes(stores: readonly (readonly [string, readonly number
   return `${table}\n\nLoad of the machine at the end: ${describeMachine().load.toFixed(1)}`;
 }
 
-/** As docs/BENCHMARKS.md shows it: rates and CPU of both, and ratios. */
-export function tableOfKv({ rows }: KvReport): string {
+/** Formats the Markdown table for docs/BENCHMARKS.md: throughput and CPU of both stores, and their ratios. */
+export function formatKvTable({ rows }: KvReport): string {
   const columns = ['Polder/s', 'etcd/s', 'throughput', 'p99', 'Polder µs', 'etcd µs', 'CPU'];
   const lines = rows.map(({ operation, callers, polder, etcd }) => {
     const ratio = (figure: (measured: Measured) => number): string =>

@@ -20,23 +20,23 @@ export interface Slice {
   readonly loaderCpuMs: number;
 }
 
-export type RequestsOf<Operation extends string> = (operation: Operation, value: Uint8Array) => Requests;
+export type RequestFactory<Operation extends string> = (operation: Operation, value: Uint8Array) => Requests;
 
 export interface LoadOptions<Operation extends string> {
   readonly cluster: Cluster;
   /** Builds the requests of an operation. */
-  readonly requestsOf: RequestsOf<Operation>;
+  readonly requestsOf: RequestFactory<Operation>;
   readonly keys: number;
   readonly valueBytes: number;
-  /** Default: gRPC. */
+  /** Opens a connection to a member. Default: gRPC. */
   readonly connect?: (member: ProcessMember) => Connection | Promise<Connection>;
-  /** Default: 16. */
+  /** Number of connections. Default: 16. */
   readonly connections?: number;
 }
 
 export class Load<Operation extends string> {
   readonly cluster: Cluster;
-  readonly #requestsOf: RequestsOf<Operation>;
+  readonly #requestsOf: RequestFactory<Operation>;
   readonly #keys: number;
   readonly #value: Uint8Array;
   readonly #connections: readonly Connection[];
@@ -68,7 +68,7 @@ export class Load<Operation extends string> {
     const { path, at } = this.#requestsOf(write, this.#value);
     let next = 0;
     const callers = Math.min(FILLING_CALLERS, Math.ceil(FILLING_BYTES / this.#value.length));
-    await this.#everyCaller(callers, (connection, finish) => {
+    await this.#runCallers(callers, (connection, finish) => {
       const step = (): void => {
         if (next >= this.#keys) return finish(null);
         connection.call(path, at(next++), (bytes) => {
@@ -80,7 +80,7 @@ export class Load<Operation extends string> {
     });
   }
 
-  /** A failed request ends the benchmark, so that errors never count as throughput. */
+  /** Measures one time slice. A failed request ends the benchmark, so that errors never count as throughput. */
   async run(operation: Operation, callers: number, durationMs: number): Promise<Slice> {
     const { path, minResponseBytes, at } = this.#requestsOf(operation, this.#value);
     const latenciesMs = new Float64Array(LATENCIES_MAX);
@@ -89,9 +89,9 @@ export class Load<Operation extends string> {
     const loaderBefore = process.cpuUsage();
     const startMs = performance.now();
     const endMs = startMs + durationMs;
-    await this.#everyCaller(callers, (connection, finish) => {
+    await this.#runCallers(callers, (connection, finish) => {
       let sentMs = startMs;
-      const onAnswer = (bytes: number | null): void => {
+      const onResponse = (bytes: number | null): void => {
         if (bytes === null || bytes < minResponseBytes) {
           return finish(new Error(`${this.cluster.name} failed a ${operation}: ${bytes ?? 'no'} bytes in the answer`));
         }
@@ -99,9 +99,9 @@ export class Load<Operation extends string> {
         latenciesMs[count++] = nowMs - sentMs;
         if (nowMs >= endMs) return finish(null);
         sentMs = nowMs;
-        connection.call(path, at(this.#next++ % this.#keys), onAnswer);
+        connection.call(path, at(this.#next++ % this.#keys), onResponse);
       };
-      connection.call(path, at(this.#next++ % this.#keys), onAnswer);
+      connection.call(path, at(this.#next++ % this.#keys), onResponse);
     });
     const seconds = (performance.now() - startMs) / 1_000;
     const { user, system } = process.cpuUsage(loaderBefore);
@@ -113,8 +113,11 @@ export class Load<Operation extends string> {
     for (const connection of this.#connections) connection.close();
   }
 
-  /** Each slice starts at another connection, so that a single caller reaches every member over time. */
-  #everyCaller(
+  /**
+   * Runs the callers concurrently. Each slice starts at a different connection, so that a single caller reaches every
+   * member over time.
+   */
+  #runCallers(
     callers: number,
     start: (connection: Connection, finish: (error: Error | null) => void) => void,
   ): Promise<void> {

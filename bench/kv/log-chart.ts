@@ -1,4 +1,4 @@
-/** Small charts as SVG with a logarithmic x and a y from zero, readable on light and dark pages alike. */
+/** Draws small SVG charts with a logarithmic x axis and a zero-based y axis, readable on both light and dark pages. */
 
 export interface Panel {
   readonly title: string;
@@ -18,7 +18,7 @@ const TOP = 38;
 const BOTTOM = 36;
 const GREY = '#808080';
 
-export function svgOf(panels: readonly Panel[], columns: number): string {
+export function drawPanels(panels: readonly Panel[], columns: number): string {
   const drawn = panels.map((panel, i) => {
     const [x, y] = [(i % columns) * WIDTH, Math.floor(i / columns) * HEIGHT];
     return `<g transform="translate(${x} ${y})">${draw(panel)}</g>`;
@@ -31,20 +31,20 @@ export function svgOf(panels: readonly Panel[], columns: number): string {
 function draw({ title, xLabel, lines }: Panel): string {
   const points = lines.flatMap((line) => line.points);
   const xs = [...new Set(points.map(({ x }) => x))].sort((a, b) => a - b);
-  const [least, most] = [Math.log(xs[0] ?? 1), Math.log(xs.at(-1) ?? 10)];
-  const yMost = roundUp(Math.max(1, ...points.map(({ y }) => y)));
+  const [logMin, logMax] = [Math.log(xs[0] ?? 1), Math.log(xs.at(-1) ?? 10)];
+  const yMax = roundUp(Math.max(1, ...points.map(({ y }) => y)));
   const x = (value: number): number =>
-    LEFT + ((Math.log(value) - least) / (most - least || 1)) * (WIDTH - LEFT - RIGHT);
-  const y = (value: number): number => HEIGHT - BOTTOM - (value / yMost) * (HEIGHT - TOP - BOTTOM);
+    LEFT + ((Math.log(value) - logMin) / (logMax - logMin || 1)) * (WIDTH - LEFT - RIGHT);
+  const y = (value: number): number => HEIGHT - BOTTOM - (value / yMax) * (HEIGHT - TOP - BOTTOM);
   const parts = [
     text(LEFT, 14, title, 'font-weight="600"'),
     text(WIDTH - RIGHT, HEIGHT - 6, xLabel, 'text-anchor="end"'),
   ];
   for (const share of [0, 0.5, 1]) {
-    const at = y(yMost * share);
+    const at = y(yMax * share);
     parts.push(
       `<line x1="${LEFT}" x2="${WIDTH - RIGHT}" y1="${round(at)}" y2="${round(at)}" stroke="${GREY}" stroke-opacity="0.35"/>`,
-      text(LEFT - 6, at + 4, (yMost * share).toLocaleString('en'), 'text-anchor="end"'),
+      text(LEFT - 6, at + 4, (yMax * share).toLocaleString('en'), 'text-anchor="end"'),
     );
   }
   for (const value of xs) {

@@ -2,7 +2,10 @@ import { createServer } from 'node:net';
 
 export const HOST = '127.0.0.1';
 
-/** Below the ephemeral port range, where an outgoing connection could take a port between the check and its use. */
+/**
+ * The range lies below the ephemeral ports, so that no outgoing connection can take a port between the check and its
+ * use.
+ */
 const FIRST = 15_000;
 const COUNT = 15_000;
 

@@ -4,16 +4,16 @@ import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { temporaryDirectory } from '@polder/test-support/directories';
-import { slice } from '../embedded.ts';
+import { measureSlice } from '../embedded.ts';
 import { startTrio } from '../embedded-trio.ts';
 import { selectNames } from '../options.ts';
 import { polderRequestsOf, type RegisterOperation } from '../registers/requests.ts';
 import { Cluster } from './cluster.ts';
-import { type Frame, flameGraphWithin, readProfiles, selfTimes } from './flame-graph.ts';
+import { type Frame, drawFlameGraphWithin, readProfiles, selfTimes } from './flame-graph.ts';
 import { Load } from './load.ts';
 import { startRecording } from './recording.ts';
 import type { Operation } from './requests.ts';
-import { polderUp } from './up.ts';
+import { measurePolderStart } from './up.ts';
 
 const ROWS = [
   'puts-256',
@@ -29,9 +29,9 @@ const MEMBERS = 3;
 const FULL = { warmUpMs: 5_000, measureMs: 8_000, idleMs: 60_000 } as const;
 const QUICK = { warmUpMs: 1_000, measureMs: 1_000, idleMs: 5_000 } as const;
 const EMBEDDED_CALLERS = 256;
-const ANSWER_MS = 20_000;
+const SIGNAL_TIMEOUT_MS = 20_000;
 const SETTLE_MS = 2_000;
-const SHOWN = 25;
+const TOP_FUNCTIONS = 25;
 const FOLDER = 'bench-profiles';
 /** Keeps the files small enough for a browser to open quickly. */
 const FILE_BYTES_MAX = 200_000;
@@ -47,7 +47,7 @@ interface ProfileReport {
 
 export interface ProfileOptions {
   readonly rows: readonly string[];
-  /** null: `bench-profiles/`. */
+  /** The output folder, or null for `bench-profiles/`. */
   readonly out: string | null;
 }
 
@@ -75,31 +75,31 @@ async function profile(row: Row, plan: Plan, folder: string): Promise<ProfileRep
 function record(row: Row, plan: Plan, directory: string): Promise<string> {
   switch (row) {
     case 'puts-256':
-      return ofLoad('put', 256, plan, directory);
+      return profileLoad('put', 256, plan, directory);
     case 'puts-64':
-      return ofLoad('put', 64, plan, directory);
+      return profileLoad('put', 64, plan, directory);
     case 'reads-64':
-      return ofLoad('read', 64, plan, directory);
+      return profileLoad('read', 64, plan, directory);
     case 'serializable-64':
-      return ofLoad('serializable', 64, plan, directory);
+      return profileLoad('serializable', 64, plan, directory);
     case 'eventual-writes-64':
-      return ofLoad('eventual write', 64, plan, directory);
+      return profileLoad('eventual write', 64, plan, directory);
     case 'embedded':
       return profileEmbedded(plan, directory);
     case 'idle':
-      return ofIdle(plan, directory);
+      return profileIdle(plan, directory);
     case 'up':
       return profileUp(directory);
   }
 }
 
-async function ofLoad(
+async function profileLoad(
   operation: Operation | RegisterOperation,
   callers: number,
   plan: Plan,
   directory: string,
 ): Promise<string> {
-  const cluster = await startRecorded(directory);
+  const cluster = await startProfiledCluster(directory);
   const load = await Load.start({ cluster, requestsOf: polderRequestsOf, keys: 10_000, valueBytes: 256 });
   await load.fill('put');
   await load.run(operation, callers, plan.warmUpMs);
@@ -109,8 +109,8 @@ async function ofLoad(
   return `${MEMBERS} members, ${operation}, ${callers} callers`;
 }
 
-async function ofIdle({ warmUpMs, idleMs }: Plan, directory: string): Promise<string> {
-  const cluster = await startRecorded(directory);
+async function profileIdle({ warmUpMs, idleMs }: Plan, directory: string): Promise<string> {
+  const cluster = await startProfiledCluster(directory);
   await sleep(warmUpMs);
   await recordMembers(cluster, directory, () => sleep(idleMs));
   await cluster.stop();
@@ -118,7 +118,7 @@ async function ofIdle({ warmUpMs, idleMs }: Plan, directory: string): Promise<st
 }
 
 /** Starts members that begin profiling on a signal, which excludes their start-up. */
-function startRecorded(directory: string): Promise<Cluster> {
+function startProfiledCluster(directory: string): Promise<Cluster> {
   const recorder = new URL('record-on-signal.ts', import.meta.url);
   recorder.searchParams.set('directory', directory);
   return Cluster.start({ name: 'polder', members: MEMBERS, nodeFlags: ['--import', recorder.href] });
@@ -126,17 +126,17 @@ function startRecorded(directory: string): Promise<Cluster> {
 
 async function recordMembers(cluster: Cluster, directory: string, work: () => Promise<unknown>): Promise<void> {
   cluster.signal('SIGUSR2');
-  await untilEach(directory, '.begun');
+  await waitForFiles(directory, '.begun');
   // Starting the profiler pauses a member. Waits for it to catch up, and for any election.
   await sleep(SETTLE_MS);
   await work();
   cluster.signal('SIGUSR2');
-  await untilEach(directory, '.cpuprofile');
+  await waitForFiles(directory, '.cpuprofile');
 }
 
-async function untilEach(directory: string, ending: string): Promise<void> {
-  const endMs = performance.now() + ANSWER_MS;
-  while (readdirSync(directory).filter((name) => name.endsWith(ending)).length < MEMBERS) {
+async function waitForFiles(directory: string, suffix: string): Promise<void> {
+  const endMs = performance.now() + SIGNAL_TIMEOUT_MS;
+  while (readdirSync(directory).filter((name) => name.endsWith(suffix)).length < MEMBERS) {
     if (performance.now() > endMs) throw new Error(`not all of the ${MEMBERS} members record a profile`);
     await sleep(50);
   }
@@ -146,9 +146,9 @@ async function untilEach(directory: string, ending: string): Promise<void> {
 async function profileEmbedded({ warmUpMs, measureMs }: Plan, directory: string): Promise<string> {
   const trio = await startTrio('store');
   try {
-    await slice(trio, EMBEDDED_CALLERS, warmUpMs);
+    await measureSlice(trio, EMBEDDED_CALLERS, warmUpMs);
     const recording = await startRecording();
-    await slice(trio, EMBEDDED_CALLERS, measureMs);
+    await measureSlice(trio, EMBEDDED_CALLERS, measureMs);
     writeFileSync(join(directory, 'leader.cpuprofile'), await recording.stop());
   } finally {
     await trio.stop();
@@ -158,23 +158,23 @@ async function profileEmbedded({ warmUpMs, measureMs }: Plan, directory: string)
 
 /** Profiles the processes from start to exit. */
 async function profileUp(directory: string): Promise<string> {
-  await polderUp(['--cpu-prof', '--cpu-prof-interval', '500', '--cpu-prof-dir', directory]);
+  await measurePolderStart(['--cpu-prof', '--cpu-prof-interval', '500', '--cpu-prof-dir', directory]);
   return `polder up and its ${MEMBERS} members, from the start to the first write and the end`;
 }
 
 function write(row: Row, folder: string, title: string, root: Frame): ProfileReport {
   mkdirSync(folder, { recursive: true });
   const file = join(folder, `${row}.svg`);
-  writeFileSync(file, flameGraphWithin(FILE_BYTES_MAX, root, title));
-  const hottest = selfTimes(root).slice(0, SHOWN);
+  writeFileSync(file, drawFlameGraphWithin(FILE_BYTES_MAX, root, title));
+  const hottest = selfTimes(root).slice(0, TOP_FUNCTIONS);
   return { row, file, functions: hottest.map(({ name, selfUs }) => ({ name, share: selfUs / root.totalUs })) };
 }
 
 export function formatProfiles(reports: readonly ProfileReport[]): string {
-  return reports.map(formatOne).join('\n\n');
+  return reports.map(formatProfile).join('\n\n');
 }
 
-function formatOne({ row, file, functions }: ProfileReport): string {
+function formatProfile({ row, file, functions }: ProfileReport): string {
   const lines = functions.map(({ name, share }) => `${(share * 100).toFixed(1).padStart(6)} %  ${name}`);
   return [`${row}: ${file}; own time`, ...lines].join('\n');
 }

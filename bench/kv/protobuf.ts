@@ -1,4 +1,4 @@
-/** Fields of a message as protobuf writes them. */
+/** Encodes protobuf fields. */
 
 export function bytesField(number: number, bytes: Uint8Array): Uint8Array {
   return Buffer.concat([Buffer.from([(number << 3) | 2, ...varint(bytes.length)]), bytes]);

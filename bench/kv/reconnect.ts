@@ -12,7 +12,7 @@ import { tiedToParent } from '@polder/test-support/child-processes';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { POLDER } from '@polder/test-support/polder-process';
 import { type ComparedStore, installedStores } from './cluster.ts';
-import { median, tableOfTimes } from './kv.ts';
+import { median, formatTimesTable } from './kv.ts';
 import { track, untrack } from './running.ts';
 
 const MEMBERS = [1, 2, 3];
@@ -20,7 +20,7 @@ const MEMBERS = [1, 2, 3];
  * TCP retransmits with exponential backoff, and members replace silent connections after 5 s, so short and long
  * partitions differ.
  */
-const CUTS_S = [2, 9];
+const PARTITION_SECONDS = [2, 9];
 const ROUNDS = 10;
 const QUICK_ROUNDS = 2;
 const ATTEMPT_MS = 1_000;
@@ -36,14 +36,14 @@ export interface Reconnect {
 export async function benchReconnect(progress: (line: string) => void, quick: boolean): Promise<Reconnect[]> {
   const reports: Reconnect[] = [];
   for (const store of installedStores()) {
-    progress(`cutting members of ${store} off for ${CUTS_S.join(' and ')} s`);
-    reports.push(...(await inOwnNetwork(store, quick ? QUICK_ROUNDS : ROUNDS)));
+    progress(`cutting members of ${store} off for ${PARTITION_SECONDS.join(' and ')} s`);
+    reports.push(...(await runInNamespace(store, quick ? QUICK_ROUNDS : ROUNDS)));
   }
   return reports;
 }
 
-/** Runs this file as a program that sees no other network. */
-async function inOwnNetwork(store: ComparedStore, rounds: number): Promise<Reconnect[]> {
+/** Runs this file as a child process in an isolated network namespace. */
+async function runInNamespace(store: ComparedStore, rounds: number): Promise<Reconnect[]> {
   const self = [process.execPath, fileURLToPath(import.meta.url), store, String(rounds)];
   const child = spawn(...tiedToParent('unshare', ['--net', '--mount', ...self]), {
     stdio: ['ignore', 'pipe', 'inherit'],
@@ -64,7 +64,10 @@ function ip(...args: readonly string[]): void {
   execFileSync('ip', args, { stdio: ['ignore', 'ignore', 'inherit'] });
 }
 
-/** Members reach each other over a switch, and clients reach each member over a cable that is never pulled. */
+/**
+ * Sets up the network. Members reach each other through a bridge, and clients reach each member through a separate veth
+ * pair that is never partitioned.
+ */
 function connectMembers(): void {
   mkdirSync('/run/netns', { recursive: true });
   execFileSync('mount', ['-t', 'tmpfs', 'none', '/run/netns']);
@@ -93,7 +96,7 @@ function unplug(id: number): void {
   ip('link', 'set', `peer${id}`, 'nomaster');
 }
 
-function commandOf(store: ComparedStore, id: number, root: string): string[] {
+function buildCommand(store: ComparedStore, id: number, root: string): string[] {
   const [peer, client] = [(each: number) => `10.9.0.${each}:2380`, (each: number) => `10.8.${each}.2:2379`];
   if (store === 'polder') {
     const list = MEMBERS.map((each) => `m${each}=${each}@${peer(each)}/${client(each)}`).join();
@@ -128,12 +131,15 @@ async function put(id: number): Promise<boolean> {
   }
 }
 
-async function untilAcknowledged(id: number): Promise<void> {
+async function putUntilAcknowledged(id: number): Promise<void> {
   while (!(await put(id))) await sleep(RETRY_MS);
 }
 
-/** An attempt may hang beyond the partition, so attempts overlap. */
-async function outageMs(id: number): Promise<number> {
+/**
+ * Returns the time until the member acknowledges a put. Attempts overlap, because one may still hang after the
+ * partition has healed.
+ */
+async function measureOutageMs(id: number): Promise<number> {
   const startMs = performance.now();
   let doneMs = 0;
   const attempts: Promise<void>[] = [];
@@ -153,13 +159,13 @@ async function main(store: ComparedStore, rounds: number): Promise<void> {
   const root = temporaryDirectory();
   connectMembers();
   const children = MEMBERS.map((id) => {
-    const [command, args] = tiedToParent('ip', ['netns', 'exec', `m${id}`, ...commandOf(store, id, root)]);
+    const [command, args] = tiedToParent('ip', ['netns', 'exec', `m${id}`, ...buildCommand(store, id, root)]);
     return spawn(command, args, { stdio: 'ignore' });
   });
   try {
-    await Promise.all(MEMBERS.map(untilAcknowledged));
+    await Promise.all(MEMBERS.map(putUntilAcknowledged));
     const reports: Reconnect[] = [];
-    for (const cutS of CUTS_S) {
+    for (const cutS of PARTITION_SECONDS) {
       const outagesMs: number[] = [];
       for (let round = 0; round < rounds; round++) {
         // Rotates over the members, because any of them may lead.
@@ -168,8 +174,8 @@ async function main(store: ComparedStore, rounds: number): Promise<void> {
         // Varies the duration by a fraction of a second, because both stores act at fixed intervals.
         await sleep(cutS * 1_000 + (round / rounds) * 1_000);
         plug(id);
-        outagesMs.push(await outageMs(id));
-        await Promise.all(MEMBERS.map(untilAcknowledged));
+        outagesMs.push(await measureOutageMs(id));
+        await Promise.all(MEMBERS.map(putUntilAcknowledged));
       }
       reports.push({ store, cutS, outagesMs });
     }
@@ -188,8 +194,8 @@ export function formatReconnect(reports: readonly Reconnect[]): string {
   return [title, 'store   fault    median     least      most', ...lines].join('\n');
 }
 
-export function tableOfReconnect(reports: readonly Reconnect[]): string {
-  return tableOfTimes(
+export function formatReconnectTable(reports: readonly Reconnect[]): string {
+  return formatTimesTable(
     reports.map(({ store, cutS, outagesMs }) => [`${store === 'polder' ? 'Polder' : store}, ${cutS} s`, outagesMs]),
   );
 }

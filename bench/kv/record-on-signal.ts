@@ -1,6 +1,7 @@
 /**
- * Imported into a member before its own code: SIGUSR2 begins a profile, the next one writes it into `?directory=`. Its
- * `.begun` file tells when the profiler has begun, for that may take it a second.
+ * Preloaded into a member with `--import`. The first SIGUSR2 starts a CPU profile, and the next writes it to the
+ * directory given by `?directory=`. Starting the profiler can take a second, so a `.begun` file signals that it is
+ * running.
  */
 import { renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,10 +1,10 @@
-/** V8's sampling profiler in this process, for a while. */
+/** Starts and stops V8's sampling profiler in this process. */
 import { Session } from 'node:inspector/promises';
 
 const INTERVAL_US = 500;
 
 export interface Recording {
-  /** The profile as JSON, of what ran since the start. */
+  /** Stops the profiler, and returns the profile as JSON. */
   stop(): Promise<string>;
 }
 

@@ -1,9 +1,12 @@
 /** Tracks what a benchmark has started, so that no process outlives it. */
 
 interface Running {
-  /** Stops it gracefully. */
+  /** Shuts down gracefully. */
   stop(): Promise<void>;
-  /** Ends it synchronously, for an interrupted run. A `ProcessCluster` does that itself when this process exits. */
+  /**
+   * Terminates synchronously when a run is interrupted. A `ProcessCluster` does not need this, because it kills its
+   * members when this process exits.
+   */
   kill?(): void;
 }
 

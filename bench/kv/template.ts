@@ -11,13 +11,13 @@ export interface Requests {
 
 const KEY_DIGITS = 10;
 
-/** A key under `prefix`, whose digits `template` changes. */
-export function keyUnder(prefix: string): string {
+/** Returns a placeholder key: `prefix` followed by zeros, which are later overwritten with the key number. */
+export function placeholderKey(prefix: string): string {
   return prefix + '0'.repeat(KEY_DIGITS);
 }
 
 /** Returns a function that writes a number over the digits of `key` in `message`. */
-export function template(message: Buffer, key: string): Requests['at'] {
+export function createTemplate(message: Buffer, key: string): Requests['at'] {
   const digits = message.indexOf(key) + key.length - KEY_DIGITS;
   return (number) => {
     let left = number;

@@ -9,7 +9,7 @@ import { tiedToParent } from '@polder/test-support/child-processes';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { POLDER } from '@polder/test-support/polder-process';
 import { Cluster, installedStores, put, type StoreName } from './cluster.ts';
-import { median, tableOfTimes } from './kv.ts';
+import { median, formatTimesTable } from './kv.ts';
 import { freePorts, HOST } from './ports.ts';
 import { track, untrack } from './running.ts';
 
@@ -25,13 +25,13 @@ const SETTLE_MS = 500;
 
 export interface Up {
   readonly store: StoreName;
-  /** In the order of the rounds: the first may load code that no disk cache holds. */
+  /** Times in round order. The first round may be slower, because the code is not yet in the page cache. */
   readonly firstWritesMs: readonly number[];
 }
 
 type Endpoint = Parameters<typeof put>[0];
 
-/** The stores alternate. */
+/** Measures the stores in alternating rounds. */
 export async function benchUp(progress: (line: string) => void, quick: boolean): Promise<Up[]> {
   const stores = installedStores();
   const firstWritesMs = stores.map((): number[] => []);
@@ -39,7 +39,7 @@ export async function benchUp(progress: (line: string) => void, quick: boolean):
   for (let round = 0; round < rounds; round++) {
     progress(`starting clusters of ${MEMBERS}: ${round + 1} of ${rounds}`);
     for (const [i, store] of stores.entries()) {
-      firstWritesMs[i]?.push(store === 'polder' ? await polderUp() : await etcdUp());
+      firstWritesMs[i]?.push(store === 'polder' ? await measurePolderStart() : await measureEtcdStart());
       await sleep(SETTLE_MS);
     }
   }
@@ -47,7 +47,7 @@ export async function benchUp(progress: (line: string) => void, quick: boolean):
 }
 
 /** Measures `polder up`, which starts and supervises the members. */
-export async function polderUp(nodeFlags: readonly string[] = []): Promise<number> {
+export async function measurePolderStart(nodeFlags: readonly string[] = []): Promise<number> {
   const first = await freePorts(2 * MEMBERS);
   const root = temporaryDirectory();
   const endpoints = Array.from({ length: MEMBERS }, (_, i) => ({ host: HOST, clientPort: first + 2 * i }));
@@ -67,7 +67,7 @@ export async function polderUp(nodeFlags: readonly string[] = []): Promise<numbe
       await Promise.race([ended, sleep(STOP_MS, undefined, { ref: false })]);
       started.kill();
     },
-    /** Its members end with it. */
+    /** The members exit together with their supervisor. */
     kill: (): void => {
       child.kill('SIGKILL');
       untrack(started);
@@ -75,26 +75,26 @@ export async function polderUp(nodeFlags: readonly string[] = []): Promise<numbe
   };
   track(started);
   try {
-    await firstWrite(endpoints);
+    await waitForFirstWrite(endpoints);
     return performance.now() - startMs;
   } finally {
     await started.stop();
   }
 }
 
-async function etcdUp(): Promise<number> {
+async function measureEtcdStart(): Promise<number> {
   const startMs = performance.now();
   const cluster = await Cluster.spawn({ name: 'etcd', members: MEMBERS });
   try {
-    await firstWrite(cluster.members);
+    await waitForFirstWrite(cluster.members);
     return performance.now() - startMs;
   } finally {
     await cluster.stop();
   }
 }
 
-/** The first acknowledgement counts, because a client knows all members. */
-async function firstWrite(endpoints: readonly Endpoint[]): Promise<void> {
+/** Resolves on the first acknowledgement from any member, because a client can use any of them. */
+async function waitForFirstWrite(endpoints: readonly Endpoint[]): Promise<void> {
   const endMs = performance.now() + START_MS;
   let written = false;
   const attempts = endpoints.map(async (endpoint) => {
@@ -120,7 +120,7 @@ export function formatUp(reports: readonly Up[]): string {
   return lines.join('\n');
 }
 
-/** As docs/BENCHMARKS.md shows it. */
-export function tableOfUp(reports: readonly Up[]): string {
-  return tableOfTimes(reports.map(({ store, firstWritesMs }) => [store, firstWritesMs]));
+/** Formats the Markdown table for docs/BENCHMARKS.md. */
+export function formatUpTable(reports: readonly Up[]): string {
+  return formatTimesTable(reports.map(({ store, firstWritesMs }) => [store, firstWritesMs]));
 }

@@ -1,4 +1,4 @@
-/** The memory of a page and its workers. */
+/** Measures the memory of a page and its workers. */
 import type { CDPSession, Page } from 'playwright-core';
 
 interface HeapUsage {
@@ -8,7 +8,7 @@ interface HeapUsage {
 }
 
 /** Returns the bytes that remain after garbage collection. */
-export async function heapBytes(page: Page): Promise<number> {
+export async function measureHeapBytes(page: Page): Promise<number> {
   const session = await page.context().newCDPSession(page);
   const workers: string[] = [];
   session.on('Target.attachedToTarget', ({ sessionId, targetInfo }) => {
@@ -19,8 +19,8 @@ export async function heapBytes(page: Page): Promise<number> {
   await session.send('HeapProfiler.collectGarbage');
   let bytes = sum(await session.send('Runtime.getHeapUsage'));
   for (const worker of workers) {
-    await ask(session, worker, 'HeapProfiler.collectGarbage');
-    bytes += sum((await ask(session, worker, 'Runtime.getHeapUsage')) as HeapUsage);
+    await sendToWorker(session, worker, 'HeapProfiler.collectGarbage');
+    bytes += sum((await sendToWorker(session, worker, 'Runtime.getHeapUsage')) as HeapUsage);
   }
   if (workers.length === 0) throw new Error('The page has no engine.');
   await session.detach();
@@ -32,7 +32,7 @@ function sum({ usedSize, embedderHeapUsedSize, backingStorageSize }: HeapUsage):
 }
 
 /** Playwright has sessions only for pages, so the page's session passes messages on to its workers. */
-function ask(session: CDPSession, sessionId: string, method: string): Promise<unknown> {
+function sendToWorker(session: CDPSession, sessionId: string, method: string): Promise<unknown> {
   return new Promise((resolve, reject) => {
     session.once('Target.receivedMessageFromTarget', ({ message }) => {
       const { result, error } = JSON.parse(message) as { result?: unknown; error?: { message: string } };

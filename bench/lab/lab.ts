@@ -1,9 +1,9 @@
-/** How fast the lab's page is, as people see it in a browser. */
+/** Measures the user-visible performance of the lab's page in a browser. */
 import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
 import type { Page } from 'playwright-core';
 import { rolldown } from 'rolldown';
-import { heapBytes } from './heap.ts';
+import { measureHeapBytes } from './heap.ts';
 import { ServedLab } from './served.ts';
 
 export interface LabFigure {
@@ -16,16 +16,16 @@ export interface LabFigure {
 
 export interface LabReport {
   readonly figures: readonly LabFigure[];
-  /** Memory of the page and its engine: with the longest run, and after each hour of use. */
+  /** Memory of the page and its engine: after loading the long run, and after each simulated hour of use. */
   readonly longRunBytes: number;
   readonly hourBytes: readonly number[];
 }
 
-/** Virtual time that has a little more than `EVENTS` events. */
+/** A virtual duration that produces slightly more than `EVENTS` events. */
 const LONG_RUN_US = 440_000_000;
 const EVENTS = 100_000;
-/** In an hour a person sees at most 144 s of virtual time. */
-const RUNS_AN_HOUR = 12;
+/** One hour of playback covers at most 144 s of virtual time: 12 runs of 12 s each. */
+const RUNS_PER_HOUR = 12;
 const RUN_US = 12_000_000;
 /** The faults that a simulated visitor injects in each run. */
 const CHANGES = [
@@ -39,14 +39,14 @@ const CHANGES = [
   '9000000:start2',
 ].join('~');
 
-/** Calls a function when the browser has drawn the present state. */
+/** Calls a function after the browser has painted the next frame. */
 const AFTER_FRAME = `(call) => requestAnimationFrame(() => {
   const { port1, port2 } = new MessageChannel();
   port1.onmessage = call;
   port2.postMessage(null);
 })`;
-/** Records the time of the first picture, in milliseconds since navigation. */
-const NOTE_PICTURE = `new MutationObserver((_, observer) => {
+/** Records when the cluster is first painted, in milliseconds since navigation. */
+const RECORD_FIRST_PAINT = `new MutationObserver((_, observer) => {
   if (document.querySelector('.replica') === null) return;
   observer.disconnect();
   (${AFTER_FRAME})(() => (globalThis.pictureMs = performance.now()));
@@ -58,7 +58,7 @@ Worker.prototype.addEventListener = function (type, listener) {
   if (type === 'message') listen.call(this, type, ({ data }) => (events += data.part?.events.length ?? 0));
   listen.call(this, type, listener);
 }`;
-const NOTE_JUMPS = `globalThis.jumps = [];
+const RECORD_JUMPS = `globalThis.jumps = [];
 addEventListener('pointerdown', ({ timeStamp }) => {
   (${AFTER_FRAME})(() => jumps.push(performance.now() - timeStamp));
 }, true)`;
@@ -70,8 +70,8 @@ export async function benchLab(progress: (line: string) => void, quick: boolean)
     const { openMs, bytes } = await measureFirstLoad(lab, quick ? 3 : 20);
     progress('drawing 100 replicas');
     const frames = quick ? 60 : 300;
-    const whole = await measureFrames(lab, { members: 100, flights: 1_000, frames, isCut: false });
-    const cut = await measureFrames(lab, { members: 100, flights: 1_000, frames, isCut: true });
+    const connectedMs = await measureFrames(lab, { members: 100, flights: 1_000, frames, isCut: false });
+    const partitionedMs = await measureFrames(lab, { members: 100, flights: 1_000, frames, isCut: true });
     progress(`running ${EVENTS.toLocaleString('en')} events`);
     const { jumpMs, longRunBytes } = await measureSeeks(lab, quick ? 20 : 100);
     progress('using the page for hours');
@@ -81,8 +81,8 @@ export async function benchLab(progress: (line: string) => void, quick: boolean)
     const figures: LabFigure[] = [
       { what: 'first event drawn after opening the page', value: p95(openMs), unit: 'ms', target: 1_000 },
       { what: 'page and Raft engine, compressed', value: bytes / 1_000, unit: 'kB', target: 160 },
-      { what: picture, value: p95(whole), unit: 'ms', target: 8 },
-      { what: 'the same, with the network cut into halves', value: p95(cut), unit: 'ms', target: 8 },
+      { what: picture, value: p95(connectedMs), unit: 'ms', target: 8 },
+      { what: 'the same, with the network cut into halves', value: p95(partitionedMs), unit: 'ms', target: 8 },
       { what: `jump to any of ${EVENTS.toLocaleString('en')} events`, value: p95(jumpMs), unit: 'ms', target: 50 },
       { what: 'more memory after further hours of use', value: growth, unit: '%', target: 10 },
     ];
@@ -100,7 +100,7 @@ async function measureFirstLoad(lab: ServedLab, rounds: number): Promise<{ openM
     const page = await lab.newPage();
     const bodies: Promise<Buffer>[] = [];
     if (round === 0) page.on('response', (response) => void bodies.push(response.body()));
-    await page.addInitScript(NOTE_PICTURE);
+    await page.addInitScript(RECORD_FIRST_PAINT);
     await lab.open(page);
     openMs.push(await waitForValue(page, 'globalThis.pictureMs'));
     for (const body of await Promise.all(bodies)) bytes += gzipSync(body).length;
@@ -116,18 +116,21 @@ interface PictureOptions {
   readonly isCut: boolean;
 }
 
-/** The simulator has fewer members, so picture.tsx draws them in the page, without the engine. */
+/**
+ * Measures frame times. The simulator does not support this many members, so picture.tsx renders them without the
+ * engine.
+ */
 async function measureFrames(lab: ServedLab, options: PictureOptions): Promise<number[]> {
   const page = await lab.newPage();
   await lab.open(page);
   await page.keyboard.press('Space');
-  await page.evaluate(await bundled('picture.tsx'));
+  await page.evaluate(await bundle('picture.tsx'));
   const times = await page.evaluate<number[]>(`timesOf(${JSON.stringify(options)})`);
   await page.close();
   return times;
 }
 
-async function bundled(file: string): Promise<string> {
+async function bundle(file: string): Promise<string> {
   const pathOf = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
   const tsconfig = pathOf('../../packages/lab/tsconfig.json');
   const bundler = await rolldown({ input: pathOf(file), platform: 'browser', tsconfig });
@@ -143,7 +146,7 @@ async function bundled(file: string): Promise<string> {
 async function measureSeeks(lab: ServedLab, count: number): Promise<{ jumpMs: number[]; longRunBytes: number }> {
   const page = await lab.newPage();
   await page.addInitScript(COUNT_EVENTS);
-  await page.addInitScript(NOTE_JUMPS);
+  await page.addInitScript(RECORD_JUMPS);
   await lab.open(page, `#cluster?raft=5&seed=63&at=${LONG_RUN_US}`);
   const events = await waitForValue(page, 'events');
   if (events < EVENTS) throw new Error(`The run has only ${events} events. LONG_RUN_US must be larger.`);
@@ -156,18 +159,21 @@ async function measureSeeks(lab: ServedLab, count: number): Promise<{ jumpMs: nu
     await page.waitForFunction(`jumps.length === ${jump}`);
   }
   const jumpMs = await page.evaluate<number[]>('jumps');
-  const longRunBytes = await heapBytes(page);
+  const longRunBytes = await measureHeapBytes(page);
   await page.close();
   return { jumpMs, longRunBytes };
 }
 
-/** Returns the memory after each hour in which somebody opens, breaks and plays one run after the other. */
+/**
+ * Returns the memory after each simulated hour, in which a visitor opens and plays a series of runs with injected
+ * faults.
+ */
 async function measureMemory(lab: ServedLab, count: number): Promise<number[]> {
   const page = await lab.newPage();
   await lab.open(page);
   const bytes: number[] = [];
-  for (let run = 1; run <= count * RUNS_AN_HOUR; run++) {
-    // Each run ends at another time, so that the page's clock shows which run is on screen.
+  for (let run = 1; run <= count * RUNS_PER_HOUR; run++) {
+    // Each run ends at a different time, so that the page's clock identifies the run on screen.
     const atUs = RUN_US + run * 1_000;
     await page.evaluate(`location.hash = '#cluster?raft=5&seed=${run}&do=${CHANGES}&at=${atUs}'`);
     await page
@@ -176,7 +182,7 @@ async function measureMemory(lab: ServedLab, count: number): Promise<number[]> {
       .waitFor();
     await page.keyboard.press('Space');
     await page.getByRole('button', { name: 'Pause' }).waitFor();
-    if (run % RUNS_AN_HOUR === 0) bytes.push(await heapBytes(page));
+    if (run % RUNS_PER_HOUR === 0) bytes.push(await measureHeapBytes(page));
   }
   await page.close();
   return bytes;

@@ -1,4 +1,7 @@
-/** Runs in the lab's page: draws a cluster that is larger than the simulator's, frame by frame, with the page's own code. */
+/**
+ * Runs inside the lab's page. Uses the page's rendering code to draw, frame by frame, a cluster larger than the
+ * simulator supports.
+ */
 import { render } from 'preact';
 import { Ring } from '../../packages/lab/src/ring/ring.tsx';
 import { cutBetween } from '../../packages/lab/src/ring/river.ts';
@@ -77,18 +80,18 @@ function buildRecording(size: number, inFlight: number, isCut: boolean): Recordi
   const flights = Array.from({ length: (inFlight * endUs) / FLIGHT_US }, (_, id): Flight => {
     const sentUs = (id * FLIGHT_US) / inFlight;
     const follower = 2 + (id % (size - 1));
-    const isAnswer = id % 2 === 1;
+    const isResponse = id % 2 === 1;
     return {
       id,
-      from: isAnswer ? follower : 1,
-      to: isAnswer ? 1 : follower,
+      from: isResponse ? follower : 1,
+      to: isResponse ? 1 : follower,
       sentUs,
       arrivesUs: [sentUs + FLIGHT_US],
       lost: null,
       redirectedAt: null,
       kind: 'append',
-      word: isAnswer ? 'got it' : 'x=2',
-      tone: isAnswer ? 'got' : 'entry',
+      word: isResponse ? 'got it' : 'x=2',
+      tone: isResponse ? 'got' : 'entry',
       facts: [],
     };
   });

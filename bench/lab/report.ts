@@ -1,10 +1,10 @@
 import type { LabFigure, LabReport } from './lab.ts';
 
-/** The table in docs/BENCHMARKS.md. */
-export function tableOfLab({ figures, longRunBytes, hourBytes }: LabReport): string {
+/** Formats the Markdown table for docs/BENCHMARKS.md. */
+export function formatLabTable({ figures, longRunBytes, hourBytes }: LabReport): string {
   const rows = figures.map(({ what, value, unit, target }) => {
     const isMet = value <= target ? 'yes' : '**no**';
-    return `| ${what} | ${numberOf(value)} ${unit} | ${target} ${unit} | ${isMet} |`;
+    return `| ${what} | ${formatNumber(value)} ${unit} | ${target} ${unit} | ${isMet} |`;
   });
   const hours = hourBytes.map(megabytes).join(', ');
   return [
@@ -16,7 +16,7 @@ export function tableOfLab({ figures, longRunBytes, hourBytes }: LabReport): str
   ].join('\n');
 }
 
-function numberOf(value: LabFigure['value']): string {
+function formatNumber(value: LabFigure['value']): string {
   return Math.abs(value) < 100 ? value.toFixed(1) : value.toFixed(0);
 }
 

@@ -29,7 +29,7 @@ export class ServedLab {
     const path = chromiumPath();
     if (path === null)
       throw new Error('Chromium is missing. Install it (apt-get install chromium) or set CHROMIUM_PATH.');
-    // Without the state of earlier clusters, the page watches none.
+    // An empty state directory keeps the lab from attaching to one of the user's clusters.
     const directory = temporaryDirectory();
     const env = { ...process.env, XDG_STATE_HOME: directory };
     const server = spawn(process.execPath, [COMMAND, 'lab'], { env, stdio: ['ignore', 'pipe', 'ignore'] });
@@ -47,7 +47,10 @@ export class ServedLab {
     }
   }
 
-  /** An empty page with a profile of its own, so that nothing is in its cache. It may run scripts of the benchmark. */
+  /**
+   * Opens a blank page with a fresh profile and an empty cache. CSP is bypassed, so that the benchmark can inject
+   * scripts.
+   */
   async newPage(): Promise<Page> {
     const page = await this.#browser.newPage({ viewport: VIEWPORT, bypassCSP: true });
     page.setDefaultTimeout(WAIT_MS);

@@ -7,25 +7,28 @@ export interface Price {
   readonly cents: number;
 }
 
-/** How the service answers its next requests. */
+/**
+ * How the service responds: `well` succeeds, `hiccup` returns a single 503, `slow` never responds, and `down` always
+ * returns 503.
+ */
 export type ServiceMode = 'well' | 'hiccup' | 'slow' | 'down';
 
 export interface PriceService {
   readonly url: string;
   requests: number;
-  /** `hiccup` answers one request with 503, and the following ones well. */
-  set(mood: ServiceMode): void;
+  /** Sets the mode for subsequent requests. */
+  set(mode: ServiceMode): void;
   stop(): void;
 }
 
 export async function startPriceService(): Promise<PriceService> {
-  let mood: ServiceMode = 'well';
+  let mode: ServiceMode = 'well';
   const server: Server = createServer((request, response) => {
     service.requests++;
-    const now = mood;
-    if (now === 'hiccup') mood = 'well';
-    if (now === 'slow') return;
-    if (now !== 'well') response.writeHead(503).end();
+    const currentMode = mode;
+    if (currentMode === 'hiccup') mode = 'well';
+    if (currentMode === 'slow') return;
+    if (currentMode !== 'well') response.writeHead(503).end();
     else response.end(JSON.stringify({ symbol: request.url?.slice(1), cents: 4_200 }));
   });
   await new Promise<void>((resolve) => {
@@ -35,7 +38,7 @@ export async function startPriceService(): Promise<PriceService> {
     url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
     requests: 0,
     set: (next) => {
-      mood = next;
+      mode = next;
     },
     stop: () => {
       server.closeAllConnections();

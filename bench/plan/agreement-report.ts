@@ -1,8 +1,8 @@
 /** Compares measurements with the plan's predictions. */
 import type { PlanReport } from '@polder/core/simulation';
-import { type Calibration, diskOf, quantile } from './ways.ts';
+import { type Calibration, estimateDiskMs, quantile } from './ways.ts';
 
-const PARTS = [0.5, 0.9, 0.99] as const;
+const QUANTILES = [0.5, 0.9, 0.99] as const;
 
 /** Samples in milliseconds. */
 export interface Measured {
@@ -24,7 +24,7 @@ interface Sighting {
   readonly reader: string;
   /** The time after the acknowledgement at which half of the writes were visible. */
   readonly measuredMs: number;
-  /** The plan tests certain times only. Half of the writes became visible between these two. */
+  /** The interval that contains the predicted median. The plan samples visibility only at fixed times. */
   readonly plannedMs: readonly [number, number];
 }
 
@@ -34,33 +34,35 @@ export interface AgreementReport {
   readonly diskMs: readonly [number, number];
   readonly rows: readonly Row[];
   readonly sightings: readonly Sighting[];
-  /** The largest relative error of all rows. */
+  /** The largest relative error of any row, for the median and for the 90th percentile. */
   readonly medianError: number;
   readonly p90Error: number;
   readonly sightingsWithin: number;
-  /** The largest distance of the others from their interval, relative to the measured value. */
+  /**
+   * The largest distance of a measured visibility delay from its predicted interval, relative to the measured value.
+   */
   readonly sightingError: number;
 }
 
-export function compare(ways: Calibration, found: Measured, plan: PlanReport): AgreementReport {
-  const clientMs = quantile(ways.client, 0.5);
-  const rows = [...found.strong].map(([name, samples]) => rowOf(plan, name, samples));
-  const sightings = [...found.sightings].map(([name, samples]) => sightingOf(plan, name, samples));
-  const largest = (index: number): number => Math.max(...rows.map((row) => Math.abs(errorOf(row, index))));
+export function compare(calibration: Calibration, measurements: Measured, plan: PlanReport): AgreementReport {
+  const clientMs = quantile(calibration.client, 0.5);
+  const rows = [...measurements.strong].map(([name, samples]) => buildRow(plan, name, samples));
+  const sightings = [...measurements.sightings].map(([name, samples]) => buildSighting(plan, name, samples));
+  const largest = (index: number): number => Math.max(...rows.map((row) => Math.abs(relativeError(row, index))));
   return {
-    links: [...ways.links].map(([between, samples]) => ({ between, roundTripMs: quantile(samples, 0.5) - clientMs })),
+    links: [...calibration.links].map(([between, samples]) => ({ between, roundTripMs: quantile(samples, 0.5) - clientMs })),
     clientMs,
-    diskMs: diskOf(ways),
+    diskMs: estimateDiskMs(calibration),
     rows,
     sightings,
     medianError: largest(0),
     p90Error: largest(1),
-    sightingsWithin: sightings.filter((sighting) => besideOf(sighting) === 0).length,
-    sightingError: Math.max(...sightings.map(besideOf)),
+    sightingsWithin: sightings.filter((sighting) => distanceFromInterval(sighting) === 0).length,
+    sightingError: Math.max(...sightings.map(distanceFromInterval)),
   };
 }
 
-function rowOf({ requests }: PlanReport, name: string, samples: readonly number[]): Row {
+function buildRow({ requests }: PlanReport, name: string, samples: readonly number[]): Row {
   const [kind, region] = name.split(' ');
   const planned = requests.find((each) => each.region === region && each.kind === kind && each.level === 'strong');
   if (planned?.latency == null) throw new Error(`the plan has no strong ${name}`);
@@ -68,11 +70,11 @@ function rowOf({ requests }: PlanReport, name: string, samples: readonly number[
   return {
     what: `strong ${kind} at ${region}`,
     planned: [p50Us, p90Us, p99Us].map((us) => us / 1_000),
-    measured: PARTS.map((part) => quantile(samples, part)),
+    measured: QUANTILES.map((part) => quantile(samples, part)),
   };
 }
 
-function sightingOf({ visibility, probedUs }: PlanReport, name: string, samples: readonly number[]): Sighting {
+function buildSighting({ visibility, probedUs }: PlanReport, name: string, samples: readonly number[]): Sighting {
   const [writer = '', reader = ''] = name.split(' ');
   const planned = visibility.find(
     (each) =>
@@ -83,11 +85,11 @@ function sightingOf({ visibility, probedUs }: PlanReport, name: string, samples:
   return { writer, reader, measuredMs: quantile(samples, 0.5), plannedMs: [step > 0 ? atMs(step - 1) : 0, atMs(step)] };
 }
 
-function besideOf({ measuredMs, plannedMs: [from, to] }: Sighting): number {
+function distanceFromInterval({ measuredMs, plannedMs: [from, to] }: Sighting): number {
   return Math.max(0, from - measuredMs, measuredMs - to) / measuredMs;
 }
 
-function errorOf({ planned, measured }: Row, index: number): number {
+function relativeError({ planned, measured }: Row, index: number): number {
   return (planned[index] ?? 0) / (measured[index] ?? 1) - 1;
 }
 
@@ -101,8 +103,8 @@ export function formatAgreement(report: AgreementReport): string {
     '                         p50 plan    real   error   p90 plan    real   error   p99 plan    real',
   ];
   for (const row of report.rows) {
-    const cells = PARTS.map((_, i) => {
-      const error = i < 2 ? `${(100 * errorOf(row, i)).toFixed(1)} %`.padStart(8) : '';
+    const cells = QUANTILES.map((_, i) => {
+      const error = i < 2 ? `${(100 * relativeError(row, i)).toFixed(1)} %`.padStart(8) : '';
       return `${ms(row.planned[i] ?? 0)} ${ms(row.measured[i] ?? 0)}${error}`;
     });
     lines.push(`  ${row.what.padEnd(22)} ${cells.join('    ')}`);

@@ -1,7 +1,7 @@
 /**
- * Checks the predictions of a plan with three real members on loopback. Their links are delayed, so that the network takes most of
- * the time. The benchmark measures each link and each disk alone and makes a plan from that. Then it measures what the plan predicts:
- * the latency of strong requests, and how old reads are.
+ * Validates a plan's predictions against three real members on loopback. Their links are delayed, so that network
+ * latency dominates. The benchmark first measures each link and the disks separately, and builds a plan from the
+ * results. It then measures what the plan predicts: the latency of strong requests, and the staleness of reads.
  */
 
 import { setLinks } from '@polder/test-support/links';
@@ -9,8 +9,8 @@ import { startBreakablePolder } from '@polder/test-support/polder-process';
 import type { ProcessMember } from '@polder/test-support/process-cluster';
 import { waitFor } from '@polder/test-support/waiting';
 import { type AgreementReport, compare, type Measured } from './agreement-report.ts';
-import { planOf } from './planned.ts';
-import { askRegisters } from './registers-client.ts';
+import { buildPlan } from './planned.ts';
+import { callRegisters } from './registers-client.ts';
 import { type Calibration, linkName } from './ways.ts';
 
 const DELAYS: readonly (readonly [from: string, to: string, delayMs: number])[] = [
@@ -18,12 +18,12 @@ const DELAYS: readonly (readonly [from: string, to: string, delayMs: number])[] 
   ['m1', 'm3', 60],
   ['m2', 'm3', 45],
 ];
-/** In each round, both kinds of measurements are taken, so that changes of the machine's load affect both. */
+/** Each round includes both calibration and measurement, so that changes in background load affect both. */
 const FULL = { rounds: 8, samples: 25, requests: 25, sightings: 8 };
 const QUICK = { rounds: 3, samples: 15, requests: 15, sightings: 5 };
 /** Number of requests before the measurements, because a new process is slower. */
 const WARM_UP = 40;
-/** Number of keys. Requests use them in turn, so that no strong read meets a write in progress. */
+/** Number of keys. Requests cycle through them, so that no strong read overlaps a write to the same key. */
 const KEYS = 20;
 
 type Sizes = typeof FULL;
@@ -34,82 +34,82 @@ export async function benchAgreement(progress: (line: string) => void, quick: bo
   progress('starting three members');
   const cluster = await startBreakablePolder();
   const { members } = cluster;
-  const ways: Calibration = { links: new Map(), client: [], weakWrites: [], eventualWrites: [] };
-  const found: Measured = { strong: new Map(), sightings: new Map() };
+  const calibration: Calibration = { links: new Map(), client: [], weakWrites: [], eventualWrites: [] };
+  const measurements: Measured = { strong: new Map(), sightings: new Map() };
   try {
     for (const member of members) await waitUntilJoined(member);
-    for (const [from, peer, delayMs] of DELAYS) await setLinks(named(members, from), 'delay', { peer, delayMs });
-    for (const member of members) await ask(member, 'write', 'eventual', WARM_UP, []);
+    for (const [from, peer, delayMs] of DELAYS) await setLinks(findMember(members, from), 'delay', { peer, delayMs });
+    for (const member of members) await sampleLatencies(member, 'write', 'eventual', WARM_UP, []);
     for (let round = 1; round <= sizes.rounds; round++) {
       progress(`measuring each way by itself, then what is planned: ${round} of ${sizes.rounds}`);
-      await calibrate(members, ways, sizes);
-      await measure(members, found, sizes);
+      await calibrate(members, calibration, sizes);
+      await measure(members, measurements, sizes);
     }
     const names = members.map(({ name }) => name);
     await cluster.close();
     progress('planning');
-    return compare(ways, found, planOf(ways, names));
+    return compare(calibration, measurements, buildPlan(calibration, names));
   } finally {
     await cluster.close();
   }
 }
 
 /**
- * Measures the parts of a request. A weak request takes only the client's time. An eventual write adds a write to the disk, and a
- * strong read that two members answer adds a round trip.
+ * Measures the components of a request's latency. A weak request costs only the client overhead. An eventual write adds
+ * a disk write, and a strong read with only one reachable peer adds the round trip to that peer.
  */
-async function calibrate(members: Members, ways: Calibration, { samples }: Sizes): Promise<void> {
+async function calibrate(members: Members, calibration: Calibration, { samples }: Sizes): Promise<void> {
   for (const member of members) {
-    await ask(member, 'read', 'weak', samples, ways.client);
-    await ask(member, 'write', 'weak', samples, ways.weakWrites);
-    await ask(member, 'write', 'eventual', samples, ways.eventualWrites);
+    await sampleLatencies(member, 'read', 'weak', samples, calibration.client);
+    await sampleLatencies(member, 'write', 'weak', samples, calibration.weakWrites);
+    await sampleLatencies(member, 'write', 'eventual', samples, calibration.eventualWrites);
   }
   for (const [from, to] of DELAYS) {
-    const member = named(members, from);
+    const member = findMember(members, from);
     const others = members.map(({ name }) => name).filter((name) => name !== from && name !== to);
     for (const peer of others) await setLinks(member, 'block', { peer });
-    await ask(member, 'read', 'strong', samples, listOf(ways.links, linkName(from, to)));
+    await sampleLatencies(member, 'read', 'strong', samples, getOrCreateList(calibration.links, linkName(from, to)));
     for (const peer of others) await setLinks(member, 'delay', { peer, delayMs: delayAt(from, peer) });
   }
 }
 
-function named(members: Members, name: string): ProcessMember {
+function findMember(members: Members, name: string): ProcessMember {
   const member = members.find((each) => each.name === name);
   if (member === undefined) throw new Error(`There is no member ${name}.`);
   return member;
 }
 
-/** The registers of a new cluster serve strong requests only when all members have met. */
+/** A new cluster's registers serve strong requests only after all members have contacted each other. */
 async function waitUntilJoined(member: ProcessMember): Promise<void> {
   const write = { key: 'start', value: member.name, level: 'strong', timeoutMs: 500 };
   await waitFor(
     `the registers of ${member.name}`,
-    async () => (await askRegisters(member, 'write', write)).status === 200,
+    async () => (await callRegisters(member, 'write', write)).status === 200,
   );
 }
 
-/** The delay of a link is set at one of its members only. */
+/** Returns the delay that `from` adds to its link with `to`. Each link's delay is configured on one end only. */
 function delayAt(from: string, to: string): number {
   return DELAYS.find(([a, b]) => a === from && b === to)?.[2] ?? 0;
 }
 
-async function measure(members: Members, found: Measured, sizes: Sizes): Promise<void> {
+async function measure(members: Members, measurements: Measured, sizes: Sizes): Promise<void> {
   for (const member of members) {
     for (const what of ['read', 'write'] as const) {
-      await ask(member, what, 'strong', sizes.requests, listOf(found.strong, `${what} ${member.name}`));
+      await sampleLatencies(member, what, 'strong', sizes.requests, getOrCreateList(measurements.strong, `${what} ${member.name}`));
     }
   }
   for (const writer of members) {
     for (const reader of members) {
       if (reader === writer) continue;
       for (let i = 0; i < sizes.sightings; i++) {
-        listOf(found.sightings, `${writer.name} ${reader.name}`).push(await sightingMs(writer, reader));
+        getOrCreateList(measurements.sightings, `${writer.name} ${reader.name}`).push(await measureVisibilityMs(writer, reader));
       }
     }
   }
 }
 
-async function ask(
+async function sampleLatencies(
   member: ProcessMember,
   what: 'read' | 'write',
   level: string,
@@ -118,7 +118,7 @@ async function ask(
 ): Promise<void> {
   for (let i = 0; i < count; i++) {
     const key = `${level} ${i % KEYS}`;
-    const { status, ms } = await askRegisters(member, what, {
+    const { status, ms } = await callRegisters(member, what, {
       key,
       level,
       ...(what === 'write' ? { value: key } : {}),
@@ -131,19 +131,19 @@ async function ask(
 let sightings = 0;
 
 /** Returns how long after its acknowledgement by one member a write is visible at another. */
-async function sightingMs(writer: ProcessMember, reader: ProcessMember): Promise<number> {
+async function measureVisibilityMs(writer: ProcessMember, reader: ProcessMember): Promise<number> {
   const [key, value] = [`sighting ${writer.name} ${reader.name}`, String(++sightings)];
-  await askRegisters(writer, 'write', { key, value, level: 'eventual' });
+  await callRegisters(writer, 'write', { key, value, level: 'eventual' });
   const acknowledgedMs = performance.now();
   for (;;) {
     const askedMs = performance.now();
-    const { body, ms } = await askRegisters(reader, 'read', { key, level: 'eventual' });
+    const { body, ms } = await callRegisters(reader, 'read', { key, level: 'eventual' });
     // The member read the value about halfway between the request and the answer.
     if (body['value'] === value) return askedMs + ms / 2 - acknowledgedMs;
   }
 }
 
-function listOf(lists: Map<string, number[]>, name: string): number[] {
+function getOrCreateList(lists: Map<string, number[]>, name: string): number[] {
   const list = lists.get(name) ?? [];
   lists.set(name, list);
   return list;

@@ -15,7 +15,7 @@ export interface TimedResponse {
 const agent = new Agent({ keepAlive: true, maxSockets: 1 });
 
 /** The measured time includes the client's own work. */
-export async function askRegisters(
+export async function callRegisters(
   { host, clientPort: port }: ProcessMember,
   operation: 'read' | 'write',
   fields: object,

@@ -1,8 +1,8 @@
-/** Measurements of single parts of a request, from which the plan is made. */
+/** Measurements of the individual components of request latency, from which the plan is built. */
 
 /** Samples in milliseconds. */
 export interface Calibration {
-  /** Strong reads at one member of a link while only the other one answers, by `linkName`. */
+  /** Latencies of strong reads at one end of a link while only the other end is reachable, keyed by `linkName`. */
   readonly links: Map<string, number[]>;
   readonly client: number[];
   readonly weakWrites: number[];
@@ -10,7 +10,7 @@ export interface Calibration {
 }
 
 /** Returns how much longer an eventual write takes than a weak one, at the 10th and 90th percentile, in milliseconds. */
-export function diskOf({ weakWrites, eventualWrites }: Calibration): [number, number] {
+export function estimateDiskMs({ weakWrites, eventualWrites }: Calibration): [number, number] {
   const at = (part: number): number => Math.max(0.01, quantile(eventualWrites, part) - quantile(weakWrites, part));
   const [low, high] = [at(0.1), at(0.9)];
   return low <= high ? [low, high] : [high, low];

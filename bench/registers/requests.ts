@@ -1,7 +1,7 @@
 /** Requests of the registers' gRPC service as bytes. */
 import { bytesField, varintField } from '../kv/protobuf.ts';
 import { type Operation, requestsOf } from '../kv/requests.ts';
-import { keyUnder, type Requests, template } from '../kv/template.ts';
+import { placeholderKey, type Requests, createTemplate } from '../kv/template.ts';
 
 const LEVELS = ['weak', 'eventual', 'causal', 'strong'] as const;
 const SERVICE = '/polder.registers.v1.Registers';
@@ -17,18 +17,18 @@ export const REGISTER_OPERATIONS: readonly RegisterOperation[] = LEVELS.flatMap(
 /** Each level has its own keys, because a weak write would force read repair on the next strong read. */
 function registerRequestsOf(operation: RegisterOperation, value: Uint8Array): Requests {
   const [level, kind] = operation.split(' ') as [Level, 'write' | 'read'];
-  const key = keyUnder(`bench-${level}/`);
+  const key = placeholderKey(`bench-${level}/`);
   // The service's enum starts at 1; 0 is unspecified.
   const terms = varintField(1, LEVELS.indexOf(level) + 1);
   const keyField = bytesField(1, Buffer.from(key));
   switch (kind) {
     case 'write': {
       const message = Buffer.concat([keyField, bytesField(2, value), bytesField(3, terms)]);
-      return { path: `${SERVICE}/Write`, minResponseBytes: 1, at: template(message, key) };
+      return { path: `${SERVICE}/Write`, minResponseBytes: 1, at: createTemplate(message, key) };
     }
     case 'read': {
       const message = Buffer.concat([keyField, bytesField(2, terms)]);
-      return { path: `${SERVICE}/Read`, minResponseBytes: value.length, at: template(message, key) };
+      return { path: `${SERVICE}/Read`, minResponseBytes: value.length, at: createTemplate(message, key) };
     }
   }
 }

@@ -156,7 +156,7 @@ test.each<[string, unknown]>([
   ['Google', error('No such object', { code: 404, errors: [{ reason: 'notFound' }] })],
   ['a status in the text', error('HTTP error! status: 404')],
   ["Polder's client, a value that is too large", store('TooLarge', 'notApplied')],
-])("a service's refusal of one caller's request says that the service works: %s", (_, thrown) => {
+])("a rejected request is the caller's fault, and does not count against the target: %s", (_, thrown) => {
   expect(classifyThrown(thrown)).toBe('client');
   expect(countsAgainstTarget(thrown)).toBe(false);
 });

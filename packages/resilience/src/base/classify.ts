@@ -4,10 +4,10 @@ import { classifyConnectionError, isBadJson, isInvalidRequest, mentionsLostConne
 import { classifyDatabaseError } from './database-error.ts';
 import { checkOutcome } from './options.ts';
 import { isResilienceError, type Outcome, type OutcomePredicate, type ResilienceCode } from './outcome.ts';
-import { classifyServiceError, statusOf, statusOfError } from './service-error.ts';
+import { classifyServiceError, statusOf, getErrorStatus } from './service-error.ts';
 
 interface ClassTraits {
-  /** Whether `retry` retries it by default. */
+  /** Whether `retry` retries outcomes of this class by default. */
   readonly retry: boolean;
   /** Whether the work may have been executed, so that only idempotent work is retried. */
   readonly ambiguous: boolean;
@@ -33,8 +33,8 @@ const TRAITS = {
   /** The call lost a race, such as a transaction conflict. */
   conflict: createTraits(true, false, 'works'),
   /**
-   * A 503. With Retry-After it counts as `refused`. Without, it may come from a proxy that lost the connection after
-   * the work was done.
+   * A 503 response. With Retry-After it counts as `refused`. Without that header, it may come from a proxy that lost
+   * the connection after the work was done.
    */
   unavailable: createTraits(true, true, 'fails'),
   /** The response was lost, late or unreadable. */
@@ -70,7 +70,7 @@ export function classify(outcome: Outcome<unknown>): OutcomeClass {
   return outcome.ok ? classifyStatus(statusOf(outcome.value), 'success') : classifyError(outcome.error, new Set());
 }
 
-export function traitsOf(each: OutcomeClass): ClassTraits {
+export function getTraits(each: OutcomeClass): ClassTraits {
   return TRAITS[each];
 }
 
@@ -86,7 +86,7 @@ function classifyError(error: unknown, seen: Set<unknown>): OutcomeClass {
     classifyConnectionError(name, code, text) ?? classifyDatabaseError(error, text) ?? classifyServiceError(error);
   if (definite !== undefined) return definite;
 
-  const status = statusOfError(error, text);
+  const status = getErrorStatus(error, text);
   const statusClass = classifyStatus(status, 'failed');
   // An error with a success status means that the response could not be read.
   if (status !== undefined && status >= 200 && status < 400) return 'unknown';
@@ -94,7 +94,7 @@ function classifyError(error: unknown, seen: Set<unknown>): OutcomeClass {
   if (statusClass !== 'failed' && status !== 503) return statusClass;
 
   const inner = classifyCauses(error, seen);
-  // A client may report a refused or lost connection as a 503 of its own.
+  // A client library may report a refused or lost connection as a synthetic 503.
   if (status === 503) return inner === 'refused' || inner === 'unknown' ? inner : 'unavailable';
   const isBug = typeof name === 'string' && BUG_NAMES.has(name);
   if (isBadJson(name, text)) return 'unknown';
@@ -115,7 +115,7 @@ const MORE_SPECIFIC: ReadonlySet<OutcomeClass> = new Set<OutcomeClass>([
 ]);
 
 function classifyCauses(error: object, seen: Set<unknown>): OutcomeClass {
-  // `original` is Sequelize's name for the cause, `networkError` that of GraphQL's clients.
+  // Sequelize stores the cause in `original`, and GraphQL clients store it in `networkError`.
   const { cause, original, networkError, errors } = error as Readonly<Record<string, unknown>>;
   const nested: readonly unknown[] = Array.isArray(errors) ? errors.slice(0, MAX_CAUSES) : [];
   const classes = [cause, original, networkError, ...nested].map((each) => classifyError(each, seen));
@@ -124,17 +124,26 @@ function classifyCauses(error: object, seen: Set<unknown>): OutcomeClass {
   return ambiguous ?? classes.find((each) => each !== 'failed') ?? 'failed';
 }
 
-/** Any other code is `final`, including those of a newer copy of this package. */
+/**
+ * The outcome class of each policy error code. Any other code is `final`, including codes from a newer copy of this
+ * package.
+ */
 const POLICY_CLASSES: ReadonlyMap<string, OutcomeClass> = new Map<ResilienceCode, OutcomeClass>([
   ['TIMEOUT', 'unknown'],
   ['REJECTED', 'held'],
   ['RATE_LIMITED', 'held'],
 ]);
 
-/** 520 and 524 are Cloudflare's: the server's answer was lost or late. */
+/**
+ * Statuses after which the request may have been executed. Cloudflare sends 520 and 524 when the origin's response is
+ * lost or late.
+ */
 const UNKNOWN_STATUSES = new Set([408, 500, 502, 504, 520, 524]);
 
-/** A returned 503 counts as `refused`: a caller who opts into retrying returned values knows what it sent. */
+/**
+ * A returned 503 counts as `refused`: a caller who opts into retrying returned responses knows whether the request is
+ * safe to retry.
+ */
 function classifyStatus(status: number | undefined, otherwise: OutcomeClass): OutcomeClass {
   if (status === undefined || status < 400) return otherwise;
   if (status === 429) return 'limited';
@@ -180,7 +189,7 @@ const VERDICTS = { works: 'success', fails: 'failure', nothing: 'ignored' } as c
  * Returns the verdict for the stage at this depth. `on` selects the failures, and defaults to errors for which
  * `isTargetFailure` holds.
  */
-export function verdictOf(call: Call, depth: number, on: OutcomePredicate | undefined): Verdict {
+export function getVerdict(call: Call, depth: number, on: OutcomePredicate | undefined): Verdict {
   if (!call.ok && call.cancelledOutside(depth)) {
     // Of all outer cancellations, only a timeout while the target was working counts against the target.
     const timedOut = isResilienceError(call.error) && call.error.code === 'TIMEOUT';

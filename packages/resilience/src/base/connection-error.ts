@@ -63,8 +63,8 @@ const LOST_NAMES = new Set([
 ]);
 
 /**
- * Messages of system calls, pg-pool, Deno and Safari, which have no code. Only whole phrases count: a wrapper's "could
- * not connect" proves nothing.
+ * Messages that prove that the request was never sent, from sources that set no error code (system calls, pg-pool,
+ * Deno, Safari). Only exact phrases match, because a wrapper's generic "could not connect" proves nothing.
  */
 const NOT_SENT_TEXT = new RegExp(
   [
@@ -130,8 +130,8 @@ export function classifyConnectionError(name: unknown, code: unknown, text: stri
 }
 
 /**
- * Whether the message describes a lost connection. A programming error may mention one, so there only the messages of
- * `fetch` count.
+ * Whether the message describes a lost connection. A programming error may mention a connection by coincidence, so if
+ * `isBug` is set, only the known `fetch` messages match.
  */
 export function mentionsLostConnection(text: string, isBug: boolean): boolean {
   return FETCH_FAILED.test(text) || (!isBug && LOST_TEXT.test(text));

@@ -59,7 +59,7 @@ function classifySqlState(state: string, errno: unknown): OutcomeClass | undefin
   if (state.startsWith('08')) return 'unknown';
   if (state.startsWith('40')) return 'conflict';
   if (CLIENT_CLASSES.has(state.slice(0, 2))) return 'client';
-  // MySQL has no better state than this for most of its errors.
+  // MySQL reports most errors with the generic state HY000, so classify them by error number.
   return state === 'HY000' && typeof errno === 'number' ? classifyMysqlNumber(errno) : undefined;
 }
 
@@ -128,18 +128,21 @@ function classifySqlite(result: number): OutcomeClass | undefined {
 /** MongoDB's error codes. Any other code means that the server rejected the operation. */
 const MONGO: ReadonlyMap<number, OutcomeClass> = new Map([
   // The server lost a connection, stepped down, shut down or timed out during the operation.
-  ...mongo('unknown', [6, 7, 50, 64, 89, 91, 189, 202, 262, 9_001, 11_600, 11_601, 11_602]),
-  ...mongo('refused', [133, 134, 10_058, 10_107, 13_388, 13_435, 13_436]),
-  ...mongo('conflict', [24, 46, 112, 117, 225, 246, 251, 267]),
-  ...mongo('failed', [1, 8, 43, 96, 100, 237, 384, 391, 8_000, 14_031]),
+  ...mongoEntries('unknown', [6, 7, 50, 64, 89, 91, 189, 202, 262, 9_001, 11_600, 11_601, 11_602]),
+  ...mongoEntries('refused', [133, 134, 10_058, 10_107, 13_388, 13_435, 13_436]),
+  ...mongoEntries('conflict', [24, 46, 112, 117, 225, 246, 251, 267]),
+  ...mongoEntries('failed', [1, 8, 43, 96, 100, 237, 384, 391, 8_000, 14_031]),
   [462, 'limited'],
 ]);
 
-function mongo(outcomeClass: OutcomeClass, codes: readonly number[]): [number, OutcomeClass][] {
+function mongoEntries(outcomeClass: OutcomeClass, codes: readonly number[]): [number, OutcomeClass][] {
   return codes.map((code) => [code, outcomeClass]);
 }
 
-/** SQL Server's severities 11 to 16 are errors that the user can correct, except these. */
+/**
+ * SQL Server errors that are classified by number. For all others, severities 11 to 16 mean that the caller is at
+ * fault.
+ */
 const SQL_SERVER: ReadonlyMap<number, OutcomeClass> = new Map([
   [1_205, 'conflict'],
   [1_222, 'conflict'],

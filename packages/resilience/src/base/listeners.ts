@@ -8,17 +8,17 @@ export interface Hold extends Disposable {
   release(): void;
 }
 
-export function hold(release: () => void): Hold {
+export function createHold(release: () => void): Hold {
   let isHeld = true;
-  const once = (): void => {
+  const releaseOnce = (): void => {
     if (!isHeld) return;
     isHeld = false;
     release();
   };
-  return { release: once, [Symbol.dispose]: once };
+  return { release: releaseOnce, [Symbol.dispose]: releaseOnce };
 }
 
-/** A list of listeners. One that throws or rejects affects neither the call nor the other listeners. */
+/** A list of listeners. A listener that throws or rejects affects neither the call nor the other listeners. */
 export class Listeners<Event> {
   #listeners: readonly ((event: Event) => void)[] = [];
   #thrown = 0;
@@ -35,10 +35,10 @@ export class Listeners<Event> {
   subscribe(listener: (event: Event) => void): Hold {
     checkUsage(typeof listener === 'function', 'subscribe((event) => { … })');
     // Wrapped, so that subscribing one function twice creates two subscriptions.
-    const own = (event: Event): void => listener(event);
-    this.#listeners = [...this.#listeners, own];
-    return hold(() => {
-      this.#listeners = this.#listeners.filter((each) => each !== own);
+    const wrapper = (event: Event): void => listener(event);
+    this.#listeners = [...this.#listeners, wrapper];
+    return createHold(() => {
+      this.#listeners = this.#listeners.filter((each) => each !== wrapper);
     });
   }
 

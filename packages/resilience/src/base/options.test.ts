@@ -1,10 +1,13 @@
-/** Mistakes that types cannot catch in JavaScript, or in options from files and the environment. */
+/**
+ * Tests invalid options that the type checker cannot catch, because they come from JavaScript, files or the
+ * environment.
+ */
 import { expect, test } from 'vitest';
 import { AimdLimit } from '../cores.ts';
 import * as policies from '../index.ts';
 import { MemoryVotes, VirtualPlatform } from '../testing/index.ts';
 
-const make = policies as unknown as Record<string, (...options: unknown[]) => unknown>;
+const factories = policies as unknown as Record<string, (...options: unknown[]) => unknown>;
 const votes = new MemoryVotes(new VirtualPlatform());
 const shared = { consecutiveFailures: 1, votes, target: 'users', observer: 'a', quorum: 2 };
 
@@ -69,16 +72,16 @@ test.each([
   ['staleCache', 'ttl', [{ ttl: 5 }]],
   ['coalesce', 'key', [{ key: 'a' }]],
 ])('%s rejects a wrong %s (%#)', (policy, option, options) => {
-  expect(() => make[policy]?.(...options)).toThrow(
+  expect(() => factories[policy]?.(...options)).toThrow(
     expect.objectContaining({ code: 'MISCONFIGURED', message: expect.stringMatching(`\\b${option}\\b`) }),
   );
 });
 
 test('an undefined option counts as omitted', () => {
-  expect(() => make['bulkhead']?.({ limit: 5, queue: undefined, misspelt: undefined })).not.toThrow();
+  expect(() => factories['bulkhead']?.({ limit: 5, queue: undefined, misspelt: undefined })).not.toThrow();
 });
 
-test('an adaptive limit begins within the bounds that it was given', () => {
+test('an adaptive limit starts within its configured bounds', () => {
   expect(policies.adaptiveLimit({ max: 10 }).inspect()).toMatchObject({ limit: 10 });
   expect(policies.adaptiveLimit({ min: 2_000 }).inspect()).toMatchObject({ limit: 2_000 });
 });
@@ -106,12 +109,12 @@ test('mutating the options object does not affect an existing policy', async () 
   expect(await call).toBe(3);
 });
 
-test('a shared breaker keeps the options that it was made with', async () => {
+test('a shared breaker ignores later changes to its options object', async () => {
   const options = { ...shared, consecutiveFailures: 1, target: 'users' };
   const breaker = policies.sharedBreaker(options);
   options.target = 'orders';
   await breaker.tryRun(() => Promise.reject(new Error('down')));
   const seen: string[] = [];
-  votes.watch('users', (standing) => seen.push(...standing.map((vote) => vote.observer)));
+  votes.watch('users', (activeVotes) => seen.push(...activeVotes.map((vote) => vote.observer)));
   expect(seen).toEqual(['a']);
 });

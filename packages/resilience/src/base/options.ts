@@ -147,7 +147,10 @@ export function checkCallback<Callback>(value: Callback, option: string): Callba
   throw invalidOption(option, value, 'a function');
 }
 
-/** For callbacks whose result is used immediately. The promise of an async one would count as true. */
+/**
+ * Like `checkCallback`, but also rejects async functions. The result is used without `await`, so a promise would always
+ * count as true.
+ */
 export function checkSyncCallback<Callback>(value: Callback, option: string): Callback {
   if (Object.prototype.toString.call(value) !== '[object AsyncFunction]') return checkCallback(value, option);
   throw misconfigured(`${option} is an async function, but its result is not awaited. Use a synchronous function.`);

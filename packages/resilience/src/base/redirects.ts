@@ -20,10 +20,10 @@ const REDIRECT_STATUSES = [301, 302, 303, 307, 308];
 
 /** Node's diagnostics channels: undefined before the first use, and null on platforms without them. */
 let channels: DiagnosticsChannels | null | undefined;
-/** The serial number of the newest attempt when an unsafe request was last redirected. */
+/** The serial number of the newest attempt at the time when a request with an unsafe method was last redirected. */
 let redirectedAtSerial = -1;
 
-/** Must be called before the attempts that `mayFollowRedirect` is asked about. */
+/** Starts observing redirects. Call it before starting any attempt that will be passed to `mayFollowRedirect`. */
 export function observeRedirects(): void {
   if (channels !== undefined) return;
   const { process } = globalThis as { process?: { getBuiltinModule?(name: string): DiagnosticsChannels | undefined } };
@@ -37,7 +37,10 @@ function onResponse({ request, response }: Exchange): void {
   }
 }
 
-/** Whether the attempt may have ended at the target of a redirect, after a request with an unsafe method had reached its server. */
+/**
+ * Whether the attempt may have followed a redirect of a request with an unsafe method, which the first server may have
+ * executed.
+ */
 export function mayFollowRedirect(attempt: Context, outcome: Outcome<unknown>): boolean {
   if (channels !== null) return redirectedAtSerial >= attempt.serial;
   const response = outcome.ok ? outcome.value : (outcome.error as { readonly response?: unknown } | null)?.response;

@@ -9,7 +9,7 @@ import { isResilienceError, type Outcome } from './outcome.ts';
  * Returns the status if the value is an HTTP response with 5xx, 408, 425 or 429. Only a `Response` of any `fetch`, a
  * response of undici, or an `IncomingMessage` counts: the `status` of another object may mean something else.
  */
-export function failedStatusOf(value: unknown): number | undefined {
+export function getFailedStatus(value: unknown): number | undefined {
   if (typeof value !== 'object' || value === null) return undefined;
   const { status, statusCode } = value as { readonly status?: unknown; readonly statusCode?: unknown };
   const code = isResponse(value) ? status : 'rawHeaders' in value || 'trailers' in value ? statusCode : undefined;
@@ -20,7 +20,7 @@ function isResponse(value: unknown): boolean {
   return Object.prototype.toString.call(value) === '[object Response]';
 }
 
-// ── for several readers ────────────────────────────────────────────────────────────────────────────────────────
+// ── sharing a response ─────────────────────────────────────────────────────────────────────────────────────────
 
 /** The part of `Response` that is used here, which every library's version has. */
 export interface UnreadResponse {
@@ -66,15 +66,15 @@ export async function bufferResponse(response: UnreadResponse): Promise<() => un
   };
 }
 
-// ── of no use any more ─────────────────────────────────────────────────────────────────────────────────────────
+// ── discarding a response ──────────────────────────────────────────────────────────────────────────────────────
 
 /**
  * Cancels the unread body of a discarded response, which would otherwise keep its connection open. The response is
  * either the outcome's value or a property of an HTTP client's error.
  */
 export function releaseResponse(outcome: Outcome<unknown>): void {
-  const response = outcome.ok ? outcome.value : property(outcome.error, 'response');
-  for (const body of [response, property(response, 'body'), property(response, 'data')]) release(body);
+  const response = outcome.ok ? outcome.value : getProperty(outcome.error, 'response');
+  for (const body of [response, getProperty(response, 'body'), getProperty(response, 'data')]) release(body);
 }
 
 function release(body: unknown): void {
@@ -89,7 +89,7 @@ function release(body: unknown): void {
   }
 }
 
-function property(subject: unknown, name: string): unknown {
+function getProperty(subject: unknown, name: string): unknown {
   return typeof subject === 'object' && subject !== null ? (subject as Record<string, unknown>)[name] : undefined;
 }
 
@@ -125,16 +125,16 @@ function readRetryAfter(subject: unknown, platform: Pick<Platform, 'unixMs'>): n
   const { retryAfterMs, headers, response } = subject as Record<string, unknown>;
   if (typeof retryAfterMs === 'number' && retryAfterMs >= 0) return retryAfterMs;
   const source = headers ?? (response as { headers?: unknown } | undefined)?.headers;
-  const value = header(source, 'retry-after');
+  const value = getHeader(source, 'retry-after');
   if (value === undefined) return undefined;
   if (/^\d+$/.test(value)) return Number(value) * 1_000;
   const retryAtMs = parseHttpDate(value);
   if (retryAtMs === undefined) return undefined;
-  const sentAtMs = parseHttpDate(header(source, 'date') ?? '') ?? platform.unixMs?.();
+  const sentAtMs = parseHttpDate(getHeader(source, 'date') ?? '') ?? platform.unixMs?.();
   return sentAtMs === undefined ? undefined : Math.max(0, retryAtMs - sentAtMs);
 }
 
-function header(headers: unknown, name: string): string | undefined {
+function getHeader(headers: unknown, name: string): string | undefined {
   if (typeof headers !== 'object' || headers === null) return undefined;
   const { get } = headers as { get?: unknown };
   const value: unknown =

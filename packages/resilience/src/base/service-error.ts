@@ -21,7 +21,7 @@ export function statusOf(value: unknown): number | undefined {
 }
 
 /** Like `statusOf`, but also looks in AWS's metadata, Google's `code`, and the message. */
-export function statusOfError(error: object, text: string): number | undefined {
+export function getErrorStatus(error: object, text: string): number | undefined {
   const { $metadata, code } = error as Fields;
   const { httpStatusCode } = asFields($metadata);
   if (typeof httpStatusCode === 'number') return httpStatusCode;
@@ -72,7 +72,7 @@ export interface LibraryRetries {
 }
 
 /** Returns null unless the error shows that its client library retried the request. */
-export function libraryRetriesOf(error: unknown): LibraryRetries | null {
+export function detectLibraryRetries(error: unknown): LibraryRetries | null {
   for (const { $metadata, request, options, data, retries, name, response } of causeChain(error)) {
     const known: readonly (readonly [string, string, unknown])[] = [
       ['The AWS SDK', 'set its option maxAttempts to 1', asFields($metadata)['attempts']],
@@ -124,7 +124,10 @@ const GRPC_CLASSES: readonly (readonly [string, OutcomeClass | undefined])[] = [
   ['UNAUTHENTICATED', 'client'],
 ];
 
-/** Errors of `@grpc/grpc-js`, Connect (numbers) and protobuf-ts (names). The numbers of a DOMException mean something else. */
+/**
+ * Classifies errors of `@grpc/grpc-js` and Connect (numeric codes) and of protobuf-ts (code names). Requiring
+ * `metadata` or `details` excludes DOMException, whose numeric codes mean something else.
+ */
 function classifyGrpc(error: object): OutcomeClass | undefined {
   const { code } = error as Fields;
   if (!('metadata' in error || 'details' in error)) return undefined;
@@ -184,7 +187,7 @@ function classifyStoreError(error: object): OutcomeClass | undefined {
   if (code === 'Closed' || code === 'Stopped') return 'aborted';
   if (outcome === 'unknown') return 'unknown';
   if (code === 'TooManyRequests') return 'limited';
-  // Somebody else has the lock, the name or the permits.
+  // Another client holds the lock, the name or the permits.
   if (code === 'Conflict' || code === 'Taken' || isContended === true) return 'conflict';
   return STORE_FAULTS.has(code) ? 'refused' : 'client';
 }

@@ -125,15 +125,15 @@ describe('the breaker, exhaustively', () => {
       'call',
       { end: 'first', verdict: 'failure' },
     ];
-    const opened = (path: readonly Step[]): void => {
+    const walkFromOpen = (path: readonly Step[]): void => {
       const window = 'failureRate' in overrides ? { window: new CountWindow(3) } : {};
       const explorer = new Explorer({ ...overrides, ...window });
       for (const step of [...opening, 'wait', 'wait', ...path] as const) explorer.step(step);
       reached.add(explorer.core.state);
       paths++;
-      if (path.length < 5) for (const step of STEPS) opened([...path, step]);
+      if (path.length < 5) for (const step of STEPS) walkFromOpen([...path, step]);
     };
-    opened([]);
+    walkFromOpen([]);
     expect(paths).toBeGreaterThan(300_000);
     expect([...reached].sort()).toEqual(['closed', 'half-open', 'open']);
   });

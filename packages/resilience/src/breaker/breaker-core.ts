@@ -198,7 +198,7 @@ export class BreakerCore {
       case 'half-open': {
         let soonest = Infinity;
         for (const probe of this.#probes) soonest = Math.min(soonest, probe.expiresMs);
-        // A probe finishes or expires, so the next chance comes within one open time.
+        // A probe in flight will finish or expire, so cap the estimate at one open period.
         return Math.max(0, Math.min(soonest - now, this.rules.openForMs));
       }
     }
@@ -239,7 +239,7 @@ export class BreakerCore {
     this.#consecutive = snapshot.consecutive;
     this.#failuresWhileOpen = snapshot.consecutive;
     this.#state = snapshot.state === 'closed' ? 'closed' : 'open';
-    // A foreign snapshot must not keep the breaker open longer than its own rules allow.
+    // A snapshot from another process must not keep this breaker open longer than this breaker's rules allow.
     const longestMs = this.rules.maxOpenForMs * (1 + this.rules.jitter);
     this.#openUntilMs = now + Math.min(snapshot.remainingMs, longestMs);
     this.#updateFastPath();

@@ -105,13 +105,13 @@ describe('a closed breaker', () => {
     ['a client error', () => status(404)],
     ['too many requests', () => status(429)],
     ['a programming error', () => new TypeError('x is undefined')],
-  ])('P6, S12: %s is no failure', async (_, error) => {
+  ])('P6, S12: %s does not count as a failure', async (_, error) => {
     const { guard, fail } = setUp({ consecutiveFailures: 1 });
     await fail(error());
     expect(guard.state).toMatchObject({ state: 'closed', failures: 0 });
   });
 
-  test('P6: an aborted call is no failure, however the work reacts', async () => {
+  test('P6: an aborted call does not count as a failure, even if the work ignores the abort', async () => {
     const { clock, guard } = setUp({ consecutiveFailures: 1 });
     const controller = new AbortController();
     watch(guard.run(() => new Promise(() => {}), { signal: controller.signal }));
@@ -121,7 +121,7 @@ describe('a closed breaker', () => {
     expect(guard.state.state).toBe('closed');
   });
 
-  test('P6: a rejection by an inner policy is no failure', async () => {
+  test('P6: a rejection by an inner policy does not count as a failure', async () => {
     const { clock, guard } = setUp({ consecutiveFailures: 1 });
     const users = pipeline('users', guard, bulkhead({ limit: 1, runtime: clock.runtime }));
     void users.run(() => new Promise(() => {}));
@@ -211,13 +211,13 @@ describe('an open breaker', () => {
 
   test('P13: the open time doubles with each failed probe up to a limit, and resets on closing', async () => {
     const { clock, guard, fail, succeed } = await setUpOpen({ consecutiveFailures: 1, maxOpenFor: '35s' });
-    const opens: number[] = [];
+    const openTimesMs: number[] = [];
     for (let round = 0; round < 4; round++) {
-      opens.push(guard.state.retryAfterMs);
+      openTimesMs.push(guard.state.retryAfterMs);
       await clock.advance(guard.state.retryAfterMs);
       await fail();
     }
-    expect(opens).toEqual([10_000, 20_000, 35_000, 35_000]);
+    expect(openTimesMs).toEqual([10_000, 20_000, 35_000, 35_000]);
     await clock.advance(35_000);
     await succeed();
     await fail();
@@ -225,12 +225,12 @@ describe('an open breaker', () => {
   });
 
   test('initially stays open for 5 s by default, or for maxOpenFor if that is less', async () => {
-    const first = async (options: Pick<BreakerOptions, 'maxOpenFor'>): Promise<number> => {
+    const getFirstOpenMs = async (options: Pick<BreakerOptions, 'maxOpenFor'>): Promise<number> => {
       const guard = breaker({ consecutiveFailures: 1, jitter: 0, runtime: new VirtualPlatform().runtime, ...options });
       await guard.tryRun(() => Promise.reject(failure()));
       return guard.state.retryAfterMs;
     };
-    expect([await first({}), await first({ maxOpenFor: '1m' }), await first({ maxOpenFor: '2s' })]).toEqual([
+    expect([await getFirstOpenMs({}), await getFirstOpenMs({ maxOpenFor: '1m' }), await getFirstOpenMs({ maxOpenFor: '2s' })]).toEqual([
       5_000, 5_000, 2_000,
     ]);
   });
@@ -239,9 +239,9 @@ describe('an open breaker', () => {
     const clock = new VirtualPlatform();
     const guard = breaker({ failureRate: 0.5, runtime: clock.runtime });
     const callUntil = async (ms: number, work: () => unknown): Promise<boolean> => {
-      let answered = false;
-      for (; clock.now() < ms; clock.advanceSynchronously(200)) answered = (await guard.tryRun(work)).ok;
-      return answered;
+      let succeeded = false;
+      for (; clock.now() < ms; clock.advanceSynchronously(200)) succeeded = (await guard.tryRun(work)).ok;
+      return succeeded;
     };
     expect(await callUntil(900_000, () => Promise.reject(failure()))).toBe(false);
     expect(await callUntil(960_000, () => 1)).toBe(true);
@@ -260,8 +260,8 @@ describe('an open breaker', () => {
   });
 });
 
-describe('a rejection of a later attempt has the failure of the earlier ones as its cause', () => {
-  const expired = () => Promise.reject(new Error('password expired'));
+describe('the cause of a rejected retry', () => {
+  const failWithExpiredPassword = () => Promise.reject(new Error('password expired'));
 
   test.each([
     ['in one frame', (runtime: Runtime) => fallback(() => null, { runtime, on: () => false })],
@@ -269,45 +269,45 @@ describe('a rejection of a later attempt has the failure of the earlier ones as 
       'also if a policy between them runs work on its own',
       (runtime: Runtime) => hedge({ runtime, after: '1h', idempotent: true }),
     ],
-  ])('%s, and never that of another call', async (_, between) => {
+  ])('is the same call’s previous failure, never another call’s: %s', async (_, between) => {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
     const guard = breaker({ consecutiveFailures: 3, runtime });
     const users = pipeline('users', retry({ runtime }), between(runtime), guard);
-    const first = watch(users.run(expired));
-    const second = watch(users.run(expired));
+    const getFirstOpenMs = watch(users.run(failWithExpiredPassword));
+    const second = watch(users.run(failWithExpiredPassword));
     await clock.advance(4_000);
-    for (const { error } of [first, second]) {
+    for (const { error } of [getFirstOpenMs, second]) {
       expect(error).toMatchObject({ code: 'CIRCUIT_OPEN', cause: { message: 'password expired' } });
     }
-    const { error } = (await users.tryRun(expired)) as { error: Error };
+    const { error } = (await users.tryRun(failWithExpiredPassword)) as { error: Error };
     expect(error).toMatchObject({ code: 'CIRCUIT_OPEN' });
     expect(error.cause).toBeUndefined();
   });
 
-  test('except for callers that join a coalesced call', async () => {
+  test('is omitted for a coalesced call, whose outcome is shared', async () => {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
     const limit = bulkhead({ limit: 1, queue: 1, queueFor: '1s', runtime });
     const users = pipeline('users', retry({ runtime, maxRetries: 1, jitter: 'none' }), coalesce({ runtime }), limit);
-    const first = watch(users.run(expired, { key: 'a' }));
+    const getFirstOpenMs = watch(users.run(failWithExpiredPassword, { key: 'a' }));
     await clock.settle();
     void limit.run(() => new Promise(() => {}));
     await clock.advance(100);
-    const joined = watch(users.run(expired, { key: 'a' }));
+    const joined = watch(users.run(failWithExpiredPassword, { key: 'a' }));
     await clock.advance(10_000);
-    for (const { error } of [first, joined]) {
+    for (const { error } of [getFirstOpenMs, joined]) {
       expect(error).toMatchObject({ code: 'REJECTED' });
       expect((error as Error).cause).toBeUndefined();
     }
   });
 
-  test('even after a rejection by a full bulkhead in between', async () => {
+  test('is still the original failure after several rejections by a full bulkhead', async () => {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
     const limit = bulkhead({ limit: 1, runtime });
     const users = pipeline('users', retry({ runtime, maxRetries: 2, jitter: 'none' }), limit);
-    const call = watch(users.run(expired));
+    const call = watch(users.run(failWithExpiredPassword));
     await clock.settle();
     void limit.run(() => new Promise(() => {}));
     await clock.advance(10_000);
@@ -474,11 +474,11 @@ describe('a breaker’s modes and manual controls', () => {
     expect(guard.state.state).toBe('open');
   });
 
-  test('isolation is counted, and ends with the last hold', async () => {
+  test('isolation is reference-counted, and ends when the last hold is released', async () => {
     const { guard, succeed } = setUp({ consecutiveFailures: 1 });
-    const [first, second] = [guard.isolate(), guard.isolate()];
-    first.release();
-    first.release();
+    const [getFirstOpenMs, second] = [guard.isolate(), guard.isolate()];
+    getFirstOpenMs.release();
+    getFirstOpenMs.release();
     expect(await succeed()).toMatchObject({ error: { code: 'ISOLATED' } });
     second[Symbol.dispose]();
     expect(await succeed()).toEqual({ ok: true, value: 'ok' });
@@ -506,7 +506,7 @@ describe('a breaker’s modes and manual controls', () => {
     expect(other.guard.state.state).toBe('open');
   });
 
-  test('reset closes it and clears its counts', async () => {
+  test('reset closes the breaker and clears its counts', async () => {
     const { guard } = await setUpOpen();
     guard.reset();
     expect(guard.state).toMatchObject({ state: 'closed', failures: 0 });
@@ -528,19 +528,19 @@ describe('a breaker’s modes and manual controls', () => {
   });
 
   test('invalid options are rejected at construction', () => {
-    const wrong = (options: unknown) => () => breaker(options as BreakerOptions);
+    const constructWith = (options: unknown) => () => breaker(options as BreakerOptions);
     const misconfigured = expect.objectContaining({ code: 'MISCONFIGURED' });
-    expect(wrong({})).toThrow(misconfigured);
-    expect(wrong({ consecutiveFailures: 5, failureRate: 0.5 })).toThrow(misconfigured);
-    expect(wrong({ consecutiveFailures: 0 })).toThrow(misconfigured);
-    expect(wrong({ failureRate: 0 })).toThrow(misconfigured);
-    expect(wrong({ failureRate: 0.5, calls: 5, minimumCalls: 6 })).toThrow(misconfigured);
-    expect(wrong({ consecutiveFailures: 1, probes: 2, successes: 3 })).toThrow(misconfigured);
-    expect(wrong({ consecutiveFailures: 1, openFor: '5 parsecs' })).toThrow(misconfigured);
-    expect(wrong({ consecutiveFailures: 1, openFor: '5s', maxOpenFor: '1s' })).toThrow(misconfigured);
-    expect(wrong({ consecutiveFailures: 1, maxOpenFor: 0 })).toThrow(misconfigured);
-    expect(wrong({ consecutiveFailures: 1, window: '10s' })).toThrow(misconfigured);
-    expect(wrong({ failureRate: 0.5, window: '10s', calls: 5 })).toThrow(misconfigured);
+    expect(constructWith({})).toThrow(misconfigured);
+    expect(constructWith({ consecutiveFailures: 5, failureRate: 0.5 })).toThrow(misconfigured);
+    expect(constructWith({ consecutiveFailures: 0 })).toThrow(misconfigured);
+    expect(constructWith({ failureRate: 0 })).toThrow(misconfigured);
+    expect(constructWith({ failureRate: 0.5, calls: 5, minimumCalls: 6 })).toThrow(misconfigured);
+    expect(constructWith({ consecutiveFailures: 1, probes: 2, successes: 3 })).toThrow(misconfigured);
+    expect(constructWith({ consecutiveFailures: 1, openFor: '5 parsecs' })).toThrow(misconfigured);
+    expect(constructWith({ consecutiveFailures: 1, openFor: '5s', maxOpenFor: '1s' })).toThrow(misconfigured);
+    expect(constructWith({ consecutiveFailures: 1, maxOpenFor: 0 })).toThrow(misconfigured);
+    expect(constructWith({ consecutiveFailures: 1, window: '10s' })).toThrow(misconfigured);
+    expect(constructWith({ failureRate: 0.5, window: '10s', calls: 5 })).toThrow(misconfigured);
   });
 });
 

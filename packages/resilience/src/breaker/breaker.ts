@@ -1,5 +1,5 @@
-import { type Verdict, verdictOf } from '../base/classify.ts';
-import { type Hold, hold, Listeners } from '../base/listeners.ts';
+import { type Verdict, getVerdict } from '../base/classify.ts';
+import { type Hold, createHold, Listeners } from '../base/listeners.ts';
 import {
   checkCallback,
   checkInteger,
@@ -152,7 +152,7 @@ export class Breaker extends Policy {
   isolate(): Hold {
     this.#holds++;
     this.core.setIsolated(true);
-    return hold(() => {
+    return createHold(() => {
       this.#holds--;
       this.core.setIsolated(this.#holds > 0);
     });
@@ -210,7 +210,7 @@ export class Breaker extends Policy {
 
   /** @internal */
   judge(call: Call, depth: number): Verdict {
-    const verdict = verdictOf(call, depth, this.#on);
+    const verdict = getVerdict(call, depth, this.#on);
     if (verdict === 'failure') this.#lastFailure = call.ok ? call.value : call.error;
     return verdict;
   }
@@ -233,40 +233,40 @@ export function breaker(options: BreakerOptions): Breaker {
 }
 
 class BreakerStage implements Stage {
-  /** Null when a predicate has to see each value, or each call has to be timed. */
+  /** Null when the fast path cannot be used, because a predicate must see each value or each call must be timed. */
   readonly fastPath: FastPath | null;
   readonly givesPermits = true;
   readonly #breaker: Breaker;
   readonly #core: BreakerCore;
   readonly #depth: number;
-  readonly #timesCalls: boolean;
+  readonly #measuresDuration: boolean;
   /** Whether a success needs a timestamp. Reading the clock costs more than everything else here. */
-  readonly #timesSuccesses: boolean;
+  readonly #timestampsSuccesses: boolean;
 
   constructor(owner: Breaker, depth: number) {
     const { core } = owner;
     this.#breaker = owner;
     this.#core = core;
     this.#depth = depth;
-    this.#timesCalls = core.rules.slowAfterMs !== Infinity;
-    this.#timesSuccesses = this.#timesCalls || (core.rules.window?.timed ?? false);
-    this.fastPath = this.#timesCalls || owner.hasPredicate ? null : core.fastPath;
+    this.#measuresDuration = core.rules.slowAfterMs !== Infinity;
+    this.#timestampsSuccesses = this.#measuresDuration || (core.rules.window?.timed ?? false);
+    this.fastPath = this.#measuresDuration || owner.hasPredicate ? null : core.fastPath;
   }
 
   leaveFastPath(permit: number): void {
-    this.#core.settle(this.#timesSuccesses ? this.#breaker.runtime.now() : 0, permit, 'success', 0);
+    this.#core.settle(this.#timestampsSuccesses ? this.#breaker.runtime.now() : 0, permit, 'success', 0);
   }
 
   enter(call: Call): Admission {
     const closed = this.#core.fastPath.permit;
-    if (closed >= 0 && !this.#timesCalls) {
+    if (closed >= 0 && !this.#measuresDuration) {
       call.stageState[this.#depth] = closed;
       return ADMITTED;
     }
     const now = call.runtime.now();
     const permit = this.#core.decide(now);
     if (permit === NO_PERMIT) return this.#breaker.reject(call, now);
-    const state: number | TimedPermit = this.#timesCalls ? { permit, startedMs: now } : permit;
+    const state: number | TimedPermit = this.#measuresDuration ? { permit, startedMs: now } : permit;
     call.stageState[this.#depth] = state;
     return ADMITTED;
   }
@@ -277,7 +277,7 @@ class BreakerStage implements Stage {
     try {
       verdict = this.#breaker.judge(call, this.#depth);
     } finally {
-      const now = verdict === 'success' && !this.#timesSuccesses ? 0 : call.runtime.now();
+      const now = verdict === 'success' && !this.#timestampsSuccesses ? 0 : call.runtime.now();
       if (typeof state === 'number') this.#core.settle(now, state, verdict, 0);
       else this.#core.settle(now, state.permit, verdict, now - state.startedMs);
     }

@@ -3,7 +3,7 @@ import { MemoryVotes } from '../testing/memory-votes.ts';
 import { failure, VirtualPlatform } from '../testing/support.test-support.ts';
 import { type SharedBreaker, sharedBreaker } from './shared-breaker.ts';
 
-function fleet(size: number, quorum: number) {
+function createFleet(size: number, quorum: number) {
   const clock = new VirtualPlatform();
   const votes = new MemoryVotes(clock);
   const breakers = Array.from({ length: size }, (_, index) =>
@@ -28,7 +28,7 @@ function fleet(size: number, quorum: number) {
 
 describe('a shared breaker', () => {
   test('one faulty client opens only its own breaker', async () => {
-    const { clock, states, fail } = fleet(4, 2);
+    const { clock, states, fail } = createFleet(4, 2);
     for (let round = 0; round < 5; round++) {
       await fail(0);
       expect(states()).toEqual(['open', 'closed', 'closed', 'closed']);
@@ -36,23 +36,23 @@ describe('a shared breaker', () => {
     }
   });
 
-  test('a quorum opens it for everybody', async () => {
-    const { states, fail } = fleet(4, 2);
+  test('a quorum of votes opens every observer’s breaker', async () => {
+    const { states, fail } = createFleet(4, 2);
     await fail(0);
     await fail(1);
     expect(states()).toEqual(['open', 'open', 'open', 'open']);
   });
 
   test('it stays open as long as a quorum of votes lasts, not as long as the longest vote', async () => {
-    const { clock, breakers, fail } = fleet(3, 2);
+    const { clock, breakers, fail } = createFleet(3, 2);
     await fail(0);
     await clock.advance(6_000);
     await fail(1);
     expect(breakers[2]?.state.retryAfterMs).toBe(4_000);
   });
 
-  test('after it has recovered here, old votes do not open it again, and new ones do', async () => {
-    const { clock, votes, breakers, states, fail } = fleet(3, 2);
+  test('after a local recovery, only new votes reopen the breaker', async () => {
+    const { clock, votes, breakers, states, fail } = createFleet(3, 2);
     await fail(0);
     await fail(1);
     await clock.advance(10_000);
@@ -66,7 +66,7 @@ describe('a shared breaker', () => {
   });
 
   test('the votes of a restarted observer count again', async () => {
-    const { clock, votes, breakers, states, fail } = fleet(3, 2);
+    const { clock, votes, breakers, states, fail } = createFleet(3, 2);
     for (let round = 0; round < 3; round++) {
       await fail(0);
       await fail(1);
@@ -81,7 +81,7 @@ describe('a shared breaker', () => {
   });
 
   test('gives its listeners retryAfterMs, even when votes opened it', async () => {
-    const { breakers, fail } = fleet(3, 2);
+    const { breakers, fail } = createFleet(3, 2);
     const after: number[] = [];
     breakers[2]?.subscribe(() => after.push(breakers[2]?.state.retryAfterMs ?? -1));
     await fail(0);
@@ -89,8 +89,8 @@ describe('a shared breaker', () => {
     expect(after).toEqual([10_000]);
   });
 
-  test('is a local breaker while the store cannot be reached', async () => {
-    const { clock, votes, breakers, states, fail } = fleet(3, 2);
+  test('acts as a local breaker while the vote store is unreachable', async () => {
+    const { clock, votes, breakers, states, fail } = createFleet(3, 2);
     votes.reachable = false;
     await fail(0);
     await fail(1);
@@ -102,7 +102,7 @@ describe('a shared breaker', () => {
   });
 
   test('a recovery withdraws the vote', async () => {
-    const { clock, breakers, states, fail } = fleet(3, 2);
+    const { clock, breakers, states, fail } = createFleet(3, 2);
     await fail(0);
     await clock.advance(10_000);
     await breakers[0]?.run(() => 1);
@@ -111,7 +111,7 @@ describe('a shared breaker', () => {
   });
 
   test('ignores votes after it is disposed', async () => {
-    const { breakers, states, fail } = fleet(3, 2);
+    const { breakers, states, fail } = createFleet(3, 2);
     breakers[2]?.[Symbol.dispose]();
     await fail(0);
     await fail(1);

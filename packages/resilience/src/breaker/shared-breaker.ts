@@ -109,7 +109,7 @@ export class SharedBreaker extends Breaker implements Disposable {
     }
     const active = [...newest.values()];
     if (active.length < this.#options.quorum) return;
-    // Compares for equality, not order, because a restarted observer counts from 1 again.
+    // Compare for equality, not order, because a restarted observer's sequence starts at 1 again.
     if (active.every((vote) => this.#applied.get(vote.observer) === vote.sequence)) return;
     this.#applied.clear();
     for (const vote of active) this.#applied.set(vote.observer, vote.sequence);

@@ -18,7 +18,7 @@ export class CountWindow implements Window {
   readonly timed = false;
   /** Bit 0: failed; bit 1: slow. */
   readonly #ring: Uint8Array;
-  #at = 0;
+  #index = 0;
   calls = 0;
   failures = 0;
   slow = 0;
@@ -29,10 +29,10 @@ export class CountWindow implements Window {
   }
 
   record(_now: number, failed: boolean, slow: boolean): void {
-    const old = this.#ring[this.#at] ?? 0;
+    const old = this.#ring[this.#index] ?? 0;
     const bits = (failed ? 1 : 0) | (slow ? 2 : 0);
-    this.#ring[this.#at] = bits;
-    this.#at = this.#at + 1 === this.#ring.length ? 0 : this.#at + 1;
+    this.#ring[this.#index] = bits;
+    this.#index = this.#index + 1 === this.#ring.length ? 0 : this.#index + 1;
     // Until the ring is full, the overwritten entries are zeros and subtract nothing.
     if (this.calls < this.#ring.length) this.calls++;
     this.failures += (bits & 1) - (old & 1);
@@ -43,7 +43,7 @@ export class CountWindow implements Window {
 
   clear(): void {
     this.#ring.fill(0);
-    this.#at = 0;
+    this.#index = 0;
     this.calls = 0;
     this.failures = 0;
     this.slow = 0;
@@ -61,7 +61,7 @@ export class TimeWindow implements Window {
   readonly #slow = new Float64Array(BUCKETS);
   /** The end of the current bucket. */
   #endMs = -Infinity;
-  #at = 0;
+  #index = 0;
   calls = 0;
   failures = 0;
   slow = 0;
@@ -73,28 +73,28 @@ export class TimeWindow implements Window {
 
   record(now: number, failed: boolean, slow: boolean): void {
     if (now >= this.#endMs) this.advance(now);
-    this.#calls[this.#at] = (this.#calls[this.#at] ?? 0) + 1;
+    this.#calls[this.#index] = (this.#calls[this.#index] ?? 0) + 1;
     this.calls++;
     if (failed) {
-      this.#failures[this.#at] = (this.#failures[this.#at] ?? 0) + 1;
+      this.#failures[this.#index] = (this.#failures[this.#index] ?? 0) + 1;
       this.failures++;
     }
     if (slow) {
-      this.#slow[this.#at] = (this.#slow[this.#at] ?? 0) + 1;
+      this.#slow[this.#index] = (this.#slow[this.#index] ?? 0) + 1;
       this.slow++;
     }
   }
 
   advance(now: number): void {
     if (now < this.#endMs) return;
-    const passed = Math.floor((now - this.#endMs) / this.#bucketMs) + 1;
-    if (!(passed < BUCKETS)) {
+    const elapsedBuckets = Math.floor((now - this.#endMs) / this.#bucketMs) + 1;
+    if (!(elapsedBuckets < BUCKETS)) {
       this.clear();
       this.#endMs = now + this.#bucketMs;
       return;
     }
-    for (let step = 0; step < passed; step++) this.#rotate();
-    this.#endMs += passed * this.#bucketMs;
+    for (let step = 0; step < elapsedBuckets; step++) this.#rotate();
+    this.#endMs += elapsedBuckets * this.#bucketMs;
   }
 
   clear(): void {
@@ -108,12 +108,12 @@ export class TimeWindow implements Window {
 
   /** Advances to the oldest bucket, and empties it. */
   #rotate(): void {
-    this.#at = (this.#at + 1) % BUCKETS;
-    this.calls -= this.#calls[this.#at] ?? 0;
-    this.failures -= this.#failures[this.#at] ?? 0;
-    this.slow -= this.#slow[this.#at] ?? 0;
-    this.#calls[this.#at] = 0;
-    this.#failures[this.#at] = 0;
-    this.#slow[this.#at] = 0;
+    this.#index = (this.#index + 1) % BUCKETS;
+    this.calls -= this.#calls[this.#index] ?? 0;
+    this.failures -= this.#failures[this.#index] ?? 0;
+    this.slow -= this.#slow[this.#index] ?? 0;
+    this.#calls[this.#index] = 0;
+    this.#failures[this.#index] = 0;
+    this.#slow[this.#index] = 0;
   }
 }

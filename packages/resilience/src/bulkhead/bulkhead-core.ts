@@ -39,7 +39,10 @@ export class BulkheadCore {
     return this.#queue.length;
   }
 
-  /** Takes a slot if one is free. The queue is always empty while one is. */
+  /**
+   * Takes a slot if one is free. This never overtakes a queued call, because the queue is empty whenever a slot is
+   * free.
+   */
   tryAcquire(): boolean {
     if (this.fastPath.running >= this.fastPath.limit) return false;
     this.fastPath.running++;

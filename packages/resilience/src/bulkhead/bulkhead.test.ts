@@ -24,7 +24,7 @@ function setUp(options: Omit<BulkheadOptions, 'runtime'>) {
 }
 
 describe('a bulkhead', () => {
-  test('runs up to limit calls concurrently, queues up to queue, and rejects the rest', async () => {
+  test('runs up to `limit` calls concurrently, queues up to `queue` more, and rejects the rest', async () => {
     const { clock, limit, start, started, finish } = setUp({ limit: 2, queue: 1 });
     const calls = ['a', 'b', 'c', 'd'].map((name) => start(name));
     await clock.settle();

@@ -89,7 +89,7 @@ describe('coalescing', () => {
     expect(shared.inspect()).toMatchObject({ flights: 0 });
   });
 
-  test('each caller gets a response of its own to read', async () => {
+  test('each caller gets its own readable copy of the response', async () => {
     const { shared } = setUp();
     const work = async () => new Response('12.50', { status: 203, headers: { etag: 'x' } });
     const responses = await Promise.all([1, 2, 3].map(() => shared.run(work, { key: 'a' })));

@@ -150,8 +150,8 @@ describe('a stale cache', () => {
     const { runtime } = new VirtualPlatform();
     const users = staleCache({ runtime, maxEntries: 3 });
     for (const key of ['a', 'b', 'c', 'a', 'd']) await users.run(() => key, { key });
-    const known = async (key: string) => (await users.tryRun(() => Promise.reject(failure()), { key })).ok;
-    expect(await Promise.all(['a', 'b', 'c', 'd'].map(known))).toEqual([true, false, true, true]);
+    const isCached = async (key: string) => (await users.tryRun(() => Promise.reject(failure()), { key })).ok;
+    expect(await Promise.all(['a', 'b', 'c', 'd'].map(isCached))).toEqual([true, false, true, true]);
     expect(users.inspect()).toMatchObject({ entries: 3 });
   });
 
@@ -162,7 +162,7 @@ describe('a stale cache', () => {
     expect(await users.tryRun(() => Promise.reject(status(404)), { key: 'a' })).toMatchObject({ ok: false });
   });
 
-  test('gives each caller a response of its own to read', async () => {
+  test('gives each caller its own readable copy of the response', async () => {
     const clock = new VirtualPlatform();
     const prices = staleCache({ runtime: clock.runtime });
     const headers = { 'content-type': 'text/plain' };

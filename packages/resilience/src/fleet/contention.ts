@@ -6,9 +6,9 @@ import { VirtualPlatform } from '../testing/virtual-platform.ts';
 export type ContentionJitter = Jitter | 'tenth';
 
 export interface ContentionResult {
-  /** When the last client had its write accepted. */
+  /** The time at which the last client's write was accepted. */
   readonly completionMs: number;
-  /** Writes tried by all clients together. */
+  /** The total number of write attempts by all clients. */
   readonly calls: number;
 }
 
@@ -22,10 +22,10 @@ export function simulateContention(clients: number, jitter: ContentionJitter, se
   checkUsage(isValid, "simulateContention(100, 'full', seed)");
   const clock = new VirtualPlatform(seed);
   const random = (): number => clock.random();
-  const latencyMs = (): number => Math.max(0, 10 + 2 * normal(random));
+  const latencyMs = (): number => Math.max(0, 10 + 2 * sampleNormal(random));
   let [version, calls, completionMs] = [0, 0, 0];
 
-  const client = (): void => {
+  const startClient = (): void => {
     let [failures, previousMs] = [0, 0];
     const read = (): void => {
       clock.schedule(latencyMs(), () => {
@@ -52,7 +52,7 @@ export function simulateContention(clients: number, jitter: ContentionJitter, se
     read();
   };
 
-  for (let index = 0; index < clients; index++) client();
+  for (let index = 0; index < clients; index++) startClient();
   clock.advanceSynchronously(Infinity);
   return { completionMs, calls };
 }
@@ -64,7 +64,7 @@ function retryDelayMs(jitter: ContentionJitter, failures: number, previousMs: nu
 }
 
 /** Approximates a standard normal value with additions only: the sum of twelve uniform values, minus six. */
-function normal(random: () => number): number {
+function sampleNormal(random: () => number): number {
   let sum = -6;
   for (let draw = 0; draw < 12; draw++) sum += random();
   return sum;

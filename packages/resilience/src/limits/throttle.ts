@@ -1,4 +1,4 @@
-import { verdictOf } from '../base/classify.ts';
+import { getVerdict } from '../base/classify.ts';
 import { checkRange, checkSyncCallback, type Duration, positiveDurationMs, withDefaults } from '../base/options.ts';
 import type { OutcomePredicate } from '../base/outcome.ts';
 import type { Call } from '../pipeline/call.ts';
@@ -75,7 +75,7 @@ class ThrottleStage extends SlowPathStage {
 
   override leave(call: Call): Departure {
     const neverBegan = !call.ok && !call.hasStarted;
-    const verdict = neverBegan ? 'ignored' : verdictOf(call, this.#depth, this.#on);
+    const verdict = neverBegan ? 'ignored' : getVerdict(call, this.#depth, this.#on);
     if (verdict !== 'ignored') this.#core.settle(call.runtime.now(), verdict === 'success');
     return PASSED;
   }

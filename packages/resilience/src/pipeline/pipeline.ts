@@ -1,4 +1,4 @@
-import { type Hold, hold } from '../base/listeners.ts';
+import { type Hold, createHold } from '../base/listeners.ts';
 import { checkPolicies, misconfigured } from '../base/options.ts';
 import { createRejection, type Outcome } from '../base/outcome.ts';
 import type { Runtime } from '../runtime/runtime.ts';
@@ -62,7 +62,7 @@ export class Pipeline<Adds = never, Needs extends Need = never> extends Runner<A
   /** Rejects new calls with ISOLATED until every hold has been released. Calls in flight continue. */
   isolate(): Hold {
     this.#holds++;
-    return hold(() => {
+    return createHold(() => {
       this.#holds--;
     });
   }

@@ -1,4 +1,4 @@
-import { classify, type OutcomeClass, traitsOf } from '../base/classify.ts';
+import { classify, type OutcomeClass, getTraits } from '../base/classify.ts';
 import { Listeners } from '../base/listeners.ts';
 import {
   checkCallback,
@@ -14,7 +14,7 @@ import {
 import { type GiveUpReason, type Outcome, type OutcomePredicate, ResilienceError } from '../base/outcome.ts';
 import { mayFollowRedirect, observeRedirects } from '../base/redirects.ts';
 import { releaseResponse, retryAfterOf } from '../base/response.ts';
-import { isErrorOfSafeRequest, type LibraryRetries, libraryRetriesOf } from '../base/service-error.ts';
+import { isErrorOfSafeRequest, type LibraryRetries, detectLibraryRetries } from '../base/service-error.ts';
 import type { Call } from '../pipeline/call.ts';
 import { type Context, FailedResponse } from '../pipeline/context.ts';
 import { type Part, Policy, type PolicyOptions } from '../pipeline/policy.ts';
@@ -203,7 +203,7 @@ class RetryStage implements Stage {
     if (call.isCancelled) return PASSED;
     const outcome = call.outcome();
     const outcomeClass = classify(outcome);
-    const retryable = this.#options.on === undefined ? traitsOf(outcomeClass).retry : this.#options.on(outcome);
+    const retryable = this.#options.on === undefined ? getTraits(outcomeClass).retry : this.#options.on(outcome);
     if (outcome.ok && !retryable) return PASSED;
     return this.#decide(call, outcome, outcomeClass, retryable);
   }
@@ -220,7 +220,7 @@ class RetryStage implements Stage {
       retryable: retryable && outcomeClass !== 'aborted' && outcomeClass !== 'final',
       ambiguous:
         isSpent ||
-        (traitsOf(outcomeClass).ambiguous && !wasRejected) ||
+        (getTraits(outcomeClass).ambiguous && !wasRejected) ||
         (isRedirected && mayBeHttp(outcomeClass, outcome)),
       idempotent: !isSpent && this.#isIdempotent(call, outcome, isRedirected),
       retriedWithin: this.#options.nested !== true && !outcome.ok && wasRetriedWithin(serial, outcome.error),
@@ -298,7 +298,7 @@ function createState(deadline: number): RetryState {
 /** Whether an inner retry policy, or the client library itself, has already exhausted its retries. */
 function wasRetriedWithin(serial: number, error: unknown): boolean {
   if (wasGivenUpWithin(serial, error)) return true;
-  const own = libraryRetriesOf(error);
+  const own = detectLibraryRetries(error);
   if (own !== null) warnOnce(own);
   return own !== null;
 }

@@ -9,7 +9,7 @@ import {
   withDefaults,
 } from '../base/options.ts';
 import type { Outcome } from '../base/outcome.ts';
-import { failedStatusOf } from '../base/response.ts';
+import { getFailedStatus } from '../base/response.ts';
 import { isSafeMethod } from '../base/service-error.ts';
 import { adaptiveLimit } from '../limits/adaptive-limit.ts';
 import type { CallOptions, Work } from '../pipeline/call.ts';
@@ -169,7 +169,7 @@ function throwOnFailedResponse<T>(work: Work<T>): Work<T> {
   if (typeof work !== 'function') return work;
   return async (context) => {
     const value = await work(context);
-    const status = failedStatusOf(value);
+    const status = getFailedStatus(value);
     if (status === undefined) return value;
     throw new FailedResponse(status, value as object);
   };

@@ -10,7 +10,7 @@ import {
   type Tracer,
   trace,
 } from '@opentelemetry/api';
-import { type Hold, hold } from '../base/listeners.ts';
+import { type Hold, createHold } from '../base/listeners.ts';
 import { checkMethods, withDefaults } from '../base/options.ts';
 import { isResilienceError, type Outcome } from '../base/outcome.ts';
 import type { Call, Work } from '../pipeline/call.ts';
@@ -129,7 +129,7 @@ export function observe(source: Inspectable, meter: Meter = metrics.getMeter(SCO
     }
   };
   meter.addBatchObservableCallback(collect, all);
-  return hold(() => meter.removeBatchObservableCallback(collect, all));
+  return createHold(() => meter.removeBatchObservableCallback(collect, all));
 }
 
 function describe(outcome: Outcome<unknown>): Attributes {

@@ -1,4 +1,4 @@
-import { type Hold, hold } from '../base/listeners.ts';
+import { type Hold, createHold } from '../base/listeners.ts';
 import { checkUsage } from '../base/options.ts';
 import type { BreakerVote, BreakerVotes } from '../breaker/shared-breaker.ts';
 
@@ -37,7 +37,7 @@ export class MemoryVotes implements BreakerVotes {
     listeners.add(listener);
     this.#listeners.set(target, listeners);
     listener(this.#activeVotes(target));
-    return hold(() => void listeners.delete(listener));
+    return createHold(() => void listeners.delete(listener));
   }
 
   /** Sends the current votes to all listeners again. */
