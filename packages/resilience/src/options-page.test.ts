@@ -18,9 +18,9 @@ import { TELEMETRY_DEFAULTS } from './telemetry/opentelemetry.ts';
 import { TIMEOUT_DEFAULTS } from './timeout/timeout.ts';
 
 const PAGE = 'docs/RESILIENCE.md';
-const [OPEN, CLOSE] = ['<!-- options -->\n', '<!-- /options -->\n'];
+const [START_MARKER, END_MARKER] = ['<!-- options -->\n', '<!-- /options -->\n'];
 
-/** The function that makes the policy, its source, the interface with its options, and their defaults. */
+/** For each policy: its factory function, source file, options interface and default values. */
 const POLICIES: readonly (readonly [name: string, source: string, options: string, defaults: object])[] = [
   ['service', 'service/service', 'ServiceOptions', SERVICE_DEFAULTS],
   ['timeout', 'timeout/timeout', 'TimeoutOptions', TIMEOUT_DEFAULTS],
@@ -40,38 +40,38 @@ const POLICIES: readonly (readonly [name: string, source: string, options: strin
 
 interface Option {
   readonly name: string;
-  /** As its comment says; null: it has to be given. */
+  /** The default stated in the option's comment, or null if the option is required. */
   readonly byDefault: string | null;
   readonly meaning: string;
 }
 
-function plain(comment: string): string {
+function unwrapComment(comment: string): string {
   return comment.replace(/\s*\n\s*\*?\s*/g, ' ').trim();
 }
 
-function optionsOf(source: string, declaration: string): Option[] {
+function parseOptions(source: string, declaration: string): Option[] {
   const [, body = ''] = new RegExp(`interface ${declaration}\\b[^{]*\\{\\n(.*?)\\n\\}`, 's').exec(source) ?? [];
   const current = body.replace(/\/\*\* @deprecated .*\n.*/g, '');
   return [...current.matchAll(/\/\*\*(.*?)\*\/\s*readonly (\w+)(\??):/gs)].map(
     ([, comment = '', name = '', optional]) => {
-      const [meaning = '', byDefault = 'none'] = plain(comment).split(/ Default: (.*)\.$/);
+      const [meaning = '', byDefault = 'none'] = unwrapComment(comment).split(/ Default: (.*)\.$/);
       return { name, meaning, byDefault: optional === '?' ? byDefault : null };
     },
   );
 }
 
-function shown(value: unknown): string {
+function formatDefault(value: unknown): string {
   return typeof value === 'number' ? value.toLocaleString('en') : String(value);
 }
 
-/** What the function's comment says of it. */
-function descriptionOf(source: string, name: string): string {
+/** Returns the doc comment of the exported function `name`. */
+function extractDescription(source: string, name: string): string {
   const before = source.slice(0, source.search(new RegExp(`^export function ${name}\\b`, 'm')));
-  return plain(before.slice(before.lastIndexOf('/**') + 3, before.lastIndexOf('*/')));
+  return unwrapComment(before.slice(before.lastIndexOf('/**') + 3, before.lastIndexOf('*/')));
 }
 
-test.each(POLICIES)('the comments of %s name every option with its default', (_, file, declaration, defaults) => {
-  const options = optionsOf(text(`packages/resilience/src/${file}.ts`), declaration);
+test.each(POLICIES)('the doc comments of %s cover every option and its default', (_, file, declaration, defaults) => {
+  const options = parseOptions(text(`packages/resilience/src/${file}.ts`), declaration);
   const known = Object.keys(defaults).filter((name) => declaration !== 'VotingOptions' || !(name in BREAKER_DEFAULTS));
   expect(
     options
@@ -82,21 +82,21 @@ test.each(POLICIES)('the comments of %s name every option with its default', (_,
   for (const [name, value] of Object.entries(defaults)) {
     const option = options.find((each) => each.name === name);
     if (value !== undefined && option !== undefined)
-      expect(`${name}: ${option.byDefault}`).toBe(`${name}: ${shown(value)}`);
+      expect(`${name}: ${option.byDefault}`).toBe(`${name}: ${formatDefault(value)}`);
   }
 });
 
-test('docs/RESILIENCE.md has the options of the policies (if not, run: npm run commands)', async () => {
+test('docs/RESILIENCE.md is up to date with the policy options (if not, run: npm run commands)', async () => {
   const sections = POLICIES.map(([name, file, declaration]) => {
     const source = text(`packages/resilience/src/${file}.ts`);
-    const rows = optionsOf(source, declaration).map(
+    const rows = parseOptions(source, declaration).map(
       ({ name: option, byDefault, meaning }) => `| \`${option}\` | ${byDefault ?? 'required'} | ${meaning} |`,
     );
     const table = ['| option | default | meaning |', '|---|---|---|', ...rows].join('\n');
-    return `### ${name}\n\n${descriptionOf(source, name)}\n\n${table}\n`;
+    return `### ${name}\n\n${extractDescription(source, name)}\n\n${table}\n`;
   });
   const page = text(PAGE);
-  const before = page.slice(0, page.indexOf(OPEN));
-  const after = page.slice(page.indexOf(CLOSE) + CLOSE.length);
-  await expect(`${before}${OPEN}${sections.join('\n')}${CLOSE}${after}`).toMatchFileSnapshot(`../../../${PAGE}`);
+  const before = page.slice(0, page.indexOf(START_MARKER));
+  const after = page.slice(page.indexOf(END_MARKER) + END_MARKER.length);
+  await expect(`${before}${START_MARKER}${sections.join('\n')}${END_MARKER}${after}`).toMatchFileSnapshot(`../../../${PAGE}`);
 });

@@ -1,5 +1,5 @@
-// The little of the platform that this package uses, the same in Node, browsers and workers. Only `runtime/system.ts`
-// touches a clock, a timer or randomness; everything else is given them.
+// The minimal platform API that this package uses, common to Node, browsers and workers. Only `runtime/system.ts` uses
+// the real clock, timers and randomness; all other modules have them injected.
 interface AbortSignal {
   readonly aborted: boolean;
   readonly reason: unknown;

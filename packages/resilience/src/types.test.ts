@@ -1,4 +1,4 @@
-/** Misuse does not compile: each expected error below is one that the compiler must find, or `tsc -b` fails. */
+/** Checks that misuse does not compile: `tsc -b` fails unless the compiler reports each expected error below. */
 import { describe, expect, expectTypeOf, test } from 'vitest';
 import {
   breaker,
@@ -17,18 +17,18 @@ import {
 
 const users = pipeline('users', timeout('5s'), retry(), breaker({ failureRate: 0.5 }), bulkhead(50));
 
-/** Compiled, never run. */
-const unused = (...calls: readonly (() => unknown)[]): number => calls.length;
+/** Type-checks the given functions without running them. */
+const typeCheckOnly = (...calls: readonly (() => unknown)[]): number => calls.length;
 
 describe('types', () => {
-  test('the value comes through', async () => {
+  test('run() infers the work’s return type', async () => {
     expectTypeOf(await users.run(async () => 7)).toEqualTypeOf<number>();
     expectTypeOf(await users.run(() => 'x')).toEqualTypeOf<string>();
     expectTypeOf(await users.tryRun(() => 7)).toEqualTypeOf<Outcome<number>>();
     expect(true).toBe(true);
   });
 
-  test('a fallback adds what it gives, through any number of policies', async () => {
+  test('a fallback adds its value to the result type, through any number of policies', async () => {
     const policies = [timeout(1), timeout(2), timeout(3), timeout(4), timeout(5), timeout(6), timeout(7)] as const;
     const long = pipeline(
       'long',
@@ -40,20 +40,20 @@ describe('types', () => {
     expectTypeOf(await long.run(() => 7)).toEqualTypeOf<number | 'none' | null>();
   });
 
-  test('a key is asked for where a policy needs one', () => {
+  test('a key is required if a policy needs one', () => {
     const cached = pipeline('cached', coalesce(), staleCache(), retry());
-    unused(() => cached.run(() => 1, { key: 'a' }));
-    // @ts-expect-error: without a key a cache has nothing to keep
-    unused(() => cached.run(() => 1));
-    // @ts-expect-error: an undefined key is none
-    unused(() => cached.run(() => 1, { key: undefined }));
-    // @ts-expect-error: alone, too
-    unused(() => staleCache().run(() => 1));
-    unused(() => users.run(() => 1));
+    typeCheckOnly(() => cached.run(() => 1, { key: 'a' }));
+    // @ts-expect-error: a cache requires a key
+    typeCheckOnly(() => cached.run(() => 1));
+    // @ts-expect-error: the key must not be undefined
+    typeCheckOnly(() => cached.run(() => 1, { key: undefined }));
+    // @ts-expect-error: a standalone cache also requires a key
+    typeCheckOnly(() => staleCache().run(() => 1));
+    typeCheckOnly(() => users.run(() => 1));
   });
 
   test('a breaker has one kind of trigger', () => {
-    unused(
+    typeCheckOnly(
       () => breaker({ consecutiveFailures: 5 }),
       () => breaker({ failureRate: 0.5, window: '10s' }),
       () => breaker({ failureRate: 0.5, calls: 100, slow: { after: '1s', rate: 0.5 } }),
@@ -62,15 +62,15 @@ describe('types', () => {
       () => breaker({}),
       // @ts-expect-error: two triggers
       () => breaker({ consecutiveFailures: 5, failureRate: 0.5 }),
-      // @ts-expect-error: a window of time or of calls
+      // @ts-expect-error: `calls` and `window` are mutually exclusive
       () => breaker({ failureRate: 0.5, calls: 100, window: '10s' }),
-      // @ts-expect-error: failures in a row need no window
+      // @ts-expect-error: `consecutiveFailures` takes no window
       () => breaker({ consecutiveFailures: 5, window: '10s' }),
     );
   });
 
-  test('durations have units that exist', () => {
-    unused(
+  test('a duration string needs a valid unit', () => {
+    typeCheckOnly(
       () => timeout('1.5m'),
       () => timeout(250),
       // @ts-expect-error: no such unit
@@ -80,15 +80,15 @@ describe('types', () => {
     );
   });
 
-  test('other misuse', () => {
-    unused(
+  test('invalid policies, options and work do not compile', () => {
+    typeCheckOnly(
       // @ts-expect-error: a pipeline needs policies
       () => pipeline('empty'),
       // @ts-expect-error: functions are not policies
       () => pipeline('wrong', () => 1),
-      // @ts-expect-error: the policies need a name for what they guard
+      // @ts-expect-error: the first argument must be a name
       () => pipeline(retry()),
-      // @ts-expect-error: hedging does work twice; say that this does no harm
+      // @ts-expect-error: hedging requires `idempotent: true`
       () => hedge({ after: '50ms' }),
       // @ts-expect-error: no limit
       () => bulkhead(),
@@ -96,14 +96,14 @@ describe('types', () => {
       () => retry({ attempts: 3 }),
       // @ts-expect-error: no such jitter
       () => retry({ jitter: 'gaussian' }),
-      // @ts-expect-error: so many calls, in words of the option
+      // @ts-expect-error: the options are `permits` and `per`
       () => rateLimit({ perSecond: 5 }),
-      // @ts-expect-error: work is a function
+      // @ts-expect-error: the work must be a function
       () => users.run(Promise.resolve(1)),
     );
   });
 
-  test('errors are told apart by code', () => {
+  test('errors can be discriminated by code', () => {
     const explain = (error: unknown): string => {
       if (!isResilienceError(error)) return 'the work failed';
       switch (error.code) {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { broken, refused, status } from '../testing/support.test-support.ts';
+import { resetError, refusedError, status } from '../testing/support.test-support.ts';
 import { classify, isTargetFailure } from './classify.ts';
 import { ResilienceError } from './outcome.ts';
 
@@ -62,9 +62,9 @@ describe('an error after which the work may have been done', () => {
     ['mongodb', error('connection 3 to 127.0.0.1:27017 closed', { name: 'MongoNetworkError' })],
     ['a page of HTML instead of JSON', badJson()],
     ['node-fetch, a page of HTML', error('invalid json response body at http://a/ reason: <', { name: 'FetchError' })],
-    ['an error three causes further in', error('a', { cause: error('b', { cause: error('c', { cause: broken() }) }) })],
-    ['one of several attempts', new AggregateError([refused(), broken()], 'all failed')],
-    ["a program's own 503 for a lost connection", Object.assign(status(503), { cause: broken() })],
+    ['an error three causes further in', error('a', { cause: error('b', { cause: error('c', { cause: resetError() }) }) })],
+    ['one of several attempts', new AggregateError([refusedError(), resetError()], 'all failed')],
+    ["a program's own 503 for a lost connection", Object.assign(status(503), { cause: resetError() })],
     ['a time-out further in', error('no user', { cause: new ResilienceError('TIMEOUT', 'too late') })],
     ['an abort by AbortSignal.timeout', error('aborted', { name: 'AbortError', cause: { name: 'TimeoutError' } })],
     ['gRPC INTERNAL', grpc(13, 'INTERNAL')],
@@ -89,8 +89,8 @@ describe('an error after which the work may have been done', () => {
 });
 
 test.each<[string, unknown]>([
-  ['fetch', typeError('fetch failed', refused())],
-  ['axios over fetch', error('Network Error', { code: 'ERR_NETWORK', cause: refused() })],
+  ['fetch', typeError('fetch failed', refusedError())],
+  ['axios over fetch', error('Network Error', { code: 'ERR_NETWORK', cause: refusedError() })],
   ['a time-out while connecting', error('connect ETIMEDOUT 10.0.0.1:80', { code: 'ETIMEDOUT', syscall: 'connect' })],
   [
     'TLS that was never established',
@@ -102,7 +102,7 @@ test.each<[string, unknown]>([
     'pg-pool',
     error('Connection terminated due to connection timeout', { cause: error('Connection terminated unexpectedly') }),
   ],
-  ['mongodb', error('connect ECONNREFUSED 127.0.0.1:1', { name: 'MongoServerSelectionError', cause: refused() })],
+  ['mongodb', error('connect ECONNREFUSED 127.0.0.1:1', { name: 'MongoServerSelectionError', cause: refusedError() })],
   ['PostgreSQL with too many clients', error('sorry, too many clients already', { code: '53300' })],
   ['a write on a replica of PostgreSQL', error('cannot execute INSERT', { code: '25006' })],
   ['MySQL with too many connections of a user', mysql('ER_TOO_MANY_USER_CONNECTIONS', 1_203, '42000')],
@@ -232,12 +232,12 @@ test('a programming error is still a bug if it mentions a connection', () => {
 test('a 503 is ambiguous, unless its cause shows that the connection was refused', () => {
   expect(classifyThrown(status(503))).toBe('unavailable');
   expect(classifyThrown(grpc(14, 'UNAVAILABLE', 'Connection dropped'))).toBe('unavailable');
-  expect(classifyThrown(Object.assign(status(503), { cause: refused() }))).toBe('refused');
+  expect(classifyThrown(Object.assign(status(503), { cause: refusedError() }))).toBe('refused');
   expect(countsAgainstTarget(status(503))).toBe(true);
 });
 
 test('an exhausted budget is classified by its cause', () => {
   const exhausted = (cause: unknown) => new ResilienceError('BUDGET_EXHAUSTED', 'no more', undefined, { cause });
-  expect(countsAgainstTarget(exhausted(refused()))).toBe(true);
+  expect(countsAgainstTarget(exhausted(refusedError()))).toBe(true);
   expect(countsAgainstTarget(exhausted(status(429)))).toBe(false);
 });

@@ -9,7 +9,7 @@ import { retry } from '../retry/retry.ts';
 import { retryBudget } from '../retry/retry-core.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import { prometheusText } from '../telemetry/prometheus.ts';
-import { Deferred, failure, refused, status, VirtualPlatform, watch } from '../testing/support.test-support.ts';
+import { Deferred, genericError, refusedError, status, VirtualPlatform, watch } from '../testing/support.test-support.ts';
 import { timeout } from '../timeout/timeout.ts';
 import { type BreakerOptions, breaker } from './breaker.ts';
 import type { BreakerChange, BreakerSnapshot } from './breaker-core.ts';
@@ -18,7 +18,7 @@ function setUp(options: BreakerOptions) {
   const clock = new VirtualPlatform();
   const guard = breaker({ runtime: clock.runtime, jitter: 0, openFor: '10s', ...options });
   const succeed = () => guard.tryRun(() => 'ok');
-  const fail = (error: unknown = failure()) => guard.tryRun(() => Promise.reject(error));
+  const fail = (error: unknown = genericError()) => guard.tryRun(() => Promise.reject(error));
   return { clock, guard, succeed, fail };
 }
 
@@ -132,7 +132,7 @@ describe('a closed breaker', () => {
   test('P6: a failure still counts if an inner retry budget is exhausted', async () => {
     const { clock, guard } = setUp({ consecutiveFailures: 1 });
     const empty = retry({ runtime: clock.runtime, budget: retryBudget({ burst: 0, ratio: 0 }) });
-    expect(await pipeline('users', guard, empty).tryRun(() => Promise.reject(refused()))).toMatchObject({
+    expect(await pipeline('users', guard, empty).tryRun(() => Promise.reject(refusedError()))).toMatchObject({
       error: { code: 'BUDGET_EXHAUSTED' },
     });
     expect(guard.state.state).toBe('open');
@@ -197,14 +197,14 @@ describe('an open breaker', () => {
     const [lateGood, lateBad] = [new Deferred<number>(), new Deferred<number>()];
     watch(guard.run(() => lateGood.promise));
     watch(guard.run(() => lateBad.promise));
-    await guard.tryRun(() => Promise.reject(failure()));
+    await guard.tryRun(() => Promise.reject(genericError()));
     lateGood.resolve(1);
     await clock.settle();
     expect(guard.state.state).toBe('open');
     await clock.advance(10_000);
     await succeed();
     expect(guard.state.state).toBe('closed');
-    lateBad.reject(failure());
+    lateBad.reject(genericError());
     await clock.settle();
     expect(guard.state).toMatchObject({ state: 'closed', failures: 0 });
   });
@@ -227,7 +227,7 @@ describe('an open breaker', () => {
   test('initially stays open for 5 s by default, or for maxOpenFor if that is less', async () => {
     const getFirstOpenMs = async (options: Pick<BreakerOptions, 'maxOpenFor'>): Promise<number> => {
       const guard = breaker({ consecutiveFailures: 1, jitter: 0, runtime: new VirtualPlatform().runtime, ...options });
-      await guard.tryRun(() => Promise.reject(failure()));
+      await guard.tryRun(() => Promise.reject(genericError()));
       return guard.state.retryAfterMs;
     };
     expect([await getFirstOpenMs({}), await getFirstOpenMs({ maxOpenFor: '1m' }), await getFirstOpenMs({ maxOpenFor: '2s' })]).toEqual([
@@ -243,7 +243,7 @@ describe('an open breaker', () => {
       for (; clock.now() < ms; clock.advanceSynchronously(200)) succeeded = (await guard.tryRun(work)).ok;
       return succeeded;
     };
-    expect(await callUntil(900_000, () => Promise.reject(failure()))).toBe(false);
+    expect(await callUntil(900_000, () => Promise.reject(genericError()))).toBe(false);
     expect(await callUntil(960_000, () => 1)).toBe(true);
   });
 
@@ -252,7 +252,7 @@ describe('an open breaker', () => {
     const fleet = Array.from({ length: 100 }, () =>
       breaker({ consecutiveFailures: 1, openFor: '10s', runtime: clock.runtime }),
     );
-    for (const each of fleet) await each.tryRun(() => Promise.reject(failure()));
+    for (const each of fleet) await each.tryRun(() => Promise.reject(genericError()));
     const after = fleet.map((each) => each.state.retryAfterMs);
     expect(Math.min(...after)).toBeGreaterThanOrEqual(10_000);
     expect(Math.max(...after)).toBeLessThan(12_000);
@@ -325,7 +325,7 @@ describe('a half-open breaker', () => {
   test('closes even if a probe takes longer than the open time', async () => {
     const clock = new VirtualPlatform();
     const guard = breaker({ consecutiveFailures: 1, jitter: 0, runtime: clock.runtime });
-    await guard.tryRun(() => Promise.reject(failure()));
+    await guard.tryRun(() => Promise.reject(genericError()));
     await clock.advance(5_000);
     watch(guard.run(() => new Promise((resolve) => void clock.schedule(20_000, () => resolve(1)))));
     await clock.advance(20_000);
@@ -378,7 +378,7 @@ describe('a half-open breaker', () => {
     await clock.advance(1);
     const second = new Deferred<number>();
     watch(guard.run(() => second.promise));
-    hung.reject(failure());
+    hung.reject(genericError());
     await clock.settle();
     expect(guard.state.state).toBe('half-open');
     second.resolve(1);
@@ -409,7 +409,7 @@ describe('a half-open breaker', () => {
   test.each([
     ['"not found"', status(404), {}],
     ['"too many requests"', status(429), {}],
-    ['an error that `on` does not count', failure(), { on: () => false }],
+    ['an error that `on` does not count', genericError(), { on: () => false }],
   ])('closes when the target answers with %s', async (_, answer, options) => {
     const { guard, clock } = setUp({ consecutiveFailures: 1, ...options });
     guard.hydrate({ version: 1, state: 'open', openings: 1, remainingMs: 10_000, consecutive: 0 });
@@ -428,7 +428,7 @@ describe('a half-open breaker', () => {
 
   test('a slow probe fails if the slow option is set', async () => {
     const { clock, guard } = setUp({ failureRate: 1, slow: { after: '1s', rate: 1 }, minimumCalls: 1 });
-    await guard.tryRun(() => Promise.reject(failure()));
+    await guard.tryRun(() => Promise.reject(genericError()));
     await clock.advance(10_000);
     watch(guard.run(() => new Promise((resolve) => void clock.schedule(1_000, () => resolve(1)))));
     await clock.advance(1_000);
@@ -562,7 +562,7 @@ describe('a breaker whose target is seldom called', () => {
     for (let minute = 0; minute < 50; minute++) {
       await guard.tryRun(() => {
         calls++;
-        if (fault === 'fails') throw failure();
+        if (fault === 'fails') throw genericError();
         clock.advanceSynchronously(2_000);
       });
       await clock.advance(60_000);

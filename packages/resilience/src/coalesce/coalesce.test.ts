@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { pipeline } from '../pipeline/pipeline.ts';
 import { retry } from '../retry/retry.ts';
-import { Deferred, failure, refused, VirtualPlatform, watch } from '../testing/support.test-support.ts';
+import { Deferred, genericError, refusedError, VirtualPlatform, watch } from '../testing/support.test-support.ts';
 import { coalesce } from './coalesce.ts';
 
 function setUp() {
@@ -37,7 +37,7 @@ describe('coalescing', () => {
     const { clock, shared, works, work } = setUp();
     const calls = [1, 2].map(() => watch(shared.run(work, { key: 'a' })));
     await clock.settle();
-    works[0]?.reject(failure());
+    works[0]?.reject(genericError());
     await clock.settle();
     expect(calls.map((call) => call.state)).toEqual(['failed', 'failed']);
   });
@@ -116,7 +116,7 @@ describe('coalescing', () => {
     const users = pipeline('users', shared, retry({ runtime: clock.runtime, baseDelay: 10 }));
     let calls = 0;
     const work = () => {
-      if (++calls < 3) throw refused();
+      if (++calls < 3) throw refusedError();
       return calls;
     };
     const both = [1, 2].map(() => watch(users.run(work, { key: 'a' })));

@@ -15,12 +15,12 @@ function run(policies: Partial<FleetPolicies>, untilMs = 45_000): FleetSample[] 
   return simulateFleet({ ...BROWNOUT, untilMs, policies: { ...RETRY, ...policies } });
 }
 
-function mean(samples: readonly FleetSample[], what: 'load' | 'goodput', fromMs: number, toMs: number): number {
-  const within = samples.filter((sample) => sample.atMs >= fromMs && sample.atMs < toMs);
-  return within.reduce((sum, sample) => sum + sample[what], 0) / within.length;
+function mean(samples: readonly FleetSample[], metric: 'load' | 'goodput', fromMs: number, toMs: number): number {
+  const samplesInRange = samples.filter((sample) => sample.atMs >= fromMs && sample.atMs < toMs);
+  return samplesInRange.reduce((sum, sample) => sum + sample[metric], 0) / samplesInRange.length;
 }
 
-describe('a fleet through a brown-out', () => {
+describe('a fleet of clients during a brownout', () => {
   test('P17: retries without a budget keep the backend down after it has recovered', () => {
     const samples = run({});
     expect(mean(samples, 'goodput', 0, 10_000)).toBeGreaterThan(750);
@@ -28,7 +28,7 @@ describe('a fleet through a brown-out', () => {
     expect(mean(samples, 'goodput', 35_000, 45_000)).toBeLessThan(10);
   });
 
-  test('P17: a budget keeps the load within 1 + its ratio, and the fleet recovers', () => {
+  test('P17: a retry budget caps the load at (1 + ratio) times the calls, and the fleet recovers', () => {
     const samples = run({ budgetRatio: 0.1 });
     expect(mean(samples, 'load', 12_000, 20_000)).toBeLessThan(800 * 1.15);
     expect(mean(samples, 'goodput', 35_000, 45_000)).toBeGreaterThan(750);
@@ -50,7 +50,7 @@ describe('a fleet through a brown-out', () => {
     expect(last?.latencyMs).toBeGreaterThan(BROWNOUT.timeoutMs);
   });
 
-  test('an adaptive limit keeps the goodput that the browned-out backend can give', () => {
+  test('an adaptive limit preserves the remaining goodput of the backend during the brownout', () => {
     expect(mean(run({ adaptiveLimit: true }), 'goodput', 12_000, 20_000)).toBeGreaterThan(150);
     expect(mean(run({ budgetRatio: 0.1 }), 'goodput', 12_000, 20_000)).toBeLessThan(20);
   });
@@ -60,7 +60,7 @@ describe('a fleet through a brown-out', () => {
   });
 });
 
-describe("a hundred clients and one row (Brooker's simulation)", () => {
+describe("100 clients contending for one row (Brooker’s simulation)", () => {
   const median = (jitter: Parameters<typeof simulateContention>[1]) => {
     const runs = Array.from({ length: 9 }, (_, seed) => simulateContention(100, jitter, seed + 1));
     const middle = (values: number[]) => values.sort((left, right) => left - right)[4] as number;

@@ -51,7 +51,7 @@ export interface FleetSample {
   readonly goodput: number;
   /** Calls and attempts that a policy rejected at the client. */
   readonly refused: number;
-  /** The part of `load` that is retries. */
+  /** The attempts in `load` that are retries. */
   readonly retries: number;
   /** Attempts that the backend finished, including those whose client had timed out. */
   readonly served: number;
@@ -88,14 +88,14 @@ export function simulateFleet(options: FleetOptions): FleetSample[] {
   const counters = new Counters(clock, options.sampleMs, options.untilMs);
   clock.schedule(options.brownout.fromMs, () => backend.setWorkers(options.brownout.workers));
   clock.schedule(options.brownout.toMs, () => backend.setWorkers(options.backend.workers));
-  const gapMs = (options.clients * 1_000) / options.callsPerSecond;
+  const callIntervalMs = (options.clients * 1_000) / options.callsPerSecond;
   for (let index = 0; index < options.clients; index++) {
     const client = new Client(clock, backend, counters, options, random);
     const next = (): void => {
       client.call();
-      clock.schedule(gapMs * (0.5 + random()), next);
+      clock.schedule(callIntervalMs * (0.5 + random()), next);
     };
-    clock.schedule(gapMs * random(), next);
+    clock.schedule(callIntervalMs * random(), next);
   }
   clock.advanceSynchronously(options.untilMs);
   return counters.samples();
@@ -135,9 +135,9 @@ class Counters {
     this.#counts = Array.from({ length: samples }, () => ({ ...ZERO_COUNTS }));
   }
 
-  add(what: keyof typeof ZERO_COUNTS, amount = 1): void {
+  add(counter: keyof typeof ZERO_COUNTS, amount = 1): void {
     const sample = this.#counts[Math.floor(this.#clock.now() / this.#sampleMs)];
-    if (sample !== undefined) sample[what] += amount;
+    if (sample !== undefined) sample[counter] += amount;
   }
 
   samples(): FleetSample[] {
@@ -178,7 +178,7 @@ class Backend {
   /** Starts or ends a brownout. */
   setWorkers(workers: number): void {
     this.#workers = workers;
-    this.#fill();
+    this.#startQueuedRequests();
   }
 
   get waiting(): number {
@@ -192,10 +192,10 @@ class Backend {
       return;
     }
     this.#queue.push(done);
-    this.#fill();
+    this.#startQueuedRequests();
   }
 
-  #fill(): void {
+  #startQueuedRequests(): void {
     while (this.#busy < this.#workers && this.waiting > 0) {
       const done = this.#queue[this.#head++] as (served: boolean) => void;
       // Dequeuing only advances the head, and the array is compacted occasionally.
@@ -207,7 +207,7 @@ class Backend {
       this.#clock.schedule(this.#options.serviceMs * (0.5 + this.#random()), () => {
         this.#busy--;
         done(true);
-        this.#fill();
+        this.#startQueuedRequests();
       });
     }
   }

@@ -3,7 +3,7 @@ import { isTransient } from '../base/classify.ts';
 import { pipeline } from '../pipeline/pipeline.ts';
 import { retry } from '../retry/retry.ts';
 import { retryBudget } from '../retry/retry-core.ts';
-import { failure, refused, VirtualPlatform, watch } from '../testing/support.test-support.ts';
+import { genericError, refusedError, VirtualPlatform, watch } from '../testing/support.test-support.ts';
 import { timeout } from '../timeout/timeout.ts';
 import { type HedgeOptions, hedge } from './hedge.ts';
 
@@ -17,7 +17,7 @@ function setUp(durationsMs: number[], options: Partial<HedgeOptions> = {}) {
     new Promise((resolve, reject) => {
       started.push(clock.now());
       const durationMs = durationsMs[started.length - 1] ?? 0;
-      clock.schedule(Math.abs(durationMs), () => (durationMs < 0 ? reject(failure()) : resolve(`start ${attempt}`)));
+      clock.schedule(Math.abs(durationMs), () => (durationMs < 0 ? reject(genericError()) : resolve(`start ${attempt}`)));
       signal.addEventListener('abort', () => stopped.push(clock.now()));
     });
   return { clock, policy, work, started, stopped };
@@ -69,15 +69,15 @@ describe('a hedge', () => {
     expect(call).toMatchObject({ state: 'ok', value: 'start 2' });
   });
 
-  describe('P7: with `on`, a returned 503', () => {
-    /** Runs two attempts that each respond after 150 ms: the first with a 503, the second with the status `second`. */
-    async function raceTwoResponses(second: number, on: typeof isTransient) {
+  describe('P7: with the failure classifier `on`', () => {
+    /** Runs two attempts that each respond after 150 ms: the first with a 503, the second with `secondStatus`. */
+    async function raceTwoResponses(secondStatus: number, on: typeof isTransient) {
       const { clock, policy } = setUp([], { on });
       const cancelled: number[] = [];
       const work = ({ attempt }: { attempt: number }) =>
         new Promise<Response>((resolve) => {
           const body = new ReadableStream({ cancel: () => void cancelled.push(attempt) });
-          clock.schedule(150, () => resolve(new Response(body, { status: attempt === 1 ? 503 : second })));
+          clock.schedule(150, () => resolve(new Response(body, { status: attempt === 1 ? 503 : secondStatus })));
         });
       const call = watch(policy.run(work));
       await clock.advance(249);
@@ -86,19 +86,19 @@ describe('a hedge', () => {
       return { early, call, cancelled };
     }
 
-    test('does not win while another attempt may still succeed', async () => {
+    test('a 503 response does not win while another attempt may still succeed', async () => {
       const { early, call, cancelled } = await raceTwoResponses(200, isTransient);
       expect([early, call.value?.status, cancelled]).toEqual(['pending', 200, [1]]);
     });
 
-    test('is returned when every attempt failed, with a body to read', async () => {
+    test('a 503 response is returned with a readable body if every attempt failed', async () => {
       const { early, call, cancelled } = await raceTwoResponses(502, isTransient);
       expect([early, call.value?.status, cancelled]).toEqual(['pending', 503, [2]]);
     });
 
-    test('is discarded if the failure classifier `on` throws, and the call rejects with that error', async () => {
+    test('the call rejects with the classifier’s error if the classifier throws', async () => {
       const { call } = await raceTwoResponses(200, () => {
-        throw failure();
+        throw genericError();
       });
       expect(call).toMatchObject({ state: 'failed', error: { message: 'the backend failed' } });
     });
@@ -179,7 +179,7 @@ describe('a hedge', () => {
     let calls = 0;
     const call = watch(
       pipeline('users', policy, retry({ runtime, baseDelay: 10 })).run(() => {
-        if (++calls < 3) throw refused();
+        if (++calls < 3) throw refusedError();
         return calls;
       }),
     );

@@ -126,7 +126,6 @@ function isError(outcome: Outcome<unknown>): boolean {
   return !outcome.ok;
 }
 
-/** A finished attempt. */
 interface FinishedAttempt {
   readonly outcome: Outcome<unknown>;
   readonly controller: AbortController;
@@ -165,7 +164,7 @@ class HedgeRace {
     });
   }
 
-  /** Handles the caller's abort, which may arrive while it reads the winner's response. */
+  /** Handles the caller's abort, which may also arrive later, while the caller reads the winner's response. */
   handleEvent(): void {
     this.#cancel(this.#controllers, this.#context.signal.reason);
   }
@@ -203,7 +202,7 @@ class HedgeRace {
         return;
       }
     } catch (error) {
-      // `on` is the user's code: what it throws is the outcome.
+      // `on` is user code. If it throws, the call fails with that error.
       this.#finish({ ...end, outcome: { ok: false, error } });
       return;
     }

@@ -59,14 +59,14 @@ export class AdaptiveLimit extends Policy {
   readonly #on: OutcomePredicate | undefined;
 
   constructor(options: AdaptiveLimitOptions = {}) {
-    const given = withDefaults('adaptiveLimit', resolveAliases(options), ADAPTIVE_LIMIT_DEFAULTS);
-    super('adaptive-limit', given);
-    const bounds = boundsOf(given);
-    const algorithm = checkOneOf(given.algorithm, 'algorithm', ['gradient', 'aimd']);
+    const resolved = withDefaults('adaptiveLimit', resolveAliases(options), ADAPTIVE_LIMIT_DEFAULTS);
+    super('adaptive-limit', resolved);
+    const bounds = resolveBounds(resolved);
+    const algorithm = checkOneOf(resolved.algorithm, 'algorithm', ['gradient', 'aimd']);
     this.algorithm = algorithm === 'aimd' ? new AimdLimit(bounds) : new GradientLimit(bounds);
-    this.slots = new BulkheadCore(bounds.initial, checkInteger(given.queue, 'queue', 0));
-    this.#queueForMs = given.queueFor === undefined ? Infinity : positiveDurationMs(given.queueFor, 'queueFor');
-    this.#on = checkSyncCallback(given.on, 'on');
+    this.slots = new BulkheadCore(bounds.initial, checkInteger(resolved.queue, 'queue', 0));
+    this.#queueForMs = resolved.queueFor === undefined ? Infinity : positiveDurationMs(resolved.queueFor, 'queueFor');
+    this.#on = checkSyncCallback(resolved.on, 'on');
   }
 
   /** @internal */
@@ -86,7 +86,7 @@ export function adaptiveLimit(options?: AdaptiveLimitOptions): AdaptiveLimit {
   return new AdaptiveLimit(options);
 }
 
-function boundsOf(options: Pick<AdaptiveLimitOptions, 'initial' | 'max'> & { readonly min: number }): LimitBounds {
+function resolveBounds(options: Pick<AdaptiveLimitOptions, 'initial' | 'max'> & { readonly min: number }): LimitBounds {
   const min = checkInteger(options.min, 'min', 1);
   const max = checkInteger(options.max ?? Math.max(1_000, min), 'max', 1);
   const initial = checkInteger(options.initial ?? Math.max(min, Math.min(20, max)), 'initial', 1);
@@ -126,7 +126,7 @@ class AdaptiveStage extends SlowPathStage {
   override leave(call: Call): Departure {
     const { running, startedMs } = call.stageState[this.#depth] as SlotTiming;
     try {
-      const dropped = this.#dropped(call);
+      const dropped = this.#wasDropped(call);
       if (dropped !== null) {
         this.#policy.algorithm.onSample({ durationMs: call.runtime.now() - startedMs, running, dropped });
         this.#policy.slots.setLimit(this.#policy.algorithm.limit);
@@ -138,7 +138,7 @@ class AdaptiveStage extends SlowPathStage {
   }
 
   /** Returns whether the target dropped the call, or null if the outcome says nothing about the target. */
-  #dropped(call: Call): boolean | null {
+  #wasDropped(call: Call): boolean | null {
     const outcome = call.outcome();
     if (!call.ok) {
       const timedOut = isResilienceError(call.error) && call.error.code === 'TIMEOUT';

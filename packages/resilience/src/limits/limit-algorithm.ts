@@ -3,7 +3,7 @@ import { areNonNegative, checkUsage, resolveAliases } from '../base/options.ts';
 /** The measurement of one finished call, from which an algorithm adapts the limit. */
 export interface LimitSample {
   readonly durationMs: number;
-  /** The number of calls in flight when it began, including itself. */
+  /** The number of calls in flight when this call began, including this call. */
   readonly running: number;
   /** The call timed out, or the target rejected it. */
   readonly dropped: boolean;
@@ -60,7 +60,7 @@ export class AimdLimit implements LimitAlgorithm {
   }
 }
 
-/** Latency may rise to this many times the unloaded one before the limit falls. */
+/** The limit starts to fall once latency exceeds this multiple of the no-load latency. */
 const TOLERANCE = 1.5;
 /** The weight of a new estimate in the moving average. */
 const SMOOTHING = 0.5;
@@ -72,7 +72,7 @@ const BASELINE_CALLS = 20;
  */
 const BASELINE_ROUNDS = 3;
 /** The number of rounds between baseline measurements. */
-const ROUNDS = 25;
+const ROUNDS_PER_BASELINE = 25;
 /** The first baseline is replaced sooner, because the initial limit may have been too high for it. */
 const FIRST_ROUNDS = 5;
 
@@ -92,7 +92,7 @@ export class GradientLimit implements LimitAlgorithm {
   readonly #round = new Mean();
   /** Rounds until the next baseline measurement, or 0 while measuring. */
   #roundsLeft = 0;
-  #first = true;
+  #isFirstBaseline = true;
 
   constructor(bounds: LimitBounds | DeprecatedLimitBounds) {
     this.#bounds = checkBounds(bounds, 'GradientLimit');
@@ -100,7 +100,7 @@ export class GradientLimit implements LimitAlgorithm {
   }
 
   get limit(): number {
-    return this.#roundsLeft > 0 || this.#first ? Math.floor(this.#limit) : this.#quarter();
+    return this.#roundsLeft > 0 || this.#isFirstBaseline ? Math.floor(this.#limit) : this.#baselineLimit();
   }
 
   onSample(sample: LimitSample): void {
@@ -108,31 +108,31 @@ export class GradientLimit implements LimitAlgorithm {
       this.#limit = Math.max(this.#bounds.min, this.#limit * 0.9);
       return;
     }
-    if (this.#roundsLeft === 0) this.#measure(sample);
-    else this.#follow(sample);
+    if (this.#roundsLeft === 0) this.#measureBaseline(sample);
+    else this.#adjustLimit(sample);
   }
 
-  #quarter(): number {
+  #baselineLimit(): number {
     return Math.max(this.#bounds.min, Math.floor(this.#limit / 4));
   }
 
-  #measure(sample: LimitSample): void {
+  #measureBaseline(sample: LimitSample): void {
     // Calls that began before the limit fell still carry the load's latency.
-    if (!this.#first && sample.running > this.#quarter()) return;
+    if (!this.#isFirstBaseline && sample.running > this.#baselineLimit()) return;
     this.#baseline.add(sample.durationMs);
     if (this.#baseline.count < Math.max(BASELINE_CALLS, BASELINE_ROUNDS * this.limit)) return;
     this.#baselineMs = this.#baseline.take();
-    this.#roundsLeft = this.#first ? FIRST_ROUNDS : ROUNDS;
-    this.#first = false;
+    this.#roundsLeft = this.#isFirstBaseline ? FIRST_ROUNDS : ROUNDS_PER_BASELINE;
+    this.#isFirstBaseline = false;
   }
 
-  #follow(sample: LimitSample): void {
+  #adjustLimit(sample: LimitSample): void {
     // An underused limit gives no evidence that a higher one would help.
     if (sample.running * 2 < this.#limit) return;
     this.#round.add(sample.durationMs);
     if (this.#round.count < this.#limit) return;
-    const presentMs = Math.max(this.#round.take(), 0.001);
-    const gradient = Math.max(0.5, Math.min(1, (TOLERANCE * this.#baselineMs) / presentMs));
+    const currentMs = Math.max(this.#round.take(), 0.001);
+    const gradient = Math.max(0.5, Math.min(1, (TOLERANCE * this.#baselineMs) / currentMs));
     const target = this.#limit * gradient + Math.sqrt(this.#limit);
     const next = this.#limit * (1 - SMOOTHING) + target * SMOOTHING;
     this.#limit = Math.max(this.#bounds.min, Math.min(this.#bounds.max, next));

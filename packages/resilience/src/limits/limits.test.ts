@@ -4,7 +4,7 @@ import { isTransient } from '../base/classify.ts';
 import { bulkhead } from '../bulkhead/bulkhead.ts';
 import { coalesce } from '../coalesce/coalesce.ts';
 import { pipeline } from '../pipeline/pipeline.ts';
-import { failure, status, VirtualPlatform, watch } from '../testing/support.test-support.ts';
+import { genericError, status, VirtualPlatform, watch } from '../testing/support.test-support.ts';
 import { timeout } from '../timeout/timeout.ts';
 import { adaptiveLimit } from './adaptive-limit.ts';
 import { AimdLimit, GradientLimit } from './limit-algorithm.ts';
@@ -13,7 +13,7 @@ import { WindowLimitCore } from './rate-limit-core.ts';
 import { throttle } from './throttle.ts';
 
 describe('a rate limit', () => {
-  test('lets its burst through at once, then its rate, and says when the next may come', async () => {
+  test('admits a burst immediately, then admits at its rate, and reports retryAfterMs', async () => {
     const clock = new VirtualPlatform();
     const limit = rateLimit({ permits: 10, per: '1s', burst: 3, runtime: clock.runtime });
     const outcomes = () => Promise.all(Array.from({ length: 4 }, () => limit.tryRun(() => 1)));
@@ -25,21 +25,21 @@ describe('a rate limit', () => {
     expect(limit.inspect()).toMatchObject({ available: 3 });
   });
 
-  test('lets no more than its permits through in any minute, and no fewer', async () => {
+  test('admits exactly `permits` calls in the busiest minute', async () => {
     const clock = new VirtualPlatform();
     const quota = rateLimit({ permits: 15, per: '1m', runtime: clock.runtime });
     const passed: number[] = [];
     for (let second = 0; second < 600; second++) {
-      // Busy and quiet times, so that the busiest minute begins anywhere.
+      // Alternate busy and idle periods, so that the busiest minute is not aligned to a fixed window.
       const calls = Math.floor(clock.random() * 3) * (second % 90 < 40 ? 1 : 0);
       for (let call = 0; call < calls; call++) if ((await quota.tryRun(() => 1)).ok) passed.push(second);
       await clock.advance(1_000);
     }
-    const inMinuteFrom = passed.map((from) => passed.filter((at) => at >= from && at < from + 60).length);
-    expect(Math.max(...inMinuteFrom)).toBe(15);
+    const countsPerMinute = passed.map((from) => passed.filter((at) => at >= from && at < from + 60).length);
+    expect(Math.max(...countsPerMinute)).toBe(15);
   });
 
-  test('lets no more than its permits through in any time, also after calls gave up waiting', () => {
+  test('never exceeds `permits` in any window, even after waiting calls are cancelled', () => {
     const step = fc.record({ gapMs: fc.nat(5), leaves: fc.nat(9) });
     const steps = fc.array(step, { minLength: 50, maxLength: 100 });
     fc.assert(
@@ -49,23 +49,23 @@ describe('a rate limit', () => {
         const starts: number[] = [];
         for (const { gapMs, leaves } of all) {
           now += gapMs;
-          // One of those that wait leaves, or if they are fewer, another call comes.
-          const left = starts.filter((start) => start > now)[leaves];
-          if (left === undefined) {
+          // Cancel the waiting call at index `leaves`. If there is no such call, add a new one.
+          const cancelledStart = starts.filter((start) => start > now)[leaves];
+          if (cancelledStart === undefined) {
             starts.push(now + core.decide(now, Infinity));
           } else {
-            core.giveBack(left);
-            starts.splice(starts.indexOf(left), 1);
+            core.giveBack(cancelledStart);
+            starts.splice(starts.indexOf(cancelledStart), 1);
           }
         }
-        const inTimeFrom = starts.map((from) => starts.filter((start) => start >= from && start < from + 10).length);
-        expect(Math.max(...inTimeFrom)).toBeLessThanOrEqual(permits);
+        const countsPerWindow = starts.map((from) => starts.filter((start) => start >= from && start < from + 10).length);
+        expect(Math.max(...countsPerWindow)).toBeLessThanOrEqual(permits);
       }),
       { numRuns: 300 },
     );
   });
 
-  test('with less than one permit, lets one call through in a longer time', async () => {
+  test('with a fractional permit, admits one call per proportionally longer window', async () => {
     const clock = new VirtualPlatform();
     const limit = rateLimit({ permits: 0.5, runtime: clock.runtime });
     expect(await limit.tryRun(() => 1)).toMatchObject({ ok: true });
@@ -74,7 +74,7 @@ describe('a rate limit', () => {
     expect(await limit.tryRun(() => 1)).toMatchObject({ ok: true });
   });
 
-  test('forgets calls that no longer count', () => {
+  test('expires calls that have left the window', () => {
     const core = new WindowLimitCore(2_000, 1_000);
     for (let now = 0; now < 10_000; now++) expect(core.decide(now, 0)).toBe(0);
     expect(core.available(10_000)).toBe(1_001);
@@ -92,7 +92,7 @@ describe('a rate limit', () => {
     expect(at).toEqual([0, 1_000, 2_000]);
   });
 
-  test('P21: an aborted wait rejects immediately and gives its token back', async () => {
+  test('P21: an aborted wait rejects immediately and releases its token', async () => {
     const clock = new VirtualPlatform();
     const limit = rateLimit({ permits: 1, per: '1s', waitFor: '1s', runtime: clock.runtime });
     await limit.run(() => 1);
@@ -109,12 +109,15 @@ describe('a rate limit', () => {
   });
 });
 
-/** A target that works on `capacity` calls at a time, each for 10 ms, and lets the others wait. */
-function settleAt(algorithm: AimdLimit | GradientLimit, capacity: number, dropsAbove = Infinity): number {
+/**
+ * Returns the limit to which the algorithm converges, against a target that serves `capacity` calls concurrently in 10
+ * ms each and queues the rest.
+ */
+function runUntilConverged(algorithm: AimdLimit | GradientLimit, capacity: number, dropsAbove = Infinity): number {
   for (let round = 0; round < 20_000; round++) {
     const running = algorithm.limit;
-    const waits = Math.max(1, running / capacity);
-    algorithm.onSample({ durationMs: 10 * waits, running, dropped: running > dropsAbove });
+    const slowdown = Math.max(1, running / capacity);
+    algorithm.onSample({ durationMs: 10 * slowdown, running, dropped: running > dropsAbove });
   }
   return algorithm.limit;
 }
@@ -122,9 +125,9 @@ function settleAt(algorithm: AimdLimit | GradientLimit, capacity: number, dropsA
 describe('an adaptive limit', () => {
   const bounds = { initial: 20, min: 1, max: 1_000 };
 
-  test('gradient: settles near what the target can do, from below and from above', () => {
+  test('gradient: converges near the target’s capacity, from below and from above', () => {
     for (const initial of [2, 20, 400]) {
-      const settled = settleAt(new GradientLimit({ ...bounds, initial }), 50);
+      const settled = runUntilConverged(new GradientLimit({ ...bounds, initial }), 50);
       expect(settled).toBeGreaterThan(40);
       expect(settled).toBeLessThan(150);
     }
@@ -138,13 +141,13 @@ describe('an adaptive limit', () => {
     expect(limit.limit).toBeLessThan(before / 2);
   });
 
-  test('aimd: saws below the limit at which the target drops calls', () => {
-    const settled = settleAt(new AimdLimit(bounds), 1_000, 100);
+  test('aimd: oscillates just below the concurrency at which the target drops calls', () => {
+    const settled = runUntilConverged(new AimdLimit(bounds), 1_000, 100);
     expect(settled).toBeGreaterThanOrEqual(80);
     expect(settled).toBeLessThanOrEqual(101);
   });
 
-  test('aimd: rare failures do not hold back a target for many calls', () => {
+  test('aimd: rare failures do not keep the limit low for a high-capacity target', () => {
     const limit = new AimdLimit(bounds);
     for (let call = 0; call < 10_000; call++) {
       limit.onSample({ durationMs: 10, running: limit.limit, dropped: call % 50 === 0 });
@@ -153,28 +156,28 @@ describe('an adaptive limit', () => {
   });
 
   test.each(['gradient', 'aimd'] as const)(
-    '%s: lets a healthy target work whose calls take very different times',
+    '%s: does not throttle a healthy target whose latency varies widely',
     async (algorithm) => {
       const clock = new VirtualPlatform();
       const limit = adaptiveLimit({ algorithm, queue: 1_000, runtime: clock.runtime });
       const work = () =>
         new Promise((resolve) => void clock.schedule(-Math.log(1 - clock.random()) * 200, () => resolve(1)));
-      let answered = 0;
+      let successes = 0;
       const call = () => {
         void limit.tryRun(work).then(({ ok }) => {
-          if (ok) answered++;
+          if (ok) successes++;
         });
         if (clock.now() < 30_000) clock.schedule(2, call);
       };
       call();
       await clock.advance(10_000);
-      answered = 0;
+      successes = 0;
       await clock.advance(20_000);
-      expect(answered).toBeGreaterThan(8_000);
+      expect(successes).toBeGreaterThan(8_000);
     },
   );
 
-  test('does not grow while it is not used', () => {
+  test('does not grow while it is underused', () => {
     const limit = new AimdLimit(bounds);
     for (let call = 0; call < 1_000; call++) limit.onSample({ durationMs: 1, running: 2, dropped: false });
     expect(limit.limit).toBe(20);
@@ -199,7 +202,7 @@ describe('an adaptive limit', () => {
   });
 
   test.each(['gradient', 'aimd'] as const)(
-    '%s: grows again after an outage, also when all calls queue',
+    '%s: grows again after an outage, even if all calls are queued',
     async (algorithm) => {
       const clock = new VirtualPlatform();
       const limit = adaptiveLimit({ algorithm, queue: 1_000, runtime: clock.runtime });
@@ -224,7 +227,7 @@ describe('an adaptive limit', () => {
     },
   );
 
-  test('does not take time in its own queue for latency of the target', async () => {
+  test('does not count time in its own queue as target latency', async () => {
     const clock = new VirtualPlatform();
     const limit = adaptiveLimit({ initial: 1, queue: 1, runtime: clock.runtime });
     const samples: number[] = [];
@@ -235,7 +238,7 @@ describe('an adaptive limit', () => {
     expect(samples).toEqual([10, 10]);
   });
 
-  test('P7: a returned 503 can lower it, and a predicate that throws keeps no slot', async () => {
+  test('P7: a returned 503 can lower the limit, and a throwing predicate does not leak a slot', async () => {
     const { runtime } = new VirtualPlatform();
     const limitAfter = async (on?: typeof isTransient) => {
       const limit = adaptiveLimit({ algorithm: 'aimd', initial: 10, runtime, ...(on && { on }) });
@@ -244,13 +247,13 @@ describe('an adaptive limit', () => {
     };
     expect(await limitAfter()).toMatchObject({ limit: 10 });
     expect(await limitAfter(isTransient)).toMatchObject({ limit: 5 });
-    const wrong = () => {
-      throw failure();
+    const throwingPredicate = () => {
+      throw genericError();
     };
-    expect(await limitAfter(wrong)).toEqual({ limit: 10, running: 0, waiting: 0 });
+    expect(await limitAfter(throwingPredicate)).toEqual({ limit: 10, running: 0, waiting: 0 });
   });
 
-  test("P6: the caller's abort teaches it nothing", async () => {
+  test("P6: an abort by the caller does not change the limit", async () => {
     const clock = new VirtualPlatform();
     const limit = adaptiveLimit({ algorithm: 'aimd', initial: 10, runtime: clock.runtime });
     const controller = new AbortController();
@@ -263,43 +266,43 @@ describe('an adaptive limit', () => {
 });
 
 test.each(['adaptive limit', 'throttle'])(
-  'the %s learns nothing from what a policy further in refuses',
+  'the %s ignores rejections by an inner policy',
   async (kind) => {
     const { runtime } = new VirtualPlatform();
     const limit = adaptiveLimit({ runtime });
-    const guard = throttle({ runtime });
-    const full = bulkhead({ limit: 1, runtime });
-    watch(full.run(() => new Promise(() => {})));
+    const throttler = throttle({ runtime });
+    const fullBulkhead = bulkhead({ limit: 1, runtime });
+    watch(fullBulkhead.run(() => new Promise(() => {})));
     // Behind a policy that splits the pipeline, the rejection looks like the work's own error.
-    const users = pipeline('users', kind === 'throttle' ? guard : limit, coalesce({ runtime }), full);
+    const users = pipeline('users', kind === 'throttle' ? throttler : limit, coalesce({ runtime }), fullBulkhead);
     for (let call = 0; call < 50; call++) {
       expect(await users.tryRun(() => 1, { key: 'a' })).toMatchObject({ error: { code: 'REJECTED' } });
     }
     expect(limit.algorithm.limit).toBe(20);
-    for (let call = 0; call < 3; call++) await guard.tryRun(() => Promise.reject(failure()));
-    // Three failures of three calls.
-    expect(guard.inspect()).toMatchObject({ refuseProbability: 3 / 4 });
+    for (let call = 0; call < 3; call++) await throttler.tryRun(() => Promise.reject(genericError()));
+    // Only the three real failures were counted, not the 50 rejections.
+    expect(throttler.inspect()).toMatchObject({ refuseProbability: 3 / 4 });
   },
 );
 
 describe('a throttle', () => {
   test('rejects nothing while the target accepts at least half', async () => {
     const { runtime } = new VirtualPlatform();
-    const guard = throttle({ runtime });
+    const throttler = throttle({ runtime });
     for (let call = 0; call < 500; call++) {
-      await guard.tryRun(() => (call % 2 === 0 ? 1 : Promise.reject(failure())));
+      await throttler.tryRun(() => (call % 2 === 0 ? 1 : Promise.reject(genericError())));
     }
-    expect(guard.inspect()).toEqual({ refuseProbability: 0, refused: 0 });
+    expect(throttler.inspect()).toEqual({ refuseProbability: 0, refused: 0 });
   });
 
-  test('sends about twice as much as the target can take, rejecting the rest here', async () => {
+  test('sends about twice what the target accepts, and rejects the rest locally', async () => {
     const clock = new VirtualPlatform();
-    const guard = throttle({ runtime: clock.runtime, window: '10s' });
+    const throttler = throttle({ runtime: clock.runtime, window: '10s' });
     let [sent, accepted, freeMs] = [0, 0, 0];
     const codes = new Set<unknown>();
     for (let call = 0; call < 40_000; call++) {
       if (call === 20_000) [sent, accepted] = [0, 0];
-      const outcome = await guard.tryRun(() => {
+      const outcome = await throttler.tryRun(() => {
         sent++;
         if (clock.now() < freeMs) throw status(503);
         accepted++;
@@ -313,41 +316,41 @@ describe('a throttle', () => {
     expect(codes).toEqual(new Set([undefined, 'THROTTLED']));
   });
 
-  test('rejects calls to a target that hangs, also when the timeout is further out', async () => {
+  test('rejects calls to a hanging target, even if the timeout is an outer policy', async () => {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
-    const guard = throttle({ runtime });
-    const users = pipeline('users', timeout({ after: 10, runtime }), guard);
+    const throttler = throttle({ runtime });
+    const users = pipeline('users', timeout({ after: 10, runtime }), throttler);
     for (let call = 0; call < 30; call++) {
       watch(users.run(() => new Promise(() => {})));
       await clock.advance(10);
     }
-    expect(guard.inspect()['refuseProbability']).toBe(0.9);
+    expect(throttler.inspect()['refuseProbability']).toBe(0.9);
   });
 
-  test('forgets, so that a target that recovered gets its calls', async () => {
+  test('stops rejecting once the failures have left the window', async () => {
     const clock = new VirtualPlatform();
-    const guard = throttle({ runtime: clock.runtime, window: '10s' });
-    for (let call = 0; call < 100; call++) await guard.tryRun(() => Promise.reject(failure()));
-    expect(guard.core.refuseProbability(clock.now())).toBe(0.9);
+    const throttler = throttle({ runtime: clock.runtime, window: '10s' });
+    for (let call = 0; call < 100; call++) await throttler.tryRun(() => Promise.reject(genericError()));
+    expect(throttler.core.refuseProbability(clock.now())).toBe(0.9);
     await clock.advance(11_000);
-    expect(guard.core.refuseProbability(clock.now())).toBe(0);
+    expect(throttler.core.refuseProbability(clock.now())).toBe(0);
   });
 
   test('after an outage of two minutes, half of the calls reach the target again within a minute', async () => {
     const clock = new VirtualPlatform();
-    const guard = throttle({ runtime: clock.runtime });
-    const callsIn = async (seconds: number, work: () => unknown): Promise<number> => {
-      let answered = 0;
+    const throttler = throttle({ runtime: clock.runtime });
+    const countSuccesses = async (seconds: number, work: () => unknown): Promise<number> => {
+      let successes = 0;
       for (let call = 0; call < seconds * 50; call++) {
-        if ((await guard.tryRun(work)).ok) answered++;
+        if ((await throttler.tryRun(work)).ok) successes++;
         clock.advanceSynchronously(20);
       }
-      return answered;
+      return successes;
     };
-    await callsIn(30, () => 1);
-    await callsIn(120, () => Promise.reject(status(503)));
-    await callsIn(59, () => 1);
-    expect(await callsIn(1, () => 1)).toBeGreaterThan(25);
+    await countSuccesses(30, () => 1);
+    await countSuccesses(120, () => Promise.reject(status(503)));
+    await countSuccesses(59, () => 1);
+    expect(await countSuccesses(1, () => 1)).toBeGreaterThan(25);
   });
 });

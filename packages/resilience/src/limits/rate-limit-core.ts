@@ -7,7 +7,7 @@ export class RateLimitCore {
   readonly burst: number;
   /** Negative while calls wait for future tokens. */
   #tokens: number;
-  #filledMs: number | null = null;
+  #lastRefillMs: number | null = null;
 
   constructor(permits: number, perMs: number, burst: number) {
     checkUsage(areNonNegative(permits, perMs, burst), 'new RateLimitCore(permits, perMs, burst)');
@@ -22,7 +22,7 @@ export class RateLimitCore {
    * `maxWaitMs`.
    */
   decide(now: number, maxWaitMs: number): number {
-    this.#fill(now);
+    this.#refill(now);
     const waitMs = this.waitMs(now);
     if (waitMs > maxWaitMs) return -1;
     this.#tokens--;
@@ -31,7 +31,7 @@ export class RateLimitCore {
 
   /** Returns the time until a token is available. */
   waitMs(now: number): number {
-    this.#fill(now);
+    this.#refill(now);
     // Allows for rounding, which may leave the bucket just short of a token.
     const missing = 1 - this.#tokens;
     return missing < 1e-9 ? 0 : (missing * this.perMs) / this.permits;
@@ -43,15 +43,15 @@ export class RateLimitCore {
   }
 
   available(now: number): number {
-    this.#fill(now);
+    this.#refill(now);
     return Math.max(0, Math.floor(this.#tokens + 1e-9));
   }
 
-  #fill(now: number): void {
-    if (this.#filledMs !== null && now > this.#filledMs) {
-      this.#tokens = Math.min(this.burst, this.#tokens + ((now - this.#filledMs) * this.permits) / this.perMs);
+  #refill(now: number): void {
+    if (this.#lastRefillMs !== null && now > this.#lastRefillMs) {
+      this.#tokens = Math.min(this.burst, this.#tokens + ((now - this.#lastRefillMs) * this.permits) / this.perMs);
     }
-    this.#filledMs = now;
+    this.#lastRefillMs = now;
   }
 }
 

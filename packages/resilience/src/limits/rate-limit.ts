@@ -37,7 +37,7 @@ export class RateLimit extends Policy {
   constructor(options: RateLimitOptions) {
     const { permits, per, burst, waitFor, ...own } = withDefaults('rateLimit', options, RATE_LIMIT_DEFAULTS);
     super('rate-limit', own);
-    this.core = coreOf(permits, per, burst);
+    this.core = createCore(permits, per, burst);
     this.#waitForMs = durationMs(waitFor, 'waitFor');
   }
 
@@ -58,7 +58,7 @@ export function rateLimit(options: RateLimitOptions): RateLimit {
   return new RateLimit(options);
 }
 
-function coreOf(permits: number, per: Duration, burst: number | undefined): RateLimitCore {
+function createCore(permits: number, per: Duration, burst: number | undefined): RateLimitCore {
   checkRange(permits, 'permits', 0.001, 1e9);
   const perMs = positiveDurationMs(per, 'per');
   if (burst !== undefined) return new RateLimitCore(permits, perMs, checkRange(burst, 'burst', 1, 1e9));
@@ -88,8 +88,8 @@ class RateLimitStage extends SlowPathStage {
       call.waiter = new TokenWaiter(this.#core, call, now, waitMs);
       return QUEUED;
     }
-    const after = this.#core.waitMs(now);
-    return call.reject('RATE_LIMITED', `"${this.#name}" has reached its rate limit. Retry after retryAfterMs.`, after);
+    const retryAfterMs = this.#core.waitMs(now);
+    return call.reject('RATE_LIMITED', `"${this.#name}" has reached its rate limit. Retry after retryAfterMs.`, retryAfterMs);
   }
 
   override leave(): Departure {

@@ -74,8 +74,8 @@ class ThrottleStage extends SlowPathStage {
   }
 
   override leave(call: Call): Departure {
-    const neverBegan = !call.ok && !call.hasStarted;
-    const verdict = neverBegan ? 'ignored' : getVerdict(call, this.#depth, this.#on);
+    const neverStarted = !call.ok && !call.hasStarted;
+    const verdict = neverStarted ? 'ignored' : getVerdict(call, this.#depth, this.#on);
     if (verdict !== 'ignored') this.#core.settle(call.runtime.now(), verdict === 'success');
     return PASSED;
   }

@@ -9,7 +9,7 @@ import {
   type ResilienceError,
 } from '../base/outcome.ts';
 import type { Runtime } from '../runtime/runtime.ts';
-import { bodyOf, Context, cancelWithSignal, FailedResponse } from './context.ts';
+import { findBodyStream, Context, cancelWithSignal, FailedResponse } from './context.ts';
 import type { Reporter } from './reporter.ts';
 import { REJECTED, type Waiter } from './stage.ts';
 
@@ -32,11 +32,11 @@ export interface RunOptions {
   readonly parent?: Context | undefined;
 }
 
-/** What a branch adds when it runs the inner frame. */
+/** The extra options that a branch (such as `hedge`) passes to the policies inside it. */
 export interface CallOptions extends RunOptions {
-  /** The attempt number that the work sees first. */
+  /** The number of the first attempt, as reported to the work. */
   readonly attempt?: number;
-  /** The work must not be started a second time. */
+  /** If true, the work must not be started a second time. */
   readonly once?: boolean;
   /** The error of the previous attempt. */
   readonly failure?: unknown;
@@ -74,17 +74,17 @@ export class Call {
   attempt = 1;
   deadline = Infinity;
   context: Context | null = null;
-  /** The current attempt passed all stages and started the work. */
+  /** Whether the current attempt passed all stages and started the work. */
   hasStarted = false;
-  /** The work is being awaited. */
+  /** Whether the frame is awaiting the work. */
   isRunning = false;
-  /** The frame stopped waiting for work that is still running. */
+  /** Whether the frame stopped waiting for work that is still running. */
   abandoned = false;
 
-  /** The call cannot wait in a queue. */
+  /** If true, the call is rejected instead of waiting in a queue. */
   immediate = false;
 
-  // Requests from a stage to the frame.
+  // This field and the next three are set by a stage to tell the frame what to wait for.
   delayMs = 0;
   /** Work to await before the next attempt. */
   preparation: Work<unknown> | null = null;
@@ -93,9 +93,9 @@ export class Call {
 
   /** The caller's signals, which cancel the call. */
   #signals: readonly AbortSignal[] = NO_SIGNALS;
-  #cancelledAt = NOT_CANCELLED;
+  #cancelDepth = NOT_CANCELLED;
   #cancelError: unknown = undefined;
-  /** The cancelling stage waits for the running work to settle. */
+  /** Whether the stage that cancelled the call waits for the running work to settle. */
   #isCooperative = false;
   #admitted = false;
   /** The work's promise, while the frame awaits it. */
@@ -117,7 +117,7 @@ export class Call {
   /** Subscribes to the caller's signals. Returns false if one is invalid or already aborted. */
   open(): boolean {
     if (this.options === undefined) return true;
-    const signals = callerSignals(this.options);
+    const signals = getCallerSignals(this.options);
     for (const signal of signals) {
       if (typeof signal.addEventListener !== 'function') {
         this.fail(invalidOption('signal', signal, 'an AbortSignal, such as controller.signal'));
@@ -146,8 +146,8 @@ export class Call {
   /** Returns the result's body, if the work used its signal and the body can therefore still be aborted. */
   unreadBody(): object | null {
     if (this.context?.hasSignal !== true) return null;
-    if (this.ok) return bodyOf(this.value);
-    return this.error instanceof FailedResponse ? bodyOf(this.error.response) : null;
+    if (this.ok) return findBodyStream(this.value);
+    return this.error instanceof FailedResponse ? findBodyStream(this.error.response) : null;
   }
 
   /** Whether anybody outside the frame can cancel the call. */
@@ -252,14 +252,14 @@ export class Call {
   }
 
   get isCancelled(): boolean {
-    return this.#cancelledAt !== NOT_CANCELLED;
+    return this.#cancelDepth !== NOT_CANCELLED;
   }
 
   /**
    * Whether the caller or an outer stage cancelled the call. The stage at this depth must then leave the outcome alone.
    */
   cancelledOutside(depth: number): boolean {
-    return this.#cancelledAt < depth;
+    return this.#cancelDepth < depth;
   }
 
   /** Fails the call with the reason of the current cancellation. */
@@ -268,8 +268,8 @@ export class Call {
   }
 
   cancel(depth: number, error: unknown, cooperative: boolean): void {
-    if (this.#cancelledAt <= depth) return;
-    this.#cancelledAt = depth;
+    if (this.#cancelDepth <= depth) return;
+    this.#cancelDepth = depth;
     this.#cancelError = error;
     this.#isCooperative = cooperative && this.isRunning;
     if (this.isRunning) this.context?.cancel(error);
@@ -280,7 +280,7 @@ export class Call {
 
   /** Clears a cancellation that the stage at this depth caused and has handled. */
   clearCancelled(depth: number): void {
-    if (this.#cancelledAt === depth) this.#cancelledAt = NOT_CANCELLED;
+    if (this.#cancelDepth === depth) this.#cancelDepth = NOT_CANCELLED;
   }
 
   /** Handles the abort event. The call is its own listener, which saves a closure. */
@@ -396,7 +396,7 @@ export class Call {
 }
 
 /** Returns the caller's signal and that of the enclosing call. */
-function callerSignals({ signal, parent }: RunOptions): readonly AbortSignal[] {
+function getCallerSignals({ signal, parent }: RunOptions): readonly AbortSignal[] {
   const outer = parent?.signal;
   // JavaScript callers may pass null, which `fetch` also accepts.
   const own = signal ?? outer;

@@ -14,7 +14,7 @@ export class Context {
   readonly attempt: number;
   /** The call's deadline on the runtime's clock, or Infinity without a timeout. */
   readonly deadline: number;
-  /** Whether this attempt is a retry, or runs within one. Its load has then been charged to a retry budget already. */
+  /** Whether this attempt is a retry, or runs within one. If so, a retry budget has already been charged for it. */
   readonly repeats: boolean;
   /** @internal Orders all attempts in this process by their start. */
   readonly serial: number = ++attempts;
@@ -125,16 +125,16 @@ export class FailedResponse extends Error {
 }
 
 /**
- * Created on first use, because older worker runtimes lack it. There, a body's timer and abort listener remain until
- * they fire.
+ * Created on first use, because older worker runtimes lack `FinalizationRegistry`. In those runtimes, a body's timer
+ * and abort listener remain until they fire.
  */
-let collected: FinalizationRegistry<() => void> | null = null;
+let finalizationRegistry: FinalizationRegistry<() => void> | null = null;
 
 /** Calls back after the body has been garbage-collected. `callback` must not reference the body. */
 export function whenCollected(body: object, callback: () => void): void {
   if (typeof FinalizationRegistry === 'undefined') return;
-  collected ??= new FinalizationRegistry((call) => call());
-  collected.register(body, callback);
+  finalizationRegistry ??= new FinalizationRegistry((call) => call());
+  finalizationRegistry.register(body, callback);
 }
 
 /** From now on, aborting the signal cancels the body. */
@@ -152,7 +152,7 @@ export function cancelWithSignal(body: object, context: Context, signal: AbortSi
  * Returns the stream that a result is or contains: a response body of `fetch`, `undici` or `node:http`, or axios's
  * `data`. Duplex streams such as sockets do not count, because they outlive the call that opened them.
  */
-export function bodyOf(result: unknown): object | null {
+export function findBodyStream(result: unknown): object | null {
   if (typeof result !== 'object' || result === null) return null;
   const { body, data } = result as { readonly body?: unknown; readonly data?: unknown };
   return [result, body, data].find(isReadOnlyStream) ?? null;

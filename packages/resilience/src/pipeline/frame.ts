@@ -30,7 +30,7 @@ export interface FrameParts {
 
 /**
  * Runs a pipeline's stages in one async function: a call enters each stage, runs the work, and leaves the stages in
- * reverse order. It awaits only what a stage or the work makes it await.
+ * reverse order. It awaits only when a stage or the work is asynchronous.
  *
  * Calls without options that succeed on the first attempt take the fast path, which allocates no `Call`. All others go
  * through `#traverse`, which can take over at any depth.
@@ -43,8 +43,8 @@ export class Frame {
   readonly #hasFastPath: boolean;
   /** Indexed by depth. */
   readonly #fastPaths: readonly FastPath[];
-  /** The one fast path whose permit varies. A fast-path call can remember only one permit. */
-  readonly #permitting: FastPath | null;
+  /** The fast path of the stage whose permit varies (a breaker), if any. A fast-path call can store only one permit. */
+  readonly #permitFastPath: FastPath | null;
   readonly #permitDepth: number;
   readonly #outermost: boolean;
   readonly #within: FrameParts['within'];
@@ -54,12 +54,12 @@ export class Frame {
     this.#reporter = parts.reporter;
     this.#stages = parts.stages;
     this.#cancels = parts.cancels;
-    const permitting = parts.stages.filter((stage) => stage.givesPermits === true);
+    const permitStages = parts.stages.filter((stage) => stage.givesPermits === true);
     this.#fastPaths = parts.stages.map((stage) => stage.fastPath ?? new FastPath());
-    this.#permitting = permitting[0]?.fastPath ?? null;
-    this.#permitDepth = permitting[0] === undefined ? -1 : parts.stages.indexOf(permitting[0]);
+    this.#permitFastPath = permitStages[0]?.fastPath ?? null;
+    this.#permitDepth = permitStages[0] === undefined ? -1 : parts.stages.indexOf(permitStages[0]);
     const slow = parts.stages.filter((stage) => stage.fastPath === null);
-    const allFast = slow.length === 0 && permitting.length <= 1;
+    const allFast = slow.length === 0 && permitStages.length <= 1;
     this.#hasFastPath = allFast && parts.within === null && parts.outermost;
     this.#outermost = parts.outermost;
     this.#within = parts.within;
@@ -69,7 +69,7 @@ export class Frame {
   run(work: Work<unknown>, given: CallOptions | null | undefined, throws: boolean): Promise<unknown> {
     // JavaScript callers may pass null.
     const options = given ?? undefined;
-    const error = this.#outermost ? usageErrorOf(work, options) : null;
+    const error = this.#outermost ? findUsageError(work, options) : null;
     if (error !== null) return throws ? Promise.reject(error) : Promise.resolve({ ok: false, error });
     if (this.#outermost) this.#reporter.calls++;
     if (options === undefined && this.#hasFastPath) return this.#enterFastPath(work, throws);
@@ -80,7 +80,7 @@ export class Frame {
 
   #enterFastPath(work: Work<unknown>, throws: boolean): Promise<unknown> {
     const fastPaths = this.#fastPaths;
-    const permit = this.#permitting === null ? 0 : this.#permitting.permit;
+    const permit = this.#permitFastPath === null ? 0 : this.#permitFastPath.permit;
     for (let depth = 0; depth < fastPaths.length; depth++) {
       const fastPath = fastPaths[depth] as FastPath;
       if (fastPath.permit < 0 || fastPath.running >= fastPath.limit) {
@@ -170,7 +170,7 @@ export class Frame {
   }
 }
 
-function usageErrorOf(work: unknown, options: CallOptions | undefined): Error | null {
+function findUsageError(work: unknown, options: CallOptions | undefined): Error | null {
   const problem = typeof work === 'function' ? findProblem(options) : `work is ${formatValue(work)}, not a function`;
   if (problem === null) return null;
   const usage =
@@ -191,7 +191,8 @@ function findProblem(options: CallOptions | undefined): string | null {
 }
 
 /**
- * Leaves a stage. If a user's predicate throws, its error becomes the outcome, so that the outer stages are still left.
+ * Leaves a stage. If a user's predicate throws, its error becomes the outcome, so that the call still unwinds through
+ * the outer stages.
  */
 function leave(stage: Stage, call: Call): Departure {
   try {

@@ -2,17 +2,17 @@ import { describe, expect, test } from 'vitest';
 import { breaker } from '../breaker/breaker.ts';
 import { bulkhead } from '../bulkhead/bulkhead.ts';
 import { retry } from '../retry/retry.ts';
-import { Deferred, failure, refused, VirtualPlatform, watch } from '../testing/support.test-support.ts';
+import { Deferred, genericError, refusedError, VirtualPlatform, watch } from '../testing/support.test-support.ts';
 import { timeout } from '../timeout/timeout.ts';
 import { pipeline } from './pipeline.ts';
 import type { PipelineEvent } from './reporter.ts';
 
-function world() {
+function setUp() {
   const clock = new VirtualPlatform();
   return { clock, runtime: clock.runtime };
 }
 
-function everything(clock: VirtualPlatform) {
+function createFullPipeline(clock: VirtualPlatform) {
   const { runtime } = clock;
   return pipeline(
     'users',
@@ -25,30 +25,30 @@ function everything(clock: VirtualPlatform) {
 
 describe('a pipeline', () => {
   test('returns what the work returns, and throws what it throws', async () => {
-    const { clock } = world();
-    const users = everything(clock);
+    const { clock } = setUp();
+    const users = createFullPipeline(clock);
     expect(await users.run(() => 7)).toBe(7);
     expect(await users.run(async () => 'later')).toBe('later');
-    const mine = new TypeError('mine');
-    await expect(users.run(() => Promise.reject(mine))).rejects.toBe(mine);
+    const workError = new TypeError('mine');
+    await expect(users.run(() => Promise.reject(workError))).rejects.toBe(workError);
     await expect(
       users.run(() => {
-        throw mine;
+        throw workError;
       }),
-    ).rejects.toBe(mine);
+    ).rejects.toBe(workError);
   });
 
   test('returns outcomes as values from tryRun', async () => {
-    const { clock } = world();
-    const users = everything(clock);
+    const { clock } = setUp();
+    const users = createFullPipeline(clock);
     expect(await users.tryRun(() => 7)).toEqual({ ok: true, value: 7 });
-    const mine = new TypeError('mine');
-    expect(await users.tryRun(() => Promise.reject(mine))).toEqual({ ok: false, error: mine });
+    const workError = new TypeError('mine');
+    expect(await users.tryRun(() => Promise.reject(workError))).toEqual({ ok: false, error: workError });
   });
 
   test('P1: a hundred parallel calls of 100 ms take 100 ms', async () => {
-    const { clock } = world();
-    const users = everything(clock);
+    const { clock } = setUp();
+    const users = createFullPipeline(clock);
     const slow = () => new Promise<void>((resolve) => void clock.schedule(100, resolve));
     const all = watch(Promise.all(Array.from({ length: 100 }, () => users.run(slow))));
     await clock.advance(99);
@@ -58,31 +58,31 @@ describe('a pipeline', () => {
   });
 
   test('P2, S12: a call made from within a guarded call does not wait for itself', async () => {
-    const { clock } = world();
-    const users = everything(clock);
+    const { clock } = setUp();
+    const users = createFullPipeline(clock);
     expect(await users.run((context) => users.run(() => 'inner', { parent: context }))).toBe('inner');
   });
 
-  test('P3, S12: a call that hangs blocks neither others, nor state, nor isolate', async () => {
-    const { clock } = world();
-    const guard = breaker({ consecutiveFailures: 5, runtime: clock.runtime });
-    void guard.run(() => new Promise(() => {}));
-    expect(await guard.run(() => 'other')).toBe('other');
-    expect(guard.state.state).toBe('closed');
-    const held = guard.isolate();
-    expect(guard.state.state).toBe('isolated');
-    await expect(guard.run(() => 1)).rejects.toMatchObject({ code: 'ISOLATED' });
-    held.release();
-    expect(await guard.run(() => 1)).toBe(1);
+  test('P3, S12: a hanging call does not block other calls, reading the state, or isolate()', async () => {
+    const { clock } = setUp();
+    const circuit = breaker({ consecutiveFailures: 5, runtime: clock.runtime });
+    void circuit.run(() => new Promise(() => {}));
+    expect(await circuit.run(() => 'other')).toBe('other');
+    expect(circuit.state.state).toBe('closed');
+    const hold = circuit.isolate();
+    expect(circuit.state.state).toBe('isolated');
+    await expect(circuit.run(() => 1)).rejects.toMatchObject({ code: 'ISOLATED' });
+    hold.release();
+    expect(await circuit.run(() => 1)).toBe(1);
   });
 
   test('P14: an abort during backoff settles immediately with the reason, and no further call is made', async () => {
-    const { clock, runtime } = world();
+    const { clock, runtime } = setUp();
     const controller = new AbortController();
     let calls = 0;
     const work = () => {
       calls++;
-      throw refused();
+      throw refusedError();
     };
     const call = watch(retry({ runtime, baseDelay: '10s', jitter: 'none' }).run(work, { signal: controller.signal }));
     await clock.advance(1);
@@ -97,8 +97,8 @@ describe('a pipeline', () => {
   });
 
   test('P14: an abort while the work runs settles immediately, even if the work ignores its signal', async () => {
-    const { clock } = world();
-    const users = everything(clock);
+    const { clock } = setUp();
+    const users = createFullPipeline(clock);
     const controller = new AbortController();
     const call = watch(users.run(() => new Promise(() => {}), { signal: controller.signal }));
     await clock.settle();
@@ -107,17 +107,17 @@ describe('a pipeline', () => {
     expect(call).toMatchObject({ state: 'failed', error: controller.signal.reason });
   });
 
-  test('P15: with a signal aborted beforehand there is no call at all', async () => {
-    const { clock } = world();
-    const users = everything(clock);
+  test('P15: an already aborted signal prevents the work from running', async () => {
+    const { clock } = setUp();
+    const users = createFullPipeline(clock);
     let calls = 0;
     const reason = new Error('before');
     await expect(users.run(() => calls++, { signal: AbortSignal.abort(reason) })).rejects.toBe(reason);
     expect(calls).toBe(0);
   });
 
-  test('P14: a call made from within another ends with that one, also if it has a signal of its own', async () => {
-    const { clock, runtime } = world();
+  test('P14: a nested call is aborted with its parent, even if it has its own signal', async () => {
+    const { clock, runtime } = setUp();
     const [caller, own] = [new AbortController(), new AbortController()];
     const inner = retry({ runtime });
     let signal: AbortSignal | undefined;
@@ -137,16 +137,16 @@ describe('a pipeline', () => {
     expect(signal?.reason).toBe(reason);
   });
 
-  test('null in place of the options means none', async () => {
-    const { clock, runtime } = world();
+  test('treats null options as no options', async () => {
+    const { clock, runtime } = setUp();
     const nothing = null as unknown as undefined;
     expect(await retry({ runtime }).run(() => 1, nothing)).toBe(1);
-    expect(await everything(clock).tryRun(() => 1, nothing)).toMatchObject({ ok: true, value: 1 });
+    expect(await createFullPipeline(clock).tryRun(() => 1, nothing)).toMatchObject({ ok: true, value: 1 });
   });
 
-  test('a signal that is none is rejected, and the call is over', async () => {
-    const { clock } = world();
-    const users = everything(clock);
+  test('rejects a signal that is not an AbortSignal, and leaves no call in flight', async () => {
+    const { clock } = setUp();
+    const users = createFullPipeline(clock);
     const signal = new AbortController() as unknown as AbortSignal;
     expect(await users.tryRun(() => 1, { signal })).toMatchObject({
       error: { code: 'MISCONFIGURED', message: expect.stringContaining('controller.signal') },
@@ -154,8 +154,8 @@ describe('a pipeline', () => {
     expect(users.inspect()).toMatchObject({ inFlight: 0 });
   });
 
-  test('P20: a listener that throws does not replace the result, and the others are told', async () => {
-    const { clock, runtime } = world();
+  test('P20: a throwing listener does not affect the result or the other listeners', async () => {
+    const { clock, runtime } = setUp();
     const events: PipelineEvent[] = [];
     const users = pipeline('users', retry({ runtime, baseDelay: 1, onRetry: () => fail('mine') }));
     users.subscribe(() => fail('yours'));
@@ -169,7 +169,7 @@ describe('a pipeline', () => {
   });
 
   test('P22: a timeout inside a retry policy aborts that attempt alone', async () => {
-    const { clock, runtime } = world();
+    const { clock, runtime } = setUp();
     const users = pipeline(
       'users',
       retry({ runtime, idempotent: true, baseDelay: 0 }),
@@ -189,9 +189,9 @@ describe('a pipeline', () => {
     expect(other).toMatchObject({ state: 'ok', value: 'other' });
   });
 
-  test('P23: counting costs numbers only: ten thousand calls leave nothing behind', async () => {
-    const { clock } = world();
-    const users = everything(clock);
+  test('P23: the state does not grow over 10,000 calls', async () => {
+    const { clock } = setUp();
+    const users = createFullPipeline(clock);
     for (let call = 0; call < 1_000; call++) await users.run(() => call);
     const before = JSON.stringify(users.inspect()).length;
     for (let call = 0; call < 9_000; call++) await users.run(() => call);
@@ -199,8 +199,8 @@ describe('a pipeline', () => {
     expect(JSON.stringify(users.inspect()).length).toBe(before + 2);
   });
 
-  test('tells its work the attempt and the deadline', async () => {
-    const { clock, runtime } = world();
+  test('passes the attempt number and the deadline to the work', async () => {
+    const { clock, runtime } = setUp();
     const users = pipeline(
       'users',
       timeout({ after: '2s', runtime }),
@@ -210,7 +210,7 @@ describe('a pipeline', () => {
     const call = watch(
       users.run((context) => {
         seen.push([context.attempt, context.deadline, context.remainingMs()]);
-        if (context.attempt < 3) throw failure();
+        if (context.attempt < 3) throw genericError();
       }),
     );
     await clock.advance(1_600);
@@ -222,9 +222,9 @@ describe('a pipeline', () => {
     ]);
   });
 
-  test('is isolated while anybody holds it', async () => {
-    const { clock } = world();
-    const users = everything(clock);
+  test('stays isolated until every hold is released', async () => {
+    const { clock } = setUp();
+    const users = createFullPipeline(clock);
     const first = users.isolate();
     {
       using _second = users.isolate();
@@ -238,7 +238,7 @@ describe('a pipeline', () => {
   });
 
   test('shares a policy with other pipelines', async () => {
-    const { clock, runtime } = world();
+    const { clock, runtime } = setUp();
     const shared = breaker({ consecutiveFailures: 1, runtime, jitter: 0 });
     const reads = pipeline('reads', shared);
     const writes = pipeline('writes', bulkhead({ limit: 1, runtime }), shared);
@@ -249,11 +249,11 @@ describe('a pipeline', () => {
     expect(await reads.run(() => 2)).toBe(2);
   });
 
-  test('leaves every stage when a predicate throws, and says what it threw', async () => {
-    const { runtime } = world();
+  test('releases every stage when a predicate throws, and rejects with that error', async () => {
+    const { runtime } = setUp();
     const limit = bulkhead({ limit: 1, runtime });
-    const wrong = () => fail('a broken predicate');
-    const users = pipeline('users', limit, breaker({ consecutiveFailures: 1, runtime, on: wrong }));
+    const throwingPredicate = () => fail('a broken predicate');
+    const users = pipeline('users', limit, breaker({ consecutiveFailures: 1, runtime, on: throwingPredicate }));
     await expect(users.run(() => 1)).rejects.toThrow('a broken predicate');
     expect(limit.core.running).toBe(0);
   });
@@ -267,8 +267,8 @@ describe('a pipeline', () => {
 });
 
 describe('a slot', () => {
-  test('takes what breakers and bulkheads allow, and gives it back at the end of the block', () => {
-    const { runtime } = world();
+  test('is acquired from breakers and bulkheads, and released at the end of the `using` block', () => {
+    const { runtime } = setUp();
     const limit = bulkhead({ limit: 1, runtime });
     const users = pipeline('users', retry({ runtime }), breaker({ consecutiveFailures: 1, runtime }), limit);
     {
@@ -283,22 +283,22 @@ describe('a slot', () => {
   });
 
   test('opens a breaker on fail(), and records nothing on a bare release()', () => {
-    const { runtime } = world();
-    const guard = breaker({ consecutiveFailures: 1, runtime });
-    const users = pipeline('users', guard);
+    const { runtime } = setUp();
+    const circuit = breaker({ consecutiveFailures: 1, runtime });
+    const users = pipeline('users', circuit);
     using quiet = users.tryAcquire();
     if (quiet.ok) quiet.release();
-    expect(guard.state.state).toBe('closed');
+    expect(circuit.state.state).toBe('closed');
     using slot = users.tryAcquire();
-    if (slot.ok) slot.fail(failure());
-    expect(guard.state.state).toBe('open');
+    if (slot.ok) slot.fail(genericError());
+    expect(circuit.state.state).toBe('open');
     expect(users.tryAcquire()).toMatchObject({ ok: false, error: { code: 'CIRCUIT_OPEN' } });
   });
 });
 
 describe('calls without options, which take the fast path', () => {
-  test('are over when they ended in time: their timeout does nothing later', async () => {
-    const { clock, runtime } = world();
+  test('cancel their timeout when they finish in time', async () => {
+    const { clock, runtime } = setUp();
     const limit = bulkhead({ limit: 2, runtime });
     for (const users of [
       pipeline('light', timeout({ after: 100, runtime }), limit),
@@ -313,8 +313,8 @@ describe('calls without options, which take the fast path', () => {
     }
   });
 
-  test('hand their slot to a call that waits for it', async () => {
-    const { clock, runtime } = world();
+  test('hand their bulkhead slot to a waiting call', async () => {
+    const { clock, runtime } = setUp();
     const users = pipeline('users', bulkhead({ limit: 1, queue: 2, runtime }));
     const work = new Deferred<string>();
     const calls = [1, 2, 3].map(() => watch(users.run(() => work.promise)));
@@ -323,8 +323,8 @@ describe('calls without options, which take the fast path', () => {
     expect(calls.map((call) => call.state)).toEqual(['ok', 'ok', 'ok']);
   });
 
-  test('end in time also while they wait for a slot', async () => {
-    const { clock, runtime } = world();
+  test('can time out while waiting for a slot', async () => {
+    const { clock, runtime } = setUp();
     const limit = bulkhead({ limit: 1, queue: 1, runtime });
     const users = pipeline('users', timeout({ after: 100, runtime }), limit);
     void limit.run(() => new Promise(() => {}));
@@ -334,8 +334,8 @@ describe('calls without options, which take the fast path', () => {
     expect(limit.core.waiting).toBe(0);
   });
 
-  test('are retried under their timeout, which ends the whole', async () => {
-    const { clock, runtime } = world();
+  test('are retried under one timeout that covers all attempts', async () => {
+    const { clock, runtime } = setUp();
     const users = pipeline(
       'users',
       timeout({ after: 250, runtime }),
@@ -344,7 +344,7 @@ describe('calls without options, which take the fast path', () => {
     let attempts = 0;
     const call = watch(
       users.run(() => {
-        if (++attempts === 1) throw refused();
+        if (++attempts === 1) throw refusedError();
         return new Promise(() => {});
       }),
     );
@@ -356,9 +356,9 @@ describe('calls without options, which take the fast path', () => {
   });
 });
 
-describe('cancelling', () => {
+describe('cancellation', () => {
   test('frees a bulkhead slot only when the abandoned work has ended', async () => {
-    const { clock, runtime } = world();
+    const { clock, runtime } = setUp();
     const limit = bulkhead({ limit: 1, runtime });
     const users = pipeline('users', timeout({ after: 100, runtime }), limit);
     const work = new Deferred<string>();
@@ -371,13 +371,13 @@ describe('cancelling', () => {
     expect(limit.core.running).toBe(0);
   });
 
-  test('waits, when cooperative, for work that was told to stop, and takes a value that came nevertheless', async () => {
-    const { clock, runtime } = world();
-    const patient = timeout({ after: 100, mode: 'cooperative', runtime });
+  test('a cooperative timeout waits for the aborted work, and accepts a late result', async () => {
+    const { clock, runtime } = setUp();
+    const cooperative = timeout({ after: 100, mode: 'cooperative', runtime });
     const work = new Deferred<string>();
-    const slow = watch(patient.run(() => work.promise));
+    const slow = watch(cooperative.run(() => work.promise));
     const stopping = watch(
-      patient.run(
+      cooperative.run(
         ({ signal }) => new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason))),
       ),
     );
@@ -389,11 +389,11 @@ describe('cancelling', () => {
     expect(slow).toMatchObject({ state: 'ok', value: 'late' });
   });
 
-  test('by the caller goes through a cooperative timeout', async () => {
-    const { clock, runtime } = world();
-    const patient = timeout({ after: 100, mode: 'cooperative', runtime });
+  test('an abort by the caller does not wait for the work, even under a cooperative timeout', async () => {
+    const { clock, runtime } = setUp();
+    const cooperative = timeout({ after: 100, mode: 'cooperative', runtime });
     const controller = new AbortController();
-    const call = watch(patient.run(() => new Promise(() => {}), { signal: controller.signal }));
+    const call = watch(cooperative.run(() => new Promise(() => {}), { signal: controller.signal }));
     await clock.advance(200);
     expect(call.state).toBe('pending');
     controller.abort();
@@ -402,7 +402,7 @@ describe('cancelling', () => {
   });
 
   test('an abort from inside the work, before it returns, settles with the reason', async () => {
-    const { clock, runtime } = world();
+    const { clock, runtime } = setUp();
     const controller = new AbortController();
     const reason = new Error('from within');
     const call = watch(
@@ -418,8 +418,8 @@ describe('cancelling', () => {
     expect(call).toMatchObject({ state: 'failed', error: reason });
   });
 
-  test('while queued for another attempt names the last failure as the cause', async () => {
-    const { clock, runtime } = world();
+  test('a timeout while a retry is queued reports the last failure as its cause', async () => {
+    const { clock, runtime } = setUp();
     const limit = bulkhead({ limit: 1, queue: 1, runtime });
     const users = pipeline(
       'users',
@@ -427,7 +427,7 @@ describe('cancelling', () => {
       retry({ runtime, baseDelay: 10, jitter: 'none' }),
       limit,
     );
-    const call = watch(users.run(() => Promise.reject(refused())));
+    const call = watch(users.run(() => Promise.reject(refusedError())));
     await clock.settle();
     void limit.run(() => new Promise(() => {}));
     await clock.advance(100);

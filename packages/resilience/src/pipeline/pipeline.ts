@@ -46,16 +46,16 @@ export class Pipeline<Adds = never, Needs extends Need = never> extends Runner<A
     this.#runtime = runtime;
     this.#reporter = new Reporter(name);
     this.#frame = buildFrame(policies, runtime, this.#reporter);
-    this.#gates = gatesOf(policies);
+    this.#gates = collectGates(policies);
   }
 
   override run<T>(work: Work<T>, ...options: OptionsFor<Needs>): Promise<T | Adds> {
-    if (this.#holds > 0) return Promise.reject(this.#isolated(true));
+    if (this.#holds > 0) return Promise.reject(this.#createIsolatedError(true));
     return super.run(work, ...options);
   }
 
   override tryRun<T>(work: Work<T>, ...options: OptionsFor<Needs>): Promise<Outcome<T | Adds>> {
-    if (this.#holds > 0) return Promise.resolve({ ok: false, error: this.#isolated(false) });
+    if (this.#holds > 0) return Promise.resolve({ ok: false, error: this.#createIsolatedError(false) });
     return super.tryRun(work, ...options);
   }
 
@@ -72,7 +72,7 @@ export class Pipeline<Adds = never, Needs extends Need = never> extends Runner<A
    * Call `succeed()` or `fail(error)` on the slot. A slot that is only released counts as neither.
    */
   tryAcquire(): SlotResult {
-    if (this.#holds > 0) return { ok: false, error: this.#isolated(false), [Symbol.dispose]() {} };
+    if (this.#holds > 0) return { ok: false, error: this.#createIsolatedError(false), [Symbol.dispose]() {} };
     return acquire(this.#gates, this.#runtime, this.#reporter);
   }
 
@@ -100,7 +100,7 @@ export class Pipeline<Adds = never, Needs extends Need = never> extends Runner<A
     return this.#frame;
   }
 
-  #isolated(withStack: boolean): Error {
+  #createIsolatedError(withStack: boolean): Error {
     this.#reporter.refused('ISOLATED');
     return createRejection(
       'ISOLATED',
@@ -119,7 +119,7 @@ export function pipeline<const Policies extends readonly [AnyPolicy, ...AnyPolic
   return new Pipeline(name, policies);
 }
 
-function gatesOf(policies: readonly AnyPolicy[]): Stage[] {
+function collectGates(policies: readonly AnyPolicy[]): Stage[] {
   const gates: Stage[] = [];
   for (const policy of policies) {
     const part = policy.at(gates.length);

@@ -59,7 +59,7 @@ export abstract class Policy<Adds = never, Needs extends Need = never> extends R
   readonly kind: string;
   readonly name: string;
   readonly runtime: Runtime;
-  #alone: Frame | null = null;
+  #standaloneFrame: Frame | null = null;
 
   constructor(
     kind: string,
@@ -71,15 +71,15 @@ export abstract class Policy<Adds = never, Needs extends Need = never> extends R
     this.runtime = runtime ?? systemRuntime;
   }
 
-  /** @internal */
+  /** @internal Creates this policy's stage or branch for position `depth` in a pipeline. */
   abstract at(depth: number): Part;
 
   /** Returns the current state as plain data, for registries and exporters. */
   abstract inspect(): Readonly<Record<string, unknown>>;
 
   protected frame(): Frame {
-    this.#alone ??= buildFrame([this as unknown as AnyPolicy], this.runtime, new Reporter(this.name));
-    return this.#alone;
+    this.#standaloneFrame ??= buildFrame([this as unknown as AnyPolicy], this.runtime, new Reporter(this.name));
+    return this.#standaloneFrame;
   }
 }
 

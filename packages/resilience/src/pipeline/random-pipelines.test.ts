@@ -1,4 +1,4 @@
-/** Random pipelines around random work: whatever happens, calls settle, and nothing is left taken, armed or queued. */
+/** Property tests of random pipelines with random work: calls settle, and no slot, timer or queue entry leaks. */
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { breaker } from '../breaker/breaker.ts';
@@ -12,7 +12,7 @@ import { rateLimit } from '../limits/rate-limit.ts';
 import { throttle } from '../limits/throttle.ts';
 import { retry } from '../retry/retry.ts';
 import type { Runtime } from '../runtime/runtime.ts';
-import { failure, refused, status, VirtualPlatform, watch } from '../testing/support.test-support.ts';
+import { genericError, refusedError, status, VirtualPlatform, watch } from '../testing/support.test-support.ts';
 import { timeout } from '../timeout/timeout.ts';
 import type { Work } from './call.ts';
 import { Pipeline } from './pipeline.ts';
@@ -35,7 +35,7 @@ const KINDS = [
   'coalesce',
 ] as const;
 
-function make(kind: (typeof KINDS)[number], runtime: Runtime): AnyPolicy {
+function createPolicy(kind: (typeof KINDS)[number], runtime: Runtime): AnyPolicy {
   switch (kind) {
     case 'retry':
       return retry({ runtime, baseDelay: 10, idempotent: true }) as AnyPolicy;
@@ -68,7 +68,7 @@ function make(kind: (typeof KINDS)[number], runtime: Runtime): AnyPolicy {
   }
 }
 
-interface Plan {
+interface CallPlan {
   readonly atMs: number;
   readonly kind: 'value' | 'refused' | 'failure' | 'client' | 'throws' | 'deaf' | 'heeds';
   readonly takesMs: number;
@@ -76,11 +76,11 @@ interface Plan {
   readonly key: string;
   readonly priority: number;
   readonly value: boolean;
-  /** Without any options calls may take the fast path. */
+  /** Whether the call passes no options, which lets it take the fast path. */
   readonly bare: boolean;
 }
 
-const plans: fc.Arbitrary<Plan[]> = fc.array(
+const plans: fc.Arbitrary<CallPlan[]> = fc.array(
   fc.record({
     atMs: fc.integer({ min: 0, max: 200 }),
     kind: fc.constantFrom('value', 'refused', 'failure', 'client', 'throws', 'deaf', 'heeds'),
@@ -94,11 +94,11 @@ const plans: fc.Arbitrary<Plan[]> = fc.array(
   { minLength: 1, maxLength: 12 },
 );
 
-/** Work to a plan. `running` counts what has begun and not ended. */
-function workOf(plan: Plan, clock: VirtualPlatform, running: { count: number }): Work<unknown> {
+/** Creates work that behaves as the plan specifies. `running` counts the work in flight. */
+function createWork(plan: CallPlan, clock: VirtualPlatform, running: { count: number }): Work<unknown> {
   return (context) => {
     const { kind } = plan;
-    if (kind === 'throws') throw failure();
+    if (kind === 'throws') throw genericError();
     running.count++;
     return new Promise<unknown>((resolve, reject) => {
       const end = (settle: () => void) => () => {
@@ -112,11 +112,11 @@ function workOf(plan: Plan, clock: VirtualPlatform, running: { count: number }):
         );
         return;
       }
-      const settle: Record<Exclude<Plan['kind'], 'throws' | 'heeds'>, () => void> = {
+      const settle: Record<Exclude<CallPlan['kind'], 'throws' | 'heeds'>, () => void> = {
         value: () => resolve(context.attempt),
         deaf: () => resolve('late'),
-        refused: () => reject(refused()),
-        failure: () => reject(failure()),
+        refused: () => reject(refusedError()),
+        failure: () => reject(genericError()),
         client: () => reject(status(404)),
       };
       clock.schedule(kind === 'deaf' ? 2_000 : plan.takesMs, end(settle[kind]));
@@ -124,9 +124,9 @@ function workOf(plan: Plan, clock: VirtualPlatform, running: { count: number }):
   };
 }
 
-async function play(kinds: readonly (typeof KINDS)[number][], all: readonly Plan[]) {
+async function runPlans(kinds: readonly (typeof KINDS)[number][], all: readonly CallPlan[]) {
   const clock = new VirtualPlatform();
-  const policies = kinds.map((kind) => make(kind, clock.runtime));
+  const policies = kinds.map((kind) => createPolicy(kind, clock.runtime));
   const first = policies[0] as AnyPolicy;
   const users = new Pipeline('random', [first, ...policies.slice(1)]);
   const running = { count: 0 };
@@ -134,16 +134,16 @@ async function play(kinds: readonly (typeof KINDS)[number][], all: readonly Plan
     .sort((left, right) => left.atMs - right.atMs)
     .map((plan) => {
       const controller = new AbortController();
-      const seen: { call?: ReturnType<typeof watch>; reason: Error; plan: Plan; afterAbort?: unknown } = {
+      const seen: { call?: ReturnType<typeof watch>; reason: Error; plan: CallPlan; afterAbort?: unknown } = {
         reason: new Error('left'),
         plan,
       };
       clock.schedule(plan.atMs, () => {
         const options = { signal: controller.signal, key: plan.key, priority: plan.priority };
-        // A call with no signal takes other ways through the frame.
-        const { signal: _, ...silent } = options;
-        const given = (plan.abortAfterMs !== null ? options : plan.bare ? undefined : silent) as never;
-        const work = workOf(plan, clock, running);
+        // A call without a signal takes a different code path through the frame.
+        const { signal: _, ...withoutSignal } = options;
+        const given = (plan.abortAfterMs !== null ? options : plan.bare ? undefined : withoutSignal) as never;
+        const work = createWork(plan, clock, running);
         seen.call = watch<unknown>(plan.value ? users.tryRun(work, given) : users.run(work, given));
       });
       if (plan.abortAfterMs !== null) {
@@ -151,7 +151,7 @@ async function play(kinds: readonly (typeof KINDS)[number][], all: readonly Plan
         clock.schedule(abortMs, () => {
           const pending = seen.call?.state === 'pending';
           controller.abort(seen.reason);
-          // The next alarm of that time: what follows from the abort without time passing has followed.
+          // A zero-delay timer fires after all microtasks that the abort triggered.
           clock.schedule(0, () => {
             if (pending) seen.afterAbort = seen.call?.error;
           });
@@ -164,17 +164,18 @@ async function play(kinds: readonly (typeof KINDS)[number][], all: readonly Plan
 }
 
 describe('random pipelines', () => {
-  test('settle every call that can settle, and leave nothing taken, armed or queued', async () => {
+  test('settle every call that can settle, and leak no slots, timers or queue entries', async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.array(fc.constantFrom(...KINDS), { minLength: 1, maxLength: 5 }),
         plans,
         async (kinds, all) => {
-          const { clock, users, policies, calls, running } = await play(kinds, all);
-          const waitsForEver = (plan: Plan) => plan.kind === 'heeds';
+          const { clock, users, policies, calls, running } = await runPlans(kinds, all);
+          const endsOnlyOnAbort = (plan: CallPlan) => plan.kind === 'heeds';
           for (const { call, plan } of calls) {
-            // Work that waits for its signal for ever may hold up others behind it; all else has had its time.
-            if (!all.some(waitsForEver)) expect(call?.state, JSON.stringify(plan)).not.toBe('pending');
+            // Work that ends only on abort can block other calls forever. Without such work, every call must have
+            // settled.
+            if (!all.some(endsOnlyOnAbort)) expect(call?.state, JSON.stringify(plan)).not.toBe('pending');
           }
           const counters = users.counters();
           const pending = calls.filter(({ call }) => call?.state === 'pending').length;
@@ -194,13 +195,13 @@ describe('random pipelines', () => {
     );
   });
 
-  test('P14: an aborted call fails with the reason immediately, unless it had ended', async () => {
+  test('P14: an aborted call fails immediately with the abort reason, unless it has already settled', async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.array(fc.constantFrom(...KINDS), { minLength: 1, maxLength: 4 }),
         plans,
         async (kinds, all) => {
-          const { calls } = await play(
+          const { calls } = await runPlans(
             kinds,
             all.map((plan) => ({ ...plan, abortAfterMs: plan.abortAfterMs ?? 40, value: false })),
           );

@@ -1,22 +1,22 @@
 import { describe, expect, test } from 'vitest';
 import { breaker } from '../breaker/breaker.ts';
 import { bulkhead } from '../bulkhead/bulkhead.ts';
-import { failure, VirtualPlatform } from '../testing/support.test-support.ts';
+import { genericError, VirtualPlatform } from '../testing/support.test-support.ts';
 import { registry } from './registry.ts';
 
 describe('a registry', () => {
-  test('shows what each pipeline is doing now, as plain data', async () => {
+  test('reports the current state of each pipeline as plain data', async () => {
     const { runtime } = new VirtualPlatform();
-    const all = registry();
-    const users = all.pipeline(
+    const pipelines = registry();
+    const users = pipelines.pipeline(
       'users',
       breaker({ consecutiveFailures: 1, runtime, jitter: 0 }),
       bulkhead({ limit: 5, runtime }),
     );
-    all.pipeline('orders', bulkhead({ limit: 2, runtime }));
+    pipelines.pipeline('orders', bulkhead({ limit: 2, runtime }));
     void users.run(() => new Promise(() => {}));
-    await users.tryRun(() => Promise.reject(failure()));
-    const [first, second] = JSON.parse(JSON.stringify(all.inspect()));
+    await users.tryRun(() => Promise.reject(genericError()));
+    const [first, second] = JSON.parse(JSON.stringify(pipelines.inspect()));
     expect(first).toMatchObject({
       name: 'users',
       isolated: false,
@@ -30,15 +30,15 @@ describe('a registry', () => {
     expect(second).toMatchObject({ name: 'orders', inFlight: 0 });
   });
 
-  test('gives a pipeline by its name, once per name', () => {
+  test('looks up pipelines by name, and rejects duplicate names', () => {
     const { runtime } = new VirtualPlatform();
-    const all = registry();
-    const users = all.pipeline('users', bulkhead({ limit: 5, runtime }));
-    expect(all.get('users')).toBe(users);
-    expect(() => all.pipeline('users', bulkhead({ limit: 5, runtime }))).toThrow(
+    const pipelines = registry();
+    const users = pipelines.pipeline('users', bulkhead({ limit: 5, runtime }));
+    expect(pipelines.get('users')).toBe(users);
+    expect(() => pipelines.pipeline('users', bulkhead({ limit: 5, runtime }))).toThrow(
       expect.objectContaining({ code: 'MISCONFIGURED' }),
     );
-    expect(all.remove('users')).toBe(true);
-    expect(all.get('users')).toBeUndefined();
+    expect(pipelines.remove('users')).toBe(true);
+    expect(pipelines.get('users')).toBeUndefined();
   });
 });

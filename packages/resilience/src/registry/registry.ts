@@ -14,9 +14,9 @@ export class Registry {
     if (this.#pipelines.has(name)) {
       throw misconfigured(`A pipeline named "${name}" already exists. Reuse it, or choose another name.`);
     }
-    const made = pipeline(name, ...policies);
-    this.#pipelines.set(name, made as unknown as Pipeline<unknown, Need>);
-    return made;
+    const created = pipeline(name, ...policies);
+    this.#pipelines.set(name, created as unknown as Pipeline<unknown, Need>);
+    return created;
   }
 
   get(name: string): Pipeline<unknown, Need> | undefined {

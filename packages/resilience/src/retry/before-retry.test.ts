@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { bulkhead } from '../bulkhead/bulkhead.ts';
 import { pipeline } from '../pipeline/pipeline.ts';
-import { Deferred, refused, VirtualPlatform, watch } from '../testing/support.test-support.ts';
+import { Deferred, refusedError, VirtualPlatform, watch } from '../testing/support.test-support.ts';
 import { timeout } from '../timeout/timeout.ts';
 import { retry } from './retry.ts';
 
@@ -10,7 +10,7 @@ describe('beforeRetry', () => {
 
   test('is awaited before each retry, so that the next attempt has a new token', async () => {
     const clock = new VirtualPlatform();
-    const later = (ms: number) => new Promise<void>((resolve) => void clock.schedule(ms, resolve));
+    const sleep = (ms: number) => new Promise<void>((resolve) => void clock.schedule(ms, resolve));
     const seen: unknown[] = [];
     let token = 'old';
     const users = retry({
@@ -19,7 +19,7 @@ describe('beforeRetry', () => {
       jitter: 'none',
       on: ({ ok }) => !ok,
       beforeRetry: async ({ attempt, delayMs, outcome }, context) => {
-        await later(50);
+        await sleep(50);
         seen.push([clock.now(), attempt, delayMs, outcome.ok, context.attempt]);
         token = 'new';
       },
@@ -35,32 +35,32 @@ describe('beforeRetry', () => {
     expect(seen).toEqual([[60, 1, 10, false, 2]]);
   });
 
-  test('ends the call with its own error if it fails', async () => {
+  test('fails the call with its own error if it throws', async () => {
     const denied = new Error('no new token');
     const clock = new VirtualPlatform();
     const users = retry({ runtime: clock.runtime, beforeRetry: () => Promise.reject(denied) });
-    const call = watch(users.run(() => Promise.reject(refused())));
+    const call = watch(users.run(() => Promise.reject(refusedError())));
     await clock.advance(1_000);
     expect(call.error).toBe(denied);
   });
 
-  test("ends with the call's time, and with its caller, and its signal tells it so", async () => {
+  test("is cancelled through its signal when the call times out or the caller aborts", async () => {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
     const signals: AbortSignal[] = [];
     const hang = (_: unknown, { signal }: { signal: AbortSignal }) => new Promise(() => void signals.push(signal));
     const users = pipeline('users', timeout({ after: '1s', runtime }), retry({ runtime, beforeRetry: hang }));
     const controller = new AbortController();
-    const late = watch(users.run(() => Promise.reject(refused())));
-    const left = watch(users.run(() => Promise.reject(refused()), { signal: controller.signal }));
+    const timedOutCall = watch(users.run(() => Promise.reject(refusedError())));
+    const abortedCall = watch(users.run(() => Promise.reject(refusedError()), { signal: controller.signal }));
     await clock.advance(500);
     controller.abort(new Error('left'));
     await clock.advance(500);
-    expect([late.error, left.error]).toMatchObject([{ code: 'TIMEOUT' }, { message: 'left' }]);
+    expect([timedOutCall.error, abortedCall.error]).toMatchObject([{ code: 'TIMEOUT' }, { message: 'left' }]);
     expect(signals.map(({ aborted }) => aborted)).toEqual([true, true]);
   });
 
-  test('holds the slots of outer policies until it ends, although the caller has left', async () => {
+  test('holds the slots of outer policies until it settles, even after the call has timed out', async () => {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
     const limit = bulkhead({ limit: 1, runtime });
@@ -71,7 +71,7 @@ describe('beforeRetry', () => {
       limit,
       retry({ runtime, beforeRetry: () => refresh.promise }),
     );
-    watch(users.run(() => Promise.reject(refused())));
+    watch(users.run(() => Promise.reject(refusedError())));
     await clock.advance(1_000);
     expect(limit.inspect()).toMatchObject({ running: 1 });
     refresh.resolve();

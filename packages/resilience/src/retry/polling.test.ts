@@ -30,17 +30,17 @@ test('the default budget does not limit polling', async () => {
 test.each([
   ['attempts', { maxRetries: 5 }],
   ['deadline', { deadline: 100 }],
-])('the last value says that the policy gave up: %s', async (gaveUp, options) => {
+])('the outcome has the last value and the reason for giving up: %s', async (gaveUp, options) => {
   const { poll, job, settle } = setUp(options);
   expect(await settle(poll.tryRun(job))).toEqual({ ok: true, value: 'processing', gaveUp });
 });
 
-test('a budget that was given ends polling with an error', async () => {
+test('exhausting an explicit budget ends polling with an error', async () => {
   const { poll, job, settle } = setUp({ budget: retryBudget() });
   await expect(settle(poll.run(job))).rejects.toMatchObject({ code: 'BUDGET_EXHAUSTED', cause: 'processing' });
 });
 
-test('the reason passes through outer policies, unless they replace the value', async () => {
+test('the gaveUp reason passes through outer policies, unless they replace the value', async () => {
   const { runtime, poll, settle } = setUp();
   const shared = pipeline('jobs', coalesce({ runtime }), timeout({ after: 100, runtime }), poll);
   expect(await settle(shared.tryRun(() => 'processing', { key: 'a' }))).toMatchObject({ gaveUp: 'deadline' });
@@ -52,7 +52,7 @@ test('the reason passes through outer policies, unless they replace the value', 
   expect(await settle(replaced.tryRun(() => 'processing'))).toEqual({ ok: true, value: 'late', degraded: 'fallback' });
 });
 
-test('a hedge and a service also say that they gave up on a value', async () => {
+test('a hedge and a service also set gaveUp when they return a failed value', async () => {
   const { runtime, job, settle } = setUp();
   const hedged = hedge({ after: 10, idempotent: true, on, runtime });
   expect(await settle(hedged.tryRun(job))).toEqual({ ok: true, value: 'processing', gaveUp: 'attempts' });

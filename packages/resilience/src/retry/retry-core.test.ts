@@ -1,35 +1,35 @@
-/** The retry policy explored exhaustively at small scope, beside a model in four lines. */
+/** Exhaustively checks the retry policy against a small reference model, for short sequences of outcomes. */
 import { expect, test } from 'vitest';
-import { broken, failure, refused, status, VirtualPlatform, watch } from '../testing/support.test-support.ts';
+import { resetError, genericError, refusedError, status, VirtualPlatform, watch } from '../testing/support.test-support.ts';
 import { retry } from './retry.ts';
 import { retryBudget } from './retry-core.ts';
 
-const ENDS = {
+const OUTCOMES = {
   ok: () => 'fine',
-  refused: () => Promise.reject(refused()),
-  broken: () => Promise.reject(broken()),
-  failed: () => Promise.reject(failure()),
+  refused: () => Promise.reject(refusedError()),
+  broken: () => Promise.reject(resetError()),
+  failed: () => Promise.reject(genericError()),
   client: () => Promise.reject(status(400)),
   bug: () => Promise.reject(new TypeError('bug')),
 } as const;
 
-type End = keyof typeof ENDS;
+type OutcomeName = keyof typeof OUTCOMES;
 
-/** How many attempts a call takes whose attempts would end so. */
-function expectedAttempts(ends: readonly End[], maxRetries: number, tokens: number, idempotent: boolean): number {
-  const again = (end: End) => end === 'refused' || end === 'failed' || (end === 'broken' && idempotent);
-  const stop = ends.findIndex((end) => !again(end));
-  return Math.min(stop === -1 ? ends.length : stop + 1, maxRetries + 1, tokens + 1);
+/** The reference model: returns how many attempts a call makes if its attempts have the given outcomes. */
+function expectedAttempts(outcomes: readonly OutcomeName[], maxRetries: number, tokens: number, idempotent: boolean): number {
+  const isRetryable = (outcome: OutcomeName) => outcome === 'refused' || outcome === 'failed' || (outcome === 'broken' && idempotent);
+  const stop = outcomes.findIndex((outcome) => !isRetryable(outcome));
+  return Math.min(stop === -1 ? outcomes.length : stop + 1, maxRetries + 1, tokens + 1);
 }
 
-function sequences(length: number): End[][] {
+function sequences(length: number): OutcomeName[][] {
   if (length === 0) return [[]];
-  return sequences(length - 1).flatMap((head) => (Object.keys(ENDS) as End[]).map((end) => [...head, end]));
+  return sequences(length - 1).flatMap((head) => (Object.keys(OUTCOMES) as OutcomeName[]).map((outcome) => [...head, outcome]));
 }
 
-test('P16, P17: makes exactly the attempts that the rules allow, for every sequence of four ends', async () => {
+test('P16, P17: makes exactly the attempts that the model predicts, for every sequence of four outcomes', async () => {
   let calls = 0;
-  for (const ends of sequences(4)) {
+  for (const outcomes of sequences(4)) {
     for (const [maxRetries, tokens, idempotent] of [
       [3, 9, false],
       [3, 9, true],
@@ -41,11 +41,11 @@ test('P16, P17: makes exactly the attempts that the rules allow, for every seque
       const budget = retryBudget({ burst: tokens, ratio: 0 });
       const policy = retry({ runtime: clock.runtime, maxRetries, budget, idempotent, baseDelay: 0 });
       let attempts = 0;
-      const call = watch(policy.run(() => ENDS[ends[attempts++] as End]()));
+      const call = watch(policy.run(() => OUTCOMES[outcomes[attempts++] as OutcomeName]()));
       await clock.settle();
-      const expected = expectedAttempts(ends, maxRetries, tokens, idempotent);
-      expect(attempts, `${ends.join()} ${maxRetries} ${tokens} ${idempotent}`).toBe(expected);
-      expect(call.state).toBe(ends[expected - 1] === 'ok' ? 'ok' : 'failed');
+      const expected = expectedAttempts(outcomes, maxRetries, tokens, idempotent);
+      expect(attempts, `${outcomes.join()} ${maxRetries} ${tokens} ${idempotent}`).toBe(expected);
+      expect(call.state).toBe(outcomes[expected - 1] === 'ok' ? 'ok' : 'failed');
       expect(budget.available).toBe(tokens - (expected - 1));
       calls++;
     }

@@ -58,9 +58,9 @@ function multiplier(growth: Growth, failures: number): number {
     case 'linear':
       return failures;
     case 'exponential': {
-      let doubled = 1;
-      for (let step = 1; step < failures && doubled < Number.MAX_SAFE_INTEGER; step++) doubled *= 2;
-      return doubled;
+      let factor = 1;
+      for (let step = 1; step < failures && factor < Number.MAX_SAFE_INTEGER; step++) factor *= 2;
+      return factor;
     }
   }
 }
@@ -193,9 +193,9 @@ export class RetryCore {
     this.rules = rules;
   }
 
-  /** Credits a new call to the budget, unless it is itself part of an outer retry (`repeats`). */
-  begin(repeats: boolean): void {
-    if (!repeats) this.rules.budget?.deposit();
+  /** Credits a new call to the budget, unless the call is itself part of an outer retry. */
+  begin(isRetry: boolean): void {
+    if (!isRetry) this.rules.budget?.deposit();
   }
 
   /** Decides about an attempt that failed at `now`. Updates `progress`, and charges a retry to the budget. */

@@ -6,13 +6,13 @@ import { breaker } from '../breaker/breaker.ts';
 import { bulkhead } from '../bulkhead/bulkhead.ts';
 import { pipeline } from '../pipeline/pipeline.ts';
 import { Runtime } from '../runtime/runtime.ts';
-import { broken, failure, refused, status, VirtualPlatform, watch } from '../testing/support.test-support.ts';
+import { resetError, genericError, refusedError, status, VirtualPlatform, watch } from '../testing/support.test-support.ts';
 import { timeout } from '../timeout/timeout.ts';
 import { type RetryOptions, retry } from './retry.ts';
 import { backoffMs, type Growth, type Jitter, retryBudget } from './retry-core.ts';
 
-/** Runs work that always fails so, and says how often it ran and when. */
-async function attempts(error: () => unknown, options: RetryOptions = {}, forMs = 1_000_000) {
+/** Runs work that always throws `error()`. Returns the time of each attempt, and the state of the call. */
+async function runFailingWork(error: () => unknown, options: RetryOptions = {}, forMs = 1_000_000) {
   const clock = new VirtualPlatform();
   const times: number[] = [];
   const call = watch(
@@ -27,7 +27,7 @@ async function attempts(error: () => unknown, options: RetryOptions = {}, forMs 
 
 describe('a retry policy', () => {
   test('retries with exponential backoff, then throws the last error', async () => {
-    const { times, call } = await attempts(failure, { maxRetries: 3, baseDelay: '1s', maxDelay: '60s' });
+    const { times, call } = await runFailingWork(genericError, { maxRetries: 3, baseDelay: '1s', maxDelay: '60s' });
     expect(times).toEqual([0, 1_000, 3_000, 7_000]);
     expect(call).toMatchObject({ state: 'failed', error: { message: 'the backend failed' } });
   });
@@ -37,7 +37,7 @@ describe('a retry policy', () => {
     let calls = 0;
     const call = watch(
       retry({ runtime: clock.runtime }).run(() => {
-        if (++calls < 3) throw failure();
+        if (++calls < 3) throw genericError();
         return calls;
       }),
     );
@@ -54,23 +54,23 @@ describe('a retry policy', () => {
     };
     const calls = Array.from({ length: 40 }, () => watch(policy.run(unreliableOperation)));
     await clock.advance(60_000);
-    const good = calls.filter((call) => call.value === 'Success').length;
-    // 1 - 0.7^4 of them with every retry; the budget allows 18 retries in all.
-    expect(good).toBeGreaterThan(40 * 0.3);
-    expect(good).toBeLessThan(40);
+    const successes = calls.filter((call) => call.value === 'Success').length;
+    // With unlimited retry budget, 1 - 0.7^4 of the calls would succeed, but the budget allows only 18 retries.
+    expect(successes).toBeGreaterThan(40 * 0.3);
+    expect(successes).toBeLessThan(40);
     const codes = new Set(calls.filter((call) => call.state === 'failed').map((call) => String(call.error)));
     expect([...codes].every((text) => /Operation failed|retry budget/.test(text))).toBe(true);
   });
 
   test('retries a returned value that `on` selects', async () => {
     const clock = new VirtualPlatform();
-    const answers = [{ status: 503 }, { status: 429 }, { status: 200 }];
-    const call = watch(retry({ runtime: clock.runtime, on: isTransient }).run(() => answers.shift()));
+    const responses = [{ status: 503 }, { status: 429 }, { status: 200 }];
+    const call = watch(retry({ runtime: clock.runtime, on: isTransient }).run(() => responses.shift()));
     await clock.advance(10_000);
     expect(call).toMatchObject({ state: 'ok', value: { status: 200 } });
   });
 
-  test('lets the last returned value stand, as a value, also when the budget is empty', async () => {
+  test('returns the last value instead of throwing, even when the budget is empty', async () => {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
     const empty = retryBudget({ burst: 0, ratio: 0 });
@@ -80,7 +80,7 @@ describe('a retry policy', () => {
 
   test('passes the attempt, the delay and the outcome to onRetry', async () => {
     const seen: unknown[] = [];
-    await attempts(refused, { maxRetries: 2, baseDelay: 10, onRetry: (event) => void seen.push(event) });
+    await runFailingWork(refusedError, { maxRetries: 2, baseDelay: 10, onRetry: (event) => void seen.push(event) });
     const outcome = { ok: false, error: expect.objectContaining({ code: 'ECONNREFUSED' }) };
     expect(seen).toEqual([
       { attempt: 1, delayMs: 10, outcome },
@@ -89,15 +89,15 @@ describe('a retry policy', () => {
   });
 });
 
-test('work that throws the same error object in every call has its retries in every call', async () => {
-  const unavailable = failure();
-  for (let call = 0; call < 3; call++) expect((await attempts(() => unavailable)).times).toHaveLength(4);
+test('every call is retried, even if the work throws the same error object each time', async () => {
+  const unavailable = genericError();
+  for (let call = 0; call < 3; call++) expect((await runFailingWork(() => unavailable)).times).toHaveLength(4);
 });
 
 test('nested policies give up on a shared error object together, in every call', async () => {
   const clock = new VirtualPlatform();
   const { runtime } = clock;
-  const unavailable = failure();
+  const unavailable = genericError();
   const [outer, inner] = [retry({ runtime, budget: null }), retry({ runtime, budget: null })];
   const both = pipeline('both', retry({ runtime, budget: null }), retry({ runtime, budget: null }));
   let calls = 0;
@@ -117,23 +117,23 @@ test('nested policies give up on a shared error object together, in every call',
   }
 });
 
-test('a policy inside another one has its retries again when the outer one sends the call in again', async () => {
+test('an inner retry policy resets its count when the outer policy retries the call', async () => {
   const clock = new VirtualPlatform();
   const { runtime } = clock;
   const users = pipeline('users', retry({ runtime, on: isTransient }), retry({ runtime, maxRetries: 1 }));
-  const ends = [failure, () => 503, failure, () => 200];
+  const results = [genericError, () => 503, genericError, () => 200];
   const call = watch(
     users.run(() => {
-      const end = ends.shift()?.();
-      if (end instanceof Error) throw end;
-      return { status: end };
+      const result = results.shift()?.();
+      if (result instanceof Error) throw result;
+      return { status: result };
     }),
   );
   await clock.advance(100_000);
   expect(call).toMatchObject({ state: 'ok', value: { status: 200 } });
 });
 
-describe('a response that is dropped before a retry gives its connection back', () => {
+describe('a response that is discarded before a retry releases its connection', () => {
   const webBody = (released: string[]) => ({ getReader: () => {}, cancel: () => void released.push('cancelled') });
   const nodeBody = (released: string[]) => ({
     pipe: () => {},
@@ -153,7 +153,7 @@ describe('a response that is dropped before a retry gives its connection back', 
       (released: string[]) => ({ statusCode: 503, ...nodeBody(released) }),
       ['listens for error', 'destroyed'],
     ],
-  ])('%s, but the last one is left to the caller', async (_, respond, expected) => {
+  ])('releases the responses of %s, except the last one, which the caller gets', async (_, respond, expected) => {
     const clock = new VirtualPlatform();
     const released: string[] = [];
     const policy = retry({ runtime: clock.runtime, on: isTransient, maxRetries: 1 });
@@ -163,13 +163,13 @@ describe('a response that is dropped before a retry gives its connection back', 
     expect(released).toEqual(expected);
   });
 
-  test('also when an error carries it, and when a listener is reading it', async () => {
+  test('releases a response attached to an error, and tolerates a locked body', async () => {
     const released: string[] = [];
     const once = { maxRetries: 1, idempotent: true };
     const body = { ...webBody(released), cancel: () => Promise.reject(new TypeError('locked')) };
-    await attempts(() => Object.assign(status(503), { response: { body: webBody(released) } }), once);
+    await runFailingWork(() => Object.assign(status(503), { response: { body: webBody(released) } }), once);
     expect(released).toEqual(['cancelled']);
-    const { times } = await attempts(() => Object.assign(status(503), { response: { body } }), once);
+    const { times } = await runFailingWork(() => Object.assign(status(503), { response: { body } }), once);
     expect(times).toHaveLength(2);
   });
 });
@@ -179,26 +179,26 @@ test.each([
   ['onRetry', { onRetry: 'log' } as unknown as RetryOptions],
   ['jitter', { jitter: 'ful' as Jitter }],
   ['growth', { growth: 'exponental' as Growth }],
-])('rejects a wrong %s', (option, options) => {
+])('rejects an invalid %s option', (option, options) => {
   const expected = { code: 'MISCONFIGURED', message: expect.stringContaining(option) };
   expect(() => retry(options)).toThrow(expect.objectContaining(expected));
 });
 
-describe('P16, S13: not retried', () => {
+describe('P16, S13: which failures are retried', () => {
   test.each([
     ['a programming error', () => new TypeError('x is not a function')],
     ['an assertion', () => Object.assign(new Error('assert'), { name: 'AssertionError' })],
     ['an abort', () => new DOMException('aborted', 'AbortError')],
     ['a client error', () => status(404)],
-  ])('P16: %s', async (_, error) => {
-    expect((await attempts(error)).times).toEqual([0]);
+  ])('P16: does not retry %s', async (_, error) => {
+    expect((await runFailingWork(error)).times).toEqual([0]);
   });
 
-  test('P16: an open circuit', async () => {
+  test('P16: does not retry a call rejected by an open circuit', async () => {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
     const guard = breaker({ consecutiveFailures: 1, runtime });
-    await guard.tryRun(() => Promise.reject(failure()));
+    await guard.tryRun(() => Promise.reject(genericError()));
     let retries = 0;
     const users = pipeline('users', retry({ runtime, onRetry: () => retries++ }), guard);
     expect(await users.tryRun(() => 1)).toMatchObject({ ok: false, error: { code: 'CIRCUIT_OPEN' } });
@@ -206,42 +206,42 @@ describe('P16, S13: not retried', () => {
   });
 
   test.each([
-    ['a broken connection', broken],
+    ['a broken connection', resetError],
     ['a bad gateway', () => status(502)],
     ['a 503 that does not say when to come back', () => status(503)],
     ['a time-out of fetch', () => new DOMException('timeout', 'TimeoutError')],
-    ['a fetch that lost its connection', () => Object.assign(new TypeError('fetch failed'), { cause: broken() })],
-  ])('P16: %s, which may have been executed, unless the work is idempotent', async (_, error) => {
-    expect((await attempts(error)).times).toHaveLength(1);
-    expect((await attempts(error, { idempotent: true })).times).toHaveLength(4);
+    ['a fetch that lost its connection', () => Object.assign(new TypeError('fetch failed'), { cause: resetError() })],
+  ])('P16: retries %s only for idempotent work, because the outcome is unknown', async (_, error) => {
+    expect((await runFailingWork(error)).times).toHaveLength(1);
+    expect((await runFailingWork(error, { idempotent: true })).times).toHaveLength(4);
   });
 
   test.each([
     ['axios', (method: string) => Object.assign(status(502), { config: { method: method.toLowerCase() } })],
-    ['got', (method: string) => Object.assign(broken(), { options: { method } })],
+    ['got', (method: string) => Object.assign(resetError(), { options: { method } })],
     ['ky', (method: string) => Object.assign(status(504), { request: new Request('http://a/', { method }) })],
     [
       'a program around axios',
-      (method: string) => new Error('no', { cause: Object.assign(broken(), { config: { method } }) }),
+      (method: string) => new Error('no', { cause: Object.assign(resetError(), { config: { method } }) }),
     ],
-  ])('P16: a GET that the error of %s names is retried, but no POST or DELETE', async (_, error) => {
+  ])('P16: reads the HTTP method from an error of %s, and retries GET but not POST or DELETE', async (_, error) => {
     const counts = async (options?: RetryOptions) =>
       Promise.all(
         ['GET', 'HEAD', 'POST', 'DELETE'].map(
-          async (method) => (await attempts(() => error(method), options)).times.length,
+          async (method) => (await runFailingWork(() => error(method), options)).times.length,
         ),
       );
     expect(await counts()).toEqual([4, 4, 1, 1]);
     expect(await counts({ idempotent: false })).toEqual([1, 1, 1, 1]);
   });
 
-  test('P16: the call itself may say that it is idempotent, or that it is not', async () => {
+  test('P16: a call’s idempotent option overrides the policy’s', async () => {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
     let calls = 0;
     const work = () => {
       calls++;
-      throw broken();
+      throw resetError();
     };
     watch(retry({ runtime }).run(work, { idempotent: true }));
     await clock.advance(100_000);
@@ -252,16 +252,16 @@ describe('P16, S13: not retried', () => {
   });
 
   test.each([
-    ['a refused connection', refused],
+    ['a refused connection', refusedError],
     ['too many requests', () => status(429)],
     ['a 503 with Retry-After', () => Object.assign(status(503), { headers: { 'retry-after': '1' } })],
     ['a transaction that lost against another one', () => Object.assign(new Error('deadlock'), { code: '40P01' })],
-    ['a fetch that never connected', () => Object.assign(new TypeError('fetch failed'), { cause: refused() })],
-  ])('but %s was certainly not executed, and is', async (_, error) => {
-    expect((await attempts(error)).times).toHaveLength(4);
+    ['a fetch that never connected', () => Object.assign(new TypeError('fetch failed'), { cause: refusedError() })],
+  ])('retries %s, because the work was certainly not executed', async (_, error) => {
+    expect((await runFailingWork(error)).times).toHaveLength(4);
   });
 
-  test('a full bulkhead further in is retried, for nothing was executed', async () => {
+  test('retries a rejection by a full inner bulkhead, because nothing was executed', async () => {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
     const users = pipeline(
@@ -270,14 +270,14 @@ describe('P16, S13: not retried', () => {
       bulkhead({ limit: 1, runtime }),
     );
     void users.run(() => new Promise((resolve) => void clock.schedule(50, () => resolve(1))));
-    const second = watch(users.run(() => 2));
+    const retryTimes = watch(users.run(() => 2));
     await clock.advance(100);
-    expect(second).toMatchObject({ state: 'ok', value: 2 });
+    expect(retryTimes).toMatchObject({ state: 'ok', value: 2 });
   });
 });
 
-describe('P17, S13: a budget', () => {
-  test('P17: in a full outage load stays within 1 + ratio times the calls, and the burst', async () => {
+describe('P17, S13: the retry budget', () => {
+  test('P17: during a full outage, attempts stay within (1 + ratio) times the calls plus the burst', async () => {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
     const budget = retryBudget({ ratio: 0.2, retriesPerSecond: 0, burst: 10 });
@@ -287,7 +287,7 @@ describe('P17, S13: a budget', () => {
       watch(
         users.run(() => {
           attempted++;
-          throw refused();
+          throw refusedError();
         }),
       );
       await clock.advance(1);
@@ -297,7 +297,7 @@ describe('P17, S13: a budget', () => {
     expect(attempted).toBeGreaterThan(1_100);
   });
 
-  test('P17: every policy has one by default', async () => {
+  test('P17: every retry policy has a budget by default', async () => {
     const clock = new VirtualPlatform();
     const users = retry({ runtime: clock.runtime, baseDelay: 1 });
     let attempted = 0;
@@ -305,7 +305,7 @@ describe('P17, S13: a budget', () => {
       watch(
         users.run(() => {
           attempted++;
-          throw refused();
+          throw refusedError();
         }),
       );
     }
@@ -313,8 +313,8 @@ describe('P17, S13: a budget', () => {
     expect(attempted).toBeLessThanOrEqual(500 * 1.2 + 10);
   });
 
-  test('P17: exhausted, it says so, with the failure as the cause', async () => {
-    const { call } = await attempts(refused, { budget: retryBudget({ burst: 1, ratio: 0 }) });
+  test('P17: an exhausted budget throws BUDGET_EXHAUSTED with the failure as its cause', async () => {
+    const { call } = await runFailingWork(refusedError, { budget: retryBudget({ burst: 1, ratio: 0 }) });
     expect(call.error).toMatchObject({ code: 'BUDGET_EXHAUSTED', cause: { code: 'ECONNREFUSED' } });
   });
 
@@ -329,7 +329,7 @@ describe('P17, S13: a budget', () => {
         middle.run(() =>
           inner.run(() => {
             calls++;
-            throw refused();
+            throw refusedError();
           }),
         ),
       ),
@@ -352,19 +352,19 @@ describe('P17, S13: a budget', () => {
     ],
     ['undici', { name: 'RequestRetryError', code: 'UND_ERR_REQ_RETRY', statusCode: 503, data: { count: 3 } }],
     ['superagent', { status: 503, retries: 2 }],
-  ])('P17: what %s has repeated by itself is not multiplied, and one warning says so', async (client, fields) => {
+  ])('P17: does not retry a request that %s has already retried, and warns once', async (client, fields) => {
     const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
     try {
       const error = () => Object.assign(new Error('HTTP 503'), fields);
-      expect((await attempts(error, { idempotent: true })).times).toHaveLength(1);
-      expect((await attempts(error, { idempotent: true })).times).toHaveLength(1);
+      expect((await runFailingWork(error, { idempotent: true })).times).toHaveLength(1);
+      expect((await runFailingWork(error, { idempotent: true })).times).toHaveLength(1);
       expect(warn.mock.calls).toEqual([
         [
           expect.stringContaining(`${client} made 3 requests`),
           expect.objectContaining({ code: 'POLDER_CLIENT_RETRIES' }),
         ],
       ]);
-      expect((await attempts(error, { idempotent: true, nested: true })).times).toHaveLength(4);
+      expect((await runFailingWork(error, { idempotent: true, nested: true })).times).toHaveLength(4);
     } finally {
       warn.mockRestore();
     }
@@ -383,7 +383,7 @@ describe('P17, S13: a budget', () => {
           inner.run(
             () => {
               calls++;
-              throw refused();
+              throw refusedError();
             },
             { parent: context },
           ),
@@ -392,7 +392,7 @@ describe('P17, S13: a budget', () => {
       await clock.advance(10);
     }
     await clock.advance(10_000);
-    // Each call is a first attempt in both layers, so both put in.
+    // Each call is a first attempt in both layers, so both layers deposit.
     expect(calls).toBeLessThanOrEqual(100 * 1.4 + 5);
   });
 
@@ -419,7 +419,7 @@ describe('P17, S13: a budget', () => {
       watch(
         users.run(() => {
           attempted++;
-          throw refused();
+          throw refusedError();
         }),
       );
       await clock.advance(60_000);
@@ -427,13 +427,13 @@ describe('P17, S13: a budget', () => {
     expect(attempted).toBe(20 * 4);
   });
 
-  test('allows three retries per second besides the share, up to its burst', () => {
+  test('refills three retries per second regardless of the ratio, up to its burst', () => {
     const budget = retryBudget({ ratio: 0, burst: 5 });
-    const taken = (now: number) => [1, 2, 3, 4, 5, 6].filter(() => budget.tryWithdraw(now)).length;
-    expect([0, 1_000, 1_000, 500, 60_000].map(taken)).toEqual([5, 3, 0, 0, 5]);
+    const countWithdrawals = (now: number) => [1, 2, 3, 4, 5, 6].filter(() => budget.tryWithdraw(now)).length;
+    expect([0, 1_000, 1_000, 500, 60_000].map(countWithdrawals)).toEqual([5, 3, 0, 0, 5]);
   });
 
-  test('holds its burst and not more, whatever succeeds before', () => {
+  test('never holds more tokens than its burst, however many calls deposit', () => {
     const budget = retryBudget({ ratio: 0.5, burst: 3 });
     for (let call = 0; call < 100; call++) budget.deposit();
     expect(budget.available).toBe(3);
@@ -447,30 +447,30 @@ describe('P17, S13: a budget', () => {
 });
 
 describe('P18: Retry-After', () => {
-  const asked = (seconds: string) => () =>
+  const errorWithRetryAfter = (seconds: string) => () =>
     Object.assign(new Error('HTTP 503'), { status: 503, headers: new Headers({ 'retry-after': seconds }) });
 
-  test('P18: is a floor', async () => {
-    const { times } = await attempts(asked('7'), { maxRetries: 1, baseDelay: '1s' });
+  test('P18: sets the minimum delay', async () => {
+    const { times } = await runFailingWork(errorWithRetryAfter('7'), { maxRetries: 1, baseDelay: '1s' });
     expect(times).toEqual([0, 7_000]);
   });
 
-  test('P18: counts also when a program wraps the error', async () => {
-    const wrapped = () => new Error('no user', { cause: asked('7')() });
-    expect((await attempts(wrapped, { maxRetries: 1 })).times).toEqual([0, 7_000]);
+  test('P18: is honored when the error is wrapped as a cause', async () => {
+    const wrapped = () => new Error('no user', { cause: errorWithRetryAfter('7')() });
+    expect((await runFailingWork(wrapped, { maxRetries: 1 })).times).toEqual([0, 7_000]);
   });
 
   test('P18: does not shorten a longer backoff', async () => {
-    const { times } = await attempts(asked('1'), { maxRetries: 1, baseDelay: '5s' });
+    const { times } = await runFailingWork(errorWithRetryAfter('1'), { maxRetries: 1, baseDelay: '5s' });
     expect(times).toEqual([0, 5_000]);
   });
 
-  test('P18: has a ceiling', async () => {
-    const { times } = await attempts(asked('86400'), { maxRetries: 1, baseDelay: '1s', maxRetryAfter: '10s' });
+  test('P18: is capped by maxRetryAfter', async () => {
+    const { times } = await runFailingWork(errorWithRetryAfter('86400'), { maxRetries: 1, baseDelay: '1s', maxRetryAfter: '10s' });
     expect(times).toEqual([0, 10_000]);
   });
 
-  test("P18: may be a date, read against the sender's own clock", async () => {
+  test("P18: may be a date, which is compared with the Date header", async () => {
     const dated = () =>
       Object.assign(new Error('HTTP 503'), {
         response: {
@@ -478,7 +478,7 @@ describe('P18: Retry-After', () => {
           headers: { 'retry-after': 'Tue, 01 Mar 2033 00:00:04 GMT', date: 'Mon, 28 Feb 2033 23:59:57 GMT' },
         },
       });
-    const { times } = await attempts(dated, { maxRetries: 1, baseDelay: '1s' });
+    const { times } = await runFailingWork(dated, { maxRetries: 1, baseDelay: '1s' });
     expect(times).toEqual([0, 7_000]);
   });
 
@@ -490,11 +490,11 @@ describe('P18: Retry-After', () => {
   const unixMs = () => 784_111_767_000;
 
   test.each(HTTP_DATES)('P18: may be a date in the form %s, with or without a Date header', (_, date) => {
-    const answer = (headers: object) => ({ ok: true, value: { status: 503, headers } }) as const;
-    expect(retryAfterOf(answer({ 'retry-after': date }), { unixMs })).toBe(10_000);
-    const dated = answer({ 'retry-after': date, date: 'Sun, 06 Nov 1994 08:49:30 GMT' });
+    const toOutcome = (headers: object) => ({ ok: true, value: { status: 503, headers } }) as const;
+    expect(retryAfterOf(toOutcome({ 'retry-after': date }), { unixMs })).toBe(10_000);
+    const dated = toOutcome({ 'retry-after': date, date: 'Sun, 06 Nov 1994 08:49:30 GMT' });
     expect(retryAfterOf(dated, { unixMs })).toBe(7_000);
-    expect(retryAfterOf(answer({ 'retry-after': date }), {})).toBeUndefined();
+    expect(retryAfterOf(toOutcome({ 'retry-after': date }), {})).toBeUndefined();
   });
 
   test('P18: a date without a Date header is compared with the clock of the runtime', async () => {
@@ -509,8 +509,8 @@ describe('P18: Retry-After', () => {
     expect(times).toEqual([0, 10_000]);
   });
 
-  test('P18: never sleeps past its deadline, nor past a timeout around it: it gives up at once', async () => {
-    const own = await attempts(refused, { deadline: '3s', baseDelay: '1s', maxRetries: 10 }, 1_000);
+  test('P18: gives up immediately instead of sleeping past its deadline or an outer timeout', async () => {
+    const own = await runFailingWork(refusedError, { deadline: '3s', baseDelay: '1s', maxRetries: 10 }, 1_000);
     expect(own.times).toEqual([0, 1_000]);
     expect(own.call.state).toBe('failed');
 
@@ -521,41 +521,41 @@ describe('P18: Retry-After', () => {
       timeout({ after: '3s', runtime }),
       retry({ runtime, baseDelay: '5s', jitter: 'none' }),
     );
-    const call = watch(users.run(() => Promise.reject(refused())));
+    const call = watch(users.run(() => Promise.reject(refusedError())));
     await clock.settle();
     expect(call).toMatchObject({ state: 'failed', error: { code: 'ECONNREFUSED' } });
   });
 
-  test('P18: nor past the deadline of the call it is made for', async () => {
+  test('P18: gives up immediately instead of sleeping past the parent call’s deadline', async () => {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
     const inner = retry({ runtime, baseDelay: '5s', jitter: 'none' });
     const outer = timeout({ after: '3s', runtime });
-    const call = watch(outer.run((context) => inner.run(() => Promise.reject(refused()), { parent: context })));
+    const call = watch(outer.run((context) => inner.run(() => Promise.reject(refusedError()), { parent: context })));
     await clock.settle();
     expect(call).toMatchObject({ state: 'failed', error: { code: 'ECONNREFUSED' } });
   });
 });
 
 describe('P19, S13: backoff', () => {
-  test('P19: a hundred simultaneous failures come back spread out', async () => {
+  test('P19: jitter spreads out the retries of 100 simultaneous failures', async () => {
     const clock = new VirtualPlatform();
     const users = retry({ runtime: clock.runtime, baseDelay: '1s', maxRetries: 1, budget: null });
-    const second: number[] = [];
+    const retryTimes: number[] = [];
     for (let client = 0; client < 100; client++) {
       watch(
         users.run((context) => {
-          if (context.attempt > 1) second.push(clock.now());
-          throw refused();
+          if (context.attempt > 1) retryTimes.push(clock.now());
+          throw refusedError();
         }),
       );
     }
     await clock.advance(10_000);
     const perTenth = Array.from(
       { length: 10 },
-      (_, tenth) => second.filter((at) => Math.floor(at / 100) === tenth).length,
+      (_, tenth) => retryTimes.filter((at) => Math.floor(at / 100) === tenth).length,
     );
-    expect(second).toHaveLength(100);
+    expect(retryTimes).toHaveLength(100);
     expect(Math.max(...perTenth)).toBeLessThanOrEqual(25);
     expect(Math.min(...perTenth)).toBeGreaterThan(0);
   });
@@ -575,23 +575,23 @@ describe('P19, S13: backoff', () => {
         fc.integer({ min: 1, max: 5_000 }),
         fc.double({ min: 0, max: 1, maxExcluded: true, noNaN: true }),
         fc.integer({ min: 0, max: 60_000 }),
-        (backoff, failures, draw, previous) => {
-          const wait = backoffMs(backoff, failures, Math.min(previous, backoff.maxMs), () => draw);
-          const least = { full: 0, none: backoff.baseMs, decorrelated: backoff.baseMs, equal: backoff.baseMs / 2 };
-          expect(wait).toBeGreaterThanOrEqual(least[backoff.jitter]);
+        (backoff, failures, randomValue, previous) => {
+          const wait = backoffMs(backoff, failures, Math.min(previous, backoff.maxMs), () => randomValue);
+          const minDelays = { full: 0, none: backoff.baseMs, decorrelated: backoff.baseMs, equal: backoff.baseMs / 2 };
+          expect(wait).toBeGreaterThanOrEqual(minDelays[backoff.jitter]);
           expect(wait).toBeLessThanOrEqual(backoff.maxMs);
         },
       ),
     );
   });
 
-  test('grows as named', () => {
-    const waits = (growth: Growth) =>
+  test('grows constantly, linearly or exponentially, as configured', () => {
+    const delays = (growth: Growth) =>
       [1, 2, 3, 4, 9].map((failures) =>
         backoffMs({ growth, jitter: 'none', baseMs: 100, maxMs: 5_000 }, failures, 0, () => 0.5),
       );
-    expect(waits('constant')).toEqual([100, 100, 100, 100, 100]);
-    expect(waits('linear')).toEqual([100, 200, 300, 400, 900]);
-    expect(waits('exponential')).toEqual([100, 200, 400, 800, 5_000]);
+    expect(delays('constant')).toEqual([100, 100, 100, 100, 100]);
+    expect(delays('linear')).toEqual([100, 200, 300, 400, 900]);
+    expect(delays('exponential')).toEqual([100, 200, 400, 800, 5_000]);
   });
 });

@@ -113,7 +113,7 @@ interface AttemptRange {
 }
 
 /** Errors whose retries were exhausted. Outer retry policies skip them, so that nested retries do not multiply. */
-const exhausted = new WeakMap<object, AttemptRange>();
+const exhaustedErrors = new WeakMap<object, AttemptRange>();
 
 export class Retry extends Policy {
   readonly core: RetryCore;
@@ -209,20 +209,20 @@ class RetryStage implements Stage {
   }
 
   #decide(call: Call, outcome: Outcome<unknown>, outcomeClass: OutcomeClass, retryable: boolean): Departure {
-    const progress = this.#progress(call);
+    const progress = this.#getOrCreateState(call);
     const serial = call.context?.serial ?? 0;
     if (progress.failures === 0) progress.first = serial;
     const retryAfterMs = this.#retryAfterMs(call, outcome);
     const wasRejected = outcomeClass === 'unavailable' && retryAfterMs !== undefined;
-    const isSpent = call.options?.once === true && call.hasStarted;
+    const cannotRunAgain = call.options?.once === true && call.hasStarted;
     const isRedirected = call.hasStarted && call.context !== null && mayFollowRedirect(call.context, outcome);
     const failed = {
       retryable: retryable && outcomeClass !== 'aborted' && outcomeClass !== 'final',
       ambiguous:
-        isSpent ||
+        cannotRunAgain ||
         (getTraits(outcomeClass).ambiguous && !wasRejected) ||
         (isRedirected && mayBeHttp(outcomeClass, outcome)),
-      idempotent: !isSpent && this.#isIdempotent(call, outcome, isRedirected),
+      idempotent: !cannotRunAgain && this.#isIdempotent(call, outcome, isRedirected),
       retriedWithin: this.#options.nested !== true && !outcome.ok && wasRetriedWithin(serial, outcome.error),
       // Polling a healthy target is not a retry storm, so it is free unless the user passed a budget.
       isFree: outcomeClass === 'success' && this.#options.budget === undefined,
@@ -245,7 +245,7 @@ class RetryStage implements Stage {
     call.reporter.gaveUp(attempt, decision.reason, outcome);
     if (!outcome.ok) this.#fail(call, outcome.error, decision.reason, { first: progress.first, last: serial });
     // Throw, because the last polled value would not tell the caller that the shared budget ran out.
-    else if (decision.reason === 'budget' && outcomeClass === 'success') call.fail(budgetExhausted(outcome.value));
+    else if (decision.reason === 'budget' && outcomeClass === 'success') call.fail(createBudgetError(outcome.value));
     else call.gaveUp = decision.reason;
     return PASSED;
   }
@@ -263,14 +263,14 @@ class RetryStage implements Stage {
 
   #fail(call: Call, error: unknown, reason: GiveUpReason, attempts: AttemptRange): void {
     const isFinal = reason === 'attempts' || reason === 'deadline';
-    if (isFinal && typeof error === 'object' && error !== null) exhausted.set(error, attempts);
+    if (isFinal && typeof error === 'object' && error !== null) exhaustedErrors.set(error, attempts);
     if (error instanceof FailedResponse) error.gaveUp = reason;
-    else if (reason === 'budget') call.fail(budgetExhausted(error));
+    else if (reason === 'budget') call.fail(createBudgetError(error));
   }
 
-  #progress(call: Call): RetryState {
-    const known = call.stageState[this.#depth] as RetryState | undefined;
-    if (known !== undefined) return known;
+  #getOrCreateState(call: Call): RetryState {
+    const existing = call.stageState[this.#depth] as RetryState | undefined;
+    if (existing !== undefined) return existing;
     const fresh = createState(Infinity);
     call.stageState[this.#depth] = fresh;
     return fresh;
@@ -286,7 +286,7 @@ function mayBeHttp(outcomeClass: OutcomeClass, outcome: Outcome<unknown>): boole
   return outcome.ok || typeof (outcome.error as { readonly code?: unknown } | null | undefined)?.code === 'string';
 }
 
-function budgetExhausted(cause: unknown): ResilienceError {
+function createBudgetError(cause: unknown): ResilienceError {
   const message = 'The call failed (see cause) and the retry budget is exhausted. Let the target recover.';
   return new ResilienceError('BUDGET_EXHAUSTED', message, undefined, { cause });
 }
@@ -298,9 +298,9 @@ function createState(deadline: number): RetryState {
 /** Whether an inner retry policy, or the client library itself, has already exhausted its retries. */
 function wasRetriedWithin(serial: number, error: unknown): boolean {
   if (wasGivenUpWithin(serial, error)) return true;
-  const own = detectLibraryRetries(error);
-  if (own !== null) warnOnce(own);
-  return own !== null;
+  const libraryRetries = detectLibraryRetries(error);
+  if (libraryRetries !== null) warnOnce(libraryRetries);
+  return libraryRetries !== null;
 }
 
 /** Client libraries about which a warning was emitted. */
@@ -322,6 +322,6 @@ function warnOnce({ client, attempts, remedy }: LibraryRetries): void {
  * work may throw the same object again in a later call, which gets its own retries.
  */
 function wasGivenUpWithin(serial: number, error: unknown): boolean {
-  const attempts = typeof error === 'object' && error !== null ? exhausted.get(error) : undefined;
+  const attempts = typeof error === 'object' && error !== null ? exhaustedErrors.get(error) : undefined;
   return attempts !== undefined && (attempts.first > serial || attempts.last === serial);
 }

@@ -2,7 +2,7 @@ import { mock } from 'node:test';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { breaker } from '../breaker/breaker.ts';
 import { retry } from '../retry/retry.ts';
-import { refused, watch } from '../testing/support.test-support.ts';
+import { refusedError, watch } from '../testing/support.test-support.ts';
 import { timeout } from '../timeout/timeout.ts';
 import { SystemClock } from './system.ts';
 
@@ -11,25 +11,25 @@ interface FakeTimers {
   readonly tick: (ms: number) => void;
 }
 
-const vitest = (toFake?: ('setTimeout' | 'clearTimeout' | 'Date' | 'performance')[]): FakeTimers => ({
+const vitestTimers = (toFake?: ('setTimeout' | 'clearTimeout' | 'Date' | 'performance')[]): FakeTimers => ({
   install: () => void vi.useFakeTimers(toFake === undefined ? {} : { toFake }),
   tick: (ms) => void vi.advanceTimersByTime(ms),
 });
-const node = (apis: ('setTimeout' | 'Date')[]): FakeTimers => ({
+const nodeTimers = (apis: ('setTimeout' | 'Date')[]): FakeTimers => ({
   install: () => mock.timers.enable({ apis }),
   tick: (ms) => mock.timers.tick(ms),
 });
 
 // Vitest, Jest and Sinon have the same fake timers.
-const ALL: [string, FakeTimers][] = [
-  ['Vitest, Jest and Sinon', vitest()],
-  ['the same without performance', vitest(['setTimeout', 'clearTimeout', 'Date'])],
-  ['the same without dates', vitest(['setTimeout', 'clearTimeout', 'performance'])],
-  ['node:test', node(['setTimeout', 'Date'])],
+const WITH_CLOCK: [string, FakeTimers][] = [
+  ['Vitest, Jest and Sinon', vitestTimers()],
+  ['the same without performance', vitestTimers(['setTimeout', 'clearTimeout', 'Date'])],
+  ['the same without dates', vitestTimers(['setTimeout', 'clearTimeout', 'performance'])],
+  ['node:test', nodeTimers(['setTimeout', 'Date'])],
 ];
 const WITHOUT_CLOCK: [string, FakeTimers][] = [
-  ['setTimeout of Vitest, Jest and Sinon alone', vitest(['setTimeout'])],
-  ['setTimeout of node:test alone', node(['setTimeout'])],
+  ['setTimeout of Vitest, Jest and Sinon alone', vitestTimers(['setTimeout'])],
+  ['setTimeout of node:test alone', nodeTimers(['setTimeout'])],
 ];
 
 function reset(): void {
@@ -39,18 +39,18 @@ function reset(): void {
   mock.timers.reset();
 }
 
-/** Lets happen what can happen without time. */
+/** Flushes pending microtasks. */
 async function settle(): Promise<void> {
-  for (let turn = 0; turn < 64; turn++) await undefined;
+  for (let round = 0; round < 64; round++) await undefined;
 }
 
 const hang = () => new Promise<never>(() => {});
-const fail = () => Promise.reject(refused());
+const fail = () => Promise.reject(refusedError());
 
 afterEach(reset);
 
-describe('policies without a runtime of their own', () => {
-  test.each([...ALL, ...WITHOUT_CLOCK])('end and wait before, during and after fake timers: %s', async (_, fake) => {
+describe('policies that use the system runtime', () => {
+  test.each([...WITH_CLOCK, ...WITHOUT_CLOCK])('end and wait before, during and after fake timers: %s', async (_, fake) => {
     const policy = timeout(5);
     const before = policy.tryRun(hang);
     fake.install();
@@ -68,7 +68,7 @@ describe('policies without a runtime of their own', () => {
     expect(await policy.tryRun(hang)).toMatchObject({ error: { code: 'TIMEOUT' } });
   });
 
-  test.each([...ALL, ...WITHOUT_CLOCK])('clear their timer under fake timers too: %s', async (_, fake) => {
+  test.each([...WITH_CLOCK, ...WITHOUT_CLOCK])('clear their timer under fake timers too: %s', async (_, fake) => {
     const timers = () => process.getActiveResourcesInfo().filter((kind) => kind === 'Timeout').length;
     const before = timers();
     let end = (): void => {};
@@ -80,7 +80,7 @@ describe('policies without a runtime of their own', () => {
     expect(timers()).toBe(before);
   });
 
-  test.each(ALL)('a breaker follows the time of fake timers: %s', async (_, fake) => {
+  test.each(WITH_CLOCK)('a breaker follows the time of fake timers: %s', async (_, fake) => {
     const guard = breaker({ consecutiveFailures: 1, openFor: '30s', jitter: 0 });
     await guard.tryRun(fail);
     fake.install();
@@ -99,7 +99,7 @@ describe('policies without a runtime of their own', () => {
 });
 
 describe('the system clock', () => {
-  test.each(ALL)('goes on without a jump when fake timers come and go: %s', (_, fake) => {
+  test.each(WITH_CLOCK)('does not jump when fake timers are installed and removed: %s', (_, fake) => {
     const clock = new SystemClock();
     const start = clock.now();
     fake.install();
@@ -112,7 +112,7 @@ describe('the system clock', () => {
     expect(clock.now() - later).toBeLessThan(1_000);
   });
 
-  test('takes no notice of a date that a test sets back or stops', () => {
+  test('ignores a system date that a test sets back or freezes', () => {
     const clock = new SystemClock();
     const start = clock.now();
     vi.setSystemTime(0);

@@ -16,27 +16,27 @@ export class SystemClock {
   #performanceNow = (performance as Clock).now;
   #dateNow = (Date as Clock).now;
   /** Reads the most recently seen `performance.now`, even after it has been replaced. */
-  #read = readerOf(performance);
+  #read = bindNow(performance);
   #offsetMs = 0;
-  #fakeDate = fakeDate(this.#read());
+  #fakeDate = detectFakeDate(this.#read());
 
   now(): number {
     const source: Clock = performance;
     const dates: Clock = Date;
-    if (source.now !== this.#performanceNow || dates.now !== this.#dateNow) this.#follow(source, dates);
+    if (source.now !== this.#performanceNow || dates.now !== this.#dateNow) this.#switchSource(source, dates);
     const readMs = this.#read();
     if (this.#fakeDate !== null) this.#offsetMs += this.#fakeDate.aheadMs(this.#read);
     return readMs + this.#offsetMs;
   }
 
-  #follow(source: Clock, dates: Clock): void {
+  #switchSource(source: Clock, dates: Clock): void {
     const beforeMs = this.#read();
     this.#performanceNow = source.now;
     this.#dateNow = dates.now;
-    this.#read = readerOf(source);
+    this.#read = bindNow(source);
     const afterMs = this.#read();
     this.#offsetMs += beforeMs - afterMs;
-    this.#fakeDate = fakeDate(afterMs);
+    this.#fakeDate = detectFakeDate(afterMs);
   }
 }
 
@@ -73,12 +73,12 @@ class FakeDate {
 }
 
 /** Returns null for the real `Date`, whose jumps must be ignored. */
-function fakeDate(performanceMs: number): FakeDate | null {
+function detectFakeDate(performanceMs: number): FakeDate | null {
   const isReal = Function.prototype.toString.call((Date as Clock).now).includes('[native code]');
   return isReal ? null : new FakeDate(performanceMs);
 }
 
-function readerOf(source: Clock): () => number {
+function bindNow(source: Clock): () => number {
   const { now } = source;
   return () => now.call(source);
 }

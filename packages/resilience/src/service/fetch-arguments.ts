@@ -1,6 +1,7 @@
 /**
- * `fetch` reads its arguments when it is called (Fetch Standard, 5.4), but a service may send the request later, and more than once. So
- * it copies them. The copies keep their form, because they may go to any implementation of `fetch`, which also validates them.
+ * `fetch` reads its arguments when it is called (Fetch Standard, 5.4), but a service may send the request later, and
+ * more than once, so the service copies the arguments. The copies keep their original types, because they may be passed
+ * to any implementation of `fetch`, which also validates them.
  */
 import { formatValue } from '../base/options.ts';
 
@@ -22,16 +23,19 @@ export interface FetchArguments {
 const STRING_MEMBERS = 'method referrer referrerPolicy mode credentials cache redirect integrity duplex priority'.split(
   ' ',
 );
-/** `fetch` also finds these on a prototype, as in a `Request`. `dispatcher` is undici's. */
+/** `fetch` reads these members even if they are inherited, as in a `Request`. `dispatcher` is specific to undici. */
 const MEMBERS = [...STRING_MEMBERS, 'headers', 'body', 'keepalive', 'signal', 'window', 'dispatcher'];
 
-/** Throws a `TypeError` for arguments that cannot be converted, as `fetch` would reject with. `ignored` members are not copied. */
+/**
+ * Copies the arguments of a `fetch` call, except the `ignored` members of `init`. Like `fetch`, it fails with a
+ * `TypeError` if an argument cannot be converted.
+ */
 export function copyFetchArguments(input: unknown, given?: unknown, ignored: readonly string[] = []): FetchArguments {
-  const original = tagOf(input) === 'Request' ? (input as Request) : null;
-  const target = original ?? (tagOf(input) === 'URL' ? construct<URL>(input, input) : `${input as string}`);
+  const original = getStringTag(input) === 'Request' ? (input as Request) : null;
+  const target = original ?? (getStringTag(input) === 'URL' ? construct<URL>(input, input) : `${input as string}`);
   const { signal = original?.signal, ...init } = copyInit(given, ignored);
   if (signal !== undefined && signal !== null && typeof (signal as Fields)['addEventListener'] !== 'function') {
-    throw invalid(`Invalid value for signal: ${formatValue(signal)}. Use an AbortSignal, such as controller.signal.`);
+    throw createTypeError(`Invalid value for signal: ${formatValue(signal)}. Use an AbortSignal, such as controller.signal.`);
   }
   const usesOwnBody = (init['body'] ?? null) === null && (original?.body ?? null) !== null;
   // A new Request takes the body over, so that the caller can no longer read it.
@@ -61,7 +65,7 @@ function copyInit(given: unknown, ignored: readonly string[]): Fields {
   const init: Fields = {};
   if (given === undefined || given === null) return init;
   if (!isObject(given))
-    throw invalid(
+    throw createTypeError(
       `Invalid value for init: ${formatValue(given)}. Use an object, as in fetch(url, { method: 'POST' }).`,
     );
   for (const name of new Set([...MEMBERS, ...Object.keys(given)])) {
@@ -76,7 +80,7 @@ function copyInit(given: unknown, ignored: readonly string[]): Fields {
 
 function copyHeaders(headers: unknown): unknown {
   if (!isObject(headers)) return headers;
-  if (tagOf(headers) === 'Headers') return construct(headers, headers);
+  if (getStringTag(headers) === 'Headers') return construct(headers, headers);
   if (isIterable(headers))
     return Array.from(headers, (pair) => (isIterable(pair) ? Array.from(pair, toPrimitive) : pair));
   const record = { ...headers };
@@ -89,7 +93,7 @@ function copyBody(body: unknown): unknown {
   // The `slice` of a Buffer does not copy.
   if (body instanceof Uint8Array) return Uint8Array.prototype.slice.call(body);
   if (ArrayBuffer.isView(body)) return new Uint8Array(body.buffer, body.byteOffset, body.byteLength).slice();
-  switch (tagOf(body)) {
+  switch (getStringTag(body)) {
     case 'Blob':
     case 'File':
       return body;
@@ -112,9 +116,12 @@ function isStream(body: unknown): boolean {
   return isObject(body) && (Symbol.asyncIterator in body || 'getReader' in body || 'pipe' in body);
 }
 
-/** Makes an instance of the model's own class, since an implementation of `fetch` may accept no other. */
-function construct<T>(model: unknown, ...parameters: unknown[]): T {
-  let prototype = Object.getPrototypeOf(model) as Fields;
+/**
+ * Creates an instance of the same class as `template`, because a `fetch` implementation may accept only its own
+ * classes.
+ */
+function construct<T>(template: unknown, ...parameters: unknown[]): T {
+  let prototype = Object.getPrototypeOf(template) as Fields;
   // The constructor of a subclass may take other parameters.
   while (!Object.hasOwn(prototype, Symbol.toStringTag)) prototype = Object.getPrototypeOf(prototype) as Fields;
   return new (prototype.constructor as new (...all: unknown[]) => T)(...parameters);
@@ -132,10 +139,10 @@ function isIterable(value: unknown): value is Iterable<unknown> {
   return isObject(value) && typeof value[Symbol.iterator] === 'function';
 }
 
-function tagOf(value: unknown): string {
+function getStringTag(value: unknown): string {
   return Object.prototype.toString.call(value).slice('[object '.length, -1);
 }
 
-function invalid(message: string): TypeError {
+function createTypeError(message: string): TypeError {
   return Object.assign(new TypeError(message), { code: 'MISCONFIGURED' });
 }

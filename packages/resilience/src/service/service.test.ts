@@ -7,22 +7,22 @@ import { hedge } from '../hedge/hedge.ts';
 import { throttle } from '../limits/throttle.ts';
 import { retry } from '../retry/retry.ts';
 import { retryBudget } from '../retry/retry-core.ts';
-import { broken, Deferred, refused, VirtualPlatform, watch } from '../testing/support.test-support.ts';
+import { resetError, Deferred, refusedError, VirtualPlatform, watch } from '../testing/support.test-support.ts';
 import { type ServiceOptions, service } from './service.ts';
 
-const URL_OF_USERS = 'http://users/';
+const USERS_URL = 'http://users/';
 
-type Answer = number | Error | Response | Promise<Response>;
+type ScriptedResponse = number | Error | Response | Promise<Response>;
 
-/** A service that gives these answers in turn, and the last one for ever. */
-function setUp(answers: readonly Answer[], options: (clock: VirtualPlatform) => ServiceOptions = () => ({})) {
+/** Creates a service whose `fetch` returns the given responses in order, and then repeats the last one. */
+function setUp(responses: readonly ScriptedResponse[], options: (clock: VirtualPlatform) => ServiceOptions = () => ({})) {
   const clock = new VirtualPlatform();
   const requests: { readonly init: RequestInit; readonly atMs: number }[] = [];
   const send = async (_: unknown, init: RequestInit = {}): Promise<Response> => {
-    const answer = answers[Math.min(requests.length, answers.length - 1)];
+    const reply = responses[Math.min(requests.length, responses.length - 1)];
     requests.push({ init, atMs: clock.now() });
-    if (answer instanceof Error) throw answer;
-    return typeof answer === 'number' ? new Response(`${answer}`, { status: answer }) : (answer as Response);
+    if (reply instanceof Error) throw reply;
+    return typeof reply === 'number' ? new Response(`${reply}`, { status: reply }) : (reply as Response);
   };
   const { runtime } = clock;
   const users = service('users', { fetch: send, runtime, ...options(clock) });
@@ -44,73 +44,73 @@ describe('fetch', () => {
     ['a 408', 408],
     ['a 425', 425],
     ['a 429', 429],
-    ['a lost connection', broken()],
-  ])('repeats a GET after %s', async (_, first) => {
+    ['a lost connection', resetError()],
+  ])('retries a GET after %s', async (_, first) => {
     const { clock, requests, users } = setUp([first, 200]);
-    expect(await statusAfter(clock, users.fetch(URL_OF_USERS))).toBe(200);
+    expect(await statusAfter(clock, users.fetch(USERS_URL))).toBe(200);
     expect(requests).toHaveLength(2);
   });
 
-  test.each(['POST', 'PUT', 'PATCH', 'DELETE'])('repeats a %s only if it is idempotent', async (method) => {
-    for (const first of [503, 429, broken(), refused()]) {
-      const careful = setUp([first, 200]);
-      await statusAfter(careful.clock, careful.users.fetch(URL_OF_USERS, { method, body: 'x' }));
-      expect(careful.requests).toHaveLength(1);
-      const free = setUp([first, 200]);
-      const call = free.users.fetch(URL_OF_USERS, { method, body: 'x', idempotent: true });
-      expect(await statusAfter(free.clock, call)).toBe(200);
+  test.each(['POST', 'PUT', 'PATCH', 'DELETE'])('retries a %s only if it is idempotent', async (method) => {
+    for (const first of [503, 429, resetError(), refusedError()]) {
+      const unmarked = setUp([first, 200]);
+      await statusAfter(unmarked.clock, unmarked.users.fetch(USERS_URL, { method, body: 'x' }));
+      expect(unmarked.requests).toHaveLength(1);
+      const marked = setUp([first, 200]);
+      const call = marked.users.fetch(USERS_URL, { method, body: 'x', idempotent: true });
+      expect(await statusAfter(marked.clock, call)).toBe(200);
     }
   });
 
   test.each<[string, Parameters<Users['fetch']>]>([
-    ['a stream', [URL_OF_USERS, { method: 'POST', body: new Blob(['x']).stream(), idempotent: true }]],
-    ['of a Request', [new Request(URL_OF_USERS, { method: 'POST', body: 'x' }), { idempotent: true }]],
-  ])('never repeats a request whose body is %s, which can be sent only once', async (_, request) => {
+    ['a stream', [USERS_URL, { method: 'POST', body: new Blob(['x']).stream(), idempotent: true }]],
+    ['of a Request', [new Request(USERS_URL, { method: 'POST', body: 'x' }), { idempotent: true }]],
+  ])('never retries a request whose body is %s, which can be sent only once', async (_, request) => {
     const { clock, requests, users } = setUp([503, 200]);
     expect(await statusAfter(clock, users.fetch(...request))).toBe(503);
     expect(requests).toHaveLength(1);
   });
 
-  test('knows the method and the signal of a Request', async () => {
+  test('uses the method and the signal of a Request', async () => {
     const { clock, requests, users } = setUp([503, 200]);
-    expect(await statusAfter(clock, users.fetch(new Request(URL_OF_USERS, { method: 'HEAD' })))).toBe(200);
-    await statusAfter(clock, users.fetch(new Request(URL_OF_USERS, { method: 'DELETE' })));
+    expect(await statusAfter(clock, users.fetch(new Request(USERS_URL, { method: 'HEAD' })))).toBe(200);
+    await statusAfter(clock, users.fetch(new Request(USERS_URL, { method: 'DELETE' })));
     expect(requests).toHaveLength(3);
     const signal = AbortSignal.abort(new Error('left'));
-    expect(await statusAfter(clock, users.fetch(new Request(URL_OF_USERS, { signal })))).toMatchObject({
+    expect(await statusAfter(clock, users.fetch(new Request(USERS_URL, { signal })))).toMatchObject({
       message: 'left',
     });
   });
 
   test('returns the last response when the attempts are used up, and its body can be read', async () => {
     const { clock, requests, users } = setUp([503]);
-    const call = users.fetch(URL_OF_USERS);
+    const call = users.fetch(USERS_URL);
     await clock.advance(5_000);
     const response = await call;
     expect([response.status, await response.text(), requests.length]).toEqual([503, '503', 4]);
     expect(users.counters()).toMatchObject({ calls: 1, succeeded: 0, failed: 1, retries: 3 });
   });
 
-  test('returns it also when the retry budget is empty', async () => {
+  test('returns the last response when the retry budget is empty', async () => {
     const budget = retryBudget({ ratio: 0, retriesPerSecond: 0, burst: 1 });
     const { clock, requests, users } = setUp([503], ({ runtime }) => ({ retry: retry({ runtime, budget }) }));
-    expect(await statusAfter(clock, users.fetch(URL_OF_USERS))).toBe(503);
+    expect(await statusAfter(clock, users.fetch(USERS_URL))).toBe(503);
     expect(requests).toHaveLength(2);
   });
 
   test('can be handed to a client that takes a fetch', async () => {
     const { clock, users } = setUp([503, 200]);
     const { fetch: send }: { fetch: typeof fetch } = users;
-    expect(await statusAfter(clock, send(URL_OF_USERS))).toBe(200);
+    expect(await statusAfter(clock, send(USERS_URL))).toBe(200);
   });
 
   test('returns other responses without a retry', async () => {
     const { clock, requests, users } = setUp([404]);
-    expect(await statusAfter(clock, users.fetch(URL_OF_USERS))).toBe(404);
+    expect(await statusAfter(clock, users.fetch(USERS_URL))).toBe(404);
     expect(requests).toHaveLength(1);
   });
 
-  test("ends the body of a last response that hangs, with the call's time", async () => {
+  test("aborts the hanging body of the last response when the call times out", async () => {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
     let signal: AbortSignal | null | undefined;
@@ -119,15 +119,15 @@ describe('fetch', () => {
       return new Response(new ReadableStream(), { status: 503 });
     };
     const users = service('users', { fetch: send, runtime, retry: null });
-    const response = await users.fetch(URL_OF_USERS);
+    const response = await users.fetch(USERS_URL);
     await clock.advance(5_000);
     expect(response.status).toBe(503);
     expect(signal?.reason).toMatchObject({ code: 'TIMEOUT' });
   });
 
-  test('limits the time until there is a response, and not that of its body, for an attempt', async () => {
+  test('applies the attempt timeout to the response headers, not to the body', async () => {
     const { clock, users } = setUp([new Response(new ReadableStream())]);
-    const response = await users.fetch(URL_OF_USERS);
+    const response = await users.fetch(USERS_URL);
     const body = watch(response.text());
     await clock.advance(4_000);
     expect(body.state).toBe('pending');
@@ -139,8 +139,8 @@ describe('fetch', () => {
       limit: bulkhead({ limit: 1, runtime }),
       attemptTimeout: null,
     }));
-    watch(users.fetch(URL_OF_USERS));
-    const second = watch(users.fetch(URL_OF_USERS, { method: 'POST', body: 'x' }));
+    watch(users.fetch(USERS_URL));
+    const second = watch(users.fetch(USERS_URL, { method: 'POST', body: 'x' }));
     await clock.advance(10);
     first.resolve(new Response());
     await clock.advance(5_000);
@@ -149,27 +149,27 @@ describe('fetch', () => {
   });
 });
 
-describe('time', () => {
+describe('timeouts', () => {
   const hang = new Promise<Response>(() => {});
-  const startsOf = async (options: Omit<ServiceOptions, 'runtime'>) => {
+  const measureAttemptTimes = async (options: Omit<ServiceOptions, 'runtime'>) => {
     const { clock, requests, users } = setUp([hang], ({ runtime }) => ({
       retry: retry({ runtime, baseDelay: 0 }),
       ...options,
     }));
-    const call = watch(users.fetch(URL_OF_USERS));
+    const call = watch(users.fetch(USERS_URL));
     let endMs = 0;
     for (; call.state === 'pending' && endMs < 100_000; endMs += 100) await clock.advance(100);
     return [requests.map(({ atMs }) => atMs), endMs];
   };
 
-  test('an attempt ends after 2 s, and the call after 5 s', async () => {
-    expect(await startsOf({})).toEqual([[0, 2_000, 4_000], 5_000]);
+  test('by default, an attempt times out after 2 s and the call after 5 s', async () => {
+    expect(await measureAttemptTimes({})).toEqual([[0, 2_000, 4_000], 5_000]);
   });
 
-  test('both follow from one option, and each can be set or left out', async () => {
-    expect(await startsOf({ timeout: '10s' })).toEqual([[0, 4_000, 8_000], 10_000]);
-    expect(await startsOf({ attemptTimeout: null })).toEqual([[0], 5_000]);
-    expect(await startsOf({ timeout: null, attemptTimeout: '1s' })).toEqual([[0, 1_000, 2_000, 3_000], 4_000]);
+  test('attemptTimeout is derived from timeout, and each can be set or disabled', async () => {
+    expect(await measureAttemptTimes({ timeout: '10s' })).toEqual([[0, 4_000, 8_000], 10_000]);
+    expect(await measureAttemptTimes({ attemptTimeout: null })).toEqual([[0], 5_000]);
+    expect(await measureAttemptTimes({ timeout: null, attemptTimeout: '1s' })).toEqual([[0, 1_000, 2_000, 3_000], 4_000]);
   });
 });
 
@@ -181,7 +181,7 @@ test.each([
   ['perAttempt', { perAttempt: [{ failureRate: 0.5 }] }],
   ['fetch', { fetch: 'undici' }],
   ['retries', { retries: 3 }],
-])('rejects a wrong %s', (option, options) => {
+])('rejects an invalid %s option', (option, options) => {
   const expected = { code: 'MISCONFIGURED', message: expect.stringContaining(option) };
   expect(() => service('users', options as ServiceOptions)).toThrow(expect.objectContaining(expected));
 });
@@ -199,7 +199,7 @@ describe('run', () => {
       await clock.advance(60_000);
       return count;
     };
-    expect([await attempts(broken, { idempotent: true }), await attempts(broken), await attempts(refused)]).toEqual([
+    expect([await attempts(resetError, { idempotent: true }), await attempts(resetError), await attempts(refusedError)]).toEqual([
       4, 1, 4,
     ]);
   });
@@ -208,15 +208,15 @@ describe('run', () => {
   test.each([
     ['undici', (status: number) => ({ statusCode: status, headers: {}, trailers: {}, body: stream() })],
     ['node:http', (status: number) => ({ statusCode: status, headers: {}, rawHeaders: [], ...stream() })],
-  ])('knows the failed answers of %s', async (_, answer) => {
+  ])('recognizes failed responses from %s', async (_, reply) => {
     const { clock, users } = setUp([]);
-    const answers = [503, 200];
-    const call = watch(users.run(() => answer(answers.shift() ?? 500), { idempotent: true }));
+    const responses = [503, 200];
+    const call = watch(users.run(() => reply(responses.shift() ?? 500), { idempotent: true }));
     await clock.advance(5_000);
     expect(call.value).toMatchObject({ statusCode: 200 });
   });
 
-  test('takes an object that happens to have a status for a value', async () => {
+  test('does not mistake a plain object with a status field for a response', async () => {
     const { users } = setUp([]);
     let calls = 0;
     const order = { status: 503, statusCode: 500 };
@@ -226,9 +226,9 @@ describe('run', () => {
   });
 });
 
-describe('a failed response is a failure for each policy', () => {
-  test('fallback, breaker and throttle', async () => {
-    const guards = ({ runtime }: VirtualPlatform) =>
+describe('a failed HTTP response', () => {
+  test('counts as a failure for fallback, breaker and throttle', async () => {
+    const createPolicies = ({ runtime }: VirtualPlatform) =>
       [
         fallback(() => 'nobody' as const, { runtime }),
         breaker({ consecutiveFailures: 2, runtime }),
@@ -236,67 +236,67 @@ describe('a failed response is a failure for each policy', () => {
       ] as const;
     const clock = new VirtualPlatform();
     const { runtime } = clock;
-    const [instead, guard, held] = guards(clock);
+    const [fallbackPolicy, circuit, throttler] = createPolicies(clock);
     const users = service('users', {
       runtime,
       fetch: async () => new Response('', { status: 503 }),
       retry: null,
-      perCall: [instead],
-      perAttempt: [guard, held],
+      perCall: [fallbackPolicy],
+      perAttempt: [circuit, throttler],
     });
     expectTypeOf(users.fetch).returns.toEqualTypeOf<Promise<Response | 'nobody'>>();
-    for (let call = 0; call < 9; call++) expect(await users.fetch(URL_OF_USERS)).toBe('nobody');
-    expect(guard.state).toMatchObject({ state: 'open', lastFailure: { error: { status: 503 } } });
-    expect(held.inspect()['refuseProbability']).toBeGreaterThan(0);
+    for (let call = 0; call < 9; call++) expect(await users.fetch(USERS_URL)).toBe('nobody');
+    expect(circuit.state).toMatchObject({ state: 'open', lastFailure: { error: { status: 503 } } });
+    expect(throttler.inspect()['refuseProbability']).toBeGreaterThan(0);
     expect(users.counters()).toMatchObject({ degraded: 9 });
   });
 
-  test('staleCache', async () => {
+  test('makes staleCache return the cached response', async () => {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
-    const answers = [200, 503];
+    const responses = [200, 503];
     const users = service('users', {
       runtime,
-      fetch: async () => new Response('ann', { status: answers.shift() ?? 503 }),
+      fetch: async () => new Response('ann', { status: responses.shift() ?? 503 }),
       retry: null,
       perCall: [staleCache({ runtime })],
     });
     // @ts-expect-error: a cache needs a key
-    const wrong = () => users.fetch(URL_OF_USERS);
-    expect(wrong).toBeTypeOf('function');
-    await (await users.fetch(URL_OF_USERS, { key: 'ann' })).text();
+    const callWithoutKey = () => users.fetch(USERS_URL);
+    expect(callWithoutKey).toBeTypeOf('function');
+    await (await users.fetch(USERS_URL, { key: 'ann' })).text();
     await clock.settle();
-    const response = await users.fetch(URL_OF_USERS, { key: 'ann' });
+    const response = await users.fetch(USERS_URL, { key: 'ann' });
     expect([response.status, await response.text()]).toEqual([200, 'ann']);
   });
 
-  test('hedge: it does not beat an attempt that is still running', async () => {
+  test('does not win a hedge against an attempt that is still running', async () => {
     const slow = new Deferred<Response>();
     const { clock, users } = setUp([slow.promise, 503], ({ runtime }) => ({
       perAttempt: [hedge({ after: 50, idempotent: true, runtime })],
     }));
-    const call = watch(users.fetch(URL_OF_USERS));
+    const call = watch(users.fetch(USERS_URL));
     await clock.advance(100);
     slow.resolve(new Response('ann'));
     await clock.settle();
     expect(call.value).toMatchObject({ status: 200 });
   });
 
-  test('the limit falls, and after too many requests, too, which open no breaker', async () => {
+  test('lowers the concurrency limit on 503 and 429, but opens the breaker only on 503', async () => {
     for (const [status, state] of [
       [503, 'open'],
       [429, 'closed'],
     ] as const) {
       const clock = new VirtualPlatform();
       const { runtime } = clock;
-      const guard = breaker({ consecutiveFailures: 5, runtime });
-      const options = { runtime, retry: null, fetch: async () => new Response('', { status }), perAttempt: [guard] };
+      const circuit = breaker({ consecutiveFailures: 5, runtime });
+      const options = { runtime, retry: null, fetch: async () => new Response('', { status }), perAttempt: [circuit] };
       const users = service('users', options);
       const limit = () => users.inspect().policies.find(({ kind }) => kind === 'adaptive-limit')?.state['limit'];
       expect(limit()).toBe(100);
-      for (let call = 0; call < 20; call++) await users.fetch(URL_OF_USERS).catch(() => {});
+      for (let call = 0; call < 20; call++) await users.fetch(USERS_URL).catch(() => {});
       expect(limit()).toBeLessThan(100);
-      expect(guard.state.state).toBe(state);
+      expect(circuit.state.state).toBe(state);
     }
   });
 });

@@ -84,7 +84,7 @@ export class Service<Adds = never, Needs extends Need = never> extends Pipeline<
     checkUsage(typeof name === 'string', "service('users', { timeout: '5s' })");
     const given = withDefaults('service', options, SERVICE_DEFAULTS);
     checkCallback(given.fetch, 'fetch');
-    super(name, policiesOf(given));
+    super(name, buildPolicies(given));
     // Looked up for each request: tests and monitoring replace it.
     // oxlint-disable-next-line no-restricted-globals
     this.#fetch = given.fetch ?? ((input, init) => fetch(input, init));
@@ -133,10 +133,10 @@ export function service<const PerCall extends readonly AnyPolicy[] = readonly []
   return new Service(name, options);
 }
 
-function policiesOf(options: ServiceOptions<readonly AnyPolicy[]>): readonly [AnyPolicy, ...AnyPolicy[]] {
+function buildPolicies(options: ServiceOptions<readonly AnyPolicy[]>): readonly [AnyPolicy, ...AnyPolicy[]] {
   const shared = options.runtime === undefined ? {} : { runtime: options.runtime };
-  const limitMs = timeLimit(options.timeout, 'timeout', TIMEOUT_MS);
-  const attemptMs = timeLimit(options.attemptTimeout, 'attemptTimeout', limitMs && limitMs * ATTEMPT_SHARE);
+  const limitMs = resolveTimeoutMs(options.timeout, 'timeout', TIMEOUT_MS);
+  const attemptMs = resolveTimeoutMs(options.attemptTimeout, 'attemptTimeout', limitMs && limitMs * ATTEMPT_SHARE);
   const queueFor = limitMs === null ? {} : { queueFor: limitMs * QUEUE_SHARE };
   for (const option of ['retry', 'limit'] as const)
     if ((options[option] ?? null) !== null) checkPolicy(options[option], option);
@@ -158,8 +158,8 @@ function policiesOf(options: ServiceOptions<readonly AnyPolicy[]>): readonly [An
   return all.filter((policy) => policy !== null) as unknown as readonly [AnyPolicy, ...AnyPolicy[]];
 }
 
-function timeLimit(given: Duration | null | undefined, option: string, otherwise: number | null): number | null {
-  if (given === undefined) return otherwise;
+function resolveTimeoutMs(given: Duration | null | undefined, option: string, defaultMs: number | null): number | null {
+  if (given === undefined) return defaultMs;
   return given === null ? null : positiveDurationMs(given, option);
 }
 

@@ -1,4 +1,4 @@
-/** OpenTelemetry, through `@opentelemetry/api` as the application provides it; this module alone needs that package. */
+/** OpenTelemetry integration. This is the only module that needs the application to provide `@opentelemetry/api`. */
 import {
   type Attributes,
   context as contexts,
@@ -62,11 +62,11 @@ export class Telemetry extends Policy {
     const { pipeline } = call.reporter;
     const startedMs = call.runtime.now();
     const span = this.#tracer.startSpan(`resilience ${pipeline}`, { attributes: { 'resilience.pipeline': pipeline } });
-    const within = trace.setSpan(contexts.active(), span);
+    const spanContext = trace.setSpan(contexts.active(), span);
     const attempt: Work<unknown> = (attemptContext) => this.#attempt(work, attemptContext);
     const options = call.innerOptions(context, context.signal);
-    const outcome = (await contexts.with(within, () => inner.run(attempt, options, false))) as Outcome<unknown>;
-    const attributes: Attributes = { 'resilience.pipeline': pipeline, ...describe(outcome) };
+    const outcome = (await contexts.with(spanContext, () => inner.run(attempt, options, false))) as Outcome<unknown>;
+    const attributes: Attributes = { 'resilience.pipeline': pipeline, ...describeOutcome(outcome) };
     this.#durations.record((call.runtime.now() - startedMs) / 1_000, attributes);
     span.setAttributes(attributes);
     if (!outcome.ok) span.setStatus({ code: SpanStatusCode.ERROR });
@@ -122,9 +122,9 @@ export function observe(source: Inspectable, meter: Meter = metrics.getMeter(SCO
       }
       for (const policy of policies.filter((each) => each.kind === 'breaker')) {
         const isOpen = policy.state['state'] === 'closed' ? 0 : 1;
-        const ofPolicy = { ...attributes, 'resilience.policy': policy.name };
-        result.observe(open, isOpen, ofPolicy);
-        result.observe(failures, policy.state['failures'] as number, ofPolicy);
+        const policyAttributes = { ...attributes, 'resilience.policy': policy.name };
+        result.observe(open, isOpen, policyAttributes);
+        result.observe(failures, policy.state['failures'] as number, policyAttributes);
       }
     }
   };
@@ -132,7 +132,7 @@ export function observe(source: Inspectable, meter: Meter = metrics.getMeter(SCO
   return createHold(() => meter.removeBatchObservableCallback(collect, all));
 }
 
-function describe(outcome: Outcome<unknown>): Attributes {
+function describeOutcome(outcome: Outcome<unknown>): Attributes {
   if (!outcome.ok) return { 'error.type': errorType(outcome.error) };
   const { degraded, gaveUp } = outcome;
   return { ...(degraded && { 'resilience.degraded': degraded }), ...(gaveUp && { 'resilience.gave_up': gaveUp }) };

@@ -4,7 +4,7 @@ import { type PrometheusLabels, PrometheusWriter } from './prometheus-writer.ts'
 
 export { type AddSample, type PrometheusLabels, PrometheusWriter } from './prometheus-writer.ts';
 
-/** Anything that can be looked at: a registry, or an object that inspects the pipelines of one's choice. */
+/** A source of pipeline states: a registry, or any object that inspects a custom set of pipelines. */
 export interface Inspectable {
   inspect(): readonly PipelineInspection[];
 }
@@ -16,7 +16,7 @@ export function checkInspectable(source: Inspectable, caller: string): void {
   checkUsage(isValid, `${caller}(registry) or ${caller}({ inspect: () => [users.inspect()] })`);
 }
 
-/** The state of every pipeline in Prometheus's text format (version 0.0.4). It costs nothing until it is asked for. */
+/** Renders the state of every pipeline in Prometheus's text format (version 0.0.4). It adds no cost per call. */
 export function prometheusText(source: Inspectable): string {
   checkInspectable(source, 'prometheusText');
   const out = new PrometheusWriter();
@@ -31,8 +31,8 @@ export function prometheusText(source: Inspectable): string {
 
 function addCounters(out: PrometheusWriter, { name, counters, inFlight, isolated }: PipelineInspection): void {
   const labels = { pipeline: name };
-  const count = (metric: string, help: string, value: number, more: PrometheusLabels = {}): void =>
-    out.family('counter', `resilience_${metric}_total`, help)({ ...labels, ...more }, value);
+  const count = (metric: string, help: string, value: number, extraLabels: PrometheusLabels = {}): void =>
+    out.family('counter', `resilience_${metric}_total`, help)({ ...labels, ...extraLabels }, value);
   count('calls', 'Calls that ended, by outcome.', counters.succeeded, { outcome: 'success' });
   count('calls', 'Calls that ended, by outcome.', counters.failed, { outcome: 'failure' });
   count('retries', 'Attempts after the first.', counters.retries);
@@ -49,7 +49,7 @@ function addCounters(out: PrometheusWriter, { name, counters, inFlight, isolated
 
 const BREAKER_STATES = ['closed', 'open', 'half-open', 'isolated'];
 
-/** Numbers become gauges; a breaker's state becomes one gauge per state, of which one is 1. */
+/** Exports numeric fields as gauges. A breaker gets one gauge per state, which is 1 for the current state. */
 function addPolicy(
   out: PrometheusWriter,
   labels: PrometheusLabels,
@@ -62,8 +62,8 @@ function addPolicy(
       out.family('gauge', `${prefix}_${snakeCase(field)}`, `The ${field} of a ${kind}.`)(labels, value);
     } else if (kind === 'breaker' && field === 'state') {
       for (const each of BREAKER_STATES) {
-        const is = each === value ? 1 : 0;
-        out.family('gauge', `${prefix}_state`, '1 for the state that a breaker is in.')({ ...labels, state: each }, is);
+        const gaugeValue = each === value ? 1 : 0;
+        out.family('gauge', `${prefix}_state`, '1 for the state that a breaker is in.')({ ...labels, state: each }, gaugeValue);
       }
     }
   }

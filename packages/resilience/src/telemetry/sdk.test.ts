@@ -1,4 +1,4 @@
-/** What the recorder of telemetry.test.ts stands in for: OpenTelemetry's own SDK must take it too. */
+/** Runs against the real OpenTelemetry SDK, which telemetry.test.ts replaces with a fake. */
 import { context as contexts, trace } from '@opentelemetry/api';
 import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks';
 import {
@@ -13,12 +13,12 @@ import { breaker } from '../breaker/breaker.ts';
 import { pipeline } from '../pipeline/pipeline.ts';
 import { registry } from '../registry/registry.ts';
 import { retry } from '../retry/retry.ts';
-import { failure, refused, VirtualPlatform } from '../testing/support.test-support.ts';
+import { genericError, refusedError, VirtualPlatform } from '../testing/support.test-support.ts';
 import { observe, telemetry } from './opentelemetry.ts';
 
 const spans = new InMemorySpanExporter();
-const measured = new InMemoryMetricExporter(AggregationTemporality.CUMULATIVE);
-const reader = new PeriodicExportingMetricReader({ exporter: measured, exportIntervalMillis: 3_600_000 });
+const metricExporter = new InMemoryMetricExporter(AggregationTemporality.CUMULATIVE);
+const reader = new PeriodicExportingMetricReader({ exporter: metricExporter, exportIntervalMillis: 3_600_000 });
 const meters = new MeterProvider({ readers: [reader] });
 const tracers = new TracerProvider({ spanProcessors: [new SimpleSpanProcessor({ exporter: spans })] });
 const tracer = tracers.getTracer('test');
@@ -31,17 +31,17 @@ beforeEach(() => {
 
 afterEach(() => contexts.disable());
 
-async function pointsOf(name: string): Promise<{ attributes: unknown; value: unknown }[]> {
-  measured.reset();
+async function collectDataPoints(name: string): Promise<{ attributes: unknown; value: unknown }[]> {
+  metricExporter.reset();
   await reader.forceFlush();
-  const [collected] = measured.getMetrics();
+  const [collected] = metricExporter.getMetrics();
   const metrics = collected?.scopeMetrics.flatMap((scope) => scope.metrics) ?? [];
   const points = metrics.find(({ descriptor }) => descriptor.name === name)?.dataPoints ?? [];
   return points.map(({ attributes, value }) => ({ attributes, value }));
 }
 
 describe('with OpenTelemetry’s SDK', () => {
-  test('a call is a span under the caller’s, its attempts are spans under it, and what they call is under them', async () => {
+  test('nests the spans of caller, call, attempt and work in one trace', async () => {
     const { runtime } = new VirtualPlatform();
     const users = pipeline(
       'users',
@@ -53,55 +53,55 @@ describe('with OpenTelemetry’s SDK', () => {
     await contexts.with(trace.setSpan(contexts.active(), caller), () =>
       users.tryRun(() => {
         tracer.startSpan('query').end();
-        if (++attempts === 1) throw refused();
+        if (++attempts === 1) throw refusedError();
       }),
     );
     caller.end();
     const all = spans.getFinishedSpans();
-    const named = (name: string): ReadableSpan[] => all.filter((span) => span.name === name);
-    const [call] = named('resilience users');
-    const tries = named('resilience attempt');
+    const spansNamed = (name: string): ReadableSpan[] => all.filter((span) => span.name === name);
+    const [call] = spansNamed('resilience users');
+    const attemptSpans = spansNamed('resilience attempt');
     expect(call?.parentSpanContext?.spanId).toBe(caller.spanContext().spanId);
-    expect(tries.map(({ parentSpanContext }) => parentSpanContext?.spanId)).toEqual([
+    expect(attemptSpans.map(({ parentSpanContext }) => parentSpanContext?.spanId)).toEqual([
       call?.spanContext().spanId,
       call?.spanContext().spanId,
     ]);
-    expect(named('query').map(({ parentSpanContext }) => parentSpanContext?.spanId)).toEqual(
-      tries.map((span) => span.spanContext().spanId),
+    expect(spansNamed('query').map(({ parentSpanContext }) => parentSpanContext?.spanId)).toEqual(
+      attemptSpans.map((span) => span.spanContext().spanId),
     );
-    expect(tries.map(({ attributes }) => attributes['error.type'])).toEqual(['ECONNREFUSED', undefined]);
+    expect(attemptSpans.map(({ attributes }) => attributes['error.type'])).toEqual(['ECONNREFUSED', undefined]);
     expect(new Set(all.map((span) => span.spanContext().traceId)).size).toBe(1);
   });
 
-  test('durations come in a histogram in seconds, at the boundaries that it advises', async () => {
+  test('records durations in seconds, in a histogram with the advised bucket boundaries', async () => {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
     const slow = pipeline('slow', telemetry({ tracer, meter, runtime }));
     const call = slow.run(() => new Promise((resolve) => runtime.platform.schedule(300, () => resolve(1))));
     await clock.advance(300);
     await call;
-    const point = (await pointsOf('resilience.call.duration')).find(
+    const point = (await collectDataPoints('resilience.call.duration')).find(
       ({ attributes }) => (attributes as Record<string, unknown>)['resilience.pipeline'] === 'slow',
     );
     expect(point?.value).toMatchObject({ count: 1, sum: 0.3 });
     expect(point?.value).toHaveProperty('buckets.boundaries', expect.arrayContaining([0.25, 2.5]));
   });
 
-  test('counters and states are read when the meter collects, until released', async () => {
+  test('observe() reports counters and states on each collection, until it is released', async () => {
     const { runtime } = new VirtualPlatform();
     const all = registry();
     const db = all.pipeline('db', breaker({ consecutiveFailures: 1, runtime }));
-    const held = observe(all, meter);
-    await db.tryRun(() => Promise.reject(failure()));
+    const hold = observe(all, meter);
+    await db.tryRun(() => Promise.reject(genericError()));
     await db.tryRun(() => 1);
     const attributes = { 'resilience.pipeline': 'db' };
     const failures = { attributes: { ...attributes, 'resilience.outcome': 'failure' }, value: 2 };
-    expect(await pointsOf('resilience.calls')).toContainEqual(failures);
-    expect(await pointsOf('resilience.breaker.open')).toEqual([
+    expect(await collectDataPoints('resilience.calls')).toContainEqual(failures);
+    expect(await collectDataPoints('resilience.breaker.open')).toEqual([
       { attributes: { ...attributes, 'resilience.policy': 'breaker' }, value: 1 },
     ]);
-    held.release();
+    hold.release();
     await db.tryRun(() => 1);
-    expect(await pointsOf('resilience.calls')).toContainEqual(failures);
+    expect(await collectDataPoints('resilience.calls')).toContainEqual(failures);
   });
 });

@@ -5,7 +5,7 @@ import { bulkhead } from '../bulkhead/bulkhead.ts';
 import { pipeline } from '../pipeline/pipeline.ts';
 import { registry } from '../registry/registry.ts';
 import { retry } from '../retry/retry.ts';
-import { failure, refused, VirtualPlatform, watch } from '../testing/support.test-support.ts';
+import { genericError, refusedError, VirtualPlatform, watch } from '../testing/support.test-support.ts';
 import { observe, telemetry } from './opentelemetry.ts';
 import { prometheusText } from './prometheus.ts';
 
@@ -16,8 +16,8 @@ interface SpanRecord {
   ended: boolean;
 }
 
-/** The little of OpenTelemetry's API that is called, remembering what it was told. */
-function recorder() {
+/** Creates a fake tracer and meter that record what they receive. */
+function createFakeTelemetry() {
   const spans: SpanRecord[] = [];
   const durations: { value: number; attributes: unknown }[] = [];
   const observed: { name: string; value: number; attributes: unknown }[] = [];
@@ -57,16 +57,16 @@ function recorder() {
 }
 
 describe('OpenTelemetry', () => {
-  test('gets a span for the call and one for each attempt, and the duration in seconds', async () => {
+  test('records a span for the call and one for each attempt, and the duration in seconds', async () => {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
-    const { tracer, meter, spans, durations } = recorder();
+    const { tracer, meter, spans, durations } = createFakeTelemetry();
     const users = pipeline(
       'users',
       telemetry({ tracer, meter, runtime }),
       retry({ runtime, baseDelay: 500, jitter: 'none', maxRetries: 1 }),
     );
-    watch(users.run(() => Promise.reject(refused())));
+    watch(users.run(() => Promise.reject(refusedError())));
     await clock.advance(500);
     expect(spans).toEqual([
       {
@@ -87,19 +87,19 @@ describe('OpenTelemetry', () => {
     ]);
   });
 
-  test('rejects options that it does not know, and things that are no tracer or meter', () => {
+  test('rejects unknown options, and an invalid tracer or meter', () => {
     expect(() => telemetry({ metre: {} } as object)).toThrow(/telemetry has no option metre/);
     expect(() => telemetry({ tracer: {} } as object)).toThrow(/tracer is .* without startSpan/);
     expect(() => telemetry({ meter: {} } as object)).toThrow(/meter is .* without createHistogram/);
   });
 
-  test('reads counters and states when it collects, until released', async () => {
+  test('observe() reports counters and states on each collection, until it is released', async () => {
     const { runtime } = new VirtualPlatform();
-    const { meter, collect } = recorder();
+    const { meter, collect } = createFakeTelemetry();
     const all = registry();
     const users = all.pipeline('users', breaker({ consecutiveFailures: 1, runtime }));
-    const held = observe(all, meter);
-    await users.tryRun(() => Promise.reject(failure()));
+    const hold = observe(all, meter);
+    await users.tryRun(() => Promise.reject(genericError()));
     await users.tryRun(() => 1);
     const attributes = { 'resilience.pipeline': 'users' };
     expect(collect()).toContainEqual({
@@ -117,7 +117,7 @@ describe('OpenTelemetry', () => {
       value: 2,
       attributes: { ...attributes, 'resilience.outcome': 'failure' },
     });
-    held.release();
+    hold.release();
     expect(collect()).toEqual([]);
   });
 });
@@ -132,7 +132,7 @@ describe('the Prometheus text', () => {
       bulkhead({ limit: 3, runtime }),
     );
     all.pipeline('other', bulkhead({ limit: 1, runtime }));
-    await users.tryRun(() => Promise.reject(failure()));
+    await users.tryRun(() => Promise.reject(genericError()));
     await users.tryRun(() => 1);
     const text = prometheusText(all);
     const lines = text.split('\n');

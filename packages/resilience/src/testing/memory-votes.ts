@@ -9,7 +9,7 @@ export class MemoryVotes implements BreakerVotes {
   /** Set to false to simulate an outage: every call then fails. */
   reachable = true;
   readonly #clock: { now(): number };
-  readonly #cast = new Map<string, Map<string, { vote: BreakerVote; untilMs: number }>>();
+  readonly #votesByTarget = new Map<string, Map<string, { vote: BreakerVote; untilMs: number }>>();
   readonly #listeners = new Map<string, Set<Listener>>();
 
   constructor(clock: { now(): number }) {
@@ -19,15 +19,15 @@ export class MemoryVotes implements BreakerVotes {
 
   async cast(target: string, vote: BreakerVote): Promise<void> {
     this.#checkReachable();
-    const votes = this.#cast.get(target) ?? new Map<string, { vote: BreakerVote; untilMs: number }>();
+    const votes = this.#votesByTarget.get(target) ?? new Map<string, { vote: BreakerVote; untilMs: number }>();
     votes.set(vote.observer, { vote, untilMs: this.#clock.now() + vote.forMs });
-    this.#cast.set(target, votes);
+    this.#votesByTarget.set(target, votes);
     this.repeat(target);
   }
 
   async withdraw(target: string, observer: string): Promise<void> {
     this.#checkReachable();
-    this.#cast.get(target)?.delete(observer);
+    this.#votesByTarget.get(target)?.delete(observer);
     this.repeat(target);
   }
 
@@ -47,7 +47,7 @@ export class MemoryVotes implements BreakerVotes {
 
   #activeVotes(target: string): BreakerVote[] {
     const now = this.#clock.now();
-    return [...(this.#cast.get(target)?.values() ?? [])]
+    return [...(this.#votesByTarget.get(target)?.values() ?? [])]
       .filter((cast) => cast.untilMs > now)
       .map(({ vote, untilMs }) => ({ ...vote, forMs: untilMs - now }));
   }

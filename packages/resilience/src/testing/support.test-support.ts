@@ -1,9 +1,9 @@
-/** What the tests of the policies share. */
+/** Helpers shared by the policy tests. */
 import { VirtualPlatform } from './virtual-platform.ts';
 
 export { VirtualPlatform };
 
-/** Work that ends when the test says so, and heeds no signal. */
+/** A promise that the test settles manually. It stands in for work that ignores its abort signal. */
 export class Deferred<T> {
   readonly promise: Promise<T>;
   resolve!: (value: T) => void;
@@ -17,30 +17,30 @@ export class Deferred<T> {
   }
 }
 
-/** A failure that tells nothing more. */
-export const failure = (): Error => new Error('the backend failed');
+/** Creates a generic error without a code or status. */
+export const genericError = (): Error => new Error('the backend failed');
 
-/** A refused connection: certainly not executed. */
-export const refused = (): Error => Object.assign(new Error('connect ECONNREFUSED'), { code: 'ECONNREFUSED' });
+/** Creates an ECONNREFUSED error: the request was certainly not executed. */
+export const refusedError = (): Error => Object.assign(new Error('connect ECONNREFUSED'), { code: 'ECONNREFUSED' });
 
-/** A broken connection: perhaps executed. */
-export const broken = (): Error => Object.assign(new Error('read ECONNRESET'), { code: 'ECONNRESET' });
+/** Creates an ECONNRESET error: the request may have been executed. */
+export const resetError = (): Error => Object.assign(new Error('read ECONNRESET'), { code: 'ECONNRESET' });
 
-/** An HTTP error as clients throw it. */
+/** Creates an error with an HTTP status, like those that HTTP clients throw. */
 export const status = (code: number): Error => Object.assign(new Error(`HTTP ${code}`), { status: code });
 
-/** What a promise has come to so far, without waiting for it. */
+/** Returns an object that tracks the promise's state, so that a test can check it without awaiting. */
 export function watch<T>(promise: Promise<T>): { state: 'pending' | 'ok' | 'failed'; value?: T; error?: unknown } {
-  const seen: { state: 'pending' | 'ok' | 'failed'; value?: T; error?: unknown } = { state: 'pending' };
+  const tracked: { state: 'pending' | 'ok' | 'failed'; value?: T; error?: unknown } = { state: 'pending' };
   promise.then(
     (value) => {
-      seen.state = 'ok';
-      seen.value = value;
+      tracked.state = 'ok';
+      tracked.value = value;
     },
     (error: unknown) => {
-      seen.state = 'failed';
-      seen.error = error;
+      tracked.state = 'failed';
+      tracked.error = error;
     },
   );
-  return seen;
+  return tracked;
 }

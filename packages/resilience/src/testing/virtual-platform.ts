@@ -97,7 +97,7 @@ export class VirtualPlatform implements Platform {
 
   /** Flushes pending microtasks without advancing the clock. */
   async settle(): Promise<void> {
-    for (let turn = 0; turn < MICROTASK_ROUNDS; turn++) await undefined;
+    for (let round = 0; round < MICROTASK_ROUNDS; round++) await undefined;
   }
 
   /** Fires the next timer that is due by `untilMs`. Returns false if there is none. */

@@ -4,13 +4,13 @@ import { hedge } from '../hedge/hedge.ts';
 import type { Context } from '../pipeline/context.ts';
 import { pipeline } from '../pipeline/pipeline.ts';
 import { retry } from '../retry/retry.ts';
-import { failure, VirtualPlatform, watch } from '../testing/support.test-support.ts';
+import { genericError, VirtualPlatform, watch } from '../testing/support.test-support.ts';
 import { type TimeoutOptions, timeout } from './timeout.ts';
 
 const hang = () => new Promise<never>(() => {});
 
 describe('a timeout', () => {
-  test('names its policy and its pipeline, and its stack shows who called', async () => {
+  test('throws an error that names the policy and pipeline, with the caller in its stack', async () => {
     const prices = pipeline('prices', timeout({ after: 1, name: 'patience' }));
     const showPrices = async () => {
       await prices.run(hang);
@@ -21,17 +21,17 @@ describe('a timeout', () => {
     expect(error.stack).toContain('showPrices');
   });
 
-  test('says its name once when it works alone', async () => {
+  test('names only the policy in the error when used outside a pipeline', async () => {
     await expect(timeout(1).run(hang)).rejects.toThrow(/^"timeout" timed out/);
   });
 
-  test('leaves no timer behind, however many lengths were used (P23)', async () => {
+  test('leaks no timers, however many different durations are used (P23)', async () => {
     const clock = new VirtualPlatform();
     for (let call = 1; call <= 1_000; call++) await timeout({ after: call, runtime: clock.runtime }).run(() => 'done');
     expect(clock.pending).toBe(0);
   });
 
-  test('tells each call in its own asynchronous context', async () => {
+  test('aborts each call in that call’s own async context', async () => {
     const requests = new AsyncLocalStorage<string>();
     const calls = pipeline('calls', timeout(5));
     const seen: string[] = [];
@@ -49,12 +49,12 @@ describe('a timeout', () => {
   test.each<[string, object]>([
     ['no option mod', { after: 5, mod: 'cooperative' }],
     ['Invalid value for mode', { after: 5, mode: 'coperative' }],
-  ])('rejects options that it does not know: %s', (message, options) => {
+  ])('rejects invalid options: %s', (message, options) => {
     expect(() => timeout(options as TimeoutOptions)).toThrow(message);
   });
 });
 
-describe('the body of a response, which is read after the call', () => {
+describe('a response body that is read after the call has returned', () => {
   const response = () => new Response(new ReadableStream());
 
   function start(result: () => unknown) {
@@ -73,7 +73,7 @@ describe('the body of a response, which is read after the call', () => {
     ['of fetch', response],
     ['of undici or axios', () => ({ data: (async function* () {})() })],
     ['that is the result itself', () => new ReadableStream()],
-  ])('ends with the timeout, each attempt with its own: %s', async (_, result) => {
+  ])('is aborted by a per-call or per-attempt timeout: body %s', async (_, result) => {
     for (const order of ['outside', 'inside']) {
       const { clock, runtime, work, signal } = start(result);
       const policies = [timeout({ after: 100, runtime }), retry({ runtime })] as const;
@@ -87,11 +87,11 @@ describe('the body of a response, which is read after the call', () => {
     }
   });
 
-  test('ends with the abort of the caller, also through a hedge', async () => {
-    for (const make of [retry, (options: object) => hedge({ after: 50, idempotent: true, ...options })]) {
+  test('is aborted by the caller’s signal, even through a hedge', async () => {
+    for (const createPolicy of [retry, (options: object) => hedge({ after: 50, idempotent: true, ...options })]) {
       const { runtime, work, signal } = start(response);
       const caller = new AbortController();
-      await make({ runtime }).run(work, { signal: caller.signal });
+      await createPolicy({ runtime }).run(work, { signal: caller.signal });
       expect(signal().aborted).toBe(false);
       const reason = new Error('the user left');
       caller.abort(reason);
@@ -99,7 +99,7 @@ describe('the body of a response, which is read after the call', () => {
     }
   });
 
-  test('is all that can still be cancelled: other results are complete, and connections live on', async () => {
+  test('is the only kind of result that can still be aborted: plain values and sockets are not', async () => {
     const connection = Object.assign((async function* () {})(), { write() {} });
     for (const result of [{ rows: [] }, null, 'text', connection]) {
       const { clock, runtime, work, signal } = start(() => result);
@@ -115,7 +115,7 @@ describe('the body of a response, which is read after the call', () => {
 describe('a call that can be cancelled', () => {
   const { signal } = new AbortController();
 
-  /** As query builders return. */
+  /** Creates a thenable that is not a promise, like those that query builders return. */
   // oxlint-disable-next-line unicorn/no-thenable -- Thenables are what is tested.
   const thenable = (then: (resolve: (value: unknown) => void) => void): object => Object.fromEntries([['then', then]]);
   const rows = thenable((resolve) => resolve('rows'));
@@ -150,26 +150,26 @@ describe('a call that can be cancelled', () => {
     expect(error.stack).toContain('findUser');
   });
 
-  test('fails exactly if its signal was aborted, whichever of result and abort comes first', async () => {
-    const after = async (turns: number) => {
-      for (let turn = 0; turn < turns; turn++) await undefined;
+  test('fails if and only if the work’s signal was aborted, in any order of result and abort', async () => {
+    const waitMicrotasks = async (ticks: number) => {
+      for (let tick = 0; tick < ticks; tick++) await undefined;
     };
-    for (let turns = 0; turns < 20; turns++) {
+    for (let ticks = 0; ticks < 20; ticks++) {
       const caller = new AbortController();
       let aborted = (): boolean => false;
       const call = watch(
         retry().run(
           async (context) => {
             aborted = () => context.signal.aborted;
-            await after(5);
+            await waitMicrotasks(5);
           },
           { signal: caller.signal },
         ),
       );
-      await after(turns);
-      caller.abort(failure());
-      await after(20);
-      expect([turns, call.state, aborted()]).toEqual([turns, aborted() ? 'failed' : 'ok', call.state === 'failed']);
+      await waitMicrotasks(ticks);
+      caller.abort(genericError());
+      await waitMicrotasks(20);
+      expect([ticks, call.state, aborted()]).toEqual([ticks, aborted() ? 'failed' : 'ok', call.state === 'failed']);
     }
   });
 });

@@ -111,7 +111,7 @@ class CallTimer {
     const body = this.#policy.coversBody ? call.unreadBody() : null;
     this.#context = call.context;
     this.#call = null;
-    if (call.throws && this.#error !== null && call.error === this.#error) showCallers(this.#error);
+    if (call.throws && this.#error !== null && call.error === this.#error) recaptureStack(this.#error);
     if (body === null) {
       alarm.cancel();
       return;
@@ -123,12 +123,12 @@ class CallTimer {
   #expire(): void {
     const call = this.#call;
     if (call === null) {
-      this.#context?.cancel(timedOut(this.#policy, this.#pipeline, undefined));
+      this.#context?.cancel(createTimeoutError(this.#policy, this.#pipeline, undefined));
       return;
     }
     // Between attempts, the last attempt's error becomes the cause.
     const cause = call.isRunning ? undefined : call.error;
-    const error = timedOut(this.#policy, this.#pipeline, cause);
+    const error = createTimeoutError(this.#policy, this.#pipeline, cause);
     this.#error = error;
     call.reporter.timedOut(this.#policy.afterMs);
     call.cancel(this.#depth, error, this.#cooperative);
@@ -139,12 +139,12 @@ class CallTimer {
  * Replaces the timer's useless stack trace with the async stack of the waiting callers. Only V8 is known to have this
  * function.
  */
-function showCallers(error: Error): void {
+function recaptureStack(error: Error): void {
   const { captureStackTrace } = Error as { readonly captureStackTrace?: (error: Error) => void };
   captureStackTrace?.(error);
 }
 
-function timedOut(policy: Timeout, pipeline: string, cause: unknown): ResilienceError<'TIMEOUT'> {
+function createTimeoutError(policy: Timeout, pipeline: string, cause: unknown): ResilienceError<'TIMEOUT'> {
   const where = pipeline === policy.name ? `"${policy.name}"` : `"${policy.name}" of "${pipeline}"`;
   const message = `${where} timed out after ${policy.afterMs} ms. The work may have been executed.`;
   return new ResilienceError('TIMEOUT', message, undefined, cause === undefined ? undefined : { cause });
