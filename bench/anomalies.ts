@@ -13,7 +13,7 @@ const OPERATIONS = 100_000;
 const CLIENTS = 20;
 const CONCURRENT_KEYS = 10;
 /** Writes after which a key is retired, so that lists stay short. */
-const WRITES_OF_A_KEY = 32;
+const MAX_WRITES_PER_KEY = 32;
 const ROUNDS = 3;
 
 export interface AnomaliesReport {
@@ -24,17 +24,17 @@ interface AnomaliesRow {
   readonly name: string;
   readonly operations: number;
   readonly result: string;
-  /** The best of a few rounds. */
+  /** The time of the fastest round. */
   readonly ms: number;
   readonly perSecond: number;
 }
 
 export function benchAnomalies(): AnomaliesReport {
-  const lists = transactions(TRANSACTIONS, 'list-append', false);
+  const lists = generateTransactions(TRANSACTIONS, 'list-append', false);
   const quarter = lists.slice(0, TRANSACTIONS / 4);
-  const registers = transactions(TRANSACTIONS, 'register', false);
-  const stale = transactions(TRANSACTIONS, 'list-append', true);
-  const single = singleOperations(OPERATIONS);
+  const registers = generateTransactions(TRANSACTIONS, 'register', false);
+  const stale = generateTransactions(TRANSACTIONS, 'list-append', true);
+  const single = generateSingleOperations(OPERATIONS);
   const rows = [
     measure('list-append, a quarter of them', quarter, () => checkTransactions(quarter).result),
     measure('list-append', lists, () => checkTransactions(lists).result),
@@ -61,31 +61,34 @@ function measure(name: string, operations: readonly RecordedOperation[], check: 
   return { name, operations: operations.length, result, ms, perSecond: (operations.length / ms) * 1_000 };
 }
 
-/** Generates transactions of one to four steps, each applied at its end. With `stale`, some read an older state. */
-function transactions(count: number, type: 'list-append' | 'register', stale: boolean): RecordedOperation[] {
+/**
+ * Generates a history of transactions with one to four steps, each applied atomically when it completes. With `stale`,
+ * some transactions read an older state.
+ */
+function generateTransactions(count: number, type: 'list-append' | 'register', stale: boolean): RecordedOperation[] {
   let draws = 0;
-  const pick = (bound: number): number => scaled(draw(1, 0, 0, draws++), bound);
+  const randomInt = (bound: number): number => scaled(draw(1, 0, 0, draws++), bound);
   const active = Array.from({ length: CONCURRENT_KEYS }, (_, key) => key);
   const lists = new Map<number, readonly number[]>();
-  const open: { process: number; invokedAt: number }[] = [];
+  const inFlight: { process: number; invokedAt: number }[] = [];
   const history: RecordedOperation[] = [];
-  let [begun, time, nextKey, nextValue] = [0, 0, CONCURRENT_KEYS, 1];
+  let [startedCount, time, nextKey, nextValue] = [0, 0, CONCURRENT_KEYS, 1];
   while (history.length < count) {
-    if (begun < count && open.length < CLIENTS && (open.length === 0 || pick(2) === 0)) {
-      open.push({ process: begun++ % CLIENTS, invokedAt: time++ });
+    if (startedCount < count && inFlight.length < CLIENTS && (inFlight.length === 0 || randomInt(2) === 0)) {
+      inFlight.push({ process: startedCount++ % CLIENTS, invokedAt: time++ });
       continue;
     }
-    const [{ process, invokedAt } = { process: 0, invokedAt: 0 }] = open.splice(pick(open.length), 1);
-    const readOnly = pick(3) === 0;
-    const behind = stale && readOnly && pick(100) === 0 ? 1 : 0;
-    const value = Array.from({ length: 1 + pick(4) }, () => {
-      const slot = pick(CONCURRENT_KEYS);
+    const [{ process, invokedAt } = { process: 0, invokedAt: 0 }] = inFlight.splice(randomInt(inFlight.length), 1);
+    const readOnly = randomInt(3) === 0;
+    const staleness = stale && readOnly && randomInt(100) === 0 ? 1 : 0;
+    const value = Array.from({ length: 1 + randomInt(4) }, () => {
+      const slot = randomInt(CONCURRENT_KEYS);
       const key = active[slot] ?? 0;
       const list = lists.get(key) ?? [];
-      const seen = list.slice(0, list.length - behind);
-      if (readOnly || pick(2) === 0) return ['r', key, type === 'list-append' ? seen : (seen.at(-1) ?? null)];
+      const seen = list.slice(0, list.length - staleness);
+      if (readOnly || randomInt(2) === 0) return ['r', key, type === 'list-append' ? seen : (seen.at(-1) ?? null)];
       lists.set(key, [...list, nextValue]);
-      if (list.length + 1 >= WRITES_OF_A_KEY) active[slot] = nextKey++;
+      if (list.length + 1 >= MAX_WRITES_PER_KEY) active[slot] = nextKey++;
       return [type === 'list-append' ? 'append' : 'w', key, nextValue++];
     });
     history.push({ process, f: 'txn', key: '', value, outcome: 'ok', invokedAt, completedAt: time++ });
@@ -93,19 +96,19 @@ function transactions(count: number, type: 'list-append' | 'register', stale: bo
   return history;
 }
 
-/** Reads and writes of ten sessions whose replicas follow one log at their own pace. */
-function singleOperations(count: number): RecordedOperation[] {
+/** Generates a history of single reads and writes by ten sessions, whose replicas lag behind one shared log. */
+function generateSingleOperations(count: number): RecordedOperation[] {
   let draws = 0;
-  const pick = (bound: number): number => scaled(draw(2, 0, 0, draws++), bound);
+  const randomInt = (bound: number): number => scaled(draw(2, 0, 0, draws++), bound);
   const sessions = Array.from({ length: 10 }, () => ({ at: 0, state: new Map<string, number>() }));
   const log: (readonly [string, number])[] = [];
   return Array.from({ length: count }, (_, at): RecordedOperation => {
-    const process = pick(sessions.length);
+    const process = randomInt(sessions.length);
     const session = sessions[process] ?? { at: 0, state: new Map<string, number>() };
-    const key = `k${pick(10)}`;
-    const write = pick(3) === 0;
+    const key = `k${randomInt(10)}`;
+    const write = randomInt(3) === 0;
     if (write) log.push([key, at]);
-    const target = write ? log.length : Math.min(log.length, session.at + pick(6));
+    const target = write ? log.length : Math.min(log.length, session.at + randomInt(6));
     for (const [name, value] of log.slice(session.at, target)) session.state.set(name, value);
     session.at = target;
     const value = write ? at : (session.state.get(key) ?? null);

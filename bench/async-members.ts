@@ -28,7 +28,7 @@ type Message =
 
 interface State {
   last: number;
-  /** Tickets that are being stored, oldest first. `from` is 0 for a client of this member. */
+  /** Tickets whose disk write is pending, oldest first. `from` is the requesting member, or 0 for a local client. */
   taken: { readonly ticket: number; readonly from: number; readonly id: number }[];
 }
 
@@ -46,12 +46,12 @@ class Dispenser implements Participant<Message> {
   }
 
   onOperation(id: number): void {
-    if (this.#self.member === 1) this.#take(0, id);
+    if (this.#self.member === 1) this.#issueTicket(0, id);
     else this.#self.send(1, { type: 'want', id });
   }
 
   onMessage(from: number, message: Message): void {
-    if (message.type === 'want') this.#take(from, message.id);
+    if (message.type === 'want') this.#issueTicket(from, message.id);
     else this.#self.ok(message.id, message.ticket);
   }
 
@@ -62,15 +62,15 @@ class Dispenser implements Participant<Message> {
     else this.#self.send(done.from, { type: 'have', id: done.id, ticket: done.ticket });
   }
 
-  #take(from: number, id: number): void {
+  #issueTicket(from: number, id: number): void {
     this.state.last++;
     this.#self.store('last', this.state.last);
     this.state.taken.push({ ticket: this.state.last, from, id });
   }
 }
 
-/** The same with promises. */
-function dispenser(node: Node): void {
+/** The same protocol as `Dispenser`, written with async/await. */
+function asyncDispenser(node: Node): void {
   let last = Number(node.stored['last'] ?? 0);
   node.on('take', async () => {
     if (node.id !== 'n1') return { value: (await node.rpc('n1', { type: 'take' }))['value'] };
@@ -86,7 +86,7 @@ export interface AsyncMembersReport {
 }
 
 export async function benchAsyncMembers(): Promise<AsyncMembersReport> {
-  const machine = campaign(
+  const machine = createScenario(
     participants<Message, State>({
       name: 'tickets',
       members: 3,
@@ -94,13 +94,13 @@ export async function benchAsyncMembers(): Promise<AsyncMembersReport> {
       create: (self) => new Dispenser(self),
     }),
   );
-  const async = campaign(nodes({ name: 'tickets', members: 3, program: dispenser }));
+  const async = createScenario(nodes({ name: 'tickets', members: 3, program: asyncDispenser }));
   const totals = { machine: { events: 0, us: 0 }, async: { events: 0, us: 0 } };
   // Rounds alternate, so that other load on the machine slows both equally. The first round warms up.
   for (let round = 0; round <= ROUNDS; round++) {
-    for (const [name, of] of [['machine', machine] as const, ['async', async] as const]) {
+    for (const [name, subject] of [['machine', machine] as const, ['async', async] as const]) {
       const before = process.cpuUsage();
-      const { events, violations } = await run(of, { seeds: SEEDS, from: 1 + round * SEEDS });
+      const { events, violations } = await run(subject, { seeds: SEEDS, from: 1 + round * SEEDS });
       if (violations.length > 0) throw new Error(`seed ${violations[0]?.seed}: ${violations[0]?.sentence}`);
       const { user, system } = process.cpuUsage(before);
       if (round === 0) continue;
@@ -112,18 +112,18 @@ export async function benchAsyncMembers(): Promise<AsyncMembersReport> {
   return { machineEventsPerSecond: perSecond(totals.machine), asyncEventsPerSecond: perSecond(totals.async) };
 }
 
-const unique = check('Unique', (history) => {
+const uniqueTicketsCheck = check('Unique', (history) => {
   const tickets = history.flatMap(({ type, value }) => (type === 'ok' ? [value] : []));
   const isUnique = new Set(tickets).size === tickets.length;
   return isUnique ? { result: 'valid', sentence: '' } : { result: 'invalid', sentence: 'a ticket was given out twice' };
 });
 
-function campaign<Types extends ProtocolTypes>(replicas: ScenarioOptions<Types>['replicas']): Scenario<ProtocolTypes> {
+function createScenario<Types extends ProtocolTypes>(replicas: ScenarioOptions<Types>['replicas']): Scenario<ProtocolTypes> {
   const take = direct('tickets', 'none', () => ({ f: 'take', key: '', value: null }));
   return (scenario({ replicas }) as unknown as Scenario<ProtocolTypes>)
     .workload(take)
     .faults(swarm(partition(), network.any(), crash(), disk.slow()))
-    .check(unique);
+    .check(uniqueTicketsCheck);
 }
 
 export function formatAsyncMembers({ machineEventsPerSecond, asyncEventsPerSecond }: AsyncMembersReport): string {

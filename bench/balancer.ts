@@ -1,4 +1,4 @@
-/** `npm run bench -- balancer`: how long calls take while one backend of a hundred is slow and another one fails. */
+/** `npm run bench -- balancer`: measures call latency with 100 backends, of which one is slow and one fails. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
@@ -9,7 +9,7 @@ import { track, untrack } from './kv/running.ts';
 
 const BACKENDS = 100;
 const CALLERS = 10;
-/** Think time between a caller's requests. Without it, requests would mostly wait for a core. */
+/** Think time between a caller's requests. Without it, the benchmark would be CPU-bound. */
 const PAUSE_MS = 10;
 const ROUNDS = 6;
 const ROUND_MS = 2_000;
@@ -27,12 +27,12 @@ export interface BalancerRow {
 }
 
 export async function benchBalancer(progress: (line: string) => void, quick: boolean): Promise<BalancerRow[]> {
-  const pool = await undiciPool();
+  const pool = await loadUndiciPool();
   const backends = await startBackends();
   try {
     const subjects = new Map<string, Call>([
-      ['@polder/client/balancer', balanced(backends.addresses)],
-      ['round robin, fetch', roundRobin(backends.addresses)],
+      ['@polder/client/balancer', createBalancedCall(backends.addresses)],
+      ['round robin, fetch', createRoundRobinCall(backends.addresses)],
       ['undici BalancedPool', pool(backends.addresses)],
     ]);
     const results = new Map([...subjects.keys()].map((subject) => [subject, { tookMs: [] as number[], failed: 0 }]));
@@ -42,14 +42,14 @@ export async function benchBalancer(progress: (line: string) => void, quick: boo
       const order = [...subjects].slice(first).concat([...subjects].slice(0, first));
       for (const [subject, call] of order) {
         progress(`balancer: ${subject}, round ${round}`);
-        const { tookMs, failed } = await load(call);
+        const { tookMs, failed } = await runLoad(call);
         const result = results.get(subject);
         if (round === 0 || result === undefined) continue;
         for (const each of tookMs) result.tookMs.push(each);
         result.failed += failed;
       }
     }
-    return Array.from(results, ([subject, { tookMs, failed }]) => rowOf(subject, tookMs, failed));
+    return Array.from(results, ([subject, { tookMs, failed }]) => summarize(subject, tookMs, failed));
   } finally {
     await backends.stop();
   }
@@ -69,17 +69,17 @@ export function formatBalancer(rows: readonly BalancerRow[]): string {
   ].join('\n');
 }
 
-function balanced(addresses: readonly string[]): Call {
+function createBalancedCall(addresses: readonly string[]): Call {
   const api = balancer(addresses);
   return async () => (await api.fetch('/')).text();
 }
 
-function roundRobin(addresses: readonly string[]): Call {
+function createRoundRobinCall(addresses: readonly string[]): Call {
   let next = 0;
   return async () => (await fetch(`${addresses[next++ % addresses.length]}/`)).text();
 }
 
-async function undiciPool(): Promise<(addresses: readonly string[]) => Call> {
+async function loadUndiciPool(): Promise<(addresses: readonly string[]) => Call> {
   const { BalancedPool } = await import('undici').catch((cause: unknown) => {
     throw new Error(
       'This benchmark compares with undici, which is not installed. Add it with: npm install --save-dev undici',
@@ -92,8 +92,8 @@ async function undiciPool(): Promise<(addresses: readonly string[]) => Call> {
   };
 }
 
-/** Each caller makes one call after the other. */
-async function load(call: Call): Promise<{ tookMs: readonly number[]; failed: number }> {
+/** Runs one round of closed-loop load: each caller makes its calls sequentially. */
+async function runLoad(call: Call): Promise<{ tookMs: readonly number[]; failed: number }> {
   const tookMs: number[] = [];
   let failed = 0;
   const endMs = performance.now() + ROUND_MS;
@@ -112,25 +112,25 @@ async function load(call: Call): Promise<{ tookMs: readonly number[]; failed: nu
   return { tookMs, failed };
 }
 
-function rowOf(subject: string, tookMs: number[], failed: number): BalancerRow {
+function summarize(subject: string, tookMs: number[], failed: number): BalancerRow {
   const sorted = tookMs.sort((left, right) => left - right);
-  const at = (share: number): number => sorted[Math.ceil(share * sorted.length) - 1] ?? Number.NaN;
-  return { subject, calls: sorted.length + failed, p50Ms: at(0.5), p99Ms: at(0.99), p999Ms: at(0.999), failed };
+  const percentile = (share: number): number => sorted[Math.ceil(share * sorted.length) - 1] ?? Number.NaN;
+  return { subject, calls: sorted.length + failed, p50Ms: percentile(0.5), p99Ms: percentile(0.99), p999Ms: percentile(0.999), failed };
 }
 
 async function startBackends(): Promise<{ addresses: readonly string[]; stop(): Promise<void> }> {
   const program = fileURLToPath(new URL('balancer-backends.ts', import.meta.url));
   const child = spawn(process.execPath, [program, String(BACKENDS)], { stdio: ['pipe', 'pipe', 'inherit'] });
   const exit = once(child, 'exit');
-  const started = {
+  const handle = {
     stop: async (): Promise<void> => {
       child.stdin.end();
       await exit;
-      untrack(started);
+      untrack(handle);
     },
     kill: (): void => void child.kill('SIGKILL'),
   };
-  track(started);
+  track(handle);
   const [line] = (await once(createInterface(child.stdout), 'line')) as [string];
-  return { addresses: JSON.parse(line) as string[], stop: started.stop };
+  return { addresses: JSON.parse(line) as string[], stop: handle.stop };
 }

@@ -10,7 +10,7 @@ import { Cluster } from './kv/cluster.ts';
 import { describeMachine, type Measured, measureAlternating, summarize, warmUpByCount } from './kv/kv.ts';
 import { Load } from './kv/load.ts';
 import { formatCompact, formatInteger, markdownTable } from './markdown.ts';
-import { polderRequestsOf } from './registers/requests.ts';
+import { createPolderRequests } from './registers/requests.ts';
 
 type Write = 'put' | 'strong write';
 
@@ -50,7 +50,7 @@ export async function benchConsensus(progress: (line: string) => void, quick: bo
       ...createKeyFlags(name, members, member, root),
     ];
     const cluster = await Cluster.start({ name: 'polder', members, flagsOf });
-    loads.push(await Load.start<Write>({ cluster, requestsOf: polderRequestsOf, keys: KEYS, valueBytes: VALUE_BYTES }));
+    loads.push(await Load.start<Write>({ cluster, requestsOf: createPolderRequests, keys: KEYS, valueBytes: VALUE_BYTES }));
   }
   const createMeasures = (callers: number) =>
     loads.map((load, i) => (ms: number) => load.run(PROTOCOLS[i]?.write ?? 'put', callers, ms));

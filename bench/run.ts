@@ -1,4 +1,7 @@
-/** `npm run bench -- [PART ...] [--json] [--quick]`, and what single parts take (options.ts); run `npm run build` before. Parts that write figures run only when named. */
+/**
+ * `npm run bench -- [PART ...] [--json] [--quick]`. See options.ts for part-specific flags, and run `npm run build`
+ * first. Parts that write figures run only when named explicitly.
+ */
 import { cpus, loadavg } from 'node:os';
 import { benchAnomalies, formatAnomalies } from './anomalies.ts';
 import { benchAsyncMembers, formatAsyncMembers } from './async-members.ts';
@@ -33,21 +36,21 @@ import { type BenchOptions, parseOptions } from './options.ts';
 import { benchPbs, formatPbs } from './pbs.ts';
 import { benchAgreement } from './plan/agreement.ts';
 import { formatAgreement } from './plan/agreement-report.ts';
-import { benchRegisters, formatRegisters, tableOfRegisters } from './registers/registers.ts';
+import { benchRegisters, formatRegisters, formatRegistersTable } from './registers/registers.ts';
 import { benchResilience, formatResilience } from './resilience/resilience.ts';
-import { formatRest, tableOfRest } from './rest/report.ts';
+import { formatRest, formatRestTable } from './rest/report.ts';
 import { benchRest } from './rest/rest.ts';
 import { benchSimulator, formatSimulator } from './simulator.ts';
-import { formatSize, tableOfSize } from './size/report.ts';
+import { formatSize, formatSizeTable } from './size/report.ts';
 import { benchSize } from './size/size.ts';
-import { benchSqlite, formatSqlite, tableOfSqlite } from './sqlite.ts';
+import { benchSqlite, formatSqlite, formatSqliteTable } from './sqlite.ts';
 import { benchStorage, formatStorage } from './storage.ts';
 
 interface Part {
-  /** Runs when no part is named. */
+  /** Whether the part runs when no part is named on the command line. */
   readonly usual: boolean;
-  /** Returns the data for `--json`, and prints the human-readable report with `say`. */
-  readonly run: (say: (text: string) => void, quick: boolean, options: BenchOptions) => unknown;
+  /** Returns the data for `--json`, and prints the human-readable report with `print`. */
+  readonly run: (print: (text: string) => void, quick: boolean, options: BenchOptions) => unknown;
 }
 
 const PARTS: ReadonlyMap<string, Part> = new Map([
@@ -56,37 +59,37 @@ const PARTS: ReadonlyMap<string, Part> = new Map([
   ['cpu-against', { usual: false, run: withTable(benchCpuAgainst, formatCpuAgainstTable, formatCpuAgainstTable) }],
   ['cpu-ratio', { usual: false, run: withTable(benchCpuRatio, formatCpuRatioTable, formatCpuRatioTable) }],
   ['embedded', { usual: true, run: withTable(benchEmbedded, formatEmbedded, formatEmbeddedTable) }],
-  ['sqlite', { usual: false, run: withTable(benchSqlite, formatSqlite, tableOfSqlite) }],
+  ['sqlite', { usual: false, run: withTable(benchSqlite, formatSqlite, formatSqliteTable) }],
   [
     'consensus',
     {
       usual: false,
-      run: async (say, quick) => printReport(await benchConsensus(progress, quick), formatConsensusTable, say),
+      run: async (print, quick) => printReport(await benchConsensus(progress, quick), formatConsensusTable, print),
     },
   ],
   [
     'async',
     {
       usual: false,
-      run: async (say, quick, { against }) => ({
-        ...printReport(await benchAsyncMembers(), formatAsyncMembers, say),
-        express: printReport(await benchExpress(quick, against), formatExpress, say),
+      run: async (print, quick, { against }) => ({
+        ...printReport(await benchAsyncMembers(), formatAsyncMembers, print),
+        express: printReport(await benchExpress(quick, against), formatExpress, print),
       }),
     },
   ],
-  ['registers', { usual: false, run: withTable(benchRegisters, formatRegisters, tableOfRegisters) }],
-  ['rest', { usual: false, run: withTable(benchRest, formatRest, tableOfRest) }],
+  ['registers', { usual: false, run: withTable(benchRegisters, formatRegisters, formatRegistersTable) }],
+  ['rest', { usual: false, run: withTable(benchRest, formatRest, formatRestTable) }],
   ['failover', { usual: false, run: withTable(benchFailover, formatFailover, formatFailoverTable) }],
   ['reconnect', { usual: false, run: withTable(benchReconnect, formatReconnect, formatReconnectTable) }],
   [
     'idle',
     {
       usual: false,
-      run: async (say, quick, options) => {
+      run: async (print, quick, options) => {
         const reports = printReport(
           await benchIdle(progress, quick, options),
           options.markdown ? formatIdleTable : formatIdle,
-          say,
+          print,
         );
         if (hadSpuriousElection(reports)) process.exitCode = 1;
         return reports;
@@ -98,75 +101,75 @@ const PARTS: ReadonlyMap<string, Part> = new Map([
     'growth',
     {
       usual: false,
-      run: async (say, quick, options) =>
-        printReport(await benchGrowth(progress, quick, options), options.markdown ? formatGrowthTable : formatGrowth, say),
+      run: async (print, quick, options) =>
+        printReport(await benchGrowth(progress, quick, options), options.markdown ? formatGrowthTable : formatGrowth, print),
     },
   ],
   [
     'kubernetes',
     {
       usual: false,
-      run: async (say, quick, { minutes }) =>
-        printReport(await benchKubernetes(progress, quick, minutes ?? undefined), formatKubernetes, say),
+      run: async (print, quick, { minutes }) =>
+        printReport(await benchKubernetes(progress, quick, minutes ?? undefined), formatKubernetes, print),
     },
   ],
   [
     'profile',
     {
       usual: false,
-      run: async (say, quick, options) =>
-        printReport(await benchProfiles(progress, quick, options), formatProfiles, say),
+      run: async (print, quick, options) =>
+        printReport(await benchProfiles(progress, quick, options), formatProfiles, print),
     },
   ],
   [
     'size',
     {
       usual: false,
-      run: async (say, _, options) =>
-        printReport(await benchSize(progress, options), options.markdown ? tableOfSize : formatSize, say),
+      run: async (print, _, options) =>
+        printReport(await benchSize(progress, options), options.markdown ? formatSizeTable : formatSize, print),
     },
   ],
-  ['storage', { usual: false, run: async (say) => printReport(await benchStorage(progress), formatStorage, say) }],
+  ['storage', { usual: false, run: async (print) => printReport(await benchStorage(progress), formatStorage, print) }],
   [
     'simulator',
-    { usual: true, run: async (say, _, options) => printReport(await benchSimulator(options), formatSimulator, say) },
+    { usual: true, run: async (print, _, options) => printReport(await benchSimulator(options), formatSimulator, print) },
   ],
-  ['anomalies', { usual: true, run: (say) => printReport(benchAnomalies(), formatAnomalies, say) }],
-  ['checkers', { usual: true, run: (say) => printReport(benchCheckers(), formatCheckers, say) }],
-  ['clocks', { usual: true, run: (say) => printReport(benchClocks(), formatClocks, say) }],
-  ['event-log', { usual: true, run: (say) => printReport(benchEventLog(), formatEventLog, say) }],
-  ['explore', { usual: true, run: (say) => printReport(benchExplore(), formatExplore, say) }],
+  ['anomalies', { usual: true, run: (print) => printReport(benchAnomalies(), formatAnomalies, print) }],
+  ['checkers', { usual: true, run: (print) => printReport(benchCheckers(), formatCheckers, print) }],
+  ['clocks', { usual: true, run: (print) => printReport(benchClocks(), formatClocks, print) }],
+  ['event-log', { usual: true, run: (print) => printReport(benchEventLog(), formatEventLog, print) }],
+  ['explore', { usual: true, run: (print) => printReport(benchExplore(), formatExplore, print) }],
   [
     'resilience',
-    { usual: false, run: async (say) => printReport(await benchResilience(progress), formatResilience, say) },
+    { usual: false, run: async (print) => printReport(await benchResilience(progress), formatResilience, print) },
   ],
   [
     'balancer',
-    { usual: false, run: async (say, quick) => printReport(await benchBalancer(progress, quick), formatBalancer, say) },
+    { usual: false, run: async (print, quick) => printReport(await benchBalancer(progress, quick), formatBalancer, print) },
   ],
   ['client', { usual: false, run: withTable(benchClient, formatClient, formatClientTable) }],
   ['queue-soak', { usual: false, run: withTable(benchQueueSoak, formatQueueSoakTable, formatQueueSoakTable) }],
   ['queue-count', { usual: false, run: withTable(benchQueueCount, formatQueueCountTable, formatQueueCountTable) }],
-  ['lab', { usual: false, run: async (say, quick) => printReport(await benchLab(progress, quick), formatLabTable, say) }],
-  ['pbs', { usual: false, run: (say, quick) => printReport(benchPbs(progress, quick), formatPbs, say) }],
+  ['lab', { usual: false, run: async (print, quick) => printReport(await benchLab(progress, quick), formatLabTable, print) }],
+  ['pbs', { usual: false, run: (print, quick) => printReport(benchPbs(progress, quick), formatPbs, print) }],
   [
     'plan',
     {
       usual: false,
-      run: async (say, quick) => printReport(await benchAgreement(progress, quick), formatAgreement, say),
+      run: async (print, quick) => printReport(await benchAgreement(progress, quick), formatAgreement, print),
     },
   ],
-  ['figure-16', { usual: false, run: (say) => printReport(benchElections(progress), formatElections, say) }],
+  ['figure-16', { usual: false, run: (print) => printReport(benchElections(progress), formatElections, print) }],
 ]);
 
-/** Runs a part that prints a table for the documents with `--markdown`. */
+/** Creates the runner of a part that prints a Markdown table instead of its usual report when `--markdown` is set. */
 function withTable<Report>(
-  bench: (say: (line: string) => void, quick: boolean, options: BenchOptions) => Promise<Report>,
+  bench: (print: (line: string) => void, quick: boolean, options: BenchOptions) => Promise<Report>,
   format: (report: Report) => string,
-  tableOf: (report: Report) => string,
+  formatTable: (report: Report) => string,
 ): Part['run'] {
-  return async (say, quick, options) =>
-    printReport(await bench(progress, quick, options), options.markdown ? tableOf : format, say);
+  return async (print, quick, options) =>
+    printReport(await bench(progress, quick, options), options.markdown ? formatTable : format, print);
 }
 
 /** Writes to stderr, because stdout carries the data. */
@@ -174,26 +177,26 @@ function progress(line: string): void {
   console.error(line);
 }
 
-function printReport<Report>(report: Report, format: (report: Report) => string, say: (text: string) => void): Report {
-  say(format(report));
+function printReport<Report>(report: Report, format: (report: Report) => string, print: (text: string) => void): Report {
+  print(format(report));
   return report;
 }
 
 async function main(args: readonly string[]): Promise<void> {
   const { parts: named, options } = parseOptions(args);
   const { json, quick } = options;
-  const wrong = named.find((arg) => !PARTS.has(arg));
-  if (wrong !== undefined) throw new Error(`"${wrong}" is not a benchmark: ${[...PARTS.keys()].join(', ')}`);
-  const say = (text: string): void => {
+  const unknownPart = named.find((arg) => !PARTS.has(arg));
+  if (unknownPart !== undefined) throw new Error(`"${unknownPart}" is not a benchmark: ${[...PARTS.keys()].join(', ')}`);
+  const print = (text: string): void => {
     if (!json) console.log(text);
   };
   const [cpu] = cpus();
   const machine = { cores: cpus().length, cpu: cpu?.model ?? 'unknown', node: process.version, load: loadavg() };
   const load = machine.load.map((each) => each.toFixed(2)).join(' ');
-  say(`${machine.cores} x ${machine.cpu}, Node ${machine.node}, load before: ${load}`);
+  print(`${machine.cores} x ${machine.cpu}, Node ${machine.node}, load before: ${load}`);
   const reports: Record<string, unknown> = { machine };
   for (const [name, { usual, run }] of PARTS) {
-    if (named.length === 0 ? usual : named.includes(name)) reports[name] = await run(say, quick, options);
+    if (named.length === 0 ? usual : named.includes(name)) reports[name] = await run(print, quick, options);
   }
   if (json) console.log(JSON.stringify(reports, null, 2));
 }

@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import type { CampaignReport } from '@polder/core/simulation';
 import type { Seeds } from './checkouts.ts';
 
-/** What a turn has simulated, and the processor time of all threads for it. */
+/** The work done in one timed slice of the benchmark, and the CPU time that all threads used for it. */
 export interface Turn {
-  /** Frames delivered, wake-ups due, disk operations completed, and clients' requests. */
+  /** Number of delivered frames, fired timers, completed disk operations and client requests. */
   readonly events: number;
   readonly simulatedUs: number;
   readonly cpuUs: number;
@@ -34,7 +34,7 @@ const SEARCHES = {
 
 export type Row = keyof typeof SEARCHES;
 
-/** Three clients, election timeouts of 1 to 2 s, and runs of 60 s. */
+/** Raft with production settings: three clients, election timeouts of 1 to 2 s, and runs of 60 s. */
 function production(): Search {
   return generalRaft(
     { timing: {} },
@@ -50,7 +50,7 @@ function production(): Search {
   );
 }
 
-/** One cluster without clients, which lives for another 100 s in place of each seed. */
+/** A single cluster without clients. Instead of starting a new run, each seed advances it by 100 s. */
 function idle(): Search {
   const simulation = new Simulation({ protocol: raft(MEMBERS, { timing: {} }), seed: 1 });
   return {

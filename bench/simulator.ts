@@ -1,10 +1,10 @@
-/** How fast the simulated world runs with all its checks, also beside another checkout. */
+/** Measures the speed of the simulator with all checks enabled, optionally compared with another checkout. */
 import { resolve } from 'node:path';
 import { runAlternating } from './checkouts.ts';
 import { type BenchOptions, selectNames } from './options.ts';
 import type { Row, Turn } from './simulator-subject.ts';
 
-/** `seeds` makes a turn last about a third of a second. */
+/** `seeds` is chosen so that one slice takes about a third of a second. */
 const ROWS: Readonly<Record<Row, { readonly title: string; readonly seeds: number }>> = {
   raft: { title: 'general search of Raft', seeds: 3 },
   paxos: { title: 'general search of Multi-Paxos', seeds: 3 },
@@ -14,52 +14,52 @@ const ROWS: Readonly<Record<Row, { readonly title: string; readonly seeds: numbe
   idle: { title: 'idle Raft cluster', seeds: 5 },
 };
 
-/** Per second of processor time. */
+/** Throughput per second of CPU time. */
 interface Speed {
   readonly eventsPerSecond: number;
   readonly simulatedPerSecond: number;
 }
 
-interface Measured {
+interface Measurement {
   readonly row: Row;
-  /** This checkout, and then the other one. */
+  /** The speed of this checkout, followed by that of the other checkout, if any. */
   readonly speeds: readonly Speed[];
-  /** For each pair of turns, this checkout's events per second divided by the other's. Sorted. */
+  /** For each pair of slices, this checkout's events per second divided by the other's, in ascending order. */
   readonly ratios: readonly number[];
 }
 
-export async function benchSimulator({ quick, against, rows }: BenchOptions): Promise<readonly Measured[]> {
+export async function benchSimulator({ quick, against, rows }: BenchOptions): Promise<readonly Measurement[]> {
   const subject = resolve(import.meta.dirname, 'simulator-subject.ts');
-  // V8 needs some seconds to compile the simulator, which searches of minutes do not notice.
+  // Warm up first: V8 needs a few seconds to optimize the simulator, which is negligible in a real search.
   const lengths = quick ? { warmUps: 2, counted: 4 } : { warmUps: 15, counted: 15 };
-  const report: Measured[] = [];
+  const report: Measurement[] = [];
   for (const row of selectNames(Object.keys(ROWS) as Row[], rows, '--row')) {
-    const turns = await runAlternating<Turn>({ subject, args: [row], against, seeds: ROWS[row].seeds, ...lengths });
-    const [own = [], other = []] = turns;
-    const ratios = other.map((turn, i) => speedOf([own[i] as Turn]).eventsPerSecond / speedOf([turn]).eventsPerSecond);
-    report.push({ row, speeds: turns.map(speedOf), ratios: ratios.sort((a, b) => a - b) });
+    const slices = await runAlternating<Turn>({ subject, args: [row], against, seeds: ROWS[row].seeds, ...lengths });
+    const [own = [], other = []] = slices;
+    const ratios = other.map((slice, i) => computeSpeed([own[i] as Turn]).eventsPerSecond / computeSpeed([slice]).eventsPerSecond);
+    report.push({ row, speeds: slices.map(computeSpeed), ratios: ratios.sort((a, b) => a - b) });
   }
   return report;
 }
 
-function speedOf(turns: readonly Turn[]): Speed {
-  const sum = (name: keyof Turn): number => turns.reduce((total, turn) => total + turn[name], 0);
+function computeSpeed(slices: readonly Turn[]): Speed {
+  const sum = (name: keyof Turn): number => slices.reduce((total, slice) => total + slice[name], 0);
   return {
     eventsPerSecond: (1e6 * sum('events')) / sum('cpuUs'),
     simulatedPerSecond: sum('simulatedUs') / sum('cpuUs'),
   };
 }
 
-export function formatSimulator(report: readonly Measured[]): string {
+export function formatSimulator(report: readonly Measurement[]): string {
   const heading = 'simulator with invariants at every step and histories judged, per second of processor time:';
-  return [heading, ...report.map(lineOf)].join('\n');
+  return [heading, ...report.map(formatLine)].join('\n');
 }
 
-function lineOf({ row, speeds, ratios }: Measured): string {
+function formatLine({ row, speeds, ratios }: Measurement): string {
   const [own, other] = speeds as readonly [Speed, Speed?];
   const line = `  ${ROWS[row].title}: ${Math.round(own.eventsPerSecond)} events, ${Math.round(own.simulatedPerSecond)} simulated seconds`;
   if (other === undefined) return line;
   const all = [own.eventsPerSecond / other.eventsPerSecond, ratios[0], ratios.at(-1)];
-  const [ratio, least, most] = all.map((each) => each?.toFixed(2));
-  return `${line}; ${ratio} times the other checkout's ${Math.round(other.eventsPerSecond)} events, ${least} to ${most} in ${ratios.length} pairs`;
+  const [ratio, min, max] = all.map((each) => each?.toFixed(2));
+  return `${line}; ${ratio} times the other checkout's ${Math.round(other.eventsPerSecond)} events, ${min} to ${max} in ${ratios.length} pairs`;
 }

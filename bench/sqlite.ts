@@ -1,6 +1,6 @@
 /**
- * Compares a replicated SQLite with a local one. Callers and leader share a process, and two followers have their own.
- * Each response follows a sync: on a majority, or on the only disk.
+ * Compares a replicated SQLite with a local one. The callers run in the leader's process, and the two followers in
+ * separate processes. Every write is synced before it is acknowledged: on a majority, or on the local disk.
  */
 
 import { randomUUID } from 'node:crypto';
@@ -18,7 +18,7 @@ import type { BenchOptions } from './options.ts';
 const CALLERS = [1, 16, 64] as const;
 
 export interface SqliteReport {
-  /** What the ratios compare with. */
+  /** The name of the baseline for the ratios. */
   readonly other: string;
   readonly rows: readonly { readonly what: string; readonly perSecond: number; readonly timesPlain: number }[];
   readonly memoryFileSystem: boolean;
@@ -28,7 +28,7 @@ export interface SqliteReport {
 interface Workload {
   readonly what: string;
   readonly onTrio: (trio: Trio, forMs: number) => Promise<number>;
-  readonly onPlain: (plain: Plain, forMs: number) => number;
+  readonly onPlain: (localSqlite: LocalSqlite, forMs: number) => number;
 }
 
 async function transactionsPerSecond(trio: Trio, callers: number, forMs: number): Promise<number> {
@@ -36,7 +36,7 @@ async function transactionsPerSecond(trio: Trio, callers: number, forMs: number)
   return latenciesMs.length / seconds;
 }
 
-function sqliteOf({ leader: { reads, writeRandom } }: Trio): Required<Pick<Embedded, 'reads' | 'writeRandom'>> {
+function getSqliteOperations({ leader: { reads, writeRandom } }: Trio): Required<Pick<Embedded, 'reads' | 'writeRandom'>> {
   if (reads === undefined || writeRandom === undefined) throw new Error('this member runs SQLite');
   return { reads, writeRandom };
 }
@@ -46,20 +46,20 @@ const WORKLOADS: readonly Workload[] = [
     (callers): Workload => ({
       what: `transactions, ${callers} in flight`,
       onTrio: (trio, forMs) => transactionsPerSecond(trio, callers, forMs),
-      onPlain: (plain, forMs) => plain.writesPerSecond(forMs),
+      onPlain: (localSqlite, forMs) => localSqlite.writesPerSecond(forMs),
     }),
   ),
   {
     what: 'random keys, 64 in flight',
     onTrio: (trio, forMs) =>
-      transactionsPerSecond({ ...trio, leader: { ...trio.leader, write: sqliteOf(trio).writeRandom } }, 64, forMs),
-    onPlain: (plain, forMs) => plain.randomWritesPerSecond(forMs),
+      transactionsPerSecond({ ...trio, leader: { ...trio.leader, write: getSqliteOperations(trio).writeRandom } }, 64, forMs),
+    onPlain: (localSqlite, forMs) => localSqlite.randomWritesPerSecond(forMs),
   },
   ...[false, true].map(
     (local): Workload => ({
       what: local ? 'local reads' : 'linearizable reads, 64 in flight',
-      onTrio: (trio, forMs) => readsPerSecond(sqliteOf(trio).reads, local ? { local } : {}, forMs),
-      onPlain: (plain, forMs) => plain.readsPerSecond(forMs),
+      onTrio: (trio, forMs) => readsPerSecond(getSqliteOperations(trio).reads, local ? { local } : {}, forMs),
+      onPlain: (localSqlite, forMs) => localSqlite.readsPerSecond(forMs),
     }),
   ),
 ];
@@ -71,7 +71,7 @@ export async function benchSqlite(
   { against }: BenchOptions,
 ): Promise<SqliteReport> {
   const [rounds, sliceMs] = quick ? [3, 500] : [9, 1_000];
-  const plain = new Plain();
+  const localSqlite = new LocalSqlite();
   const trios = [await startTrio('sqlite')];
   const samples = WORKLOADS.map((workload) => ({ ...workload, rates: [] as number[], ratios: [] as number[] }));
   try {
@@ -83,12 +83,12 @@ export async function benchSqlite(
       for (const { onTrio, onPlain, rates, ratios } of samples) {
         const rate = await onTrio(own, sliceMs);
         rates.push(rate);
-        ratios.push(rate / (other === undefined ? onPlain(plain, sliceMs) : await onTrio(other, sliceMs)));
+        ratios.push(rate / (other === undefined ? onPlain(localSqlite, sliceMs) : await onTrio(other, sliceMs)));
       }
     }
   } finally {
     for (const trio of trios) await trio.stop();
-    plain.close();
+    localSqlite.close();
   }
   const rows = samples.map(({ what, rates, ratios }) => ({
     what,
@@ -103,20 +103,20 @@ const READ = 'select value from bench where id = ?';
 
 async function readsPerSecond(
   db: Pick<ReplicatedSqlite, 'read'>,
-  how: { local?: boolean },
+  readOptions: { local?: boolean },
   forMs: number,
 ): Promise<number> {
   const endMs = performance.now() + forMs;
   let count = 0;
   const read = async (): Promise<void> => {
-    for (; performance.now() < endMs; count++) await db.read((sql) => sql.prepare(READ).get(count % 10_000), how);
+    for (; performance.now() < endMs; count++) await db.read((sql) => sql.prepare(READ).get(count % 10_000), readOptions);
   };
   await Promise.all(Array.from({ length: 64 }, read));
   return (count * 1_000) / forMs;
 }
 
-/** `node:sqlite` alone, which syncs each transaction. */
-class Plain {
+/** The baseline: unreplicated `node:sqlite`, which syncs each transaction. */
+class LocalSqlite {
   readonly #directory = temporaryDirectory();
   readonly #database = new DatabaseSync(join(this.#directory, 'plain.sqlite'));
 
@@ -152,7 +152,7 @@ class Plain {
   }
 }
 
-export function tableOfSqlite({ other, rows, load }: SqliteReport): string {
+export function formatSqliteTable({ other, rows, load }: SqliteReport): string {
   const lines = rows.map(({ what, perSecond, timesPlain }) => [
     what,
     formatInteger(perSecond),

@@ -1,6 +1,6 @@
 /**
- * Fills a member that has little memory with much data, kills it and restarts it. `POLDER_BENCH_BYTES` sets the amount
- * (default 64 MiB), `POLDER_BENCH_VALUE_BYTES` the value size, and `POLDER_BENCH_HEAP_MIB` the heap limit (128).
+ * Loads a memory-limited member with a large data set, then kills and restarts it. `POLDER_BENCH_BYTES` sets the data
+ * size (default 64 MiB), `POLDER_BENCH_VALUE_BYTES` the value size, and `POLDER_BENCH_HEAP_MIB` the heap limit (128).
  */
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -16,7 +16,7 @@ const SAMPLE_MS = 200;
 const READS = 10_000;
 
 interface Memory {
-  /** Memory that no file backs: heap, buffers and generated code. */
+  /** Anonymous memory: heap, buffers and generated code. */
   readonly anonymousBytes: number;
   /** File-backed pages of the store and of programs, which the kernel may reclaim. */
   readonly fileBytes: number;
@@ -30,9 +30,9 @@ export interface StorageReport {
   readonly putsPerSecond: number;
   /** Peak memory during the fill. */
   readonly whileFilled: Memory;
-  /** From the start of the process to the first answer, after kill -9. */
+  /** Time from the restart after kill -9 to the first response. */
   readonly restartMs: number;
-  /** Linearizable reads of keys at random after the restart, in sequence. */
+  /** Mean latency of sequential linearizable reads of random keys after the restart. */
   readonly readUs: number;
   readonly restarted: Memory;
   readonly storeBytes: number;
@@ -49,17 +49,17 @@ export async function benchStorage(progress: (line: string) => void): Promise<St
   const [member] = cluster.members;
   if (member === undefined) throw new Error('one member was started');
   progress(`filling ${keys} keys of ${VALUE_BYTES} bytes`);
-  const beganMs = performance.now();
-  const whileFilled = await sampled(member, () => fill(member, keys, progress));
-  const fillMs = performance.now() - beganMs;
+  const startedMs = performance.now();
+  const whileFilled = await measurePeakMemory(member, () => fill(member, keys, progress));
+  const fillMs = performance.now() - startedMs;
   progress('killing and starting again');
-  await killed(member);
+  await killMember(member);
   const restartedMs = performance.now();
   cluster.startMember(member);
   await cluster.untilServing(member);
   const restartMs = performance.now() - restartedMs;
-  const readUs = await reads(member, keys);
-  const restarted = memoryOf(member);
+  const readUs = await measureReadUs(member, keys);
+  const restarted = readMemory(member);
   const report = {
     dataBytes: keys * VALUE_BYTES,
     keys,
@@ -70,8 +70,8 @@ export async function benchStorage(progress: (line: string) => void): Promise<St
     restartMs,
     readUs,
     restarted,
-    storeBytes: sizeOf(member, /^store-\d+-\d+$/),
-    logBytes: sizeOf(member, /\.wal$/),
+    storeBytes: sumFileSizes(member, /^store-\d+-\d+$/),
+    logBytes: sumFileSizes(member, /\.wal$/),
   };
   await cluster.stop();
   return report;
@@ -110,25 +110,25 @@ async function fill(member: ProcessMember, keys: number, progress: (line: string
   if (failed > 0) throw new Error(`${failed} puts failed`);
 }
 
-async function reads(member: ProcessMember, keys: number): Promise<number> {
+async function measureReadUs(member: ProcessMember, keys: number): Promise<number> {
   const connection = await Http2Connection.connect(member.host, member.clientPort, () => undefined);
   const { path, at } = requestsOf('read', new Uint8Array(0));
-  const beganMs = performance.now();
+  const startedMs = performance.now();
   for (let i = 0; i < READS; i++) {
-    // Number 0 is the one that shows whether the member serves.
+    // Skip key 0, which the readiness probe overwrites.
     const key = 1 + ((i * 7_919_993) % (keys - 1));
     const bytes = await new Promise<number | null>((resolve) => connection.call(path, at(key), resolve));
     if (bytes === null) throw new Error(`the read of key ${key} failed`);
     if (bytes < VALUE_BYTES) throw new Error(`key ${key} is missing`);
   }
   connection.close();
-  return ((performance.now() - beganMs) * 1_000) / READS;
+  return ((performance.now() - startedMs) * 1_000) / READS;
 }
 
-async function sampled(member: ProcessMember, work: () => Promise<void>): Promise<Memory> {
+async function measurePeakMemory(member: ProcessMember, work: () => Promise<void>): Promise<Memory> {
   let highest: Memory = { anonymousBytes: 0, fileBytes: 0 };
   const timer = setInterval(() => {
-    const now = memoryOf(member);
+    const now = readMemory(member);
     if (now.anonymousBytes > highest.anonymousBytes) highest = now;
   }, SAMPLE_MS);
   try {
@@ -139,20 +139,20 @@ async function sampled(member: ProcessMember, work: () => Promise<void>): Promis
   return highest;
 }
 
-function memoryOf({ child }: ProcessMember): Memory {
+function readMemory({ child }: ProcessMember): Memory {
   const status = readFileSync(`/proc/${child?.pid}/status`, 'utf8');
-  const bytesOf = (field: string): number =>
+  const readBytes = (field: string): number =>
     Number(new RegExp(`^${field}:\\s+(\\d+) kB$`, 'm').exec(status)?.[1] ?? 0) * 1_024;
-  return { anonymousBytes: bytesOf('RssAnon'), fileBytes: bytesOf('RssFile') };
+  return { anonymousBytes: readBytes('RssAnon'), fileBytes: readBytes('RssFile') };
 }
 
-async function killed({ child }: ProcessMember): Promise<void> {
+async function killMember({ child }: ProcessMember): Promise<void> {
   const exit = new Promise((resolve) => child?.once('exit', resolve));
   child?.kill('SIGKILL');
   await exit;
 }
 
-function sizeOf({ directory }: ProcessMember, name: RegExp): number {
+function sumFileSizes({ directory }: ProcessMember, name: RegExp): number {
   return readdirSync(directory)
     .filter((file) => name.test(file))
     .reduce((sum, file) => sum + statSync(join(directory, file)).size, 0);

@@ -1,4 +1,4 @@
-/** What is measured of npm's `vectorclock`, which brings no types. */
+/** Types for the parts of the untyped npm package `vectorclock` that the benchmarks use. */
 declare module 'vectorclock' {
   const vectorclock: {
     compare(a: Record<string, number>, b: Record<string, number>): number;

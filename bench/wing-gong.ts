@@ -13,10 +13,10 @@ interface Node {
   match: Node | null;
 }
 
-/** The next state, or undefined when the operation is impossible. */
+/** Returns the next state, or undefined if the operation is impossible in the given state. */
 export type Step = (state: unknown, f: string, value: unknown) => unknown;
 
-/** Returns null if it exceeds the step limit. */
+/** Returns whether the history is linearizable, or null if the search exceeds the step limit. */
 export function wingGong(
   history: readonly HistoryEvent[],
   maxSteps: number,
@@ -41,40 +41,40 @@ export function wingGong(
     last.next = node;
     last = node;
   }
-  let missing = operations.filter(({ outcome }) => outcome === 'ok').length;
+  let unlinearizedCount = operations.filter(({ outcome }) => outcome === 'ok').length;
   let state = initial;
   let linearized = 0n;
   const seen = new Set<string>();
   const stack: { node: Node; state: unknown }[] = [];
   let node = head.next;
-  for (let steps = 0; missing > 0; steps++) {
+  for (let steps = 0; unlinearizedCount > 0; steps++) {
     if (steps > maxSteps) return null;
     if (node !== null && !node.returns) {
       const operation = operations[node.operation];
       if (operation === undefined) return null;
       const next = step(state, operation.f, operation.value);
       const bits = linearized | (1n << BigInt(node.operation));
-      const name = `${JSON.stringify(next)} ${bits.toString(36)}`;
-      if (next === undefined || seen.has(name)) {
+      const cacheKey = `${JSON.stringify(next)} ${bits.toString(36)}`;
+      if (next === undefined || seen.has(cacheKey)) {
         node = node.next;
         continue;
       }
-      seen.add(name);
+      seen.add(cacheKey);
       stack.push({ node, state });
       state = next;
       linearized = bits;
-      if (operation.outcome === 'ok') missing--;
+      if (operation.outcome === 'ok') unlinearizedCount--;
       lift(node);
       node = head.next;
       continue;
     }
-    const back = stack.pop();
-    if (back === undefined) return false;
-    unlift(back.node);
-    if (operations[back.node.operation]?.outcome === 'ok') missing++;
-    linearized &= ~(1n << BigInt(back.node.operation));
-    state = back.state;
-    node = back.node.next;
+    const backtrack = stack.pop();
+    if (backtrack === undefined) return false;
+    unlift(backtrack.node);
+    if (operations[backtrack.node.operation]?.outcome === 'ok') unlinearizedCount++;
+    linearized &= ~(1n << BigInt(backtrack.node.operation));
+    state = backtrack.state;
+    node = backtrack.node.next;
   }
   return true;
 }

@@ -16,7 +16,7 @@ export interface Anchor {
   /** Fraction of the trials, from 0 to 1. */
   readonly part: number;
   readonly text: string;
-  /** Index of the line whose colour it takes. */
+  /** Index of the line whose colour the marker uses. */
   readonly line: number;
   /** Position of the label. */
   readonly side: 'left' | 'above' | 'below' | 'right, lower';

@@ -2,7 +2,7 @@
 import { loadavg } from 'node:os';
 import { formatCompact, formatInteger, markdownTable } from '../markdown.ts';
 import { type BenchOptions, selectNames } from '../options.ts';
-import { prepareWatchedPuts, watchedPuts } from '../size/size.ts';
+import { prepareWatchedPuts, measureWatchedPuts } from '../size/size.ts';
 import { type Cost, Subject } from '../size/subject.ts';
 import { Cluster } from './cluster.ts';
 import { type Measured, measureAlternating, median, summarize, warmUpByCount } from './kv.ts';
@@ -154,7 +154,7 @@ async function measureLatencies(checkouts: Checkouts, { rounds }: Plan): Promise
     return [median(ms[0]), median(ms[1])];
   };
   const times = [
-    { title: 'longest wait of a put beside 2,000 puts and 1,000 watches', ms: await measureMedianMs(3 * rounds, watchedPuts) },
+    { title: 'longest wait of a put beside 2,000 puts and 1,000 watches', ms: await measureMedianMs(3 * rounds, measureWatchedPuts) },
     { title: 'restart of a single member', ms: await measureMedianMs(rounds, (subject) => subject.restart()) },
   ];
   for (const subject of subjects) await subject.stop();

@@ -7,7 +7,7 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { measureSlice } from '../embedded.ts';
 import { startTrio } from '../embedded-trio.ts';
 import { selectNames } from '../options.ts';
-import { polderRequestsOf, type RegisterOperation } from '../registers/requests.ts';
+import { createPolderRequests, type RegisterOperation } from '../registers/requests.ts';
 import { Cluster } from './cluster.ts';
 import { type Frame, drawFlameGraphWithin, readProfiles, selfTimes } from './flame-graph.ts';
 import { Load } from './load.ts';
@@ -100,7 +100,7 @@ async function profileLoad(
   directory: string,
 ): Promise<string> {
   const cluster = await startProfiledCluster(directory);
-  const load = await Load.start({ cluster, requestsOf: polderRequestsOf, keys: 10_000, valueBytes: 256 });
+  const load = await Load.start({ cluster, requestsOf: createPolderRequests, keys: 10_000, valueBytes: 256 });
   await load.fill('put');
   await load.run(operation, callers, plan.warmUpMs);
   await recordMembers(cluster, directory, () => load.run(operation, callers, plan.measureMs));

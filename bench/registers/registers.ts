@@ -1,4 +1,7 @@
-/** Each level's writes and reads of the registers, beside the puts of the Raft KV on the same members, and etcd's. */
+/**
+ * Measures register writes and reads at each consistency level. Compares them with puts to the Raft key-value store on
+ * the same members, and with puts to etcd.
+ */
 import { Cluster, installedStores } from '../kv/cluster.ts';
 import {
   describeMachine,
@@ -13,7 +16,7 @@ import {
 import { Load } from '../kv/load.ts';
 import { requestsOf } from '../kv/requests.ts';
 import { formatInteger, markdownTable } from '../markdown.ts';
-import { polderRequestsOf, REGISTER_OPERATIONS, REGISTER_WRITES, type RegisterOperation } from './requests.ts';
+import { createPolderRequests, REGISTER_OPERATIONS, REGISTER_WRITES, type RegisterOperation } from './requests.ts';
 
 const MEMBERS = 3;
 const VALUE_BYTES = 256;
@@ -37,9 +40,9 @@ export interface RegistersReport
 }
 
 interface Loads {
-  /** The KV of the same members too. */
+  /** The load on Polder, for both the registers and the key-value store. */
   readonly polder: Load<RegisterOperation | 'put'>;
-  /** null: there is none here. */
+  /** The load on etcd, or null if etcd is not installed. */
   readonly etcd: Load<'put'> | null;
 }
 
@@ -51,22 +54,22 @@ interface Subject {
 export async function benchRegisters(progress: (line: string) => void, quick: boolean): Promise<RegistersReport> {
   const plan = quick ? QUICK : FULL;
   const loads = await start();
-  const subjects = subjectsOf(loads);
+  const subjects = createSubjects(loads);
   progress('filling and warming up');
   await warmUp(loads, subjects, plan.warmUpRequests);
   const rows: RegisterRow[] = [];
   for (const callers of plan.callers) {
     progress(`measuring ${subjects.length} kinds of requests in turns, callers: ${callers}`);
-    const writeBacks = new Counted(loads.polder.cluster);
-    const turns = subjects.map(({ operation, turn }) =>
-      operation === 'strong read' ? writeBacks.during(turn(callers)) : turn(callers),
+    const readRepairs = new ReadRepairCounter(loads.polder.cluster);
+    const measures = subjects.map(({ operation, turn }) =>
+      operation === 'strong read' ? readRepairs.during(turn(callers)) : turn(callers),
     );
-    const slices = await measureAlternating(turns, plan);
+    const slices = await measureAlternating(measures, plan);
     for (const [i, { operation }] of subjects.entries()) {
-      const here = slices[i] ?? [];
-      const reads = here.reduce((sum, { latenciesMs }) => sum + latenciesMs.length, 0);
-      const roundsPerRead = operation === 'strong read' ? 1 + writeBacks.total / reads : null;
-      rows.push({ operation, callers, measured: summarize(here), roundsPerRead });
+      const subjectSlices = slices[i] ?? [];
+      const reads = subjectSlices.reduce((sum, { latenciesMs }) => sum + latenciesMs.length, 0);
+      const roundsPerRead = operation === 'strong read' ? 1 + readRepairs.total / reads : null;
+      rows.push({ operation, callers, measured: summarize(subjectSlices), roundsPerRead });
     }
   }
   await stop(loads);
@@ -77,18 +80,18 @@ export async function benchRegisters(progress: (line: string) => void, quick: bo
 async function start(): Promise<Loads> {
   const shape = { keys: KEYS, valueBytes: VALUE_BYTES };
   const cluster = await Cluster.start({ name: 'polder', members: MEMBERS });
-  const polder = await Load.start<RegisterOperation | 'put'>({ ...shape, cluster, requestsOf: polderRequestsOf });
+  const polder = await Load.start<RegisterOperation | 'put'>({ ...shape, cluster, requestsOf: createPolderRequests });
   if (!installedStores().includes('etcd')) return { polder, etcd: null };
   const peer = await Cluster.start({ name: 'etcd', members: MEMBERS });
   return { polder, etcd: await Load.start<'put'>({ ...shape, cluster: peer, requestsOf }) };
 }
 
-function subjectsOf({ polder, etcd }: Loads): Subject[] {
-  const subject = <Asked extends string>(
+function createSubjects({ polder, etcd }: Loads): Subject[] {
+  const subject = <OperationName extends string>(
     operation: RegisterRow['operation'],
-    load: Load<Asked>,
-    asked: Asked,
-  ): Subject => ({ operation, turn: (callers) => (durationMs) => load.run(asked, callers, durationMs) });
+    load: Load<OperationName>,
+    operationName: OperationName,
+  ): Subject => ({ operation, turn: (callers) => (durationMs) => load.run(operationName, callers, durationMs) });
   return [
     ...REGISTER_OPERATIONS.map((operation) => subject(operation, polder, operation)),
     subject('KV put', polder, 'put'),
@@ -110,8 +113,11 @@ async function stop({ polder, etcd }: Loads): Promise<void> {
   }
 }
 
-/** The members' own count of reads that met different versions, and so took a second round to store the newest. */
-class Counted {
+/**
+ * Counts read repairs, using the members' own counters. A read that finds different versions needs a second round trip
+ * to write back the newest one.
+ */
+class ReadRepairCounter {
   readonly #cluster: Cluster;
   #total = 0;
 
@@ -135,8 +141,8 @@ class Counted {
   async #count(): Promise<number> {
     let count = 0;
     for (const { host, clientPort } of this.#cluster.members) {
-      const answer = await fetch(`http://${host}:${clientPort}/polder/registers/status`);
-      const { counters } = (await answer.json()) as { counters: { readRepairs: number } };
+      const response = await fetch(`http://${host}:${clientPort}/polder/registers/status`);
+      const { counters } = (await response.json()) as { counters: { readRepairs: number } };
       count += counters.readRepairs;
     }
     return count;
@@ -157,8 +163,8 @@ export function formatRegisters(report: RegistersReport): string {
   return [...lines, ...formatNotes(report)].join('\n');
 }
 
-/** As docs/BENCHMARKS.md shows it: one row for all numbers of callers. */
-export function tableOfRegisters({ rows, load }: RegistersReport): string {
+/** Formats the table for docs/BENCHMARKS.md, with one row per operation and one column per caller count. */
+export function formatRegistersTable({ rows, load }: RegistersReport): string {
   const [first, ...others] = [...new Set(rows.map(({ callers }) => String(callers)))];
   const head = ['operation', ...['/s', 'p99 ms', 'CPU µs'].flatMap((what) => [`${what}: ${first}`, ...others])];
   const lines = [...new Set(rows.map(({ operation }) => operation))].map((operation) => {
@@ -174,7 +180,7 @@ export function tableOfRegisters({ rows, load }: RegistersReport): string {
 }
 
 function formatRow({ operation, callers, measured, roundsPerRead }: RegisterRow, kv?: number, etcd?: number): string {
-  const times = (peer: number | undefined): string =>
+  const formatRatio = (peer: number | undefined): string =>
     peer === undefined ? '' : `x${(measured.opsPerSecond / peer).toFixed(2)}`;
   return [
     operation.padEnd(14),
@@ -184,8 +190,8 @@ function formatRow({ operation, callers, measured, roundsPerRead }: RegisterRow,
     measured.p99Ms.toFixed(2).padStart(8),
     measured.serverCpuUs.toFixed(1).padStart(17),
     `${(measured.loaderShare * 100).toFixed(0)} %`.padStart(12),
-    times(kv).padStart(10),
-    times(etcd).padStart(9),
+    formatRatio(kv).padStart(10),
+    formatRatio(etcd).padStart(9),
     (roundsPerRead?.toFixed(3) ?? '').padStart(13),
   ]
     .join('  ')

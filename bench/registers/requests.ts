@@ -1,4 +1,4 @@
-/** Requests of the registers' gRPC service as bytes. */
+/** Encodes requests for the registers' gRPC service. */
 import { bytesField, varintField } from '../kv/protobuf.ts';
 import { type Operation, requestsOf } from '../kv/requests.ts';
 import { placeholderKey, type Requests, createTemplate } from '../kv/template.ts';
@@ -15,27 +15,27 @@ export const REGISTER_OPERATIONS: readonly RegisterOperation[] = LEVELS.flatMap(
 );
 
 /** Each level has its own keys, because a weak write would force read repair on the next strong read. */
-function registerRequestsOf(operation: RegisterOperation, value: Uint8Array): Requests {
+function createRegisterRequests(operation: RegisterOperation, value: Uint8Array): Requests {
   const [level, kind] = operation.split(' ') as [Level, 'write' | 'read'];
   const key = placeholderKey(`bench-${level}/`);
   // The service's enum starts at 1; 0 is unspecified.
-  const terms = varintField(1, LEVELS.indexOf(level) + 1);
+  const levelField = varintField(1, LEVELS.indexOf(level) + 1);
   const keyField = bytesField(1, Buffer.from(key));
   switch (kind) {
     case 'write': {
-      const message = Buffer.concat([keyField, bytesField(2, value), bytesField(3, terms)]);
+      const message = Buffer.concat([keyField, bytesField(2, value), bytesField(3, levelField)]);
       return { path: `${SERVICE}/Write`, minResponseBytes: 1, at: createTemplate(message, key) };
     }
     case 'read': {
-      const message = Buffer.concat([keyField, bytesField(2, terms)]);
+      const message = Buffer.concat([keyField, bytesField(2, levelField)]);
       return { path: `${SERVICE}/Read`, minResponseBytes: value.length, at: createTemplate(message, key) };
     }
   }
 }
 
-/** The members' other keyspace too, over the same connections. */
-export function polderRequestsOf(operation: RegisterOperation | Operation, value: Uint8Array): Requests {
-  return isRegisterOperation(operation) ? registerRequestsOf(operation, value) : requestsOf(operation, value);
+/** Returns the requests for a register operation or a key-value operation. Both use the same connections. */
+export function createPolderRequests(operation: RegisterOperation | Operation, value: Uint8Array): Requests {
+  return isRegisterOperation(operation) ? createRegisterRequests(operation, value) : requestsOf(operation, value);
 }
 
 function isRegisterOperation(operation: RegisterOperation | Operation): operation is RegisterOperation {

@@ -1,6 +1,6 @@
 /**
- * `npm run figures`: simulates the fleets and the outages, asks the libraries, and writes what came of it into fleet.svg and between the
- * marks of README.md beside this file. Run `npm run build` before.
+ * `npm run figures`: simulates the fleets and the outages, and compares the libraries' semantics. Writes the results to
+ * fleet.svg and to the marked sections of README.md in this directory. Run `npm run build` first.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
@@ -13,7 +13,7 @@ import {
   simulateFleet,
 } from '@polder/resilience/fleet';
 import { compareSemantics, formatSemantics } from '../semantics/run.ts';
-import { type Chart, svgOf } from './chart.ts';
+import { type Chart, drawCharts } from './chart.ts';
 import { formatOutages, measureOutages } from './outages.ts';
 
 const PICTURE = fileURLToPath(new URL('fleet.svg', import.meta.url));
@@ -51,10 +51,10 @@ function fleetChart(
 ): { chart: Chart; samples: readonly FleetSample[] } {
   const samples = simulateFleet({ ...BROWNOUT, policies: { ...RETRY, ...policies } });
   const seconds = samples.map((sample) => sample.atMs / 1_000);
-  const line = (name: string, color: string, what: 'load' | 'goodput') => ({
+  const line = (name: string, color: string, metric: 'load' | 'goodput') => ({
     name,
     color,
-    points: samples.map((sample, index) => ({ x: seconds[index] ?? 0, y: sample[what] })),
+    points: samples.map((sample, index) => ({ x: seconds[index] ?? 0, y: sample[metric] })),
   });
   const { fromMs, toMs } = BROWNOUT.brownout;
   const chart: Chart = {
@@ -86,27 +86,27 @@ function fleetTable(fleets: readonly (readonly [string, readonly FleetSample[]])
   return [head, `|---|${spans.map(() => '---:|').join('')}`, ...rows].join('\n');
 }
 
-function mean(samples: readonly FleetSample[], what: 'load' | 'goodput', fromMs: number, toMs: number): string {
-  const within = samples.filter((sample) => sample.atMs >= fromMs && sample.atMs < toMs);
-  const sum = within.reduce((total, sample) => total + sample[what], 0);
-  return Math.round(sum / within.length).toLocaleString('en');
+function mean(samples: readonly FleetSample[], metric: 'load' | 'goodput', fromMs: number, toMs: number): string {
+  const samplesInRange = samples.filter((sample) => sample.atMs >= fromMs && sample.atMs < toMs);
+  const sum = samplesInRange.reduce((total, sample) => total + sample[metric], 0);
+  return Math.round(sum / samplesInRange.length).toLocaleString('en');
 }
 
 function contentionTable(): string {
   const rows = JITTERS.map(([jitter, name]) => {
     const runs = Array.from({ length: 25 }, (_, seed) => simulateContention(100, jitter, seed + 1));
-    const seconds = middle(runs.map((run) => run.completionMs)) / 1_000;
-    return `| ${name} | ${seconds.toFixed(1)} s | ${middle(runs.map((run) => run.calls)).toLocaleString('en')} |`;
+    const seconds = median(runs.map((run) => run.completionMs)) / 1_000;
+    return `| ${name} | ${seconds.toFixed(1)} s | ${median(runs.map((run) => run.calls)).toLocaleString('en')} |`;
   });
   return ['| jitter | until all are done | writes tried |', '|---|---:|---:|', ...rows].join('\n');
 }
 
-function middle(values: readonly number[]): number {
+function median(values: readonly number[]): number {
   return values.toSorted((left, right) => left - right)[values.length >> 1] ?? Number.NaN;
 }
 
-/** Puts text between `<!-- name -->` and `<!-- /name -->`. */
-function fill(page: string, name: string, content: string): string {
+/** Replaces the text between `<!-- name -->` and `<!-- /name -->`. */
+function replaceSection(page: string, name: string, content: string): string {
   const [open, close] = [`<!-- ${name} -->`, `<!-- /${name} -->`];
   const [start, end] = [page.indexOf(open), page.indexOf(close)];
   if (start === -1 || end < start) throw new Error(`${PAGE} has no place for ${name}`);
@@ -115,11 +115,11 @@ function fill(page: string, name: string, content: string): string {
 
 const fleets = Object.entries(FLEETS).map(([title, policies]) => ({ title, ...fleetChart(title, policies) }));
 const charts = fleets.map(({ chart }) => chart);
-writeFileSync(PICTURE, svgOf(charts, 2));
+writeFileSync(PICTURE, drawCharts(charts, 2));
 let page = readFileSync(PAGE, 'utf8');
-page = fill(page, 'fleet', fleetTable(fleets.map(({ title, samples }) => [title, samples])));
-page = fill(page, 'contention', contentionTable());
-page = fill(page, 'outages', formatOutages(await measureOutages()));
+page = replaceSection(page, 'fleet', fleetTable(fleets.map(({ title, samples }) => [title, samples])));
+page = replaceSection(page, 'contention', contentionTable());
+page = replaceSection(page, 'outages', formatOutages(await measureOutages()));
 console.error('the fleets are drawn; asking the libraries takes half a minute');
-page = fill(page, 'semantics', formatSemantics(await compareSemantics()));
+page = replaceSection(page, 'semantics', formatSemantics(await compareSemantics()));
 writeFileSync(PAGE, page);

@@ -1,6 +1,6 @@
 /**
- * Two outages in faked time: a service becomes slow, then fails, and recovers. Each library guards the calls as its README shows it first.
- * The same seeds give the same numbers on every machine.
+ * Simulates an outage in virtual time, under open-loop and closed-loop load: a service becomes slow, then fails, and
+ * recovers. Each library is configured as in the first example of its README. The results depend only on the seeds.
  */
 import { service } from '@polder/resilience';
 import { VirtualPlatform } from '@polder/resilience/testing';
@@ -10,19 +10,19 @@ import CircuitBreaker from 'opossum';
 /** Creates the policies of one process, and returns a function that makes a call through them. */
 type SetUp = (target: Target, clock: VirtualPlatform) => () => Promise<unknown>;
 
-export const SET_UPS = {
+export const SETUPS = {
   'no policy': (target) => () => target.get(),
   Polder: (target, { runtime }) => {
     const users = service('users', { runtime, fetch: (_, init) => target.fetch(init?.signal) });
     return () => users.fetch('http://users/');
   },
   cockatiel: (target) => {
-    const again = cockatiel.retry(cockatiel.handleAll, { maxAttempts: 3, backoff: new cockatiel.ExponentialBackoff() });
+    const retryPolicy = cockatiel.retry(cockatiel.handleAll, { maxAttempts: 3, backoff: new cockatiel.ExponentialBackoff() });
     const breaker = cockatiel.circuitBreaker(cockatiel.handleAll, {
       halfOpenAfter: 10_000,
       breaker: new cockatiel.ConsecutiveBreaker(5),
     });
-    const users = cockatiel.wrap(again, breaker);
+    const users = cockatiel.wrap(retryPolicy, breaker);
     return () => users.execute(() => target.get());
   },
   opossum: (target) => {
@@ -37,29 +37,29 @@ export const OUTAGES = {
   steady: '700 calls per second, whatever happens',
 } as const;
 
-/** Start and end of each outage, in seconds. The service is healthy otherwise. */
+/** Start and end of each phase of the outage, in seconds. The service is healthy otherwise. */
 const SLOW = [20, 40] as const;
 const FAILING = [40, 55] as const;
 const HALF_SLOW = [55, 65] as const;
 const SECONDS = 100;
 
 const WORKERS = 20;
-/** How long a worker needs for a request, on average. */
+/** Mean service time of a request. */
 const SERVICE_MS = 20;
 /** Callers abandon a request after this time. */
 const TIMEOUT_MS = 5_000;
 
-interface Answer {
+interface TargetResponse {
   /** Number of the request. */
   readonly id: number;
   readonly status: number;
 }
 
-/** The service. Like most, it does not notice when a caller has given up. */
+/** The simulated service. Like most services, it keeps working on requests that the caller has abandoned. */
 class Target {
   requests = 0;
   readonly #clock: VirtualPlatform;
-  readonly #queue: ((answer: Answer) => void)[] = [];
+  readonly #queue: ((response: TargetResponse) => void)[] = [];
   #busy = 0;
 
   constructor(clock: VirtualPlatform) {
@@ -67,10 +67,10 @@ class Target {
   }
 
   /** Throws on an error response, as many clients do. */
-  async get(): Promise<Answer> {
-    const answer = await this.#send();
-    if (answer.status === 200) return answer;
-    throw Object.assign(new Error(`HTTP ${answer.status}`), answer);
+  async get(): Promise<TargetResponse> {
+    const response = await this.#send();
+    if (response.status === 200) return response;
+    throw Object.assign(new Error(`HTTP ${response.status}`), response);
   }
 
   /** Like `fetch`, returns every response, and rejects when its signal is aborted. */
@@ -82,28 +82,28 @@ class Target {
     return Object.assign(new Response(null, { status }), { id });
   }
 
-  #send(): Promise<Answer> {
+  #send(): Promise<TargetResponse> {
     return new Promise((resolve) => {
       this.#queue.push(resolve);
-      this.#next();
+      this.#serveNext();
     });
   }
 
-  #next(): void {
+  #serveNext(): void {
     const resolve = this.#busy < WORKERS ? this.#queue.shift() : undefined;
     if (resolve === undefined) return;
     this.#busy++;
     const id = ++this.requests;
-    const isFailing = this.#isIn(FAILING);
-    const times = this.#isIn(SLOW) ? 15 : this.#isIn(HALF_SLOW) ? 2 : 1;
-    this.#clock.schedule(isFailing ? SERVICE_MS : exponential(this.#clock, SERVICE_MS * times), () => {
+    const isFailing = this.#isInPhase(FAILING);
+    const slowdown = this.#isInPhase(SLOW) ? 15 : this.#isInPhase(HALF_SLOW) ? 2 : 1;
+    this.#clock.schedule(isFailing ? SERVICE_MS : exponential(this.#clock, SERVICE_MS * slowdown), () => {
       this.#busy--;
       resolve({ id, status: isFailing ? 503 : 200 });
-      this.#next();
+      this.#serveNext();
     });
   }
 
-  #isIn([from, to]: readonly [number, number]): boolean {
+  #isInPhase([from, to]: readonly [number, number]): boolean {
     const seconds = this.#clock.now() / 1_000;
     return seconds >= from && seconds < to;
   }
@@ -119,36 +119,36 @@ export interface OutageResult {
 }
 
 export async function simulateOutage(
-  setUp: keyof typeof SET_UPS,
+  setUp: keyof typeof SETUPS,
   outage: keyof typeof OUTAGES,
   seed: number,
 ): Promise<OutageResult> {
   const clock = new VirtualPlatform(seed);
-  const restore = fakeTime(clock);
+  const restore = installFakeTime(clock);
   try {
     const target = new Target(clock);
-    const heard = new Set<number>();
+    const receivedIds = new Set<number>();
     const perSecond = new Array<number>(SECONDS).fill(0);
-    const guarded = SET_UPS[setUp](target, clock);
+    const guarded = SETUPS[setUp](target, clock);
     const call = async (): Promise<void> => {
       const startedMs = clock.now();
-      const { id, status } = (await guarded().catch((error: unknown) => error)) as Partial<Answer>;
-      if (id !== undefined) heard.add(id);
+      const { id, status } = (await guarded().catch((error: unknown) => error)) as Partial<TargetResponse>;
+      if (id !== undefined) receivedIds.add(id);
       const second = Math.floor(clock.now() / 1_000);
       const inTime = clock.now() - startedMs <= TIMEOUT_MS && second < SECONDS;
       if (status === 200 && inTime) perSecond[second] = (perSecond[second] ?? 0) + 1;
     };
-    start(outage, clock, call);
-    // Calls in flight at the end may still end.
+    startLoad(outage, clock, call);
+    // Run for an extra minute, so that calls in flight can finish.
     await clock.advance(SECONDS * 1_000 + 60_000);
     const answered = perSecond.reduce((sum, count) => sum + count, 0);
-    return { answered, unheard: target.requests - heard.size, recoveredS: recoveredAfter(perSecond) };
+    return { answered, unheard: target.requests - receivedIds.size, recoveredS: measureRecoverySeconds(perSecond) };
   } finally {
     restore();
   }
 }
 
-function start(outage: keyof typeof OUTAGES, clock: VirtualPlatform, call: () => Promise<void>): void {
+function startLoad(outage: keyof typeof OUTAGES, clock: VirtualPlatform, call: () => Promise<void>): void {
   const isOver = (): boolean => clock.now() >= SECONDS * 1_000;
   if (outage === 'steady') {
     const next = (): void => {
@@ -168,13 +168,13 @@ function start(outage: keyof typeof OUTAGES, clock: VirtualPlatform, call: () =>
 }
 
 /** Returns the time until three consecutive seconds have 90 % of the normal goodput. */
-function recoveredAfter(perSecond: readonly number[]): number | null {
-  const usual = perSecond.slice(5, SLOW[0]).reduce((sum, count) => sum + count, 0) / (SLOW[0] - 5);
-  const [, well] = HALF_SLOW;
+function measureRecoverySeconds(perSecond: readonly number[]): number | null {
+  const normalGoodput = perSecond.slice(5, SLOW[0]).reduce((sum, count) => sum + count, 0) / (SLOW[0] - 5);
+  const [, outageEnd] = HALF_SLOW;
   const at = perSecond.findIndex(
-    (_, second) => second >= well && perSecond.slice(second, second + 3).every((count) => count >= 0.9 * usual),
+    (_, second) => second >= outageEnd && perSecond.slice(second, second + 3).every((count) => count >= 0.9 * normalGoodput),
   );
-  return at === -1 ? null : at - well;
+  return at === -1 ? null : at - outageEnd;
 }
 
 function exponential(clock: VirtualPlatform, meanMs: number): number {
@@ -183,7 +183,7 @@ function exponential(clock: VirtualPlatform, meanMs: number): number {
 
 const SEEDS = [1, 2, 3];
 
-/** Means over the seeds; the longest recovery. */
+/** One library's results: the counts are means over all seeds, and the recovery time is the maximum. */
 export interface MeasuredOutage extends OutageResult {
   readonly outage: keyof typeof OUTAGES;
   readonly library: string;
@@ -192,7 +192,7 @@ export interface MeasuredOutage extends OutageResult {
 export async function measureOutages(): Promise<MeasuredOutage[]> {
   const measured: MeasuredOutage[] = [];
   for (const outage of Object.keys(OUTAGES) as (keyof typeof OUTAGES)[]) {
-    for (const library of Object.keys(SET_UPS) as (keyof typeof SET_UPS)[]) {
+    for (const library of Object.keys(SETUPS) as (keyof typeof SETUPS)[]) {
       const runs: OutageResult[] = [];
       for (const seed of SEEDS) runs.push(await simulateOutage(library, outage, seed));
       const recoveries = runs.map(({ recoveredS }) => recoveredS ?? Infinity);
@@ -215,9 +215,9 @@ export function formatOutages(outages: readonly MeasuredOutage[]): string {
     '|---|---|---:|---:|---:|',
   ];
   for (const { outage, library, answered, unheard, recoveredS } of outages) {
-    const back = recoveredS === null ? 'not at all' : recoveredS === 0 ? 'less than 1 s' : `${recoveredS} s`;
+    const recovery = recoveredS === null ? 'not at all' : recoveredS === 0 ? 'less than 1 s' : `${recoveredS} s`;
     lines.push(
-      `| ${OUTAGES[outage]} | ${library} | ${answered.toLocaleString('en')} | ${unheard.toLocaleString('en')} | ${back} |`,
+      `| ${OUTAGES[outage]} | ${library} | ${answered.toLocaleString('en')} | ${unheard.toLocaleString('en')} | ${recovery} |`,
     );
   }
   return lines.join('\n');
@@ -227,8 +227,11 @@ function mean(values: readonly number[]): number {
   return Math.round(values.reduce((sum, value) => sum + value, 0) / values.length);
 }
 
-/** The other libraries use the global timers, dates and random numbers. Returns a function that brings the real ones back. */
-function fakeTime(clock: VirtualPlatform): () => void {
+/**
+ * Replaces the global timers, `Date.now` and `Math.random`, which the other libraries use. Returns a function that
+ * restores them.
+ */
+function installFakeTime(clock: VirtualPlatform): () => void {
   type Callback = (...parameters: unknown[]) => void;
   const timer = (cancel: () => void) => {
     const self = { cancel, ref: () => self, unref: () => self };
@@ -242,11 +245,11 @@ function fakeTime(clock: VirtualPlatform): () => void {
         return timer(() => alarm.cancel());
       },
       setInterval: (callback: Callback, everyMs = 1, ...parameters: unknown[]) => {
-        const ring = (): void => {
-          alarm = clock.schedule(everyMs, ring);
+        const fire = (): void => {
+          alarm = clock.schedule(everyMs, fire);
           callback(...parameters);
         };
-        let alarm = clock.schedule(everyMs, ring);
+        let alarm = clock.schedule(everyMs, fire);
         return timer(() => alarm.cancel());
       },
       clearTimeout: clear,

@@ -5,9 +5,9 @@ const BATCHES = 25;
 const BATCH_MS = 15;
 const WARM_UP_MS = 150;
 
-/** The quickest of many short batches: noise on a shared machine only ever adds. */
+/** Returns the time per call in the fastest of many short batches, because noise can only slow a batch down. */
 async function nanosecondsPerCall(call: () => unknown): Promise<number> {
-  const calls = await callsWithin(call, WARM_UP_MS);
+  const calls = await countCallsWithin(call, WARM_UP_MS);
   const perBatch = Math.max(20, Math.round((calls * BATCH_MS) / WARM_UP_MS));
   let best = Infinity;
   for (let batch = 0; batch < BATCHES; batch++) {
@@ -18,7 +18,7 @@ async function nanosecondsPerCall(call: () => unknown): Promise<number> {
   return best;
 }
 
-async function callsWithin(call: () => unknown, ms: number): Promise<number> {
+async function countCallsWithin(call: () => unknown, ms: number): Promise<number> {
   const end = performance.now() + ms;
   let calls = 0;
   for (; performance.now() < end; calls++) await call();

@@ -1,4 +1,4 @@
-/** `npm run bench -- resilience`: two outages and the cost of a guarded call, beside the libraries that do the same. */
+/** `npm run bench -- resilience`: compares behaviour during outages and per-call overhead with similar libraries. */
 import { execFileSync } from 'node:child_process';
 import { createRequire } from 'node:module';
 import { fileURLToPath } from 'node:url';
@@ -10,10 +10,10 @@ const PROCESSES = 7;
 const PROCESS = fileURLToPath(new URL('process.ts', import.meta.url));
 const PEERS = ['cockatiel', 'opossum', 'p-retry', 'p-limit', 'p-queue'];
 
-interface Measured {
+interface Measurement {
   readonly group: string;
   readonly subject: string;
-  /** Medians over the processes. */
+  /** Nanoseconds per call: the median over all processes. */
   readonly ns: number;
   /** The cost as a multiple of an empty asynchronous wrapper in the same process. */
   readonly wrappers: number;
@@ -23,7 +23,7 @@ export interface ResilienceBench {
   readonly versions: Readonly<Record<string, string>>;
   readonly outages: readonly MeasuredOutage[];
   readonly processes: number;
-  readonly measured: readonly Measured[];
+  readonly measured: readonly Measurement[];
   readonly sizes: readonly Size[];
 }
 
@@ -38,11 +38,11 @@ export async function benchResilience(progress: (line: string) => void): Promise
       for (const subject of Object.keys(subjects)) {
         const run = runs.get(`${group}/${subject}`) ?? { group, subject, ns: [], wrappers: [] };
         runs.set(`${group}/${subject}`, run);
-        const printed = execFileSync(process.execPath, [PROCESS, group, subject], {
+        const output = execFileSync(process.execPath, [PROCESS, group, subject], {
           encoding: 'utf8',
           timeout: 120_000,
         });
-        const { ns, wrapperNs } = JSON.parse(printed) as { ns: number; wrapperNs: number };
+        const { ns, wrapperNs } = JSON.parse(output) as { ns: number; wrapperNs: number };
         run.ns.push(ns);
         run.wrappers.push(ns / wrapperNs);
       }
@@ -70,8 +70,8 @@ export function formatResilience({ versions, outages, processes, measured, sizes
     '|---|---|---:|---:|---:|',
   ];
   for (const { group, subject, ns, wrappers } of measured) {
-    const own = polderBeside(measured, group);
-    const ratio = own === undefined || subject === 'polder' ? '' : (wrappers / own.wrappers).toFixed(1);
+    const polderResult = findPolderResult(measured, group);
+    const ratio = polderResult === undefined || subject === 'polder' ? '' : (wrappers / polderResult.wrappers).toFixed(1);
     lines.push(`| ${group} | ${subject} | ${ns.toFixed(0)} | ${wrappers.toFixed(2)} | ${ratio} |`);
   }
   lines.push('', '| bundle | gzip |', '|---|---:|');
@@ -79,7 +79,7 @@ export function formatResilience({ versions, outages, processes, measured, sizes
   return lines.join('\n');
 }
 
-function polderBeside(measured: readonly Measured[], group: string): Measured | undefined {
+function findPolderResult(measured: readonly Measurement[], group: string): Measurement | undefined {
   return measured.find((each) => each.group === group && each.subject === 'polder');
 }
 

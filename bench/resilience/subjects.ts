@@ -1,4 +1,7 @@
-/** What is measured: each subject makes a function that does one guarded call. Subjects of one group do the same job. */
+/**
+ * A benchmark subject. It sets up a policy, and returns a function that makes one call through it. All subjects of a
+ * group implement the same policy.
+ */
 import * as polder from '@polder/resilience';
 import * as cockatiel from 'cockatiel';
 import CircuitBreaker from 'opossum';
@@ -13,57 +16,57 @@ const failing = async (): Promise<number> => {
   throw new Error('down');
 };
 
-/** An empty asynchronous wrapper: what any guarding at all costs. */
+/** An empty async wrapper, as a baseline for the minimum overhead of any policy. */
 export async function wrapper(): Promise<number> {
   return await work();
 }
 
 const all = cockatiel.handleAll;
-const consecutive = () => ({ halfOpenAfter: 1e6, breaker: new cockatiel.ConsecutiveBreaker(5) });
-const cockatielThree = () =>
+const consecutiveBreakerOptions = () => ({ halfOpenAfter: 1e6, breaker: new cockatiel.ConsecutiveBreaker(5) });
+const createCockatielPolicies = () =>
   [
     cockatiel.retry(all, { maxAttempts: 3, backoff: new cockatiel.ExponentialBackoff() }),
-    cockatiel.circuitBreaker(all, consecutive()),
+    cockatiel.circuitBreaker(all, consecutiveBreakerOptions()),
     cockatiel.bulkhead(50),
   ] as const;
-const polderThree = () => [polder.retry(), polder.breaker({ consecutiveFailures: 5 }), polder.bulkhead(50)] as const;
+const createPolderPolicies = () => [polder.retry(), polder.breaker({ consecutiveFailures: 5 }), polder.bulkhead(50)] as const;
 
-async function openPolder(): Promise<polder.Breaker> {
-  const guard = polder.breaker({ consecutiveFailures: 1, openFor: '1h' });
-  await guard.tryRun(failing);
-  return guard;
+async function createOpenPolderBreaker(): Promise<polder.Breaker> {
+  const circuit = polder.breaker({ consecutiveFailures: 1, openFor: '1h' });
+  await circuit.tryRun(failing);
+  return circuit;
 }
 
 const swallow = (promise: Promise<unknown>): Promise<unknown> => promise.catch(() => undefined);
 
-/** opossum and the breakers of others with `calls` failed calls behind them; each closed, so that the work runs. */
-const failedBefore = (calls: number): Record<string, Subject> => ({
+/** Returns, for each library, a breaker that has already recorded `calls` failures but is configured to stay closed. */
+const breakersAfterFailures = (calls: number): Record<string, Subject> => ({
   polder: async () => {
-    const guard = polder.breaker({ failureRate: 1, minimumCalls: 1e9 });
-    for (let call = 0; call < calls; call++) await guard.tryRun(failing);
-    return () => guard.tryRun(failing);
+    const circuit = polder.breaker({ failureRate: 1, minimumCalls: 1e9 });
+    for (let call = 0; call < calls; call++) await circuit.tryRun(failing);
+    return () => circuit.tryRun(failing);
   },
   cockatiel: async () => {
     const breaker = new cockatiel.SamplingBreaker({ threshold: 0.99, duration: 30_000, minimumRps: 1e9 });
-    const guard = cockatiel.circuitBreaker(all, { halfOpenAfter: 1e6, breaker });
-    for (let call = 0; call < calls; call++) await swallow(guard.execute(failing));
-    return () => swallow(guard.execute(failing));
+    const circuit = cockatiel.circuitBreaker(all, { halfOpenAfter: 1e6, breaker });
+    for (let call = 0; call < calls; call++) await swallow(circuit.execute(failing));
+    return () => swallow(circuit.execute(failing));
   },
   opossum: async () => {
-    const guard = new CircuitBreaker(failing, { timeout: false, volumeThreshold: 1e9 });
-    for (let call = 0; call < calls; call++) await swallow(guard.fire());
-    return () => swallow(guard.fire());
+    const circuit = new CircuitBreaker(failing, { timeout: false, volumeThreshold: 1e9 });
+    for (let call = 0; call < calls; call++) await swallow(circuit.fire());
+    return () => swallow(circuit.fire());
   },
 });
 
 export const GROUPS: Readonly<Record<string, Readonly<Record<string, Subject>>>> = {
   'retry + breaker + bulkhead': {
     polder: () => {
-      const users = polder.pipeline('users', ...polderThree());
+      const users = polder.pipeline('users', ...createPolderPolicies());
       return () => users.run(work);
     },
     cockatiel: () => {
-      const users = cockatiel.wrap(...cockatielThree());
+      const users = cockatiel.wrap(...createCockatielPolicies());
       return () => users.execute(work);
     },
   },
@@ -73,45 +76,45 @@ export const GROUPS: Readonly<Record<string, Readonly<Record<string, Subject>>>>
       return () => users.run(work);
     },
     cockatiel: () => {
-      const [again, , limit] = cockatielThree();
+      const [retryPolicy, , limit] = createCockatielPolicies();
       const breaker = new cockatiel.SamplingBreaker({ threshold: 0.5, duration: 30_000 });
-      const users = cockatiel.wrap(again, cockatiel.circuitBreaker(all, { halfOpenAfter: 1e6, breaker }), limit);
+      const users = cockatiel.wrap(retryPolicy, cockatiel.circuitBreaker(all, { halfOpenAfter: 1e6, breaker }), limit);
       return () => users.execute(work);
     },
   },
   'time-out + retry + breaker + bulkhead': {
     polder: () => {
-      const users = polder.pipeline('users', polder.timeout('5s'), ...polderThree());
+      const users = polder.pipeline('users', polder.timeout('5s'), ...createPolderPolicies());
       return () => users.run(work);
     },
     cockatiel: () => {
       const timeout = cockatiel.timeout(5_000, cockatiel.TimeoutStrategy.Aggressive);
-      const users = cockatiel.wrap(timeout, ...cockatielThree());
+      const users = cockatiel.wrap(timeout, ...createCockatielPolicies());
       return () => users.execute(work);
     },
   },
   breaker: {
     polder: () => {
-      const guard = polder.breaker({ consecutiveFailures: 5 });
-      return () => guard.run(work);
+      const circuit = polder.breaker({ consecutiveFailures: 5 });
+      return () => circuit.run(work);
     },
     cockatiel: () => {
-      const guard = cockatiel.circuitBreaker(all, consecutive());
-      return () => guard.execute(work);
+      const circuit = cockatiel.circuitBreaker(all, consecutiveBreakerOptions());
+      return () => circuit.execute(work);
     },
     opossum: () => {
-      const guard = new CircuitBreaker(work, { timeout: false });
-      return () => guard.fire();
+      const circuit = new CircuitBreaker(work, { timeout: false });
+      return () => circuit.fire();
     },
   },
   retry: {
     polder: () => {
-      const again = polder.retry();
-      return () => again.run(work);
+      const retryPolicy = polder.retry();
+      return () => retryPolicy.run(work);
     },
     cockatiel: () => {
-      const again = cockatiel.retry(all, { maxAttempts: 3, backoff: new cockatiel.ExponentialBackoff() });
-      return () => again.execute(work);
+      const retryPolicy = cockatiel.retry(all, { maxAttempts: 3, backoff: new cockatiel.ExponentialBackoff() });
+      return () => retryPolicy.execute(work);
     },
     'p-retry': () => () => pRetry(work, { retries: 3 }),
   },
@@ -135,27 +138,27 @@ export const GROUPS: Readonly<Record<string, Readonly<Record<string, Subject>>>>
   },
   'open breaker, refusal as a value': {
     polder: async () => {
-      const guard = await openPolder();
-      return () => guard.tryRun(work);
+      const circuit = await createOpenPolderBreaker();
+      return () => circuit.tryRun(work);
     },
   },
   'open breaker, refusal thrown': {
     polder: async () => {
-      const guard = await openPolder();
-      return () => swallow(guard.run(work));
+      const circuit = await createOpenPolderBreaker();
+      return () => swallow(circuit.run(work));
     },
     cockatiel: async () => {
       const breaker = new cockatiel.ConsecutiveBreaker(1);
-      const guard = cockatiel.circuitBreaker(all, { halfOpenAfter: 1e9, breaker });
-      await swallow(guard.execute(failing));
-      return () => swallow(guard.execute(work));
+      const circuit = cockatiel.circuitBreaker(all, { halfOpenAfter: 1e9, breaker });
+      await swallow(circuit.execute(failing));
+      return () => swallow(circuit.execute(work));
     },
     opossum: () => {
-      const guard = new CircuitBreaker(work, { timeout: false, resetTimeout: 1e9 });
-      guard.open();
-      return () => swallow(guard.fire());
+      const circuit = new CircuitBreaker(work, { timeout: false, resetTimeout: 1e9 });
+      circuit.open();
+      return () => swallow(circuit.fire());
     },
   },
-  'a failing call, after 1,000 failed calls': failedBefore(1_000),
-  'a failing call, after 30,000 failed calls': failedBefore(30_000),
+  'a failing call, after 1,000 failed calls': breakersAfterFailures(1_000),
+  'a failing call, after 30,000 failed calls': breakersAfterFailures(30_000),
 };

@@ -4,7 +4,7 @@ import type { Connection, Done } from '../kv/connection.ts';
 
 const HEAD_END = '\r\n\r\n';
 const OK = 'HTTP/1.1 200 ';
-/** Node's servers close a connection that is idle for 5 s. */
+/** Reconnect after this idle time, because Node's servers close a connection that is idle for 5 s. */
 const IDLE_MS = 3_000;
 
 interface Request {
@@ -16,8 +16,8 @@ export class Http1Connection implements Connection {
   readonly #host: string;
   readonly #port: number;
   #socket: Socket | null = null;
-  #usedMs = 0;
-  #answer: Buffer = Buffer.alloc(0);
+  #lastUsedMs = 0;
+  #responseBytes: Buffer = Buffer.alloc(0);
   /** Queued requests. The first is in flight. */
   readonly #requests: Request[] = [];
 
@@ -26,7 +26,7 @@ export class Http1Connection implements Connection {
     this.#port = port;
   }
 
-  /** `done` gets the length of the answer's body, or null if its status is not 200. */
+  /** Sends a POST request. `done` gets the length of the response body, or null if the status is not 200. */
   call(path: string, body: Uint8Array, done: Done): void {
     const head = `POST ${path} HTTP/1.1\r\nhost: ${this.#host}:${this.#port}\r\ncontent-type: application/json\r\ncontent-length: ${body.length}`;
     this.#requests.push({ bytes: Buffer.concat([Buffer.from(head + HEAD_END, 'latin1'), body]), done });
@@ -41,8 +41,8 @@ export class Http1Connection implements Connection {
     const [request] = this.#requests;
     if (request === undefined) return;
     const nowMs = performance.now();
-    if (this.#socket === null || nowMs - this.#usedMs > IDLE_MS) this.#connect();
-    this.#usedMs = nowMs;
+    if (this.#socket === null || nowMs - this.#lastUsedMs > IDLE_MS) this.#connect();
+    this.#lastUsedMs = nowMs;
     this.#socket?.write(request.bytes);
   }
 
@@ -59,23 +59,23 @@ export class Http1Connection implements Connection {
   }
 
   #onData(chunk: Buffer): void {
-    this.#answer = this.#answer.length === 0 ? chunk : Buffer.concat([this.#answer, chunk]);
-    const headEnd = this.#answer.indexOf(HEAD_END);
+    this.#responseBytes = this.#responseBytes.length === 0 ? chunk : Buffer.concat([this.#responseBytes, chunk]);
+    const headEnd = this.#responseBytes.indexOf(HEAD_END);
     if (headEnd < 0) return;
-    const head = this.#answer.toString('latin1', 0, headEnd);
+    const head = this.#responseBytes.toString('latin1', 0, headEnd);
     const [, length] = /\r\ncontent-length: *(\d+)/i.exec(head) ?? [];
-    // All three stores send the length of such short answers.
+    // All three stores send Content-Length with short responses, so chunked encoding is not supported.
     if (length === undefined) return this.#finish(null);
-    if (this.#answer.length < headEnd + HEAD_END.length + Number(length)) return;
-    this.#answer = Buffer.alloc(0);
+    if (this.#responseBytes.length < headEnd + HEAD_END.length + Number(length)) return;
+    this.#responseBytes = Buffer.alloc(0);
     this.#finish(head.startsWith(OK) ? Number(length) : null);
   }
 
   #finish(bytes: number | null): void {
     const request = this.#requests.shift();
     if (request === undefined) return;
-    this.#usedMs = performance.now();
-    // Sent first, since `done` may call again.
+    this.#lastUsedMs = performance.now();
+    // Send the next request first, because `done` may queue another one.
     this.#send();
     request.done(bytes);
   }

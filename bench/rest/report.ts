@@ -2,32 +2,32 @@ import { formatNotes } from '../kv/kv.ts';
 import { formatInteger, markdownTable } from '../markdown.ts';
 import type { RestReport, RestRow } from './rest.ts';
 
-const HEAD = ['operation', 'keys', 'callers', 'store', 'requests/s', 'median ms', 'p99 ms', 'CPU µs'];
+const HEADER = ['operation', 'keys', 'callers', 'store', 'requests/s', 'median ms', 'p99 ms', 'CPU µs'];
 
 export function formatRest(report: RestReport): string {
-  const table = [HEAD, ...report.rows.map(cellsOf)];
-  const widths = HEAD.map((_, at) => Math.max(...table.map((row) => row[at]?.length ?? 0)));
+  const table = [HEADER, ...report.rows.map(formatCells)];
+  const widths = HEADER.map((_, at) => Math.max(...table.map((row) => row[at]?.length ?? 0)));
   const lines = table.map((row) => row.map((cell, at) => cell.padStart(widths[at] ?? 0)).join('  '));
   return [...lines, ...formatNotes(report)].join('\n');
 }
 
-function cellsOf({ operation, keys, callers, subject, measured }: RestRow): string[] {
+function formatCells({ operation, keys, callers, subject, measured }: RestRow): string[] {
   const { opsPerSecond, p50Ms, p99Ms, serverCpuUs } = measured;
   const figures = [formatInteger(opsPerSecond), p50Ms.toFixed(1), p99Ms.toFixed(1), formatInteger(serverCpuUs)];
   return [operation, formatInteger(keys), String(callers), subject, ...figures];
 }
 
-/** One row for all stores. */
-export function tableOfRest({ rows, load }: RestReport): string {
+/** Formats the Markdown table, with one column per store. */
+export function formatRestTable({ rows, load }: RestReport): string {
   const subjects = [...new Set(rows.map(({ subject }) => subject))];
-  const head = [...HEAD.slice(0, 3), ...subjects.map((name) => `${name}/s`), ...subjects.map((name) => `${name} µs`)];
+  const head = [...HEADER.slice(0, 3), ...subjects.map((name) => `${name}/s`), ...subjects.map((name) => `${name} µs`)];
   const lines = rows
     .filter(({ subject }) => subject === subjects[0])
     .map(({ operation, keys, callers }) => {
-      const same = rows.filter((row) => row.operation === operation && row.keys === keys && row.callers === callers);
+      const matchingRows = rows.filter((row) => row.operation === operation && row.keys === keys && row.callers === callers);
       const figures = [
-        ...same.map(({ measured }) => measured.opsPerSecond),
-        ...same.map(({ measured }) => measured.serverCpuUs),
+        ...matchingRows.map(({ measured }) => measured.opsPerSecond),
+        ...matchingRows.map(({ measured }) => measured.serverCpuUs),
       ];
       return [operation, formatInteger(keys), String(callers), ...figures.map(formatInteger)];
     });

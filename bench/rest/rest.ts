@@ -1,4 +1,7 @@
-/** Puts and linearizable reads as JSON over HTTP/1.1, against Polder, etcd and antietcd, which has no other API. */
+/**
+ * Measures puts and linearizable reads on Polder, etcd and antietcd. It uses JSON over HTTP/1.1, which is antietcd's
+ * only API.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ProcessMember } from '@polder/test-support/process-cluster';
 import { Cluster, type ClusterOptions, installedStores } from '../kv/cluster.ts';
@@ -12,7 +15,7 @@ import {
 } from '../kv/kv.ts';
 import { Load } from '../kv/load.ts';
 import { Http1Connection } from './http1-connection.ts';
-import { type JsonOperation, jsonRequestsOf } from './requests.ts';
+import { type JsonOperation, createJsonRequests } from './requests.ts';
 
 const MEMBERS = 3;
 const VALUE_BYTES = 256;
@@ -21,17 +24,20 @@ const QUICK = { callers: [1, 64], rounds: 1, sliceMs: 700, warmUpRequests: 1_000
 const CONNECTIONS = 64;
 const WARM_UP_CALLERS = 16;
 const PUTS_PER_TRANSACTION = 100;
-const START_MS = 30_000;
+const START_TIMEOUT_MS = 30_000;
 const JSON_TYPE = { 'content-type': 'application/json' };
-/** antietcd writes its whole data with every put, so puts are measured at two key counts, in ascending order because keys are never deleted. */
-const KINDS = [
+/**
+ * antietcd rewrites its entire data set on every put, so puts are measured at two key counts. The counts are in
+ * ascending order because keys are never deleted.
+ */
+const WORKLOADS = [
   { operation: 'put', keys: 100 },
   { operation: 'put', keys: 1_000 },
   { operation: 'read', keys: 1_000 },
 ] as const;
 /**
- * Reads ask the leader, since by default they may be stale. Without longer timeouts, a follower that has more than a
- * second of puts to write makes the leader give up and start an election.
+ * `--stale_read 0` routes reads to the leader; by default they may be stale. The timeouts are raised because otherwise
+ * a follower that lags by more than a second makes the leader start an election.
  */
 const ANTIETCD_FLAGS = ['--stale_read', '0', '--replication_timeout', '60000', '--forward_timeout', '60000'] as const;
 
@@ -58,20 +64,20 @@ export async function benchRest(progress: (line: string) => void, quick: boolean
   const plan = quick ? QUICK : FULL;
   const subjects = await start(progress);
   const rows: RestRow[] = [];
-  for (const { operation, keys } of KINDS) {
+  for (const { operation, keys } of WORKLOADS) {
     progress(`writing ${keys} keys`);
     const loads: Load<JsonOperation>[] = [];
     for (const { cluster } of subjects) {
       await fill(cluster, keys);
-      loads.push(await loadOn(cluster, keys));
+      loads.push(await startLoad(cluster, keys));
     }
     for (const load of loads) {
       await warmUpByCount((durationMs) => load.run(operation, WARM_UP_CALLERS, durationMs), plan.warmUpRequests);
     }
     for (const callers of plan.callers) {
       progress(`measuring ${operation}, keys: ${keys}, callers: ${callers}`);
-      const turns = loads.map((load) => (durationMs: number) => load.run(operation, callers, durationMs));
-      const slices = await measureAlternating(turns, plan);
+      const measures = loads.map((load) => (durationMs: number) => load.run(operation, callers, durationMs));
+      const slices = await measureAlternating(measures, plan);
       for (const [i, { name: subject }] of subjects.entries()) {
         rows.push({ operation, keys, callers, subject, measured: summarize(slices[i] ?? []) });
       }
@@ -87,7 +93,7 @@ async function start(progress: (line: string) => void): Promise<Subject[]> {
   const add = async (name: string, options: Pick<ClusterOptions, 'name' | 'flagsOf'>): Promise<void> => {
     progress(`starting ${MEMBERS} members of ${name}`);
     const cluster = await Cluster.spawn({ ...options, members: MEMBERS, put: putJson });
-    if (options.name === 'antietcd') await untilAllFollow(cluster);
+    if (options.name === 'antietcd') await waitForAllFollowers(cluster);
     for (const member of cluster.members) await cluster.untilServing(member);
     subjects.push({ name, cluster });
   };
@@ -100,30 +106,30 @@ async function start(progress: (line: string) => void): Promise<Subject[]> {
   return subjects;
 }
 
-/** Members of antietcd can crash if there is a put while one joins the others. */
-async function untilAllFollow({ members }: Cluster): Promise<void> {
-  const endMs = performance.now() + START_MS;
-  const followers = async ({ host, clientPort }: ProcessMember): Promise<number> => {
+/** Waits until all members follow one leader, because antietcd can crash on a put while a member is joining. */
+async function waitForAllFollowers({ members }: Cluster): Promise<void> {
+  const endMs = performance.now() + START_TIMEOUT_MS;
+  const countFollowers = async ({ host, clientPort }: ProcessMember): Promise<number> => {
     try {
-      const answer = await fetch(`http://${host}:${clientPort}/v3/maintenance/status`, {
+      const response = await fetch(`http://${host}:${clientPort}/v3/maintenance/status`, {
         method: 'POST',
         headers: JSON_TYPE,
       });
-      return ((await answer.json()) as { followers?: unknown[] }).followers?.length ?? 0;
+      return ((await response.json()) as { followers?: unknown[] }).followers?.length ?? 0;
     } catch {
       return 0;
     }
   };
-  while (!(await Promise.all(members.map(followers))).includes(members.length)) {
+  while (!(await Promise.all(members.map(countFollowers))).includes(members.length)) {
     if (performance.now() > endMs) throw new Error('antietcd has no leader that all members follow');
     await sleep(100);
   }
 }
 
-function loadOn(cluster: Cluster, keys: number): Promise<Load<JsonOperation>> {
+function startLoad(cluster: Cluster, keys: number): Promise<Load<JsonOperation>> {
   return Load.start({
     cluster,
-    requestsOf: jsonRequestsOf,
+    requestsOf: createJsonRequests,
     keys,
     valueBytes: VALUE_BYTES,
     connect: ({ host, clientPort }) => new Http1Connection(host, clientPort),
@@ -134,16 +140,16 @@ function loadOn(cluster: Cluster, keys: number): Promise<Load<JsonOperation>> {
 /** Preloads keys in batches, because antietcd writes to disk once per transaction. */
 async function fill({ name, members }: Cluster, keys: number): Promise<void> {
   const [member] = members;
-  const { at } = jsonRequestsOf('put', new Uint8Array(VALUE_BYTES));
+  const { at } = createJsonRequests('put', new Uint8Array(VALUE_BYTES));
   for (let key = 0; key < keys; key += PUTS_PER_TRANSACTION) {
     const puts = Array.from({ length: PUTS_PER_TRANSACTION }, (_, i) => `{"request_put":${at(key + i)}}`);
-    const done = member !== undefined && (await post(member, '/v3/kv/txn', `{"success":[${puts.join()}]}`, START_MS));
+    const done = member !== undefined && (await post(member, '/v3/kv/txn', `{"success":[${puts.join()}]}`, START_TIMEOUT_MS));
     if (!done) throw new Error(`${name} refused a transaction`);
   }
 }
 
 async function putJson(member: Pick<ProcessMember, 'host' | 'clientPort'>, timeoutMs: number): Promise<boolean> {
-  const { path, at } = jsonRequestsOf('put', new Uint8Array(VALUE_BYTES));
+  const { path, at } = createJsonRequests('put', new Uint8Array(VALUE_BYTES));
   return post(member, path, String(at(0)), timeoutMs);
 }
 

@@ -1,7 +1,7 @@
 import * as cockatiel from 'cockatiel';
 import type { BreakerGuard, Guard, Library } from './library.ts';
 
-function guard(policy: cockatiel.CircuitBreakerPolicy): BreakerGuard {
+function toBreakerGuard(policy: cockatiel.CircuitBreakerPolicy): BreakerGuard {
   return {
     run: (work, signal) => policy.execute((context) => work(context.signal), signal),
     isOpen: () => policy.state !== cockatiel.CircuitState.Closed,
@@ -14,7 +14,7 @@ function guard(policy: cockatiel.CircuitBreakerPolicy): BreakerGuard {
   };
 }
 
-function runs(policy: cockatiel.IPolicy): Guard {
+function toGuard(policy: cockatiel.IPolicy): Guard {
   return { run: (work, signal) => policy.execute((context) => work(context.signal), signal) };
 }
 
@@ -23,7 +23,7 @@ function consecutive(
   halfOpenAfter: number | cockatiel.IBackoffFactory<cockatiel.IHalfOpenAfterBackoffContext>,
 ) {
   const breaker = new cockatiel.ConsecutiveBreaker(threshold);
-  return guard(cockatiel.circuitBreaker(cockatiel.handleAll, { halfOpenAfter, breaker }));
+  return toBreakerGuard(cockatiel.circuitBreaker(cockatiel.handleAll, { halfOpenAfter, breaker }));
 }
 
 function createRetry(retries: number, baseMs: number): cockatiel.RetryPolicy {
@@ -36,21 +36,21 @@ export const library: Library = {
   consecutive,
   sampling: (windowMs, openForMs) => {
     const breaker = new cockatiel.SamplingBreaker({ threshold: 0.5, duration: windowMs });
-    return guard(cockatiel.circuitBreaker(cockatiel.handleAll, { halfOpenAfter: openForMs, breaker }));
+    return toBreakerGuard(cockatiel.circuitBreaker(cockatiel.handleAll, { halfOpenAfter: openForMs, breaker }));
   },
   nervous: (openForMs) => consecutive(1, openForMs),
   retry: (retries, baseMs, onRetry) => {
     const policy = createRetry(retries, baseMs);
     if (onRetry !== undefined) policy.onRetry(onRetry);
-    return runs(policy);
+    return toGuard(policy);
   },
   judging: (openForMs) => {
     const handle = cockatiel.handleAll.orWhenResult((value) => (value as { status?: number }).status === 503);
     const breaker = new cockatiel.ConsecutiveBreaker(1);
-    return guard(cockatiel.circuitBreaker(handle, { halfOpenAfter: openForMs, breaker }));
+    return toBreakerGuard(cockatiel.circuitBreaker(handle, { halfOpenAfter: openForMs, breaker }));
   },
-  limit: (running, queued) => runs(cockatiel.bulkhead(running, queued)),
-  timeout: (afterMs) => runs(cockatiel.timeout(afterMs, cockatiel.TimeoutStrategy.Aggressive)),
+  limit: (running, queued) => toGuard(cockatiel.bulkhead(running, queued)),
+  timeout: (afterMs) => toGuard(cockatiel.timeout(afterMs, cockatiel.TimeoutStrategy.Aggressive)),
   fleet: (size, openForMs) =>
     Array.from({ length: size }, () =>
       consecutive(1, new cockatiel.ExponentialBackoff({ initialDelay: openForMs, maxDelay: openForMs * 4 })),

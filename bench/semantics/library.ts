@@ -17,16 +17,20 @@ export interface BreakerGuard extends Guard {
 export interface Library {
   readonly name: string;
   consecutive(threshold: number, openForMs: number): BreakerGuard | null;
-  /** Opens if half of the calls in a window fail, with the library's default minimum of calls. */
+  /**
+   * Creates a breaker that opens if half of the calls in a window fail, with the library's default minimum of calls.
+   */
   sampling(windowMs: number, openForMs: number): BreakerGuard | null;
-  /** Opens at the first failure, by consecutive failures or by a window, whichever the library has. */
+  /**
+   * Creates a breaker that opens at the first failure, using whichever mode the library has (consecutive or windowed).
+   */
   nervous(openForMs: number): BreakerGuard | null;
   retry(retries: number, baseMs: number, onRetry?: () => void): Guard | null;
-  /** Counts a returned 503 as a failure. */
+  /** Creates a breaker that counts a returned 503 as a failure. */
   judging(openForMs: number): BreakerGuard | null;
   limit(running: number, queued: number): Guard | null;
   timeout(afterMs: number): Guard | null;
-  /** Returns several breakers whose open times are as different as the library allows. */
+  /** Creates several breakers, with as much jitter on their open duration as the library supports. */
   fleet(size: number, openForMs: number): BreakerGuard[] | null;
 }
 
@@ -36,22 +40,22 @@ export function sleep(ms: number): Promise<void> {
   });
 }
 
-/** Returns an object that always shows the present state of a promise. */
+/** Returns an object that tracks the state of the promise. */
 export function watch(promise: Promise<unknown>): { state: 'pending' | 'ok' | 'failed'; error?: unknown } {
-  const seen: { state: 'pending' | 'ok' | 'failed'; error?: unknown } = { state: 'pending' };
+  const tracked: { state: 'pending' | 'ok' | 'failed'; error?: unknown } = { state: 'pending' };
   promise.then(
     () => {
-      seen.state = 'ok';
+      tracked.state = 'ok';
     },
     (error: unknown) => {
-      seen.state = 'failed';
-      seen.error = error;
+      tracked.state = 'failed';
+      tracked.error = error;
     },
   );
-  return seen;
+  return tracked;
 }
 
-export const down = (): Promise<never> => Promise.reject(new Error('down'));
-export const hang = (): Promise<never> => new Promise(() => {});
-export const good = (): Promise<string> => Promise.resolve('good');
+export const failingWork = (): Promise<never> => Promise.reject(new Error('down'));
+export const hangingWork = (): Promise<never> => new Promise(() => {});
+export const successfulWork = (): Promise<string> => Promise.resolve('good');
 export const swallow = (promise: Promise<unknown>): Promise<unknown> => promise.catch(() => undefined);

@@ -5,7 +5,7 @@ type Options = ConstructorParameters<typeof CircuitBreaker>[1];
 
 const call = (work: Work): Promise<unknown> => work(undefined);
 
-function guard(options: Options): BreakerGuard {
+function createBreakerGuard(options: Options): BreakerGuard {
   const breaker = new CircuitBreaker(call, { timeout: false, ...options });
   return {
     run: (work) => breaker.fire(work),
@@ -17,19 +17,19 @@ function guard(options: Options): BreakerGuard {
   };
 }
 
-const nervous = (openForMs: number): BreakerGuard => guard({ errorThresholdPercentage: 1, resetTimeout: openForMs });
+const nervous = (openForMs: number): BreakerGuard => createBreakerGuard({ errorThresholdPercentage: 1, resetTimeout: openForMs });
 
 export const library: Library = {
   name: 'opossum',
   consecutive: () => null,
   sampling: (windowMs, openForMs) =>
-    guard({ errorThresholdPercentage: 50, rollingCountTimeout: windowMs, resetTimeout: openForMs }),
+    createBreakerGuard({ errorThresholdPercentage: 50, rollingCountTimeout: windowMs, resetTimeout: openForMs }),
   nervous,
   retry: () => null,
   judging: () => null,
   limit: () => null,
   timeout: (afterMs) => {
-    // Opossum gives calls no signal of their own. All calls share the signal of this controller.
+    // Opossum has no per-call abort signal, so all calls share the signal of this controller.
     const abortController = new AbortController();
     const work = (inner: Work): Promise<unknown> => inner(abortController.signal);
     const breaker = new CircuitBreaker(work, { timeout: afterMs, abortController } as Options);

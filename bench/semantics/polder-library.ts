@@ -1,7 +1,7 @@
 import { type Breaker, breaker, bulkhead, isResilienceError, isTransient, retry, timeout } from '@polder/resilience';
 import type { BreakerGuard, Library, Work } from './library.ts';
 
-function guard(policy: Breaker): BreakerGuard {
+function toBreakerGuard(policy: Breaker): BreakerGuard {
   return {
     run: (work, signal) => policy.run((context) => work(context.signal), { signal }),
     isOpen: () => policy.state.state !== 'closed',
@@ -10,7 +10,7 @@ function guard(policy: Breaker): BreakerGuard {
   };
 }
 
-const runs = (policy: {
+const toGuard = (policy: {
   run(work: (context: { signal: AbortSignal }) => Promise<unknown>, options: object): Promise<unknown>;
 }) => ({
   run: (work: Work, signal?: AbortSignal) => policy.run((context) => work(context.signal), { signal }),
@@ -18,13 +18,13 @@ const runs = (policy: {
 
 export const library: Library = {
   name: 'polder',
-  consecutive: (threshold, openForMs) => guard(breaker({ consecutiveFailures: threshold, openFor: openForMs })),
-  sampling: (windowMs, openForMs) => guard(breaker({ failureRate: 0.5, window: windowMs, openFor: openForMs })),
-  nervous: (openForMs) => guard(breaker({ consecutiveFailures: 1, openFor: openForMs })),
-  retry: (retries, baseMs, onRetry = () => {}) => runs(retry({ maxRetries: retries, baseDelay: baseMs, onRetry })),
-  judging: (openForMs) => guard(breaker({ consecutiveFailures: 1, openFor: openForMs, on: isTransient })),
-  limit: (running, queued) => runs(bulkhead({ limit: running, queue: queued })),
-  timeout: (afterMs) => runs(timeout(afterMs)),
+  consecutive: (threshold, openForMs) => toBreakerGuard(breaker({ consecutiveFailures: threshold, openFor: openForMs })),
+  sampling: (windowMs, openForMs) => toBreakerGuard(breaker({ failureRate: 0.5, window: windowMs, openFor: openForMs })),
+  nervous: (openForMs) => toBreakerGuard(breaker({ consecutiveFailures: 1, openFor: openForMs })),
+  retry: (retries, baseMs, onRetry = () => {}) => toGuard(retry({ maxRetries: retries, baseDelay: baseMs, onRetry })),
+  judging: (openForMs) => toBreakerGuard(breaker({ consecutiveFailures: 1, openFor: openForMs, on: isTransient })),
+  limit: (running, queued) => toGuard(bulkhead({ limit: running, queue: queued })),
+  timeout: (afterMs) => toGuard(timeout(afterMs)),
   fleet: (size, openForMs) =>
-    Array.from({ length: size }, () => guard(breaker({ consecutiveFailures: 1, openFor: openForMs }))),
+    Array.from({ length: size }, () => toBreakerGuard(breaker({ consecutiveFailures: 1, openFor: openForMs }))),
 };

@@ -1,4 +1,4 @@
-/** Tests one library in one scenario, and prints the answer as JSON: `node question.ts <library> <number>`. */
+/** Runs one scenario against one library, and prints the verdict as JSON. Arguments: `<library> <scenario index>`. */
 import type { Library } from './library.ts';
 import { scenarios } from './scenarios.ts';
 

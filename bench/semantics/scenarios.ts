@@ -1,28 +1,28 @@
-/** Tests for the rules P of test/repository/pitfalls.ts that work with any library. They use real timers of a few milliseconds. */
-import { type BreakerGuard, down, type Guard, good, hang, type Library, sleep, swallow, watch } from './library.ts';
+/** Library-independent checks of the rules P1, P2, … in test/repository/pitfalls.ts. They use short real timers. */
+import { type BreakerGuard, failingWork, type Guard, successfulWork, hangingWork, type Library, sleep, swallow, watch } from './library.ts';
 
-/** Whether the library keeps the rule, and what was seen. null: the library lacks the feature. */
-export type Answer = { readonly holds: boolean; readonly seen: string } | null;
+/** Whether the library follows the rule, and the observed behaviour. Null if the library lacks the feature. */
+export type Verdict = { readonly holds: boolean; readonly seen: string } | null;
 
 export interface Scenario {
   readonly id: string;
   readonly rule: string;
-  ask(library: Library): Promise<Answer>;
+  ask(library: Library): Promise<Verdict>;
 }
 
-const answer = (holds: boolean, seen: string): Answer => ({ holds, seen });
+const verdict = (holds: boolean, seen: string): Verdict => ({ holds, seen });
 
-async function withGuard<Any extends Guard>(guard: Any | null, ask: (guard: Any) => Promise<Answer>): Promise<Answer> {
+async function withGuard<G extends Guard>(guard: G | null, ask: (guard: G) => Promise<Verdict>): Promise<Verdict> {
   return guard === null ? null : await ask(guard);
 }
 
 /** Opens the breaker, then waits until it is half-open. */
-async function halfOpen(guard: BreakerGuard, openForMs: number): Promise<void> {
-  await swallow(guard.run(down));
+async function makeHalfOpen(guard: BreakerGuard, openForMs: number): Promise<void> {
+  await swallow(guard.run(failingWork));
   await sleep(openForMs * 1.3 + 10);
 }
 
-async function attemptsOf(guard: Guard, error: () => unknown, waitMs: number): Promise<number> {
+async function countAttempts(guard: Guard, error: () => unknown, waitMs: number): Promise<number> {
   let attempts = 0;
   watch(
     guard.run(() => {
@@ -43,7 +43,7 @@ export const scenarios: readonly Scenario[] = [
         const started = performance.now();
         await Promise.all(Array.from({ length: 100 }, () => guard.run(() => sleep(30))));
         const tookMs = performance.now() - started;
-        return answer(tookMs < 300, `${tookMs < 300 ? 'parallel' : 'one after the other'}`);
+        return verdict(tookMs < 300, `${tookMs < 300 ? 'parallel' : 'one after the other'}`);
       }),
   },
   {
@@ -51,8 +51,8 @@ export const scenarios: readonly Scenario[] = [
     rule: 'of five in a row, four failures, a success, a failure: closed',
     ask: (library) =>
       withGuard(library.consecutive(5, 1_000), async (guard) => {
-        for (const work of [down, down, down, down, good, down]) await swallow(guard.run(work));
-        return answer(!guard.isOpen(), guard.isOpen() ? 'open' : 'closed');
+        for (const work of [failingWork, failingWork, failingWork, failingWork, successfulWork, failingWork]) await swallow(guard.run(work));
+        return verdict(!guard.isOpen(), guard.isOpen() ? 'open' : 'closed');
       }),
   },
   {
@@ -62,10 +62,10 @@ export const scenarios: readonly Scenario[] = [
       withGuard(library.sampling(1_500, 60_000), async (guard) => {
         let failures = 0;
         for (; failures < 3 && !guard.isOpen(); failures++) {
-          await swallow(guard.run(down));
+          await swallow(guard.run(failingWork));
           await sleep(1_600);
         }
-        return answer(!guard.isOpen(), guard.isOpen() ? `open after ${failures}` : 'closed');
+        return verdict(!guard.isOpen(), guard.isOpen() ? `open after ${failures}` : 'closed');
       }),
   },
   {
@@ -85,7 +85,7 @@ export const scenarios: readonly Scenario[] = [
         );
         controller.abort();
         await call;
-        return answer(!guard.isOpen(), guard.isOpen() ? 'counted as one' : 'ignored');
+        return verdict(!guard.isOpen(), guard.isOpen() ? 'counted as one' : 'ignored');
       }),
   },
   {
@@ -94,7 +94,7 @@ export const scenarios: readonly Scenario[] = [
     ask: (library) =>
       withGuard(library.judging(1_000), async (guard) => {
         await guard.run(async () => ({ status: 503 }));
-        return answer(guard.isOpen(), guard.isOpen() ? 'counted' : 'not counted');
+        return verdict(guard.isOpen(), guard.isOpen() ? 'counted' : 'not counted');
       }),
   },
   {
@@ -102,7 +102,7 @@ export const scenarios: readonly Scenario[] = [
     rule: 'half open, 1,000 callers: one passes, the others are refused at once',
     ask: (library) =>
       withGuard(library.nervous(200), async (guard) => {
-        await halfOpen(guard, 200);
+        await makeHalfOpen(guard, 200);
         let reached = 0;
         const calls = Array.from({ length: 1_000 }, () =>
           watch(
@@ -115,7 +115,7 @@ export const scenarios: readonly Scenario[] = [
         await sleep(20);
         const refused = calls.filter((call) => call.state === 'failed').length;
         const seen = reached === 1 && refused === 999 ? 'one passed' : `${1_000 - refused - reached} are kept waiting`;
-        return answer(reached === 1 && refused === 999, seen);
+        return verdict(reached === 1 && refused === 999, seen);
       }),
   },
   {
@@ -123,11 +123,11 @@ export const scenarios: readonly Scenario[] = [
     rule: 'a refusal says when to come back',
     ask: (library) =>
       withGuard(library.nervous(1_000), async (guard) => {
-        await swallow(guard.run(down));
-        const call = watch(guard.run(good));
+        await swallow(guard.run(failingWork));
+        const call = watch(guard.run(successfulWork));
         await sleep(1);
         const { retryAfterMs } = (call.error ?? {}) as { retryAfterMs?: unknown };
-        return answer(typeof retryAfterMs === 'number', typeof retryAfterMs === 'number' ? 'it does' : 'it does not');
+        return verdict(typeof retryAfterMs === 'number', typeof retryAfterMs === 'number' ? 'it does' : 'it does not');
       }),
   },
   {
@@ -135,13 +135,13 @@ export const scenarios: readonly Scenario[] = [
     rule: 'a probe that hangs gives its place back in the end',
     ask: (library) =>
       withGuard(library.nervous(30), async (guard) => {
-        await halfOpen(guard, 30);
-        watch(guard.run(hang));
+        await makeHalfOpen(guard, 30);
+        watch(guard.run(hangingWork));
         await sleep(200);
-        const next = watch(guard.run(good));
+        const next = watch(guard.run(successfulWork));
         await sleep(100);
         const seen = { ok: 'it does', pending: 'everybody waits for ever', failed: 'everybody is refused for ever' };
-        return answer(next.state === 'ok', seen[next.state]);
+        return verdict(next.state === 'ok', seen[next.state]);
       }),
   },
   {
@@ -149,11 +149,11 @@ export const scenarios: readonly Scenario[] = [
     rule: 'a late result from before it opened changes nothing',
     ask: (library) =>
       withGuard(library.nervous(30), async (guard) => {
-        const late = swallow(guard.run(() => sleep(120).then(down)));
-        await halfOpen(guard, 30);
-        await guard.run(good);
+        const late = swallow(guard.run(() => sleep(120).then(failingWork)));
+        await makeHalfOpen(guard, 30);
+        await guard.run(successfulWork);
         await late;
-        return answer(!guard.isOpen(), guard.isOpen() ? 'a late failure opened it again' : 'nothing');
+        return verdict(!guard.isOpen(), guard.isOpen() ? 'a late failure opened it again' : 'nothing');
       }),
   },
   {
@@ -161,14 +161,14 @@ export const scenarios: readonly Scenario[] = [
     rule: 'a wall clock set back by an hour changes nothing',
     ask: (library) =>
       withGuard(library.nervous(30), async (guard) => {
-        await swallow(guard.run(down));
+        await swallow(guard.run(failingWork));
         const real = Date.now;
         Date.now = () => real() - 3_600_000;
         try {
           await sleep(80);
-          const call = watch(guard.run(good));
+          const call = watch(guard.run(successfulWork));
           await sleep(5);
-          return answer(call.state === 'ok', call.state === 'ok' ? 'nothing' : 'open for an hour more');
+          return verdict(call.state === 'ok', call.state === 'ok' ? 'nothing' : 'open for an hour more');
         } finally {
           Date.now = real;
         }
@@ -180,23 +180,23 @@ export const scenarios: readonly Scenario[] = [
     ask: async (library) => {
       const fleet = library.fleet(40, 60);
       if (fleet === null) return null;
-      for (const guard of fleet) await swallow(guard.run(down));
-      const began = performance.now();
+      for (const guard of fleet) await swallow(guard.run(failingWork));
+      const startedMs = performance.now();
       const probedMs: number[] = [];
       const waiting = new Set(fleet);
-      while (waiting.size > 0 && performance.now() - began < 1_500) {
+      while (waiting.size > 0 && performance.now() - startedMs < 1_500) {
         await sleep(1);
         for (const guard of waiting) {
           await swallow(
             guard.run(async () => {
-              probedMs.push(performance.now() - began);
+              probedMs.push(performance.now() - startedMs);
               waiting.delete(guard);
             }),
           );
         }
       }
       const spreadMs = Math.max(...probedMs) - Math.min(...probedMs);
-      return answer(spreadMs > 8, spreadMs > 8 ? 'spread' : 'all in the same moment');
+      return verdict(spreadMs > 8, spreadMs > 8 ? 'spread' : 'all in the same moment');
     },
   },
   {
@@ -205,12 +205,12 @@ export const scenarios: readonly Scenario[] = [
     ask: (library) =>
       withGuard(library.retry(3, 300), async (guard) => {
         const controller = new AbortController();
-        const call = watch(guard.run(down, controller.signal));
+        const call = watch(guard.run(failingWork, controller.signal));
         await sleep(20);
         controller.abort(new Error('left'));
         await sleep(20);
         const reason = call.state === 'failed' && (call.error as Error).message === 'left';
-        return answer(
+        return verdict(
           reason,
           call.state === 'pending' ? 'waits on' : reason ? 'with the reason' : 'with another error',
         );
@@ -223,7 +223,7 @@ export const scenarios: readonly Scenario[] = [
       withGuard(library.retry(3, 1), async (guard) => {
         let calls = 0;
         await swallow(guard.run(async () => calls++, AbortSignal.abort()));
-        return answer(calls === 0, calls === 0 ? 'none' : 'it calls');
+        return verdict(calls === 0, calls === 0 ? 'none' : 'it calls');
       }),
   },
   {
@@ -232,11 +232,11 @@ export const scenarios: readonly Scenario[] = [
     ask: (library) =>
       withGuard(library.retry(3, 1), async (guard) => {
         const attempts = [
-          await attemptsOf(guard, () => new TypeError('x is not a function'), 60),
-          await attemptsOf(guard, () => new ReferenceError('x is not defined'), 60),
+          await countAttempts(guard, () => new TypeError('x is not a function'), 60),
+          await countAttempts(guard, () => new ReferenceError('x is not defined'), 60),
         ];
         const worst = Math.max(...attempts);
-        return answer(worst === 1, worst === 1 ? 'they are not' : `${worst} attempts`);
+        return verdict(worst === 1, worst === 1 ? 'they are not' : `${worst} attempts`);
       }),
   },
   {
@@ -246,15 +246,15 @@ export const scenarios: readonly Scenario[] = [
       const inner = library.nervous(10_000);
       const outer = inner === null ? null : library.retry(3, 1);
       if (inner === null || outer === null) return null;
-      await swallow(inner.run(down));
+      await swallow(inner.run(failingWork));
       let attempts = 0;
       await swallow(
         outer.run(() => {
           attempts++;
-          return inner.run(good);
+          return inner.run(successfulWork);
         }),
       );
-      return answer(attempts === 1, attempts === 1 ? 'it is not' : `${attempts} attempts`);
+      return verdict(attempts === 1, attempts === 1 ? 'it is not' : `${attempts} attempts`);
     },
   },
   {
@@ -267,11 +267,11 @@ export const scenarios: readonly Scenario[] = [
       let attempts = 0;
       const work = (): Promise<never> => {
         attempts++;
-        return down();
+        return failingWork();
       };
       watch(outer.run((signal) => middle.run(() => inner.run(work, signal), signal)));
       await sleep(900);
-      return answer(attempts <= 8, `${attempts} attempts`);
+      return verdict(attempts <= 8, `${attempts} attempts`);
     },
   },
   {
@@ -282,10 +282,10 @@ export const scenarios: readonly Scenario[] = [
         let attempts = 0;
         const work = (): Promise<never> => {
           attempts++;
-          return down();
+          return failingWork();
         };
         await Promise.all(Array.from({ length: 300 }, () => swallow(guard.run(work))));
-        return answer(attempts <= 300 * 1.2 + 10, `${(attempts / 300).toFixed(2)} times`);
+        return verdict(attempts <= 300 * 1.2 + 10, `${(attempts / 300).toFixed(2)} times`);
       }),
   },
   {
@@ -304,7 +304,7 @@ export const scenarios: readonly Scenario[] = [
         );
         await sleep(200);
         const gapMs = (atMs[1] ?? Infinity) - (atMs[0] ?? 0);
-        return answer(gapMs >= 79, gapMs >= 79 ? 'it is' : 'it is not');
+        return verdict(gapMs >= 79, gapMs >= 79 ? 'it is' : 'it is not');
       }),
   },
   {
@@ -312,20 +312,20 @@ export const scenarios: readonly Scenario[] = [
     rule: '100 failures at once come back spread out, without further options',
     ask: (library) =>
       withGuard(library.retry(1, 200), async (guard) => {
-        const began = performance.now();
-        const secondMs: number[] = [];
+        const startedMs = performance.now();
+        const retryTimesMs: number[] = [];
         const calls = Array.from({ length: 100 }, () => {
           let attempts = 0;
           return swallow(
             guard.run(() => {
-              if (++attempts > 1) secondMs.push(performance.now() - began);
-              return down();
+              if (++attempts > 1) retryTimesMs.push(performance.now() - startedMs);
+              return failingWork();
             }),
           );
         });
         await Promise.all(calls);
-        const spreadMs = Math.max(...secondMs) - Math.min(...secondMs);
-        return answer(spreadMs > 50, spreadMs > 50 ? 'spread' : 'all in the same moment');
+        const spreadMs = Math.max(...retryTimesMs) - Math.min(...retryTimesMs);
+        return verdict(spreadMs > 50, spreadMs > 50 ? 'spread' : 'all in the same moment');
       }),
   },
   {
@@ -336,9 +336,9 @@ export const scenarios: readonly Scenario[] = [
         guard.onEvent(() => {
           throw new Error('a broken listener');
         });
-        const call = watch(guard.run(good));
+        const call = watch(guard.run(successfulWork));
         await sleep(10);
-        return answer(call.state === 'ok', call.state === 'ok' ? 'it does not' : 'it does');
+        return verdict(call.state === 'ok', call.state === 'ok' ? 'it does not' : 'it does');
       }),
   },
   {
@@ -348,15 +348,15 @@ export const scenarios: readonly Scenario[] = [
       withGuard(library.limit(1, 1), async (guard) => {
         const running = watch(guard.run(() => sleep(100)));
         const controller = new AbortController();
-        const queued = watch(guard.run(good, controller.signal));
+        const queued = watch(guard.run(successfulWork, controller.signal));
         await sleep(5);
         controller.abort();
         await sleep(5);
-        const next = watch(guard.run(good));
+        const next = watch(guard.run(successfulWork));
         await sleep(5);
         const freed = queued.state === 'failed' && next.state === 'pending' && running.state === 'pending';
         const seen = queued.state === 'pending' ? 'stays in the queue' : freed ? 'it does' : 'its place stays taken';
-        return answer(freed, seen);
+        return verdict(freed, seen);
       }),
   },
   {
@@ -364,7 +364,7 @@ export const scenarios: readonly Scenario[] = [
     rule: 'a time-out for one call aborts that call only',
     ask: (library) =>
       withGuard(library.timeout(40), async (guard) => {
-        const slow = swallow(guard.run(hang));
+        const slow = swallow(guard.run(hangingWork));
         await sleep(20);
         let aborted = false;
         const other = swallow(
@@ -378,7 +378,7 @@ export const scenarios: readonly Scenario[] = [
           }),
         );
         await Promise.all([slow, other]);
-        return answer(!aborted, aborted ? 'it aborts the others too' : 'that one only');
+        return verdict(!aborted, aborted ? 'it aborts the others too' : 'that one only');
       }),
   },
 ];

@@ -1,12 +1,12 @@
 /**
  * Measures operations whose cost may grow with the number of keys or watches, and the latency of a concurrent small
- * put. Both stores have one member, and alternate.
+ * put. Polder and etcd each run as a single member, and are measured alternately.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ComparedStore, installedStores } from '../kv/cluster.ts';
 import { describeMachine, type KvReport, median } from '../kv/kv.ts';
 import { type BenchOptions, selectNames } from '../options.ts';
-import { type Cost, keyOf, Subject } from './subject.ts';
+import { type Cost, formatKey, Subject } from './subject.ts';
 
 const SIZES = { keys: [10_000, 100_000, 1_000_000], watches: [100, 1_000, 10_000] } as const;
 const QUICK = { keys: [10_000], watches: [100] } as const;
@@ -14,12 +14,12 @@ const ROUNDS = 3;
 /** Short operations are repeated for this time, because the kernel counts CPU in steps of 10 ms. */
 const ROUND_MS = 200;
 /** An operation that takes longer counts as timed out, and its store is restarted. */
-const OPERATION_MS = 40_000;
-/** Filling one store may take this long. A million keys need a fraction of it on a quiet machine. */
-const FILLING_MS = 60_000;
-/** After this time a row begins no further round. */
+const OPERATION_TIMEOUT_MS = 40_000;
+/** Timeout for filling one store. On an idle machine, a million keys take a fraction of this time. */
+const FILL_TIMEOUT_MS = 60_000;
+/** Time budget of one row. No further round starts after it. */
 const ROW_MS = 5_000;
-/** No round begins later, so that a run ends within 3 minutes on a quiet machine. */
+/** Time budget of the whole run. No round starts after it, so a run takes at most 3 minutes on an idle machine. */
 const BUDGET_MS = 150_000;
 const PAGE_KEYS = 1_000;
 const RESUMED = { watches: 100, changes: 1_000 } as const;
@@ -30,7 +30,7 @@ const WATCHED_PUTS = { warmUp: 10_000, puts: 2_000, callers: 16, keys: 10_000 } 
 interface Revisions {
   /** The revision after each key was written once. */
   readonly filled: number;
-  /** The revision before the last changes. */
+  /** The revision before the final writes, which resumed watches replay. */
   readonly changing: number;
 }
 
@@ -42,7 +42,7 @@ interface Row {
   readonly run: (subject: Subject, keys: number, revisions: Revisions, round: number) => Promise<void>;
 }
 
-/** In this order, because the last ones change the data. */
+/** The order matters, because the later rows modify the data. */
 const ROWS: readonly Row[] = [
   {
     name: 'read',
@@ -93,7 +93,7 @@ export interface Measured {
   readonly title: string;
   /** Number of keys, or of watches for the row `puts`. */
   readonly size: number;
-  /** Null if the store is not installed, or a string that says why it was not measured. */
+  /** The measured cost, a string that explains why there is none, or null if the store is not installed. */
   readonly polder: Cost | string | null;
   readonly etcd: Cost | string | null;
 }
@@ -108,13 +108,13 @@ type Progress = (line: string) => void;
 export async function benchSize(progress: Progress, { quick, rows, sizes }: BenchOptions): Promise<SizeReport> {
   const run = new SizeRun(progress, selectNames([...ROWS.map(({ name }) => name), PUTS], rows, '--row'));
   const plan = quick ? QUICK : SIZES;
-  const wrong = sizes.find((size) => ![...plan.keys, ...plan.watches].includes(size as never));
-  if (wrong !== undefined)
-    throw new Error(`--size is one of ${[...plan.watches, ...plan.keys].join(', ')}, not ${wrong}`);
-  const wanted = (size: number): boolean => sizes.length === 0 || sizes.includes(size);
+  const invalidSize = sizes.find((size) => ![...plan.keys, ...plan.watches].includes(size as never));
+  if (invalidSize !== undefined)
+    throw new Error(`--size is one of ${[...plan.watches, ...plan.keys].join(', ')}, not ${invalidSize}`);
+  const isSelected = (size: number): boolean => sizes.length === 0 || sizes.includes(size);
   // Watches and the largest stores come first, in case the time budget runs out.
-  for (const watches of plan.watches.filter(wanted)) await run.besideWatches(watches);
-  for (const keys of plan.keys.filter(wanted).toReversed()) await run.withKeys(keys);
+  for (const watches of plan.watches.filter(isSelected)) await run.besideWatches(watches);
+  for (const keys of plan.keys.filter(isSelected).toReversed()) await run.withKeys(keys);
   const sortKey = ({ row, size }: Measured): number => (row === PUTS ? 0 : size);
   const measured = run.measured.toSorted((a, b) => sortKey(a) - sortKey(b));
   return { ...describeMachine(), seconds: run.elapsedMs / 1_000, rows: measured };
@@ -127,7 +127,7 @@ class SizeRun {
   readonly #stores = installedStores();
   readonly #startMs = performance.now();
   /** Why a store could not be filled to the current size. */
-  #unprepared: Partial<Record<ComparedStore, string>> = {};
+  #fillErrors: Partial<Record<ComparedStore, string>> = {};
 
   constructor(progress: Progress, rows: readonly string[]) {
     this.#progress = progress;
@@ -141,7 +141,7 @@ class SizeRun {
   async withKeys(keys: number): Promise<void> {
     const rows = ROWS.filter(({ name }) => this.#rows.includes(name));
     if (rows.length === 0) return;
-    await this.#onSubjects(
+    await this.#withSubjects(
       `${keys.toLocaleString('en')} keys`,
       (subject) => fill(subject, keys),
       async (subjects) => {
@@ -149,31 +149,31 @@ class SizeRun {
           const run = (subject: Subject, revisions: Revisions, round: number): Promise<Cost> =>
             row.name === 'restart'
               ? subject.restart()
-              : repeated(subject, row, () => row.run(subject, keys, revisions, round));
+              : measureRepeatedly(subject, row, () => row.run(subject, keys, revisions, round));
           await this.#measure({ row: row.name, title: row.title, size: keys }, subjects, run);
         }
       },
     );
   }
 
-  /** Puts while there are watches of other prefixes. */
+  /** Measures puts while the given number of watches is open on unrelated prefixes. */
   async besideWatches(watches: number): Promise<void> {
     if (!this.#rows.includes(PUTS)) return;
     const prepare = (subject: Subject): Promise<void> => prepareWatchedPuts(subject, watches);
     const title = `${WATCHED_PUTS.puts.toLocaleString('en')} puts, watches of other prefixes`;
-    await this.#onSubjects(`${watches.toLocaleString('en')} watches`, prepare, (subjects) =>
-      this.#measure({ row: PUTS, title, size: watches }, subjects, watchedPuts),
+    await this.#withSubjects(`${watches.toLocaleString('en')} watches`, prepare, (subjects) =>
+      this.#measure({ row: PUTS, title, size: watches }, subjects, measureWatchedPuts),
     );
   }
 
   /** Starts and fills the stores, and stops them at the end. */
-  async #onSubjects<State>(
+  async #withSubjects<State>(
     what: string,
     prepare: (subject: Subject) => Promise<State>,
     measure: (subjects: ReadonlyMap<Subject, State>) => Promise<void>,
   ): Promise<void> {
-    this.#say(`preparing ${what}`);
-    this.#unprepared = {};
+    this.#log(`preparing ${what}`);
+    this.#fillErrors = {};
     const subjects = new Map<Subject, State>();
     const started: Subject[] = [];
     try {
@@ -183,9 +183,9 @@ class SizeRun {
         try {
           const leftMs = BUDGET_MS - this.elapsedMs;
           if (leftMs <= 0) throw new Error(NO_TIME);
-          subjects.set(subject, await within(Math.min(leftMs, FILLING_MS), prepare(subject)));
+          subjects.set(subject, await withTimeout(Math.min(leftMs, FILL_TIMEOUT_MS), prepare(subject)));
         } catch (error) {
-          this.#unprepared[name] = `filling it: ${messageOf(error)}`;
+          this.#fillErrors[name] = `filling it: ${errorMessage(error)}`;
         }
       }
       await measure(subjects);
@@ -199,68 +199,68 @@ class SizeRun {
     subjects: ReadonlyMap<Subject, State>,
     run: (subject: Subject, state: State, round: number) => Promise<Cost>,
   ): Promise<void> {
-    this.#say(`measuring ${row.title}, ${row.size.toLocaleString('en')}`);
+    this.#log(`measuring ${row.title}, ${row.size.toLocaleString('en')}`);
     const costs = { polder: [] as Cost[], etcd: [] as Cost[] };
-    const failures = { ...this.#unprepared };
+    const failures = { ...this.#fillErrors };
     const endMs = Math.min(this.elapsedMs + ROW_MS, BUDGET_MS);
     for (let round = 0; round < ROUNDS && this.elapsedMs < endMs; round++) {
       for (const [subject, state] of subjects) {
         const { name } = subject;
         if (failures[name] !== undefined) continue;
         try {
-          costs[name].push(await within(OPERATION_MS, run(subject, state, round)));
+          costs[name].push(await withTimeout(OPERATION_TIMEOUT_MS, run(subject, state, round)));
         } catch (error) {
-          failures[name] = `${row.title}: ${messageOf(error)}`;
+          failures[name] = `${row.title}: ${errorMessage(error)}`;
           this.#progress(`${name}: ${failures[name]}`);
-          // It may still be busy with the operation.
-          await subject.recover().catch((cause) => this.#progress(`${name}: ${messageOf(cause)}`));
+          // The store may still be busy with the failed operation.
+          await subject.recover().catch((cause) => this.#progress(`${name}: ${errorMessage(cause)}`));
         }
       }
     }
     const costOf = (name: ComparedStore): Cost | string | null => {
       if (!this.#stores.includes(name)) return null;
-      return failures[name] ?? medians(costs[name]) ?? NO_TIME;
+      return failures[name] ?? aggregateCosts(costs[name]) ?? NO_TIME;
     };
     this.measured.push({ ...row, polder: costOf('polder'), etcd: costOf('etcd') });
   }
 
-  #say(what: string): void {
+  #log(what: string): void {
     this.#progress(`after ${(this.elapsedMs / 1_000).toFixed(0)} s: ${what}`);
   }
 }
 
-/** Writes all keys, then some of them twice. The last changes are those that resumed watches get. */
+/** Writes all keys, overwrites every tenth, and then makes the writes that resumed watches will replay. */
 async function fill(subject: Subject, keys: number): Promise<Revisions> {
   await subject.fill(keys);
   const filled = await subject.revision();
   await subject.fill(keys, 10);
   const changing = await subject.revision();
   await subject.fill(RESUMED.changes);
-  // Both stores write what is in memory to the disk once a second at the latest.
+  // Wait for both stores to flush to disk, which they do at least once a second.
   await sleep(2_000);
   return { filled, changing };
 }
 
 export async function prepareWatchedPuts(subject: Subject, watches: number): Promise<void> {
   await subject.fill(WATCHED_PUTS.keys);
-  await watchOthers(subject, watches);
+  await watchUnrelatedPrefixes(subject, watches);
   await subject.putElsewhere(WATCHED_PUTS.warmUp, WATCHED_PUTS.callers);
 }
 
-export function watchedPuts(subject: Subject): Promise<Cost> {
+export function measureWatchedPuts(subject: Subject): Promise<Cost> {
   return subject.measured(() => subject.putElsewhere(WATCHED_PUTS.puts, WATCHED_PUTS.callers));
 }
 
-async function watchOthers(subject: Subject, count: number): Promise<void> {
+async function watchUnrelatedPrefixes(subject: Subject, count: number): Promise<void> {
   const watches = subject.watches();
-  for (let i = 0; i < count; i++) watches.create({ key: `${keyOf(i)}/`, rangeEnd: `${keyOf(i)}0` });
-  await within(
-    OPERATION_MS,
+  for (let i = 0; i < count; i++) watches.create({ key: `${formatKey(i)}/`, rangeEnd: `${formatKey(i)}0` });
+  await withTimeout(
+    OPERATION_TIMEOUT_MS,
     watches.until(() => watches.created === count),
   );
 }
 
-async function repeated(subject: Subject, { repeats }: Row, run: () => Promise<void>): Promise<Cost> {
+async function measureRepeatedly(subject: Subject, { repeats }: Row, run: () => Promise<void>): Promise<Cost> {
   let count = 0;
   const cost = await subject.measured(async () => {
     const startMs = performance.now();
@@ -272,28 +272,28 @@ async function repeated(subject: Subject, { repeats }: Row, run: () => Promise<v
   return { ...cost, ms: cost.ms / count, cpuMs: cost.cpuMs / count };
 }
 
-async function within<Value>(ms: number, operation: Promise<Value>): Promise<Value> {
+async function withTimeout<Value>(ms: number, operation: Promise<Value>): Promise<Value> {
   const timeout = new AbortController();
-  const late = sleep(ms, undefined, { signal: timeout.signal }).then(() => {
+  const timedOut = sleep(ms, undefined, { signal: timeout.signal }).then(() => {
     throw new Error(`timed out after ${(ms / 1_000).toFixed(0)} s`);
   });
   try {
-    return await Promise.race([operation, late]);
+    return await Promise.race([operation, timedOut]);
   } finally {
-    // Nobody waits for the loser of the race.
+    // Avoid an unhandled rejection from the promise that lost the race.
     operation.catch(() => undefined);
-    late.catch(() => undefined);
+    timedOut.catch(() => undefined);
     timeout.abort();
   }
 }
 
-function messageOf(error: unknown): string {
+function errorMessage(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
 
-function medians(costs: readonly Cost[]): Cost | null {
+function aggregateCosts(costs: readonly Cost[]): Cost | null {
   if (costs.length === 0) return null;
-  const of = (figure: keyof Cost): number => median(costs.map((cost) => cost[figure]));
+  const medianOf = (figure: keyof Cost): number => median(costs.map((cost) => cost[figure]));
   const putMs = Math.max(...costs.map((cost) => cost.putMs));
-  return { ms: of('ms'), cpuMs: of('cpuMs'), residentBytes: of('residentBytes'), putMs };
+  return { ms: medianOf('ms'), cpuMs: medianOf('cpuMs'), residentBytes: medianOf('residentBytes'), putMs };
 }

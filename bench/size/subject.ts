@@ -1,4 +1,4 @@
-/** A store of one member with many keys, and the requests that the benchmark sends to it. */
+/** A single-member store with many keys, and the requests that the benchmark sends to it. */
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isAlive, type ProcessMember } from '@polder/test-support/process-cluster';
@@ -9,13 +9,13 @@ import { Watches } from './watches.ts';
 
 const VALUE = Buffer.alloc(100, 0x61);
 const PREFIX = 'size/';
-/** The first key after all with the prefix. */
+/** The exclusive end of the prefix's key range. */
 const END = 'size0';
-/** At most 128 are allowed by default. */
+/** Both stores allow at most 128 operations per transaction by default. */
 const PUTS_PER_TXN = 100;
-const FILLERS = 8;
+const FILL_CONCURRENCY = 8;
 const STOP_MS = 20_000;
-/** Time between two of the small puts that run beside an operation. */
+/** Pause between the small probe puts that run concurrently with an operation. */
 const PROBE_PAUSE_MS = 2;
 const SAMPLE_MS = 50;
 
@@ -24,7 +24,7 @@ export interface Cost {
   readonly cpuMs: number;
   /** Highest resident memory. */
   readonly residentBytes: number;
-  /** Longest wait of a small put that ran meanwhile. */
+  /** Maximum latency of a concurrent probe put. */
   readonly putMs: number;
 }
 
@@ -34,7 +34,7 @@ export interface RangeFields {
   readonly countOnly?: boolean;
 }
 
-export function keyOf(number: number): string {
+export function formatKey(number: number): string {
   return PREFIX + String(number).padStart(8, '0');
 }
 
@@ -53,7 +53,7 @@ export class Subject {
 
   static async start(name: ComparedStore, checkout?: string): Promise<Subject> {
     const cluster = await Cluster.start({ name, members: 1, checkout });
-    return new Subject(name, cluster, await connected(cluster), await connected(cluster));
+    return new Subject(name, cluster, await connectToMember(cluster), await connectToMember(cluster));
   }
 
   get #member(): ProcessMember {
@@ -62,7 +62,7 @@ export class Subject {
 
   // ── requests ──────────────────────────────────────────────────────────────────────────────────────────────
 
-  /** Sends a request. Throws if it fails, or if the answer has fewer bytes. */
+  /** Sends a request. Throws if it fails, or if the response is shorter than `minBytes`. */
   async #call(path: string, fields: readonly Uint8Array[], minBytes = 1): Promise<void> {
     const connection = this.#connection;
     const bytes = await new Promise<number | null>((resolve) => {
@@ -78,13 +78,13 @@ export class Subject {
       while (next < end) {
         const puts: Uint8Array[] = [];
         for (; puts.length < PUTS_PER_TXN && next < end; next += step) {
-          const put = Buffer.concat([bytesField(1, Buffer.from(keyOf(next))), bytesField(2, VALUE)]);
+          const put = Buffer.concat([bytesField(1, Buffer.from(formatKey(next))), bytesField(2, VALUE)]);
           puts.push(bytesField(2, bytesField(2, put)));
         }
         await this.#call('KV/Txn', puts);
       }
     };
-    await Promise.all(Array.from({ length: FILLERS }, filler));
+    await Promise.all(Array.from({ length: FILL_CONCURRENCY }, filler));
   }
 
   /** Puts keys of another prefix, with `callers` concurrent callers. */
@@ -98,15 +98,15 @@ export class Subject {
     await Promise.all(Array.from({ length: callers }, caller));
   }
 
-  /** Reads from the key with this number on. `expected`: the number of keys in the answer. */
+  /** Reads the keys starting at index `from`. `expected` is the number of keys that the response must contain. */
   async range(from: number, expected: number, { limit = 0, revision = 0, countOnly }: RangeFields = {}): Promise<void> {
-    const fields = [...keys(from), varintField(3, limit), varintField(4, revision)];
+    const fields = [...encodeKeyRange(from), varintField(3, limit), varintField(4, revision)];
     if (countOnly === true) fields.push(varintField(9, 1));
     await this.#call('KV/Range', fields, 1 + expected * VALUE.length);
   }
 
   async delete(from: number, to: number): Promise<void> {
-    await this.#call('KV/DeleteRange', keys(from, to));
+    await this.#call('KV/DeleteRange', encodeKeyRange(from, to));
   }
 
   /** Resolves when the old versions are removed. */
@@ -114,16 +114,16 @@ export class Subject {
     await this.#call('KV/Compact', [varintField(1, revision), varintField(2, 1)]);
   }
 
-  async backup(leastKeys: number): Promise<void> {
-    await this.#call('Maintenance/Snapshot', [], leastKeys * VALUE.length);
+  async backup(minKeys: number): Promise<void> {
+    await this.#call('Maintenance/Snapshot', [], minKeys * VALUE.length);
   }
 
-  /** The current revision. */
+  /** Returns the store's current revision. */
   async revision(): Promise<number> {
     const { host, clientPort } = this.#member;
     const body = JSON.stringify({ key: Buffer.from('none').toString('base64') });
-    const answer = await fetch(`http://${host}:${clientPort}/v3/kv/range`, { method: 'POST', body });
-    const { header } = (await answer.json()) as { header: { revision: string } };
+    const response = await fetch(`http://${host}:${clientPort}/v3/kv/range`, { method: 'POST', body });
+    const { header } = (await response.json()) as { header: { revision: string } };
     return Number(header.revision);
   }
 
@@ -132,7 +132,10 @@ export class Subject {
     return new Watches(this.#member.host, this.#member.clientPort);
   }
 
-  /** Watches all keys from a revision on, `count` times. Resolves when each watch has its events. */
+  /**
+   * Opens `count` watches on all keys, starting at a past revision. Resolves when each has received `eventsEach`
+   * events.
+   */
   async resume(count: number, startRevision: number, eventsEach: number): Promise<void> {
     const watches = this.watches();
     try {
@@ -178,7 +181,7 @@ export class Subject {
   async #probe(): Promise<void> {
     const put = Buffer.concat([bytesField(1, Buffer.from('probe')), bytesField(2, Buffer.from('x'))]);
     const bytes = await new Promise((resolve) => this.#prober.call('/etcdserverpb.KV/Put', put, resolve));
-    // It fails when the store is stopped after a timeout. Then nobody needs it any more.
+    // The put fails when the store is stopped after a timeout. Pause to avoid a busy loop.
     if (bytes === null) await sleep(SAMPLE_MS);
   }
 
@@ -188,7 +191,7 @@ export class Subject {
 
   // ── starting and stopping ─────────────────────────────────────────────────────────────────────────────────
 
-  /** Stops the member and starts it again. The time is that from the start to the first acknowledged put. */
+  /** Restarts the member, and measures the time from process start to the first acknowledged put. */
   async restart(signal: 'SIGTERM' | 'SIGKILL' = 'SIGTERM'): Promise<Cost> {
     const { child } = this.#member;
     if (child !== null && isAlive(this.#member)) {
@@ -206,7 +209,7 @@ export class Subject {
     return { ms, cpuMs: this.#cluster.cpuMs(), residentBytes: this.#residentBytes(), putMs: ms };
   }
 
-  /** Makes the store usable after an operation that timed out, and may still keep it busy. */
+  /** Restarts the store after a timeout, because it may still be busy with the operation. */
   async recover(): Promise<void> {
     try {
       await this.restart('SIGKILL');
@@ -218,8 +221,8 @@ export class Subject {
   }
 
   async #connect(): Promise<void> {
-    this.#connection = await connected(this.#cluster);
-    this.#prober = await connected(this.#cluster);
+    this.#connection = await connectToMember(this.#cluster);
+    this.#prober = await connectToMember(this.#cluster);
   }
 
   async stop(): Promise<void> {
@@ -229,11 +232,11 @@ export class Subject {
   }
 }
 
-function keys(from: number, to?: number): Uint8Array[] {
-  return [bytesField(1, Buffer.from(keyOf(from))), bytesField(2, Buffer.from(to === undefined ? END : keyOf(to)))];
+function encodeKeyRange(from: number, to?: number): Uint8Array[] {
+  return [bytesField(1, Buffer.from(formatKey(from))), bytesField(2, Buffer.from(to === undefined ? END : formatKey(to)))];
 }
 
-async function connected({ members }: Cluster): Promise<Http2Connection> {
+async function connectToMember({ members }: Cluster): Promise<Http2Connection> {
   const { host, clientPort } = members[0] as ProcessMember;
   return Http2Connection.connect(host, clientPort, () => undefined);
 }

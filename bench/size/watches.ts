@@ -1,4 +1,4 @@
-/** Watches of etcd's API, many on one stream. Only the number of events is read from the answers. */
+/** Multiplexes many etcd watches on one stream. It only counts the events, without decoding them. */
 import { type ClientHttp2Session, type ClientHttp2Stream, connect } from 'node:http2';
 import { bytesField, varintField } from '../kv/protobuf.ts';
 
@@ -7,23 +7,23 @@ const [CREATED, CANCELED, EVENTS] = [3, 4, 11];
 const LENGTH_DELIMITED = 2;
 const WINDOW_BYTES = 2 ** 24;
 
-export interface Watched {
+export interface WatchRequest {
   readonly key: string;
   readonly rangeEnd: string;
-  /** undefined: the next revision. */
+  /** The first revision to watch. Default: the next revision. */
   readonly startRevision?: number;
 }
 
 export class Watches {
   readonly #session: ClientHttp2Session;
   readonly #stream: ClientHttp2Stream;
-  #rest: Buffer = Buffer.alloc(0);
+  #buffered: Buffer = Buffer.alloc(0);
   /** Number of watches that the store has created. */
   created = 0;
   /** Number of events that have arrived, over all watches. */
   events = 0;
   #failure: Error | null = null;
-  /** Called when something has arrived. */
+  /** Wakes the waiting caller when data or an error arrives. */
   #wake: () => void = () => undefined;
 
   constructor(host: string, port: number) {
@@ -37,7 +37,7 @@ export class Watches {
     this.#stream.on('data', (chunk: Buffer) => this.#onData(chunk));
   }
 
-  create({ key, rangeEnd, startRevision }: Watched): void {
+  create({ key, rangeEnd, startRevision }: WatchRequest): void {
     const fields = [bytesField(1, Buffer.from(key)), bytesField(2, Buffer.from(rangeEnd))];
     if (startRevision !== undefined) fields.push(varintField(3, startRevision));
     const message = bytesField(1, Buffer.concat(fields));
@@ -65,20 +65,20 @@ export class Watches {
   }
 
   #onData(chunk: Buffer): void {
-    const bytes = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk]);
+    const bytes = this.#buffered.length === 0 ? chunk : Buffer.concat([this.#buffered, chunk]);
     let at = 0;
     while (bytes.length - at >= GRPC_HEADER_BYTES) {
       const end = at + GRPC_HEADER_BYTES + bytes.readUInt32BE(at + 1);
       if (bytes.length < end) break;
-      this.#onAnswer(bytes.subarray(at + GRPC_HEADER_BYTES, end));
+      this.#onResponse(bytes.subarray(at + GRPC_HEADER_BYTES, end));
       at = end;
     }
-    this.#rest = bytes.subarray(at);
+    this.#buffered = bytes.subarray(at);
     this.#wake();
   }
 
-  #onAnswer(message: Buffer): void {
-    for (const number of fieldsOf(message)) {
+  #onResponse(message: Buffer): void {
+    for (const number of readFieldNumbers(message)) {
       if (number === EVENTS) this.events++;
       else if (number === CREATED) this.created++;
       else if (number === CANCELED) this.#fail(new Error('the store has canceled a watch'));
@@ -87,7 +87,7 @@ export class Watches {
 }
 
 /** Yields the number of each field of a message that has only varints and length-delimited fields. */
-function* fieldsOf(message: Buffer): Generator<number> {
+function* readFieldNumbers(message: Buffer): Generator<number> {
   let at = 0;
   const varint = (): number => {
     let [value, scale] = [0, 1];

@@ -9,7 +9,7 @@ const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const require = createRequire(import.meta.url);
 const buf = join(dirname(require.resolve('@bufbuild/buf/package.json')), 'bin', 'buf');
 const plugin = join(dirname(require.resolve('ts-proto/package.json')), 'protoc-gen-ts_proto');
-// The server defines the API, and publishes these files as @polder/server/proto/*.
+// The server package defines the API, and publishes its .proto files as @polder/server/proto/*.
 const protos = join(dirname(root), 'server', 'proto');
 const out = join(root, 'src', 'generated');
 

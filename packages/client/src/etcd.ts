@@ -52,7 +52,7 @@ export interface EtcdClientOptions extends Pick<ConnectOptions, 'tls' | 'user' |
   readonly needsLeader?: boolean | undefined;
 }
 
-/** Connects on first use, and only to the given addresses. So with a single one, every call goes to that member. */
+/** Connects on first use, and only to the given addresses. With a single address, every call goes to that member. */
 export class EtcdClient {
   readonly #members: Failover;
   readonly #calls: Calls;
@@ -78,7 +78,7 @@ export class EtcdClient {
   }
 
   /**
-   * Sends a request, with defaults for missing fields. With the type `read`, it may be retried even if it was applied.
+   * Sends a request, with defaults for missing fields. A call of type `read` is retried even if its outcome is unknown.
    */
   async call<Name extends EtcdMethod>(
     type: CallType,

@@ -9,8 +9,8 @@ let clock = new VirtualClock();
 
 afterEach(() => clock.stop());
 
-/** Keeps a lease alive in virtual time. `respond` plays the server for each keep-alive. */
-function startLease(respond: (signal: AbortSignal) => Promise<number>, more: Partial<KeepLeaseOptions> = {}) {
+/** Keeps a lease alive in virtual time. `respond` simulates the server's response to each keep-alive. */
+function startLease(respond: (signal: AbortSignal) => Promise<number>, extraOptions: Partial<KeepLeaseOptions> = {}) {
   clock = new VirtualClock();
   const sent: number[] = [];
   let revoked = 0;
@@ -23,7 +23,7 @@ function startLease(respond: (signal: AbortSignal) => Promise<number>, more: Par
       return respond(signal);
     },
     revoke: async () => void revoked++,
-    ...more,
+    ...extraOptions,
   });
   return { lease, sent, revocations: () => revoked };
 }
@@ -73,7 +73,7 @@ test('uses the TTL that the server granted', async () => {
   expect(sent).toEqual([3_000, 13_000]);
 });
 
-test('without renewal, it expires after its TTL', async () => {
+test('without renewal, the lease expires after its TTL', async () => {
   const { lease, sent } = startLease(async () => TTL_MS, { isRenewed: false });
   expect(await waitForLoss(lease)).toMatchObject({ atMs: 8_100 });
   expect(sent).toEqual([]);
@@ -118,7 +118,7 @@ test('a closed lease is revoked once, is no longer renewed, and never counts as 
   expect([revocations(), sent, lease.lost.aborted]).toEqual([1, [], false]);
 });
 
-test('closing takes at most 2 s, rejects without a response, and can be retried; disposing never throws', async () => {
+test('close() times out after 2 s and can be retried; disposing never throws', async () => {
   clock = new VirtualClock();
   let isReachable = false;
   const revoke = async (): Promise<void> => (isReachable ? undefined : new Promise(() => undefined));

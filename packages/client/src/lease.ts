@@ -16,8 +16,8 @@ const RETRY_FRACTION = 1 / 10;
 const VALID_FRACTION = 9 / 10;
 const CLOSE_TIMEOUT_MS = 2_000;
 
-/** Creates the error for a lost lease. `why` is a clause such as "it was revoked". */
-type LossError = (why: string) => Error;
+/** Creates the error for a lost lease. `reason` is a clause such as "it was revoked". */
+type LossError = (reason: string) => Error;
 
 export interface KeepLeaseOptions {
   readonly id: bigint;
@@ -85,13 +85,13 @@ class ManagedLease implements Lease {
   constructor(options: KeepLeaseOptions) {
     const { id, ttlMs, clock = systemClock, asked = new Moment(clock), isRenewed = true, signal } = options;
     this.id = id;
-    this.lost = checkedSignal(this.#lost, () => this.#check());
+    this.lost = checkedSignal(this.#lost, () => this.#checkExpiry());
     this.#options = options;
     this.#clock = clock;
     this.#lossError = options.lossError ?? leaseLostError;
     this.#ttlMs = ttlMs;
     this.#confirmedAt = asked;
-    const onClose = (): void => this.#lose(signal?.reason);
+    const onClose = (): void => this.#markLost(signal?.reason);
     signal?.addEventListener('abort', onClose, { once: true });
     this.#ended.signal.addEventListener('abort', () => signal?.removeEventListener('abort', onClose), { once: true });
     if (signal?.aborted === true) onClose();
@@ -131,7 +131,7 @@ class ManagedLease implements Lease {
   async #expire(): Promise<void> {
     while (!this.#ended.signal.aborted) {
       await this.#clock.sleep(this.#remainingMs(), this.#ended.signal, true);
-      this.#check();
+      this.#checkExpiry();
     }
   }
 
@@ -140,7 +140,7 @@ class ManagedLease implements Lease {
       const dueMs = this.#ttlMs * RENEW_FRACTION - this.#confirmedAt.elapsedMs();
       if (dueMs > 0) await this.#clock.sleep(dueMs, this.#ended.signal, true);
       // After a pause, renewing a lease that counts as lost would only delay the next holder.
-      this.#check();
+      this.#checkExpiry();
       if (this.#ended.signal.aborted) return;
       await this.#renew();
     }
@@ -148,29 +148,29 @@ class ManagedLease implements Lease {
 
   /** Sends keep-alives until one is answered or the lease has ended. */
   async #renew(): Promise<void> {
-    const answered = new AbortController();
-    const stop = (): void => answered.abort();
+    const acknowledged = new AbortController();
+    const stop = (): void => acknowledged.abort();
     this.#ended.signal.addEventListener('abort', stop, { once: true });
-    while (!answered.signal.aborted) {
-      void this.#send(answered);
+    while (!acknowledged.signal.aborted) {
+      void this.#send(acknowledged);
       const leftMs = this.#remainingMs();
-      await this.#clock.sleep(Math.min(leftMs, this.#ttlMs * RETRY_FRACTION), answered.signal, true);
-      this.#check();
+      await this.#clock.sleep(Math.min(leftMs, this.#ttlMs * RETRY_FRACTION), acknowledged.signal, true);
+      this.#checkExpiry();
     }
     this.#ended.signal.removeEventListener('abort', stop);
   }
 
-  async #send(answered: AbortController): Promise<void> {
+  async #send(acknowledged: AbortController): Promise<void> {
     const sentAt = new Moment(this.#clock);
     try {
-      const ttlMs = await this.#options.renew(answered.signal);
-      if (ttlMs <= 0) return this.#lose(this.#lossError('it was revoked or has expired'));
+      const ttlMs = await this.#options.renew(acknowledged.signal);
+      if (ttlMs <= 0) return this.#markLost(this.#lossError('it was revoked or has expired'));
       // Responses may arrive out of order.
       if (sentAt.elapsedMs() < this.#confirmedAt.elapsedMs()) {
         this.#confirmedAt = sentAt;
         this.#ttlMs = ttlMs;
       }
-      answered.abort();
+      acknowledged.abort();
     } catch {
       // `#renew` sends the next keep-alive on its own timer.
     }
@@ -180,23 +180,23 @@ class ManagedLease implements Lease {
     return this.#ttlMs * VALID_FRACTION - this.#confirmedAt.elapsedMs();
   }
 
-  #check(): void {
+  #checkExpiry(): void {
     if (!this.#ended.signal.aborted && this.#remainingMs() <= 0)
-      this.#lose(this.#lossError('no member renewed it in time'));
+      this.#markLost(this.#lossError('no member renewed it in time'));
   }
 
-  #lose(reason: unknown): void {
+  #markLost(reason: unknown): void {
     if (this.#ended.signal.aborted) return;
-    // This comes first, because reading `lost.aborted` runs the check again.
+    // End the lease first, because reading `lost.aborted` would otherwise call this method again.
     this.#ended.abort();
     this.#lost.abort(reason);
   }
 }
 
-function leaseLostError(why: string): ClientError {
+function leaseLostError(reason: string): ClientError {
   return new ClientError(
     'LeaseLost',
     'notApplied',
-    `The lease is lost: ${why}. Its keys are deleted, or will be soon.`,
+    `The lease is lost: ${reason}. Its keys are deleted, or will be soon.`,
   );
 }

@@ -1,4 +1,4 @@
-/** Membership change requests, as clients send them and members read them. */
+/** Membership change requests, shared by the client and the server. */
 
 /** A change to one member, identified by its number in the configuration. */
 export type NumberedChange = {

@@ -25,7 +25,7 @@ export class Backends {
   readonly #platform: Platform;
   readonly #options: BackendOptions;
   readonly #listeners = new Set<() => void>();
-  readonly #lost = new AbortController();
+  readonly #lostController = new AbortController();
   readonly #firstList = Promise.withResolvers<void>();
   #addresses: readonly string[] | null = null;
   #services: AsyncIterator<ReadonlyMap<string, Entry>> | null = null;
@@ -40,9 +40,9 @@ export class Backends {
     else this.set(source);
   }
 
-  /** Aborted with the reason when the list of services ended. The last known backends still get calls. */
+  /** Aborted, with the reason, when the stream of registered services ends. The last known backends still get calls. */
   get lost(): AbortSignal {
-    return this.#lost.signal;
+    return this.#lostController.signal;
   }
 
   get addresses(): readonly string[] {
@@ -92,7 +92,10 @@ export class Backends {
     }
   }
 
-  /** Stops updating the backends. The watch behind `store.follow` ends with its store, or with its own signal. */
+  /**
+   * Stops updating the backends. The underlying `store.follow` watch ends only when its store closes or its signal
+   * aborts.
+   */
   close(): void {
     // Not awaited, because an async generator returns only after its next value.
     this.#services?.return?.()?.catch(() => {});
@@ -115,7 +118,7 @@ export class Backends {
       );
     } catch (error) {
       this.#firstList.reject(error);
-      if (this.#services !== null) this.#lost.abort(error);
+      if (this.#services !== null) this.#lostController.abort(error);
     }
   }
 

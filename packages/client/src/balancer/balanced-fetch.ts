@@ -74,12 +74,12 @@ export class BalancedCall {
     });
     const outcome = await policy.tryRun((context) => this.#attempt(context.signal), { signal });
     if (outcome.ok) return outcome.value;
-    // Callers know the errors of `fetch`, not those of a retry budget.
+    // Throw the underlying `fetch` error, because callers do not expect retry budget errors.
     const { code, cause } = Object(outcome.error) as { readonly code?: unknown; readonly cause?: unknown };
     throw code === 'BUDGET_EXHAUSTED' ? cause : outcome.error;
   }
 
-  /** The retry policy itself does not retry an interrupted request unless it is idempotent. */
+  /** Interrupted requests need no check here, because the retry policy retries them only if they are idempotent. */
   #isRetryable(outcome: Outcome<unknown>): boolean {
     if (!isTransient(outcome) || this.#backends.addresses.every((address) => this.#tried.has(address))) return false;
     // A status such as 503 does not prove that nothing happened. It may come from a proxy that lost the connection, or from
@@ -91,11 +91,11 @@ export class BalancedCall {
     const picked = this.#backends.pick((address) => !this.#tried.has(address));
     if (picked === null) throw noBackendError(this.#tried.size > 0);
     this.#tried.add(picked.address);
-    const limit = this.#startTimeout();
+    const headerTimeout = this.#startTimeout();
     try {
       const response = await this.#send(
         picked.address,
-        limit === null ? signal : AbortSignal.any([signal, limit.signal]),
+        headerTimeout === null ? signal : AbortSignal.any([signal, headerTimeout.signal]),
       );
       picked.end(isTransient({ ok: true, value: response }) ? 'failed' : 'succeeded');
       return response;
@@ -103,7 +103,7 @@ export class BalancedCall {
       picked.end(!signal.aborted && isTransient({ ok: false, error }) ? 'failed' : 'ignored');
       throw error;
     } finally {
-      limit?.alarm.cancel();
+      headerTimeout?.alarm.cancel();
     }
   }
 
@@ -123,9 +123,9 @@ export class BalancedCall {
   #startTimeout(): { readonly signal: AbortSignal; readonly alarm: Alarm } | null {
     const { timeoutMs, runtime } = this.#options;
     if (timeoutMs === null) return null;
-    const limit = new AbortController();
+    const headerTimeout = new AbortController();
     const reason = new DOMException(`The backend sent no headers within ${timeoutMs} ms.`, 'TimeoutError');
-    return { signal: limit.signal, alarm: runtime.platform.schedule(timeoutMs, () => limit.abort(reason)) };
+    return { signal: headerTimeout.signal, alarm: runtime.platform.schedule(timeoutMs, () => headerTimeout.abort(reason)) };
   }
 }
 

@@ -135,9 +135,9 @@ describe('fetch', () => {
   test.each([
     ['was refused', async () => (await startBackend(status(429))).address],
     ['was never sent', closedAddress],
-  ])('retries a POST that %s', async (_, bad) => {
+  ])('retries a POST that %s', async (_, startBadBackend) => {
     const good = await startBackend();
-    const api = balancer([await bad(), await bad(), good.address]);
+    const api = balancer([await startBadBackend(), await startBadBackend(), good.address]);
     for (let call = 0; call < 10; call++) {
       expect((await api.fetch('/', { method: 'POST', body: 'x' })).status).toBe(200);
     }
@@ -196,8 +196,8 @@ describe('fetch', () => {
 describe('registered services', () => {
   const entry = (value: unknown) => ({ key: 'services/api/1', json: () => value }) as Entry;
 
-  /** Yields what `push` is given, as `store.follow` does. */
-  function services() {
+  /** Creates a fake `store.follow` stream, which yields the values passed to `push`. */
+  function createServiceStream() {
     const stream = new TransformStream<ReadonlyMap<string, Entry>>(
       undefined,
       { highWaterMark: 9 },
@@ -211,7 +211,7 @@ describe('registered services', () => {
 
   test('calls wait for the first list, and follow its changes', async () => {
     const [first, second] = [await startBackend(), await startBackend()];
-    const { push, source } = services();
+    const { push, source } = createServiceStream();
     using api = balancer(source);
     const call = api.fetch('/');
     await push({ address: first.address });
@@ -224,7 +224,7 @@ describe('registered services', () => {
   });
 
   test('a service without a valid address is skipped and reported, and does not affect the others', async () => {
-    const { push, source } = services();
+    const { push, source } = createServiceStream();
     const invalidErrors: unknown[] = [];
     using api = balancer(source, { onInvalid: (error) => invalidErrors.push(error) });
     await push({ address: 'a:1' }, { port: 7 }, null, { address: 'ftp://b' });
@@ -234,7 +234,7 @@ describe('registered services', () => {
   });
 
   test('if the source fails, the last list stays in use and `lost` is aborted', async () => {
-    const { push, end, source } = services();
+    const { push, end, source } = createServiceStream();
     using api = balancer(source);
     await push({ address: 'a:1' });
     await api.ready();

@@ -60,7 +60,7 @@ function connect(backends: Balancer, idempotent: readonly string[] = []): Client
   return client;
 }
 
-/** Resolves with the status code. */
+/** Calls the method `Say`, and resolves with the status code. */
 function say(client: Client): Promise<number> {
   return new Promise((resolve) => {
     const callback = (error: ServiceError | null) => resolve(error?.code ?? status.OK);

@@ -137,7 +137,9 @@ class Attempts extends experimental.BaseFilter {
     this.#current?.end(result);
   }
 
-  /** A call counts until its headers arrive, as with `fetch`: streams may stay open for days. */
+  /**
+   * A call counts as in flight only until its headers arrive, as with `fetch`, because streams may stay open for days.
+   */
   override receiveMetadata(metadata: Metadata): Metadata {
     this.end('succeeded');
     return metadata;
@@ -199,7 +201,7 @@ class BackendsPolicy implements experimental.LoadBalancer {
     this.#helper = experimental.createChildChannelControlHelper(channel, {
       updateState: (_state, _picker, error) => {
         this.#lastError = error ?? this.#lastError;
-        this.#report();
+        this.#updateChannelState();
       },
     });
   }
@@ -214,25 +216,25 @@ class BackendsPolicy implements experimental.LoadBalancer {
     this.#backends = config.backends;
     if (!found.ok) {
       this.#lastError = found.error.details;
-      this.#report();
+      this.#updateChannelState();
       return true;
     }
-    const before = this.#connections;
+    const previous = this.#connections;
     const connect = (address: string): Connection =>
       new experimental.LeafLoadBalancer({ addresses: [toSocketAddress(address)] }, this.#helper, options, note);
     this.#connections = new Map(
-      config.backends.addresses.map((address) => [address, before.get(address) ?? connect(address)]),
+      config.backends.addresses.map((address) => [address, previous.get(address) ?? connect(address)]),
     );
-    for (const [address, connection] of this.#connections) if (!before.has(address)) connection.startConnecting();
-    for (const [address, connection] of before) if (!this.#connections.has(address)) connection.destroy();
-    this.#report();
+    for (const [address, connection] of this.#connections) if (!previous.has(address)) connection.startConnecting();
+    for (const [address, connection] of previous) if (!this.#connections.has(address)) connection.destroy();
+    this.#updateChannelState();
     return true;
   }
 
   /** A no-op, because the policy always keeps a connection to each backend and is never idle. */
   exitIdle(): void {}
 
-  /** Each connection has its own backoff. */
+  /** A no-op, because each connection manages its own backoff. */
   resetBackoff(): void {}
 
   destroy(): void {
@@ -245,7 +247,7 @@ class BackendsPolicy implements experimental.LoadBalancer {
   }
 
   /** Tells the channel whether it can send calls, and how to choose a connection. */
-  #report(): void {
+  #updateChannelState(): void {
     const states = new Set<State>();
     const ready = new Map<string, Connection>();
     for (const [address, connection] of this.#connections) {
@@ -278,7 +280,7 @@ class ReadyPicker implements experimental.Picker {
     const attempts = attemptsByCall.get(call.extraPickInfo);
     const isReady = (address: string): boolean => this.#ready.has(address);
     const isUntried = (address: string): boolean => isReady(address) && attempts?.tried.has(address) !== true;
-    // If all were tried, one may be picked again: a sole backend that restarts has not processed the call.
+    // If all backends were tried, reuse one. This lets a call reach the only backend again after it restarts.
     const picked = this.#backends.pick(isUntried) ?? this.#backends.pick(isReady);
     const connection = this.#ready.get(picked?.address ?? '');
     if (picked === null || connection === undefined) return new experimental.UnavailablePicker().pick(call);
@@ -292,7 +294,7 @@ class ReadyPicker implements experimental.Picker {
 }
 
 /** The status codes that indicate a server fault rather than a caller's error. */
-const FAILURES: ReadonlySet<Status> = new Set([
+const SERVER_FAULT_CODES: ReadonlySet<Status> = new Set([
   Status.UNKNOWN,
   Status.DEADLINE_EXCEEDED,
   Status.RESOURCE_EXHAUSTED,
@@ -303,7 +305,7 @@ const FAILURES: ReadonlySet<Status> = new Set([
 
 function toCallResult(code: Status): CallResult {
   if (code === Status.CANCELLED) return 'ignored';
-  return FAILURES.has(code) ? 'failed' : 'succeeded';
+  return SERVER_FAULT_CODES.has(code) ? 'failed' : 'succeeded';
 }
 
 function toSocketAddress(address: string): { host: string; port: number } {

@@ -9,7 +9,7 @@ afterEach(({ task }) => {
 
 const addresses = (count: number) => Array.from({ length: count }, (_, index) => `b${index}`);
 
-function fleet(count: number): { platform: VirtualPlatform; choice: Picker } {
+function setUp(count: number): { platform: VirtualPlatform; choice: Picker } {
   const platform = new VirtualPlatform(seed);
   const choice = new Picker(platform);
   choice.set(addresses(count));
@@ -22,8 +22,8 @@ interface Behaviour {
 }
 
 /** Makes a call every `everyMs`, and returns how many each backend got. */
-function serve(
-  { platform, choice }: ReturnType<typeof fleet>,
+function simulateCalls(
+  { platform, choice }: ReturnType<typeof setUp>,
   calls: number,
   everyMs: number,
   behaviour: (address: string) => Behaviour,
@@ -44,15 +44,15 @@ function fail(choice: Picker, address: string, times = 5): void {
   for (let time = 0; time < times; time++) choice.pick((each) => each === address)?.end('failed');
 }
 
-const ejected = (choice: Picker) => choice.status().flatMap(({ address, isEjected }) => (isEjected ? [address] : []));
+const ejectedAddresses = (choice: Picker) => choice.status().flatMap(({ address, isEjected }) => (isEjected ? [address] : []));
 
 test('calls spread evenly over equal backends', () => {
-  const counts = serve(fleet(10), 10_000, 1, () => ({ tookMs: 20 }));
+  const counts = simulateCalls(setUp(10), 10_000, 1, () => ({ tookMs: 20 }));
   expect([...counts.values()].every((count) => count > 700 && count < 1_300)).toBe(true);
 });
 
 test('sequential calls also reach every backend', () => {
-  const counts = serve(fleet(2), 2_000, 5, () => ({ tookMs: 2 }));
+  const counts = simulateCalls(setUp(2), 2_000, 5, () => ({ tookMs: 2 }));
   expect([...counts.values()].every((count) => count > 700)).toBe(true);
   expect(counts.size).toBe(2);
 });
@@ -62,90 +62,90 @@ test('a slow and a failing backend among a hundred get almost no calls', () => {
     ['b3', { tookMs: 500 }],
     ['b7', { tookMs: 0.1, fails: true }],
   ]);
-  const counts = serve(fleet(100), 50_000, 1, (address) => behaviours.get(address) ?? { tookMs: 10 });
+  const counts = simulateCalls(setUp(100), 50_000, 1, (address) => behaviours.get(address) ?? { tookMs: 10 });
   // An even split would give each of them 500 calls.
   expect(counts.get('b3') ?? 0).toBeLessThan(50);
   expect(counts.get('b7') ?? 0).toBeLessThan(50);
 });
 
 test('an unresponsive backend gets no more requests than others have in flight', () => {
-  const counts = serve(fleet(10), 5_000, 1, (address) => ({ tookMs: address === 'b0' ? 1e9 : 10 }));
+  const counts = simulateCalls(setUp(10), 5_000, 1, (address) => ({ tookMs: address === 'b0' ? 1e9 : 10 }));
   expect(counts.get('b0') ?? 0).toBeLessThan(10);
 });
 
 test('a backend that was slow is tried again, and gets its share once it is fast', () => {
-  const service = fleet(10);
-  serve(service, 5_000, 1, (address) => ({ tookMs: address === 'b0' ? 500 : 10 }));
-  serve(service, 60_000, 1, () => ({ tookMs: 10 }));
-  const counts = serve(service, 10_000, 1, () => ({ tookMs: 10 }));
+  const service = setUp(10);
+  simulateCalls(service, 5_000, 1, (address) => ({ tookMs: address === 'b0' ? 500 : 10 }));
+  simulateCalls(service, 60_000, 1, () => ({ tookMs: 10 }));
+  const counts = simulateCalls(service, 10_000, 1, () => ({ tookMs: 10 }));
   expect(counts.get('b0') ?? 0).toBeGreaterThan(500);
 });
 
 test('slow start gives a new backend a tenth of its share at first, and its full share later', () => {
-  const service = fleet(10);
-  serve(service, 1_000, 1, () => ({ tookMs: 10 }));
+  const service = setUp(10);
+  simulateCalls(service, 1_000, 1, () => ({ tookMs: 10 }));
   service.choice.set(addresses(11));
-  const first = serve(service, 2_000, 1, () => ({ tookMs: 10 }));
+  const first = simulateCalls(service, 2_000, 1, () => ({ tookMs: 10 }));
   expect(first.get('b10') ?? 0).toBeLessThan(100);
-  serve(service, 30_000, 1, () => ({ tookMs: 10 }));
-  const later = serve(service, 10_000, 1, () => ({ tookMs: 10 }));
+  simulateCalls(service, 30_000, 1, () => ({ tookMs: 10 }));
+  const later = simulateCalls(service, 10_000, 1, () => ({ tookMs: 10 }));
   expect(later.get('b10') ?? 0).toBeGreaterThan(600);
 });
 
 test('five consecutive failures eject a backend, and a single one ejects it again after reinstatement', () => {
-  const { platform, choice } = fleet(9);
+  const { platform, choice } = setUp(9);
   for (const address of addresses(9)) choice.pick((each) => each === address)?.end('succeeded');
   fail(choice, 'b1', 4);
-  expect(ejected(choice)).toEqual([]);
+  expect(ejectedAddresses(choice)).toEqual([]);
   fail(choice, 'b1', 1);
-  expect(ejected(choice)).toEqual(['b1']);
+  expect(ejectedAddresses(choice)).toEqual(['b1']);
   for (let call = 0; call < 100; call++) expect(choice.pick()?.address).not.toBe('b1');
   platform.advanceSynchronously(12_000);
-  expect(ejected(choice)).toEqual([]);
+  expect(ejectedAddresses(choice)).toEqual([]);
   fail(choice, 'b1', 1);
   platform.advanceSynchronously(19_000);
-  expect(ejected(choice)).toEqual(['b1']);
+  expect(ejectedAddresses(choice)).toEqual(['b1']);
 });
 
 test('at most a third of the backends are ejected at any time', () => {
-  const { platform, choice } = fleet(30);
+  const { platform, choice } = setUp(30);
   const randomBelow = (limit: number) => Math.floor(platform.random() * limit);
-  const open: Picked[] = [];
+  const inFlight: Picked[] = [];
   let maxEjected = 0;
   for (let step = 0; step < 20_000; step++) {
     if (randomBelow(500) === 0) choice.set(addresses(1 + randomBelow(30)));
     const picked = choice.pick();
-    if (picked !== null) open.push(picked);
+    if (picked !== null) inFlight.push(picked);
     // Only the first half of the backends fails, most of the time, so that they count as outliers.
-    const ended = open.splice(randomBelow(open.length), 1)[0];
+    const ended = inFlight.splice(randomBelow(inFlight.length), 1)[0];
     ended?.end(Number(ended.address.slice(1)) < 15 && randomBelow(10) > 0 ? 'failed' : 'succeeded');
     platform.advanceSynchronously(randomBelow(20));
-    maxEjected = Math.max(maxEjected, ejected(choice).length);
+    maxEjected = Math.max(maxEjected, ejectedAddresses(choice).length);
     const status = choice.status();
-    expect(ejected(choice).length).toBeLessThanOrEqual(Math.floor(status.length / 3));
+    expect(ejectedAddresses(choice).length).toBeLessThanOrEqual(Math.floor(status.length / 3));
   }
   expect(maxEjected).toBeGreaterThan(0);
 });
 
 test('if all backends fail, none is an outlier', () => {
-  const service = fleet(9);
-  serve(service, 1_000, 1, () => ({ tookMs: 1, fails: true }));
-  expect(ejected(service.choice)).toEqual([]);
+  const service = setUp(9);
+  simulateCalls(service, 1_000, 1, () => ({ tookMs: 1, fails: true }));
+  expect(ejectedAddresses(service.choice)).toEqual([]);
 });
 
 test('a request that the caller aborted does not affect the statistics of its backend', () => {
-  const { choice } = fleet(9);
+  const { choice } = setUp(9);
   for (let call = 0; call < 20; call++) choice.pick((each) => each === 'b1')?.end('ignored');
-  expect(ejected(choice)).toEqual([]);
+  expect(ejectedAddresses(choice)).toEqual([]);
   expect(choice.status().every(({ calls }) => calls === 0)).toBe(true);
 });
 
 test('ejected backends are the last resort', () => {
-  const { choice } = fleet(3);
+  const { choice } = setUp(3);
   for (const address of addresses(3))
     for (let call = 0; call < 9; call++) choice.pick((each) => each === address)?.end('succeeded');
   fail(choice, 'b0');
-  expect(ejected(choice)).toEqual(['b0']);
+  expect(ejectedAddresses(choice)).toEqual(['b0']);
   expect(choice.pick((address) => address === 'b0')?.address).toBe('b0');
   expect(choice.pick(() => false)).toBeNull();
 });

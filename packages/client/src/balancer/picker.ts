@@ -68,9 +68,7 @@ class DecayingAverage {
     this.#atMs = now;
   }
 
-  /**
-   * Returns the average. `prior` is a prior with the weight of one recent sample, so the average decays toward it.
-   */
+  /** Returns the average. `prior` counts as one recent sample, so the average decays toward it as the samples age. */
   at(now: number, prior: number): number {
     const decay = this.#decay(now);
     return (this.#sum * decay + prior) / (this.#weight * decay + 1);
@@ -138,7 +136,7 @@ export class Picker {
     const joinedMs = known.size === 0 ? -Infinity : now;
     this.#backends = Array.from(new Set(addresses), (address) => known.get(address) ?? new Backend(address, joinedMs));
     // The limit on ejections also applies after the list has shrunk.
-    const ejected = this.#ejected(now).sort((left, right) => left.ejectedAtMs - right.ejectedAtMs);
+    const ejected = this.#ejectedBackends(now).sort((left, right) => left.ejectedAtMs - right.ejectedAtMs);
     for (const backend of ejected.slice(0, Math.max(0, ejected.length - this.#maxEjected()))) reinstateAt(backend, now);
   }
 
@@ -169,7 +167,7 @@ export class Picker {
   /** Samples a candidate, with a probability proportional to its weight. */
   #sample(isCandidate: (backend: Backend) => boolean, now: number): Backend | undefined {
     // Rejection sampling almost always succeeds within a few tries, which avoids scanning all backends.
-    for (let draw = 0; draw < MAX_SAMPLES; draw++) {
+    for (let attempt = 0; attempt < MAX_SAMPLES; attempt++) {
       const backend = this.#backends[Math.floor(this.#platform.random() * this.#backends.length)];
       if (backend === undefined) return undefined;
       const weight = backend.weight(now);
@@ -180,9 +178,9 @@ export class Picker {
 
   #sampleByScan(isCandidate: (backend: Backend) => boolean, now: number): Backend | undefined {
     const candidates = this.#backends.filter(isCandidate);
-    let rest = this.#platform.random() * candidates.reduce((sum, backend) => sum + backend.weight(now), 0);
+    let remainingWeight = this.#platform.random() * candidates.reduce((sum, backend) => sum + backend.weight(now), 0);
     // Rounding errors may leave a remainder after the last candidate.
-    return candidates.find((backend) => (rest -= backend.weight(now)) < 0) ?? candidates.at(-1);
+    return candidates.find((backend) => (remainingWeight -= backend.weight(now)) < 0) ?? candidates.at(-1);
   }
 
   #start(backend: Backend, startedMs: number): Picked {
@@ -219,7 +217,7 @@ export class Picker {
     this.#failureRate.add(now, 1);
     const isEjected = backend.ejectedUntilMs > now;
     if (isCommon || isEjected || backend.failures < EJECT_AFTER || !this.#backends.includes(backend)) return;
-    if (this.#ejected(now).length < this.#maxEjected()) this.#eject(backend, now);
+    if (this.#ejectedBackends(now).length < this.#maxEjected()) this.#eject(backend, now);
   }
 
   #eject(backend: Backend, now: number): void {
@@ -229,7 +227,7 @@ export class Picker {
     reinstateAt(backend, now + forMs);
   }
 
-  #ejected(now: number): Backend[] {
+  #ejectedBackends(now: number): Backend[] {
     return this.#backends.filter((backend) => backend.ejectedUntilMs > now);
   }
 

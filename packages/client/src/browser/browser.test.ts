@@ -80,21 +80,21 @@ it('fails over from a lost member: a write has an unknown outcome, and watches m
   const { targetPort } = server.proxy;
   const deadPort = await freePort();
   const [first, second] = [await FaultyProxy.start(targetPort), await FaultyProxy.start(deadPort)];
-  const moving = await connect([first, second].map(({ address }) => `http://${address}`));
-  const changes = moving.watch({ prefix: 'moved' })[Symbol.asyncIterator]();
-  const one = changes.next();
-  await moving.put('moved', '1');
-  await one;
+  const failoverStore = await connect([first, second].map(({ address }) => `http://${address}`));
+  const changes = failoverStore.watch({ prefix: 'moved' })[Symbol.asyncIterator]();
+  const firstChange = changes.next();
+  await failoverStore.put('moved', '1');
+  await firstChange;
   [first.targetPort, second.targetPort] = [deadPort, targetPort];
   first.disconnect();
-  expect(await failureOf(moving.put('moved/lost', '2'))).toMatchObject({ outcome: 'unknown' });
-  await moving.put('moved', '3');
+  expect(await failureOf(failoverStore.put('moved/lost', '2'))).toMatchObject({ outcome: 'unknown' });
+  await failoverStore.put('moved', '3');
   expect(await changes.next()).toMatchObject({ value: { entry: { text: '3' } } });
   await changes.return?.();
-  await Promise.all([moving.close(), first.close(), second.close()]);
+  await Promise.all([failoverStore.close(), first.close(), second.close()]);
 });
 
-it('rejects, by name, the recipes that a page cannot use', async () => {
+it('rejects features that a web page cannot use, and invalid connection options', async () => {
   const misuseError = { code: 'Misused', outcome: 'notApplied' };
   expect(await failureOf(store.lease({ ttl: '5s' }))).toMatchObject(misuseError);
   expect(() => (store as unknown as { lock(name: string): void }).lock('a')).toThrow('"lock" is not available');

@@ -1,5 +1,5 @@
 import { startDecoding } from './early-pairs.ts';
-import { COMPRESSED, HEADER_BYTES, messageLength, refuseCompressed } from './frame.ts';
+import { COMPRESSED, HEADER_BYTES, messageLength, rejectCompressed } from './frame.ts';
 
 /** Responses may be larger than requests: etcd does not limit the size of a range either. */
 const MAX_RESPONSE_BYTES = 512 * 1024 * 1024;
@@ -9,18 +9,18 @@ const NO_BYTES = new Uint8Array(0);
  * Collects the message of a unary response. Unlike `FrameReader`, it trusts the server and allocates the announced size
  * up front. So a large response is copied once, and its key-value pairs are decoded as it arrives.
  */
-export class AnswerReader {
+export class ResponseReader {
   readonly #hasPairs: boolean;
   /** The first bytes of an incomplete frame header. */
   #header: Uint8Array = NO_BYTES;
   /** The buffer of a partially received message. */
   #message: Uint8Array | null = null;
-  #arrived = 0;
+  #receivedBytes = 0;
   #decode: ((arrived: number) => void) | null = null;
   /** The complete message, or null until it has arrived. */
   answer: Uint8Array | null = null;
 
-  /** `hasPairs` says that the response is a `RangeResponse`. */
+  /** `hasPairs` is true if the response is a `RangeResponse`, whose pairs can be decoded incrementally. */
   constructor(hasPairs: boolean) {
     this.#hasPairs = hasPairs;
   }
@@ -41,24 +41,24 @@ export class AnswerReader {
       this.#header = bytes;
       return NO_BYTES;
     }
-    if (bytes[0] === COMPRESSED) refuseCompressed();
+    if (bytes[0] === COMPRESSED) rejectCompressed();
     const end = HEADER_BYTES + messageLength(bytes, MAX_RESPONSE_BYTES);
     if (bytes.length >= end) {
       this.answer = bytes.subarray(HEADER_BYTES, end);
     } else {
       this.#message = new Uint8Array(end - HEADER_BYTES);
-      this.#arrived = 0;
+      this.#receivedBytes = 0;
       this.#decode = this.#hasPairs ? startDecoding(this.#message) : null;
     }
     return bytes.subarray(this.#message === null ? end : HEADER_BYTES);
   }
 
   #appendToMessage(message: Uint8Array, bytes: Uint8Array): Uint8Array {
-    const part = bytes.subarray(0, message.length - this.#arrived);
-    message.set(part, this.#arrived);
-    this.#arrived += part.length;
-    this.#decode?.(this.#arrived);
-    if (this.#arrived === message.length) {
+    const part = bytes.subarray(0, message.length - this.#receivedBytes);
+    message.set(part, this.#receivedBytes);
+    this.#receivedBytes += part.length;
+    this.#decode?.(this.#receivedBytes);
+    if (this.#receivedBytes === message.length) {
       this.answer = message;
       this.#message = null;
     }

@@ -4,7 +4,7 @@ import { FrameReader, frameMessage } from './frame.ts';
 import type { KeepAlive } from './keep-alive.ts';
 import { decodeGrpcMessage, GrpcCode, GrpcError } from './status.ts';
 
-/** The server sends all events of a revision together, however large they are. */
+/** The limit is high because the server sends all events of a revision in one message, however large. */
 const MAX_RESPONSE_BYTES = 512 * 1024 * 1024;
 
 export interface StreamOptions {

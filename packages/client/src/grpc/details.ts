@@ -13,7 +13,7 @@ export function encodeDetails({ code, message, details }: GrpcError): string {
   return Buffer.from(Status.encode({ code, message, details: any }).finish()).toString('base64');
 }
 
-/** Returns nothing if the trailer is unreadable. The error's code and message are still known. */
+/** Returns an empty list if the trailer is malformed. The error's code and message are not affected. */
 export function decodeDetails(trailer: string): GrpcDetail[] {
   try {
     const { details } = Status.decode(new Uint8Array(Buffer.from(trailer, 'base64')));

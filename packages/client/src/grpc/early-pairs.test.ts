@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { RangeResponse } from '../generated/etcdserverpb/rpc.ts';
-import { AnswerReader } from './answer-reader.ts';
+import { ResponseReader } from './answer-reader.ts';
 import { decodeRangeResponse } from './fast-decoders.ts';
 import { frameMessage } from './frame.ts';
 
@@ -25,7 +25,7 @@ const responses: fc.Arbitrary<RangeResponse> = fc.record({
   more: fc.boolean(),
   count: number,
 });
-const cuts = fc.array(fc.nat(2_000));
+const chunkOffsets = fc.array(fc.nat(2_000));
 
 const PAIRS = Array.from({ length: 100 }, (_, at) => ({
   key: Uint8Array.of(100 + at),
@@ -38,7 +38,7 @@ const PAIRS = Array.from({ length: 100 }, (_, at) => ({
 
 /** Feeds a framed message to a reader in chunks that end at these offsets, and returns the reassembled message. */
 function reassemble(message: Uint8Array, offsets: readonly number[], hasPairs = true): Uint8Array | null {
-  const reader = new AnswerReader(hasPairs);
+  const reader = new ResponseReader(hasPairs);
   const framed = frameMessage(message);
   let from = 0;
   for (const to of [...offsets.toSorted((a, b) => a - b), framed.length]) {
@@ -58,14 +58,14 @@ function tryDecode(decode: () => RangeResponse): unknown {
 
 it('a response that arrives in chunks equals the message that was sent, and has the same pairs', () => {
   fc.assert(
-    fc.property(responses, cuts, (response, offsets) => {
+    fc.property(responses, chunkOffsets, (response, offsets) => {
       const message = RangeResponse.encode(response).finish();
-      const whole = reassemble(message, offsets) as Uint8Array;
-      expect(whole).toEqual(new Uint8Array(message));
-      const first = decodeRangeResponse(whole);
+      const reassembled = reassemble(message, offsets) as Uint8Array;
+      expect(reassembled).toEqual(new Uint8Array(message));
+      const first = decodeRangeResponse(reassembled);
       expect(first).toEqual(response);
       for (const pair of first.kvs.splice(0)) pair.version = -1n;
-      expect(decodeRangeResponse(whole)).toEqual(response);
+      expect(decodeRangeResponse(reassembled)).toEqual(response);
     }),
   );
 });
@@ -79,8 +79,8 @@ it('a pair with a wrong length has the same outcome as in a response that arrive
   for (const at of [50 * pairBytes + 1, 50 * pairBytes + 3]) {
     for (let length = 0; length < 256; length++) {
       const damaged = message.with(at, length);
-      const whole = reassemble(damaged, [52 * pairBytes]) as Uint8Array;
-      expect(tryDecode(() => decodeRangeResponse(whole))).toEqual(tryDecode(() => RangeResponse.decode(damaged)));
+      const reassembled = reassemble(damaged, [52 * pairBytes]) as Uint8Array;
+      expect(tryDecode(() => decodeRangeResponse(reassembled))).toEqual(tryDecode(() => RangeResponse.decode(damaged)));
     }
   }
 });
@@ -90,7 +90,7 @@ it('decodes the pairs before the last chunk has arrived', () => {
   const early = reassemble(message, [message.length - 200]) as Uint8Array;
   const late = reassemble(message, [message.length - 200], false) as Uint8Array;
   // Overwriting the start of the message affects only pairs that were not decoded yet.
-  for (const whole of [early, late]) whole.fill(0, 0, 50);
+  for (const reassembled of [early, late]) reassembled.fill(0, 0, 50);
   expect(decodeRangeResponse(early).kvs).toHaveLength(100);
   expect(tryDecode(() => decodeRangeResponse(late))).not.toMatchObject({ kvs: { length: 100 } });
 });

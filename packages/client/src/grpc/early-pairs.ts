@@ -24,22 +24,22 @@ interface EarlyPairs {
 const decodedByMessage = new WeakMap<Uint8Array, EarlyPairs>();
 
 /** Returns a function that decodes the received part of the message, given the number of bytes received so far. */
-export function startDecoding(message: Uint8Array): (arrived: number) => void {
-  const found: EarlyPairs = { pairs: [], start: 0, end: 0 };
+export function startDecoding(message: Uint8Array): (receivedBytes: number) => void {
+  const decoded: EarlyPairs = { pairs: [], start: 0, end: 0 };
   const reader = new BinaryReader(message);
   let isStopped = false;
-  decodedByMessage.set(message, found);
-  return (arrived) => {
+  decodedByMessage.set(message, decoded);
+  return (receivedBytes) => {
     try {
-      while (!isStopped && reader.pos + MAX_PREFIX_BYTES <= arrived) {
+      while (!isStopped && reader.pos + MAX_PREFIX_BYTES <= receivedBytes) {
         const tag = reader.uint32();
         // Before the pairs there is only the header, which is length-delimited too.
-        isStopped = tag !== PAIR_TAG && (tag % 8 !== LENGTH_DELIMITED || found.pairs.length > 0);
+        isStopped = tag !== PAIR_TAG && (tag % 8 !== LENGTH_DELIMITED || decoded.pairs.length > 0);
         if (isStopped) return;
         const length = reader.uint32();
         const end = reader.pos + length;
-        if (end > arrived) {
-          reader.pos = found.end;
+        if (end > receivedBytes) {
+          reader.pos = decoded.end;
           return;
         }
         if (tag === PAIR_TAG) {
@@ -47,15 +47,15 @@ export function startDecoding(message: Uint8Array): (arrived: number) => void {
           // Decoding a malformed pair may have read past the received bytes.
           isStopped = reader.pos !== end;
           if (isStopped) return;
-          found.pairs.push(pair);
+          decoded.pairs.push(pair);
         } else {
-          found.start = end;
+          decoded.start = end;
         }
         reader.pos = end;
-        found.end = end;
+        decoded.end = end;
       }
     } catch {
-      // The program gets the error when it decodes the message.
+      // Ignore the error here. It recurs when the caller decodes the complete message.
       isStopped = true;
     }
   };
@@ -70,15 +70,15 @@ export function takeDecoded(
   decoder: { decode(message: Uint8Array): RangeResponse },
 ): RangeResponse | null {
   if (message instanceof BinaryReader) return null;
-  const found = decodedByMessage.get(message);
-  if (found === undefined) return null;
+  const decoded = decodedByMessage.get(message);
+  if (decoded === undefined) return null;
   decodedByMessage.delete(message);
-  if (found.pairs.length === 0) return null;
-  const rest = new Uint8Array(message.length - (found.end - found.start));
-  rest.set(message.subarray(0, found.start));
-  rest.set(message.subarray(found.end), found.start);
+  if (decoded.pairs.length === 0) return null;
+  const rest = new Uint8Array(message.length - (decoded.end - decoded.start));
+  rest.set(message.subarray(0, decoded.start));
+  rest.set(message.subarray(decoded.end), decoded.start);
   const response = decoder.decode(rest);
-  for (const pair of response.kvs) found.pairs.push(pair);
-  response.kvs = found.pairs;
+  for (const pair of response.kvs) decoded.pairs.push(pair);
+  response.kvs = decoded.pairs;
   return response;
 }

@@ -17,8 +17,8 @@ export const COMPRESSED = 1;
 const NO_BYTES = new Uint8Array(0);
 
 /**
- * Adds gRPC's prefix: a compressed flag, which is always 0 here, and the length in big-endian. `rest` continues the
- * message.
+ * Frames `message` followed by `rest` with gRPC's prefix: the compressed flag (always 0 here) and the big-endian
+ * length.
  */
 export function frameMessage(message: Uint8Array, rest: Uint8Array = NO_BYTES): Uint8Array {
   const length = message.length + rest.length;
@@ -39,7 +39,7 @@ export class FrameReader {
   #chunks: Uint8Array[] = [];
   #bufferedBytes = 0;
 
-  constructor(maxBytes: number, decompress: (message: Uint8Array) => Uint8Array = refuseCompressed) {
+  constructor(maxBytes: number, decompress: (message: Uint8Array) => Uint8Array = rejectCompressed) {
     this.#maxBytes = maxBytes;
     this.#decompress = decompress;
   }
@@ -87,7 +87,7 @@ export class FrameReader {
   }
 }
 
-export function refuseCompressed(): never {
+export function rejectCompressed(): never {
   throw new GrpcError(GrpcCode.unimplemented, 'grpc: Decompressor is not installed for the message encoding');
 }
 

@@ -87,7 +87,7 @@ test('a client pings a server half as often after each connection that had too m
   const sessions: ServerHttp2Session[] = [];
   server.on('session', (session) => sessions.push(session));
   const reasons: (string | undefined)[] = [];
-  // The second and third connection exist at the same time, and have pinged equally often.
+  // The second and third connections are open at the same time, so together they double the interval only once.
   for (const count of [1, 2]) {
     const clients = Array.from({ length: count }, () => GrpcClient.connect('127.0.0.1', port, 60_000));
     const closed = (await Promise.all(clients)).map(

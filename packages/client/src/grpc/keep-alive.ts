@@ -27,7 +27,7 @@ export function clientTiming(server: string): KeepAliveTiming {
 
 /**
  * Called when a server has closed a connection because of too many pings. Later connections ping it half as often (gRPC
- * proposal A8). Returns the reason for the calls that were lost.
+ * proposal A8). Returns the error for the calls that were in flight.
  */
 export function onTooManyPings(server: string, { everyMs }: KeepAliveTiming): GrpcError {
   // Several connections may have pinged too often at the same time.
@@ -41,7 +41,7 @@ export function onTooManyPings(server: string, { everyMs }: KeepAliveTiming): Gr
 export const SERVER_TIMING: KeepAliveTiming = { everyMs: 10_000, withinMs: 20_000 };
 
 /** An `Http2Session` of node:http2, or a connection that behaves like one. */
-export interface Pinged {
+export interface PingableSession {
   readonly destroyed: boolean;
   ping(callback: (error: Error | null) => void): unknown;
   destroy(error: Error): void;
@@ -49,13 +49,13 @@ export interface Pinged {
 }
 
 export class KeepAlive {
-  readonly #session: Pinged;
+  readonly #session: PingableSession;
   readonly #timing: KeepAliveTiming;
   #timer: NodeJS.Timeout | null = null;
   #hasReceivedData = false;
   #holders = 0;
 
-  constructor(session: Pinged, timing: KeepAliveTiming) {
+  constructor(session: PingableSession, timing: KeepAliveTiming) {
     this.#session = session;
     this.#timing = timing;
     session.once('close', () => this.#stop());
@@ -65,7 +65,7 @@ export class KeepAlive {
     return this.#holders;
   }
 
-  /** Sends pings until every caller has called the function that this returns. */
+  /** Keeps pinging while at least one hold exists. Returns a function that releases this hold. */
   hold(): () => void {
     this.#holders++;
     if (this.#timer === null) this.#setTimer(this.#timing.everyMs, () => this.#ping());
@@ -109,7 +109,7 @@ export class KeepAlive {
         if (this.#timer === timer) callback();
       });
     }, ms);
-    // Only the connection, not this timer, may keep the process alive.
+    // The timer must not keep the process alive.
     this.#timer = timer.unref();
   }
 

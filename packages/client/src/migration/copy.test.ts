@@ -14,7 +14,7 @@ let [from, to]: VirtualServer[] = [];
 let source: BasicStore;
 let target: BasicStore;
 
-const clientOf = (
+const connectTo = (
   server: VirtualServer | undefined,
   change?: (client: ReturnType<VirtualServer['connect']>) => void,
 ) => {
@@ -26,17 +26,17 @@ const clientOf = (
 beforeEach(() => {
   clock = new VirtualClock(seed);
   [from, to] = [new VirtualServer(clock), new VirtualServer(clock)];
-  [source, target] = [clientOf(from), clientOf(to)];
+  [source, target] = [connectTo(from), connectTo(to)];
 });
 afterEach(({ task }) => {
   clock.stop();
   if (task.result?.state === 'fail') console.error(`Repeat with SEED=${seed}`);
 });
 
-const below = (limit: number): number => Math.floor(clock.random() * limit);
+const randomInt = (limit: number): number => Math.floor(clock.random() * limit);
 const run = (options?: CopyOptions) => copy(source, target, options, clock);
 
-/** The keys without a lease and their values. */
+/** Returns all entries without a lease, as `key=value` in hexadecimal. */
 async function contents(store: BasicStore): Promise<string[]> {
   const { entries } = await store.range({ from: new Uint8Array(0) });
   const text = ({ keyBytes, bytes }: Entry): string =>
@@ -44,7 +44,7 @@ async function contents(store: BasicStore): Promise<string[]> {
   return entries.filter(({ lease }) => lease === 0n).map(text);
 }
 
-const bytesPut = (key: Uint8Array, value: Uint8Array): Step => ({
+const putBytes = (key: Uint8Array, value: Uint8Array): Step => ({
   operation: true,
   type: 'put',
   key,
@@ -55,7 +55,7 @@ const bytesPut = (key: Uint8Array, value: Uint8Array): Step => ({
 test('copies binary keys and values, raises the revision, and leaves nothing behind', async () => {
   const all = Uint8Array.from({ length: 256 }, (_, byte) => byte);
   for (const byte of all)
-    await source.txn([], [bytesPut(Uint8Array.of(byte), all), bytesPut(Uint8Array.of(byte, 0), Uint8Array.of())]);
+    await source.txn([], [putBytes(Uint8Array.of(byte), all), putBytes(Uint8Array.of(byte, 0), Uint8Array.of())]);
   const copied = await run();
   expect(copied).toMatchObject({
     keys: 512,
@@ -68,7 +68,7 @@ test('copies binary keys and values, raises the revision, and leaves nothing beh
   expect((await target.get('a')).revision).toBe(copied.targetRevision);
 });
 
-test('leaves out keys with a lease, and does not touch those that programs have already created in the target', async () => {
+test('skips leased keys in the source, and preserves leased keys in the target', async () => {
   const lease = await source.lease({ ttl: '1h' });
   await source.put('lock/1', 'old', { lease });
   await source.put('plain', 'x');
@@ -78,7 +78,7 @@ test('leaves out keys with a lease, and does not touch those that programs have 
   expect((await target.get('plain')).entry?.text).toBe('x');
 });
 
-test('rejects a target with data, unless it may be replaced', async () => {
+test('rejects a non-empty target unless `replace` is set', async () => {
   await source.put('a', '1');
   await target.put('b', '2');
   expect(await failureOf(run())).toMatchObject({ code: 'Misused' });
@@ -88,51 +88,51 @@ test('rejects a target with data, unless it may be replaced', async () => {
 });
 
 test('rejects a copy of a cluster into itself', async () => {
-  expect(await failureOf(copy(source, clientOf(from), {}, clock))).toMatchObject({
+  expect(await failureOf(copy(source, connectTo(from), {}, clock))).toMatchObject({
     message: expect.stringContaining('same cluster'),
   });
   expect(await contents(source)).toEqual([]);
 });
 
 test('rejects a revision gap that would take too many writes to close', async () => {
-  const far: BasicStore = { ...source, get: async () => ({ entry: null, revision: 5_000_000 }) };
-  const failure = await failureOf(copy(far, target, {}, clock));
+  const farAheadSource: BasicStore = { ...source, get: async () => ({ entry: null, revision: 5_000_000 }) };
+  const failure = await failureOf(copy(farAheadSource, target, {}, clock));
   expect(failure).toMatchObject({ code: 'Misused', message: expect.stringContaining('--bump-revision') });
-  // Otherwise a later copy would take the target for one that may be replaced.
+  // The fence key must not remain, or a later copy would assume that it may overwrite this target.
   expect((await target.range({ prefix: '' })).entries).toEqual([]);
 });
 
-test('an interrupted copy continues where it was', async () => {
+test('an interrupted copy resumes where it stopped', async () => {
   for (let index = 0; index < 3_000; index++) await source.put(`key-${index}`, `${index}`);
   const stop = new AbortController();
   const onProgress: CopyOptions['onProgress'] = ({ written }) => written > 500 && stop.abort(new Error('enough'));
   await expect(run({ signal: stop.signal, onProgress })).rejects.toThrow('enough');
-  const begun = (await contents(target)).length;
-  expect(begun).toBeGreaterThan(500);
+  const copiedSoFar = (await contents(target)).length;
+  expect(copiedSoFar).toBeGreaterThan(500);
   let written = 0;
   await run({ onProgress: (progress) => (written = progress.written) });
-  expect(written).toBeLessThanOrEqual(3_000 - begun + 1);
+  expect(written).toBeLessThanOrEqual(3_000 - copiedSoFar + 1);
   expect(await contents(target)).toEqual(await contents(source));
 });
 
 test('follows writes, deletions and leases until the cutover, despite compactions and lost responses', async () => {
   const faults = (client: ReturnType<VirtualServer['connect']>): void => {
     client.maxLatencyMs = 20;
-    client.faultOf = () => (['refused', 'lostAnswer', 'lateEffect'] as const)[below(60)] ?? 'none';
+    client.faultOf = () => (['refused', 'lostAnswer', 'lateEffect'] as const)[randomInt(60)] ?? 'none';
   };
-  [source, target] = [clientOf(from, faults), clientOf(to, faults)];
-  const writer = clientOf(from);
+  [source, target] = [connectTo(from, faults), connectTo(to, faults)];
+  const writer = connectTo(from);
   const lease = await writer.lease({ ttl: '1h' });
   const write = async (): Promise<void> => {
-    const key = `key-${below(300)}`;
-    const kind = below(10);
-    if (kind < 6) await writer.put(key, `${below(1e9)}`);
+    const key = `key-${randomInt(300)}`;
+    const kind = randomInt(10);
+    if (kind < 6) await writer.put(key, `${randomInt(1e9)}`);
     else if (kind < 8) await writer.delete(key);
     else if (kind < 9) await writer.put(key, '', { lease });
     else
       await writer.txn(
         [],
-        [1, 2, 3].map((part) => put(`part-${below(99)}-${part}`, `${below(1e9)}`)),
+        [1, 2, 3].map((part) => put(`part-${randomInt(99)}-${part}`, `${randomInt(1e9)}`)),
       );
   };
   for (let index = 0; index < 500; index++) await write();
@@ -140,14 +140,14 @@ test('follows writes, deletions and leases until the cutover, despite compaction
   const copying = run({ until: until.signal });
   for (let index = 0; index < 3_000; index++) {
     await write();
-    await clock.sleep(below(10));
-    if (below(300) === 0) from?.execute({ type: 'compact', revision: from.revision });
+    await clock.sleep(randomInt(10));
+    if (randomInt(300) === 0) from?.execute({ type: 'compact', revision: from.revision });
   }
   until.abort();
   const { targetRevision, sourceRevision, isQuiet } = await copying;
   // A write whose response was lost may still be applied.
   await clock.sleep(10_000);
-  expect(await contents(clientOf(to))).toEqual(await contents(clientOf(from)));
+  expect(await contents(connectTo(to))).toEqual(await contents(connectTo(from)));
   expect(targetRevision).toBeGreaterThan(sourceRevision);
   expect(isQuiet).toBe(true);
 });

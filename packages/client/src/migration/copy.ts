@@ -1,7 +1,7 @@
 /**
- * Copies a store to another cluster while programs still write to it. It compares both stores in the order of their keys and writes only the
- * differences, so an interrupted copy continues when it is called again. Then it follows the changes. In the end it compares once more: both
- * are equal when nothing is left to write.
+ * Copies a store to another cluster while programs still write to it. The copy compares both stores in key order and
+ * writes only the differences, so it resumes after an interruption. It then follows the source's changes, and finishes
+ * when a final comparison finds no differences.
  */
 
 import type { BasicStore } from '../store/types.ts';
@@ -28,7 +28,10 @@ export interface CopyOptions {
 }
 
 export interface CopyProgress {
-  /** `following`: the target has all changes up to `revision`. */
+  /**
+   * The current phase. In `following`, the target has all changes up to `revision`. In `raising`, the target's revision
+   * is being raised to the source's.
+   */
   readonly phase: 'copying' | 'raising' | 'following';
   /** Keys compared in this phase. */
   readonly keys: number;
@@ -157,7 +160,7 @@ class Copy {
     return { keys, leased, digest, sourceRevision, targetRevision, isQuiet: sourceRevision === before };
   }
 
-  /** Raises the target's revision to that of the source. The last write of the copy raises it above. */
+  /** Raises the target's revision to that of the source. The copy's final write then takes it above the source's. */
   async #raise(revision: number): Promise<void> {
     if (this.#options.raiseRevision === false) return;
     await this.#target.raiseRevision(revision, (reached) => this.#report('raising', 0, reached));

@@ -7,7 +7,7 @@ const FIRST_PAGE = 10;
 /** Caps a page, because large entries may follow small ones. A value may have 1.5 MB, and a response 512 MB. */
 const MAX_PAGE = 250;
 
-/** Reads all entries of a store in the order of their keys, at the newest revision of each page. */
+/** Reads all entries of a store in key order. Each page is read at the store's latest revision. */
 export class Cursor {
   /** The store's revision at the last read. */
   revision = 0;
@@ -57,7 +57,7 @@ export class Cursor {
   #read(from: Uint8Array): Promise<RangeResult> {
     const options = { limit: this.#limit, signal: this.#context.signal };
     const page = retryTransient(this.#context, () => this.#store.range({ from }, options));
-    // `fill` gets the error, unless nobody reads any further.
+    // Avoid an unhandled rejection if the page is never used. Otherwise `fill` throws the error.
     page.catch(() => undefined);
     return page;
   }

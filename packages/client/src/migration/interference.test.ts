@@ -23,7 +23,7 @@ beforeEach(() => {
 });
 afterEach(() => clock.stop());
 
-async function claimed(): Promise<Target> {
+async function claimTarget(): Promise<Target> {
   const claim = new Target({ clock, signal: new AbortController().signal }, target);
   await claim.claim(source, true);
   return claim;
@@ -36,8 +36,8 @@ function countInTarget(from: string, to: string): number {
 }
 
 test('a second copy fences off all writes of the first', async () => {
-  const first = await claimed();
-  await (await claimed()).fenceEarlierWrites();
+  const first = await claimTarget();
+  await (await claimTarget()).fenceEarlierWrites();
   const { revision } = await target.get(FENCE_KEY);
   const conflict = { code: 'Conflict' };
   expect(await failureOf(first.write([], [put('a', '')]))).toMatchObject(conflict);
@@ -47,7 +47,7 @@ test('a second copy fences off all writes of the first', async () => {
 });
 
 test('a key that got a lease in the target is not deleted, and the rest of its batch is written', async () => {
-  const writer = new Writer(await claimed());
+  const writer = new Writer(await claimTarget());
   await target.put('leased', '', { lease: await target.lease({ ttl: '60s' }) });
   await target.put('obsolete', '');
   for (const key of ['leased', 'obsolete']) await writer.add({ key: Buffer.from(key), value: null });
@@ -72,7 +72,7 @@ test('without raiseRevision the target keeps its own revisions', async () => {
   expect((await target.get('a')).entry?.text).toBe('49');
 });
 
-test('progress names a revision only when the target has all of its changes', async () => {
+test('progress reports a revision only when the target has all of its changes', async () => {
   const until = new AbortController();
   const following = Promise.withResolvers<void>();
   const reports: { revision: number; keys: number }[] = [];

@@ -49,7 +49,7 @@ export class PendingChanges {
   #add(change: Change): void {
     const { keyBytes: key, revision } = change;
     const value = change.type === 'put' && change.entry.lease === NO_LEASE ? change.entry.bytes : null;
-    // One character for each byte, so that different keys have different names.
+    // latin1 maps each byte to one character, so distinct keys yield distinct strings.
     this.#changes.set(Buffer.from(key).toString('latin1'), { key, value });
     this.#revision = change.isLast ? revision : revision - 1;
     this.#hasChanges.notify();

@@ -12,14 +12,14 @@ export interface CallContext {
 
 /** Retries a request with backoff for up to a minute while no member can serve it. The request must be idempotent. */
 export async function retryTransient<T>({ clock, signal }: CallContext, call: () => Promise<T>): Promise<T> {
-  const begun = new Moment(clock);
+  const stopwatch = new Moment(clock);
   for (const backoff = new Backoff(clock); ; await backoff.wait(signal)) {
     signal.throwIfAborted();
     try {
       return await call();
     } catch (error) {
       signal.throwIfAborted();
-      if (!isRetryable(error) || begun.elapsedMs() > RETRY_FOR_MS) throw error;
+      if (!isRetryable(error) || stopwatch.elapsedMs() > RETRY_FOR_MS) throw error;
     }
   }
 }

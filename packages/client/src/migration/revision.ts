@@ -1,6 +1,7 @@
 /**
- * Raises a store's revision. Fencing tokens are revisions, so those of the new store must be higher than those of the old one. Both servers
- * count one revision for each transaction, however much it writes. So a difference of a million costs a million small writes.
+ * Raises a store's revision. Fencing tokens are revisions, so the new store's revisions must exceed the old store's.
+ * Both Polder and etcd advance the revision by one per transaction, so closing a gap of a million takes a million small
+ * writes.
  */
 import { misused } from '../support/error.ts';
 
@@ -9,7 +10,7 @@ const MAX_IN_FLIGHT = 256;
 const MAX_REVISION_GAP = 1_000_000;
 
 /** Throws if the revision is too far below the wanted one. */
-export function checkRaise(current: number, wanted: number): void {
+export function checkRevisionGap(current: number, wanted: number): void {
   const missing = wanted - current;
   if (missing <= MAX_REVISION_GAP) return;
   const text = `The target is at revision ${current}, and the source at ${wanted}. Each revision costs one write, and ${missing} would take too long.`;
@@ -26,7 +27,7 @@ export async function raiseRevision(
   write: () => Promise<number>,
   onProgress: (revision: number) => void = () => undefined,
 ): Promise<void> {
-  checkRaise(current, wanted);
+  checkRevisionGap(current, wanted);
   let reached = current;
   const writeLoop = async (): Promise<void> => {
     while (reached < wanted) {
@@ -34,6 +35,6 @@ export async function raiseRevision(
       onProgress(reached);
     }
   };
-  // A few writes may be more than needed, which does no harm.
+  // Concurrent writes may overshoot the wanted revision, which is harmless.
   await Promise.all(Array.from({ length: Math.min(wanted - current, MAX_IN_FLIGHT) }, writeLoop));
 }

@@ -3,7 +3,7 @@ import type { BasicStore, GetResult, TxnResult } from '../store/types.ts';
 import { ClientError, misused } from '../support/error.ts';
 import { Cursor } from './cursor.ts';
 import { type CallContext, retryTransient } from './retry.ts';
-import { checkRaise, raiseRevision } from './revision.ts';
+import { checkRevisionGap, raiseRevision } from './revision.ts';
 
 /**
  * The key that marks a store as the target of a copy and holds its fencing token. It is neither copied nor compared,
@@ -25,7 +25,9 @@ export class Target {
     this.store = store;
   }
 
-  /** Checks that the target has no foreign data, and that it is not the source's cluster. */
+  /**
+   * Creates or reads the fencing token. Throws if the target has unrelated data, or is the same cluster as the source.
+   */
   async claim(source: BasicStore, mayReplace: boolean): Promise<void> {
     let { entry } = await this.#get(this.store);
     if (entry === null) {
@@ -59,7 +61,7 @@ export class Target {
   }
 
   async checkRaise(wanted: number): Promise<void> {
-    checkRaise((await this.#get(this.store)).revision, wanted);
+    checkRevisionGap((await this.#get(this.store)).revision, wanted);
   }
 
   async raiseRevision(wanted: number, onProgress: (revision: number) => void): Promise<void> {
@@ -77,7 +79,7 @@ export class Target {
     return (await retryTransient(this.#context, () => this.store.delete(FENCE_KEY, { signal }))).revision;
   }
 
-  /** Keys with a lease belong to programs that already use the target. */
+  /** Ignores keys with a lease, which belong to programs that already use the target. */
   async #isEmpty(): Promise<boolean> {
     const cursor = new Cursor(this.#context, this.store);
     while (await cursor.fill()) {

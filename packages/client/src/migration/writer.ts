@@ -2,7 +2,7 @@ import { type Comparison as Condition, NO_LEASE, type Step } from '../store/oper
 import type { KeyChange } from './comparison.ts';
 import type { Target } from './target.ts';
 
-/** Both servers accept 128 conditions, 128 operations and 1.5 MiB. A larger value is sent on its own. */
+/** Polder and etcd accept 128 conditions, 128 operations and 1.5 MiB per transaction. A large value is sent alone. */
 const BATCH_KEYS = 100;
 const BATCH_BYTES = 1_000_000;
 const MAX_IN_FLIGHT = 8;
@@ -40,19 +40,19 @@ export class Writer {
     this.#bytes = 0;
     while (this.#inFlight.size >= MAX_IN_FLIGHT) await Promise.race(this.#inFlight);
     const sent = this.#write(batch).then(() => void this.#inFlight.delete(sent));
-    // `flush` or the next `#send` gets the error.
+    // Avoid an unhandled rejection. `flush` or the next `#send` throws the error.
     sent.catch(() => undefined);
     this.#inFlight.add(sent);
   }
 
   async #write(batch: readonly KeyChange[]): Promise<void> {
     const isWritten = await this.#commit(batch);
-    // A program has already created one of the keys with a lease. Then the others are written without it.
+    // The batch failed because a key to be deleted now has a lease. Write the changes individually to skip that key.
     if (!isWritten && batch.length > 1) for (const change of batch) await this.#commit([change]);
     this.written += batch.length;
   }
 
-  /** Keys are only deleted if they have no lease: others belong to programs that already use the target. */
+  /** A key is deleted only if it has no lease, because leased keys belong to programs that already use the target. */
   #commit(batch: readonly KeyChange[]): Promise<boolean> {
     const when = batch.flatMap(({ key, value }): Condition[] => {
       const span = { from: key, to: null };

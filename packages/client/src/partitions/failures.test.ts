@@ -19,9 +19,9 @@ beforeEach(() => {
 afterEach(() => clock.stop());
 
 const open = (connection: VirtualProcess): Store => withRecipes(embeddedStore(connection, { clock }), clock);
-const segmentOn = (cluster: number): string =>
+const findSegmentOnCluster = (cluster: number): string =>
   ['a', 'b', 'c', 'd', 'e', 'f'].find((name) => partitionOf(Buffer.from(name), 2) === cluster) ?? '';
-const [A, B] = [segmentOn(0), segmentOn(1)];
+const [A, B] = [findSegmentOnCluster(0), findSegmentOnCluster(1)];
 
 async function twoClusters() {
   const servers = [new VirtualServer(clock), new VirtualServer(clock)];
@@ -61,7 +61,7 @@ describe('a lease on several clusters', () => {
     expect(await listKeys(store)).toEqual([`${A}/1`]);
   });
 
-  test('is lost as soon as one cluster loses its part', async () => {
+  test('is lost as soon as one cluster’s lease is lost', async () => {
     const { servers, store } = await twoClusters();
     const lease = await store.lease({ ttl: '10s' });
     for (const segment of [A, B]) await store.put(`${segment}/1`, '', { lease });
@@ -108,7 +108,7 @@ describe('a transaction', () => {
   });
 });
 
-test('a watch within one first segment can begin at a revision', async () => {
+test('a watch can start at a revision if its keys share a first segment', async () => {
   const { store } = await twoClusters();
   const { revision } = await store.put(`${B}/1`, '');
   const { value } = await store
@@ -124,7 +124,7 @@ test('closing the store closes the clients of all clusters', async () => {
   for (const each of [store, ...clients]) expect(await failureOf(each.get('a'))).toMatchObject({ code: 'Closed' });
 });
 
-test('clusters of two placements cannot be opened together', async () => {
+test('clusters that belong to different placements cannot be opened together', async () => {
   const clients = [new VirtualServer(clock), new VirtualServer(clock)].map((server) => open(server.connect()));
   for (const client of clients) await partitioned([client]);
   expect((await failureOf(partitioned(clients))).message).toContain('different placements');

@@ -56,12 +56,12 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
     if (revision !== undefined) throw misused(`A range cannot be read at a revision here. ${REASON}. ${ADVICE}`);
     // Read one extra entry, because the hidden partition key may be among them.
     const perStore = limit === Infinity ? options : { ...options, limit: limit + 1 };
-    const found = await Promise.all(this.#stores.map((each) => each.range(span, perStore)));
-    const entries = found.flatMap((each) => each.entries).filter(({ key }) => key !== PARTITION_KEY);
+    const results = await Promise.all(this.#stores.map((each) => each.range(span, perStore)));
+    const entries = results.flatMap((each) => each.entries).filter(({ key }) => key !== PARTITION_KEY);
     entries.sort((left, right) => Buffer.compare(left.keyBytes, right.keyBytes));
-    const more = entries.length > limit || found.some((each) => each.more);
-    const hidden = spanContains(spanOf(span), keyBytes(PARTITION_KEY)) ? found.length : 0;
-    const count = found.reduce((sum, each) => sum + each.count, -hidden);
+    const more = entries.length > limit || results.some((each) => each.more);
+    const hiddenKeyCount = spanContains(spanOf(span), keyBytes(PARTITION_KEY)) ? results.length : 0;
+    const count = results.reduce((sum, each) => sum + each.count, -hiddenKeyCount);
     return { entries: entries.slice(0, limit), more, count, revision: 0 };
   }
 
@@ -75,9 +75,9 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
     );
   }
 
-  async delete(which: Bytes | Span, options?: Options<'delete'>[1]): ReturnType<Store['delete']> {
-    const store = this.#storeOfSpan(spanOf(which));
-    if (store !== null) return store.delete(which, options);
+  async delete(keyOrSpan: Bytes | Span, options?: Options<'delete'>[1]): ReturnType<Store['delete']> {
+    const store = this.#storeOfSpan(spanOf(keyOrSpan));
+    if (store !== null) return store.delete(keyOrSpan, options);
     throw misused(`These keys cannot be deleted together. ${REASON}. Delete each first segment on its own.`);
   }
 
@@ -112,13 +112,13 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
     return store.transact((t) => work(new CheckedTransaction(t, check)), options);
   }
 
-  watch(which: Bytes | Span, options: Options<'watch'>[1] = {}): AsyncIterable<Change> {
-    const store = this.#storeOfSpan(spanOf(which));
-    if (store !== null) return store.watch(which, options);
+  watch(keyOrSpan: Bytes | Span, options: Options<'watch'>[1] = {}): AsyncIterable<Change> {
+    const store = this.#storeOfSpan(spanOf(keyOrSpan));
+    if (store !== null) return store.watch(keyOrSpan, options);
     if (options.from !== undefined) throw misused(`A watch cannot begin at a revision here. ${REASON}. ${ADVICE}`);
     const ended = new LinkedController(options.signal);
     // All watches open now, not when iteration starts, so that no change after this call is missed.
-    const watches = this.#stores.map((each) => each.watch(which, { ...options, signal: ended.signal }));
+    const watches = this.#stores.map((each) => each.watch(keyOrSpan, { ...options, signal: ended.signal }));
     return mergeChanges(watches, ended);
   }
 
@@ -133,8 +133,8 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
   }
 
   /**
-   * Returns a lease for keys on any cluster. Each cluster grants its own on first use, and `entry.lease` is that
-   * lease's id.
+   * Returns a lease for keys on any cluster. Each cluster grants a separate lease on first use, and `entry.lease` is
+   * the id of that lease.
    */
   async lease(options: Parameters<Store['lease']>[0]): Promise<Lease> {
     const lease = new PartitionedLease(options, () => this.#leases.delete(lease.id));
@@ -166,14 +166,14 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
   /** Returns null if the keys may be on several clusters. */
   #storeOfSpan(span: KeySpan): Store | null {
     const partition = partitionOfSpan(span, this.#stores.length);
-    return partition === null ? this.#unlessEnded(null) : this.#storeAt(partition);
+    return partition === null ? this.#returnIfOpen(null) : this.#storeAt(partition);
   }
 
   #storeAt(partition: number): Store {
-    return this.#unlessEnded(this.#stores[partition] as Store);
+    return this.#returnIfOpen(this.#stores[partition] as Store);
   }
 
-  #unlessEnded<Value>(value: Value): Value {
+  #returnIfOpen<Value>(value: Value): Value {
     this.#ended.signal.throwIfAborted();
     return value;
   }
@@ -188,18 +188,18 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
    * Fails the store when a repartition starts. Otherwise moved keys would seem to be missing, and writes would go to
    * the wrong cluster.
    */
-  async #watchPlacement(placedAt: number): Promise<void> {
+  async #watchPlacement(placementRevision: number): Promise<void> {
     const { signal } = this.#ended;
     const first = this.#stores[0] as Store;
-    for (let from = placedAt + 1; !signal.aborted; await systemClock.sleep(RETRY_DELAY_MS, signal, true)) {
+    for (let from = placementRevision + 1; !signal.aborted; await systemClock.sleep(RETRY_DELAY_MS, signal, true)) {
       try {
-        for await (const _ of first.watch(PARTITION_KEY, { from, signal, isBackground: true })) return this.#onMove();
+        for await (const _ of first.watch(PARTITION_KEY, { from, signal, isBackground: true })) return this.#onRepartition();
       } catch {
         // After a compaction, the watch cannot tell whether there was a change.
       }
       try {
         const { entry, revision } = await first.get(PARTITION_KEY, { signal });
-        if (entry?.revision !== placedAt) return this.#onMove();
+        if (entry?.revision !== placementRevision) return this.#onRepartition();
         from = revision + 1;
       } catch {
         // The loop retries.
@@ -207,7 +207,7 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
     }
   }
 
-  #onMove(): void {
+  #onRepartition(): void {
     const text =
       'Clusters were added, so keys are on other clusters than before. Open the partitioned store again, with all clusters.';
     this.#ended.abort(new ClientError('Reset', 'notApplied', text));

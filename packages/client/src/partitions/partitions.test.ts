@@ -38,7 +38,7 @@ test('the cluster of a key never changes', () => {
   ]);
 });
 
-test('segments spread evenly, and another cluster takes over only its share', () => {
+test('segments spread evenly, and an added cluster takes over only its share', () => {
   const names = Array.from({ length: 10_000 }, (_, index) => `segment-${index}`);
   const counts = [0, 1, 2, 3].map((cluster) => names.filter((name) => clusterIndex(name, 4) === cluster).length);
   expect(Math.min(...counts)).toBeGreaterThan(2_300);
@@ -46,7 +46,7 @@ test('segments spread evenly, and another cluster takes over only its share', ()
 });
 
 describe('calls', () => {
-  test('reach the cluster of the first segment', async () => {
+  test('are routed to the cluster that owns the key’s first segment', async () => {
     const store = await partitioned(openClients(0, 1));
     await store.put(`${A}/1`, 'x');
     await store.put(`${B}/1`, 'y');

@@ -2,8 +2,8 @@
  * Records which clusters form a partitioned store, and in which order.
  *
  * Each cluster stores a random id. The cluster with the lowest id becomes the first and also stores the ids of all
- * clusters; the others store the id of the first. So programs may list the clusters in any order, and an incomplete
- * list is rejected.
+ * clusters; the others store the id of the first. This lets programs list the clusters in any order, and detects an
+ * incomplete list.
  */
 
 import { key, put } from '../store/operations.ts';
@@ -11,7 +11,7 @@ import type { BasicStore, GetResult } from '../store/types.ts';
 import { type ClientError, misused, wrongArgument } from '../support/error.ts';
 import { checkStore } from '../support/options.ts';
 
-/** A key on every cluster, which programs do not see. */
+/** The key that holds each cluster's placement record. It is hidden from programs. */
 export const PARTITION_KEY = 'polder/partition';
 
 interface Partition {
@@ -45,12 +45,12 @@ export interface Placement<Store extends BasicStore> {
 export async function readPlacement<Store extends BasicStore>(stores: readonly Store[]): Promise<Placement<Store>> {
   const before = await identifyAll(stores);
   if (before.every(({ partition }) => partition.clusters === undefined)) await writePlacement(before, {});
-  const located = await identifyAll(stores);
-  const firsts = located.filter(({ partition }) => partition.clusters !== undefined);
-  const [first] = firsts;
-  if (first === undefined || firsts.length > 1) throw mixedPlacementsError();
+  const records = await identifyAll(stores);
+  const firstClusters = records.filter(({ partition }) => partition.clusters !== undefined);
+  const [first] = firstClusters;
+  if (first === undefined || firstClusters.length > 1) throw mixedPlacementsError();
   const { clusters = [] } = first.partition;
-  const byId = new Map(located.map(({ partition, store }) => [partition.id, store]));
+  const byId = new Map(records.map(({ partition, store }) => [partition.id, store]));
   const placed = clusters.flatMap((id) => byId.get(id) ?? []);
   if (placed.length < clusters.length) throw missingClusterError();
   const added = stores.filter((store) => !placed.includes(store));
@@ -62,7 +62,9 @@ export async function readPlacement<Store extends BasicStore>(stores: readonly S
   };
 }
 
-/** Adds the list's new clusters to the placement. `partitioned` fails until `endMove`. */
+/**
+ * Adds the new clusters to the placement, and marks a repartition as in progress. `partitioned` fails until `endMove`.
+ */
 export async function beginMove({ stores, placed, before }: Placement<BasicStore>): Promise<void> {
   await writePlacement(await identifyAll(stores), { before: before ?? placed });
 }
@@ -71,17 +73,17 @@ export async function endMove({ stores }: Placement<BasicStore>): Promise<void> 
   await writePlacement(await identifyAll(stores), {});
 }
 
-/** Writes the placement, to the first cluster last. If this is interrupted, the next program completes it. */
+/** Writes the placement, updating the first cluster last. If this is interrupted, the next program completes it. */
 async function writePlacement(
-  located: readonly ClusterRecord<BasicStore>[],
+  records: readonly ClusterRecord<BasicStore>[],
   move: Pick<Partition, 'before'>,
 ): Promise<void> {
-  const ids = located.map(({ partition }) => partition.id).toSorted();
+  const ids = records.map(({ partition }) => partition.id).toSorted();
   const first =
-    located.find(({ partition }) => partition.clusters !== undefined) ??
-    located.find(({ partition }) => partition.id === ids[0]);
+    records.find(({ partition }) => partition.clusters !== undefined) ??
+    records.find(({ partition }) => partition.id === ids[0]);
   if (first === undefined) return;
-  const others = located.filter((each) => each !== first);
+  const others = records.filter((each) => each !== first);
   if (others.some(({ partition }) => (partition.first ?? first.partition.id) !== first.partition.id))
     throw mixedPlacementsError();
   if (first.partition.first !== undefined) throw missingClusterError();
@@ -96,11 +98,11 @@ async function identifyAll<Store extends BasicStore>(
   if (!Array.isArray(stores as unknown)) throw wrongArgument('The list of stores', stores, 'an array', usage);
   for (const store of stores) checkStore(store, 'Each element of the list', usage);
   if (stores.length === 0) throw misused('There are no stores. Pass one for each cluster.');
-  const located = await Promise.all(stores.map(identify));
-  if (new Set(located.map(({ partition }) => partition.id)).size < located.length) {
+  const records = await Promise.all(stores.map(identify));
+  if (new Set(records.map(({ partition }) => partition.id)).size < records.length) {
     throw misused('Two of the stores belong to the same cluster. Pass one store for each cluster.');
   }
-  return located;
+  return records;
 }
 
 /** Gives the cluster an id if it has none. */
@@ -115,7 +117,7 @@ async function identify<Store extends BasicStore>(store: Store): Promise<Cluster
   return { store, found, partition: found.entry.json<Partition>() };
 }
 
-/** Has no effect if another program has changed the partition since it was read. */
+/** Updates a cluster's placement record, unless another program has changed it since it was read. */
 async function write(
   { store, found, partition }: ClusterRecord<BasicStore>,
   change: Omit<Partition, 'id'>,
