@@ -29,7 +29,7 @@ export interface HttpRequest {
   /** A JSON body. Makes the request a POST. */
   readonly json?: string;
   readonly signal?: AbortSignal;
-  /** Whether to log in, if there is a user. Default: only with `json`. */
+  /** Whether to send credentials, if a user is configured. Default: true only for requests with `json`. */
   readonly asUser?: boolean;
 }
 
@@ -140,21 +140,21 @@ export class PolderMember {
   ): Promise<Response> {
     return new Promise((resolve, reject) => {
       const { ca, cert, key } = this.#options.tls ?? {};
-      const sent = requestTls(url, {
+      const request = requestTls(url, {
         ...{ ca, cert, key, ...options },
         ...(signal === undefined ? {} : { signal }),
         // The proof is computed right after the handshake, so the connection must be new.
         ...(sendsProof ? { agent: false } : {}),
       });
-      sent.on('response', (response) => {
+      request.on('response', (response) => {
         resolve(new Response(Readable.toWeb(response) as ReadableStream, { status: response.statusCode ?? 500 }));
       });
-      sent.on('error', reject);
-      if (!sendsProof) return void sent.end(json);
-      sent.once('socket', (socket) =>
+      request.on('error', reject);
+      if (!sendsProof) return void request.end(json);
+      request.once('socket', (socket) =>
         socket.once('secureConnect', () => {
-          sent.setHeader(PROOF_HEADER, certificateProof(socket as TLSSocket).toString('base64'));
-          sent.end(json);
+          request.setHeader(PROOF_HEADER, certificateProof(socket as TLSSocket).toString('base64'));
+          request.end(json);
         }),
       );
     });
@@ -170,10 +170,10 @@ export class PolderMember {
 function noResponseError(error: unknown, hasCertificate = false): ClientError {
   // `fetch` puts the reason into the cause. A failure to connect to several addresses has a code, but no message.
   const reason = ((error as Error).cause ?? error) as NodeJS.ErrnoException;
-  const distrust = explainTlsFailure(reason);
-  if (distrust !== null) return new ClientError('NotTrusted', 'notApplied', distrust, { cause: error });
+  const tlsProblem = explainTlsFailure(reason);
+  if (tlsProblem !== null) return new ClientError('NotTrusted', 'notApplied', tlsProblem, { cause: error });
   const outcome = reason.code === 'ECONNREFUSED' ? 'notApplied' : 'unknown';
-  // A member verifies the certificate after the handshake, when it can only close the connection.
+  // A member verifies the client certificate after the handshake, so it can reject it only by closing the connection.
   const isDropped = hasCertificate && (reason.code === 'ECONNRESET' || reason.code === 'EPIPE');
   const text = isDropped ? `the connection was closed: ${UNTRUSTED_CLIENT_HINT}` : reason.message || String(reason.code);
   return new ClientError('NoAnswer', outcome, text, { cause: error });

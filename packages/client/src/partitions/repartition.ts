@@ -29,7 +29,7 @@ export async function repartition(
   const context: CallContext = { clock, signal: stop.signal };
   try {
     const old = await readPlacement(stores);
-    // This comes before any change, because it may take long or fail.
+    // Raise the revisions before changing the placement, because this step may be slow or fail.
     await raiseNewClusterRevisions(context, old.stores, old.before ?? old.placed);
     await beginMove(old);
     const placement = await readPlacement(stores);
@@ -57,7 +57,7 @@ export async function repartition(
 async function raiseNewClusterRevisions(
   context: CallContext,
   stores: readonly BasicStore[],
-  before: number,
+  previousCount: number,
 ): Promise<void> {
   const read = (store: BasicStore) => retryTransient(context, () => store.get(PARTITION_KEY));
   const found = await Promise.all(stores.map(read));
@@ -66,15 +66,15 @@ async function raiseNewClusterRevisions(
     const store = stores[index] as BasicStore;
     const value = entry?.bytes ?? '';
     const write = () => retryTransient(context, async () => (await store.put(PARTITION_KEY, value)).revision);
-    if (index >= before) await raiseRevision(revision, highest, write);
+    if (index >= previousCount) await raiseRevision(revision, highest, write);
   }
 }
 
 interface Cluster {
   readonly store: BasicStore;
   /**
-   * Holds until the next round starts. Without this fence, a delayed write whose response was lost could overwrite
-   * newer data.
+   * A condition that holds until the next round starts. Without it, a delayed write whose response was lost could
+   * overwrite newer data.
    */
   readonly fence: Condition;
 }
@@ -86,21 +86,21 @@ async function beginRound(context: CallContext, store: BasicStore): Promise<Clus
   return { store, fence: key(PARTITION_KEY).unchangedSince(found) };
 }
 
-/** Moves the keys of one cluster that belong to others. */
+/** Moves each key of `from` that now belongs on another cluster. Resolves with the number of moved keys. */
 async function moveFrom(context: CallContext, clusters: readonly Cluster[], from: Cluster): Promise<number> {
   const batches = clusters.map((to) => new Batch(context, from, to));
   const cursor = new Cursor(context, from.store);
   for (; await cursor.fill(); cursor.advance()) {
     const entry = cursor.entry as Entry;
-    const home = partitionOf(entry.keyBytes, clusters.length);
-    if (clusters[home] !== from && entry.lease === NO_LEASE && entry.key !== PARTITION_KEY)
-      await batches[home]?.add(entry);
+    const targetIndex = partitionOf(entry.keyBytes, clusters.length);
+    if (clusters[targetIndex] !== from && entry.lease === NO_LEASE && entry.key !== PARTITION_KEY)
+      await batches[targetIndex]?.add(entry);
   }
   for (const batch of batches) await batch.move();
   return batches.reduce((sum, { moved }) => sum + moved, 0);
 }
 
-/** Entries on their way from one cluster to another. */
+/** A batch of entries to move from one cluster to another. */
 class Batch {
   moved = 0;
   readonly #context: CallContext;

@@ -10,11 +10,11 @@ import { systemClock } from '../support/clock.ts';
 import { ClientError, misused } from '../support/error.ts';
 
 const ROOT = 'queues/';
-/** Maximum number of queues plus foreign folders below `queues/`. */
+/** Maximum number of queues and unrelated key prefixes that discovery finds below `queues/`. */
 const MAX_DISCOVERED = 50_000;
 /** Maximum requests in flight. More would starve the program's own requests. */
 const CONCURRENCY = 8;
-/** Most gaps are empty, so many are read together. A transaction may have 128 operations. */
+/** Most gaps (unsearched key ranges) are empty, so they are read in batches. A transaction may have 128 operations. */
 const GAPS_PER_READ = 64;
 /** A gap with this many keys is split. That bounds the keys counted per discovered queue, which keeps discovery linear. */
 const SPLIT_KEYS = 1_000;
@@ -36,19 +36,19 @@ export class Catalogue {
   #known: readonly string[] = [];
   #counting: Promise<readonly CountedQueue[]> | null = null;
 
-  /** `call` names the public function in errors. */
-  constructor(call: string, store: BasicStore, chosen: readonly string[] | undefined) {
+  /** `call` is the name of the public function, for error messages. */
+  constructor(call: string, store: BasicStore, selected: readonly string[] | undefined) {
     if (typeof store?.range !== 'function')
       throw misused(`${call} needs a store. Pass the result of \`await connect(…)\`.`);
-    if (chosen !== undefined && !Array.isArray(chosen)) {
+    if (selected !== undefined && !Array.isArray(selected)) {
       throw misused(`The option queues of ${call} is not an array. Pass the names of queues, or omit it for all.`);
     }
-    for (const name of chosen ?? []) checkName(name, 'A queue');
+    for (const name of selected ?? []) checkName(name, 'A queue');
     this.#store = store;
-    this.#selected = chosen === undefined ? null : new Set(chosen);
+    this.#selected = selected === undefined ? null : new Set(selected);
   }
 
-  /** Returns null for a queue that the program has not chosen. */
+  /** Returns null for a queue that the program has not selected. */
   queue(name: string): QueueControl<unknown> | null {
     return name !== '' && (this.#selected?.has(name) ?? true) ? this.#control(name) : null;
   }
@@ -73,22 +73,22 @@ export class Catalogue {
   }
 
   /**
-   * Repeatedly reads the first key that belongs to no known queue. A store counts all keys of a range whatever the limit, so the reads
-   * cover only the gaps between the folders of known queues.
+   * Repeatedly reads the first key that belongs to no known queue. A store counts all keys of a range regardless of the
+   * limit, so the reads cover only the gaps between the key prefixes of known queues.
    */
   async #discover(): Promise<ReadonlySet<string>> {
     const names = new Set(this.#known);
-    let foreign = 0;
+    let unrelatedCount = 0;
     const narrow = ([from, to]: Gap, { entries, count }: RangeResult): readonly Gap[] => {
       const key = entries[0]?.key;
       if (key === undefined) return [];
       const name = parseQueueName(key);
-      if (name === null) foreign++;
+      if (name === null) unrelatedCount++;
       else names.add(name);
-      if (names.size + foreign > MAX_DISCOVERED) throw tooManyQueuesError();
+      if (names.size + unrelatedCount > MAX_DISCOVERED) throw tooManyQueuesError();
       if (count === 1) return [];
       const rest: Gap = [`${key}\0`, to];
-      const folders = name === null ? foreignFolders(key) : new QueueKeys(name).folders;
+      const folders = name === null ? findUnrelatedFolders(key) : new QueueKeys(name).folders;
       return subtract(count < SPLIT_KEYS ? [rest] : split(rest, sharedLength(from, key)), folders);
     };
     const search = async (batch: readonly Gap[]): Promise<readonly Gap[]> => {
@@ -115,7 +115,7 @@ function isInUse({ waiting, running, failed, workers, isPaused }: QueueCounts): 
 /** Returns the queue that has `key` in one of its folders, or null. */
 function parseQueueName(key: string): string | null {
   const parts = key.slice(ROOT.length).split('/');
-  // A folder has the name either percent-encoded, or verbatim with its slashes, as the first layout stores it.
+  // The queue name is either percent-encoded or, in the first legacy layout, stored verbatim with its slashes.
   const candidates = [decode(parts[0] ?? ''), ...parts.map((_, length) => parts.slice(0, length).join('/'))];
   const ownsKey = (name: string): boolean => new QueueKeys(name).folders.some((folder) => key.startsWith(folder));
   return candidates.find((name) => name !== '' && ownsKey(name)) ?? null;
@@ -129,13 +129,19 @@ function decode(text: string): string {
   }
 }
 
-/** Returns what to skip along with a key that belongs to no queue. A folder directly below `queues/` may also hold a queue's keys. */
-function foreignFolders(key: string): readonly string[] {
+/**
+ * Returns the key prefix that can be skipped after finding a key that belongs to no queue. A prefix directly below
+ * `queues/` is never skipped, because it may also hold a queue's keys.
+ */
+function findUnrelatedFolders(key: string): readonly string[] {
   const folder = key.slice(0, key.lastIndexOf('/') + 1);
   return folder.slice(ROOT.length, -1).includes('/') ? [folder] : [];
 }
 
-/** Splits a gap by the character at which names differ. Otherwise its keys would be counted once for each queue before them. */
+/**
+ * Splits a gap at character position `at`, where the names differ. Without the split, the gap's keys would be counted
+ * again for each queue that sorts before them.
+ */
 function split([from, to]: Gap, at: number): Gap[] {
   const starts = [from];
   for (let code = from.charCodeAt(at) + 1; code <= LAST_ASCII; code++) {

@@ -28,7 +28,7 @@ function toMarkup(part: Part): string {
   return `${part as string | number}`.replace(/[&<>"']/g, (character) => `&#${character.charCodeAt(0)};`);
 }
 
-/** The colours are those of the lab. */
+/** The colours match those of the lab, Polder's browser-based simulator. */
 const STYLE = `
 :root { color-scheme: light dark; --paper: #fbfcfc; --sheet: #fff; --ink: #15222c; --ink-2: #4a5b67; --line: #dfe5e8;
   --line-2: #b4c0c7; --lead: #0067a3; --ask: #975500; --ask-soft: #fff3dc; --bad: #b84300; --soft: #eef3f5; }
@@ -168,7 +168,8 @@ export const HEADERS = {
   'x-frame-options': 'DENY',
   'x-content-type-options': 'nosniff',
   'cross-origin-resource-policy': 'same-origin',
-  // The URL may contain a secret. With `no-referrer`, browsers would not send the origin of the page's own forms.
+  // The URL may contain a secret, so it is not sent to other sites. `no-referrer` would be too strict: browsers would
+  // then omit the Origin header from the page's own forms.
   'referrer-policy': 'same-origin',
   'cache-control': 'no-store',
 } as const;

@@ -12,8 +12,8 @@ const serve = servers();
 const test = testsOn(memberWorld);
 const allowAll = { allow: () => true };
 
-/** Adds jobs to the queue `mail`, and dead-letters them `agoMs` in the past. */
-async function fail(scene: Scene, ids: readonly string[], agoMs = 0): Promise<Store> {
+/** Adds jobs to the queue `mail`, and dead-letters them with a failure time of `agoMs` ago. */
+async function addFailedJobs(scene: Scene, ids: readonly string[], agoMs = 0): Promise<Store> {
   const store = await openInThePast(scene, agoMs);
   const queue = store.queue('mail');
   const total = (await queue.failed()).length + ids.length;
@@ -24,7 +24,7 @@ async function fail(scene: Scene, ids: readonly string[], agoMs = 0): Promise<St
 }
 
 test('retries the failed jobs of all pages, and returns to the first page', async (scene) => {
-  const store = await fail(
+  const store = await addFailedJobs(
     scene,
     Array.from({ length: 120 }, (_, at) => `job ${at}`),
   );
@@ -37,9 +37,9 @@ test('retries the failed jobs of all pages, and returns to the first page', asyn
 });
 
 test('shows when jobs failed, expires the old ones, and discards the rest', async (scene) => {
-  await fail(scene, ['old'], 8.5 * 24 * HOUR);
-  await fail(scene, ['recent'], 3.5 * HOUR);
-  const store = await fail(scene, ['ahead'], -HOUR);
+  await addFailedJobs(scene, ['old'], 8.5 * 24 * HOUR);
+  await addFailedJobs(scene, ['recent'], 3.5 * HOUR);
+  const store = await addFailedJobs(scene, ['ahead'], -HOUR);
   await store.put('queues/mail/failed/legacy', '{"value":1,"error":"no"}');
   const send = await serve(queuePage(store, allowAll));
   const page = await send('?queue=mail&list=failed');
@@ -53,7 +53,7 @@ test('shows when jobs failed, expires the old ones, and discards the rest', asyn
 });
 
 test('discards nothing without a valid age, or for a read-only visitor', async (scene) => {
-  const store = await fail(scene, ['a'], HOUR);
+  const store = await addFailedJobs(scene, ['a'], HOUR);
   const send = await serve(queuePage(store, allowAll));
   for (const age of ['', '&age=', '&age=7', '&age=-1d', '&age=soon']) {
     expect((await send(`?queue=mail&do=expire${age}`, 'POST')).status).toBe(400);
@@ -66,7 +66,7 @@ test('discards nothing without a valid age, or for a read-only visitor', async (
 });
 
 test('finds a job by its id, and follows it through retry and cancellation', async (scene) => {
-  const store = await fail(scene, ['a/1', 'a/2']);
+  const store = await addFailedJobs(scene, ['a/1', 'a/2']);
   await store.queue('mail').add(1, { id: 'later', after: '210m', key: 'ann' });
   const send = await serve(queuePage(store, allowAll));
   expect(textOf(await send('?queue=mail&job=later'))).toContain('later due in 3 h · key ann');

@@ -1,4 +1,4 @@
-/** The counts of queues in Prometheus's text format. */
+/** Exports the job counts of queues in Prometheus's text format. */
 
 import { PrometheusWriter } from '@polder/resilience/prometheus';
 import { unlessAborted } from '../recipes/shared/context.ts';
@@ -15,7 +15,7 @@ const GAUGES: readonly (readonly [name: string, help: string, of: (queue: Counte
   [
     'waiting_jobs',
     'Jobs that wait for a worker, for their due time or for a slot of their group.',
-    ({ waiting }) => waiting,
+    ({ waiting: callOptions }) => callOptions,
   ],
   ['running_jobs', 'Jobs that workers have claimed.', ({ running }) => running],
   ['failed_jobs', 'Jobs that have failed for good, until somebody retries or discards them.', ({ failed }) => failed],
@@ -39,17 +39,17 @@ export function queueMetrics(
 ): (options?: { readonly signal?: AbortSignal | undefined }) => Promise<string> {
   checkOptions('queueMetrics', options, ['queues']);
   const catalogue = new Catalogue('queueMetrics', store, options.queues);
-  return async (waiting = {}) => {
-    checkOptions('The function of queueMetrics', waiting, ['signal']);
-    const { signal } = waiting;
+  return async (callOptions = {}) => {
+    checkOptions('The function of queueMetrics', callOptions, ['signal']);
+    const { signal } = callOptions;
     const counted = catalogue.all();
     // Avoids an unhandled rejection if the signal is already aborted.
     counted.catch(() => undefined);
     const queues = await (signal === undefined ? counted : unlessAborted(counted, signal));
     const out = new PrometheusWriter();
-    for (const [name, help, of] of GAUGES) {
+    for (const [name, help, getValue] of GAUGES) {
       const add = out.family('gauge', `polder_queue_${name}`, help);
-      for (const queue of queues) add({ queue: queue.name }, of(queue));
+      for (const queue of queues) add({ queue: queue.name }, getValue(queue));
     }
     return out.toString();
   };

@@ -125,13 +125,13 @@ test('escapes strings from jobs and from the URL', async () => {
   const failed = JSON.stringify({ key: text, value: text, error: text, details: `${text}!`, attempts: text });
   await store.put(`queues/${text}/failed/${encodeURIComponent(text)}`, failed);
   const send = await serve(queuePage(store, { allow }));
-  const given = encodeURIComponent(text);
+  const encoded = encodeURIComponent(text);
   for (const query of [
     '',
-    `?queue=${given}&outcome=${given}`,
-    `?queue=${given}&list=failed&from=${given}`,
-    `?queue=${given}&job=${given}`,
-    `?queue=${given}&job=x${given}&outcome=expire&count=${given}`,
+    `?queue=${encoded}&outcome=${encoded}`,
+    `?queue=${encoded}&list=failed&from=${encoded}`,
+    `?queue=${encoded}&job=${encoded}`,
+    `?queue=${encoded}&job=x${encoded}&outcome=expire&count=${encoded}`,
   ]) {
     const page = await send(query);
     expect(page.body).not.toContain('<mark');

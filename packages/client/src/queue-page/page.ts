@@ -1,6 +1,6 @@
 /**
- * Handles the page's requests. All parameters are in the query string, and all links are query-only. So the page can be
- * mounted at any path, and never reads a body that the host application may already have consumed.
+ * Handles the page's requests. All parameters are in the query string, and all links are query-only. The page can
+ * therefore be mounted at any path, and never reads a body that the host application may already have consumed.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { QueueControl } from '../queue/control.ts';
@@ -41,10 +41,12 @@ export interface QueuePageOptions<Request extends IncomingMessage = IncomingMess
   readonly onError?: ((error: unknown) => void) | undefined;
 }
 
-/** Jobs per list. Each may be a megabyte in size. */
+/** Maximum jobs per page. It is small because each job may be a megabyte in size. */
 const PAGE_SIZE = 50;
 
-/** Resolves with false if there is no such job, or with the number of jobs of a bulk action. */
+/**
+ * A button's action. Resolves with whether the job was found or, for a bulk action, with the number of affected jobs.
+ */
 type Action = (queue: QueueControl<unknown>, argument: (name: string) => string) => Promise<boolean | number>;
 
 const BUTTONS: Readonly<Record<Button, Action>> = {
@@ -118,7 +120,7 @@ async function handleView(catalogue: Catalogue, query: URLSearchParams, mayChang
   const route = parseRoute(query);
   const queue = catalogue.queue(route.queue);
   if (queue === null) return errorPage(404, 'The page has no such queue.');
-  // An open page polls for its live parts. Lists with buttons are not refreshed, so that nobody presses the wrong one.
+  // `again` marks a polling request. It skips lists that have buttons, so that rows do not move while the user clicks.
   const hasList = !query.has('again') || (route.list === 'running' && route.job === '');
   const [counts, jobs] = await Promise.all([queue.counts(), hasList ? loadJobs(queue, route) : null]);
   const outcome = { name: query.get('outcome') ?? '', count: Number(query.get('count')) };
@@ -145,7 +147,7 @@ async function loadJobs(queue: QueueControl<unknown>, { list, from, job }: Route
 async function findJob(queue: QueueControl<unknown>, id: string): Promise<FoundJob | null> {
   const job = await queue.get(id);
   if (job?.state !== 'failed') return job;
-  // Only `failed` returns the stack trace.
+  // `get` does not return the stack trace, so look it up with `failed`.
   const listed = await queue.failed({ fromId: id, limit: PAGE_SIZE });
   return { ...job, details: listed.find((each) => each.id === id && each.failedMs === job.failedMs)?.details };
 }
@@ -172,7 +174,7 @@ function errorPage(status: number, text: string): PageResponse {
   return { status, main: renderError(text) };
 }
 
-/** Shows a store's error, which anyone who may see the jobs may also see. */
+/** Shows a store error to the visitor. This is safe, because the visitor is already allowed to see the jobs. */
 function storeErrorPage(error: unknown): PageResponse {
   if (!(error instanceof ClientError)) throw error;
   const advice =

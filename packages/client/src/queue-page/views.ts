@@ -135,24 +135,24 @@ function renderList(shown: Jobs, { route, counts, mayChange }: QueueState): Html
     if (shown.job !== null) return html`<ol>${foundJob(shown.job, mayChange ? route : null)}</ol>`;
     return html`<p class="end quiet">No waiting, running or failed job has this id. Completed jobs are not stored.</p>`;
   }
-  const listed = (items: readonly Html[], none: string): Html =>
-    items.length === 0 ? html`<p class="end quiet">${none}</p>` : html`<ol>${items}</ol>`;
-  const rest = shown.jobs.length > 0 && counts[shown.list] > shown.jobs.length;
-  const first =
-    rest &&
+  const renderItems = (items: readonly Html[], emptyText: string): Html =>
+    items.length === 0 ? html`<p class="end quiet">${emptyText}</p>` : html`<ol>${items}</ol>`;
+  const hasMore = shown.jobs.length > 0 && counts[shown.list] > shown.jobs.length;
+  const truncationNote =
+    hasMore &&
     html`<p class="end quiet">These are the first ${shown.jobs.length} of ${formatNumber(counts[shown.list])}.</p>`;
   switch (shown.list) {
     case 'waiting': {
       const items = shown.jobs.map((job) => waitingJob(job, mayChange ? route : null));
-      return html`${listed(items, 'No job waits.')}${first}`;
+      return html`${renderItems(items, 'No job waits.')}${truncationNote}`;
     }
     case 'running':
-      return html`<div id="running" data-live>${listed(shown.jobs.map(runningJob), 'No job runs.')}${first}</div>`;
+      return html`<div id="running" data-live>${renderItems(shown.jobs.map(runningJob), 'No job runs.')}${truncationNote}</div>`;
     case 'failed': {
       const items = shown.jobs.map((job) => failedJob(job, mayChange ? route : null));
-      const isPart = route.from !== '' || shown.nextId !== null;
-      const none = route.from === '' ? 'No job has failed for good.' : 'No failed job has this id or a later one.';
-      return html`${listed(items, none)}${isPart && pagination(route, shown.nextId)}`;
+      const isPaginated = route.from !== '' || shown.nextId !== null;
+      const emptyText = route.from === '' ? 'No job has failed for good.' : 'No failed job has this id or a later one.';
+      return html`${renderItems(items, emptyText)}${isPaginated && pagination(route, shown.nextId)}`;
     }
   }
 }
@@ -204,23 +204,23 @@ function foundJob(job: FoundJob, route: Route | null): Html {
 
 function waitingJob(job: JobOf<'waiting'>, route: Route | null): Html {
   const facts = [
-    time(job.dueMs, (elapsed) => (job.dueMs > Date.now() ? `due in ${elapsed}` : `has waited ${elapsed}`)),
+    renderTime(job.dueMs, (elapsed) => (job.dueMs > Date.now() ? `due in ${elapsed}` : `has waited ${elapsed}`)),
     job.attempt > 0 && `${pluralize(job.attempt, 'attempt')} so far`,
     job.priority !== undefined && `${job.priority} priority`,
   ];
   const cancel = route && button(route, 'cancel', 'Cancel this job', { id: job.id });
   const buttons = cancel && confirmation('Cancel', 'The job is removed, and never runs.', cancel);
-  return item(job, facts, job.error !== undefined && jobError(job.error), buttons);
+  return renderJob(job, facts, job.error !== undefined && jobError(job.error), buttons);
 }
 
 function runningJob(job: JobOf<'running'>): Html {
-  const facts = [pastTime(job.startedMs, (elapsed) => `running for ${elapsed}`) || 'running', `attempt ${job.attempt}`];
-  return item(job, facts, job.progress !== undefined && jobProgress(job.progress), null);
+  const facts = [renderPastTime(job.startedMs, (elapsed) => `running for ${elapsed}`) || 'running', `attempt ${job.attempt}`];
+  return renderJob(job, facts, job.progress !== undefined && jobProgress(job.progress), null);
 }
 
 function failedJob(job: JobOf<'failed'>, route: Route | null): Html {
   const facts = [
-    pastTime(job.failedMs, (elapsed, date) => `failed ${elapsed} ago, at ${date}`) || 'failed',
+    renderPastTime(job.failedMs, (elapsed, date) => `failed ${elapsed} ago, at ${date}`) || 'failed',
     job.attempts !== undefined && pluralize(job.attempts, 'attempt'),
   ];
   const { id } = job;
@@ -228,16 +228,16 @@ function failedJob(job: JobOf<'failed'>, route: Route | null): Html {
   const buttons =
     discard &&
     html`${button(route, 'retry', 'Retry', { id })}${confirmation('Discard', 'The job and its error are removed for good.', discard)}`;
-  return item(job, facts, jobError(job.error, job.details), buttons);
+  return renderJob(job, facts, jobError(job.error, job.details), buttons);
 }
 
-function item(
+function renderJob(
   { id, key, value }: Pick<JobOf<List>, 'id' | 'key' | 'value'>,
-  own: readonly (Html | string | false)[],
+  stateFacts: readonly (Html | string | false)[],
   state: Html | false,
   buttons: Html | null,
 ): Html {
-  const facts = [...own, key !== undefined && html`key <bdi>${key}</bdi>`].filter((fact) => fact !== false);
+  const facts = [...stateFacts, key !== undefined && html`key <bdi>${key}</bdi>`].filter((fact) => fact !== false);
   const text = truncate(JSON.stringify(value, null, 2) ?? '', MAX_SHOWN);
   return html`<li><div class="row">
 <div>
@@ -251,7 +251,7 @@ ${buttons !== null && html`<div class="buttons">${buttons}</div>`}
 }
 
 function jobError(error: string, details?: string): Html {
-  // A stack begins with the message, unless somebody has changed one of them.
+  // A stack trace normally starts with the message. If it does not, show both.
   const text = details?.includes(error) ? details : [error, details].join('\n\n').trimEnd();
   return html`<details class="more"><summary class="line"><span class="bad">Error<span class="once">: ${toPreview(error)}</span></span></summary><pre>${text}</pre></details>`;
 }
@@ -260,12 +260,12 @@ function jobError(error: string, details?: string): Html {
  * Progress of the form `{ done, total }` gets a progress bar. A bare number gets none, because 1 could mean 100% or 1%.
  */
 function jobProgress(progress: unknown): Html {
-  const { done, total, ...rest } = Object(progress) as Record<string, unknown>;
+  const { done, total, ...hasMore } = Object(progress) as Record<string, unknown>;
   const toText = (value: unknown): string =>
     truncate(typeof value === 'string' ? value : JSON.stringify(value), MAX_SHOWN);
   if (typeof done !== 'number' || typeof total !== 'number')
     return html`<p class="more">Progress: ${toText(progress)}</p>`;
-  const more = Object.keys(rest).length > 0 && html` <code>${toText(rest)}</code>`;
+  const more = Object.keys(hasMore).length > 0 && html` <code>${toText(hasMore)}</code>`;
   return html`<p class="more"><progress aria-label="Progress" value="${done}" max="${total}"></progress>${formatNumber(done)} of ${formatNumber(total)}${more}</p>`;
 }
 
@@ -304,7 +304,7 @@ function pluralize(count: number, noun: string): string {
 type TimeText = (elapsed: string, date: string) => string;
 
 /** Renders a timestamp relative to now. Renders nothing if the stored value is not a valid time. */
-function time(ms: number, describe: TimeText, distanceMs = Math.abs(Date.now() - ms)): Html | false {
+function renderTime(ms: number, describe: TimeText, distanceMs = Math.abs(Date.now() - ms)): Html | false {
   if (Number.isNaN(new Date(ms).getTime())) return false;
   const iso = new Date(ms).toISOString();
   const text = describe(formatDuration(distanceMs), iso.replace('T', ' ').replace(/\.\d+Z/, ' UTC'));
@@ -315,8 +315,8 @@ function time(ms: number, describe: TimeText, distanceMs = Math.abs(Date.now() -
  * Renders a past timestamp, which legacy jobs lack. It comes from a worker's clock, so one in the future is shown as
  * now.
  */
-function pastTime(ms: number | undefined, describe: TimeText): Html | false {
-  return ms !== undefined && time(ms, describe, Math.max(0, Date.now() - ms));
+function renderPastTime(ms: number | undefined, describe: TimeText): Html | false {
+  return ms !== undefined && renderTime(ms, describe, Math.max(0, Date.now() - ms));
 }
 
 function formatDuration(ms: number): string {

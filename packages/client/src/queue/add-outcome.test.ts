@@ -6,28 +6,28 @@ import { VirtualClock } from '../testing/virtual-clock.ts';
 import { VirtualServer } from '../testing/virtual-server.ts';
 import { embeddedStore } from '../transport/in-process/in-process.ts';
 
-const LOST = new ClientError('Unknown', 'unknown', 'The response was lost.');
+const RESPONSE_LOST = new ClientError('Unknown', 'unknown', 'The response was lost.');
 const NO_LEADER = new ClientError('NoLeader', 'notApplied', 'The member has no leader.');
 const LEASE_LOST = new ClientError('LeaseLost', 'notApplied', 'The lease has expired.');
 const NO_SPACE = new ClientError('NoSpace', 'notApplied', 'The disk is full.');
 
 test.each([
   { errors: [NO_LEADER, NO_SPACE], outcome: 'notApplied', waiting: 0 },
-  { errors: [LOST, NO_SPACE], outcome: 'unknown', waiting: 1 },
-  { errors: [LOST, LEASE_LOST, NO_SPACE], outcome: 'unknown', waiting: 1 },
+  { errors: [RESPONSE_LOST, NO_SPACE], outcome: 'unknown', waiting: 1 },
+  { errors: [RESPONSE_LOST, LEASE_LOST, NO_SPACE], outcome: 'unknown', waiting: 1 },
 ])('Q1: a rejected add has the outcome $outcome if $waiting jobs were stored', async ({ errors, outcome, waiting }) => {
   const clock = new VirtualClock();
   onTestFinished(() => clock.stop());
-  const calls = embeddedStore(new VirtualServer(clock).connect(), { clock });
-  const txn = calls.txn.bind(calls);
+  const basicStore = embeddedStore(new VirtualServer(clock).connect(), { clock });
+  const txn = basicStore.txn.bind(basicStore);
   const remaining = [...errors];
-  calls.txn = async (...input) => {
+  basicStore.txn = async (...input) => {
     const error = remaining.shift();
     if (error === undefined) return txn(...input);
-    if (error === LOST) await txn(...input);
+    if (error === RESPONSE_LOST) await txn(...input);
     throw error;
   };
-  const queue = withRecipes(calls, clock).queue('mail');
+  const queue = withRecipes(basicStore, clock).queue('mail');
   expect(await failureOf(queue.add('hello'))).toMatchObject({ code: 'NoSpace', outcome });
   expect(await queue.status()).toMatchObject({ waiting });
 });
@@ -37,9 +37,9 @@ test.each([false, true])(
   async (replace) => {
     const clock = new VirtualClock();
     onTestFinished(() => clock.stop());
-    const calls = embeddedStore(new VirtualServer(clock).connect(), { clock });
-    calls.txn = () => Promise.reject(LOST);
-    const queue = withRecipes(calls, clock).queue('mail');
+    const basicStore = embeddedStore(new VirtualServer(clock).connect(), { clock });
+    basicStore.txn = () => Promise.reject(RESPONSE_LOST);
+    const queue = withRecipes(basicStore, clock).queue('mail');
     const stop = new AbortController();
     void clock.sleep(1_000).then(() => stop.abort());
     const timeFailure = async (limits: object) => {

@@ -1,5 +1,5 @@
 /**
- * Assigns the free slots of groups to the first jobs of their backlogs. Any worker may do this, because
+ * Assigns the free concurrency slots of job groups to the first jobs of their backlogs. Any worker may do this, because
  * compare-and-swap resolves races.
  */
 
@@ -10,10 +10,10 @@ import { FolderCursor, readPages } from './cursor.ts';
 import { parseEntry, putEntry, putMoved } from './entries.ts';
 import { parseSlotsInUse, putSlotsInUse, putWakeUp, type WakeUp } from './groups.ts';
 import type { QueueKeys } from './keys.ts';
-import { type SortKeyGenerator, timeOf } from './sort-keys.ts';
+import { type SortKeyGenerator, parseTimestamp } from './sort-keys.ts';
 import { chunk, isEmpty, isUnchanged, pack, when } from './transactions.ts';
 
-/** Maximum jobs that one transaction admits, per group and in total. A wake-up schedules the rest. */
+/** Maximum jobs that one transaction admits, per group and in total. The rest are admitted after a further wake-up. */
 const MAX_ADMITTED_PER_GROUP = 32;
 const MAX_ADMITTED = 128;
 /** Each group needs three of a transaction's 128 reads. */
@@ -47,9 +47,9 @@ export class Admission {
    * will admit.
    */
   async prepare(wakeUps: readonly WakeUp[], signal: AbortSignal, expected?: number): Promise<Operation[]> {
-    const merged = [...Map.groupBy(wakeUps, ({ group }) => group)].map(([group, same]) => ({
+    const merged = [...Map.groupBy(wakeUps, ({ group }) => group)].map(([group, groupWakeUps]) => ({
       group,
-      released: same.reduce((sum, { released }) => sum + released, 0),
+      released: groupWakeUps.reduce((sum, { released }) => sum + released, 0),
     }));
     const max = Math.min(MAX_ADMITTED_PER_GROUP, Math.max(1, Math.floor(MAX_ADMITTED / merged.length)));
     const parts = await Promise.all(
@@ -87,9 +87,9 @@ export class Admission {
     const keys = this.#keys;
     const wakeUp = (count: number, afterMs = 0): Operation =>
       putWakeUp(keys, this.#sortKeys.create(afterMs), { group, released: count });
-    const before = parseSlotsInUse(slots?.text);
-    if (before === null) return wakeUp(0, LEGACY_POLL_MS);
-    let inUse = Math.max(0, before - released);
+    const previousInUse = parseSlotsInUse(slots?.text);
+    if (previousInUse === null) return wakeUp(0, LEGACY_POLL_MS);
+    let inUse = Math.max(0, previousInUse - released);
     const conditions = [isUnchanged(`${keys.slots}${group}`, slots)];
     const operations: Operation[] = [];
     let isDrained = true;
@@ -105,7 +105,7 @@ export class Admission {
       const admitted = {
         ...entry,
         sortKey: this.#sortKeys.create(0),
-        joinedMs: timeOf(entry.sortKey),
+        joinedMs: parseTimestamp(entry.sortKey),
         isAdmitted: true as const,
       };
       conditions.push(isUnchanged(stored.key, stored));
@@ -117,14 +117,13 @@ export class Admission {
       operations.push(when([isUnchanged(name, marker)], marker === undefined ? [] : [del(name)], [wakeUp(0)]));
     }
     if (inUse === 0) {
-      // Legacy producers may have added jobs to this group, which had to wait until the current layout's jobs were
-      // done.
+      // Legacy producers may have added jobs to this group, and those jobs had to wait for the current layout's jobs.
       const legacyBacklog = { prefix: `${keys.legacy.backlog}${group}/` };
       operations.push(
         del(`${keys.slots}${group}`),
         when([isEmpty(legacyBacklog)], [], [keys.legacy.putWakeUp(group, 'more')]),
       );
-    } else if (inUse !== before) operations.push(putSlotsInUse(keys, group, inUse));
+    } else if (inUse !== previousInUse) operations.push(putSlotsInUse(keys, group, inUse));
     return when(conditions, pack(operations), [wakeUp(released)]);
   }
 }

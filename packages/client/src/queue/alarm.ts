@@ -1,7 +1,10 @@
 import { WakeUpSignal } from '../recipes/shared/wake-up-signal.ts';
 import type { Clock } from '../support/clock.ts';
 
-/** Wakes one waiting loop, immediately or at the earliest requested time. A ring while nobody waits is kept. */
+/**
+ * Wakes one waiting loop, immediately or at the earliest requested time. If the loop is not waiting when the alarm
+ * rings, its next `wait` returns immediately.
+ */
 export class Alarm {
   readonly #clock: Clock;
   readonly #wakeUp = new WakeUpSignal();
@@ -28,7 +31,7 @@ export class Alarm {
   }
 
   cancel(): void {
-    // Without a reason, the platform would create an error, which is slow.
+    // Pass a reason, because `abort()` would otherwise create an error, which is slow.
     this.#timer?.cancel.abort(null);
     this.#timer = null;
   }

@@ -59,13 +59,13 @@ export class Attempts<T> {
     this.#onEnd = onEnd;
   }
 
-  /** Whether the job may crash its process, and will be dead-lettered if it does. */
+  /** Whether the job has crashed a worker before and is now on its last attempt. */
   readonly needsQuarantine = ({ attempt = 0, crashes = 0 }: JobEntry): boolean =>
     crashes > 0 && attempt === this.#maxAttempts - 1;
 
   /**
-   * Whether the claim may record the job as started. With a single attempt, such a job would be dead-lettered even if
-   * it never started (Q3).
+   * Whether the claim itself may record the job as started. Not with a single attempt: after a worker crash, the job
+   * would be dead-lettered even if it never started (Q3).
    */
   mayAnnounce({ isSuspect }: JobEntry): boolean {
     return this.#maxAttempts > 1 || isSuspect === true;
@@ -77,7 +77,7 @@ export class Attempts<T> {
     }
   }
 
-  /** Never rejects (Q10). The outcome has no effect if the job's registration is lost. */
+  /** Runs one attempt. Never rejects (Q10). The outcome has no effect if the worker has lost its registration. */
   async run(job: ClaimedJob): Promise<Outcome> {
     const { attempt = 0, crashes = 0 } = job.entry;
     if (this.#isCancelled(job)) return REMOVE;
@@ -101,12 +101,12 @@ export class Attempts<T> {
       this.#report(job, startedAt, isInterrupted ? 'interrupted' : 'done');
       return isInterrupted ? this.#release(job, running.postponedMs) : REMOVE;
     } catch (error) {
-      // None of these counts as a failure of the job.
+      // A lost registration, a closing store or a cancellation does not count as a failure of the job.
       if (held.isLost || this.#context.closing.aborted || this.#isCancelled(job)) {
         this.#report(job, startedAt, 'interrupted', error);
         return this.#release(job, null);
       }
-      const outcome = this.#afterFailure(job, attempt + 1, error);
+      const outcome = this.#handleFailure(job, attempt + 1, error);
       this.#report(job, startedAt, outcome.type === 'deadLetter' ? 'failed' : 'again', error);
       return outcome;
     } finally {
@@ -185,7 +185,7 @@ export class Attempts<T> {
     return { type: 'requeue', next: afterMs === null ? entry : moveEntry(entry, this.#sortKeys.create(afterMs)) };
   }
 
-  #afterFailure(job: ClaimedJob, attempt: number, error: unknown): Outcome {
+  #handleFailure(job: ClaimedJob, attempt: number, error: unknown): Outcome {
     const waitMs = attempt < this.#maxAttempts ? this.#retryDelayMs(error, attempt) : null;
     const text = errorText(error);
     if (waitMs === null) return this.#deadLetter(job, { attempts: attempt, error: text, details: errorDetails(error) });
@@ -198,10 +198,10 @@ export class Attempts<T> {
    */
   #retryDelayMs(error: unknown, attempt: number): number | null {
     try {
-      const own = this.#retry?.(error, attempt);
+      const customDelay = this.#retry?.(error, attempt);
       // An async callback is invalid, but its rejection must not crash the process.
-      Promise.resolve(own).catch(() => undefined);
-      if (own !== undefined) return own === null ? null : milliseconds(own, 'What the option retry of work returns');
+      Promise.resolve(customDelay).catch(() => undefined);
+      if (customDelay !== undefined) return customDelay === null ? null : milliseconds(customDelay, 'What the option retry of work returns');
     } catch (callbackError) {
       warnCallbackFailed('retry of work', callbackError);
     }
@@ -212,7 +212,7 @@ export class Attempts<T> {
     { payload, stored, entry }: ClaimedJob,
     failure: Pick<FailedJob, 'attempts' | 'error' | 'details'>,
   ): Outcome {
-    // Parsed again, because the program may have changed the value, even into one that JSON cannot hold.
+    // Parse the payload again, because the handler may have mutated the value, possibly making it unserializable.
     const { key, atOnce, priority, value } = parsePayload(entry.job, stored);
     const record: FailedJob = { key, atOnce, priority, value, ...failure, failedMs: this.#context.clock.wallMs() };
     return {

@@ -2,7 +2,7 @@
  * A claim list holds the entries that a worker tried to claim in one transaction. It never changes. Below its key:
  *
  * - `POSITION`: the worker does not hold that job. Another worker was faster, or the job has left the list.
- * - `started/POSITION`: a job that the claim did not announce has started.
+ * - `started/POSITION`: the job has started, if the claim itself did not record that.
  * - `progress/POSITION`: the job's last progress report.
  *
  * A job without a payload is finished. Unless it has a group, it then needs no marker.
@@ -26,7 +26,9 @@ import { when } from './transactions.ts';
 
 export interface ListedJob {
   readonly entry: JobEntry;
-  /** Whether the claim also records the job as started, so that a worker crash costs it an attempt (Q3). */
+  /**
+   * Whether the claim also records the job as started, so that a worker crash uses up one of the job's attempts (Q3).
+   */
   readonly isAnnounced: boolean;
 }
 
@@ -35,7 +37,7 @@ interface StoredList {
   readonly jobs: readonly (readonly [sortKey: string, fields: Partial<JobEntry>, isAnnounced: 0 | 1])[];
 }
 
-/** A listed job without a marker. It is finished if its payload is missing. */
+/** A job in a claim list that has no `POSITION` marker, so the worker still holds it unless its payload is gone. */
 export interface OpenClaim {
   readonly list: Entry;
   readonly position: number;
@@ -62,8 +64,8 @@ export function cancellationKey(keys: QueueKeys, list: string, position: number)
   return `${keys.workers}${list.slice(keys.claims.length)}${position}`;
 }
 
-/** Returns the worker of a key in a folder of claim lists. */
-export function workerOf(folder: string, key: string): string {
+/** Extracts the worker's name from a key below `folder`, a prefix of claim lists. */
+export function parseWorkerName(folder: string, key: string): string {
   return key.slice(folder.length, key.indexOf('/', folder.length));
 }
 
@@ -75,7 +77,7 @@ export function formatList(jobs: readonly ListedJob[], ms: number): string {
   return JSON.stringify(list);
 }
 
-/** `stored` must contain complete claim lists, including the keys below them. */
+/** Returns the open claims. `stored` must contain complete claim lists, including the keys below them. */
 export function parseOpenClaims(stored: readonly Entry[]): OpenClaim[] {
   const byKey = new Map(stored.map((entry) => [entry.key, entry]));
   return stored

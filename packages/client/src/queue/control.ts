@@ -44,7 +44,7 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
 
   async get(id: string): Promise<JobDetails<T> | null> {
     checkName(id, 'A job');
-    // A job that is retried between the reads is in neither, so a second pass follows.
+    // A failed job that is retried between the two reads is missed by both, so make a second pass.
     for (let pass = 0; pass < 2; pass++) {
       const {
         waiting: [waiting],
@@ -165,7 +165,7 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
     return found.waiting.length > 0 || !mayBeLegacy ? found : this.find(id, withClaims);
   }
 
-  /** Resolves with false if a job has moved or a worker has claimed it. It may be waiting again already. */
+  /** Resolves with false if a job has moved or was claimed since it was read. The caller must then look it up again. */
   async #commit({ conditions, operations }: Removal): Promise<boolean> {
     return (await this.#context.store.txn(conditions, operations)).succeeded;
   }

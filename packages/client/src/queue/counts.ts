@@ -1,4 +1,4 @@
-/** Counts the jobs of a queue, in all layouts and at one revision (Q11). */
+/** Counts the jobs of a queue, across all storage layouts and at one revision (Q11). */
 
 import type { RecipeContext } from '../recipes/shared/context.ts';
 import { get } from '../store/operations.ts';
@@ -27,44 +27,44 @@ export async function countJobs(
   const { legacy } = keys;
   const lanes = [...PRIORITIES.map((priority) => keys.lane(priority)), keys.delayed, ...legacy.lanes];
   const backlogs = [keys.backlog, legacy.backlog];
-  const fronts = [...lanes, ...backlogs, keys.wakeups, legacy.wakeups, keys.failed];
+  const countedFolders = [...lanes, ...backlogs, keys.wakeups, legacy.wakeups, keys.failed];
   const { read } = await store.txn(
     [],
     [
-      ...fronts.map((prefix) => getSome({ prefix }, { limit: 1, keysOnly: !prefix.startsWith(keys.index) })),
+      ...countedFolders.map((prefix) => getSome({ prefix }, { limit: 1, keysOnly: !prefix.startsWith(keys.index) })),
       get({ prefix: keys.claims }),
       get({ prefix: legacy.claims }),
       getSome({ prefix: legacy.first }, { keysOnly: true }),
       getSome({ from: keys.workers, to: folderEnd(legacy.workers) }, { keysOnly: true }),
     ],
   );
-  const front = (folder: string): RangeResult => read[fronts.indexOf(folder)] as RangeResult;
-  const [claims = [], legacyClaims = [], first = [], registry = []] = read
-    .slice(fronts.length)
+  const resultFor = (folder: string): RangeResult => read[countedFolders.indexOf(folder)] as RangeResult;
+  const [claims = [], legacyClaims = [], firstLayoutEntries = [], registry = []] = read
+    .slice(countedFolders.length)
     .map(({ entries }) => entries);
   const held = await lookup.load(
     parseOpenClaims(claims).map(({ entry }) => entry),
     true,
   );
-  const firstKeys = new Set(first.map(({ key }) => key));
-  const firstLayoutJobs = firstLayoutPrefixes(legacy.first, first);
+  const firstKeys = new Set(firstLayoutEntries.map(({ key }) => key));
+  const firstLayoutJobs = firstLayoutPrefixes(legacy.first, firstLayoutEntries);
   const firstLayoutRunning = firstLayoutJobs.filter((prefix) => firstKeys.has(`${prefix}claim`)).length;
-  // An unhandled wake-up stands for the jobs that its group could admit.
+  // Backlog jobs count as ready while a wake-up is pending, because their group could admit them.
   const unadmitted = [
-    ...(front(keys.backlog).count > 0 ? [keys.wakeups] : []),
-    ...(front(legacy.wakeups).count > 0 ? [legacy.backlog] : []),
+    ...(resultFor(keys.backlog).count > 0 ? [keys.wakeups] : []),
+    ...(resultFor(legacy.wakeups).count > 0 ? [legacy.backlog] : []),
   ];
   const nowMs = clock.wallMs();
-  const heads = [...lanes, ...unadmitted].flatMap((folder) => front(folder).entries.map(parseEntry));
+  const heads = [...lanes, ...unadmitted].flatMap((folder) => resultFor(folder).entries.map(parseEntry));
   const readyMs = heads.filter(({ sortKey }) => parseDueMs(sortKey) <= nowMs).map(waitingSinceMs);
   return {
     waiting: [...lanes, ...backlogs].reduce(
-      (sum, folder) => sum + front(folder).count,
+      (sum, folder) => sum + resultFor(folder).count,
       firstLayoutJobs.length - firstLayoutRunning,
     ),
     running: held.size + parseLegacyClaims(legacyClaims).length + firstLayoutRunning,
     isPaused: registry.some(({ key }) => key === keys.paused),
-    failed: front(keys.failed).count,
+    failed: resultFor(keys.failed).count,
     workers: registry.filter(({ key }) => keys.isRegistration(key)).length,
     readyForMs: readyMs.length === 0 ? null : Math.max(0, nowMs - Math.min(...readyMs)),
   };

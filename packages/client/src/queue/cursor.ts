@@ -1,10 +1,10 @@
-/** Reads the first entries of folders that are ordered by sort key. */
+/** Reads the first entries of folders (key prefixes) whose keys are ordered by sort key. */
 
 import type { RecipeContext } from '../recipes/shared/context.ts';
 import type { Operation } from '../store/operations.ts';
 import type { RangeResult } from '../store/types.ts';
 import { folderEnd } from './keys.ts';
-import { formatTime, sortKeyOf, timeOf } from './sort-keys.ts';
+import { formatTime, extractSortKey, parseTimestamp } from './sort-keys.ts';
 import { getSome, readAtomically } from './transactions.ts';
 
 /** A folder with more keys than this is *deep*: the store is slow to count it. */
@@ -53,7 +53,7 @@ export class FolderCursor {
   accept({ fromMs = 0, toMs = Number.POSITIVE_INFINITY }: PageRequest, { entries, more, count }: RangeResult): boolean {
     const last = entries.at(-1);
     if (more && last !== undefined) {
-      this.#lastMs = timeOf(sortKeyOf(last.key));
+      this.#lastMs = parseTimestamp(extractSortKey(last.key));
       if (count > DEEP_KEYS + entries.length)
         this.#windowMs = this.isDeep ? Math.ceil(this.#windowMs / 2) : FIRST_WINDOW_MS;
     } else if (this.isDeep && Math.max(this.#lastMs, fromMs) + this.#windowMs < toMs) {

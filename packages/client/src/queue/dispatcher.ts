@@ -1,5 +1,6 @@
 /**
- * The main loop of one incarnation of a worker. It claims jobs for the free slots, and acks the jobs that have ended.
+ * The main loop of one incarnation of a worker. It claims jobs for the free slots and acks finished jobs, in
+ * transactions called rounds (see `rounds.ts`).
  */
 import { ClientError } from '../support/error.ts';
 import { Alarm } from './alarm.ts';
@@ -14,7 +15,10 @@ import { type Demand, type Selection, select } from './selection.ts';
 import type { Slots } from './slots.ts';
 import { takeBatch } from './transactions.ts';
 
-/** While prefetched jobs remain, an acknowledgement waits this long for the next claim. */
+/**
+ * While prefetched jobs remain, an ack is delayed by up to this long, so that it can share the next claim's
+ * transaction.
+ */
 const ACK_DELAY_MS = 50;
 /** How often a worker with free slots reads the index while it can claim nothing from it. */
 const POLL_MS = 250;
@@ -22,7 +26,10 @@ const POLL_MS = 250;
 const ACKS_BYTES = 400_000;
 /** The budgeted size of an ack, excluding its error and its record. This limits a round to 125 acks. */
 const ACK_BYTES = 3_200;
-/** Limits a round to 25 dead letters, whose conditions count toward the limit on nesting. */
+/**
+ * The budgeted size of a dead letter. This limits a round to 25 of them, because each adds a condition that counts
+ * toward the transaction's operation limit.
+ */
 const DEAD_LETTER_BYTES = 16_000;
 /** Index entries to read per wanted job and per worker. */
 const PAGE_FACTOR = 1.25;
@@ -40,7 +47,7 @@ export class Dispatcher<T> {
   readonly #acks: Ack[] = [];
   #ackAtMs = 0;
   #roundMs = 0;
-  /** Below 1 if the server accepts only smaller requests than usual. */
+  /** Scales down the batch size. It is halved each time the server rejects a request as too large. */
   #batchScale = 1;
 
   constructor(scope: WorkerScope, slots: Slots<T>, attempts: Attempts<T>, permits: JobPermits | null) {
@@ -55,7 +62,7 @@ export class Dispatcher<T> {
   }
 
   onEnded(ack: Ack): void {
-    // The jobs of an earlier incarnation are left to the rescuer.
+    // Ignore jobs of an earlier incarnation, because the rescuer requeues them.
     if (ack.claim.list.registration === this.#scope.registration) {
       if (this.#acks.push(ack) === 1) this.#ackAtMs = this.#scope.context.clock.monotonicMs() + ACK_DELAY_MS;
     }

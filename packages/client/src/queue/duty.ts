@@ -1,6 +1,6 @@
 /**
- * A *duty* is maintenance that a queue needs once, not once per worker, such as rescuing stalled jobs. No worker is
- * elected for it: each one acts after a delay that grows with its rank.
+ * A *duty* is a maintenance task that only one worker of a queue needs to perform, such as rescuing stalled jobs. No
+ * worker is elected for it: each worker acts after a delay that grows with its rank.
  */
 import { type RecipeContext } from '../recipes/shared/context.ts';
 import type { Change, Span } from '../store/types.ts';
@@ -10,7 +10,7 @@ import type { QueueKeys } from './keys.ts';
 import type { Registration } from './registry.ts';
 import type { SortKeyGenerator } from './sort-keys.ts';
 
-/** What the parts of one incarnation of a worker share. */
+/** The state shared by the components of one incarnation of a worker. */
 export interface WorkerScope {
   readonly context: RecipeContext;
   readonly keys: QueueKeys;

@@ -1,10 +1,10 @@
-/** The two stored parts of a job: its payload, which never changes, and its entry, which moves. */
+/** The two stored parts of a job: its immutable payload, and its scheduling entry, which moves between key prefixes. */
 
 import { MAX_ERROR_LENGTH } from '../recipes/shared/error-text.ts';
 import { type Condition, del, key, type Operation, put } from '../store/operations.ts';
 import type { Entry, Priority } from '../store/types.ts';
 import type { QueueKeys } from './keys.ts';
-import { parseDueMs, sortKeyOf, timeOf } from './sort-keys.ts';
+import { parseDueMs, extractSortKey, parseTimestamp } from './sort-keys.ts';
 
 /** Longer ids and keys are hashed, so that their size cannot make a worker's transaction too large (Q10). */
 const MAX_NAME_LENGTH = 512;
@@ -19,16 +19,16 @@ const PADDING_BYTES = 14 * MAX_ERROR_LENGTH;
 
 export const OUTCOME_UNKNOWN_ADVICE = 'The job may have been added. With an id, it can safely be added again.';
 
-/** The options of `add` that stay with a job, also while it is dead-lettered. */
+/** The options of `add` that are stored with a job, and kept if it is dead-lettered. */
 export interface JobRules {
   readonly key?: string | undefined;
-  /** The option `concurrency`, under the name with which it is stored. Default: 1. */
+  /** The option `concurrency`. `atOnce` is the stored field name. Default: 1. */
   readonly atOnce?: number | undefined;
   readonly priority?: Exclude<Priority, 'normal'> | undefined;
 }
 
 export interface Payload extends JobRules {
-  /** Stored only if JOB does not contain it. */
+  /** The job's id. It is stored in the payload only if it was too long for the payload's key. */
   readonly id: string;
   /** The span that added the job, in the format of W3C Trace Context. */
   readonly trace?: string | undefined;
@@ -39,11 +39,14 @@ export interface NewJob extends Omit<Payload, 'value'> {
   readonly sortKey: string;
   /** The value as JSON. */
   readonly json: string;
-  /** The group slot of a converted legacy job, under its stored name. The rescuer of legacy claims looks for it. */
+  /**
+   * The name of a converted legacy job's group slot, which the legacy rescuer looks for. `turn` is the stored field
+   * name.
+   */
   readonly turn?: string | undefined;
 }
 
-/** All that workers need to schedule a job without its payload. */
+/** Everything that workers need to schedule a job without reading its payload. */
 export interface JobEntry {
   readonly sortKey: string;
   /** JOB in `keys.ts`: the encoded id and the original sort key, which together are unique. */
@@ -54,9 +57,11 @@ export interface JobEntry {
   readonly limit?: number | undefined;
   /** Whether the job holds one of its group's concurrency slots. */
   readonly isAdmitted?: true | undefined;
-  /** When the job joined its group's backlog. It is kept while the job has the sort key from its admission. */
+  /** When the job joined its group's backlog. It is cleared when the job gets a new sort key after its admission. */
   readonly joinedMs?: number | undefined;
-  /** The name of the job's group slot, if the second layout admitted it. `turn` is the stored field name. */
+  /**
+   * The name of the job's group slot, if it was admitted in the second legacy layout. `turn` is the stored field name.
+   */
   readonly turn?: string | undefined;
   /** `attempt` counts the attempts used so far, and `crashes` those that ended with the loss of the worker. */
   readonly attempt?: number | undefined;
@@ -67,7 +72,7 @@ export interface JobEntry {
    */
   readonly isSuspect?: true | undefined;
   readonly hasError?: true | undefined;
-  /** The approximate payload size. Set only from `SMALL_PAYLOAD_BYTES` up. */
+  /** The approximate payload size. It is set only for payloads of at least `SMALL_PAYLOAD_BYTES`. */
   readonly bytes?: number | undefined;
 }
 
@@ -105,7 +110,7 @@ export function createJob(
   return { entry, payload: put(`${keys.data}${entry.job}`, text) };
 }
 
-/** Adds the field `value` to the JSON of `head`, without parsing it. */
+/** Serializes `head` with an added field `value`, whose content is the already serialized `json`. */
 export function formatJob(head: object, json: string, isPadded = true): string {
   const fields = JSON.stringify(head).slice(1, -1);
   const text = `{${fields}${fields === '' ? '' : ','}"value":${json}}`;
@@ -118,8 +123,8 @@ export function parsePayload(job: string, stored: Entry): Payload {
 }
 
 /**
- * Parses a JSON object. Returns null for any other value, which only a program that writes the queue's keys itself can
- * have stored.
+ * Parses a JSON object. Returns null for any other value, which can occur only if a program wrote the queue's keys
+ * directly.
  */
 export function parseObject<T>(stored: Entry): Partial<T> | null {
   try {
@@ -136,14 +141,17 @@ export function moveEntry(entry: JobEntry, sortKey: string): JobEntry {
 
 /** Returns the time at which a job became due, so that its wait includes the time in its group's backlog. */
 export function waitingSinceMs({ sortKey, joinedMs }: Pick<JobEntry, 'sortKey' | 'joinedMs'>): number {
-  return joinedMs ?? timeOf(sortKey);
+  return joinedMs ?? parseTimestamp(sortKey);
 }
 
 export function parseOriginalSortKey(job: string): string {
-  return sortKeyOf(job) || job.slice(0, -1);
+  return extractSortKey(job) || job.slice(0, -1);
 }
 
-/** Returns the fields that are stored in an entry's value. A plain job has none, because its key has the sort key. */
+/**
+ * Returns the fields to store in an entry's value. A job without options needs none, because the sort key is part of
+ * the entry's key.
+ */
 export function toStoredFields({ sortKey, job, ...fields }: JobEntry): Partial<JobEntry> {
   return job === `${sortKey}/` ? fields : { ...fields, job };
 }
@@ -153,7 +161,7 @@ export function fromStoredFields(sortKey: string, fields: Partial<JobEntry> | nu
 }
 
 export function parseEntry(stored: Entry): JobEntry {
-  return fromStoredFields(sortKeyOf(stored.key), stored.bytes.length === 0 ? null : parseObject<JobEntry>(stored));
+  return fromStoredFields(extractSortKey(stored.key), stored.bytes.length === 0 ? null : parseObject<JobEntry>(stored));
 }
 
 export function putEntry(folder: string, entry: JobEntry): Operation {

@@ -40,7 +40,7 @@ export class FailedJobs {
   async list(fromId: string, limit: number | undefined): Promise<readonly (FailedJob & { readonly id: string })[]> {
     const span = { from: this.#deadLetterKey(fromId), to: folderEnd(this.#keys.failed) };
     const { entries } = await this.#context.store.range(span, { limit });
-    return entries.filter((stored) => this.#isOwn(stored)).map((stored) => this.#parse(stored));
+    return entries.filter((stored) => this.#belongsToQueue(stored)).map((stored) => this.#parse(stored));
   }
 
   async get(id: string): Promise<(FailedJob & { readonly id: string }) | null> {
@@ -67,7 +67,7 @@ export class FailedJobs {
       beforeMs === null || (this.#parse(stored).failedMs ?? Number.POSITIVE_INFINITY) <= beforeMs;
     if (signal?.aborted) throw abortError(signal);
     const { read } = await store.txn([], [getSome({ prefix: this.#keys.failed }, { keysOnly: true })], [], { signal });
-    const listed = read.flatMap(({ entries }) => entries).filter((stored) => this.#isOwn(stored));
+    const listed = read.flatMap(({ entries }) => entries).filter((stored) => this.#belongsToQueue(stored));
     let changed = 0;
     for (const part of chunk(
       listed.sort((a, b) => a.revision - b.revision),
@@ -93,7 +93,7 @@ export class FailedJobs {
     const { read } = await this.#context.store.txn([], [get(name), get({ prefix: `${name}#` })]);
     return read
       .flatMap(({ entries }) => entries)
-      .filter((stored) => this.#isOwn(stored))
+      .filter((stored) => this.#belongsToQueue(stored))
       .sort((a, b) => a.revision - b.revision);
   }
 
@@ -150,8 +150,8 @@ export class FailedJobs {
     return `${this.#keys.failed}${encodeURIComponent(id)}`;
   }
 
-  /** Excludes the keys of other queues whose name starts with this folder. */
-  #isOwn({ key }: Entry): boolean {
+  /** Whether the key belongs to this queue, and not to another queue whose name happens to start with this prefix. */
+  #belongsToQueue({ key }: Entry): boolean {
     return !key.includes('/', this.#keys.failed.length);
   }
 

@@ -1,8 +1,8 @@
 /**
- * How jobs join a group and release its slots. `admission.ts` hands free slots to the group's backlog.
+ * How jobs join a group and release its concurrency slots. `admission.ts` assigns free slots to the group's backlog.
  *
- * Whenever a group has both a backlog and a free slot, a wake-up exists or an admitted job is unfinished. So some worker will run the
- * admission (Q8).
+ * Invariant: whenever a group has both a backlog and a free slot, a wake-up key exists or an admitted job is
+ * unfinished. Some worker will therefore run the admission (Q8).
  */
 import { type Comparison, key, type Operation, put } from '../store/operations.ts';
 import { type JobEntry, putEntry } from './entries.ts';
@@ -12,12 +12,16 @@ import { when } from './transactions.ts';
 
 /** The maximum of the option `concurrency` of `add`. */
 export const MAX_GROUP_LIMIT = 100;
-/** Sorts after digits, which distinguishes this value from the second layout's value for the same key. */
+/**
+ * Prefixes the slot count. It sorts after digits, so a comparison can tell this format from the second legacy layout's.
+ */
 const SLOTS_PREFIX = 'n';
 
 export interface WakeUp {
   readonly group: string;
-  /** Number of slots that finished jobs have released, and that the group's count still includes. */
+  /**
+   * Number of slots that finished jobs have released, but that are not yet subtracted from the group's stored count.
+   */
   readonly released: number;
 }
 
@@ -29,7 +33,7 @@ export function putSlotsInUse(keys: QueueKeys, group: string, count: number): Op
   return put(`${keys.slots}${group}`, `${SLOTS_PREFIX}${count}${','.repeat(MAX_GROUP_LIMIT - 1)}`);
 }
 
-/** Returns null if the second layout owns the group. */
+/** Returns the number of slots in use, or null if the value is in the format of the second legacy layout. */
 export function parseSlotsInUse(text: string | undefined): number | null {
   if (text === undefined) return 0;
   return text.startsWith(SLOTS_PREFIX) ? Number.parseInt(text.slice(SLOTS_PREFIX.length), 10) : null;
@@ -49,15 +53,15 @@ export function joinGroup(keys: QueueKeys, sortKeys: SortKeyGenerator, entries: 
   const backlog = `${keys.backlog}${group}/`;
   const slots = key(`${keys.slots}${group}`);
   const hasNoBacklog = key(`${keys.backlogged}${group}`).isAbsent();
-  const touch = put(`${keys.backlogged}${group}`, '');
+  const markBacklogged = put(`${keys.backlogged}${group}`, '');
   const wakeUp = putWakeUp(keys, sortKeys.create(0), { group, released: 0 });
   const isLegacy: Comparison = { ...(slots.is(SLOTS_PREFIX) as Comparison), result: 'less' };
   // If other jobs are waiting, either no slot is free or an admission is already pending.
   const mayHaveRoom = (first.limit ?? 1) > 1 ? [hasNoBacklog] : [hasNoBacklog, isLegacy];
   const admit = [putSlotsInUse(keys, group, 1), putEntry(keys.lane(first.priority), { ...first, isAdmitted: true })];
-  if (others.length > 0) admit.push(touch);
+  if (others.length > 0) admit.push(markBacklogged);
   if ((others[0]?.limit ?? 1) > 1) admit.push(wakeUp);
-  const append = [putEntry(backlog, first), touch, when(mayHaveRoom, [wakeUp])];
+  const append = [putEntry(backlog, first), markBacklogged, when(mayHaveRoom, [wakeUp])];
   return [when([slots.isAbsent(), hasNoBacklog], admit, append), ...others.map((entry) => putEntry(backlog, entry))];
 }
 

@@ -20,7 +20,7 @@ beforeEach(() => {
 });
 afterEach(() => clock.stop());
 
-/** `beforeTxn` runs before each transaction, and gets the size of its values. */
+/** Opens a store. `beforeTxn` runs before each transaction, and gets the total size of its values. */
 function connect(beforeTxn?: (bytes: number) => Promise<void>): Store {
   const member = server.connect();
   const store = embeddedStore(member, { clock: member.clock });
@@ -61,20 +61,20 @@ test.each([0, 1])('keyed jobs run while worker %i stops and finishes a long job'
   await queue.add('long');
   void stores[stopping]?.queue('a').work(() => clock.sleep(600 * SECOND), { signal: stop.signal });
   await clock.sleep(SECOND);
-  // The worker with the lowest lease id admits grouped jobs, so in some rounds that would be the stopping worker.
+  // The worker with the lowest lease id admits grouped jobs. Repeat, so that it is sometimes the stopping worker.
   for (let round = 0; round < 8; round++) {
-    const own = new AbortController();
-    void stores[1 - stopping]?.queue<string>('a').work(({ value }) => void started.push(value), { signal: own.signal });
+    const stopOther = new AbortController();
+    void stores[1 - stopping]?.queue<string>('a').work(({ value }) => void started.push(value), { signal: stopOther.signal });
     await clock.sleep(SECOND);
     stop.abort();
     await queue.add('keyed', { key: 'ann' });
     await clock.sleep(2 * SECOND);
     expect(started).toHaveLength(round + 1);
-    own.abort();
+    stopOther.abort();
   }
 });
 
-test('a key late in the alphabet does not wait for the backlogs of the others', async () => {
+test('a key that sorts last is not starved by the backlogs of other keys', async () => {
   const queue = connect().queue<string>('a');
   await queue.add('zoe', { key: 'zoe' });
   await queue.addAll(Array.from({ length: 1_500 }, (_, at) => ({ value: 'other', key: `customer-${at % 300}` })));
@@ -193,7 +193,7 @@ test('the age of a ready job includes its time in the backlog of its group (Q11)
 test.each([
   ['sooner keeps', 0, 'aabc'],
   ['later gives up', '2h', 'abca'],
-])('a job in its backoff that is rescheduled %s its position in its group (Q5)', async (_, after, expected) => {
+])('rescheduling a job during its backoff: %s its position in its group (Q5)', async (_, after, expected) => {
   const queue = connect().queue<string>('a');
   await queue.addAll(['a', 'b', 'c'].map((id) => ({ id, value: id, key: 'ann' })));
   const started: string[] = [];

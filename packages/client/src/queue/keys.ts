@@ -81,7 +81,7 @@ export class QueueKeys {
     return [this.root, this.workers, this.slots, this.adds, this.failed, this.ids, ...this.legacy.folders];
   }
 
-  /** Whether a key of the registry, in either layout, stands for a worker. */
+  /** Whether a key in the worker registry of either layout is a worker's registration. */
   isRegistration(name: string): boolean {
     return name !== this.paused && !name.includes('/', this.workers.length);
   }

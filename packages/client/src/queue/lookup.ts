@@ -1,7 +1,7 @@
 /** Finds and lists the jobs of the current layout. */
 import { type Condition, createdAt, del, get, key, type Operation, put } from '../store/operations.ts';
 import type { BasicStore, Entry, Lease, RangeResult } from '../store/types.ts';
-import { cancellationKey, markerKey, type OpenClaim, parseOpenClaims, workerOf } from './claims.ts';
+import { cancellationKey, markerKey, type OpenClaim, parseOpenClaims, parseWorkerName } from './claims.ts';
 import {
   deleteJob,
   encodeName,
@@ -66,7 +66,7 @@ export interface FoundJobs {
   readonly running: readonly RunningJob[];
 }
 
-/** Removes the first `MAX_REMOVED` of the jobs in one transaction. */
+/** Merges the removals of the first `MAX_REMOVED` jobs into one transaction. */
 export function mergeRemovals(jobs: readonly { readonly removal: Removal }[]): Removal {
   const removals = jobs.slice(0, MAX_REMOVED).map(({ removal }) => removal);
   return {
@@ -189,8 +189,8 @@ export class JobLookup {
     const [keys, sortKeys] = [this.#keys, this.#sortKeys];
     const entry = parseEntry(stored);
     const conditions = [isUnchanged(stored.key, stored)];
-    // A job that leaves a backlog may have blocked one with a higher limit.
-    const leave = [del(stored.key), ...releaseSlot(keys, sortKeys, entry)];
+    // Wake the group even if this job has no slot, because it may have blocked a later job with a higher limit.
+    const leaveOperations = [del(stored.key), ...releaseSlot(keys, sortKeys, entry)];
     const view = toJobView(entry);
     const reschedule = (afterMs: number): Removal => {
       const group = view.key === undefined ? undefined : encodeName(view.key);
@@ -200,15 +200,15 @@ export class JobLookup {
         return { conditions, operations: [del(stored.key), putMoved(keys, moved), putWaiting(keys, moved)] };
       }
       const next = { ...moved, group, isAdmitted: undefined, turn: undefined };
-      return { conditions, operations: [...leave, putMoved(keys, next), ...enqueue(keys, sortKeys, [next])] };
+      return { conditions, operations: [...leaveOperations, putMoved(keys, next), ...enqueue(keys, sortKeys, [next])] };
     };
-    return { view, removal: { conditions, operations: [...leave, ...deleteJob(keys, entry)] }, reschedule };
+    return { view, removal: { conditions, operations: [...leaveOperations, ...deleteJob(keys, entry)] }, reschedule };
   }
 
   /** Cancels a running job. Its worker, or the rescuer, cleans up the remaining keys and releases the group slot. */
   #cancellation({ list, position, entry }: OpenClaim, workers: readonly Entry[]): Removal {
     const keys = this.#keys;
-    const name = `${keys.workers}${workerOf(keys.claims, list.key)}`;
+    const name = `${keys.workers}${parseWorkerName(keys.claims, list.key)}`;
     const registration = workers.find((worker) => worker.key === name);
     const conditions = [
       createdAt(list.key, list.createRevision),

@@ -1,5 +1,6 @@
 /**
- * Tests that the management contract cannot run in real time: rate limits, and random calls checked against a model.
+ * Tests that need virtual time, unlike the management contract tests: rate limits, and random calls checked against a
+ * model.
  */
 import { Scene } from '@polder/test-support/contracts/world';
 import fc from 'fast-check';
@@ -86,7 +87,7 @@ interface ModelJob {
   state: 'waiting' | 'delayed' | 'postponed' | 'failed';
 }
 
-/** Applies each step to a queue and to a map of its jobs. An id has one job at most. */
+/** A reference model. It applies each step both to a real queue and to a map with at most one job per id. */
 class Model {
   readonly jobs = new Map<string, ModelJob>();
   readonly #scene: Scene;

@@ -9,14 +9,14 @@ const QUEUES = 100;
 test('the workers of many queues register a few at a time, and one that is still waiting can be stopped', async () => {
   const clock = new VirtualClock();
   onTestFinished(() => clock.stop());
-  const calls = embeddedStore(new VirtualServer(clock).connect(), { clock });
-  const store = withRecipes(calls, clock);
+  const basicStore = embeddedStore(new VirtualServer(clock).connect(), { clock });
+  const store = withRecipes(basicStore, clock);
   const queues = Array.from({ length: QUEUES }, (_, at) => store.queue(`tenant-${at}`));
   await Promise.all(queues.map((queue, at) => queue.add(at)));
-  const lease = calls.lease.bind(calls);
+  const lease = basicStore.lease.bind(basicStore);
   const unblocked = Promise.withResolvers<void>();
   let grants = 0;
-  calls.lease = (options) => {
+  basicStore.lease = (options) => {
     grants++;
     return unblocked.promise.then(() => lease(options));
   };

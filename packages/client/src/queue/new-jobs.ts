@@ -1,4 +1,4 @@
-/** The operations that store new jobs, in the layout that the queue's workers can read. */
+/** Builds the operations that store new jobs, in the storage layout that the queue's workers can read. */
 import type { Condition, Operation } from '../store/operations.ts';
 import type { BasicStore, RequestOptions, Span } from '../store/types.ts';
 import { createJob, encodeName, formatJob, type JobEntry, type NewJob, putWaiting } from './entries.ts';
@@ -11,14 +11,14 @@ export interface QueuedJob extends NewJob {
   readonly keys: QueueKeys;
 }
 
-/** The names of the layout probes that found a key. */
+/** The names of the layout probes (see `layoutProbes`) that found a key. */
 export type LegacyUse = ReadonlySet<string>;
 
 type Probe = readonly [name: string, which: string | Span];
 
 /**
- * Returns the reads that decide a job's layout: the legacy workers, and its group's backlog in the second and in the
- * current layout.
+ * Returns the reads (probes) that decide a job's layout. They check for legacy workers, and for a backlog of the job's
+ * group in the second legacy layout and in the current one.
  */
 export function layoutProbes({ keys, key }: QueuedJob): readonly Probe[] {
   const workers = [keys.legacy.workers, keys.legacy.registrations] as const;
@@ -32,38 +32,41 @@ export function layoutProbes({ keys, key }: QueuedJob): readonly Probe[] {
  * Legacy workers see only the second layout. However, queueing behind the group's existing backlog takes precedence,
  * whichever layout holds it (Q5).
  */
-function isLegacy(job: QueuedJob, use: LegacyUse): boolean {
-  if (use.size === 0) return false;
+function isLegacy(job: QueuedJob, legacyUse: LegacyUse): boolean {
+  if (legacyUse.size === 0) return false;
   const [hasWorkers = false, hasLegacyBacklog = false, hasBacklog = false] = layoutProbes(job).map(([name]) =>
-    use.has(name),
+    legacyUse.has(name),
   );
   return hasLegacyBacklog || (hasWorkers && !hasBacklog);
 }
 
-/** Returns conditions that fail if a job that `storeJobs` would store in the current layout belongs in the second. */
-export function layoutConditions(jobs: readonly QueuedJob[], use: LegacyUse): Condition[] {
-  const probes = new Map(jobs.filter((job) => !isLegacy(job, use)).flatMap((job) => layoutProbes(job).slice(0, 2)));
-  return [...probes].filter(([name]) => !use.has(name)).map(([, which]) => isEmpty(which));
+/**
+ * Returns conditions that guard the choice of layout: they fail if a job that `storeJobs` would store in the current
+ * layout must use the second legacy layout instead.
+ */
+export function layoutConditions(jobs: readonly QueuedJob[], legacyUse: LegacyUse): Condition[] {
+  const probes = new Map(jobs.filter((job) => !isLegacy(job, legacyUse)).flatMap((job) => layoutProbes(job).slice(0, 2)));
+  return [...probes].filter(([name]) => !legacyUse.has(name)).map(([, which]) => isEmpty(which));
 }
 
 export async function readLegacyUse(
   store: BasicStore,
   jobs: readonly QueuedJob[],
-  waiting: RequestOptions,
+  requestOptions: RequestOptions,
 ): Promise<LegacyUse> {
   const probes = [...new Map(jobs.flatMap(layoutProbes))];
   const reads = probes.map(([, which]) => getSome(which, { limit: 1, keysOnly: true }));
-  const { read } = await store.txn([], reads, [], waiting);
+  const { read } = await store.txn([], reads, [], requestOptions);
   return new Set(probes.filter((_, at) => read[at]?.count !== 0).map(([name]) => name));
 }
 
 /** The jobs of a group must be in the order of their sort keys. */
-export function storeJobs(sortKeys: SortKeyGenerator, jobs: readonly QueuedJob[], use: LegacyUse): Operation[] {
+export function storeJobs(sortKeys: SortKeyGenerator, jobs: readonly QueuedJob[], legacyUse: LegacyUse): Operation[] {
   const operations: Operation[] = [];
   const entries: { readonly keys: QueueKeys; readonly entry: JobEntry }[] = [];
   for (const job of jobs) {
     const { keys, sortKey, json, id, key, atOnce, priority, trace } = job;
-    if (isLegacy(job, use)) {
+    if (isLegacy(job, legacyUse)) {
       operations.push(...keys.legacy.add(sortKey, job, formatJob({ id, key, atOnce, priority, trace }, json)));
       continue;
     }

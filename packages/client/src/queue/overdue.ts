@@ -1,6 +1,7 @@
 /**
- * The scheduler promotes delayed jobs in due-time order, one small batch per transaction. Reading is much faster, so
- * during a burst a scan finds jobs to expedite, which avoids head-of-line blocking (Q8).
+ * Avoids head-of-line blocking when many delayed jobs become due together (Q8). The scheduler promotes them in due-time
+ * order, one small batch per transaction. Reading is much faster than that, so a scan finds the jobs to promote ahead
+ * of the rest.
  */
 import { retryUntilAnswered } from '../recipes/shared/context.ts';
 import type { Entry } from '../store/types.ts';
@@ -32,7 +33,7 @@ export async function findExpedited({ context, keys, signal }: WorkerScope, nowM
       const entry = parseEntry(stored);
       const group = groupToJoin(entry);
       const rank = PRIORITIES.indexOf(entry.priority ?? 'normal');
-      // An encoded group has no slash.
+      // These names cannot collide with a group, because an encoded group contains no slash.
       const name = group ?? `${rank}/${entry.group === undefined ? 'ungrouped' : 'retry'}`;
       const front = fronts.get(name) ?? {
         rank,

@@ -17,7 +17,7 @@ const USABLE_MS = 5_000;
  */
 const SLICES = 20;
 
-/** Used permits under one key. They count until `per` after the last use. */
+/** The used permits that are recorded under one key. They count against the limit until `per` after the last use. */
 interface Slice {
   readonly reservation: Reservation;
   used: number;
@@ -79,34 +79,37 @@ export class JobPermits {
     this.#reservation = null;
     const { context } = this.#scope;
     if (used === 0) return revokeInBackground(context, reservation.lease);
-    const own: Slice = { reservation, used, lastUseMs: context.clock.monotonicMs() };
-    this.#recording = this.#recording.then(() => this.#record(own));
+    const newSlice: Slice = { reservation, used, lastUseMs: context.clock.monotonicMs() };
+    this.#recording = this.#recording.then(() => this.#record(newSlice));
   }
 
-  /** Never rejects. If a write fails, more permits count than were used, which is safe. */
-  async #record(own: Slice): Promise<void> {
+  /** Records used permits. Never rejects: if a write fails, more permits count than were used, which is safe. */
+  async #record(newSlice: Slice): Promise<void> {
     const { context } = this.#scope;
     const isOpen = this.#slice !== null && this.#slice.reservation.requestedAt.elapsedMs() < this.#perMs / SLICES;
-    const slice = isOpen ? (this.#slice as Slice) : own;
+    const slice = isOpen ? (this.#slice as Slice) : newSlice;
     this.#slice = slice;
-    if (slice === own) void this.#expire(own);
-    else Object.assign(slice, { used: slice.used + own.used, lastUseMs: own.lastUseMs });
-    if (slice === own && own.used === own.reservation.count) return;
+    if (slice === newSlice) void this.#expire(newSlice);
+    else Object.assign(slice, { used: slice.used + newSlice.used, lastUseMs: newSlice.lastUseMs });
+    if (slice === newSlice && newSlice.used === newSlice.reservation.count) return;
     const { key, lease } = slice.reservation;
     try {
       await context.store.txn(
         [],
-        [put(key, String(slice.used), { lease }), ...(slice === own ? [] : [del(own.reservation.key)])],
+        [put(key, String(slice.used), { lease }), ...(slice === newSlice ? [] : [del(newSlice.reservation.key)])],
       );
-      if (slice !== own) revokeInBackground(context, own.reservation.lease);
+      if (slice !== newSlice) revokeInBackground(context, newSlice.reservation.lease);
     } catch {
       // The write may still take effect, so this slice must not be written again.
       this.#slice = null;
-      if (slice !== own) void this.#expire(own);
+      if (slice !== newSlice) void this.#expire(newSlice);
     }
   }
 
-  /** If the store closes first, the lease expires by itself a little later. */
+  /**
+   * Revokes the slice's lease once its permits no longer count. If the store closes first, the lease expires a little
+   * later.
+   */
   async #expire(slice: Slice): Promise<void> {
     const { context } = this.#scope;
     const leftMs = (): number => slice.lastUseMs + this.#perMs - context.clock.monotonicMs();

@@ -25,7 +25,7 @@ const SINGLE_JOB_ERRORS: readonly ErrorCode[] = ['TooLarge', 'PermissionDenied',
 const MAX_BATCHES_IN_FLIGHT = 2;
 const MAX_BATCH_JOBS = 250;
 const MAX_SCANNED_ADDS = 1_000;
-/** Leaves half of the 128 operations of a transaction to nesting. */
+/** Half of a transaction's limit of 128 operations. The other half is reserved for nested operations. */
 const MAX_BATCH_CONDITIONS = 64;
 
 export interface AddRequest extends QueuedJob {
@@ -58,7 +58,7 @@ interface TransactionAdds {
 export class Producer {
   readonly #context: RecipeContext;
   readonly #sortKeys: SortKeyGenerator;
-  /** The lease of the dedup keys for the program's ids, which are kept for a day. */
+  /** The lease for the dedup keys of caller-supplied ids, which are kept for a day. */
   readonly #idLease: SharedLease;
   readonly #addLease: SharedLease;
   #pending: PendingAdd[] = [];
@@ -164,7 +164,9 @@ export class Producer {
     }
   }
 
-  /** Skips the jobs that must wait for an earlier one, so that they do not cut the batch short. */
+  /**
+   * Takes the next batch. Jobs that must wait for an earlier job are skipped, so that they do not end the batch early.
+   */
   #takeBatch(): readonly PendingAdd[] {
     // A job is sent only with or after the earlier ones of its group (Q5), and only after the earlier ones of its id.
     const blocked = new Set([...this.#inFlight].flat().flatMap(({ job }) => [job.idKey, groupKey(job)]));
@@ -196,16 +198,16 @@ export class Producer {
     if (batch.length === 0) return;
     // Retries stop when the last caller stops waiting. Otherwise, after an outage, they would store jobs that the
     // program has added again meanwhile.
-    const limit = new LinkedController(this.#context.closing);
+    const retryController = new LinkedController(this.#context.closing);
     let callers = batch.length;
     const onAbandoned = (): void => {
-      if (--callers === 0) limit.abort();
+      if (--callers === 0) retryController.abort();
     };
     for (const pending of batch) pending.onAbandoned = onAbandoned;
     try {
       const knownIds = await this.#commit(
         batch.map(({ job }) => job),
-        limit.signal,
+        retryController.signal,
       );
       const isKnown = ({ job }: PendingAdd): boolean => job.idKey !== null && knownIds?.has(job.idKey) === true;
       for (const pending of batch) if (knownIds === null || isKnown(pending)) pending.resolve(knownIds === null);
@@ -217,7 +219,7 @@ export class Producer {
         await this.#send(batch.slice(batch.length >> 1));
       } else for (const { reject } of batch) reject(error);
     } finally {
-      limit.release();
+      retryController.release();
     }
   }
 
@@ -238,7 +240,8 @@ export class Producer {
     try {
       return await this.#commitWithRetries(batch, signal, onFailed, replacement);
     } catch (error) {
-      // The rejection of a retry, for example by a member without space, says nothing about the attempts before it.
+      // If an earlier attempt had an unknown outcome, a definite rejection of the retry does not prove that nothing was
+      // added.
       if (!mayBeAdded || !(error instanceof ClientError) || error.outcome === 'unknown') throw error;
       const text = `An attempt got no response, and its retry failed with ${error.code}. ${OUTCOME_UNKNOWN_ADVICE}`;
       throw new ClientError(error.code, 'unknown', text, { cause: error });
@@ -254,20 +257,20 @@ export class Producer {
   ): Promise<ReadonlySet<string> | null> {
     const [first] = batch as readonly [AddRequest];
     const ownId = batch.length === 1 && replacement === undefined ? first.idKey : null;
-    const own = ownId ?? `${first.keys.adds}${this.#sortKeys.nextSuffix()}`;
-    const names = [...new Set([own, ...(replacement === undefined ? batch.flatMap(({ idKey }) => idKey ?? []) : [])])];
+    const markerKey = ownId ?? `${first.keys.adds}${this.#sortKeys.nextSuffix()}`;
+    const names = [...new Set([markerKey, ...(replacement === undefined ? batch.flatMap(({ idKey }) => idKey ?? []) : [])])];
     const conditions = [...names.map((name) => key(name).isAbsent()), ...(replacement?.conditions ?? [])];
-    let use: LegacyUse = new Set();
+    let legacyUse: LegacyUse = new Set();
     for (;;) {
-      const operations = [...storeJobs(this.#sortKeys, batch, use), ...(replacement?.operations ?? [])];
+      const operations = [...storeJobs(this.#sortKeys, batch, legacyUse), ...(replacement?.operations ?? [])];
       if (batch.some(({ idKey }) => idKey !== null)) {
         const lease = await this.#idLease.get(signal);
         for (const { idKey, sortKey } of batch) if (idKey !== null) operations.push(put(idKey, sortKey, { lease }));
       }
-      if (ownId === null) operations.push(put(own, first.sortKey, { lease: await this.#addLease.get(signal) }));
+      if (ownId === null) operations.push(put(markerKey, first.sortKey, { lease: await this.#addLease.get(signal) }));
       // etcd checks its quota only if a transaction has a top-level put, so the last operation, a put, is not nested.
       const success = [...pack(operations.slice(0, -1)), ...operations.slice(-1)];
-      const all = [...conditions, ...layoutConditions(batch, use)];
+      const all = [...conditions, ...layoutConditions(batch, legacyUse)];
       try {
         const { succeeded, read } = await retryUntilAnswered(this.#context, signal, (limits) =>
           this.#context.store
@@ -282,9 +285,9 @@ export class Producer {
         if (succeeded || read[0]?.entries[0]?.text === first.sortKey) return null;
         const knownIds = new Set(read.flatMap(({ entries }) => entries.map((entry) => entry.key)));
         if (knownIds.size > 0) return knownIds;
-        const previous = use;
-        use = new Set([...previous, ...(await this.#readLegacyUse(batch, signal))]);
-        if (replacement !== undefined && use.size === previous.size) return knownIds;
+        const previous = legacyUse;
+        legacyUse = new Set([...previous, ...(await this.#readLegacyUse(batch, signal))]);
+        if (replacement !== undefined && legacyUse.size === previous.size) return knownIds;
       } catch (error) {
         if (!(error instanceof ClientError && error.code === 'LeaseLost')) throw error;
         this.#idLease.invalidate();

@@ -16,7 +16,7 @@ import type { Replacements } from './replacements.ts';
 import { SortKeyGenerator } from './sort-keys.ts';
 
 const ADD_TIMEOUT_MS = 5_000;
-/** Maximum adds of one `addAll` in flight: enough to fill some transactions. */
+/** Maximum adds of one `addAll` in flight, which is enough to fill several transactions. */
 const MAX_ADDS_IN_FLIGHT = 500;
 const MAX_REPLACEMENTS_IN_FLIGHT = 16;
 /**
@@ -25,7 +25,10 @@ const MAX_REPLACEMENTS_IN_FLIGHT = 16;
  */
 const MAX_LENGTH_IN_FLIGHT = 2_000_000;
 
-/** What all queues of a store share. Producer, worker and control are loaded on demand, because few processes need all. */
+/**
+ * The state shared by all queues of a store. The producer, worker and operator modules are loaded on demand, because
+ * few processes need all three.
+ */
 export class Queues {
   readonly context: RecipeContext;
   readonly sortKeys: SortKeyGenerator;
@@ -144,20 +147,20 @@ class StoredQueue<T> implements Queue<T> {
     try {
       for await (const job of jobs) {
         if (!('value' in Object(job))) throw wrongArgument('Each job', job, 'an object with the field value', usage);
-        const { value, ...own } = job;
+        const { value, ...jobOptions } = job;
         if (options.signal?.aborted === true) throw abortError(options.signal);
-        // A replacement is not batched, so one with a key is sent alone, to keep the order of its group.
+        // Replacements are not batched, so a replacement with a key is sent alone to preserve the order of its group.
         const maxInFlight =
-          own.replace !== true ? MAX_ADDS_IN_FLIGHT : own.key === undefined ? MAX_REPLACEMENTS_IN_FLIGHT : 1;
+          jobOptions.replace !== true ? MAX_ADDS_IN_FLIGHT : jobOptions.key === undefined ? MAX_REPLACEMENTS_IN_FLIGHT : 1;
         while (adding.length >= maxInFlight) await wait();
         const json = toJson(value);
         lengthInFlight += json.length;
-        const one = this.#add(json, own).finally(() => {
+        const pendingAdd = this.#add(json, jobOptions).finally(() => {
           lengthInFlight -= json.length;
         });
-        // Its error is thrown later, when it is awaited in order.
-        one.catch(() => undefined);
-        adding.push(one);
+        // Avoid an unhandled rejection. The error is thrown later, when the adds are awaited in order.
+        pendingAdd.catch(() => undefined);
+        adding.push(pendingAdd);
         span?.setJobCount(++sent);
         while (adding.length >= maxInFlight || lengthInFlight > MAX_LENGTH_IN_FLIGHT) await wait();
       }

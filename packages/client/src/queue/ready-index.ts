@@ -9,7 +9,7 @@ import { FolderCursor, readPages } from './cursor.ts';
 import type { WorkerScope } from './duty.ts';
 import { type JobEntry, parseEntry } from './entries.ts';
 import { PRIORITIES } from './keys.ts';
-import { sortKeyOf, timeOf } from './sort-keys.ts';
+import { extractSortKey, parseTimestamp } from './sort-keys.ts';
 
 const MIN_PAGE = 16;
 const MAX_PAGE = 512;
@@ -18,8 +18,8 @@ const MAX_LIVE_ENTRIES = 600;
 const PAGE_TTL_MS = 50;
 /**
  * A page starts at the previous front of its lane, and at least this far in the past, because stores are slow to skip
- * tombstones. Requeued jobs and those from slow clocks can sort earlier, so a full read follows at intervals, and
- * always before the worker waits (Q8).
+ * tombstones. Requeued jobs and jobs from producers with slow clocks can sort earlier, so the whole index is also read
+ * periodically, and always before the worker goes idle (Q8).
  */
 const FLOOR_MARGIN_MS = 1_000;
 const MIN_FULL_READ_INTERVAL_MS = 500;
@@ -71,28 +71,28 @@ export class ReadyIndex {
    */
   lanes(): readonly (readonly Candidate[])[] {
     const all = [...this.#candidates.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
-    const cut = this.#lanes.findIndex(({ hasMore }) => hasMore);
-    const known = cut < 0 ? PRIORITIES : PRIORITIES.slice(0, cut + 1);
+    const firstIncompleteLane = this.#lanes.findIndex(({ hasMore }) => hasMore);
+    const known = firstIncompleteLane < 0 ? PRIORITIES : PRIORITIES.slice(0, firstIncompleteLane + 1);
     return known.map((priority) => all.filter(({ entry }) => (entry.priority ?? 'normal') === priority));
   }
 
-  /** Makes sure that the view is fresh, and has about `size` entries if so many are ready. */
+  /** Ensures that the view is fresh, and holds about `size` entries if that many jobs are ready. */
   async refresh(size: number): Promise<void> {
     const { clock } = this.#scope.context;
     if (this.isLive || clock.monotonicMs() < this.#pageExpiresMs) return;
-    // Quarantined jobs may stay at the front for long, and must not hide the others.
+    // Quarantined jobs may stay at the front for a long time, and must not hide the other jobs.
     const blocked = [...this.#candidates.values()].filter(({ entry }) => entry.crashes !== undefined).length;
     const limit = Math.min(MAX_PAGE, Math.max(MIN_PAGE, Math.ceil(size))) + blocked;
-    const isShort = (): boolean => !this.#lanes.some(({ hasMore }) => hasMore);
+    const isFullyRead = (): boolean => !this.#lanes.some(({ hasMore }) => hasMore);
     if (clock.monotonicMs() < this.#nextFullReadMs) {
       await this.#read(limit, false);
-      if (!isShort()) return;
+      if (!isFullyRead()) return;
     }
     const startedMs = clock.monotonicMs();
     const revision = await this.#read(limit, true);
     const tookMs = clock.monotonicMs() - startedMs;
     this.#nextFullReadMs = startedMs + Math.max(MIN_FULL_READ_INTERVAL_MS, FULL_READ_INTERVAL_FACTOR * tookMs);
-    if (isShort()) void this.#follow(revision);
+    if (isFullyRead()) void this.#follow(revision);
   }
 
   /**
@@ -102,7 +102,7 @@ export class ReadyIndex {
   insert(key: string, revision: number, entry: JobEntry): void {
     const seenMs = this.#scope.context.clock.monotonicMs();
     const lane = this.#lanes[PRIORITIES.indexOf(entry.priority ?? 'normal')] as Lane;
-    lane.floorMs = Math.min(lane.floorMs, timeOf(entry.sortKey));
+    lane.floorMs = Math.min(lane.floorMs, parseTimestamp(entry.sortKey));
     if (!this.#candidates.has(key)) this.#candidates.set(key, { key, revision, entry, seenMs });
   }
 
@@ -124,10 +124,10 @@ export class ReadyIndex {
 
   async #read(limit: number, isFull: boolean): Promise<number> {
     const { context, signal } = this.#scope;
-    const cut = this.#lanes.findIndex(({ hasMore }) => hasMore);
+    const firstIncompleteLane = this.#lanes.findIndex(({ hasMore }) => hasMore);
     const requests = this.#lanes.map(({ cursor, floorMs }, at) => ({
       cursor,
-      limit: cut >= 0 && at > cut ? 1 : limit,
+      limit: firstIncompleteLane >= 0 && at > firstIncompleteLane ? 1 : limit,
       fromMs: isFull ? undefined : floorMs,
     }));
     const pages = await readPages(context, signal, requests);
@@ -136,7 +136,7 @@ export class ReadyIndex {
     const nowMs = context.clock.wallMs();
     for (const [at, lane] of this.#lanes.entries()) {
       const { entries, more } = pages[at] as RangeResult;
-      const frontMs = entries[0] === undefined ? nowMs : timeOf(sortKeyOf(entries[0].key));
+      const frontMs = entries[0] === undefined ? nowMs : parseTimestamp(extractSortKey(entries[0].key));
       lane.floorMs = Math.min(frontMs, nowMs - FLOOR_MARGIN_MS);
       lane.hasMore = more;
       for (const stored of entries) this.#set(stored, previous.get(stored.key));
@@ -165,7 +165,7 @@ export class ReadyIndex {
         if (this.#watch !== watch || this.#candidates.size > MAX_LIVE_ENTRIES) break;
         this.#apply(change);
         shouldNotify ||= change.type === 'put' || this.#candidates.size > 0;
-        // Jobs that were added together can be claimed together.
+        // Notify only after the last change of a revision, so that jobs that were added together are claimed together.
         if (!change.isLast || !shouldNotify) continue;
         shouldNotify = false;
         this.#onChange();

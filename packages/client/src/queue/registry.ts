@@ -10,11 +10,14 @@ import { ClientError } from '../support/error.ts';
 import { folderEnd, type QueueKeys } from './keys.ts';
 
 /**
- * The value of a stopping worker's registration. Such a worker only finishes its jobs: it claims none and has no
- * duties.
+ * The value of a stopping worker's registration. A stopping worker only finishes its jobs: it claims no new ones and
+ * does no maintenance.
  */
 export const STOPPING = 'stopping';
-/** Delay before a worker performs a duty that the worker of rank 0 should have done, so that workers rarely collide. */
+/**
+ * Delay before a worker takes over a maintenance task (see `duty.ts`) from the worker of rank 0, so that workers rarely
+ * collide.
+ */
 const STANDBY_MS = 150;
 const STANDBY_PER_RANK_MS = 25;
 const MAX_STANDBY_MS = 500;
@@ -29,7 +32,9 @@ export interface RegistryListener {
   onFailed(error: unknown): void;
 }
 
-/** One incarnation of a worker. It is lost with its lease, and the worker then registers again under another name. */
+/**
+ * The registration of one incarnation of a worker. If its lease is lost, the worker registers again under a new name.
+ */
 export class Registration {
   readonly name: string;
   readonly lease: Lease;
@@ -39,7 +44,7 @@ export class Registration {
   size = 1;
   readonly #context: RecipeContext;
   readonly #keys: QueueKeys;
-  readonly #left = new AbortController();
+  readonly #stopWatching = new AbortController();
   #state: State = new Map();
 
   private constructor(context: RecipeContext, keys: QueueKeys, lease: Lease, createRevision: number) {
@@ -103,14 +108,14 @@ export class Registration {
   watch(listener: RegistryListener): void {
     const keys = this.#keys;
     const { workers, legacy, paused } = keys;
-    const own = `${workers}${this.name}`;
+    const ownKey = `${workers}${this.name}`;
     const onState: OnState = (state, revision, changed) => {
       this.#state = state;
-      if (!state.has(own) && revision >= this.held.token) this.held.onDeleted();
+      if (!state.has(ownKey) && revision >= this.held.token) this.held.onDeleted();
       const active = [...state.values()].filter(
         (entry) => entry.key.startsWith(workers) && keys.isRegistration(entry.key) && entry.bytes.length === 0,
       );
-      this.rank = active.filter((entry) => entry.key < own).length;
+      this.rank = active.filter((entry) => entry.key < ownKey).length;
       this.size = Math.max(active.length, this.rank + 1);
       if (changed?.some((name) => keys.isRegistration(name) && !state.has(name)) ?? true) listener.onDeparture();
       if (changed?.includes(paused) ?? true) listener.onResumed();
@@ -118,14 +123,14 @@ export class Registration {
     };
     // One span covers both registries. The legacy folder, which has the pause key, sorts right after the current one.
     const span = { from: workers, to: folderEnd(legacy.workers) };
-    listAndWatch(this.#context, span, { signal: this.#left.signal }, onState).catch((error: unknown) =>
+    listAndWatch(this.#context, span, { signal: this.#stopWatching.signal }, onState).catch((error: unknown) =>
       listener.onFailed(error),
     );
   }
 
   /** Deregisters the worker. Call it after the last acks. Other workers rescue any jobs that remain claimed. */
   async leave(): Promise<void> {
-    this.#left.abort();
+    this.#stopWatching.abort();
     this.held.beginRelease();
     await closeLease(this.#context, this.lease).catch(() => undefined);
     this.held.onReleased();

@@ -27,9 +27,9 @@ export class Replacements {
   }
 
   /**
-   * Resolves with true if no job with the id was waiting. Calls for one id or group run in order. Of a burst for one
-   * id, only the last job is stored. Coalesced calls share one signal, so a call with its own signal or timeout must
-   * not be coalesced.
+   * Resolves with true if no job with the id was waiting. Calls for one id or group run in order, and a burst of calls
+   * for one id stores only the last job. Coalesced calls share one signal, so a call with its own signal or timeout
+   * must not be coalesced.
    */
   async run(job: AddRequest, signal: AbortSignal, mayCoalesce: boolean): Promise<boolean> {
     const names = [job.idKey, groupKey(job)].filter((name) => name !== null);

@@ -4,18 +4,18 @@ import { retryUntilAnswered } from '../recipes/shared/context.ts';
 import { createdAt, del, key, type Operation, unchangedSince } from '../store/operations.ts';
 import type { Entry, RangeResult } from '../store/types.ts';
 import type { Alarm } from './alarm.ts';
-import { parseOpenClaims, requeue, workerOf } from './claims.ts';
+import { parseOpenClaims, requeue, parseWorkerName } from './claims.ts';
 import { startDuty, type WorkerScope } from './duty.ts';
 import { requeueLegacyClaims } from './legacy/rescue.ts';
 import { chunk, getSome, pack, readAtomically } from './transactions.ts';
 
 const LISTS_IN_FLIGHT = 16;
 
-/** What differs between the current claim lists and those of the second layout. */
+/** The parts of a rescue that differ between the current storage layout and the second legacy layout. */
 interface ClaimLayout {
   readonly lists: string;
   readonly workers: string;
-  /** `found` is a claim list and the keys below it. */
+  /** Builds the operations that requeue a claim list. `found` holds the list and the keys below it. */
   readonly requeueAll: (found: RangeResult) => Promise<readonly Operation[]>;
 }
 
@@ -37,7 +37,7 @@ export function startRescuer(scope: WorkerScope): Alarm {
     const orphans = layouts.flatMap((layout) =>
       names
         .filter((name) => name.startsWith(layout.lists) && name.endsWith('/'))
-        .filter((list) => !existing.has(`${layout.workers}${workerOf(layout.lists, list)}`))
+        .filter((list) => !existing.has(`${layout.workers}${parseWorkerName(layout.lists, list)}`))
         .map((list) => ({ layout, list })),
     );
     for (const part of chunk(orphans, LISTS_IN_FLIGHT)) {
@@ -52,9 +52,9 @@ async function rescue({ context, signal }: WorkerScope, layout: ClaimLayout, pre
   const [list] = found.entries;
   if (list?.key !== prefix) return;
   const conditions = [
-    key(`${layout.workers}${workerOf(layout.lists, prefix)}`).isAbsent(),
+    key(`${layout.workers}${parseWorkerName(layout.lists, prefix)}`).isAbsent(),
     createdAt(prefix, list.createRevision),
-    // A legacy worker can still write a marker, and that job must not run again.
+    // A legacy worker can still mark a job as finished, and that job must not run again.
     unchangedSince({ prefix }, found.revision),
   ];
   const operations = pack([del({ prefix }), ...(await layout.requeueAll(found))]);

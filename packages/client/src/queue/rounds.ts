@@ -62,7 +62,7 @@ export class Rounds {
   readonly #admission: Admission;
   /** Claim lists in which every claim failed. The next round deletes them. */
   readonly #emptyLists: string[] = [];
-  #number = 0;
+  #roundNumber = 0;
   #hasReportedStop = false;
 
   constructor(scope: WorkerScope) {
@@ -80,7 +80,7 @@ export class Rounds {
     const { name, lease } = registration;
     const operations = started.map(({ list, position }) => put(startedKey(list.key, position), ''));
     if (isStopping && !this.#hasReportedStop) operations.push(put(`${keys.workers}${name}`, STOPPING, { lease }));
-    const listKey = `${keys.claims}${name}/${this.#number.toString(36)}/`;
+    const listKey = `${keys.claims}${name}/${this.#roundNumber.toString(36)}/`;
     if (candidates.length > 0) operations.push(this.#claim(listKey, candidates));
     let created: readonly Entry[] | null = null;
     while (created === null) {
@@ -109,11 +109,11 @@ export class Rounds {
   async load(claims: readonly Claim[]): Promise<readonly (ClaimedJob | null)[]> {
     const { context, keys, registration } = this.#scope;
     const signal = registration.held.leaseLost;
-    const readAll = async (folder: string, some: readonly Claim[]): Promise<ReadonlyMap<Claim, Entry | undefined>> => {
-      if (some.length === 0) return new Map();
-      const reads = some.map(({ entry }) => get(`${folder}${entry.job}`));
+    const readAll = async (folder: string, subset: readonly Claim[]): Promise<ReadonlyMap<Claim, Entry | undefined>> => {
+      if (subset.length === 0) return new Map();
+      const reads = subset.map(({ entry }) => get(`${folder}${entry.job}`));
       const read = await readAtomically(context, signal, reads);
-      return new Map(some.map((claim, at) => [claim, read[at]?.entries[0]]));
+      return new Map(subset.map((claim, at) => [claim, read[at]?.entries[0]]));
     };
     const [payloads, errors] = await Promise.all([
       readAll(keys.data, claims),
@@ -136,7 +136,8 @@ export class Rounds {
     const putList = put(listKey, formatList(candidates, context.clock.wallMs()));
     const isUnclaimed = ({ key: name, revision }: Candidate) => compare(name, 'mod', 'equal', revision);
     const first = candidates[0] as Candidate;
-    // Reading what was written shows which branches ran. Single keys are much cheaper to read than the list's range.
+    // Read the written keys back to learn which branches ran. Single keys are much cheaper to read than the list's
+    // range.
     const list = [putList, getSome(listKey, { keysOnly: true })];
     if (candidates.length === 1) return when([isNotPaused, isUnclaimed(first)], [...list, del(first.key)]);
     const claims = candidates.map((candidate, position) => {
@@ -200,8 +201,8 @@ export class Rounds {
     const { context, keys, registration } = this.#scope;
     const { held, lease } = registration;
     const name = `${keys.rounds}${registration.name}`;
-    const next = String(this.#number + 1);
-    const conditions = [held.held, key(name).is(String(this.#number)), ...extra];
+    const next = String(this.#roundNumber + 1);
+    const conditions = [held.held, key(name).is(String(this.#roundNumber)), ...extra];
     const success = [put(name, next, { lease }), ...pack(operations)];
     const failure = [
       get(name),
@@ -215,11 +216,11 @@ export class Rounds {
       // An earlier attempt may have committed, and only its response was lost.
       const [number, registered] = read.map(({ entries }) => entries[0]);
       if (succeeded || (number?.text === next && registered !== undefined)) {
-        this.#number++;
+        this.#roundNumber++;
         this.#emptyLists.length = 0;
         return read.slice(succeeded ? 0 : 2).flatMap(({ entries }) => entries);
       }
-      if (number?.text === String(this.#number) && registered?.createRevision === held.token) return null;
+      if (number?.text === String(this.#roundNumber) && registered?.createRevision === held.token) return null;
     } catch (error) {
       if (!(error instanceof ClientError && error.code === 'LeaseLost')) throw error;
     }

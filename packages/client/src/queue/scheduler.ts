@@ -9,7 +9,7 @@ import { startDuty, type WorkerScope, watchPuts } from './duty.ts';
 import { parseEntry, parseObject, putEntry } from './entries.ts';
 import { joinGroup, MAX_GROUP_LIMIT, type WakeUp } from './groups.ts';
 import { findExpedited, groupToJoin } from './overdue.ts';
-import { parseDueMs, sortKeyOf } from './sort-keys.ts';
+import { parseDueMs, extractSortKey } from './sort-keys.ts';
 import { chunk, isUnchanged, pack } from './transactions.ts';
 
 /** Maximum delayed jobs per transaction. Each is a condition, and nesting needs the rest of the 128 operations. */
@@ -18,8 +18,8 @@ const MAX_WAKE_UPS = 40;
 /** How far ahead a read looks, which is also an idle scheduler's polling interval. */
 const LOOKAHEAD_MS = 60_000;
 /**
- * Minimum pause between two scans of a burst. The pause is also at least twice the scan's duration, so that the cost of
- * a burst stays linear.
+ * Minimum pause between two scans for overdue jobs. The pause is also at least twice the scan's duration, so that the
+ * cost of a burst stays linear.
  */
 const MIN_SCAN_PAUSE_MS = 500;
 
@@ -28,7 +28,7 @@ export function startScheduler(scope: WorkerScope): void {
   const { context, keys, registration } = scope;
   const alarm = startDuty(scope, () => scheduler.step());
   void watchPuts(scope, { prefix: keys.later }, registration.held.token, (change) =>
-    alarm.ringIn(change === null ? 0 : parseDueMs(sortKeyOf(change.key)) - context.clock.wallMs()),
+    alarm.ringIn(change === null ? 0 : parseDueMs(extractSortKey(change.key)) - context.clock.wallMs()),
   );
   alarm.ring();
 }
@@ -56,7 +56,7 @@ class Scheduler {
       { cursor: this.#wakeUps, limit: MAX_WAKE_UPS },
     ]);
     const nowMs = context.clock.wallMs();
-    const dueMs = ({ key }: Entry): number => parseDueMs(sortKeyOf(key));
+    const dueMs = ({ key }: Entry): number => parseDueMs(extractSortKey(key));
     const [delayed = [], wakeUps = []] = pages.map(({ entries }) => entries.filter((entry) => dueMs(entry) <= nowMs));
     if (delayed.length + wakeUps.length === 0) {
       return Math.min(toMs, ...pages.flatMap(({ entries }) => entries.map(dueMs))) - nowMs;
@@ -65,7 +65,7 @@ class Scheduler {
       delayed.length > 0 && this.#consume(delayed, this.#promote(delayed)),
       wakeUps.length > 0 && this.#handleWakeUps(wakeUps),
     ]);
-    // If another worker was faster, this one stands by again.
+    // Another worker committed first, so wait for the standby delay again.
     if (!committed.includes(true)) return 0;
     if (delayed.length === MAX_DELAYED) await this.#expedite();
     return 'again';

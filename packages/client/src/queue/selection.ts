@@ -21,7 +21,9 @@ export interface Demand {
 export interface SelectionContext {
   readonly rank: number;
   readonly size: number;
-  /** Whether the view shows other workers' claims as they happen. Waiting for them is then cheaper than colliding. */
+  /**
+   * Whether this worker sees other workers' claims as they happen. If so, waiting for them is cheaper than colliding.
+   */
   readonly isLive: boolean;
   readonly nowMs: number;
   /** Estimated time that a worker needs to claim a job. */
@@ -35,20 +37,22 @@ export interface Selection {
   readonly retryInMs: number;
 }
 
-/** `lanes` is the result of `ReadyIndex.lanes`. */
+/**
+ * Selects the jobs to claim. `lanes` holds the ready jobs by descending priority, as `ReadyIndex.lanes` returns them.
+ */
 export function select(
   lanes: readonly (readonly Candidate[])[],
   demand: Demand,
-  situation: SelectionContext,
+  context: SelectionContext,
 ): Selection {
-  const { rank, size, isLive, nowMs, claimMs } = situation;
+  const { rank, size, isLive, nowMs, claimMs } = context;
   const rankDistance = ({ entry }: Candidate): number => (rank - ownerRank(entry.sortKey, size) + size) % size;
   const stealDelayMs = (candidate: Candidate): number => {
     const distance = rankDistance(candidate);
     if (distance === 0) return 0;
     const liveMs = Math.min(MAX_STEAL_DELAY_MS, claimMs * Math.log2(1 + distance));
-    // This has no cap, or all workers would compete for the same jobs whenever the store is slow. A free slot steals
-    // without waiting.
+    // This delay has no cap, or all workers would compete for the same jobs whenever the store is slow. It does not
+    // apply to free slots, which steal immediately.
     const pagedMs = STEAL_AFTER_MS + 2 * claimMs * distance;
     return candidate.seenMs + (isLive ? liveMs : pagedMs) - nowMs;
   };
@@ -68,7 +72,7 @@ export function select(
       chosen.push(candidate);
     }
     if (others.length === 0) continue;
-    // A job of a lower priority must not start while these wait.
+    // A lower-priority job must not start while these jobs are waiting, so steal them instead.
     if (!isLive || lanes.slice(at + 1).some((lower) => lower.length > 0)) {
       const nearest = others.sort((a, b) => rankDistance(a) - rankDistance(b));
       const stolen = nearest.splice(0, Math.max(0, demand.free - chosen.length));

@@ -22,7 +22,9 @@ beforeEach(() => {
 });
 afterEach(() => clock.stop());
 
-/** Leaves `v1` waiting for its retry, and `v2` for its due time. Resolves with a live list of the started values. */
+/**
+ * Leaves `v1` waiting for its retry, and `v2` for its due time. Resolves with an array that records each started value.
+ */
 async function leaveTwoWaiting(): Promise<readonly string[]> {
   const started: string[] = [];
   await replace('v1');
@@ -94,7 +96,7 @@ test.each([
 ])('%s removes more jobs of one id than fit into a transaction', async (_, change, left) => {
   const store = embeddedStore(server.connect(), { clock });
   for (let day = 0; day < 45; day++) {
-    // As if its dedup key had expired.
+    // Simulate the expiry of the dedup key.
     await store.delete('queues/a/ids/doc');
     await queue.add(`day ${day}`, { id: 'doc', key: 'group' });
   }

@@ -21,10 +21,10 @@ export class SharedLease {
   }
 
   get(signal: AbortSignal): Promise<Lease> {
-    return unlessAborted(this.#newest(), signal);
+    return unlessAborted(this.#getOrGrant(), signal);
   }
 
-  async #newest(): Promise<Lease> {
+  async #getOrGrant(): Promise<Lease> {
     const current = this.#current;
     if (current !== null && current.uses < MAX_USES && current.since.elapsedMs() < this.#usedForMs) {
       current.uses++;

@@ -12,8 +12,8 @@ import type { Demand } from './selection.ts';
 /** A worker prefetches about this much work, so that short jobs share a transaction. */
 const PREFETCH_MS = 100;
 /**
- * With a slow store, a worker prefetches this many rounds of work, because half of the prefetched jobs must last for
- * the three requests that claim the next ones.
+ * With a slow store, a worker prefetches enough work for this many round trips. Prefetching restarts when half of the
+ * jobs are left, and that half must last for the three requests that claim more.
  */
 const PREFETCH_ROUNDS = 6;
 const MAX_PREFETCH_MS = 250;
@@ -43,12 +43,12 @@ export class Slots<T> {
   readonly #running = new Map<HeldJob, Promise<void>>();
   readonly #unrecorded = new Set<HeldJob>();
   #prefetched: HeldJob[] = [];
-  /** Until when a quarantined job has the worker to itself. */
+  /** The time until which a quarantined job runs alone on this worker. */
   #exclusiveUntilMs = 0;
   #averageMs = 0;
   /**
-   * Jobs finished since prefetched jobs were last released. The prefetch limit grows with this count, because one short
-   * job proves little.
+   * Jobs finished since prefetched jobs were last released. The prefetch limit grows with this count, because a single
+   * short job is a poor estimate.
    */
   #samples = 0;
 
@@ -114,7 +114,7 @@ export class Slots<T> {
 
   add(jobs: readonly ClaimedJob[]): void {
     const sinceMs = this.#clock.monotonicMs();
-    // A job that its claim recorded as started must start now (Q3).
+    // A job that the claim already recorded as started must start first (Q3).
     const rank = ({ job }: HeldJob): number =>
       job.isAnnounced ? -1 : PRIORITIES.indexOf(job.entry.priority ?? 'normal');
     this.#prefetched.push(...jobs.map((job) => ({ job, sinceMs })));

@@ -5,7 +5,7 @@
  */
 import type { Clock } from '../support/clock.ts';
 
-/** Enough until the year 33658. */
+/** Digits of the timestamp, which is enough until the year 33658. */
 const TIME_DIGITS = 15;
 const COUNTER_DIGITS = 5;
 const PROCESS_DIGITS = 8;
@@ -51,17 +51,17 @@ export function formatTime(ms: number): string {
 }
 
 /** Returns the sort key at the end of a stored key. */
-export function sortKeyOf(key: string): string {
+export function extractSortKey(key: string): string {
   return key.slice(key.lastIndexOf('/') + 1);
 }
 
-export function timeOf(sortKey: string): number {
+export function parseTimestamp(sortKey: string): number {
   return Number(sortKey.slice(0, TIME_DIGITS)) || 0;
 }
 
 /** Returns when the job may start, or 0 if it need not wait. */
 export function parseDueMs(sortKey: string): number {
-  return sortKey[TIME_DIGITS] === '_' ? timeOf(sortKey) : 0;
+  return sortKey[TIME_DIGITS] === '_' ? parseTimestamp(sortKey) : 0;
 }
 
 /**
@@ -77,5 +77,5 @@ export function ownerRank(sortKey: string, workers: number): number {
 
 /** Whether moving a job from the sort key `from` to `to` leaves it due no later than before. */
 export function isNoLater(to: string, from: string): boolean {
-  return timeOf(to) <= parseDueMs(from);
+  return parseTimestamp(to) <= parseDueMs(from);
 }

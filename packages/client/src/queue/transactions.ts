@@ -26,8 +26,8 @@ export function when(
 }
 
 /**
- * Nests n operations in √n unconditional transactions. Along each path of nesting, the lengths of the lists may add up to 128, so
- * this leaves most of that limit to the operations' own nesting.
+ * Nests n operations in √n unconditional transactions. etcd caps the sum of the operation-list lengths along any
+ * nesting path at 128 (--max-txn-ops), and packing leaves most of that budget for the operations' own nesting.
  */
 export function pack(operations: readonly Operation[]): readonly Operation[] {
   if (operations.length <= MAX_FLAT_OPERATIONS) return operations;

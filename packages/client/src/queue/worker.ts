@@ -1,6 +1,6 @@
 /**
- * The worker behind one call of `work`. It registers, runs its dispatcher and its duties, and registers again if it
- * loses its lease.
+ * The worker behind one call of `work`. It registers, runs the dispatcher, scheduler and rescuer, and registers again
+ * if it loses its lease.
  */
 
 import { type RecipeContext, track } from '../recipes/shared/context.ts';

@@ -1,6 +1,6 @@
 /**
- * Fault injection in virtual time: processes that share one store are delayed, paused and partitioned, and lose
- * responses. The history that they observe is then checked.
+ * Fault injection in virtual time. Processes that share one store are delayed, paused and partitioned, and some
+ * responses are dropped. The tests then check the observed history.
  */
 
 import { isEmpty } from '@polder/test-support/contracts/queue-contract';
@@ -20,7 +20,7 @@ interface Client {
   readonly process: VirtualProcess;
 }
 
-/** Opens clients, and injects faults until `calm` is called. */
+/** Opens clients, and injects faults until the returned `calm` function stops them. */
 function startFaultyClients(seed: number, size: number) {
   const clock = new VirtualClock(seed);
   const server = new VirtualServer(clock);
@@ -174,7 +174,7 @@ describe.each(SEEDS)('with seed %i', (seed) => {
 
   test('semaphores and rate limits never exceed their limits', async () => {
     const { clock, clients, calm } = startFaultyClients(seed, 4);
-    const using = new Set<Held>();
+    const currentHolders = new Set<Held>();
     const permitTimes: number[] = [];
     const perMs = 20_000;
     await Promise.all(
@@ -182,12 +182,12 @@ describe.each(SEEDS)('with seed %i', (seed) => {
         const limit = store.rateLimit('api', { limit: 3, per: perMs });
         for (let round = 0; round < 6; round++) {
           const held = await store.lock('imports', { holders: 2 });
-          using.add(held);
-          expect([...using].filter(({ signal }) => !signal.aborted).length).toBeLessThanOrEqual(2);
+          currentHolders.add(held);
+          expect([...currentHolders].filter(({ signal }) => !signal.aborted).length).toBeLessThanOrEqual(2);
           await limit.take();
           permitTimes.push(clock.monotonicMs());
           await process.clock.sleep(clock.random() * 5_000, held.signal);
-          using.delete(held);
+          currentHolders.delete(held);
           await held.release().catch(() => undefined);
         }
       }),

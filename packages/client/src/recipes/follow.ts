@@ -9,7 +9,7 @@ import { listAndWatch, type State } from './shared/list-and-watch.ts';
 
 /** The key prefix of all registered services. */
 export const SERVICES_PREFIX = 'services/';
-/** How often a list that retains missing services is re-evaluated. */
+/** How often the list is re-evaluated while it still includes services whose keys are gone. */
 const RECHECK_MS = 1_000;
 
 /** Yields all entries of the span immediately, and again after each change. A slow reader skips states. */

@@ -97,7 +97,7 @@ export function withBrowserRecipes(
     closing.abort(storeClosed());
     await store.close();
   };
-  // Commit markers need a lease, and the error of `lease` explains why browsers have none.
+  // Commit markers need a lease, so request one here to throw the error that explains why browsers have no leases.
   const noMarkers = async (): Promise<null> => {
     await store.lease({ ttl: '1s' });
     return null;

@@ -13,7 +13,7 @@ let clock = new VirtualClock();
 
 afterEach(() => clock.stop());
 
-/** Errors of etcd 3.4 to 3.6 and of Polder that clear, by themselves or after an operator has freed space. */
+/** Errors of etcd 3.4 to 3.6 and of Polder that go away by themselves, or after an operator has freed space. */
 const TEMPORARY_ERRORS: readonly (readonly [code: number, text: string])[] = [
   [GrpcCode.unavailable, 'etcdserver: no leader'],
   [GrpcCode.unavailable, 'etcdserver: leader changed'],

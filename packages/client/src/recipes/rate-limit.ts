@@ -16,8 +16,8 @@ import { isDirectChild } from './shared/waiter.ts';
 const MARGIN_MS = 1_000;
 
 /**
- * A sliding-window rate limit across processes. Each permit is a key on a lease that lasts for the window, so the
- * servers' clocks decide. TTLs are whole seconds and include a margin of one second, so a short `per` allows fewer
+ * A sliding-window rate limit across processes. Each permit is a key on a lease that lasts for the window, so only the
+ * servers' clocks matter. TTLs are whole seconds and include a margin of one second, so a short `per` allows fewer
  * calls than `limit` suggests.
  */
 export function rateLimit(context: RecipeContext, name: string, options: Parameters<Store['rateLimit']>[1]): RateLimit {
@@ -38,7 +38,9 @@ export interface Reservation {
 
 export class SharedRateLimit implements RateLimit {
   readonly #context: RecipeContext;
-  /** The permits are the keys directly below this one. Deeper keys belong to limits with longer names. */
+  /**
+   * The limit's key prefix. The permits are the keys directly below it; deeper keys belong to limits with longer names.
+   */
   readonly #name: string;
   readonly #prefix: string;
   readonly #limit: number;

@@ -74,7 +74,7 @@ class ServiceRegistration implements Registration {
     return new ClientError('Timeout', 'notApplied', `No member responded in time, so ${this.#key} was not registered.`);
   }
 
-  /** Writes the entry, after waiting for that of an earlier process with the same id to expire. */
+  /** Writes the entry. If an earlier process with the same id left one, first waits for it to expire. */
   async begin(signal: AbortSignal): Promise<void> {
     for (let other = await this.#write(signal); other !== null; other = await this.#write(signal)) {
       this.#isTaken = true;

@@ -1,4 +1,4 @@
-/** How recipes handle errors that are not retryable, and being closed at an awkward moment. */
+/** How recipes handle errors that are not retryable, and calls that race with `close`. */
 
 import { failureOf } from '@polder/test-support/failure';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
@@ -13,15 +13,15 @@ import { withRecipes } from './index.ts';
 let clock: VirtualClock;
 let server: VirtualServer;
 let connection: VirtualProcess;
-let calls: BasicStore;
+let basicStore: BasicStore;
 let store: Store;
 
 beforeEach(() => {
   clock = new VirtualClock();
   server = new VirtualServer(clock);
   connection = server.connect();
-  calls = embeddedStore(connection, { clock });
-  store = withRecipes(calls, clock);
+  basicStore = embeddedStore(connection, { clock });
+  store = withRecipes(basicStore, clock);
 });
 afterEach(() => clock.stop());
 
@@ -31,10 +31,10 @@ const otherProcess = (): Store => withRecipes(embeddedStore(server.connect(), { 
 const listKeys = async (prefix: string) => (await otherProcess().range({ prefix })).entries.map((entry) => entry.key);
 
 function failWatches(error: ClientError, times = Number.POSITIVE_INFINITY): void {
-  const watch = calls.watch.bind(calls);
+  const watch = basicStore.watch.bind(basicStore);
   let failures = 0;
   const failing = { [Symbol.asyncIterator]: () => ({ next: () => Promise.reject(error) }) };
-  calls.watch = (...input) => (failures++ < times ? failing : watch(...input));
+  basicStore.watch = (...input) => (failures++ < times ? failing : watch(...input));
 }
 
 describe('a waiter for a lock', () => {
@@ -57,7 +57,7 @@ describe('a waiter for a lock', () => {
   });
 });
 
-test('the candidates of a nested election do not lead the outer one', async () => {
+test('a candidate for `a/b` is not reported as the leader of `a`', async () => {
   await otherProcess().lock('a/b');
   const outer = await otherProcess().lock('a');
   const { value } = await store.leader('a')[Symbol.asyncIterator]().next();
@@ -99,10 +99,10 @@ describe('a transaction', () => {
   });
 
   test('with `once` does not reuse a marker that an earlier commit may still change', async () => {
-    const txn = calls.txn.bind(calls);
+    const txn = basicStore.txn.bind(basicStore);
     const failures = [new ClientError('Unknown', 'unknown', 'The response was lost.'), NO_LEADER, NO_LEADER];
     const delayed: Parameters<BasicStore['txn']>[] = [];
-    calls.txn = async (...input) => {
+    basicStore.txn = async (...input) => {
       const failure = failures.shift();
       if (failure === undefined) return txn(...input);
       delayed.push(input);
@@ -129,7 +129,7 @@ describe('a registration', () => {
   });
 
   test('reports a denied write', async () => {
-    calls.txn = () => Promise.reject(DENIED);
+    basicStore.txn = () => Promise.reject(DENIED);
     await expect(store.register('api', '1', '')).rejects.toBe(DENIED);
   });
 
@@ -143,7 +143,7 @@ describe('a registration', () => {
 
 describe('a rate limit', () => {
   test('rejects all waiting calls if writing the permit is denied', async () => {
-    calls.txn = () => Promise.reject(DENIED);
+    basicStore.txn = () => Promise.reject(DENIED);
     const limit = store.rateLimit('a', { limit: 1, per: '1s' });
     expect(await Promise.all([failureOf(limit.take()), failureOf(limit.take())])).toEqual([DENIED, DENIED]);
   });
@@ -213,18 +213,18 @@ describe('breaker votes', () => {
 });
 
 describe('a schedule', () => {
-  test('does not run on a term whose key was deleted while it waited', async () => {
+  test('does not run if its leader key was deleted while it waited', async () => {
     const stop = new AbortController();
     const tokens: number[] = [];
-    const txn = calls.txn.bind(calls);
+    const txn = basicStore.txn.bind(basicStore);
     const work = ({ token }: { token: number }): void => {
       if (tokens.push(token) === 2) stop.abort();
     };
     const running = store.schedule('a', work, { every: '10s', signal: stop.signal });
     await clock.sleep(1_000);
-    calls.txn = async (...input) => {
-      calls.txn = txn;
-      await calls.delete({ prefix: 'schedules/a/' });
+    basicStore.txn = async (...input) => {
+      basicStore.txn = txn;
+      await basicStore.delete({ prefix: 'schedules/a/' });
       return txn(...input);
     };
     await running;

@@ -163,7 +163,7 @@ test('jobs that run beside a poison job are not dead-lettered', async () => {
       },
       { concurrency: 4, attempts: 3 },
     );
-    // The supervisor starts the next process when this one has ended.
+    // Simulates a supervisor that starts the next process after this one has crashed.
     await clock.sleep(30 * SECOND);
   }
   expect(done.toSorted()).toEqual(['a', 'b', 'c']);
@@ -366,7 +366,7 @@ test('a failed job is retried with exponential backoff: 1 s, 2 s, 4 s …', asyn
 test.each([
   ['with workers, whatever leader changes do to leases', true],
   ['without workers until then', false],
-])('a job waits for an hour: %s', async (_, hasWorkers) => {
+])('a job delayed by an hour starts on time: %s', async (_, hasWorkers) => {
   const [one, two] = open(2) as [ReturnType<typeof open>[0], ReturnType<typeof open>[0]];
   await one.store.queue('mail').add('x', { after: '1h' });
   let startedMs = 0;
@@ -393,7 +393,7 @@ test.each([
   expect(startedMs).toBeLessThan(1.2 * HOUR);
 });
 
-test('a rate limit does not count the permits of busy limits whose names it prefixes', async () => {
+test('the rate limit `mail` does not count the permits of limits named `mail/N`', async () => {
   const [parent, ...children] = open(6) as [ReturnType<typeof open>[0], ...ReturnType<typeof open>];
   const busy = children.map(async ({ store }, at) => {
     const limit = store.rateLimit(`mail/${at}`, { limit: 50, per: '10m' });

@@ -88,7 +88,7 @@ class WatchedValue<T> implements Value<T> {
       if (revision > this.#seenRevision) this.#apply(entry, revision);
     } catch (cause) {
       if (!(cause instanceof ClientError)) throw cause;
-      // The read had no effect, but the update had one.
+      // The failed read had no effect, but the update was applied, so the outcome must not be `notApplied`.
       const text = `${this.#key} was updated, but reading it back failed: ${cause.message} Do not retry the update.`;
       throw new ClientError(cause.code, 'unknown', text, { cause });
     }

@@ -34,7 +34,7 @@ import type {
 /** Converting this many entries blocks the event loop for a few milliseconds. */
 const ENTRIES_PER_TICK = 5_000;
 
-/** `value` is what the field `target` is compared with. */
+/** A comparison as transports receive it: the entry field named by `target` is compared with `value`. */
 export type StoreComparison = KeyRange & Pick<Comparison, 'result' | 'target' | 'value'>;
 
 export interface StoreTxn {
@@ -75,7 +75,7 @@ export interface StoreResponse extends RangeResponse {
 export interface Transport {
   /** Aborted when the transport is closed. Its reason is the error that later calls throw. */
   readonly closed: AbortSignal;
-  /** Sends a request, and retries it until the timeout while it certainly had no effect. */
+  /** Sends a request. Until the timeout, it retries failures that certainly had no effect. */
   call(
     request: StoreRequest,
     options: RequestOptions & { readonly allowStale?: boolean | undefined },

@@ -3,7 +3,7 @@
  *
  * The transaction also writes a random id to a marker key, on the condition that the marker is unchanged since the
  * previous transaction. After a lost response, the client tries to overwrite the marker. Either that succeeds, which
- * fences the transaction off for good, or the marker shows whether it committed. Reading the marker would not be
+ * permanently fences off the transaction, or the marker shows whether it committed. Reading the marker would not be
  * enough, because the transaction may still be in flight.
  *
  * Markers are attached to a lease, so they disappear with their client.
@@ -15,7 +15,7 @@ import type { BasicStore, Lease, RequestOptions, TxnResult } from './types.ts';
 const PREFIX = 'polder/once/';
 const TTL = '60s';
 /** The value with which a client fences off a transaction after a lost response. */
-const NEVER = 'never';
+const FENCED = 'never';
 
 /** A marker key. It serves one transaction at a time. */
 interface Marker {
@@ -54,11 +54,11 @@ export class CommitMarkers {
     const lease = await this.#ensureLease();
     const marker = await this.#acquire(lease, requestOptions);
     const id = String(this.#random());
-    const mark = put(marker.name, id, { lease });
+    const putMarker = put(marker.name, id, { lease });
     try {
       const result = await this.#store.txn(
         [...when, isMarkerUnchanged(marker)],
-        [...then, mark],
+        [...then, putMarker],
         [get(marker.name)],
         requestOptions(),
       );
@@ -101,9 +101,9 @@ export class CommitMarkers {
     marker: Marker,
     id: string,
     requestOptions: () => RequestOptions,
-    lost: unknown,
+    lostResponseError: unknown,
   ): Promise<boolean> {
-    const change = put(marker.name, NEVER, { lease: marker.lease });
+    const change = put(marker.name, FENCED, { lease: marker.lease });
     for (;;) {
       let result: TxnResult;
       try {
@@ -111,13 +111,13 @@ export class CommitMarkers {
       } catch (error) {
         // The response to this attempt was lost too.
         if (isUnknown(error)) continue;
-        throw lost;
+        throw lostResponseError;
       }
       const found = result.read[0]?.entries[0];
       marker.revision = result.succeeded ? result.revision : (found?.revision ?? 0);
       marker.isInDoubt = false;
       // The marker disappeared with its lease.
-      if (!result.succeeded && found === undefined) throw lost;
+      if (!result.succeeded && found === undefined) throw lostResponseError;
       return found?.text === id;
     }
   }

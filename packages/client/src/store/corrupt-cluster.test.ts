@@ -5,7 +5,7 @@ import { inProcess } from '../transport/in-process/in-process.ts';
 
 afterEach(closeMembers);
 
-test('the alarm CORRUPT rejects writes definitely, remotely and in process, until it is disarmed', async () => {
+test('the CORRUPT alarm rejects remote and in-process writes as not applied, until it is disarmed', async () => {
   const { leader } = await startCluster({ transport: 'mixed' });
   const alarm = (action: string) =>
     fetch(`${leader.clientUrl}/v3/maintenance/alarm`, {

@@ -35,10 +35,10 @@ export function toEntry(stored: WireEntry, prefixBytes: number): Entry {
 }
 
 export function toChange({ key, revision, isLast, kv, previous }: WireEvent, prefixBytes: number): Change {
-  const where = { ...stripPrefix(key, prefixBytes), revision, isLast };
-  const before = previous === null ? {} : { previous: toEntry(previous, prefixBytes) };
-  if (kv === undefined) return { type: 'delete', ...where, ...before };
-  return { type: 'put', ...where, entry: toEntry(kv, prefixBytes), ...before };
+  const common = { ...stripPrefix(key, prefixBytes), revision, isLast };
+  const previousField = previous === null ? {} : { previous: toEntry(previous, prefixBytes) };
+  if (kv === undefined) return { type: 'delete', ...common, ...previousField };
+  return { type: 'put', ...common, entry: toEntry(kv, prefixBytes), ...previousField };
 }
 
 /** Strips the store's prefix from a key. */

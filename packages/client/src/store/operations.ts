@@ -72,7 +72,10 @@ export type Step = Operation &
         readonly when: readonly Condition[];
         readonly success: readonly Operation[];
         readonly failure: readonly Operation[];
-        /** Identifies the nested transaction among the writes of `transact`, which accepts none without it. */
+        /**
+         * Identifies the nested transaction among the buffered writes of `transact`, which rejects a nested transaction
+         * without a key.
+         */
         readonly key?: Uint8Array;
       }
   );

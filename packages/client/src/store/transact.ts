@@ -68,7 +68,10 @@ function conflictError(limitMs: number): ClientError {
   return new ClientError('Conflict', 'notApplied', text);
 }
 
-/** Reports the whole timeout. `cause` names only the time that was left for its request. */
+/**
+ * Creates an error that names the transaction's total timeout, whereas `cause` names only the time left for one
+ * request.
+ */
 function timeoutError(limitMs: number, cause: ClientError): ClientError {
   const effect =
     cause.outcome === 'notApplied'
@@ -122,7 +125,7 @@ class Attempt implements Transaction {
       }),
     );
     const [entry] = entries;
-    this.#expect(span, 'equal', entry?.revision ?? 0);
+    this.#addRevisionCondition(span, 'equal', entry?.revision ?? 0);
     return entry ?? null;
   }
 
@@ -130,8 +133,8 @@ class Attempt implements Transaction {
     const keys = spanOf(span);
     const { entries, revision } = await this.#read((requestOptions) => this.#store.range(span, requestOptions));
     // The first condition detects created and modified keys. The per-entry conditions detect deletions.
-    this.#expect(keys, 'less', revision + 1);
-    for (const { keyBytes: from, revision: changed } of entries) this.#expect({ from, to: null }, 'equal', changed);
+    this.#addRevisionCondition(keys, 'less', revision + 1);
+    for (const { keyBytes: from, revision: changed } of entries) this.#addRevisionCondition({ from, to: null }, 'equal', changed);
     return this.#withWrites(keys, entries);
   }
 
@@ -171,14 +174,14 @@ class Attempt implements Transaction {
     if (result?.succeeded === true) return true;
     if (result === null) for (const step of writes) if (step.type === 'put') step.onLeaseLost?.();
     if (this.#included.length === 0) return false;
-    // A lost lock or job does not come back, so a retry would be pointless.
+    // If an included condition failed, a lock or job is lost permanently, so a retry would be pointless.
     const included = await this.#store.txn(this.#included, [], [], requestOptions()).catch(() => null);
     if (included?.succeeded !== false) return false;
     const text = 'An included condition does not hold, perhaps because a lock or a job is lost. Nothing was written.';
     throw new ClientError('Conflict', 'notApplied', text);
   }
 
-  #expect(span: KeySpan, result: Comparison['result'], revision: number): void {
+  #addRevisionCondition(span: KeySpan, result: Comparison['result'], revision: number): void {
     const { from, to } = span;
     const comparison: Comparison = { condition: true, span, result, target: 'mod', value: revision };
     this.#conditions.set(to === null ? from.join() : `${from.join()}-${to.join()}`, comparison);
@@ -192,7 +195,7 @@ class Attempt implements Transaction {
     if (this.#revision === null) {
       const first = read(this.#requestOptions());
       this.#revision = first.then(({ revision }) => revision);
-      // The caller of the first read gets its error.
+      // Avoid an unhandled rejection. The caller of the first read gets the error.
       this.#revision.catch(() => undefined);
       return first;
     }

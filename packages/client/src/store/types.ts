@@ -120,9 +120,9 @@ export interface Job<T> {
 /**
  * The result of an attempt.
  *
- * `again`: it failed, and the job will be retried. `failed`: it failed, and the job was dead-lettered. `interrupted`:
- * the worker lost the job or is stopping, or the job was postponed or cancelled. `waitedMs` is the time from when the
- * job was due until the attempt started.
+ * `outcome` is `again` if the attempt failed and the job will be retried, and `failed` if the job was dead-lettered. It
+ * is `interrupted` if the worker lost the job or is stopping, or if the job was postponed or cancelled. `waitedMs` is
+ * the time from when the job was due until the attempt started.
  */
 export interface JobEnd<T> {
   readonly id: string;
@@ -473,8 +473,8 @@ export interface Store extends BasicStore, AsyncDisposable {
   /** Opens a durable job queue. */
   queue<T>(name: string, options?: QueueOptions): Queue<T>;
   /**
-   * Runs `work` on a schedule, in one process at a time. A run that was missed, was interrupted or failed is caught up
-   * once. `onError` receives the errors of failed runs, and defaults to a process warning.
+   * Runs `work` on a schedule, in one process at a time. Missed, interrupted or failed runs are made up for by a single
+   * run. `onError` receives the errors of failed runs, and defaults to a process warning.
    */
   schedule(
     name: string,

@@ -1,6 +1,7 @@
 /**
- * Converts legacy jobs to the current layout, but only as many as the worker is about to claim, so that legacy workers
- * still find the rest. A job keeps its sort key, and so its order among newer jobs.
+ * Converts legacy jobs (see `format.ts` and `first-layout.ts`) to the current layout. It converts only as many as the
+ * worker is about to claim, so that legacy workers still find the rest. A job keeps its sort key, and thus its order
+ * relative to newer jobs.
  */
 
 import { retryUntilAnswered } from '../../recipes/shared/context.ts';
@@ -13,7 +14,7 @@ import { createJob, type JobEntry, putEntry, putWaiting } from '../entries.ts';
 import { folderEnd } from '../keys.ts';
 import type { Lanes } from '../quarantine.ts';
 import type { ReadyIndex } from '../ready-index.ts';
-import { ownerRank, parseDueMs, sortKeyOf, timeOf } from '../sort-keys.ts';
+import { ownerRank, parseDueMs, extractSortKey, parseTimestamp } from '../sort-keys.ts';
 import { isUnchanged, MAX_BATCH_BYTES, pack, readAtomically, takeBatch, when } from '../transactions.ts';
 import { FirstLayout } from './first-layout.ts';
 import { type LegacyJob, parseLegacyJob } from './format.ts';
@@ -67,7 +68,7 @@ export class LegacyConverter {
       void watchPuts(scope, span, scope.registration.held.token, (change) => {
         if (change === null || change.key.startsWith(wakeups)) admission.ring();
         if (change?.key.startsWith(wakeups) !== true)
-          this.#expectAt(change === null ? 0 : parseDueMs(sortKeyOf(change.key)));
+          this.#expectReadyJobAt(change === null ? 0 : parseDueMs(extractSortKey(change.key)));
       });
     }
   }
@@ -83,7 +84,7 @@ export class LegacyConverter {
       const frontMs = Math.min(
         clock.wallMs(),
         this.#oldestMs,
-        front === undefined ? Number.POSITIVE_INFINITY : timeOf(front),
+        front === undefined ? Number.POSITIVE_INFINITY : parseTimestamp(front),
       );
       const batch = this.#first.take(count, frontMs);
       const last = batch.findLast(({ sortKey }) => parseDueMs(sortKey) === 0);
@@ -101,7 +102,7 @@ export class LegacyConverter {
     );
   }
 
-  #expectAt(ms: number): void {
+  #expectReadyJobAt(ms: number): void {
     this.#readyMs = Math.min(this.#readyMs, ms);
     this.#alarm.ringIn(ms - this.#scope.context.clock.wallMs());
   }
@@ -119,12 +120,12 @@ export class LegacyConverter {
     );
     const nowMs = context.clock.wallMs();
     const found = pages.flatMap(({ entries }, at) =>
-      entries.map(({ key }) => ({ key, sortKey: sortKeyOf(key), rank: LANE_RANKS[at] ?? 0 })),
+      entries.map(({ key }) => ({ key, sortKey: extractSortKey(key), rank: LANE_RANKS[at] ?? 0 })),
     );
     this.#readyMs = Math.min(this.#readyMs, ...found.map(({ sortKey }) => parseDueMs(sortKey)));
     const ready = found.filter(({ sortKey }) => parseDueMs(sortKey) <= nowMs);
     this.#oldestMs = Math.min(
-      ...ready.filter(({ rank }) => rank === NORMAL_RANK).map(({ sortKey }) => timeOf(sortKey)),
+      ...ready.filter(({ rank }) => rank === NORMAL_RANK).map(({ sortKey }) => parseTimestamp(sortKey)),
     );
     const shardOrder = ({ sortKey }: { readonly sortKey: string }): number =>
       Number(ownerRank(sortKey, registration.size) !== registration.rank);
@@ -206,7 +207,7 @@ function toConvertible(stored: Entry): Convertible {
   const job = parseLegacyJob(stored);
   return {
     job,
-    sortKey: sortKeyOf(key),
+    sortKey: extractSortKey(key),
     bytes: bytes.length + 8 * key.length,
     conditions: [isUnchanged(key, stored)],
     removal: del(key),

@@ -33,7 +33,7 @@ export interface FirstLayoutJob {
   readonly prefix: string;
   readonly value: Entry;
   readonly isClaimed: boolean;
-  /** The remaining delay, or null for a short delay that is stored only as the TTL of its lease. */
+  /** The remaining delay, or null for a short delay that is stored only as a lease TTL. */
   readonly waitMs: number | null;
   /** Conditions that hold while the job is unchanged since it was read. */
   readonly conditions: readonly Condition[];
@@ -57,15 +57,15 @@ export function parseFirstLayoutJob(folder: string, prefix: string, state: State
 
 /** Returns the prefixes of the jobs, oldest first. */
 export function firstLayoutPrefixes(folder: string, entries: Iterable<Entry>): string[] {
-  // A queue whose name begins with this folder has keys with more parts.
+  // Skip keys with more segments: they belong to another queue whose name starts with this folder.
   const isValue = ({ key }: Entry): boolean => key.slice(key.indexOf('/', folder.length)) === '/value';
   const values = [...entries].filter(isValue).sort((a, b) => a.createRevision - b.createRevision);
   return values.map(({ key }) => key.slice(0, -'value'.length));
 }
 
-/** Keeps all jobs of the first layout in memory, as its own workers did. */
+/** Caches all jobs of the first layout in memory, as the workers of that layout did. */
 export class FirstLayout {
-  /** Resolves when the jobs have been read, or cannot be. */
+  /** Resolves when the initial read has finished or failed. */
   readonly loaded: Promise<void>;
   readonly #scope: WorkerScope;
   #state: State = new Map();

@@ -13,7 +13,7 @@
 import { type Operation, put } from '../../store/operations.ts';
 import type { Entry, Span } from '../../store/types.ts';
 import type { Payload } from '../entries.ts';
-import { parseDueMs, sortKeyOf } from '../sort-keys.ts';
+import { parseDueMs, extractSortKey } from '../sort-keys.ts';
 
 export interface LegacyJob extends Payload {
   /** The name of the job's group slot. `turn` is the stored field name. */
@@ -93,10 +93,10 @@ export class LegacyKeys {
 export function parseLegacyJob(stored: Entry): LegacyJob {
   const value = parseValue(stored);
   const isJob = typeof (value as Partial<LegacyJob> | null)?.id === 'string';
-  return isJob ? (value as LegacyJob) : { id: sortKeyOf(stored.key), value };
+  return isJob ? (value as LegacyJob) : { id: extractSortKey(stored.key), value };
 }
 
-/** Only a program that writes the queue's keys itself can store something other than JSON. */
+/** Parses JSON, and falls back to the raw text, which can occur only if a program wrote the queue's keys directly. */
 export function parseValue(stored: Entry): unknown {
   try {
     return stored.json();

@@ -1,4 +1,4 @@
-/** Admits the jobs of groups in the second layout. A wake-up stays stored until it is handled. */
+/** Admits grouped jobs in the second legacy layout (see `format.ts`). A wake-up stays stored until it is handled. */
 
 import { retryUntilAnswered } from '../../recipes/shared/context.ts';
 import { type Condition, del, key, type Operation, put, unchangedSince } from '../../store/operations.ts';
@@ -7,7 +7,7 @@ import type { Alarm } from '../alarm.ts';
 import { startDuty, type WorkerScope } from '../duty.ts';
 import { parseSlotsInUse } from '../groups.ts';
 import { folderEnd } from '../keys.ts';
-import { sortKeyOf } from '../sort-keys.ts';
+import { extractSortKey } from '../sort-keys.ts';
 import { isUnchanged } from '../transactions.ts';
 import { parseLegacyJob } from './format.ts';
 
@@ -49,12 +49,12 @@ async function admit(scope: WorkerScope, group: string): Promise<boolean> {
     read(scope, { prefix: backlog }, 1),
   ]);
   const conditions = [isUnchanged(slotsKey, slots), isUnchanged(markerKey, marker)];
-  // The current layout owns the group, and writes a wake-up when it has drained it.
+  // The current layout owns the group, and writes a new wake-up once its own jobs of that group are done.
   if (slots !== null && parseSlotsInUse(slots.text) !== null)
     return commit(scope, conditions, [del({ prefix: wakeups })]);
-  const before = slots?.text.split(',') ?? [];
-  const ends = await Promise.all(before.map((sortKey) => get(scope, `${wakeups}${sortKey}`)));
-  const inUse = before.filter((_, at) => ends[at] === null);
+  const previousSlots = slots?.text.split(',') ?? [];
+  const completionWakeUps = await Promise.all(previousSlots.map((sortKey) => get(scope, `${wakeups}${sortKey}`)));
+  const inUse = previousSlots.filter((_, at) => completionWakeUps[at] === null);
   // Each of these jobs writes another wake-up when it finishes.
   conditions.push(...inUse.map((sortKey) => key(`${wakeups}${sortKey}`).isAbsent()));
   const operations: Operation[] = [];
@@ -62,18 +62,18 @@ async function admit(scope: WorkerScope, group: string): Promise<boolean> {
   const isBacklogUnchanged = unchangedSince({ prefix: backlog }, waiting.revision);
   let hasFreeSlot = false;
   if (first === undefined) conditions.push(isBacklogUnchanged);
-  // Jobs in the current layout's backlog were added before these.
+  // Admit a job only if the current layout has no backlog for this group, because its jobs were added earlier.
   else if (marker === null) {
-    const sortKey = sortKeyOf(first.key);
+    const sortKey = extractSortKey(first.key);
     const job = { ...parseLegacyJob(first), turn: sortKey };
     const { atOnce = 1 } = job;
     if (inUse.length < atOnce) {
       hasFreeSlot = inUse.push(sortKey) < atOnce && waiting.more;
       conditions.push(isUnchanged(first.key, first));
       operations.push(del(first.key), put(legacy.waiting(job, sortKey), JSON.stringify(job)));
-      // The wake-up written when the job was added would be mistaken for its completion.
+      // Delete the wake-up that was written when the job was added, or it would be mistaken for the job's completion.
       if (hasFreeSlot) operations.push(del(`${wakeups}${sortKey}`), legacy.putWakeUp(group, 'more'));
-      // Otherwise the wake-up of a job that arrives meanwhile would be deleted, although there is room for it.
+      // Without this condition, the wake-up of a concurrently added job would be deleted although a slot is free.
       else if (inUse.length < atOnce) conditions.push(isBacklogUnchanged);
     }
   }

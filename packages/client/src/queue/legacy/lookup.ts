@@ -4,7 +4,7 @@ import type { BasicStore, Entry } from '../../store/types.ts';
 import { markerKey, progressKey } from '../claims.ts';
 import type { QueueKeys } from '../keys.ts';
 import type { JobView, Removal, WaitingJob } from '../lookup.ts';
-import { formatTime, isNoLater, type SortKeyGenerator, sortKeyOf } from '../sort-keys.ts';
+import { formatTime, isNoLater, type SortKeyGenerator, extractSortKey } from '../sort-keys.ts';
 import { isUnchanged } from '../transactions.ts';
 import { type FirstLayoutJob, firstLayoutPrefixes, parseFirstLayoutJob } from './first-layout.ts';
 import { type LegacyClaimList, type LegacyJob, parseLegacyJob } from './format.ts';
@@ -48,7 +48,7 @@ export class LegacyLookup {
           conditions: [isUnchanged(stored.key, stored)],
           operations: [del(stored.key), ...legacy.releaseSlot(job)],
         };
-        return this.#waitingJob(toJobView(job, sortKeyOf(stored.key)), job, removal);
+        return this.#waitingJob(toJobView(job, extractSortKey(stored.key)), job, removal);
       }
     }
     return null;
@@ -60,7 +60,7 @@ export class LegacyLookup {
     const list = async (folder: string): Promise<JobView[]> => {
       const views: JobView[] = [];
       for await (const stored of this.#scan(folder, limit)) {
-        if (views.push(toJobView(parseLegacyJob(stored), sortKeyOf(stored.key))) === limit) break;
+        if (views.push(toJobView(parseLegacyJob(stored), extractSortKey(stored.key))) === limit) break;
       }
       return views;
     };
@@ -131,7 +131,7 @@ function toJobView({ id, key, priority, value, attempt = 0, error }: LegacyJob, 
   return { id, key, priority, value, attempt, error, sortKey };
 }
 
-/** This layout stores no times. Its ready jobs are listed as due now, and before all others. */
+/** The first layout stores no timestamps, so its ready jobs are listed as due now, and before all others. */
 function firstLayoutView({ job, value, waitMs }: FirstLayoutJob, nowMs: number): JobView {
   const sortKey = waitMs === 0 ? `${formatTime(nowMs)}+` : `${formatTime(nowMs + (waitMs ?? 1))}_`;
   return { ...toJobView(job, sortKey), order: waitMs === 0 ? `+${formatTime(value.createRevision)}` : undefined };

@@ -1,4 +1,4 @@
-/** Requeues the claims of a lost worker of the second layout. */
+/** Requeues the claims of a dead worker that used the second legacy layout (see `format.ts`). */
 
 import { retryUntilAnswered } from '../../recipes/shared/context.ts';
 import { type Operation, put } from '../../store/operations.ts';
@@ -9,7 +9,10 @@ import { encodeName, parseObject } from '../entries.ts';
 import type { LegacyClaimList, LegacyJob } from './format.ts';
 import { scanFolder } from './scan.ts';
 
-/** Takes a claim list and the keys below it. The list does not record which jobs started, so each loses an attempt. */
+/**
+ * Builds the operations that requeue one claim list, given the list and the keys below it. The list does not record
+ * which jobs started, so each job is charged an attempt.
+ */
 export async function requeueLegacyClaims(
   scope: WorkerScope,
   { entries, revision }: RangeResult,
@@ -30,8 +33,9 @@ export async function requeueLegacyClaims(
 }
 
 /**
- * Whether the program completed a job, and its worker was lost before it released the slot. A job that was requeued for a retry has
- * the same marker but keeps its slot (Q5), so only a search for it tells the two apart.
+ * Whether the program completed the job, but its worker died before releasing the group slot. A job that was requeued
+ * for a retry has the same marker but keeps its slot (Q5), so the only way to tell the two apart is to search for the
+ * job.
  */
 async function hasLeakedSlot(scope: WorkerScope, job: LegacyJob, revision: number): Promise<boolean> {
   const { context, keys, signal } = scope;

@@ -1,4 +1,4 @@
-/** Reads a folder of a legacy layout, whose values are whole jobs of any size. */
+/** Pages through a key prefix of a legacy layout, where each value is a whole job of any size. */
 import type { Entry, RangeResult, Span } from '../../store/types.ts';
 import { folderEnd } from '../keys.ts';
 

@@ -97,11 +97,11 @@ test.each([1, 4])(
       connect().queue<string>('mail').work(handler, { signal: stop.signal }),
     );
     await clock.sleep(HOUR - 10 * SECOND);
-    const among = (pattern: RegExp): string[] => started.filter((value) => pattern.test(value));
-    expect(among(/ann|running/)).toEqual(['running, again', 'ann 2', 'ann 2, again', 'ann 3', 'ann 4']);
-    expect(among(/bob|retried/)).toEqual(['retried, again', 'bob 2', 'bob 3']);
-    expect(among(/cy/)).toEqual(['cy 1', 'cy 2', 'cy 3', 'cy later']);
-    const plain = among(/high|first|second|third|low|hour/);
+    const startedMatching = (pattern: RegExp): string[] => started.filter((value) => pattern.test(value));
+    expect(startedMatching(/ann|running/)).toEqual(['running, again', 'ann 2', 'ann 2, again', 'ann 3', 'ann 4']);
+    expect(startedMatching(/bob|retried/)).toEqual(['retried, again', 'bob 2', 'bob 3']);
+    expect(startedMatching(/cy/)).toEqual(['cy 1', 'cy 2', 'cy 3', 'cy later']);
+    const plain = startedMatching(/high|first|second|third|low|hour/);
     const expected = ['high', 'first', 'second', 'third', 'low'];
     expect(workers === 1 ? plain : plain.toSorted()).toEqual(workers === 1 ? expected : expected.toSorted());
     await clock.sleep(15 * SECOND);

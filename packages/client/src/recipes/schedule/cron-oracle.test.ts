@@ -15,7 +15,7 @@ const ANY: Field = { text: '*', has: () => true };
 
 function field(min: number, max: number, anyWeight: number): fc.Arbitrary<Field> {
   const value = fc.integer({ min, max });
-  const single = value.map((only): Field => ({ text: `${only}`, has: (each) => each === only }));
+  const single = value.map((singleValue): Field => ({ text: `${singleValue}`, has: (each) => each === singleValue }));
   const range = fc.tuple(value, value, fc.integer({ min: 1, max: 7 })).map(([a, b, step]): Field => {
     const [from, to] = [Math.min(a, b), Math.max(a, b)];
     return { text: `${from}-${to}/${step}`, has: (each) => each >= from && each <= to && (each - from) % step === 0 };

@@ -19,13 +19,13 @@ function scheduleAt(now: string, times: ScheduleTimes) {
   const dueTimes: string[] = [];
   const start = (aheadMs = 0, ownTimes = times, failures = 0) => {
     const process = server.connect();
-    const own = Object.create(null, {
+    const skewedClock = Object.create(null, {
       wallMs: { value: () => process.clock.wallMs() + aheadMs },
       monotonicMs: { value: () => process.clock.monotonicMs() },
       sleep: { value: (ms: number, signal?: AbortSignal) => process.clock.sleep(ms, signal) },
       random: { value: () => process.clock.random() },
     });
-    const store = withRecipes(embeddedStore(process, { clock: own }), own);
+    const store = withRecipes(embeddedStore(process, { clock: skewedClock }), skewedClock);
     const run = ({ dueMs }: ScheduledRun): void => {
       dueTimes.push(new Date(dueMs).toISOString().slice(5, 19));
       if (runs.push(new Date(clock.wallMs()).toISOString().slice(5, 16)) <= failures) throw new Error('away');

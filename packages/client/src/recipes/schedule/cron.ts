@@ -23,7 +23,7 @@ export function cronTimetable(pattern: string, timeZone = 'UTC'): Timetable {
     nextInMs: (nowMs) => timeAfter(nowMs) - nowMs,
     wait: async (lastMs, clock, signal) => {
       const dueMs = timeAfter(lastMs > clock.wallMs() + MAX_CLOCK_SKEW_MS ? clock.wallMs() : lastMs);
-      // A run that started slightly early would be due again.
+      // Keep sleeping until the due time has passed, because a run that started slightly early would be due again.
       while (!signal.aborted && clock.wallMs() < dueMs) {
         await clock.sleep(Math.min(CLOCK_CHECK_MS, dueMs - clock.wallMs()), signal);
       }
@@ -50,7 +50,7 @@ function parsePattern(pattern: string): Cron {
   let reason = 'It has no recurring time.';
   try {
     const cron = new Cron(pattern, { utcOffset: 0 });
-    // With a colon, the library would read a single date.
+    // Reject patterns with a colon, which Croner would parse as a single date.
     if (!pattern.includes(':') && Number.isFinite(localTimeAfter(cron, 0))) return cron;
   } catch (error) {
     reason = `${errorText(error).replace(/^CronPattern: |\.$/g, '')}.`;

@@ -17,8 +17,8 @@ import { type Ownership } from '../shared/waiter.ts';
 /** The initial backoff after a failed run. The backoff is capped at the time until the next run. */
 const FIRST_RETRY_MS = 1_000;
 /**
- * Stored in place of the last run's time while a run is in progress. Older versions read it as a timestamp, which makes
- * the next run due.
+ * Stored in place of the last run's time while a run is in progress. Older versions read it as the timestamp 0, and so
+ * consider the next run due.
  */
 const UNFINISHED = 0;
 
@@ -47,17 +47,17 @@ export async function schedule(
   const { signal, ttl = DEFAULT_TTL_MS, onError = (error) => warn(name, error) } = options;
   const ttlMs = milliseconds(ttl, 'The option ttl of schedule');
   const times = await createTimetable(options);
-  const runs = new ScheduleRunner(asLongRunning(context), `schedules/${name}`, times, work);
+  const runner = new ScheduleRunner(asLongRunning(context), `schedules/${name}`, times, work);
   const until = new LinkedController(context.closing, signal);
   try {
     while (!until.signal.aborted) {
       const acquireOptions = { signal: until.signal, ttlMs, value: '', sharesPrefix: true };
-      await campaign(context, runs.key, (term) => runs.serve(term), acquireOptions);
-      if (runs.failure === null) return;
-      const { error } = runs.failure;
+      await campaign(context, runner.key, (term) => runner.serve(term), acquireOptions);
+      if (runner.failure === null) return;
+      const { error } = runner.failure;
       notify('onError of schedule', () => onError(error));
       // During the backoff another process can take over, in case the failure is local to this one.
-      await runs.backOff(until.signal);
+      await runner.backOff(until.signal);
     }
   } finally {
     until.release();
@@ -87,7 +87,7 @@ async function createTimetable({ every, cron, timeZone }: Options): Promise<Time
     definition: String(everyMs),
     startsImmediately: true,
     wait: async (lastMs, clock, signal) => {
-      // The previous leader's clock may have been ahead.
+      // Cap the last run's time at the present, because the previous leader's clock may have been ahead.
       const dueMs = Math.min(lastMs, clock.wallMs()) + everyMs;
       await clock.sleep(dueMs - clock.wallMs(), signal);
       return dueMs;
@@ -102,7 +102,7 @@ class ScheduleRunner {
   /** The failure of this process's last run. */
   failure: { readonly error: unknown } | null = null;
   readonly #context: RecipeContext;
-  readonly #times: Timetable;
+  readonly #timetable: Timetable;
   readonly #work: (run: ScheduledRun) => unknown;
   #retries = 0;
 
@@ -110,15 +110,15 @@ class ScheduleRunner {
     this.key = key;
     this.#detailsKey = `${key}\0details`;
     this.#context = context;
-    this.#times = times;
+    this.#timetable = times;
     this.#work = work;
   }
 
-  /** Returns when the term is over or a run has failed. */
+  /** Runs the schedule during one leadership term. Returns when the term is over or a run has failed. */
   async serve(term: Ownership): Promise<void> {
     const { clock } = this.#context;
     const { signal } = term;
-    const { definition, startsImmediately } = this.#times;
+    const { definition, startsImmediately } = this.#timetable;
     this.failure = null;
     while (!signal.aborted) {
       const { lastMs, details } = await this.#read(signal);
@@ -130,7 +130,7 @@ class ScheduleRunner {
         continue;
       }
       const isUnfinished = lastMs === null || !(lastMs > UNFINISHED);
-      const dueMs = isUnfinished ? (details?.dueMs ?? clock.wallMs()) : await this.#times.wait(lastMs, clock, signal);
+      const dueMs = isUnfinished ? (details?.dueMs ?? clock.wallMs()) : await this.#timetable.wait(lastMs, clock, signal);
       const startedMs = clock.wallMs();
       if (!(await this.#write(term, UNFINISHED, dueMs))) await this.#waitAfterLostTerm(signal);
       else if (!(await this.#run(term, dueMs))) return;
@@ -150,7 +150,7 @@ class ScheduleRunner {
 
   async backOff(signal: AbortSignal): Promise<void> {
     const { clock } = this.#context;
-    const maxMs = this.#times.nextInMs(clock.wallMs());
+    const maxMs = this.#timetable.nextInMs(clock.wallMs());
     const policy = { initialMs: FIRST_RETRY_MS, maxMs, jitter: [0.75, 1.25] } as const;
     await clock.sleep(backoffDelayMs(policy, this.#retries++, clock.random()), signal);
   }
@@ -187,7 +187,7 @@ class ScheduleRunner {
   }
 
   async #write(term: Ownership, lastMs: number, dueMs: number | undefined, signal = term.signal): Promise<boolean> {
-    const details: Details = { definition: this.#times.definition, dueMs };
+    const details: Details = { definition: this.#timetable.definition, dueMs };
     const changes = [put(this.key, String(lastMs)), put(this.#detailsKey, JSON.stringify(details))];
     const { succeeded } = await retryUntilAnswered(this.#context, signal, (limits) =>
       this.#context.store.txn([term.held], changes, [], limits),

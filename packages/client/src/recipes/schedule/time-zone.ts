@@ -3,7 +3,10 @@
  * the same date and time of day.
  */
 
-/** No zone's UTC offset exceeds this window, and no zone has two transitions within two windows. */
+/**
+ * The search window for offset transitions. No UTC offset exceeds it, and no zone has two transitions within twice this
+ * time.
+ */
 const WINDOW_MS = 24 * 3_600_000;
 const OFFSET = /GMT([+-])(\d+):(\d+)(?::(\d+))?/;
 
@@ -22,7 +25,10 @@ export class TimeZone {
     this.#format = new Intl.DateTimeFormat('en', { timeZone: name, timeZoneName: 'longOffset' });
   }
 
-  /** Returns the latest local time that has been reached at the instant. It stands still while clocks repeat an hour. */
+  /**
+   * Returns the latest local time that has been reached at the instant. The result stays constant while clocks repeat
+   * an hour.
+   */
   latestLocalTime(instantMs: number): number {
     const { atMs, oldOffsetMs, newOffsetMs } = this.#findTransition(instantMs - WINDOW_MS, instantMs);
     return Math.max(instantMs + newOffsetMs, atMs - 1 + oldOffsetMs);

@@ -36,8 +36,8 @@ export function track<T>({ pendingWork }: RecipeContext, work: Promise<T>): Prom
 
 /**
  * The errors that recipes retry. `transient`: members and networks recover by themselves, so every recipe retries.
- * `needsOperator`: somebody must repair the cluster first. Long-running recipes such as `lead` wait for that, but a
- * single call reports the error.
+ * `needsOperator`: an operator must repair the cluster first. Long-running recipes such as `lead` wait for the repair,
+ * but a single call reports the error.
  *
  * Other errors reach the program, unless the recipe handles them. Retrying them would hide wrong credentials,
  * certificates or permissions.

@@ -15,7 +15,7 @@ export class HeldKey {
   readonly #ended = new AbortController();
   readonly #released = new AbortController();
   #isDeleted = false;
-  /** Whether `signal` was aborted, or no longer matters. */
+  /** Whether `signal` is final: it was aborted, or the owner has started to release the key. */
   #isSettled = false;
 
   constructor(name: string, createRevision: number, lease: Lease, abortSources: readonly (AbortSignal | undefined)[]) {
@@ -23,7 +23,7 @@ export class HeldKey {
     this.held = createdAt(name, createRevision);
     this.#key = name;
     this.#lease = lease;
-    // Reading the lease's signal checks the clock.
+    // Reading `lease.lost.aborted` makes the lease check its expiry against the clock.
     this.signal = checkedSignal(this.#ended, () => void (this.#isSettled || lease.lost.aborted));
     for (const source of [lease.lost, ...abortSources]) {
       const end = (): void => this.#end(source?.reason);
@@ -68,7 +68,7 @@ export class HeldKey {
 
   #end(reason: unknown): void {
     if (this.#isSettled) return;
-    // This comes first, because reading `signal.aborted` runs the check again.
+    // Set the flag first, because reading `signal.aborted` would otherwise call this method again.
     this.#isSettled = true;
     this.#ended.abort(reason);
     // A lost key needs no release.

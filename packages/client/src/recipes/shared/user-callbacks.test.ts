@@ -27,20 +27,20 @@ function connect(): Store {
   return withRecipes(embeddedStore(member, { clock: member.clock }), member.clock);
 }
 
-function throwing(): never {
+function throwError(): never {
   throw new Error('broken');
 }
 
 type Work = (context: { readonly signal: AbortSignal }) => Promise<void>;
 
-const scheduling = (store: Store, work: Work, signal: AbortSignal) =>
+const startSchedule = (store: Store, work: Work, signal: AbortSignal) =>
   store.schedule('a', work, { every: '1d', signal });
-const working = (store: Store, work: Work, signal: AbortSignal) => store.queue('a').work(work, { signal });
+const startWorker = (store: Store, work: Work, signal: AbortSignal) => store.queue('a').work(work, { signal });
 
 test.each([
-  ['a job', 'close', working],
-  ['a scheduled run', 'close', scheduling],
-  ['a scheduled run', 'its signal', scheduling],
+  ['a job', 'close', startWorker],
+  ['a scheduled run', 'close', startSchedule],
+  ['a scheduled run', 'its signal', startSchedule],
 ])('%s that returns early because of %s runs again, unless it never accessed its signal', async (_, cause, start) => {
   for (const takesSignal of [true, false]) {
     server = new VirtualServer(clock);
@@ -62,16 +62,16 @@ test.each([
 });
 
 test.each([
-  ['retry', 'throws', throwing],
+  ['retry', 'throws', throwError],
   ['retry', 'returns no duration', () => Number.NaN],
-  ['retry', 'rejects', async () => throwing()],
-  ['onEnd', 'throws', throwing],
-  ['onEnd', 'rejects', async () => throwing()],
+  ['retry', 'rejects', async () => throwError()],
+  ['onEnd', 'throws', throwError],
+  ['onEnd', 'rejects', async () => throwError()],
 ])('a worker continues with a warning if its option %s %s', async (option, _, callback) => {
   const queue = connect().queue<string>('a');
   await queue.addAll([{ value: 'bad' }, { value: 'good' }]);
   const started: string[] = [];
-  void queue.work(({ value }) => started.push(value) && value === 'bad' && throwing(), {
+  void queue.work(({ value }) => started.push(value) && value === 'bad' && throwError(), {
     attempts: 3,
     [option]: callback,
   });
@@ -83,7 +83,7 @@ test.each([
 
 test('a schedule continues with a warning if its option onError throws', async () => {
   let runs = 0;
-  void connect().schedule('a', () => ++runs === 1 && throwing(), { every: '1d', onError: throwing });
+  void connect().schedule('a', () => ++runs === 1 && throwError(), { every: '1d', onError: throwError });
   await clock.sleep(MINUTE);
   expect([runs, warnings]).toEqual([2, [expect.stringContaining('option onError of schedule')]]);
 });

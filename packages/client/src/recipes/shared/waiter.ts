@@ -82,16 +82,16 @@ class Waiter {
     const span = { prefix: `${this.#name}/` };
     let found = await this.#join(signal);
     for (;;) {
-      const mine = found.entries.find((entry) => entry.key === this.#key);
-      if (mine === undefined) return null;
+      const ownEntry = found.entries.find((entry) => entry.key === this.#key);
+      if (ownEntry === undefined) return null;
       const { holders = 1, isTryOnly = false } = this.#options;
-      const earlier = this.#predecessors(mine, found);
-      if (earlier.length < holders) return { entry: mine, revision: found.revision };
+      const earlier = this.#predecessors(ownEntry, found);
+      if (earlier.length < holders) return { entry: ownEntry, revision: found.revision };
       if (isTryOnly) throw acquireTimeoutError(this.#name);
       // Each waiter watches only its predecessor, which avoids a thundering herd. With several holders, any of them may
       // leave, so it watches all keys.
-      const which = holders === 1 ? (earlier.at(-1) as Entry).key : span;
-      await waitForDeletion(this.#context, which, found.revision, signal);
+      const watchTarget = holders === 1 ? (earlier.at(-1) as Entry).key : span;
+      await waitForDeletion(this.#context, watchTarget, found.revision, signal);
       found = await retryUntilAnswered(this.#context, signal, () => store.range(span, { signal }));
     }
   }
@@ -107,7 +107,7 @@ class Waiter {
     return found[0] as RangeResult;
   }
 
-  #predecessors(mine: Entry, { entries }: RangeResult): readonly Entry[] {
+  #predecessors(ownEntry: Entry, { entries }: RangeResult): readonly Entry[] {
     const blocking = entries.find(({ lease }) => lease === 0n);
     if (blocking !== undefined && this.#options.sharesPrefix !== true) {
       const message = `${blocking.key} has no lease, so it would block ${this.#name} forever. Keep other keys out of ${this.#name}/, and delete it.`;
@@ -115,7 +115,7 @@ class Waiter {
     }
     return entries
       .filter(({ key, lease, createRevision }) => {
-        return lease !== 0n && createRevision < mine.createRevision && isDirectChild(this.#name, key);
+        return lease !== 0n && createRevision < ownEntry.createRevision && isDirectChild(this.#name, key);
       })
       .toSorted((left, right) => left.createRevision - right.createRevision);
   }

@@ -3,9 +3,9 @@
  * to the store. The zoo's README lists them.
  */
 
-import { workerOf } from '../../../queue/claims.ts';
+import { parseWorkerName } from '../../../queue/claims.ts';
 import { QueueKeys } from '../../../queue/keys.ts';
-import { formatTime, sortKeyOf, timeOf } from '../../../queue/sort-keys.ts';
+import { formatTime, extractSortKey, parseTimestamp } from '../../../queue/sort-keys.ts';
 import { type Condition, comparisonsOf, type Operation, put, type Step } from '../../../store/operations.ts';
 import type { Lease, Queue, RangeResult, Store, WorkOptions } from '../../../store/types.ts';
 import { ALWAYS, type ClientBug } from '../bugs.ts';
@@ -35,7 +35,7 @@ export const QUEUE_BUGS: readonly QueueBug[] = [
     source: SPEC,
     injection: rewritingWrites(({ type, key, value }) => {
       if (type !== 'put' || !isClaimList(key)) return undefined;
-      return [put(key, value, { lease: { id: BigInt(`0x${workerOf(KEYS.claims, key)}`) } as Lease })];
+      return [put(key, value, { lease: { id: BigInt(`0x${parseWorkerName(KEYS.claims, key)}`) } as Lease })];
     }),
   },
   {
@@ -210,12 +210,12 @@ function keepingAges(): BugInjection {
   const backdate = (sortKey: string): string => `${time}${sortKey.slice(time?.length)}`;
   return rewritingWrites(({ type, key, value }) => {
     if (type === 'put' && time !== null && key.startsWith(KEYS.index)) {
-      const sortKey = sortKeyOf(key);
+      const sortKey = extractSortKey(key);
       return [put(`${key.slice(0, -sortKey.length)}${backdate(sortKey)}`, value)];
     }
     const moved =
       type === 'put' && time !== null && key.startsWith(KEYS.moved) ? [put(key, backdate(value))] : undefined;
-    time = type === 'delete' && key.startsWith(KEYS.backlog) ? formatTime(timeOf(sortKeyOf(key))) : null;
+    time = type === 'delete' && key.startsWith(KEYS.backlog) ? formatTime(parseTimestamp(extractSortKey(key))) : null;
     return moved;
   });
 }
