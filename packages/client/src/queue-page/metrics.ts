@@ -15,7 +15,7 @@ const GAUGES: readonly (readonly [name: string, help: string, of: (queue: Counte
   [
     'waiting_jobs',
     'Jobs that wait for a worker, for their due time or for a slot of their group.',
-    ({ waiting: callOptions }) => callOptions,
+    ({ waiting }) => waiting,
   ],
   ['running_jobs', 'Jobs that workers have claimed.', ({ running }) => running],
   ['failed_jobs', 'Jobs that have failed for good, until somebody retries or discards them.', ({ failed }) => failed],

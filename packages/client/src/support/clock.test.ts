@@ -5,7 +5,7 @@ const DAY_MS = 86_400_000;
 
 afterEach(() => void vi.useRealTimers());
 
-test('sleeps longer than a timer of Node can, and wakes up when aborted', async () => {
+test('sleeps beyond the maximum timer delay, and wakes up when aborted', async () => {
   vi.useFakeTimers();
   const abort = new AbortController();
   const awake: string[] = [];

@@ -1,4 +1,4 @@
-/** Validates options at run time, for programs that no compiler has checked. */
+/** Validates options at run time, for callers that are not type-checked. */
 
 import type { Duration } from '../store/types.ts';
 import { milliseconds } from './duration.ts';
@@ -92,16 +92,16 @@ const ALIASES = new Map<string, OptionName>([
 
 /**
  * Throws `Misused` for unknown options and invalid values. Returns the options with each deprecated alias resolved to
- * its current name. `own` has the checks of options that only this call has. They are not in the shared table, so that
- * browsers need not load them.
+ * its current name. `callChecks` validates the options specific to this call. They are kept out of the shared table so
+ * that browsers need not load them.
  */
 export function checkOptions<Options extends object>(
   call: string,
   options: Options,
   shared: readonly OptionName[],
-  own?: Readonly<Record<string, Check>>,
+  callChecks?: Readonly<Record<string, Check>>,
 ): Options {
-  const allowed: readonly string[] = own === undefined ? shared : [...shared, ...Object.keys(own)];
+  const allowed: readonly string[] = callChecks === undefined ? shared : [...shared, ...Object.keys(callChecks)];
   if (typeof options !== 'object' || options === null || Array.isArray(options)) {
     // Only the type is shown, because a string may contain a password.
     throw misused(`The options of ${call} are ${typeOf(options)}. Pass an object such as { ${allowed.join(', ')} }.`);
@@ -114,7 +114,7 @@ export function checkOptions<Options extends object>(
       throw misused(`${call} has no option "${given}". ${hint}`);
     }
     if (value === undefined) continue;
-    (own?.[name] ?? OPTIONS[name as OptionName])(value, `The option ${given} of ${call}`);
+    (callChecks?.[name] ?? OPTIONS[name as OptionName])(value, `The option ${given} of ${call}`);
     if (name === given) continue;
     if (Reflect.get(options, name) !== undefined) {
       throw misused(`${call} got both ${name} and its deprecated alias ${given}. Remove ${given}.`);

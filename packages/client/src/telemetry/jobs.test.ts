@@ -54,12 +54,12 @@ test('each attempt has a span linked to the producer span, and is recorded in me
   for (const attempt of [failed, done]) expect(attempt?.links[0]?.context.spanId).toBe(sent?.spanContext().spanId);
   expect(spans.find(({ name }) => name === 'send')?.parentSpanContext?.spanId).toBe(done?.spanContext().spanId);
   const all = (await reader.collect()).resourceMetrics.scopeMetrics.flatMap((scope) => scope.metrics);
-  const pointsOf = (name: string) => all.find(({ descriptor }) => descriptor.name === name)?.dataPoints;
-  expect(pointsOf('messaging.process.duration')).toMatchObject([
+  const getDataPoints = (name: string) => all.find(({ descriptor }) => descriptor.name === name)?.dataPoints;
+  expect(getDataPoints('messaging.process.duration')).toMatchObject([
     { attributes: { 'polder.job.outcome': 'again', 'error.type': 'RangeError' }, value: { count: 1 } },
     { attributes: { 'polder.job.outcome': 'done' }, value: { count: 1 } },
   ]);
-  expect(pointsOf('polder.job.wait.duration')).toMatchObject([{ value: { count: 2 } }]);
+  expect(getDataPoints('polder.job.wait.duration')).toMatchObject([{ value: { count: 2 } }]);
 });
 
 test('each `add` or `addAll` has one producer span, which records errors and is linked from its jobs', async () => {

@@ -27,13 +27,13 @@ test('each RPC span is a child of the caller’s span and the parent of the memb
   });
   program.end();
 
-  const spanOf = (name: string): ReadableSpan | undefined =>
+  const findSpan = (name: string): ReadableSpan | undefined =>
     exporter.getFinishedSpans().find((span) => span.name === name);
-  await expect.poll(() => spanOf('polder.propose')).toBeDefined();
-  const put = spanOf('etcdserverpb.KV/Put');
-  const failed = spanOf('etcdserverpb.KV/Range');
+  await expect.poll(() => findSpan('polder.propose')).toBeDefined();
+  const put = findSpan('etcdserverpb.KV/Put');
+  const failed = findSpan('etcdserverpb.KV/Range');
   expect(put?.parentSpanContext?.spanId).toBe(program.spanContext().spanId);
-  expect(spanOf('polder.propose')?.parentSpanContext?.spanId).toBe(put?.spanContext().spanId);
+  expect(findSpan('polder.propose')?.parentSpanContext?.spanId).toBe(put?.spanContext().spanId);
   expect(put?.spanContext().traceId).toBe(program.spanContext().traceId);
   const address = { 'server.address': '127.0.0.1', 'server.port': Number(new URL(member.clientUrl ?? '').port) };
   expect(put?.attributes).toMatchObject({ ...address, 'rpc.grpc.status_code': 0 });

@@ -19,7 +19,7 @@ const API = Symbol.for('opentelemetry.js.api.1');
 const CLIENT: SpanKind.CLIENT = 2;
 const ERROR: SpanStatusCode.ERROR = 2;
 
-/** What an SDK has registered. */
+/** The globals that an SDK has registered. */
 interface OpenTelemetry {
   readonly trace?: TracerProvider;
   readonly metrics?: MeterProvider;

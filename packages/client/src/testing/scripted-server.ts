@@ -20,7 +20,7 @@ const PREFIX_BYTES = 5;
 /** A watch that a client has created. */
 export interface OpenWatch {
   readonly startRevision: bigint;
-  send(answer: Partial<WatchResponse>): void;
+  send(response: Partial<WatchResponse>): void;
   fail(error: GrpcError): void;
 }
 
@@ -119,8 +119,8 @@ export class ScriptedServer {
   }
 
   #watch(message: Uint8Array, call: ServerCall): void {
-    const send = (answer: Partial<WatchResponse>): void => {
-      const whole = { ...WatchResponse.decode(new Uint8Array(0)), header: this.#header(), ...answer };
+    const send = (response: Partial<WatchResponse>): void => {
+      const whole = { ...WatchResponse.decode(new Uint8Array(0)), header: this.#header(), ...response };
       call.send(WatchResponse.encode(whole).finish());
     };
     const { requestUnion: request } = WatchRequest.decode(message);

@@ -50,7 +50,7 @@ const fail = () => Promise.reject(refusedError());
 afterEach(reset);
 
 describe('policies that use the system runtime', () => {
-  test.each([...WITH_CLOCK, ...WITHOUT_CLOCK])('end and wait before, during and after fake timers: %s', async (_, fake) => {
+  test.each([...WITH_CLOCK, ...WITHOUT_CLOCK])('work before, during and after fake timers: %s', async (_, fake) => {
     const policy = timeout(5);
     const before = policy.tryRun(hang);
     fake.install();

@@ -13,9 +13,9 @@ import type { BugInjection } from './world.ts';
 
 export interface ClientBug {
   readonly id: string;
-  /** What the broken code does, in one sentence. */
+  /** One sentence that describes the broken behavior. */
   readonly breaks: string;
-  /** Where a client had it, or where the rule is described. */
+  /** A bug report from a real client, or the document that states the rule. */
   readonly source: string;
   readonly injection: BugInjection;
 }
@@ -31,7 +31,7 @@ export const RECIPE_BUGS: readonly ClientBug[] = [
     breaks: 'a program writes under a lock without the condition that it still has it',
     source: 'bsm/redislock#93, wolph/portalocker#146',
     injection: {
-      store: (store) => ({ lock: async (...input) => placeWith(await store.lock(...input), { held: ALWAYS }) }),
+      store: (store) => ({ lock: async (...input) => overrideHeld(await store.lock(...input), { held: ALWAYS }) }),
     },
   },
   {
@@ -39,20 +39,20 @@ export const RECIPE_BUGS: readonly ClientBug[] = [
     breaks:
       'a program continues a watch after the revision of the last change that it saw, although more changes of it follow',
     source: 'docs/CLIENT.md, `isLast`',
-    injection: { store: (store) => ({ watch: (...input) => eachAsLast(store.watch(...input)) }) },
+    injection: { store: (store) => ({ watch: (...input) => markEveryChangeLast(store.watch(...input)) }) },
   },
   {
     id: 'client-release-deletes-any-key',
     breaks: 'a release deletes the first key of the lock, which may be that of the next holder',
     source: 'Redis, "Distributed Locks": the random value',
-    injection: { store: (store, basic) => ({ lock: (...input) => releasingFirst(basic, store, input) }) },
+    injection: { store: (store, basic) => ({ lock: (...input) => lockWithUnsafeRelease(basic, store, input) }) },
   },
   {
     id: 'client-lock-on-an-expired-lease',
     breaks: 'a waiter takes the lock when nobody is before it, although its own key has expired with its lease',
     source: 'etcd-io/etcd#9921',
     injection: {
-      store: (_, basic, clock) => ({ lock: async (name) => naivePlace(basic, clock, name, isNobodyBefore) }),
+      store: (_, basic, clock) => ({ lock: async (name) => acquireNaively(basic, clock, name, hasNoPredecessor) }),
     },
   },
   {
@@ -62,7 +62,7 @@ export const RECIPE_BUGS: readonly ClientBug[] = [
     injection: {
       store: (_, basic, clock) => ({
         lead: async (name, work) => {
-          const term = await naivePlace(basic, clock, name, isFirst);
+          const term = await acquireNaively(basic, clock, name, isFirst);
           if (!term.signal.aborted) await work(term);
           await term.release();
         },
@@ -73,7 +73,7 @@ export const RECIPE_BUGS: readonly ClientBug[] = [
     id: 'client-lease-counts-from-the-answer',
     breaks: 'a lease counts from the answer to a keep-alive, not from when it was sent',
     source: 'Gray and Cheriton, "Leases", 1989, section 2',
-    injection: { basic: (store, process) => ({ lease: (options) => lateLease(store, process, options) }) },
+    injection: { basic: (store, process) => ({ lease: (options) => leaseTimedFromResponse(store, process, options) }) },
   },
   {
     id: 'client-lease-not-renewed',
@@ -81,7 +81,7 @@ export const RECIPE_BUGS: readonly ClientBug[] = [
     source: 'shubhamranjan/dotnet-etcd#321',
     injection: {
       basic: (store) => ({
-        lease: async (options) => leaseWith(await store.lease({ ...options, isRenewed: false }), { lost: NEVER }),
+        lease: async (options) => overrideLease(await store.lease({ ...options, isRenewed: false }), { lost: NEVER }),
       }),
     },
   },
@@ -101,56 +101,56 @@ export const RECIPE_BUGS: readonly ClientBug[] = [
     id: 'client-watch-skips-compacted-changes',
     breaks: 'a watch continues after a compaction without saying that it missed changes',
     source: 'etcd-io/etcd#8668, kragniz/python-etcd3#134',
-    injection: { basic: (store) => ({ watch: (...input) => skippingCompacted(store, ...input) }) },
+    injection: { basic: (store) => ({ watch: (...input) => watchSkippingCompaction(store, ...input) }) },
   },
   {
     id: 'client-dead-services-remain',
     breaks: 'after a reconnect, the present services are added to the known ones, and those that have gone remain',
     source: 'ai-dynamo/dynamo#11144',
-    injection: { store: (_, basic) => ({ follow: (...input) => neverForgetting(basic, ...input) }) },
+    injection: { store: (_, basic) => ({ follow: (...input) => followKeepingStaleKeys(basic, ...input) }) },
   },
 ];
 
 // ── locks and leases ────────────────────────────────────────────────────────────────────────────────────────────
 
-function placeWith(place: Held, changes: Partial<Held>): Held {
-  const { token, signal, held } = place;
-  const release = changes.release ?? (() => place.release());
+function overrideHeld(lock: Held, changes: Partial<Held>): Held {
+  const { token, signal, held } = lock;
+  const release = changes.release ?? (() => lock.release());
   return { token, signal, held, release, [Symbol.asyncDispose]: release, ...changes };
 }
 
-async function releasingFirst(basic: BasicStore, store: Store, input: Parameters<Store['lock']>): Promise<Held> {
-  const place = await store.lock(...input);
+async function lockWithUnsafeRelease(basic: BasicStore, store: Store, input: Parameters<Store['lock']>): Promise<Held> {
+  const lock = await store.lock(...input);
   const release = async (): Promise<void> => {
-    const [first] = byAge((await basic.range({ prefix: `${input[0]}/` })).entries);
+    const [first] = sortByCreation((await basic.range({ prefix: `${input[0]}/` })).entries);
     if (first !== undefined) await basic.delete(first.key);
-    await place.release();
+    await lock.release();
   };
-  return placeWith(place, { release });
+  return overrideHeld(lock, { release });
 }
 
-type MayBegin = (mine: { readonly key: string; readonly token: number }, entries: readonly Entry[]) => boolean;
+type AcquireCondition = (mine: { readonly key: string; readonly token: number }, entries: readonly Entry[]) => boolean;
 
-const isNobodyBefore: MayBegin = ({ token }, entries) => entries.every(({ createRevision }) => createRevision >= token);
-const isFirst: MayBegin = ({ key }, entries) => byAge(entries)[0]?.key === key;
+const hasNoPredecessor: AcquireCondition = ({ token }, entries) => entries.every(({ createRevision }) => createRevision >= token);
+const isFirst: AcquireCondition = ({ key }, entries) => sortByCreation(entries)[0]?.key === key;
 
-/** Joins the queue once, and does not look at its lease while it waits. */
-async function naivePlace(
+/** Acquires a lock by joining its queue once, and never checks the lease while it waits. */
+async function acquireNaively(
   basic: BasicStore,
   clock: VirtualProcess['clock'],
   name: string,
-  mayBegin: MayBegin,
+  canAcquire: AcquireCondition,
 ): Promise<Held> {
-  const lease = await untilAnswered(() => basic.lease({ ttl: TTL_MS }));
+  const lease = await retryUntilAnswered(() => basic.lease({ ttl: TTL_MS }));
   const mine = `${name}/${lease.id.toString(16)}`;
   await basic.txn([key(mine).isAbsent()], [put(mine, '', { lease })]).catch(() => undefined);
-  const { entry } = await untilAnswered(() => basic.get(mine));
-  // Its lease has expired already.
-  if (entry === null) return naivePlace(basic, clock, name, mayBegin);
+  const { entry } = await retryUntilAnswered(() => basic.get(mine));
+  // The lease has already expired.
+  if (entry === null) return acquireNaively(basic, clock, name, canAcquire);
   const token = entry.createRevision;
   for (;;) {
-    const { entries } = await untilAnswered(() => basic.range({ prefix: `${name}/` }));
-    if (mayBegin({ key: mine, token }, entries)) break;
+    const { entries } = await retryUntilAnswered(() => basic.range({ prefix: `${name}/` }));
+    if (canAcquire({ key: mine, token }, entries)) break;
     await clock.sleep(500);
   }
   const release = (): Promise<void> => lease.close().catch(() => undefined);
@@ -158,16 +158,16 @@ async function naivePlace(
   return { token, signal: lease.lost, held, release, [Symbol.asyncDispose]: release };
 }
 
-function byAge(entries: readonly Entry[]): readonly Entry[] {
+function sortByCreation(entries: readonly Entry[]): readonly Entry[] {
   return entries.toSorted((left, right) => left.createRevision - right.createRevision);
 }
 
-function leaseWith(lease: Lease, changes: Partial<Lease>): Lease {
+function overrideLease(lease: Lease, changes: Partial<Lease>): Lease {
   const close = (): Promise<void> => lease.close();
   return { id: lease.id, lost: lease.lost, close, [Symbol.asyncDispose]: close, ...changes };
 }
 
-async function lateLease(
+async function leaseTimedFromResponse(
   store: BasicStore,
   process: VirtualProcess,
   options: Parameters<BasicStore['lease']>[0],
@@ -201,7 +201,7 @@ async function lateLease(
     isOver = true;
     return lease.close();
   };
-  return leaseWith(lease, { lost: checkedSignal(controller, check), close });
+  return overrideLease(lease, { lost: checkedSignal(controller, check), close });
 }
 
 function sharedLease(store: BasicStore): BasicStore['lease'] {
@@ -215,7 +215,7 @@ function sharedLease(store: BasicStore): BasicStore['lease'] {
         shared = null;
         return lease.close();
       };
-      shared ??= leaseWith(lease, { close });
+      shared ??= overrideLease(lease, { close });
     }
     return shared;
   };
@@ -223,7 +223,7 @@ function sharedLease(store: BasicStore): BasicStore['lease'] {
 
 // ── calls and watches ───────────────────────────────────────────────────────────────────────────────────────────
 
-async function untilAnswered<T>(call: () => Promise<T>): Promise<T> {
+async function retryUntilAnswered<T>(call: () => Promise<T>): Promise<T> {
   for (;;) {
     try {
       return await call();
@@ -234,11 +234,11 @@ async function untilAnswered<T>(call: () => Promise<T>): Promise<T> {
   }
 }
 
-async function* eachAsLast(changes: AsyncIterable<Change>): AsyncGenerator<Change, void, void> {
+async function* markEveryChangeLast(changes: AsyncIterable<Change>): AsyncGenerator<Change, void, void> {
   for await (const change of changes) yield { ...change, isLast: true };
 }
 
-async function* skippingCompacted(
+async function* watchSkippingCompaction(
   store: BasicStore,
   ...[which, options]: Parameters<BasicStore['watch']>
 ): AsyncGenerator<Change, void, void> {
@@ -253,13 +253,13 @@ async function* skippingCompacted(
   }
 }
 
-async function* neverForgetting(
+async function* followKeepingStaleKeys(
   basic: BasicStore,
   ...[span, { signal } = {}]: Parameters<Store['follow']>
 ): AsyncGenerator<ReadonlyMap<string, Entry>, void, void> {
   const state = new Map<string, Entry>();
   while (signal?.aborted !== true) {
-    const { entries, revision } = await untilAnswered(() => basic.range(span));
+    const { entries, revision } = await retryUntilAnswered(() => basic.range(span));
     for (const entry of entries) state.set(entry.key, entry);
     yield state;
     try {

@@ -26,7 +26,7 @@ import type { MemberEvent, MemberRequest, MemberResult } from '../../transport/i
 import type { VirtualProcess } from '../virtual-server.ts';
 
 /** How long a read waits for an unresponsive member before the client fails over. */
-const SILENT_MS = 2_000;
+const UNRESPONSIVE_TIMEOUT_MS = 2_000;
 
 type Response<Type extends KvResponse['type']> = Extract<KvResponse, { type: Type }>;
 
@@ -40,7 +40,7 @@ export class VirtualConnection implements Pick<MemberConnection, 'call' | 'strea
     this.#process = process;
   }
 
-  /** A store that makes all its calls here. */
+  /** Returns a store that sends all requests over this connection. */
   store(): BasicStore {
     const connection = this as unknown as MemberConnection;
     const members = {
@@ -54,12 +54,12 @@ export class VirtualConnection implements Pick<MemberConnection, 'call' | 'strea
     const { clock } = this.#process;
     const calls = new TransportStore(new GrpcTransport({ clock, members, streams: members, batches: null }));
     const watch = calls.watch.bind(calls);
-    // Watches are in the background, because others would hold a real timer until their loops end.
+    // Forces background watches, because a foreground watch holds a real timer until its loop ends.
     calls.watch = (which, options) => watch(which, { ...options, isBackground: true });
     return calls;
   }
 
-  /** Ends all streams. Their watches connect again. */
+  /** Ends all streams, which makes their watches reconnect. */
   break(): void {
     this.#broken.abort();
     this.#broken = new AbortController();
@@ -69,14 +69,14 @@ export class VirtualConnection implements Pick<MemberConnection, 'call' | 'strea
 
   async call(method: string, message: Uint8Array, limits: CallLimits, isRead: boolean): Promise<Uint8Array> {
     const name = method.slice(method.lastIndexOf('/') + 1);
-    const refusal = this.rejectionOf(name);
-    if (refusal !== null) throw refusal;
-    const timeoutMs = isRead ? Math.min(SILENT_MS, limits.timeoutMs) : limits.timeoutMs;
-    const given = { timeoutMs, ...(limits.signal === undefined ? {} : { signal: limits.signal }) };
+    const rejection = this.rejectionOf(name);
+    if (rejection !== null) throw rejection;
+    const timeoutMs = isRead ? Math.min(UNRESPONSIVE_TIMEOUT_MS, limits.timeoutMs) : limits.timeoutMs;
+    const callOptions = { timeoutMs, ...(limits.signal === undefined ? {} : { signal: limits.signal }) };
     const propose = async <Type extends KvResponse['type']>(request: object): Promise<Response<Type>> =>
-      responseOf(await this.#process.propose(request as MemberRequest, given));
+      unwrapResponse(await this.#process.propose(request as MemberRequest, callOptions));
     const read = async <Type extends KvResponse['type']>(request: RequestOp): Promise<Response<Type>> =>
-      responseOf(await this.#process.read(request as never, given));
+      unwrapResponse(await this.#process.read(request as never, callOptions));
     try {
       const request = decodeRequest(name, message);
       if (request !== null)
@@ -87,24 +87,24 @@ export class VirtualConnection implements Pick<MemberConnection, 'call' | 'strea
         case 'LeaseGrant': {
           const { TTL } = LeaseGrantRequest.decode(message);
           const ID = BigInt(1 + Math.floor(this.#process.clock.random() * 2 ** 48));
-          const answer = await propose<'leaseGrant'>({ type: 'leaseGrant', id: ID, ttlSeconds: Number(TTL) });
-          return LeaseGrantResponse.encode({ header: headerAt(answer.header.revision), ID, TTL, error: '' }).finish();
+          const response = await propose<'leaseGrant'>({ type: 'leaseGrant', id: ID, ttlSeconds: Number(TTL) });
+          return LeaseGrantResponse.encode({ header: headerAt(response.header.revision), ID, TTL, error: '' }).finish();
         }
         case 'LeaseRevoke': {
           const { ID: id } = LeaseRevokeRequest.decode(message);
-          const answer = await propose<'leaseRevoke'>({ type: 'leaseRevoke', id });
-          return LeaseRevokeResponse.encode({ header: headerAt(answer.header.revision) }).finish();
+          const response = await propose<'leaseRevoke'>({ type: 'leaseRevoke', id });
+          return LeaseRevokeResponse.encode({ header: headerAt(response.header.revision) }).finish();
         }
         case 'LeaseKeepAlive': {
           const { ID } = LeaseKeepAliveRequest.decode(message);
-          const TTL = BigInt(await this.#process.keepAlive(ID, given));
+          const TTL = BigInt(await this.#process.keepAlive(ID, callOptions));
           return LeaseKeepAliveResponse.encode({ header: undefined, ID, TTL }).finish();
         }
         default:
           throw new Error(`the simulation does not know ${method}`);
       }
     } catch (error) {
-      throw grpcErrorOf(error, isRead && timeoutMs < limits.timeoutMs);
+      throw toGrpcError(error, isRead && timeoutMs < limits.timeoutMs);
     }
   }
 
@@ -120,7 +120,7 @@ export class VirtualConnection implements Pick<MemberConnection, 'call' | 'strea
     try {
       let events: Event[] = [];
       for await (const event of this.#process.watch(which, options)) {
-        events.push(eventOf(event));
+        events.push(toWireEvent(event));
         if (!event.isLast) continue;
         yield encodeWatchResponse({ header: headerAt(event.revision), events });
         events = [];
@@ -140,14 +140,14 @@ export class VirtualConnection implements Pick<MemberConnection, 'call' | 'strea
   }
 }
 
-function responseOf<Type extends KvResponse['type']>(result: MemberResult): Response<Type> {
+function unwrapResponse<Type extends KvResponse['type']>(result: MemberResult): Response<Type> {
   if (result.type === 'ok') return result.response as unknown as Response<Type>;
   const { grpc, text } = KV_ERRORS[result.code as KvErrorCode];
   throw new GrpcError(grpc, text);
 }
 
-/** `isSilent` says that the client gave up on this member before the request's timeout. */
-function grpcErrorOf(error: unknown, isSilent: boolean): unknown {
+/** `isSilent` means that the client gave up on this member before the request timed out. */
+function toGrpcError(error: unknown, isSilent: boolean): unknown {
   switch ((error as { readonly code?: unknown }).code) {
     case 'NoLeader':
       return new GrpcError(GrpcCode.unavailable, 'etcdserver: no leader');
@@ -169,7 +169,7 @@ function encodeWatchResponse(fields: Partial<WatchResponse>): Uint8Array {
   return WatchResponse.encode({ ...none, cancelReason: '', fragment: false, events: [], ...fields }).finish();
 }
 
-function eventOf(event: MemberEvent): Event {
+function toWireEvent(event: MemberEvent): Event {
   if (event.type === 'put') return { type: EventType.PUT, kv: keyValueToWire(event.kv), prevKv: undefined };
   const none = { createRevision: 0, version: 0, value: new Uint8Array(0), lease: 0n };
   const kv = keyValueToWire({ key: event.key, modRevision: event.revision, ...none });

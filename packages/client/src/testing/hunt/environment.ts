@@ -9,7 +9,7 @@ const FINISHED = 'the workload has finished';
 /** A backstop for a workload that hangs outside its own liveness checks. */
 const MAX_RUN_US = seconds(24 * 3_600);
 
-/** What a workload uses of the simulator. */
+/** The part of the simulator that a workload uses. */
 export interface Environment {
   readonly clock: HostClock;
   /** Adds a line to the run's story. */
@@ -46,7 +46,10 @@ export function describeError(error: unknown): string {
   return error instanceof Error ? (error.stack ?? error.message) : typeof error;
 }
 
-/** Workers emit a warning for each callback that throws, as workloads do on purpose. Returns a function that unmutes. */
+/**
+ * Mutes the warning that workers emit when a callback throws, which workloads do on purpose. Returns a function that
+ * unmutes it.
+ */
 function muteWarnings(): () => void {
   const original = Object.getOwnPropertyDescriptors(process).emitWarning;
   process.emitWarning = () => {};

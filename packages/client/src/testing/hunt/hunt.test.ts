@@ -12,19 +12,19 @@ test.each(SEEDS)('the recipes keep their invariants under general faults: seed %
   expect((await play(scenario, seed)).violation, `npm run hunt:client -- --seeds 1 --from ${seed}`).toBeNull();
 });
 
-test('the same seed gives the same run, and another seed another one', async () => {
+test('runs are deterministic: the same seed gives the same hash, and another seed a different one', async () => {
   const [one, again, other] = [await play(scenario, 7), await play(scenario, 7), await play(scenario, 8)];
   expect(again.hash).toBe(one.hash);
   expect(other.hash).not.toBe(one.hash);
 });
 
-describe('the README of the zoo', () => {
+describe('the zoo’s README', () => {
   const zoo = readFileSync(
     new URL('../../../../core/src/verification/protocols/zoo/README.md', import.meta.url),
     'utf8',
   );
 
-  test.each(RECIPE_BUGS)('$id is caught by the seed that the page names', async ({ id, breaks, injection }) => {
+  test.each(RECIPE_BUGS)('$id is caught by the seed listed in the README', async ({ id, breaks, injection }) => {
     const [, seed, invariant] =
       zoo.split(`| \`${id}\` | ${breaks} | general | `)[1]?.match(/^(\d+) \| ([^|]+) \|/) ?? [];
     expect(seed, 'the bug has a row').toBeDefined();

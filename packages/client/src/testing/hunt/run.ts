@@ -3,14 +3,15 @@ import { clientScenario } from './environment.ts';
 import { election, lock, registry, transact, value, type Workload, watch } from './workloads.ts';
 import { type BugInjection, World } from './world.ts';
 
-/** How long each seed has faults. */
-const FAULTS_MS = 20_000;
+/** The duration of the fault phase. */
+const FAULT_PHASE_MS = 20_000;
 /** After the last fault, every program must end within this time. */
-const END_MS = 600_000;
+const COMPLETION_TIMEOUT_MS = 600_000;
 
 const WORKLOADS: Readonly<Record<string, Workload>> = { lock, election, registry, value, transact, watch };
 /**
- * Each seed runs this many workloads, chosen at random. That is faster than all, and no recipe masks another one's bug.
+ * Each seed runs this many random workloads. That is faster than running all, and keeps one recipe from masking
+ * another's bug.
  */
 const WORKLOADS_PER_SEED = 2;
 
@@ -24,10 +25,10 @@ async function runWorkloads(world: World): Promise<void> {
   while (running.size > WORKLOADS_PER_SEED) {
     running.delete([...running][Math.floor(world.randomBelow(running.size))] as string);
   }
-  world.clock.after(FAULTS_MS, () => world.endFaults());
-  world.clock.after(FAULTS_MS + END_MS, () => {
+  world.clock.after(FAULT_PHASE_MS, () => world.endFaults());
+  world.clock.after(FAULT_PHASE_MS + COMPLETION_TIMEOUT_MS, () => {
     const names = [...running].join(', ');
-    world.violate('Liveness', `${END_MS / 60_000} minutes after the last fault, these workloads still wait: ${names}`);
+    world.violate('Liveness', `${COMPLETION_TIMEOUT_MS / 60_000} minutes after the last fault, these workloads still wait: ${names}`);
   });
   await Promise.all(
     [...running].map(async (name) => {

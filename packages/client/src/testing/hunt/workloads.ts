@@ -8,13 +8,13 @@ import type { Client, World } from './world.ts';
 /** Runs until the fault phase ends, and then checks the final state. */
 export type Workload = (world: World) => Promise<void>;
 
-/** The time in which everything must be up to date after the last fault. */
+/** After the last fault, all clients must be up to date within this time. */
 const SETTLE_MS = 15_000;
 
 const ignore = (): undefined => undefined;
 
 /** Checks mutual exclusion for a lock or an election, and that fenced writes are in token order. */
-class Holders {
+class ExclusionChecker {
   readonly #world: World;
   readonly #name: string;
   readonly #held = new Set<Held>();
@@ -33,7 +33,7 @@ class Holders {
     });
   }
 
-  /** Works for a while without looking at the signal, as many programs do, and then writes. */
+  /** Works for a while without checking the signal, as many programs do, and then writes. */
   async use(held: Held, { store, clock }: Client): Promise<void> {
     const { revoked } = this.#world;
     if (held.signal.aborted) {
@@ -51,7 +51,7 @@ class Holders {
 }
 
 export const lock: Workload = async (world) => {
-  const holders = new Holders(world, 'index');
+  const holders = new ExclusionChecker(world, 'index');
   const use = async (client: Client): Promise<void> => {
     // One more round follows the last fault, to detect a lock that nobody can acquire any more.
     for (let isLast = false; !isLast; ) {
@@ -61,12 +61,12 @@ export const lock: Workload = async (world) => {
       await held.release().catch(ignore);
     }
   };
-  // Two in one process exclude each other too.
+  // The first client competes twice, because the lock must also exclude callers in the same process.
   await Promise.all([...world.clients, ...world.clients.slice(0, 1)].map(use));
 };
 
 export const election: Workload = async (world) => {
-  const holders = new Holders(world, 'cron');
+  const holders = new ExclusionChecker(world, 'cron');
   const stop = new AbortController();
   const observe = async ({ store }: Client): Promise<void> => {
     let newest = 0;
@@ -90,18 +90,18 @@ export const election: Workload = async (world) => {
 
 export const registry: Workload = async (world) => {
   const stop = new AbortController();
-  const truth = new Map<string, string>();
+  const storedServices = new Map<string, string>();
   world.onChange((change) => {
     if (!change.key.startsWith('services/')) return;
-    if (change.type === 'put') truth.set(change.key, change.entry.text);
-    else truth.delete(change.key);
+    if (change.type === 'put') storedServices.set(change.key, change.entry.text);
+    else storedServices.delete(change.key);
   });
   const seen: ReadonlyMap<string, Entry>[] = world.clients.map(() => new Map());
   const following = world.clients.map(async ({ store }, at) => {
     for await (const services of store.follow({ prefix: 'services/api/' }, { signal: stop.signal }))
       seen[at] = services;
   });
-  const stay = world.clients.map(async ({ store, clock }, at) => {
+  const registering = world.clients.map(async ({ store, clock }, at) => {
     for (let round = 0; ; round++) {
       const found = await store.register('api', `${at}-${round % 3}`, round).catch(ignore);
       if (found === undefined) continue;
@@ -112,10 +112,10 @@ export const registry: Workload = async (world) => {
       await found.close().catch(ignore);
     }
   });
-  const registered = await Promise.all(stay);
+  const registered = await Promise.all(registering);
   await settle(world);
-  const expected = formatEntries(truth);
-  if (truth.size !== world.clients.length) world.violate('Registration', `registered are only ${expected}`);
+  const expected = formatEntries(storedServices);
+  if (storedServices.size !== world.clients.length) world.violate('Registration', `registered are only ${expected}`);
   for (const [at, services] of seen.entries()) {
     const shown = formatEntries(new Map([...services].map(([name, { text }]) => [name, text])));
     if (shown !== expected) world.violate('Registry', `process ${at} sees ${shown} instead of ${expected}`);
@@ -146,8 +146,8 @@ class OutcomeCounter {
 
   check(world: World, name: string, found: number): void {
     if (found >= this.#done && found <= this.#done + this.#open) return;
-    const told = `${this.#done} were applied and ${this.#open} may have been`;
-    world.violate('Once', `${name}: ${found} changes happened, but callers heard that ${told}`);
+    const reported = `${this.#done} were applied and ${this.#open} may have been`;
+    world.violate('Once', `${name}: ${found} changes happened, but callers heard that ${reported}`);
   }
 }
 
@@ -170,7 +170,7 @@ export const value: Workload = async (world) => {
     }),
   );
   await settle(world);
-  const count = await currentNumber(world, 'config');
+  const count = await readNumber(world, 'config');
   applied.check(world, 'config', count);
   for (const [at, each] of values.entries()) {
     if (each.value !== count) world.violate('Newest value', `process ${at} shows ${each.value} instead of ${count}`);
@@ -208,23 +208,23 @@ export const transact: Workload = async (world) => {
     }),
   );
   await settle(world);
-  applied.check(world, 'accounts', await currentNumber(world, 'accounts/ann'));
+  applied.check(world, 'accounts', await readNumber(world, 'accounts/ann'));
 };
 
-/** Waits until every process has learned what happened. Some may still be paused, and their clocks with them. */
+/** Waits until every process has caught up. Some may still be paused, which also stops their clocks. */
 async function settle({ clients, clock }: World): Promise<void> {
   await Promise.all(clients.map((client) => client.clock.sleep(1)));
   await clock.sleep(SETTLE_MS);
 }
 
-async function currentNumber({ clients }: World, key: string): Promise<number> {
+async function readNumber({ clients }: World, key: string): Promise<number> {
   return Number((await (clients[0] as Client).store.get(key)).entry?.text ?? 0);
 }
 
 export const watch: Workload = async (world) => {
   const history: string[] = [];
   world.onChange((change) => {
-    if (change.key.startsWith('log/')) history.push(textOf(change));
+    if (change.key.startsWith('log/')) history.push(formatChange(change));
   });
   const from = world.revision + 1;
   const logs = world.clients.map((client) => followLog(world, client, from));
@@ -243,7 +243,7 @@ export const watch: Workload = async (world) => {
   for (const [at, log] of logs.entries()) {
     const { seen, gaps } = log();
     const isKnown = (text: string): boolean =>
-      !gaps.some(([first, end]) => revisionIn(text) >= first && revisionIn(text) < end);
+      !gaps.some(([first, end]) => parseRevision(text) >= first && parseRevision(text) < end);
     const [expected, found] = [history.filter(isKnown), seen.filter(isKnown)];
     const first = expected.findIndex((text, index) => text !== found[index]);
     if (first < 0 && expected.length === found.length) continue;
@@ -258,7 +258,10 @@ interface Log {
   readonly gaps: readonly (readonly [number, number])[];
 }
 
-/** A program that restarts now and then, and continues after the last complete revision. Returns how to end it. */
+/**
+ * Follows the log like a program that restarts at random and resumes after the last complete revision. Returns a
+ * function that stops it.
+ */
 function followLog(world: World, { store, clock }: Client, from: number): () => Log {
   const seen: string[] = [];
   const gaps: [number, number][] = [];
@@ -269,7 +272,7 @@ function followLog(world: World, { store, clock }: Client, from: number): () => 
       let changes: string[] = [];
       try {
         for await (const change of store.watch({ prefix: 'log/' }, { from: next, signal: stop.signal })) {
-          changes.push(textOf(change));
+          changes.push(formatChange(change));
           if (change.isLast) {
             seen.push(...changes.splice(0));
             next = change.revision + 1;
@@ -292,10 +295,10 @@ function followLog(world: World, { store, clock }: Client, from: number): () => 
   };
 }
 
-function textOf(change: Change): string {
+function formatChange(change: Change): string {
   return `${change.revision} ${change.key} ${change.type === 'put' ? change.entry.text : 'deleted'}`;
 }
 
-function revisionIn(text: string): number {
+function parseRevision(text: string): number {
   return Number(text.slice(0, text.indexOf(' ')));
 }

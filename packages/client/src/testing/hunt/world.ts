@@ -10,22 +10,22 @@ import type { Environment, HostClock } from './environment.ts';
 const PROCESSES = 3;
 const FAULTS: readonly Fault[] = ['refused', 'lostAnswer', 'lateEffect'];
 /** Mean time between two faults of one process, and of the server. */
-const FAULT_EVERY_MS = 5_000;
+const FAULT_INTERVAL_MS = 5_000;
 const MAX_FAULT_MS = 8_000;
-/** Longest time that a message travels, normally and in a slow process. */
+/** The maximum message latency of a normal process and of a slow one. */
 const LATENCY_MS = 50;
 const MAX_LATENCY_MS = 3_000;
 const MAX_ELECTION_MS = 1_000;
 
 /** An injected bug, which replaces parts of what production code uses or exposes. */
 export interface BugInjection {
-  /** Replaces calls below the recipes. */
+  /** Overrides the basic calls that the recipes are built on. */
   readonly basic?: (store: BasicStore, process: VirtualProcess) => Partial<BasicStore>;
-  /** Replaces what the program calls. */
+  /** Overrides methods of the store that the workload uses. */
   readonly store?: (store: Store, basic: BasicStore, clock: Clock) => Partial<Store>;
 }
 
-/** Adds the recipes to a process's calls, with the injected bug. */
+/** Builds a full store from a process's basic calls, with the bug injected. */
 export function storeWithBug(given: BasicStore, process: VirtualProcess, injection: BugInjection): Store {
   const { clock } = process;
   const changed = injection.basic?.(given, process);
@@ -50,7 +50,7 @@ export class World {
   readonly #listeners: ((change: Change) => void)[] = [];
   readonly #faultsEnded = Promise.withResolvers<void>();
   #haveFaultsEnded = false;
-  /** Until then there is no leader. */
+  /** There is no leader until this time. */
   #electedMs = 0;
 
   constructor(environment: Environment, injection: BugInjection) {
@@ -76,12 +76,12 @@ export class World {
     return this.#haveFaultsEnded;
   }
 
-  /** Resolves when no more faults happen. */
+  /** Resolves when the fault phase has ended. */
   get faultsEnded(): Promise<void> {
     return this.#faultsEnded.promise;
   }
 
-  /** Ends the faults. */
+  /** Ends the fault phase. */
   endFaults(): void {
     this.#haveFaultsEnded = true;
     this.#faultsEnded.resolve();
@@ -118,7 +118,7 @@ export class World {
       await Promise.race([this.clock.sleep(this.randomBelow(maxMs)), this.faultsEnded]);
       return this.#haveFaultsEnded;
     };
-    while (!(await isOver(2 * FAULT_EVERY_MS))) {
+    while (!(await isOver(2 * FAULT_INTERVAL_MS))) {
       const kind = this.clock.random();
       if (kind < 0.3) {
         process.pause(this.randomBelow(MAX_FAULT_MS));
@@ -130,7 +130,8 @@ export class World {
       } else if (kind < 0.7) {
         connection.break();
       } else {
-        // Slow until the next fault of this kind, so that a slow process is also paused or cut off.
+        // The process stays slow until the next fault of this kind, so that slowness overlaps with pauses and
+        // partitions.
         process.maxLatencyMs = process.maxLatencyMs === LATENCY_MS ? this.randomBelow(MAX_LATENCY_MS) : LATENCY_MS;
       }
     }
@@ -139,7 +140,7 @@ export class World {
 
   async #injectServerFaults(connections: readonly VirtualConnection[]): Promise<void> {
     for (;;) {
-      await Promise.race([this.clock.sleep(this.randomBelow(FAULT_EVERY_MS)), this.faultsEnded]);
+      await Promise.race([this.clock.sleep(this.randomBelow(FAULT_INTERVAL_MS)), this.faultsEnded]);
       if (this.#haveFaultsEnded) return;
       const kind = this.clock.random();
       if (kind < 0.3) {
@@ -156,7 +157,7 @@ export class World {
     }
   }
 
-  /** Revokes the lease of any key. */
+  /** Revokes the lease of a random key. */
   #revoke(): void {
     const found = this.#server.query({ type: 'range', key: new Uint8Array([0]), rangeEnd: new Uint8Array([0]) });
     if (found.type === 'error' || found.response.type !== 'range') return;

@@ -5,7 +5,7 @@
  *   npx polder zoo --json > zoo.json
  *   POLDER_ZOO=zoo.json npm run commands
  *
- * Those of clients are written into the page by hand. `hunt.test.ts` and `queue/search.test.ts` run them.
+ * The seeds of client bugs are entered by hand, and checked by `hunt.test.ts` and `queue/search.test.ts`.
  */
 
 import { readFileSync } from 'node:fs';
@@ -20,7 +20,7 @@ import { QUEUE_BUGS } from './queue/bugs.ts';
 
 const PAGE = 'packages/core/src/verification/protocols/zoo/README.md';
 const MEASURED = '2026-12-22';
-/** What the page calls the ways to catch a bug. */
+/** The README's label for each way of catching a bug. */
 const NAMES = { general: 'general', directed: 'directed', seed: 'own system' };
 const ids = PITFALLS.flatMap(({ rules }) => Object.keys(rules));
 
@@ -30,8 +30,10 @@ interface Result {
   readonly rule: string;
 }
 
-/** Returns the seeds and the broken guarantee of each bug: what the given run has found, or else what the page says. */
-function results(): Map<string, string[]> {
+/**
+ * Returns the seed count and the broken guarantee of each bug, from the given zoo run or else from the current README.
+ */
+function loadResults(): Map<string, string[]> {
   const file = process.env['POLDER_ZOO'];
   const listed = [...text(PAGE).matchAll(/^\| `([\w-]+)` \|.*\| (\d+) \| ([^|]+) \|$/gm)];
   const { bugs } = file === undefined ? { bugs: [] } : (JSON.parse(readFileSync(file, 'utf8')) as { bugs: Result[] });
@@ -41,21 +43,21 @@ function results(): Map<string, string[]> {
   ]);
 }
 
-function rows(): string[][] {
-  const found = results();
+function buildRows(): string[][] {
+  const found = loadResults();
   const row = ({ id, breaks }: { id: string; breaks: string }, caughtBy: string): string[] => {
     expect(found.has(id), `${id} was looked for: run the zoo, as this file says`).toBe(true);
     return [`\`${id}\``, breaks, caughtBy, ...(found.get(id) ?? [])];
   };
-  const breaking = (rule?: string) =>
+  const rowsForRule = (rule?: string) =>
     BUGS.filter(({ pitfalls }) => pitfalls[0] === rule).map((bug) => row(bug, NAMES[bug.caughtBy.type]));
   return [
     ...PITFALLS.flatMap(({ title, rules }) => [
       [`**${title}**`],
-      ...Object.entries(rules).flatMap(([id, rule]) => [[`**${id}**`, rule], ...breaking(id)]),
+      ...Object.entries(rules).flatMap(([id, rule]) => [[`**${id}**`, rule], ...rowsForRule(id)]),
     ]),
     ['**Bugs without a rule**'],
-    ...breaking(undefined),
+    ...rowsForRule(undefined),
     ['**Bugs of clients**'],
     ...RECIPE_BUGS.map((bug) => row(bug, NAMES.general)),
     ['**Bugs of the job queue**'],
@@ -63,14 +65,14 @@ function rows(): string[][] {
   ];
 }
 
-test('the rules of each family are numbered without a gap, and bugs name only rules that exist', () => {
-  for (const own of PITFALLS.map(({ rules }) => Object.keys(rules))) {
-    expect(own).toEqual(own.map((_, index) => `${own[0]?.[0]}${index + 1}`));
+test('each family’s rules are numbered consecutively, and bugs refer only to existing rules', () => {
+  for (const ruleIds of PITFALLS.map(({ rules }) => Object.keys(rules))) {
+    expect(ruleIds).toEqual(ruleIds.map((_, index) => `${ruleIds[0]?.[0]}${index + 1}`));
   }
   expect(BUGS.flatMap(({ pitfalls }) => pitfalls).filter((id) => !ids.includes(id))).toEqual([]);
 });
 
-test.each(PITFALLS)('each rule of $title is named by the title of a test', ({ testedIn, rules }) => {
+test.each(PITFALLS)('each rule of $title appears in a test title', ({ testedIn, rules }) => {
   const files = walk().filter((path) => path.endsWith('.test.ts') && testedIn.some((at) => path.startsWith(`${at}/`)));
   const all = files.flatMap((path) => titles(text(path)));
   expect(Object.keys(rules).filter((id) => !all.some((title) => names(title, id)))).toEqual([]);
@@ -129,7 +131,7 @@ Each rule is followed by the bugs that break it. For each rule there is a test w
 "zoo rule R1". *Seeds* is how many were tried, from seed 1 (${MEASURED}); other seeds give other numbers. \`npm run commands\` generates this
 page from [the rules](../../../../../../test/repository/pitfalls.ts) and the bugs.
 
-${tableOf(['id', 'the rule, or what the broken code does', 'caught by', 'seeds', 'broken guarantee'], rows())}
+${tableOf(['id', 'the rule, or what the broken code does', 'caught by', 'seeds', 'broken guarantee'], buildRows())}
 `;
   await expect(page).toMatchFileSnapshot(join(root, PAGE));
 });

@@ -1,4 +1,7 @@
-/** The same contract as on Polder, so that a program can move from one to the other. Needs etcd (Debian: etcd-server). */
+/**
+ * Runs the same contracts against etcd as against Polder, so that programs can switch between them. Needs etcd (Debian:
+ * etcd-server).
+ */
 
 import { batchContract } from '@polder/test-support/contracts/batch-contract';
 import { connectionContract } from '@polder/test-support/contracts/connection-contract';

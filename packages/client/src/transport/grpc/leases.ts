@@ -12,7 +12,7 @@ import { classifyOrRethrow } from '../remote/failure.ts';
 import type { Failover } from './failover.ts';
 import type { MemberConnection } from './member-connection.ts';
 
-/** A generous timeout: by then, a keep-alive has long been superseded by its retries. */
+/** Deliberately long: an unanswered keep-alive is superseded by a retry well before it times out. */
 const KEEP_ALIVE_TIMEOUT_MS = 60_000;
 
 interface LeaseContext {
@@ -43,7 +43,7 @@ export async function grantLease({ calls, streams }: LeaseContext, ttlSeconds: n
   };
 }
 
-/** Sends a lease's keep-alives, each on a stream of its own. */
+/** Sends a lease's keep-alives, each on its own stream. */
 class KeepAliveCalls {
   readonly #request: Uint8Array;
   readonly #streams: Failover;

@@ -67,16 +67,16 @@ export class MemberConnection {
   }
 
   /** Connects, logs in, and checks that the member has a leader. Throws a GrpcError. */
-  static async open(dialed: DialOptions): Promise<MemberConnection> {
-    const { endpoint, tls } = dialed;
+  static async open(dialOptions: DialOptions): Promise<MemberConnection> {
+    const { endpoint, tls } = dialOptions;
     const connection = new MemberConnection(
       await GrpcClient.connect(endpoint.host, endpoint.port, CONNECT_TIMEOUT_MS, tls),
-      dialed,
+      dialOptions,
     );
     try {
       if (endpoint.clusterId !== null) await connection.#checkCluster(endpoint.clusterId);
       await connection.refresh(CONNECT_TIMEOUT_MS);
-      if (dialed.user === undefined) await connection.#checkAccess();
+      if (dialOptions.user === undefined) await connection.#checkAccess();
       return connection;
     } catch (error) {
       connection.close();
@@ -96,11 +96,11 @@ export class MemberConnection {
   async call(
     method: string,
     message: Uint8Array,
-    { timeoutMs, signal, metadata: own }: CallLimits,
+    { timeoutMs, signal, metadata: extraMetadata }: CallLimits,
     isRead: boolean,
   ): Promise<Uint8Array> {
     const login = this.#metadata();
-    const metadata = own === undefined ? await login : { ...own, ...(await login) };
+    const metadata = extraMetadata === undefined ? await login : { ...extraMetadata, ...(await login) };
     const attempt = new LinkedController(signal);
     let problem: string | null = null;
     let isAnswered = false;

@@ -13,7 +13,7 @@ const NONE = new Uint8Array(0);
 const LONG_TIMEOUT = { timeout: '60s' };
 const NO_DELAYS: Clock = { ...systemClock, sleep: async () => undefined };
 
-function callsOver(respond: (request: Uint8Array) => Promise<Uint8Array>) {
+function createCalls(respond: (request: Uint8Array) => Promise<Uint8Array>) {
   const counts = { sent: 0, failovers: 0 };
   const connection: Connection = {
     call: (_, request) => {
@@ -35,15 +35,15 @@ function callsOver(respond: (request: Uint8Array) => Promise<Uint8Array>) {
 }
 
 describe('a write', () => {
-  test('that is rejected after each new login fails with Unauthenticated', async () => {
-    const { calls, counts } = callsOver(() => Promise.reject(new GrpcError(GrpcCode.unauthenticated, 'expired')));
+  test('fails with Unauthenticated if it is rejected after each new login', async () => {
+    const { calls, counts } = createCalls(() => Promise.reject(new GrpcError(GrpcCode.unauthenticated, 'expired')));
     const error = await failureOf(calls.call('write', '/a/b', NONE, LONG_TIMEOUT));
     expect(error).toMatchObject({ code: 'Unauthenticated', outcome: 'notApplied' });
     expect(counts).toEqual({ sent: 1 + MAX_LOGINS, failovers: 0 });
   });
 
-  test('that an overloaded proxy rejects is retried at the same member', async () => {
-    const { calls, counts } = callsOver(async () => {
+  test('is retried at the same member if an overloaded proxy rejects it', async () => {
+    const { calls, counts } = createCalls(async () => {
       if (counts.sent < 3) throw new GrpcError(GrpcCode.resourceExhausted, 'rate limited');
       return Uint8Array.of(7);
     });
@@ -53,7 +53,7 @@ describe('a write', () => {
 
   test('rethrows an unexpected transport error without a retry', async () => {
     const bug = new TypeError('not a function');
-    const { calls, counts } = callsOver(() => Promise.reject(bug));
+    const { calls, counts } = createCalls(() => Promise.reject(bug));
     await expect(calls.call('write', '/a/b', NONE, LONG_TIMEOUT)).rejects.toBe(bug);
     expect(counts.sent).toBe(1);
   });
@@ -67,11 +67,14 @@ describe('batches', () => {
     return { $case: 'requestDeleteRange', value } as const;
   };
 
-  /** `sizes` has the number of operations of each transaction. No response arrives before `release`. */
-  function heldBatches() {
+  /**
+   * Creates a batcher whose responses are held until `release`. `sizes` records the number of operations in each
+   * transaction.
+   */
+  function createHeldBatcher() {
     const sizes: number[] = [];
     const [firstSent, released] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
-    const { calls } = callsOver(async (request) => {
+    const { calls } = createCalls(async (request) => {
       sizes.push(TxnRequest.decode(request).success.length);
       firstSent.resolve();
       await released.promise;
@@ -86,14 +89,14 @@ describe('batches', () => {
     ['b', 'd', 'd', [2]],
     ['b', '\0', 'a', [2]],
   ])('send a deletion from %j to %j and a put of %j as %j', async (from, to, key, expected) => {
-    const { batches, sizes, release } = heldBatches();
+    const { batches, sizes, release } = createHeldBatcher();
     release();
     await Promise.all([batches.add(deleteRange(from, to), LONG_TIMEOUT), batches.add(put(key), LONG_TIMEOUT)]);
     expect(sizes).toEqual(expected);
   });
 
   test('never send a write that was aborted while it waited, and report a sent one as unknown', async () => {
-    const { batches, sizes, firstSent, release } = heldBatches();
+    const { batches, sizes, firstSent, release } = createHeldBatcher();
     const [early, late] = [new AbortController(), new AbortController()];
     const add = ({ signal }: AbortController) => failureOf(batches.add(put('a'), { ...LONG_TIMEOUT, signal }));
     const errors = Promise.all([add(early), add(late), add(late)]);

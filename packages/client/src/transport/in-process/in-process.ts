@@ -83,11 +83,11 @@ class MemberTransport implements Transport {
     request: StoreRequest,
     { signal, timeout, allowStale = false }: RequestOptions & { readonly allowStale?: boolean | undefined },
   ): Promise<StoreResponse> {
-    const own = toMemberRequest(request);
+    const memberRequest = toMemberRequest(request);
     if (!isRead(request))
-      return this.#callWithRetries('write', { signal, timeout }, this.#propose(own), toStoreResponse);
+      return this.#callWithRetries('write', { signal, timeout }, this.#propose(memberRequest), toStoreResponse);
     const read = (limits: CallLimits): Promise<MemberResult> =>
-      this.#member.read(own as MemberOperation, allowStale ? { ...limits, local: true } : limits);
+      this.#member.read(memberRequest as MemberOperation, allowStale ? { ...limits, local: true } : limits);
     return this.#callWithRetries('read', { signal, timeout }, read, toStoreResponse);
   }
 

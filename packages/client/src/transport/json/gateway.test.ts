@@ -11,7 +11,7 @@ const USER = { name: 'ann', password: 'secret' };
 const LOGIN = '/v3/auth/authenticate';
 const EMPTY = Buffer.from('{}');
 
-async function gatewayTo(respond: (request: IncomingMessage, response: ServerResponse) => unknown, user?: User) {
+async function startGateway(respond: (request: IncomingMessage, response: ServerResponse) => unknown, user?: User) {
   const server = createServer((request, response) => void respond(request.resume(), response));
   await once(server.listen(0, '127.0.0.1'), 'listening');
   onTestFinished(() => server.close().closeAllConnections());
@@ -22,20 +22,20 @@ const write = (gateway: Gateway, timeoutMs = 60_000) =>
   gateway.call('/etcdserverpb.KV/Txn', EMPTY, { timeoutMs }, false);
 
 test("a proxy's error page marks the member as lost, and leaves the outcome unknown", async () => {
-  const gateway = await gatewayTo((_, response) => response.writeHead(502).end('<h1>Bad Gateway</h1>'));
+  const gateway = await startGateway((_, response) => response.writeHead(502).end('<h1>Bad Gateway</h1>'));
   await expect(write(gateway)).rejects.toMatchObject({ code: GrpcCode.unavailable, neverSent: false });
   expect(gateway.isLost).toBe(true);
 });
 
 test('a write without a response times out, and marks the member as lost', async () => {
-  const gateway = await gatewayTo(() => undefined);
+  const gateway = await startGateway(() => undefined);
   await expect(write(gateway, 1)).rejects.toMatchObject({ code: GrpcCode.deadlineExceeded, neverSent: false });
   expect(gateway.isLost).toBe(true);
 });
 
 test('a write whose login fails is never sent, and the next one logs in again', async () => {
   const seen: unknown[] = [];
-  const gateway = await gatewayTo(({ url, headers }, response) => {
+  const gateway = await startGateway(({ url, headers }, response) => {
     const isFirst = seen.push([url, headers.authorization]) === 1;
     response.writeHead(isFirst ? 502 : 200).end(url === LOGIN ? '{"token":"t"}' : '{}');
   }, USER);
@@ -50,7 +50,7 @@ test('a write whose login fails is never sent, and the next one logs in again', 
 
 test('a client with a user works while authentication is disabled', async () => {
   const disabled = JSON.stringify({ code: 9, message: 'etcdserver: authentication is not enabled' });
-  const gateway = await gatewayTo(({ url, headers }, response) => {
+  const gateway = await startGateway(({ url, headers }, response) => {
     if (url === LOGIN) response.writeHead(412).end(disabled);
     else response.end(headers.authorization ?? 'anonymous');
   }, USER);
@@ -59,7 +59,7 @@ test('a client with a user works while authentication is disabled', async () => 
 
 test('a stream joins lines across chunks, and drops a last line that is incomplete', async () => {
   let finish = (): unknown => undefined;
-  const gateway = await gatewayTo((_, response) => {
+  const gateway = await startGateway((_, response) => {
     response.write('one\ntw');
     finish = () => response.end('o\nthr');
   });

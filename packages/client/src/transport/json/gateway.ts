@@ -158,7 +158,7 @@ export class Gateway implements Connection {
   }
 }
 
-/** Returns the path below `/v3/` of a method of the services KV and Watch. */
+/** Returns the path below `/v3/` for a KV or Watch method. */
 function toGatewayPath(method: string): string {
   const name = method.slice(method.lastIndexOf('/') + 1).toLowerCase();
   return name === 'watch' ? name : `kv/${name}`;

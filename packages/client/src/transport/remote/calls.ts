@@ -173,11 +173,11 @@ function createTimeoutError(
   members: Connections,
   timeoutMs: number,
   outcome: Outcome,
-  own: Failure | null,
+  lastFailure: Failure | null,
 ): ClientError {
   const problem = members.ready === null ? members.problem : null;
   // A member's rejection is more informative than a failure to connect to another member.
-  const last = own === null || (problem !== null && problem.code !== 'NoAnswer') ? problem : own;
+  const last = lastFailure === null || (problem !== null && problem.code !== 'NoAnswer') ? problem : lastFailure;
   if (outcome === 'unknown' || last === null) {
     return new ClientError(
       'Timeout',

@@ -1,8 +1,8 @@
 /**
  * Classifies a server's error: whether the request had an effect, and what may make a retry succeed.
  *
- * etcd's protocol distinguishes many errors only by their message. This file is the only one that reads those messages.
- * All other code decides by the fields that it returns.
+ * etcd's protocol distinguishes many errors only by their message. Only this file parses those messages; all other code
+ * uses the returned fields.
  */
 
 import { GrpcCode, GrpcError } from '../../grpc/status.ts';

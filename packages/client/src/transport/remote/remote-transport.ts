@@ -72,8 +72,8 @@ export abstract class RemoteTransport implements Transport {
       isBackground = false,
     } = options;
     const { clusterId } = this.#options.members;
-    const wanted = { range, prefixBytes, from, clusterId, previous, signal, isBackground };
-    return watchChanges({ ...this.#options, ...wanted, closed: this.closed });
+    const watchOptions = { range, prefixBytes, from, clusterId, previous, signal, isBackground };
+    return watchChanges({ ...this.#options, ...watchOptions, closed: this.closed });
   }
 
   abstract lease(options: LeaseOptions): Promise<Lease>;
@@ -93,9 +93,9 @@ export abstract class RemoteTransport implements Transport {
       this.#sharedRead = null;
       return this.#readPosition(range);
     });
-    const reached = this.#sharedRead.catch(() => this.#readPosition(range));
-    this.calls.holdWritesUntil(reached);
-    return reached;
+    const position = this.#sharedRead.catch(() => this.#readPosition(range));
+    this.calls.holdWritesUntil(position);
+    return position;
   }
 
   async #readPosition(range: KeyRange): Promise<StorePosition> {

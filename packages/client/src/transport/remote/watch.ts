@@ -39,7 +39,10 @@ export interface WatchedRange {
   /** Aborted when the store is closed. */
   readonly closed: AbortSignal;
   readonly isBackground: boolean;
-  /** Whether `from` may be the compacted revision, whose deletions etcd has removed, but Polder has not. Default: false. */
+  /**
+   * Whether `from` may equal the compaction revision. etcd drops that revision's deletions, but Polder keeps them.
+   * Default: false.
+   */
   readonly fromCompacted?: boolean;
 }
 

@@ -1,4 +1,4 @@
-/** Compares what the queue reports with the model (Q1, Q11), and looks for residue (Q12). */
+/** Compares what the queue reports with the model (Q1, Q11), and looks for leftover keys (Q12). */
 import { QueueControl } from '../../../queue/control.ts';
 import { QueueKeys } from '../../../queue/keys.ts';
 import { SortKeyGenerator } from '../../../queue/sort-keys.ts';
@@ -7,13 +7,13 @@ import { isUndisturbed, type Model, type ModelJob } from './model.ts';
 import type { SafetyChecker } from './safety.ts';
 import { QUEUE_NAME, type Simulation, Violation } from './simulation.ts';
 
-const ALL = 10_000;
-/** Time in which a worker without faults records the end of an attempt. */
+const LIST_LIMIT = 10_000;
+/** The maximum time that a fault-free worker needs to record the end of an attempt. */
 const RECORD_MS = 2_000;
 
 export interface ListedJob {
   readonly state: 'waiting' | 'running' | 'failed';
-  /** Attempts that the job was charged, without the running one. */
+  /** Attempts counted against the job's limit, excluding the running one. */
   readonly charged: number;
 }
 
@@ -31,29 +31,29 @@ export class Auditor {
     this.#safety = safety;
   }
 
-  /** Lists all jobs, checks the lists, and lets the model learn from them what it could not know. */
+  /** Lists all jobs, checks the lists, and updates the model with outcomes that it could not know. */
   async snapshot(): Promise<Snapshot> {
     const simulation = this.#simulation;
     const { queue } = simulation.observer;
     const { nowMs } = simulation;
     const [waiting, running, failed] = [
-      await queue.waiting({ limit: ALL }),
+      await queue.waiting({ limit: LIST_LIMIT }),
       await queue.running(),
       await queue.failed(),
     ];
     const status = await queue.status();
     if (simulation.nowMs !== nowMs) throw new Error('Virtual time passed during a snapshot, so it is not consistent.');
     const snapshot = new Map<ModelJob, ListedJob>();
-    const note = (entry: { id: string; key?: string | undefined; value: unknown }, listed: ListedJob): void => {
+    const record = (entry: { id: string; key?: string | undefined; value: unknown }, listed: ListedJob): void => {
       const job = this.#model.identify(entry);
-      const twin = snapshot.get(job);
-      if (twin !== undefined) throw new Violation('Q1', `The ${job.name} is ${twin.state} and ${listed.state}.`, job);
+      const duplicate = snapshot.get(job);
+      if (duplicate !== undefined) throw new Violation('Q1', `The ${job.name} is ${duplicate.state} and ${listed.state}.`, job);
       if (entry.key !== job.group?.key) throw new Violation('Q11', `The ${job.name} has the key ${entry.key}.`, job);
       snapshot.set(job, listed);
     };
-    for (const entry of waiting) note(entry, { state: 'waiting', charged: entry.attempt });
-    for (const entry of running) note(entry, { state: 'running', charged: entry.attempt - 1 });
-    for (const entry of failed) note(entry, { state: 'failed', charged: entry.attempts ?? 0 });
+    for (const entry of waiting) record(entry, { state: 'waiting', charged: entry.attempt });
+    for (const entry of running) record(entry, { state: 'running', charged: entry.attempt - 1 });
+    for (const entry of failed) record(entry, { state: 'failed', charged: entry.attempts ?? 0 });
     for (const job of this.#model.jobs) this.#reconcile(job, snapshot.get(job));
     await this.#checkGet(snapshot);
     const isPaused = this.#model.isPaused === 'maybe' ? status.isPaused : this.#model.isPaused === 'yes';
@@ -61,7 +61,7 @@ export class Auditor {
     return snapshot;
   }
 
-  /** Call it only when there are no faults. */
+  /** Must be called only while no faults are active. */
   async checkGauges(): Promise<void> {
     const simulation = this.#simulation;
     const states = [...(await this.snapshot()).values()].map(({ state }) => state);
@@ -84,7 +84,10 @@ export class Auditor {
     this.#expect('A gauge', { workers: read('workers') }, { workers: alive.length });
   }
 
-  /** Call it before the first worker starts. `queueMetrics` reads the system's clock, so this asks the class behind it. */
+  /**
+   * Must be called before the first worker starts. Uses `QueueControl` directly, because `queueMetrics` reads the
+   * system clock.
+   */
   async checkReadyAge(): Promise<void> {
     const { observer, settings, nowMs } = this.#simulation;
     const oldest = this.#model.jobs.find(({ isStored, plan }) => isStored === 'yes' && plan.afterMs === 0);
@@ -100,7 +103,7 @@ export class Auditor {
     );
   }
 
-  /** Call it when all jobs are over and the workers have left. */
+  /** Must be called after all jobs have finished and all workers have stopped. */
   async checkEnd(): Promise<void> {
     const { queue, store } = this.#simulation.observer;
     await this.checkGauges();
@@ -109,14 +112,14 @@ export class Auditor {
       const invariant = lost.attempts.at(-1)?.result === 'aborted' ? 'Q4' : 'Q1';
       throw new Violation(invariant, `The ${lost.name} has vanished without having succeeded.`, lost);
     }
-    // Only the queue knows which keys belong to failed jobs, so those go first.
+    // Discard the failed jobs first, because only the queue knows which keys belong to them.
     for (const { id } of await queue.failed()) await queue.discard(id);
     const { entries } = await store.range({ prefix: 'queues/' });
     const residue = entries.filter(({ lease }) => lease === 0n).map(({ key }) => JSON.stringify(key));
     if (residue.length > 0) throw new Violation('Q12', `These keys remain: ${residue.join(', ')}.`, null);
   }
 
-  /** Looks up one job, because all would take too long. */
+  /** Checks `get` for one random job, because checking all jobs would be too slow. */
   async #checkGet(snapshot: Snapshot): Promise<void> {
     const { random, observer } = this.#simulation;
     const known = this.#model.jobs.filter(

@@ -13,7 +13,7 @@ import type { BugInjection } from '../world.ts';
 import { type Invariant, QUEUE_NAME } from './simulation.ts';
 
 export interface QueueBug extends ClientBug {
-  /** The invariant with which the search must catch the bug. */
+  /** The invariant whose violation must expose the bug. */
   readonly invariant: Invariant;
 }
 
@@ -26,14 +26,14 @@ export const QUEUE_BUGS: readonly QueueBug[] = [
     invariant: 'Q1',
     breaks: 'an add whose response was lost is retried without its dedup key, and stores the job again',
     source: SPEC,
-    injection: withoutConditionsOn(KEYS.adds),
+    injection: dropConditionsOn(KEYS.adds),
   },
   {
     id: 'queue-claims-expire-with-their-worker',
     invariant: 'Q1',
     breaks: "a claim list is attached to its worker's lease, so nobody can rescue its jobs",
     source: SPEC,
-    injection: rewritingWrites(({ type, key, value }) => {
+    injection: rewriteWrites(({ type, key, value }) => {
       if (type !== 'put' || !isClaimList(key)) return undefined;
       return [put(key, value, { lease: { id: BigInt(`0x${parseWorkerName(KEYS.claims, key)}`) } as Lease })];
     }),
@@ -43,7 +43,7 @@ export const QUEUE_BUGS: readonly QueueBug[] = [
     invariant: 'Q2',
     breaks: 'a worker that has lost its job finishes it, although another one may do so too',
     source: 'OptimalBits/bull#308, taskforcesh/bullmq#596',
-    injection: replacingMethods((queue) => ({
+    injection: replaceQueueMethods((queue) => ({
       work: (perform, options) => queue.work((job) => perform(overlay(job, { held: ALWAYS })), options),
     })),
   },
@@ -52,7 +52,7 @@ export const QUEUE_BUGS: readonly QueueBug[] = [
     invariant: 'Q3',
     breaks: 'a claim marks all its jobs as started, so a worker crash costs prefetched jobs an attempt',
     source: SPEC,
-    injection: rewritingWrites(({ type, key, value }) =>
+    injection: rewriteWrites(({ type, key, value }) =>
       type === 'put' && isClaimList(key) ? [put(key, value.replaceAll('},0]', '},1]'))] : undefined,
     ),
   },
@@ -61,14 +61,14 @@ export const QUEUE_BUGS: readonly QueueBug[] = [
     invariant: 'Q4',
     breaks: 'a job counts as done when it returns early because the store is closing',
     source: SPEC,
-    injection: { store: completingInterruptedJobs },
+    injection: { store: completeInterruptedJobs },
   },
   {
     id: 'queue-backlog-is-read-backwards',
     invariant: 'Q5',
     breaks: "admission reads each page of a group's backlog in reverse order",
     source: SPEC,
-    injection: rewritingReads((found) =>
+    injection: rewriteReads((found) =>
       found.entries[0]?.key.startsWith(KEYS.backlog) === true
         ? { ...found, entries: found.entries.toReversed() }
         : found,
@@ -79,7 +79,7 @@ export const QUEUE_BUGS: readonly QueueBug[] = [
     invariant: 'Q6',
     breaks: 'every wake-up of a group frees a slot, even one caused by an add',
     source: SPEC,
-    injection: rewritingWrites(({ type, key, value }) =>
+    injection: rewriteWrites(({ type, key, value }) =>
       type === 'put' && key.startsWith(KEYS.wakeups)
         ? [put(key, value.replace('"released":0', '"released":1'))]
         : undefined,
@@ -90,14 +90,14 @@ export const QUEUE_BUGS: readonly QueueBug[] = [
     invariant: 'Q7',
     breaks: 'a worker trusts its watch to tell it of a pause, and claims without that condition',
     source: SPEC,
-    injection: withoutConditionsOn(KEYS.paused),
+    injection: dropConditionsOn(KEYS.paused),
   },
   {
     id: 'queue-retry-is-not-delayed',
     invariant: 'Q7',
     breaks: 'a failed job is ready again immediately, whatever the option `retry` returns',
     source: SPEC,
-    injection: replacingMethods((queue) => ({
+    injection: replaceQueueMethods((queue) => ({
       work: (perform, options) =>
         queue.work(perform, { ...options, retry: (...input) => (options?.retry?.(...input) === null ? null : 0) }),
     })),
@@ -107,7 +107,7 @@ export const QUEUE_BUGS: readonly QueueBug[] = [
     invariant: 'Q8',
     breaks: 'a job joins a group that has room, and nobody is asked to admit it',
     source: SPEC,
-    injection: rewritingWrites(({ key, value }) =>
+    injection: rewriteWrites(({ key, value }) =>
       key.startsWith(KEYS.wakeups) && value.endsWith('"released":0}') ? [] : undefined,
     ),
   },
@@ -116,21 +116,21 @@ export const QUEUE_BUGS: readonly QueueBug[] = [
     invariant: 'Q9',
     breaks: 'an admitted job is sorted by the time of its add, so a group with an old backlog starves the others',
     source: SPEC,
-    injection: keepingAges(),
+    injection: backdateAdmissions(),
   },
   {
     id: 'queue-callback-ends-the-worker',
     invariant: 'Q10',
     breaks: 'an error of the option `retry` ends the worker',
     source: SPEC,
-    injection: replacingMethods((queue) => ({ work: (...input) => workUntilRetryThrows(queue, ...input) })),
+    injection: replaceQueueMethods((queue) => ({ work: (...input) => workUntilRetryThrows(queue, ...input) })),
   },
   {
     id: 'queue-backlogs-are-not-counted',
     invariant: 'Q11',
     breaks: '`status` leaves out the jobs that wait for a slot of their group',
     source: SPEC,
-    injection: rewritingReads((found) =>
+    injection: rewriteReads((found) =>
       found.entries[0]?.key.startsWith(KEYS.backlog) === true ? { ...found, count: 0 } : found,
     ),
   },
@@ -139,7 +139,7 @@ export const QUEUE_BUGS: readonly QueueBug[] = [
     invariant: 'Q12',
     breaks: 'the last error of a job stays in the store when the job is over',
     source: SPEC,
-    injection: rewritingWrites(({ type, key }) => (type === 'delete' && key.startsWith(KEYS.errors) ? [] : undefined)),
+    injection: rewriteWrites(({ type, key }) => (type === 'delete' && key.startsWith(KEYS.errors) ? [] : undefined)),
   },
 ];
 
@@ -153,14 +153,14 @@ interface Write {
 
 interface Rewrite {
   readonly keeps?: (condition: Condition) => boolean;
-  /** Returns what replaces a write, or undefined to leave it. */
+  /** Returns the operations that replace a write, or undefined to keep it. */
   readonly write?: (write: Write) => readonly Operation[] | undefined;
   readonly read?: (found: RangeResult) => RangeResult;
 }
 
 const decoder = new TextDecoder();
 
-function rewriting({ keeps = () => true, write = () => undefined, read = (found) => found }: Rewrite): BugInjection {
+function rewriteTransactions({ keeps = () => true, write = () => undefined, read = (found) => found }: Rewrite): BugInjection {
   const rewrite = (operations: readonly Operation[]): Operation[] =>
     (operations as readonly Step[]).flatMap((step): readonly Operation[] => {
       if (step.type === 'get') return [step];
@@ -179,36 +179,38 @@ function rewriting({ keeps = () => true, write = () => undefined, read = (found)
   return {
     basic: (store) => ({
       txn: async (when, success, failure = [], options = {}) => {
-        const answer = await store.txn(when.filter(keeps), rewrite(success), rewrite(failure), options);
-        return { ...answer, read: answer.read.map(read) };
+        const response = await store.txn(when.filter(keeps), rewrite(success), rewrite(failure), options);
+        return { ...response, read: response.read.map(read) };
       },
     }),
   };
 }
 
-function rewritingWrites(write: NonNullable<Rewrite['write']>): BugInjection {
-  return rewriting({ write });
+function rewriteWrites(write: NonNullable<Rewrite['write']>): BugInjection {
+  return rewriteTransactions({ write });
 }
 
-function rewritingReads(read: NonNullable<Rewrite['read']>): BugInjection {
-  return rewriting({ read });
+function rewriteReads(read: NonNullable<Rewrite['read']>): BugInjection {
+  return rewriteTransactions({ read });
 }
 
-function withoutConditionsOn(prefix: string): BugInjection {
+function dropConditionsOn(prefix: string): BugInjection {
   const isDropped = (condition: Condition): boolean =>
     comparisonsOf(condition).some((each) => decoder.decode(each.span.from).startsWith(prefix));
-  return rewriting({ keeps: (condition) => !isDropped(condition) });
+  return rewriteTransactions({ keeps: (condition) => !isDropped(condition) });
 }
 
 function isClaimList(key: string): boolean {
   return key.startsWith(KEYS.claims) && key.endsWith('/');
 }
 
-/** An admission deletes the entry from the backlog, puts it into the index, and records its new sort key, in this order. */
-function keepingAges(): BugInjection {
+/**
+ * Relies on the order of an admission's writes: delete the backlog entry, put the index entry, record the new sort key.
+ */
+function backdateAdmissions(): BugInjection {
   let time: string | null = null;
   const backdate = (sortKey: string): string => `${time}${sortKey.slice(time?.length)}`;
-  return rewritingWrites(({ type, key, value }) => {
+  return rewriteWrites(({ type, key, value }) => {
     if (type === 'put' && time !== null && key.startsWith(KEYS.index)) {
       const sortKey = extractSortKey(key);
       return [put(`${key.slice(0, -sortKey.length)}${backdate(sortKey)}`, value)];
@@ -222,7 +224,7 @@ function keepingAges(): BugInjection {
 
 // ── replacing methods ───────────────────────────────────────────────────────────────────────────────────────────
 
-function replacingMethods(methods: (queue: Queue<unknown>) => Partial<Queue<unknown>>): BugInjection {
+function replaceQueueMethods(methods: (queue: Queue<unknown>) => Partial<Queue<unknown>>): BugInjection {
   return { store: (store) => withMethods(store, methods) };
 }
 
@@ -246,7 +248,7 @@ function overlay<T extends object>(target: T, changes: Partial<T>): T {
 }
 
 /** Gives handlers a separate `AbortSignal`, so the worker treats an interrupted job as completed. */
-function completingInterruptedJobs(store: Store): Partial<Store> {
+function completeInterruptedJobs(store: Store): Partial<Store> {
   const closing = new AbortController();
   const { signal } = closing;
   return {

@@ -1,11 +1,11 @@
-/** Injects the faults of the network, of processes and of the server during the fault phase. */
+/** Injects network, process and server faults during the fault phase. */
 import type { Fault } from '../../virtual-server.ts';
 import type { FaultType } from './settings.ts';
 import type { ClientProcess, Simulation } from './simulation.ts';
 
 const REQUEST_FAULTS: readonly Fault[] = ['refused', 'lostAnswer', 'lostAnswer', 'lateEffect', 'lateEffect', 'silence'];
 /** Mean time between two faults of one process, and of the server, unless the fault phase is short. */
-const MAX_FAULT_EVERY_MS = 2_500;
+const MAX_FAULT_INTERVAL_MS = 2_500;
 const MAX_FAULT_MS = 6_000;
 const MAX_LATENCY_MS = 1_000;
 const MAX_ELECTION_MS = 1_000;
@@ -21,17 +21,20 @@ export class FaultInjector {
   readonly #disturbed: ClientProcess[] = [];
   #leaderlessUntilMs = 0;
 
-  /** Disturbs the processes that exist and those that are spawned later, until `end` is called. */
+  /** Injects faults into existing and future processes until `end` is called. */
   constructor(simulation: Simulation) {
     this.#simulation = simulation;
-    this.#faultEveryMs = Math.min(MAX_FAULT_EVERY_MS, simulation.settings.faultPhaseMs / 3);
+    this.#faultEveryMs = Math.min(MAX_FAULT_INTERVAL_MS, simulation.settings.faultPhaseMs / 3);
     this.#requestFaultRate = this.#has('requests') ? simulation.random.pick([0.03, 0.1, 0.25]) : 0;
     for (const process of simulation.processes) this.#attach(process);
     simulation.onSpawn = (process) => this.#attach(process);
     simulation.background(this.#disturbServer());
   }
 
-  /** Ends the faults. Resolves when `calls` and the faults' effects are over, and the leases that they doomed have expired. */
+  /**
+   * Stops injecting faults. Resolves once `calls` has settled, the faults' effects are over, and the affected leases
+   * have expired.
+   */
   async end(calls: Promise<unknown>): Promise<void> {
     const { clock, settings } = this.#simulation;
     this.#ended.abort();
@@ -50,7 +53,7 @@ export class FaultInjector {
 
   #attach(process: ClientProcess): void {
     const { random } = this.#simulation;
-    // The checkers are strict with the processes that are spared. An election spares none.
+    // Some processes get no faults, so that the checkers can be strict with them. Elections affect every process.
     if (!this.#has('elections') && random.chance(0.25)) return;
     this.#disturbed.push(process);
     process.troubledUntilMs = Number.POSITIVE_INFINITY;

@@ -1,43 +1,46 @@
-/** What the programs of a run can know about their jobs. Where an outcome is unknown, the model allows both. */
+/** A model of what the clients can know about their jobs. If an outcome is unknown, the model allows both results. */
 import type { Job, JobEnd, Lease, Priority } from '../../../store/types.ts';
 import type { Group } from './settings.ts';
 import { type ClientProcess, type Simulation, Violation } from './simulation.ts';
 
 export type Knowledge = 'no' | 'maybe' | 'yes';
 
-/** A call of `work` in a process of its own. */
+/** A `work` call running in its own process. */
 export interface ModelWorker {
   readonly process: ClientProcess;
   readonly concurrency: number;
   readonly startedMs: number;
   readonly attempts: Attempt[];
-  /** `stopping`: it was told to stop, and `work` has not resolved yet. */
+  /** `stopping` means that the worker was told to stop, but `work` has not resolved yet. */
   state: 'working' | 'stopping' | 'stopped' | 'killed';
   killedMs?: number;
 }
 
-/** One call of a job's function. */
+/** One call of the job handler. */
 export interface Attempt {
   readonly job: ModelJob;
   readonly worker: ModelWorker;
   readonly handle: Job<unknown>;
   /** The lease of the worker's incarnation. */
   readonly lease: Lease | undefined;
-  /** Position among all events of the model. */
+  /** The sequence number among all model events. */
   readonly sequence: number;
   readonly startedMs: number;
-  /** Whether the lease was revoked, or the claimed job cancelled. Its worker cannot know that yet, so no invariant covers the start. */
+  /**
+   * Whether the lease was revoked or the claimed job was cancelled. The worker cannot know that yet, so the start is
+   * exempt from the invariants.
+   */
   readonly isZombie: boolean;
-  /** When the function ended, the attempt timed out or the process was killed. */
+  /** When the handler ended, the attempt timed out or the process was killed. */
   endedMs: number | null;
-  /** `aborted`: the function returned, but it had used its signal, and that was aborted. */
+  /** `aborted` means that the handler returned, but had used its signal, which was aborted. */
   result: 'returned' | 'postponed' | 'aborted' | 'threw' | 'timedOut' | 'killed' | null;
   /** What `onEnd` reported. */
   outcome: JobEnd<unknown>['outcome'] | null;
   hasUsedSignal: boolean;
-  /** The next attempt is due between these times, by the worker's wall clock. null: it has no delay. */
+  /** The window in which the next attempt is due, by the worker's wall clock, or null if there is no delay. */
   nextDue: { readonly minMs: number; readonly maxMs: number } | null;
-  /** Whether the option `retry` returned null. */
+  /** Whether the `retry` callback returned null. */
   isFinal: boolean;
 }
 
@@ -47,11 +50,11 @@ export interface JobPlan {
   readonly priority: Priority;
   readonly afterMs: number;
   readonly id: string | undefined;
-  /** Text or structure that the value carries besides the serial number. */
+  /** Extra data in the job's value, besides the serial number. */
   readonly cargo: unknown;
 }
 
-/** When a call began or ended: its position among the model's events, and the wall clock of its process. */
+/** When a call began or ended: the model's sequence number, and the wall-clock time of the calling process. */
 export interface Stamp {
   readonly sequence: number;
   readonly wallMs: number;
@@ -67,19 +70,21 @@ export class ModelJob {
   readonly createdMs: number;
   readonly addCalled: Stamp;
   readonly attempts: Attempt[] = [];
-  /** null: no call has confirmed the add. */
+  /** Null until a call has confirmed the add. */
   addResolved: Stamp | null = null;
-  /** Shared by the jobs of one `addAll` or transaction, which are ordered among each other. */
+  /** Shared by the jobs of one `addAll` or transaction, whose relative order is guaranteed. */
   batch: object | null = null;
   id: string | undefined;
   isStored: Knowledge = 'maybe';
-  /** By `cancel`, `replace` or `discard`. */
+  /** Whether `cancel`, `replace` or `discard` has removed the job. */
   isRemoved: Knowledge = 'no';
-  /** Whether `cancel` may have removed the job from a claim. */
+  /** Whether `cancel` may have removed the job while it was claimed. */
   mayBeCancelledRunning = false;
-  /** When that was confirmed. */
+  /** When the cancellation of the running job was confirmed. */
   cancelledRunningMs: number | null = null;
-  /** A call by id must have one possible target, so an id is used either by the operator or by `replace`. */
+  /**
+   * An id is used by either the operator or `replace`, never both, so that a call by id has only one possible target.
+   */
   idUser: 'operator' | 'replace' | null = null;
   /** Whether another job with the same id may exist. */
   sharesId = false;
@@ -92,16 +97,18 @@ export class ModelJob {
   isRevived = false;
   /** Whether a transaction with `job.done` has committed. */
   isCommitted = false;
-  /** The job's own delay ends between these times, by the wall clock of whoever set it. 0: it has no delay. */
+  /**
+   * The window in which the job's delay ends, by the wall clock of the process that set it, or 0 if there is no delay.
+   */
   minDueMs: number;
   maxDueMs: number;
-  /** The model's best guess, which each snapshot corrects. Only the checks of progress use it. */
+  /** The model's best guess, which each snapshot corrects. Only the progress checks use it. */
   isPending = true;
   /** Whether a snapshot has listed the job as failed. */
   isDeadLettered = false;
-  /** Whether a snapshot lacked the job, although it had to exist. */
+  /** Whether the job was missing from a snapshot although it had to exist. */
   isMissing = false;
-  /** Whether the job was waiting at a time when the queue was paused, as it still is. */
+  /** Whether the job was waiting during the current pause of the queue, and so must not start. */
   isHeldBack = false;
 
   constructor(serial: number, plan: JobPlan, producer: ClientProcess, addCalled: Stamp) {
@@ -122,7 +129,7 @@ export class ModelJob {
     return `job ${this.serial}${this.group === null ? '' : ` of ${JSON.stringify(this.group.key.slice(-20))}`}`;
   }
 
-  /** The wall time after which no delay can hold the job back. */
+  /** The wall-clock time by which all of the job's delays have ended. */
   get latestDueMs(): number {
     return this.attempts.reduce((dueMs, { nextDue }) => Math.max(dueMs, nextDue?.maxMs ?? 0), this.maxDueMs);
   }
@@ -133,7 +140,7 @@ export class ModelJob {
     return this.isStored === 'yes' && this.isRemoved === 'no' && !mayHaveSucceeded;
   }
 
-  /** Whether Q5 requires this job to be admitted before the other one of its group. */
+  /** Whether Q5 requires this job to be admitted before `other`, which is in the same group. */
   precedes(other: ModelJob): boolean {
     const { addResolved } = this;
     if (addResolved === null || this.plan.afterMs > 0 || this.isMoved || other.isMoved) return false;
@@ -149,7 +156,7 @@ export class Model {
   /** The ids for which a `replace` may still take effect. */
   readonly replacingIds = new Set<string | undefined>();
   isPaused: Knowledge = 'no';
-  /** Q8 and Q9 promise nothing before this time, because of faults, a worker's death or a pause. */
+  /** Q8 and Q9 are not checked before this time, because of faults, a killed worker or a pause. */
   excusedUntilMs = 0;
   readonly #simulation: Simulation;
   readonly #jobsByGroup = new Map<Group | null, ModelJob[]>();
@@ -163,7 +170,7 @@ export class Model {
     return { sequence: ++this.#sequence, wallMs: clock.wallMs() };
   }
 
-  /** Call it right before the job is added. */
+  /** Must be called right before the job is added. */
   createJob(plan: JobPlan, producer: ClientProcess): ModelJob {
     const job = new ModelJob(this.jobs.length, plan, producer, this.stamp(producer));
     job.isHeldBack = this.isPaused === 'yes';
@@ -176,7 +183,7 @@ export class Model {
     return this.#jobsByGroup.get(group) ?? [];
   }
 
-  /** Returns the job that the queue presents, after checking that it is intact. */
+  /** Returns the model job for an entry from the queue, after checking that its id and value are intact. */
   identify({ id, value }: { readonly id: string; readonly value: unknown }): ModelJob {
     const job = this.jobs[typeof value === 'number' ? value : ((value as { serial: number } | null)?.serial ?? -1)];
     if (job === undefined || JSON.stringify(value) !== job.json || id !== (job.id ?? id)) {
@@ -204,7 +211,7 @@ export class Model {
   }
 }
 
-/** Whether no fault can have kept the worker from recording the end of this attempt. */
+/** Whether the worker has been fault-free since the attempt started, so it must have recorded the attempt's end. */
 export function isUndisturbed({ worker, startedMs }: Attempt): boolean {
   return worker.process.isUntroubledSince(startedMs);
 }

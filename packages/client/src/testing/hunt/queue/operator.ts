@@ -1,4 +1,4 @@
-/** A process that does what people do to a queue: it cancels, moves, retries and discards jobs, and pauses the queue. */
+/** Simulates a human operator, who cancels, reschedules, retries and discards jobs, and pauses the queue. */
 import type { ClientError } from '../../../support/error.ts';
 import type { Auditor, ListedJob } from './audit.ts';
 import type { Model, ModelJob } from './model.ts';
@@ -14,7 +14,7 @@ interface Target {
   readonly job: ModelJob;
   readonly id: string;
   readonly process: ClientProcess;
-  /** The job's state at the instant of the call. Only the observer knows it, whose calls take no time. */
+  /** The job's state at the time of the call. It is known only for the observer, whose calls take no time. */
   readonly state: ListedJob['state'] | 'absent' | null;
 }
 
@@ -58,7 +58,10 @@ export class Operator {
     }
   }
 
-  /** Resumes the queue for certain. Call it when no request of the fault phase can take effect any more. */
+  /**
+   * Resumes the queue if its pause state is in doubt. Must be called once no request from the fault phase can still
+   * take effect.
+   */
   async settlePause(): Promise<void> {
     if (!this.#isPauseInDoubt) return;
     await this.#simulation.observer.queue.resume();
@@ -66,7 +69,7 @@ export class Operator {
     this.#model.isPaused = 'no';
   }
 
-  /** Chooses a job that is probably in this state. */
+  /** Calls `act` on a random job that is probably in the `likely` state. */
   async #actOn(likely: ListedJob['state'], act: (target: Target) => Promise<void>): Promise<void> {
     const { random, observer } = this.#simulation;
     const snapshot = random.chance(0.3) ? await this.#auditor.snapshot() : null;
@@ -100,7 +103,7 @@ export class Operator {
     if (job.isRemoved === 'yes') job.cancelledRunningMs ??= this.#simulation.nowMs;
   }
 
-  /** The observer makes these calls, because the model could not tell which jobs a slow call has met. */
+  /** The observer makes these calls, because the model could not tell which jobs a slow call affected. */
   async #handleAllFailed(): Promise<void> {
     const simulation = this.#simulation;
     const { random, observer } = simulation;
@@ -166,7 +169,7 @@ export class Operator {
     else job.isPending = true;
   }
 
-  /** Resolves with null if the outcome is unknown. `states`: those in which the call must find the job. */
+  /** Resolves with null if the outcome is unknown. The call must succeed exactly if the job is in one of `states`. */
   async #call(
     target: Target,
     name: string,
@@ -201,7 +204,7 @@ export class Operator {
   async #pause(stop: AbortSignal): Promise<void> {
     const model = this.#model;
     const { clock } = this.#process;
-    // The observer's snapshot follows its pause immediately, so it also exposes claims that were on their way.
+    // The snapshot immediately follows the observer's pause, so it also exposes claims that were in flight.
     await this.#setPaused(this.#simulation.random.pick([this.#process, this.#simulation.observer]), true);
     if (model.isPaused === 'yes') {
       for (const [job, { state }] of await this.#auditor.snapshot()) job.isHeldBack = state === 'waiting';

@@ -7,7 +7,7 @@ import type { JobPlan, Model, ModelJob } from './model.ts';
 import { type Group, HOUR_MS, oddName, PRIORITIES } from './settings.ts';
 import type { ClientProcess, Simulation } from './simulation.ts';
 
-const ODD_CARGO: readonly unknown[] = [
+const UNUSUAL_PAYLOADS: readonly unknown[] = [
   null,
   '',
   '\0\ud800"\\\n',
@@ -17,7 +17,7 @@ const ODD_CARGO: readonly unknown[] = [
 ];
 const MAX_REQUEST_BYTES = DEFAULT_LIMITS.requestBytes;
 const MAX_BATCH = 8;
-/** How often a job with an id is added again after an error. */
+/** How often a failed add is retried if the job has an id. */
 const MAX_RETRIES = 3;
 
 export class Producer {
@@ -55,7 +55,7 @@ export class Producer {
     for (let retries = 0; retries <= (job.plan.id === undefined ? 0 : MAX_RETRIES); retries++) {
       const isStored = retries === 0 ? 'no' : job.isStored;
       const isAdded = await this.#call([job], isStored === 'no', async () => {
-        const { id, isNew } = await this.#process.queue.add(job.value, optionsOf(job));
+        const { id, isNew } = await this.#process.queue.add(job.value, toAddOptions(job));
         if (!isNew && isStored === 'no') this.#simulation.violate('Q1', `The new ${job.name} counts as known.`, job);
         job.id ??= id;
       });
@@ -66,7 +66,7 @@ export class Producer {
   async addAll(count: number): Promise<void> {
     const jobs = this.#createBatch(count, 'addAll');
     await this.#call(jobs, false, async () => {
-      const added = await this.#process.queue.addAll(jobs.map((job) => ({ value: job.value, ...optionsOf(job) })));
+      const added = await this.#process.queue.addAll(jobs.map((job) => ({ value: job.value, ...toAddOptions(job) })));
       if (added !== count) this.#simulation.violate('Q1', `addAll reports ${added} of ${count} jobs as new.`);
     });
   }
@@ -77,7 +77,7 @@ export class Producer {
     const job = this.#createJob('its parent', { ...this.#createPlan(), afterMs: 0 });
     await store.transact(async (transaction) => {
       transaction.include(...parts);
-      await queue.add(job.value, { ...optionsOf(job), transaction });
+      await queue.add(job.value, { ...toAddOptions(job), transaction });
     });
     job.isStored = 'yes';
     job.addResolved = this.#model.stamp(this.#process);
@@ -91,7 +91,7 @@ export class Producer {
     const rollback = new Error('The program rolls its transaction back.');
     const transact = (): Promise<void> =>
       store.transact(async (transaction) => {
-        for (const job of jobs) await queue.add(job.value, { ...optionsOf(job), transaction });
+        for (const job of jobs) await queue.add(job.value, { ...toAddOptions(job), transaction });
         if (isRolledBack) throw rollback;
       });
     if (!isRolledBack) return void (await this.#call(jobs, true, transact));
@@ -109,11 +109,11 @@ export class Producer {
     const job = this.#model.createJob({ ...this.#createPlan(), id: original.plan.id }, this.#process);
     job.isStored = 'no';
     this.#simulation.log(`${this.#process.name} adds ${job.name} under the id of job ${original.serial}`, job);
-    const result = await this.#process.queue.add(job.value, optionsOf(job)).catch(() => null);
+    const result = await this.#process.queue.add(job.value, toAddOptions(job)).catch(() => null);
     if (result?.isNew === true) this.#simulation.violate('Q1', `The id of ${original.name} was forgotten.`, original);
   }
 
-  /** Replaces a job, as a program does to debounce. The id is locked meanwhile, and for ever after an error. */
+  /** Replaces a job, as in debouncing. The id is locked during the call, and stays locked after an error. */
   async #replace(): Promise<void> {
     const simulation = this.#simulation;
     const { jobs, replacingIds } = this.#model;
@@ -133,13 +133,13 @@ export class Producer {
       `${this.#process.name} replaces id ${JSON.stringify(id)} by ${job.name}, after ${job.plan.afterMs}`,
       job,
     );
-    // The specification does not say which position in its group a replacement has.
+    // The specification does not define a replacement's position in its group.
     job.isMoved = true;
     for (const each of [...earlier, job]) Object.assign(each, { idUser: 'replace', sharesId: true });
     for (const target of targets) target.isRemoved = 'maybe';
     replacingIds.add(id);
     await this.#call([job], true, async () => {
-      const { isNew } = await this.#process.queue.add(job.value, { ...optionsOf(job), replace: true });
+      const { isNew } = await this.#process.queue.add(job.value, { ...toAddOptions(job), replace: true });
       simulation.log(`the replacement by ${job.name} resolves with isNew ${isNew}`);
       const isUnambiguous = earlier.every((each) => each.isRemoved === 'yes' || each === targets[0]);
       for (const target of targets) target.isRemoved = isNew ? 'no' : isUnambiguous ? 'yes' : 'maybe';
@@ -147,7 +147,10 @@ export class Producer {
     });
   }
 
-  /** Records what a call says about its jobs. `isAtomic`: an error with the outcome `notApplied` means that none is stored. */
+  /**
+   * Runs an add and records its outcome for each job. With `isAtomic`, the outcome `notApplied` means that no job was
+   * stored.
+   */
   async #call(jobs: readonly ModelJob[], isAtomic: boolean, call: () => Promise<void>): Promise<boolean> {
     const simulation = this.#simulation;
     const process = this.#process;
@@ -176,7 +179,7 @@ export class Producer {
       }
       return false;
     } finally {
-      // A delay may count from any time during the call.
+      // A delay may start at any time during the call.
       for (const job of jobs) {
         if (job.plan.afterMs > 0) job.maxDueMs = Math.max(job.maxDueMs, process.clock.wallMs() + job.plan.afterMs);
         if (job.attempts.length === 0) job.isPending = true;
@@ -195,7 +198,7 @@ export class Producer {
 
   #createJob(call: string, plan: JobPlan): ModelJob {
     const job = this.#model.createJob(plan, this.#process);
-    const { key: _, ...options } = optionsOf(job);
+    const { key: _, ...options } = toAddOptions(job);
     this.#simulation.log(`${this.#process.name} adds ${job.name} with ${call}, ${JSON.stringify(options)}`, job);
     return job;
   }
@@ -213,12 +216,12 @@ export class Producer {
       priority: group?.priority ?? (simulation.has('priorities') ? random.pick(PRIORITIES) : 'normal'),
       afterMs: simulation.uses('longDelays', 0.1) ? HOUR_MS : shortDelayMs,
       id: simulation.uses('ids', 0.6) ? (simulation.has('oddInput') ? oddName(serial) : `id${serial}`) : undefined,
-      cargo: simulation.uses('oddInput', 0.5) ? random.pick(ODD_CARGO) : undefined,
+      cargo: simulation.uses('oddInput', 0.5) ? random.pick(UNUSUAL_PAYLOADS) : undefined,
     };
   }
 }
 
-function optionsOf({ plan: { id, group, limit, priority, afterMs } }: ModelJob): Omit<AddOptions, 'transaction'> {
+function toAddOptions({ plan: { id, group, limit, priority, afterMs } }: ModelJob): Omit<AddOptions, 'transaction'> {
   return {
     id,
     key: group?.key,

@@ -1,6 +1,6 @@
 /**
- * Checks liveness (Q8) and fairness (Q9) while there are no faults. It samples the model, and takes a snapshot only to confirm a
- * suspicion, because the model cannot know every job's fate.
+ * Checks liveness (Q8) and fairness (Q9) while there are no faults. It samples the model, and takes a snapshot only to
+ * confirm a suspected violation, because the model does not know the state of every job.
  */
 import type { Auditor, Snapshot } from './audit.ts';
 import type { Attempt, Model, ModelJob, ModelWorker } from './model.ts';
@@ -8,27 +8,33 @@ import type { Group } from './settings.ts';
 import type { Simulation } from './simulation.ts';
 
 const SAMPLE_MS = 200;
-/** Q8's bound. */
+/** The longest time that Q8 lets a ready job wait while a worker is idle. */
 const MAX_READY_MS = 2_000;
-/** A slot of a worker or a group counts as free only this long after its last attempt, which leaves eight round trips to refill it. */
+/**
+ * A worker's or group's slot counts as free only once this time has passed since its last attempt. That allows eight
+ * round trips to refill it.
+ */
 const TURNAROUND_MS = 400;
-/** From this wait on, the checker looks whether the job is claimed. */
+/** Once a job has waited this long, the checker takes a snapshot to see whether it is claimed. */
 const SUSPICIOUS_MS = 600;
-/** A prefetched job is claimed and thus not ready. It must still start or be released within this time, or Q8 would be empty. */
+/**
+ * A prefetched job is claimed and thus not ready. It must still start or be released within this time, or Q8 would be
+ * vacuous.
+ */
 const MAX_PREFETCHED_MS = 3_000;
-/** How long a worker may claim nothing beside the last attempt of a job that has lost a worker. */
-const ALONE_MS = 1_400;
+/** How long a worker may stop claiming while it runs the last attempt of a job whose previous worker died. */
+const ISOLATION_MS = 1_400;
 
 /** A job that could start, or the next job of a group that has room. */
 interface Wait {
-  /** The jobs of which one should start. */
+  /** One of these jobs should start. */
   readonly jobs: readonly ModelJob[];
   readonly sinceMs: number;
   /** When one of the jobs was last seen in a claim. */
   claimedMs: number;
 }
 
-/** A group that has started this many jobs for the first time since a point in time. */
+/** A group in which `starts` jobs have had their first attempt since `sinceMs`. */
 interface BusyGroup {
   readonly group: Group;
   readonly starts: number;
@@ -44,7 +50,7 @@ export class ProgressChecker {
   #dueSince = new Map<ModelJob, number>();
   /** Since when each healthy worker has had a free slot. */
   #freeSince = new Map<ModelWorker, number>();
-  /** How many jobs may have had to run alone at each snapshot. Each of them can keep one worker idle. */
+  /** The number of jobs that may have had to run alone at each snapshot. Each such job can keep one worker idle. */
   readonly #isolations: { readonly atMs: number; readonly jobs: number }[] = [];
 
   constructor(simulation: Simulation, model: Model, auditor: Auditor) {
@@ -123,7 +129,7 @@ export class ProgressChecker {
     if (own?.priority === null || busyGroups.length === 0) return undefined;
     const ownStarts =
       own === null ? [] : this.#model.jobsOf(own).map(({ attempts }) => attempts.at(-1)?.startedMs ?? 0);
-    // A clock that is ahead sorts a job behind those that others add during the difference.
+    // A job added by a clock that is ahead sorts after the jobs that others add within the skew.
     const fromMs = Math.max(sinceMs, claimedMs, ...ownStarts) + 2 * this.#simulation.settings.maxSkewMs;
     return busyGroups.find(
       (busy) => busy.group !== own && busy.group.priority === plan.priority && busy.sinceMs > fromMs,
@@ -131,15 +137,15 @@ export class ProgressChecker {
   }
 
   /**
-   * Returns the jobs that Q8's exception may hold back, and notes how many workers it may keep idle. The model does not know who
-   * claimed a job, so any worker that was lost in the job's lifetime counts.
+   * Returns the jobs that are exempt from Q8, and records how many workers they may keep idle. The model does not know
+   * who claimed a job, so any worker that was lost in the job's lifetime counts.
    */
   #findQuarantined(snapshot: Snapshot): ReadonlySet<ModelJob> {
     const { settings, nowMs } = this.#simulation;
     const lostMs = Math.max(...this.#model.workers.map(({ process, killedMs }) => killedMs ?? process.troubledUntilMs));
     const crashed = [...snapshot].filter(([job, { state }]) => state !== 'failed' && job.createdMs <= lostMs);
     const last = crashed.filter(([, { charged }]) => charged >= settings.attempts - 1);
-    const hasRunLong = ({ endedMs, startedMs }: Attempt): boolean => endedMs === null && startedMs < nowMs - ALONE_MS;
+    const hasRunLong = ({ endedMs, startedMs }: Attempt): boolean => endedMs === null && startedMs < nowMs - ISOLATION_MS;
     this.#isolations.push({ atMs: nowMs, jobs: last.filter(([job]) => !job.attempts.some(hasRunLong)).length });
     const held = last.length === 0 ? [] : [...last, ...crashed.filter(([, { charged }]) => charged > 0)];
     return new Set(held.map(([job]) => job));
@@ -171,16 +177,16 @@ export class ProgressChecker {
     const due = this.#model.jobs.filter(isDue);
     this.#dueSince = new Map(due.map((job) => [job, this.#dueSince.get(job) ?? nowMs]));
     const waits = new Map<ModelJob | Group, Wait>();
-    const note = (waiter: ModelJob | Group, jobs: readonly ModelJob[]): void => {
+    const recordWait = (waiter: ModelJob | Group, jobs: readonly ModelJob[]): void => {
       const { sinceMs, claimedMs } = this.#waits.get(waiter) ?? { sinceMs: nowMs, claimedMs: 0 };
       const dueSinceMs = Math.min(...jobs.map((job) => this.#dueSince.get(job) ?? nowMs));
       waits.set(waiter, { jobs, sinceMs: Math.max(sinceMs, dueSinceMs), claimedMs });
     };
     const isAdmitted = (job: ModelJob): boolean => job.group === null || (job.attempts.length > 0 && !job.isMoved);
-    for (const job of due) if (isAdmitted(job)) note(job, [job]);
+    for (const job of due) if (isAdmitted(job)) recordWait(job, [job]);
     for (const group of this.#simulation.settings.groups) {
       const queued = this.#model.jobsOf(group).filter((job) => this.#dueSince.has(job) && !isAdmitted(job));
-      if (queued.length > 0 && this.#hasRoom(group)) note(group, queued);
+      if (queued.length > 0 && this.#hasRoom(group)) recordWait(group, queued);
     }
     this.#waits = waits;
   }

@@ -15,13 +15,15 @@ import { WorkerPool } from './workers.ts';
 /** Longest time between two replacements of a worker. */
 const MAX_REPLACE_MS = 4_000;
 const POLL_MS = 400;
-/** Time in which the workers clean up after cancelled jobs and dead workers (Q12). */
+/** The time that workers get to clean up after cancelled jobs and dead workers (Q12). */
 const CLEANUP_MS = 1_500;
-/** The workers are stopped while time passes to a due time that is further away than this, because idle workers cost CPU. */
+/**
+ * If the next job is due later than this, the workers are stopped and time is skipped, because idle workers cost CPU.
+ */
 const MAX_IDLE_MS = 30_000;
-/** A backstop for stalls that the checks of Q8 excuse. */
+/** A backstop for stalls that the Q8 checks tolerate. */
 const MAX_STALL_MS = 90_000;
-/** A backstop for livelocks: more writes than this for each job and each attempt cannot be useful. */
+/** A backstop for livelocks: the maximum number of writes per job or attempt. */
 const MAX_WRITES_PER_EVENT = 30;
 
 /** Creates the scenario that checks the job queue against its specification. */
@@ -77,7 +79,7 @@ class Run {
     await this.#auditor.checkEnd();
   }
 
-  /** `backlog`: how many jobs one call adds under the faults. */
+  /** `backlog` is the number of jobs to add in one call while faults are active. */
   async #runFaultPhase(backlog: number): Promise<void> {
     const faults = new FaultInjector(this.#simulation);
     const acting = Promise.all([
@@ -91,7 +93,7 @@ class Run {
     await this.#auditor.snapshot();
   }
 
-  /** Lets producers, the operator and deployments act for this time. Resolves when their last calls have ended. */
+  /** Runs the producers, the operator and worker replacements for `ms`. Resolves when their last calls have ended. */
   async #act(ms: number): Promise<void> {
     const stop = new AbortController();
     await Promise.all([
@@ -122,7 +124,7 @@ class Run {
     }
   }
 
-  /** Resolves when all jobs are over, and the workers have had time to clean up. */
+  /** Resolves when all jobs have finished and the workers have had time to clean up. */
   async #drain(): Promise<void> {
     const simulation = this.#simulation;
     const { clock, settings } = simulation;
@@ -162,7 +164,7 @@ class Run {
     await this.#pool.stopAll();
     simulation.log(`${ms} ms pass without workers`);
     simulation.clock.jump(ms);
-    // Timers that the jump has passed fire now.
+    // Lets the timers that became due during the jump fire.
     await simulation.clock.sleep(1);
     this.#pool.start(simulation.random.pick(simulation.settings.workers));
   }

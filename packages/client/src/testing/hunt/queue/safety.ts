@@ -2,13 +2,13 @@
 import { type Attempt, isUndisturbed, type Model, type ModelJob } from './model.ts';
 import type { Invariant, Simulation } from './simulation.ts';
 
-/** Time in which a worker without faults learns that its job was cancelled. */
+/** The maximum time that a fault-free worker needs to notice that its job was cancelled. */
 const NOTICE_MS = 2_000;
 
 export class SafetyChecker {
   readonly #simulation: Simulation;
   readonly #model: Model;
-  /** How many attempts each job was charged that did not start, or that should have been free. */
+  /** For each job, the number of charged attempts that never started or should not have counted. */
   readonly #overcharges = new Map<ModelJob, number>();
 
   constructor(simulation: Simulation, model: Model) {
@@ -16,7 +16,7 @@ export class SafetyChecker {
     this.#model = model;
   }
 
-  /** Call it before the attempt is added to its job. */
+  /** Must be called before the attempt is added to its job. */
   checkStart(attempt: Attempt): void {
     const { job, handle } = attempt;
     if (job.isStored === 'no') this.#violate('Q1', job, 'starts, although its add reported that it stored nothing');
@@ -49,7 +49,7 @@ export class SafetyChecker {
     this.#violate('Q4', job, `counts as done, although the result of its attempt is "${result}"`);
   }
 
-  /** Call it when a job is first listed as failed. */
+  /** Must be called when a job is first listed as failed. */
   checkDeadLetter(job: ModelJob): void {
     if (job.attempts.some(({ isFinal }) => isFinal)) return;
     this.#checkCharges(job, this.#simulation.settings.attempts);
@@ -59,8 +59,8 @@ export class SafetyChecker {
   }
 
   /**
-   * Checks Q5 on the whole history, because only a later start proves that a job was not over. When a job starts for the first time,
-   * the jobs that were added or started before it hold slots, unless they are over.
+   * Checks Q5 on the whole history, because only a later start proves that a job had not finished. When a job first
+   * starts, every unfinished job that was added or started before it holds a slot.
    */
   checkOrder(): void {
     for (const group of this.#simulation.settings.groups) {

@@ -7,7 +7,10 @@ import type { Invariant } from './simulation.ts';
 
 /** Seeds that `npm test` runs. `npm run hunt:client -- --export queue` runs more. */
 const SEEDS = Array.from({ length: 60 }, (_, at) => at + 1);
-/** Any change of the queue changes the course of a seed, so the search goes on from the seed that the zoo's README names. */
+/**
+ * Any change to the queue changes what a seed does, so the search tries this many seeds, starting at the one in the
+ * zoo's README.
+ */
 const MAX_SEEDS = 1_000;
 const TIMEOUT_MS = 300_000;
 const scenario = queueScenario();
@@ -19,7 +22,7 @@ test.each(SEEDS)('the queue keeps its invariants under general faults: seed %i',
   ).toBeNull();
 });
 
-test('the same seed gives the same run, and another seed another run', async () => {
+test('runs are deterministic: the same seed gives the same hash, and another seed a different one', async () => {
   const [one, again, other] = [await play(scenario, 7), await play(scenario, 7), await play(scenario, 8)];
   expect(again.hash).toBe(one.hash);
   expect(other.hash).not.toBe(one.hash);
@@ -44,16 +47,16 @@ describe('the search catches each injected bug', { timeout: TIMEOUT_MS }, () => 
     });
   }
 
-  describe('that loses or duplicates a job (Q1)', () => testBugsViolating('Q1'));
-  describe('that completes a job twice (Q2)', () => testBugsViolating('Q2'));
-  describe('that charges an attempt wrongly (Q3)', () => testBugsViolating('Q3'));
-  describe('that counts an interrupted attempt as a success (Q4)', () => testBugsViolating('Q4'));
-  describe('that reorders a group (Q5)', () => testBugsViolating('Q5'));
-  describe('that exceeds the limit of a group (Q6)', () => testBugsViolating('Q6'));
-  describe('that starts a job early or during a pause (Q7)', () => testBugsViolating('Q7'));
-  describe('that leaves a ready job beside an idle worker (Q8)', () => testBugsViolating('Q8'));
-  describe('that lets one group starve another (Q9)', () => testBugsViolating('Q9'));
-  describe('that lets a job or a callback end its worker (Q10)', () => testBugsViolating('Q10'));
-  describe('that miscounts jobs (Q11)', () => testBugsViolating('Q11'));
-  describe('that leaves keys behind (Q12)', () => testBugsViolating('Q12'));
+  describe('a job is lost or duplicated (Q1)', () => testBugsViolating('Q1'));
+  describe('a job is completed twice (Q2)', () => testBugsViolating('Q2'));
+  describe('an attempt is wrongly charged (Q3)', () => testBugsViolating('Q3'));
+  describe('an interrupted attempt counts as a success (Q4)', () => testBugsViolating('Q4'));
+  describe('a group’s jobs are reordered (Q5)', () => testBugsViolating('Q5'));
+  describe('a group’s concurrency limit is exceeded (Q6)', () => testBugsViolating('Q6'));
+  describe('a job starts early or during a pause (Q7)', () => testBugsViolating('Q7'));
+  describe('a ready job waits while a worker is idle (Q8)', () => testBugsViolating('Q8'));
+  describe('one group starves another (Q9)', () => testBugsViolating('Q9'));
+  describe('a job or a callback terminates its worker (Q10)', () => testBugsViolating('Q10'));
+  describe('jobs are miscounted (Q11)', () => testBugsViolating('Q11'));
+  describe('keys are left behind (Q12)', () => testBugsViolating('Q12'));
 });

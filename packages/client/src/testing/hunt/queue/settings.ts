@@ -1,6 +1,6 @@
 /**
- * What one seed does. Each seed enables a random subset of the features and faults, because some hide the bugs of others
- * (Groce and others, "Swarm Testing", 2012).
+ * The settings of one seed. Each seed enables a random subset of the features and faults, because some mask the bugs of
+ * others (Groce and others, "Swarm Testing", 2012).
  */
 import type { Priority } from '../../../store/types.ts';
 import type { Random } from './random.ts';
@@ -42,19 +42,19 @@ export interface Group {
   readonly key: string;
   /** Each job of the group gets one of these limits. */
   readonly limits: readonly number[];
-  /** null: the jobs of the group differ in priority. */
+  /** Null if the group's jobs have different priorities. */
   readonly priority: Priority | null;
 }
 
 export interface Settings {
   readonly features: readonly Feature[];
-  /** Empty: the run has no fault phase. */
+  /** If empty, the run has no fault phase. */
   readonly faults: readonly FaultType[];
   readonly faultPhaseMs: number;
   readonly quietPhaseMs: number;
   /** Whether requests are encoded for gRPC, which is slower, or passed as to an embedded member. */
   readonly usesGrpc: boolean;
-  /** One way, so a round trip takes at most the 50 ms that Q8 assumes. */
+  /** The one-way latency. A round trip takes at most the 50 ms that Q8 assumes. */
   readonly maxLatencyMs: number;
   readonly maxSkewMs: number;
   /** The concurrency of each worker. */
@@ -69,10 +69,10 @@ export interface Settings {
   readonly keyedShare: number;
   /** Duration of jobs that are not slow. */
   readonly maxJobMs: number;
-  /** Jobs that are added before the first worker starts, and how long they wait for it. */
+  /** The number of jobs added before the first worker starts, and how long they wait for it. */
   readonly backlog: number;
   readonly backlogAgeMs: number;
-  /** Calls of `addAll` that add the backlog. */
+  /** The number of `addAll` calls that add the backlog. */
   readonly backlogParts: number;
   /** Share of the batches whose jobs all belong to one group. Only then does fairness differ from first come, first served. */
   readonly burstShare: number;
@@ -82,7 +82,7 @@ export interface Settings {
 
 export const PRIORITIES: readonly Priority[] = ['high', 'normal', 'low'];
 
-/** Names that are long or prefixes of each other, or that mean something in a path, in a URL or to JavaScript. */
+/** Names that are long, are prefixes of each other, or have a special meaning in paths, URLs or JavaScript. */
 const ODD_NAMES = [
   'a',
   'a/',
@@ -136,7 +136,7 @@ export function drawSettings(random: Random): Settings {
   };
   const shape = random.between(1, 100);
   if (shape <= 10) return withLongBacklog(random, settings);
-  // Races need calls that overlap. Such a run is short, to keep it cheap.
+  // Races need overlapping calls. These runs are short, to keep them cheap.
   if (shape <= 30) {
     const groups = settings.groups.slice(0, 2);
     return {
@@ -151,7 +151,10 @@ export function drawSettings(random: Random): Settings {
   return settings;
 }
 
-/** Fairness, high limits and full batches show only with many jobs. The rest of such a run is short, to keep it cheap. */
+/**
+ * Fairness, high limits and full batches are exercised only with many jobs. The other phases are short, to keep the run
+ * cheap.
+ */
 function withLongBacklog(random: Random, settings: Settings): Settings {
   const short = {
     ...settings,
@@ -174,7 +177,7 @@ function withLongBacklog(random: Random, settings: Settings): Settings {
       burstShare: 0.9,
       maxJobMs: random.pick([50, 300]),
     };
-    // The fault phase would use the backlog up before fairness is checked.
+    // A fault phase would drain the backlog before fairness is checked.
     const faults = random.chance(0.7) ? [] : settings.faults;
     return { ...short, ...bursts, groups, faults, workers: fewWorkers.map((concurrency) => Math.min(concurrency, 4)) };
   }
@@ -183,7 +186,7 @@ function withLongBacklog(random: Random, settings: Settings): Settings {
     const groups = createGroups(random, settings.features, random.between(50, 200));
     return { ...short, groups, workers: wideWorkers, backlog: random.between(150, 300) };
   }
-  // So many keys in one folder are read in other ways than a few.
+  // A prefix with this many keys is read by a different code path.
   const deep = { groups: random.pick([[], wideGroups]), keyedShare: 1, backlog: random.between(1_200, 1_500) };
   return { ...short, ...deep, workers: wideWorkers };
 }

@@ -17,7 +17,7 @@ const TRACE_TAIL = 20;
 /** The invariants of `queue/SPEC.md`. */
 export type Invariant = `Q${1 | 2 | 3 | 4 | 5 | 6 | 7 | 8 | 9 | 10 | 11 | 12}`;
 
-/** The job or the group that a line of the trace or a violation is about. */
+/** The job that a trace line or a violation concerns. */
 export interface Subject {
   readonly group: { readonly key: string } | null;
 }
@@ -37,16 +37,16 @@ export class Violation extends Error {
 export class ClientProcess {
   readonly name: string;
   readonly host: VirtualProcess;
-  /** Skewed, and stands still while the process is paused. */
+  /** The process's clock, which is skewed and stands still while the process is paused. */
   readonly clock: Clock;
   readonly connection: VirtualConnection | null;
   readonly store: Store;
   readonly queue: Queue<unknown>;
   /** The leases that the process renews. A worker has one for each incarnation. */
   readonly leases: Lease[] = [];
-  /** The last lease that was revoked behind the back of the process. */
+  /** The last lease that was revoked without the process's knowledge. */
   revokedLease: Lease | null = null;
-  /** Until this time, faults may affect the process. The checkers expect less of it meanwhile. */
+  /** Faults may affect the process until this time, so the checkers relax their expectations. */
   troubledUntilMs = -1;
 
   constructor(
@@ -80,7 +80,9 @@ export class Simulation {
   readonly random: Random;
   readonly settings: Settings;
   readonly server: VirtualServer;
-  /** Has no latency, skew or faults. No time passes during its calls, so several of them see one state of the store. */
+  /**
+   * A process without latency, skew or faults. Its calls take no time, so consecutive calls see the same store state.
+   */
   readonly observer: ClientProcess;
   readonly processes: ClientProcess[] = [];
   /** Called with each new process, before it makes a call. */
@@ -130,7 +132,7 @@ export class Simulation {
     return process;
   }
 
-  /** Runs a task that nobody awaits. Its error ends the run. */
+  /** Runs a task in the background. If it rejects, the run fails. */
   background(task: Promise<unknown>): void {
     task.catch((error: unknown) => this.fail(error));
   }
@@ -150,7 +152,7 @@ export class Simulation {
     else this.violate('Q10', `Unexpected error: ${describeError(error)}`);
   }
 
-  /** With a subject, leaves out the jobs outside the subject's group. */
+  /** Formats the trace. With a subject, omits the jobs outside the subject's group. */
   #formatTrace(subject: Subject | null): string[] {
     const isRelated = (other: Subject | null): boolean =>
       subject === null ||

@@ -1,4 +1,4 @@
-/** Starts, stops and kills the workers of a run, and plays the function that they call for each job. */
+/** Starts, stops and kills the workers of a run, and implements their job handler. */
 import { put } from '../../../store/operations.ts';
 import type { Job, JobEnd } from '../../../store/types.ts';
 import { describeError } from '../environment.ts';
@@ -9,13 +9,15 @@ import type { Simulation } from './simulation.ts';
 
 const COMMITS = 'commits/';
 const MAX_SLOW_JOB_MS = 8_000;
-/** A dead worker's lease may outlast its `ttl` by the trip of its last keep-alive, and by the server's check interval. */
+/**
+ * A dead worker's lease may outlast its `ttl` by the latency of its last keep-alive plus the server's check interval.
+ */
 const EXPIRY_MARGIN_MS = 600;
-/** Time in which `work` must resolve after its signal and its last job, without faults. */
+/** Without faults, `work` must resolve within this time after its signal is aborted and its last job has ended. */
 const STOP_MS = 5_000;
 
-/** What programs throw, although they should not. */
-const ODD_ERRORS: readonly (() => unknown)[] = [
+/** Unusual values that a handler might throw. */
+const UNUSUAL_ERRORS: readonly (() => unknown)[] = [
   () => null,
   () => undefined,
   () => Symbol('odd'),
@@ -73,7 +75,7 @@ export class WorkerPool {
     const { process } = worker;
     const { stop, stopped } = this.#controls.get(worker) as Controls;
     worker.state = 'stopping';
-    // A paused process learns of it only when it resumes.
+    // A paused process notices the stop only when it resumes.
     await process.clock.sleep(1);
     this.#simulation.log(`${process.name} is stopped by ${how}`);
     if (how === 'signal') {
@@ -85,7 +87,7 @@ export class WorkerPool {
     if (worker.state === 'stopping') this.kill(worker);
   }
 
-  /** Resolves when all workers have stopped. Call it only when there are no faults. */
+  /** Resolves when all workers have stopped. Must be called only while no faults are active. */
   async stopAll(): Promise<void> {
     const simulation = this.#simulation;
     for (const worker of this.working) simulation.background(this.stop(worker, 'signal'));
@@ -133,7 +135,10 @@ export class WorkerPool {
     worker.state = 'stopped';
   }
 
-  /** `errors` tells the option `retry`, which gets no job, which attempt it is asked about. */
+  /**
+   * The job handler. `errors` maps each thrown error to its attempt, because the `retry` callback does not receive the
+   * job.
+   */
   async #perform(worker: ModelWorker, handle: Job<unknown>, errors: Map<unknown, Attempt>): Promise<void> {
     const simulation = this.#simulation;
     const { host } = worker.process;
@@ -152,7 +157,7 @@ export class WorkerPool {
       else this.#end(attempt, 'returned');
     } catch (cause) {
       this.#end(attempt, 'threw');
-      if (simulation.uses('oddInput', 0.5)) throw simulation.random.pick(ODD_ERRORS)();
+      if (simulation.uses('oddInput', 0.5)) throw simulation.random.pick(UNUSUAL_ERRORS)();
       const error = new Error('The attempt has failed.', { cause });
       errors.set(error, attempt);
       throw error;
@@ -241,7 +246,10 @@ export class WorkerPool {
     this.#safety.checkEnd(attempt);
   }
 
-  /** Plays the option `retry`. `attempt` is undefined after a timeout or an odd error; the default backoff applies then. */
+  /**
+   * Implements the `retry` callback. `attempt` is undefined after a timeout or an unusual error; the default backoff
+   * applies then.
+   */
   #chooseRetryDelay(attempt: Attempt | undefined): number | null | undefined {
     const simulation = this.#simulation;
     const { random } = simulation;
