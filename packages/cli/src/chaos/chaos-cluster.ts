@@ -9,7 +9,7 @@ import { HOST, newPlan, type Plan } from '../up/plan.ts';
 import { ChaosMember } from './chaos-member.ts';
 import { Cluster, type ClusterFault } from './cluster.ts';
 import { findDamageBlocker } from './damage.ts';
-import { MEMBERS_MAX } from './fault-script.ts';
+import { MAX_MEMBERS } from './fault-script.ts';
 import { pollUntil } from './script.ts';
 
 const POLL_MS = 100;
@@ -96,7 +96,7 @@ export class ChaosCluster extends Cluster<ChaosMember> {
   }
 
   protected override join(): string | null {
-    if (this.#plan.members.length + this.#joinerCount === MEMBERS_MAX) return `there are ${MEMBERS_MAX} members`;
+    if (this.#plan.members.length + this.#joinerCount === MAX_MEMBERS) return `there are ${MAX_MEMBERS} members`;
     this.#joinerCount++;
     this.#joinQueue = this.#joinQueue.then(() => this.#join());
     return null;

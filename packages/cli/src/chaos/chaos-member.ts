@@ -14,7 +14,7 @@ import { flipStoreBit } from './damage.ts';
 import type { DiskFailure, FromMember, ToMember } from './member/messages.ts';
 import { UnsyncedData } from './member/unsynced-data.ts';
 
-/** Members always run the compiled file, also in tests. */
+/** Members always run the compiled file, even in tests. */
 const PROGRAM = fileURLToPath(new URL('../../dist/chaos/member/main.js', import.meta.url));
 const HEALTHY: ToMember = {
   disk: { isFull: false, times: 1, stalledPrefix: null },
@@ -93,7 +93,7 @@ export class ChaosMember implements ClusterMember {
     this.#restartTimer = null;
     this.#shouldRun = true;
     if (this.isUp) return;
-    // A disk that is still full may stop it again.
+    // If the disk is still full, the member may exit again.
     this.#expectedExitCause = this.#conditions.disk.isFull ? 'its disk is full' : null;
     this.#process.start();
     this.#process.send(this.#conditions);
@@ -154,7 +154,7 @@ export class ChaosMember implements ClusterMember {
     this.start();
   }
 
-  /** Ends the faults of its disk and its clock. */
+  /** Clears the member's disk and clock faults. */
   repair(): void {
     this.#setConditions(HEALTHY);
   }

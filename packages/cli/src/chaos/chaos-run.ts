@@ -18,7 +18,7 @@ import { pollUntil, runScript, type Step } from './script.ts';
 import { Timeline } from './timeline.ts';
 import type { WorkloadEvent } from './workload/workload.ts';
 
-/** Long, because a busy machine is slow. */
+/** Generous, to allow for a busy machine. */
 const START_LIMIT_MS = 120_000;
 const RECOVERY_LIMIT_MS = 180_000;
 /** After a full repair, the run waits for this many successful operations, but no longer than `CALM_LIMIT_MS`. */

@@ -116,7 +116,7 @@ test('Ctrl-C ends the run, its members and their data', async () => {
 });
 
 /** Runs a fixture workload under faults, given as `[second, fault]` pairs. */
-async function withWorkload(fixture: string, faults: readonly (readonly [number, object])[]) {
+async function runWorkload(fixture: string, faults: readonly (readonly [number, object])[]) {
   const path = join(directory, 'own.json');
   const script = faults.map(([second, fault]) => ({ atUs: second * 1_000_000, do: 'fault', fault }));
   writeFileSync(path, JSON.stringify({ members: 1, script }));
@@ -126,14 +126,14 @@ async function withWorkload(fixture: string, faults: readonly (readonly [number,
 }
 
 test('the jobs workload passes when a worker and a lock holder pause for longer than their leases', async () => {
-  const { code, told: output, result } = await withWorkload('mistakes', [[25, { type: 'heal' }]]);
+  const { code, told: output, result } = await runWorkload('mistakes', [[25, { type: 'heal' }]]);
   expect(code, output).toBe(0);
   expect(result.summary.join()).toMatch(/told of [1-9]\d* lost locks? and [1-9]\d* lost job/);
 });
 
 test('the jobs workload finds a worker that ignores job.held, a lost job, and a holder that ignores its lost lock', async () => {
   vi.stubEnv('MISTAKES', 'yes');
-  const { code, told: output, result } = await withWorkload('mistakes', [[25, { type: 'heal' }]]);
+  const { code, told: output, result } = await runWorkload('mistakes', [[25, { type: 'heal' }]]);
   expect(code, output).toBe(1);
   for (const finding of [
     / is duplicated: it was done 2 times/,
@@ -147,7 +147,7 @@ test('the jobs workload finds a worker that ignores job.held, a lost job, and a 
 
 test('the jobs workload finds a job that stalls while workers are idle', async () => {
   vi.stubEnv('MISTAKES', 'stall');
-  const { code, told: output, result } = await withWorkload('mistakes', [[5, { type: 'heal' }]]);
+  const { code, told: output, result } = await runWorkload('mistakes', [[5, { type: 'heal' }]]);
   expect(code, output).toBe(1);
   expect(result.failures).toContainEqual(expect.stringMatching(/^The job p\d\.1-1 stalled: it was ready from /));
 });
@@ -159,7 +159,7 @@ test("a workload's process is killed, paused and cut off, and its clock is shift
     code,
     told: output,
     result,
-  } = await withWorkload('probe', [
+  } = await runWorkload('probe', [
     [0, healAll],
     [0, { type: 'cutOff', process: 1, how: 'reset' }],
     [2, healAll],
@@ -199,7 +199,7 @@ test('the README’s workload runs under random faults for the requested duratio
 
 test('an exception in a workload process is reported as a finding', async () => {
   vi.stubEnv('MISTAKES', 'yes');
-  const { code, result } = await withWorkload('probe', [[1, { type: 'heal' }]]);
+  const { code, result } = await runWorkload('probe', [[1, { type: 'heal' }]]);
   expect(code).toBe(1);
   expect(result.failures).toEqual([expect.stringMatching(/^p1 exited unexpectedly.*The probe gives up/s)]);
 });

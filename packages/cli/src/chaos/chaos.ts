@@ -6,7 +6,7 @@ import { polderCommand, shellWord } from '../shell-word.ts';
 import { formatDuration, plural } from '../simulate/duration.ts';
 import type { Terminal } from '../terminal.ts';
 import { ChaosRun, type Load, type LoadContext } from './chaos-run.ts';
-import { countFaults, type FaultScript, MEMBERS_DEFAULT, readScript } from './fault-script.ts';
+import { countFaults, type FaultScript, DEFAULT_MEMBER_COUNT, readScript } from './fault-script.ts';
 import { generateFaults } from './random-faults.ts';
 import { RegisterLoad } from './register-load.ts';
 import { checkRun, resultJson, resultText, toExitCode } from './result.ts';
@@ -14,12 +14,12 @@ import { RunFiles } from './run-files.ts';
 import { loadWorkload } from './workload/workload.ts';
 import { WorkloadLoad } from './workload/workload-load.ts';
 
-const FAULTS_DEFAULT = 30;
+const DEFAULT_FAULT_COUNT = 30;
 
 export interface ChaosFlags {
   readonly seed?: number;
   readonly faults?: number;
-  /** In milliseconds. */
+  /** The duration of the run, in milliseconds. */
   readonly for?: number;
   readonly workload?: string;
   readonly members?: number;
@@ -78,8 +78,8 @@ export async function chaos(
 
 function resolveScript(path: string | undefined, flags: ChaosFlags, seed: number, processes: number): FaultScript {
   if (path === undefined) {
-    const amount = flags.for === undefined ? { faults: flags.faults ?? FAULTS_DEFAULT } : { forMs: flags.for };
-    return generateFaults(seed, flags.members ?? MEMBERS_DEFAULT, amount, processes);
+    const amount = flags.for === undefined ? { faults: flags.faults ?? DEFAULT_FAULT_COUNT } : { forMs: flags.for };
+    return generateFaults(seed, flags.members ?? DEFAULT_MEMBER_COUNT, amount, processes);
   }
   const randomOnlyFlag = (['seed', 'faults', 'for', 'members'] as const).find((flag) => flags[flag] !== undefined);
   if (randomOnlyFlag === undefined) return readScript(path, processes);

@@ -12,7 +12,7 @@ const ACTIVE_KEYS = 4;
 const KEY_GROUP_MS = 3_000;
 const THINK_MS = 20;
 const LEDGER_THINK_MS = 60;
-const AFTER_FAILURE_MS = 150;
+const FAILURE_DELAY_MS = 150;
 const OPERATION_TIMEOUT_MS = 1_500;
 const READERS = 8;
 
@@ -165,7 +165,7 @@ export class Clients {
       if (outcome.type === 'ok' && outcome.written !== undefined) this.#reportWrite(name, minRevision, outcome.written);
       const failed = outcome.type === 'info' || (outcome.type === 'fail' && outcome.failure !== null);
       if (failed) at = (at + 1) % members.length;
-      await sleep(failed ? AFTER_FAILURE_MS : thinkMs);
+      await sleep(failed ? FAILURE_DELAY_MS : thinkMs);
     }
     for (const member of members) member.client.close();
   }

@@ -4,7 +4,7 @@ import { fetchStatus, isLeader, knowsLeader, type LinkFault, type MemberStatus }
 import { Links } from './links.ts';
 import { expectEventually, pollUntil } from './script.ts';
 
-const OTHER_FILES = 'the files of real members differ from simulated ones';
+const UNSUPPORTED_FILE_FAULT = 'the files of real members differ from simulated ones';
 
 /** A fault of the simulator, or a Byzantine fault: from now on exactly these members equivocate. */
 export type ClusterFault = Fault | { readonly type: 'lie'; readonly members: readonly number[] };
@@ -21,13 +21,13 @@ export interface ClusterMember {
   readonly url: string;
   /** Returns why the fault cannot be injected into this member, or null. */
   apply(fault: MemberFault): Promise<string | null>;
-  /** Replaces the rules for its links. */
+  /** Replaces the member's link rules. */
   setLinks(rules: readonly LinkFault[]): Promise<void>;
   /** Resumes or restarts the member, if it is paused or down. */
   revive(): Promise<void> | void;
   /** Stops the member gracefully. If this method is missing, the member is killed instead. */
   stop?(): Promise<void>;
-  /** Ends the faults of its disk and its clock. */
+  /** Clears the member's disk and clock faults. */
   repair?(): void;
 }
 
@@ -87,9 +87,9 @@ export class Cluster<Member extends ClusterMember = ClusterMember> {
     diskStall: this.#applyToMember,
     wipe: this.#applyToMember,
     storeRot: this.#applyToMember,
-    rot: OTHER_FILES,
-    misdirect: OTHER_FILES,
-    truncate: OTHER_FILES,
+    rot: UNSUPPORTED_FILE_FAULT,
+    misdirect: UNSUPPORTED_FILE_FAULT,
+    truncate: UNSUPPORTED_FILE_FAULT,
     control: 'operator commands are only simulated',
   };
 

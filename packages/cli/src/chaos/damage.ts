@@ -27,7 +27,7 @@ export function flipStoreBit(directory: string, pick: number): boolean {
   }
 }
 
-/** A member removes its store when it installs a snapshot. */
+/** Returns null if the file is gone: a member removes its store when it installs a snapshot. */
 function openIfExists(path: string): number | null {
   try {
     return openSync(path, 'r+');

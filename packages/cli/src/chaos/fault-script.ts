@@ -48,9 +48,9 @@ export function countFaults({ faults }: Pick<FaultScript, 'faults'>): number {
   return faults.filter(({ fault }) => !isRepairStep(fault)).length;
 }
 
-export const MEMBERS_DEFAULT = 3;
+export const DEFAULT_MEMBER_COUNT = 3;
 /** The largest recommended cluster size. Traces may name more members, which wait to be added. */
-export const MEMBERS_MAX = 7;
+export const MAX_MEMBERS = 7;
 /** The election timeout is 100 ms in the simulator, and one second for real members. */
 const TRACE_SLOWDOWN = 10;
 const MAX_TIME_US = 30 * 24 * 3_600_000_000;
@@ -116,10 +116,10 @@ function parseJsonObject(text: string): Fields {
   throw scriptError('it is not a JSON object. Write a file such as {"members": 3, "script": [...]}');
 }
 
-function parseClusterSize({ members = MEMBERS_DEFAULT }: Fields, isTrace: boolean): number {
-  if (isTrace) return Math.min(Number(members), MEMBERS_MAX);
-  if (isIntegerBetween(members, 1, MEMBERS_MAX)) return members;
-  throw scriptError(`"members" is ${JSON.stringify(members)}, and must be an integer from 1 to ${MEMBERS_MAX}`);
+function parseClusterSize({ members = DEFAULT_MEMBER_COUNT }: Fields, isTrace: boolean): number {
+  if (isTrace) return Math.min(Number(members), MAX_MEMBERS);
+  if (isIntegerBetween(members, 1, MAX_MEMBERS)) return members;
+  throw scriptError(`"members" is ${JSON.stringify(members)}, and must be an integer from 1 to ${MAX_MEMBERS}`);
 }
 
 function parseFault(fault: Fields, where: string): AnyFault {

@@ -8,7 +8,7 @@ import { interruptible } from '../simulate/interruption.ts';
 import type { Terminal } from '../terminal.ts';
 import { visibleTerminal } from '../visible-text.ts';
 import { type ChaosFlags, chaos } from './chaos.ts';
-import { MEMBERS_MAX } from './fault-script.ts';
+import { MAX_MEMBERS } from './fault-script.ts';
 
 const MAX_SEED = 1_000_000_000;
 const MAX_FAULTS = 100_000;
@@ -42,7 +42,7 @@ export function addChaos(program: Command, output: Terminal, setExit: (code: Exi
       'seed of the random faults; the same seed gives the same faults (default: random)',
       integer(0, MAX_SEED),
     )
-    .option('--members <n>', 'size of the cluster for random faults (default: 3)', integer(1, MEMBERS_MAX))
+    .option('--members <n>', 'size of the cluster for random faults (default: 3)', integer(1, MAX_MEMBERS))
     .option(
       '--slowdown <n>',
       'play the file this many times slower (default: 10 for traces of "polder hunt", else 1)',

@@ -12,7 +12,7 @@ import { type OperationOutcome, RecordedClient, Recorder } from './recorded-clie
 type ErrorStatus = readonly [code: number, message: string];
 
 const TIMEOUT_MS = 1_000;
-/** gRPC's frame around a message whose fields all have their default. */
+/** A gRPC frame with an empty message, in which every field has its default value. */
 const EMPTY = Buffer.alloc(5);
 const AMBIGUOUS_ERRORS: readonly ErrorStatus[] = [
   [14, 'connection lost'],

@@ -88,7 +88,7 @@ export class RecordedClient {
       outcome = await operate();
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
-      outcome = outcomeOfFailure(error);
+      outcome = failureToOutcome(error);
     }
     const result = f === 'read' && outcome.type === 'ok' ? outcome.value : value;
     this.#recorder.record(process, outcome.type, f, key, result);
@@ -98,7 +98,7 @@ export class RecordedClient {
 }
 
 /** R23: a write without a response has an unknown outcome. A read without a response changed nothing. */
-export function outcomeOfFailure(failure: ClientError): OperationOutcome {
+export function failureToOutcome(failure: ClientError): OperationOutcome {
   return { type: failure.outcome === 'notApplied' ? 'fail' : 'info', failure };
 }
 

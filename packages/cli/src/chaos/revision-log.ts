@@ -2,8 +2,8 @@
 import { createWriteStream, type WriteStream } from 'node:fs';
 import { type Told, ToldRevisions } from '@polder/core/checkers';
 
-/** One bug often causes many violations. */
-const FAILURES_MAX = 5;
+/** Reported violations are capped, because one bug often causes many. */
+const MAX_FAILURES = 5;
 
 export class RevisionLog extends ToldRevisions {
   readonly #file: WriteStream;
@@ -12,9 +12,9 @@ export class RevisionLog extends ToldRevisions {
   constructor(path: string, failures: string[]) {
     const found = new Set<string>();
     super((_, message) => {
-      if (found.size > FAILURES_MAX || found.size === found.add(message).size) return;
+      if (found.size > MAX_FAILURES || found.size === found.add(message).size) return;
       failures.push(
-        found.size > FAILURES_MAX ? `Further violations are omitted. ${path} has all responses.` : `${message}.`,
+        found.size > MAX_FAILURES ? `Further violations are omitted. ${path} has all responses.` : `${message}.`,
       );
     });
     // A write error only loses this log; the check continues.

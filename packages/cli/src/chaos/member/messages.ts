@@ -4,7 +4,7 @@ export interface DiskConditions {
   readonly isFull: boolean;
   /** The factor by which each sync is slowed down. */
   readonly times: number;
-  /** Operations on files whose names have this prefix hang. null if none do. */
+  /** Operations on files whose names start with this prefix hang. Null if no file is stalled. */
   readonly stalledPrefix: string | null;
 }
 

@@ -1,6 +1,7 @@
 /**
  * Simulates power loss for a member's files. A killed process loses nothing that it wrote, because the page cache
- * survives. So this class keeps a record next to the data, which says after a kill what had been synced.
+ * survives. This class therefore records what has been synced, next to the data, so that the rest can be discarded
+ * after a kill.
  *
  * A directory entry is durable once the directory is synced, and bytes are durable once their file is synced. Each
  * durable file has a hard link in `recordPath`, so that a later rename or unlink can be undone. Truncation cannot be

@@ -9,7 +9,7 @@ import { HOST } from '../../up/plan.ts';
 import type { ClockConditions } from '../member/messages.ts';
 import type { Cut, ProcessFault } from './process-faults.ts';
 
-/** Processes always run the compiled file, also in tests. */
+/** Processes always run the compiled file, even in tests. */
 const PROGRAM = fileURLToPath(new URL('../../../dist/chaos/workload/main.js', import.meta.url));
 const UNSHIFTED_CLOCK: ClockConditions = { driftPpm: 0, aheadMs: 0 };
 /** A process that exits is restarted after this delay, as a service manager would do. */
@@ -106,7 +106,7 @@ export class ChaosProcess {
     return null;
   }
 
-  /** Ends all its faults. */
+  /** Clears all faults of the process. */
   repair(): void {
     for (const proxy of this.#proxies) proxy.set(null);
     this.#clock = UNSHIFTED_CLOCK;
@@ -115,7 +115,7 @@ export class ChaosProcess {
     this.#start();
   }
 
-  /** Ends all its faults, and asks the process to finish its work. */
+  /** Clears all faults of the process, and asks it to finish its work. */
   end(): void {
     this.#isEnding = true;
     this.repair();

@@ -28,12 +28,12 @@ const done = (...names: string[]): Partial<Stored> => ({
 const bulk = (limit: number, ...names: string[]): UntimedEvent[] =>
   names
     .flatMap((name) => add('ok', name, { kind: 'bulk', batch: 'batch', key: 'key 1', limit }))
-    .sort((a, b) => a.type.localeCompare(b.type));
+    .sort((onlyJobA, b) => onlyJobA.type.localeCompare(b.type));
 const holdsOfThree = (...spans: [number, number][]): UntimedEvent[] =>
   spans.map(([fromMs, toMs]) => {
     return { ...hold('p1.1', fromMs, toMs), value: { what: 'key 1', limit: 3, token: fromMs, fromMs, toMs } };
   });
-const a = new Set(['a']);
+const onlyJobA = new Set(['a']);
 
 function check(untimedEvents: readonly UntimedEvent[], stored: Partial<Stored>) {
   const events = untimedEvents.map((event, atMs) => ({ ...event, atMs }));
@@ -45,13 +45,13 @@ function check(untimedEvents: readonly UntimedEvent[], stored: Partial<Stored>) 
 
 test.each<[string, UntimedEvent[], Partial<Stored>]>([
   ['job a is lost', add('ok', 'a'), {}],
-  ['job a is lost', add('info', 'a', { kind: 'transacted' }), { orders: a }],
+  ['job a is lost', add('info', 'a', { kind: 'transacted' }), { orders: onlyJobA }],
   ['job a is lost', [...add('info', 'a'), { process: 'p2.1', type: 'ok', f: 'done', value: { name: 'a' } }], {}],
   ['job a is duplicated: it was done 2 times', add('ok', 'a'), done('a', 'a')],
   ['job a is duplicated', add('invoke', 'a'), done('a', 'a')],
-  ['job a is stuck', add('ok', 'a'), { left: a }],
-  ['job a is done, and still in the queue', add('ok', 'a'), { ...done('a'), left: a }],
-  ['job a was dead-lettered', add('ok', 'a'), { failed: a }],
+  ['job a is stuck', add('ok', 'a'), { left: onlyJobA }],
+  ['job a is done, and still in the queue', add('ok', 'a'), { ...done('a'), left: onlyJobA }],
+  ['job a was dead-lettered', add('ok', 'a'), { failed: onlyJobA }],
   ['job a exists, although adding it failed', add('fail', 'a'), done('a')],
   ['job a exists without its order', add('ok', 'a', { kind: 'transacted' }), done('a')],
   ['job b was done before a', [...keyed('a', 1), ...keyed('b', 2, 'p2.1')], done('b', 'a')],
@@ -68,7 +68,7 @@ test.each<[string, UntimedEvent[], Partial<Stored>]>([
 
 test.each<[string, UntimedEvent[], Partial<Stored>]>([
   ['jobs without an answer that were done or not', [...add('info', 'a'), ...add('invoke', 'b')], done('a')],
-  ['a job without an answer that came after the last worker', add('info', 'a'), { left: a }],
+  ['a job without an answer that came after the last worker', add('info', 'a'), { left: onlyJobA }],
   ['a refused job that does not exist', add('fail', 'a'), {}],
   ['jobs of two processes in the order of their clocks', [...keyed('a', 9), ...keyed('b', 2, 'p2.1')], done('b', 'a')],
   [

@@ -60,25 +60,25 @@ export interface Stored {
 type Event<Value> = WorkloadEvent & { readonly value: Value };
 
 export function checkJobs({ events, calm }: Pick<EndedRun, 'events' | 'calm'>, stored: Stored): WorkloadVerdict {
-  const all = <Value>(f: string): Event<Value>[] => filterEvents(events, f);
-  const adds = all<Added>('add');
+  const eventsNamed = <Value>(f: string): Event<Value>[] => filterEvents(events, f);
+  const adds = eventsNamed<Added>('add');
   // The last event of each job. If that is its `invoke`, its process was killed, and the outcome is unknown.
   const jobs = [...new Map(adds.map((event) => [event.value.name, event])).values()];
-  const writes = all<Written>('write').filter(({ type }) => type === 'ok');
-  const completed = new Set(all<{ name: string }>('done').map(({ value }) => value.name));
+  const writes = eventsNamed<Written>('write').filter(({ type }) => type === 'ok');
+  const completed = new Set(eventsNamed<{ name: string }>('done').map(({ value }) => value.name));
   const kinds = [...KINDS, 'bulk'].map((kind) => ({
     kind,
     done: jobs.filter(({ value }) => value.kind === kind && stored.done.has(value.name)).length,
   }));
   const count = (...types: string[]): string => grouped(jobs.filter(({ type }) => types.includes(type)).length);
-  const lost = all<Hold>('lost');
+  const lost = eventsNamed<Hold>('lost');
   const lostLocks = lost.filter(({ value }) => value.what === 'the lock').length;
-  const stops = all<Work>('work').filter(({ type }) => type === 'info');
+  const stops = eventsNamed<Work>('work').filter(({ type }) => type === 'info');
   const liveness = checkLiveness(events, calm);
   return {
     findings: [
       ...jobs.flatMap((job) => checkJob(job, completed, stored) ?? []),
-      ...findOverlaps(all<Hold>('hold')),
+      ...findOverlaps(eventsNamed<Hold>('hold')),
       ...findFencingViolations(writes),
       ...findOrderViolations(adds, stored),
       ...liveness.findings,

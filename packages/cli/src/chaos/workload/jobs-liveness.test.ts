@@ -41,8 +41,8 @@ function check(events: readonly WorkloadEvent[], calm: Interval[] = [{ fromMs: 0
   );
 }
 
-const one = { key: 'k' };
-const two = { key: 'k', limit: 2 };
+const limitOne = { key: 'k' };
+const limitTwo = { key: 'k', limit: 2 };
 const times = (count: number): number[] => Array.from({ length: count }, (_, at) => at);
 
 test.each<[string, WorkloadEvent[]]>([
@@ -53,8 +53,8 @@ test.each<[string, WorkloadEvent[]]>([
   ],
   ['a delayed job that starts late', job('a', 10, 18, 19, { afterMs: 5_000 })],
   ['a retry that starts late', [...add('a', 10), ...attempt('a', 10, 11, 'fail'), ...attempt('a', 15, 16)]],
-  ['a job whose group is empty again', [...job('b', 10, 10, 20, one), ...job('a', 10, 23, 24, one)]],
-  ['a group that stays below its limit', [...job('b', 10, 10, 20, two), ...job('a', 10, 20, 21, two)]],
+  ['a job whose group is empty again', [...job('b', 10, 10, 20, limitOne), ...job('a', 10, 23, 24, limitOne)]],
+  ['a group that stays below its limit', [...job('b', 10, 10, 20, limitTwo), ...job('a', 10, 20, 21, limitTwo)]],
   [
     'a stall that outlasts a stall of the machine',
     [...job('a', 10, 30), ...probes('w2', (at) => (at < 12 ? 3_000 : 0))],
@@ -78,8 +78,8 @@ test.each<[string, WorkloadEvent[]]>([
     [...job('a', 10, 25, 26, { afterMs: 5_000 }), ...probes('w2', () => 0, -10_000)],
   ],
   ['a retry after its delay', [...add('a', 10), ...attempt('a', 10, 11, 'fail'), ...attempt('a', 13.9, 14)]],
-  ['a job whose group is full', [...job('b', 10, 10, 20, one), ...job('a', 10, 20, 21, one)]],
-  ['a group that works off its backlog', times(9).flatMap((n) => job(`a${n}`, 10, 11 + n, 11.1 + n, one))],
+  ['a job whose group is full', [...job('b', 10, 10, 20, limitOne), ...job('a', 10, 20, 21, limitOne)]],
+  ['a group that works off its backlog', times(9).flatMap((n) => job(`a${n}`, 10, 11 + n, 11.1 + n, limitOne))],
   ['a job that was stored at an unknown time', [...add('a', 10, {}, 'info'), ...attempt('a', 20, 21)]],
   ['a wait while round trips are slow', [...job('a', 10, 30), ...probes('w2', () => 150)]],
   ['a wait after another process stood still', [...job('a', 10, 20), ...probes('w2', (at) => (at < 12 ? 3_000 : 0))]],

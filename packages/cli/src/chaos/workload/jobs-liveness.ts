@@ -10,7 +10,7 @@ import type { Interval, WorkloadEvent } from './workload.ts';
 
 /** Settings of the workers, on which the check relies. */
 export const CONCURRENCY = 4;
-/** Shorter than many faults, so that those make leases expire. */
+/** Shorter than many faults, so that those faults make leases expire. */
 export const TTL_MS = 3_000;
 export const RETRY_DELAY_MS = 1_000;
 export const PROBE_EVERY_MS = 200;
