@@ -15,8 +15,8 @@ const USE = 'Commands to use it:';
 export const BREAK = 'Commands to break it:';
 
 /**
- * Commands that run, use or break a cluster. A command loads only its own group. A member, for example, needs neither the
- * memory nor the time for the simulator.
+ * Commands that run, use or break a cluster. Each command loads only its own group, so that a member, for example,
+ * spends no memory or startup time on the simulator.
  */
 export const CLUSTER_GROUPS: readonly CommandGroup[] = [
   { heading: RUN, commands: ['up'], load: async () => (await import('./up/program.ts')).addUp },

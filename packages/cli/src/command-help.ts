@@ -24,7 +24,7 @@ export function withExitCodes(command: Command, codes: ExitCodes): Command {
   const before = exitCodesByCommand.get(command);
   exitCodesByCommand.set(command, { ...before, ...codes });
   if (before !== undefined) return command;
-  // Subcommands without exit codes of their own have those of their parent.
+  // Subcommands without their own exit codes inherit those of their parent.
   return command.addHelpText('afterAll', ({ command: shown }) =>
     shown === command || !exitCodesByCommand.has(shown) ? exitCodeText(command) : '',
   );

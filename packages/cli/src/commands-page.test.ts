@@ -101,12 +101,12 @@ function formatHelp(command: Command, seen: Map<string, string>): string {
   });
   command.outputHelp();
   const [text = '', all = ''] = printed.join('').trim().split('\n\nExit codes:');
-  const own = text.replace(/^Usage: |^(Options|Arguments):\n/gm, '');
+  const ownText = text.replace(/^Usage: |^(Options|Arguments):\n/gm, '');
   const codes = all.replace(/\n {2}(.*)/g, (line, code: string) => (USUAL_EXIT_CODES.includes(code) ? '' : line));
-  if (codes === '') return own;
+  if (codes === '') return ownText;
   const first = codes.split(/\s+/).length > 10 ? seen.get(codes) : undefined;
   if (first === undefined) seen.set(codes, fullName(command));
-  return `${own}\n\nExit codes:${first === undefined ? codes : ` as for ${first}`}`;
+  return `${ownText}\n\nExit codes:${first === undefined ? codes : ` as for ${first}`}`;
 }
 
 function formatOptions(options: readonly Option[]): string {
@@ -137,7 +137,7 @@ function formatSection(command: Command, seen: Map<string, string>): string {
   return `### ${fullName(command)}\n\n${formatSentence(command.description())}${note}\n\n${shown}`;
 }
 
-function commandsPage(): string {
+function renderCommandsPage(): string {
   const groupHeading = (command: Command) => command.helpGroup().replace(':', '');
   const groups = [...new Set(program.commands.map(groupHeading))].map((heading) => ({
     heading,
@@ -169,5 +169,5 @@ function commandsPage(): string {
 }
 
 test('docs/COMMANDS.md has the current help texts (if not, run: npm run commands)', async () => {
-  await expect(commandsPage()).toMatchFileSnapshot(PAGE);
+  await expect(renderCommandsPage()).toMatchFileSnapshot(PAGE);
 });

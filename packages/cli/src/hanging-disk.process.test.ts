@@ -9,7 +9,10 @@ import { POLDER } from '@polder/test-support/polder-process';
 import { freePort } from '@polder/test-support/ports';
 import { expect, onTestFinished, test } from 'vitest';
 
-/** Once the FIFO exists, a sync opens it. Nobody writes to it, so a thread of libuv blocks as it does in a hanging fsync. */
+/**
+ * A preload script that makes every sync hang once the FIFO exists. The sync opens the FIFO, which has no writer, so a
+ * libuv thread blocks as it would in a hanging fsync.
+ */
 const HANGING_SYNCS = `
 const fs = require('node:fs');
 const fifo = __dirname + '/fifo';

@@ -85,7 +85,7 @@ export function parseClusterFile(text: string, path: string): ClusterFile {
   return file as ClusterFile;
 }
 
-/** The members do not read this file, so their data can still be used. */
+/** Creates the error for a damaged cluster file. The members do not read this file, so their data is still usable. */
 function damagedFileError(path: string, why: string, cause?: unknown): CommandError {
   const member = shellWord(join(dirname(path), 'm1.json'));
   const advice = `The members' data is not affected: start each member by itself, such as polder serve --config ${member}`;

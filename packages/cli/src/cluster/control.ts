@@ -93,7 +93,7 @@ export async function isControlled({ control }: ClusterFile): Promise<boolean> {
       headers: authorizationHeader(control),
       signal: AbortSignal.timeout(PROBE_TIMEOUT_MS),
     });
-    // Another program may have taken the port since.
+    // Checks the response body, because another program may have taken over the port.
     return (await response.text()).trim() === USAGE;
   } catch {
     return false;

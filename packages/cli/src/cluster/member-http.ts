@@ -27,7 +27,7 @@ export interface MemberStatus {
   readonly pid: number;
   /** Why the member rejects writes. null if it accepts them; undefined from older members. */
   readonly whyNoSpace?: string | null;
-  /** Why the alarm CORRUPT affects this member. null if it does not; undefined from older members. */
+  /** Why the CORRUPT alarm affects this member. null if it does not; undefined from older members. */
   readonly whyCorrupt?: string | null;
   /** Whether the member's disk is stalled; undefined from older members. */
   readonly isDiskStalled?: boolean;

@@ -22,7 +22,7 @@ export async function unreachableError({ local, members }: LocatedCluster, reaso
   const isRefused = why.includes('ECONNREFUSED');
   const shown = isRefused ? 'connection refused' : why.slice(0, MAX_REASON_CHARACTERS);
   const text = `No member answers at ${members.map(({ url }) => new URL(url).host).join(', ')} (${shown}).`;
-  // We can only say how to start the members if they belong to a local `polder up`.
+  // Advice on starting the members is possible only if they belong to a local `polder up`.
   if (!isRefused || local === null) return new CommandError(ExitCode.noCluster, text);
   return new CommandError(ExitCode.noCluster, `${text} ${await startAdvice(local, first.name)}`);
 }

@@ -12,7 +12,7 @@ import { shellWord } from '../shell-word.ts';
 
 /** The combined values of all `--first-value` flags. */
 export interface GivenValues extends FirstValues {
-  /** Whether the initial values of the other keys are inferred from their first responses. */
+  /** Whether to infer the initial values of the remaining keys from their first responses. */
   readonly seen?: boolean;
 }
 
@@ -20,15 +20,15 @@ const SEEN = 'seen';
 const MAX_SHOWN_KEYS = 8;
 
 /** Parses one `--first-value` and adds it to those before it. */
-export function addFirstValue(text: string, before: GivenValues = {}): GivenValues {
-  if (text === SEEN) return { ...before, seen: true };
-  const forAll = tryParseJson(text);
+export function addFirstValue(toJson: string, before: GivenValues = {}): GivenValues {
+  if (toJson === SEEN) return { ...before, seen: true };
+  const forAll = tryParseJson(toJson);
   if (forAll !== undefined) return { ...before, firstValue: forAll };
   // Keys and values may themselves contain `=`.
-  for (let equalsIndex = text.indexOf('='); equalsIndex >= 0; equalsIndex = text.indexOf('=', equalsIndex + 1)) {
-    const value = tryParseJson(text.slice(equalsIndex + 1));
+  for (let equalsIndex = toJson.indexOf('='); equalsIndex >= 0; equalsIndex = toJson.indexOf('=', equalsIndex + 1)) {
+    const value = tryParseJson(toJson.slice(equalsIndex + 1));
     if (value === undefined) continue;
-    return { ...before, firstValues: new Map(before.firstValues).set(text.slice(0, equalsIndex), value) };
+    return { ...before, firstValues: new Map(before.firstValues).set(toJson.slice(0, equalsIndex), value) };
   }
   throw new InvalidArgumentError(`It must be JSON, such as 0 or '"text"', or KEY=JSON for one key, or "${SEEN}".`);
 }
@@ -62,7 +62,7 @@ export function resolveFirstValues(
   const nonNull = inferred.filter(([, value]) => value !== null);
   const list = nonNull
     .slice(0, MAX_SHOWN_KEYS)
-    .map(([key, value]) => (key === '' ? text(value) : `${key}=${text(value)}`));
+    .map(([key, value]) => (key === '' ? toJson(value) : `${key}=${toJson(value)}`));
   if (nonNull.length > MAX_SHOWN_KEYS) list.push(`and ${nonNull.length - MAX_SHOWN_KEYS} more`);
   const line = `first values, inferred from the first responses: ${nonNull.length === 0 ? 'none' : list.join(', ')}`;
   return { values: { ...given, firstValues: new Map([...inferred, ...(given.firstValues ?? [])]) }, lines: [line] };
@@ -81,9 +81,9 @@ export function describeAssumption(
   const isExplained = seen !== null && checkLinearizable(keyEvents, { model, firstValue: seen }).result === 'valid';
   if (!isExplained) return [`this assumes that ${assumed}; if not, add ${flag('VALUE')}`];
   const others = keys > 1 ? `, or --first-value ${SEEN} if other keys held values, too` : '';
-  return [`this assumes that ${assumed}; if it held ${text(seen)}, add ${flag(text(seen))}${others}`];
+  return [`this assumes that ${assumed}; if it held ${toJson(seen)}, add ${flag(toJson(seen))}${others}`];
 }
 
-function text(value: unknown): string {
+function toJson(value: unknown): string {
   return JSON.stringify(value);
 }

@@ -243,7 +243,7 @@ test('check refers to clients by name, in text and in JSON', async () => {
   expect(violation).toMatchObject({ operation: { process: 'bob' }, order: [{ process: 'ann' }] });
 });
 
-test('check reports a prefix as valid only if all searches got that far', async () => {
+test('check reports a prefix as valid only if the search for every key covered it', async () => {
   const hard = [
     ...overlapping('a', 'enqueue', [0, 1, 2, 3, 4, 5]),
     ...[0, 1, 2, 3, 4, 5, 0].flatMap((value) => overlapping('a', 'dequeue', [value])),

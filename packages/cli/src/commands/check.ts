@@ -80,7 +80,7 @@ export function checkFile(path: string, { format, model, ...limits }: CheckFileO
 /** Returns the verdict as JSON, with each `process` set to the client's name in the file. */
 export function verdictJson(verdict: CheckOutput['verdict']): string {
   return JSON.stringify(verdict, function named(this: Partial<Operation>, name, value: unknown) {
-    // Users' values may have fields of these names, too.
+    // Checks two fields to recognize an operation, because user values may also have a field named `process`.
     if (this.invokedAt === undefined || this.processName === undefined) return value;
     return name === 'process' ? this.processName : name === 'processName' ? undefined : value;
   });

@@ -129,7 +129,7 @@ test('a member that rejects writes is shown with the reason, not as healthy', ()
   expect(full.state).toBe('healthy');
 });
 
-test('a member with the alarm CORRUPT or a stalled disk is not shown as healthy', () => {
+test('a member with a CORRUPT alarm or a stalled disk is not shown as healthy', () => {
   const corrupt = statusRow(memberEntry('m1', 100), { ...leader, whyCorrupt: 'the hashes differ' }, voters(5));
   const stalled = statusRow(memberEntry('m2', 100), { ...leader, name: 'm2', isDiskStalled: true }, voters(5));
   const text = statusTable([corrupt, stalled]);

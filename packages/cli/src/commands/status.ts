@@ -25,7 +25,7 @@ export interface StatusRow {
   readonly pid: number | null;
   /** Why the member rejects writes for lack of space. null if it accepts them or is unreachable. */
   readonly whyNoSpace: string | null;
-  /** Why the alarm CORRUPT affects the member. null if it does not, or if the member does not answer. */
+  /** Why the CORRUPT alarm affects the member. null if it does not, or if the member does not answer. */
   readonly whyCorrupt: string | null;
   readonly isDiskStalled: boolean;
   /**

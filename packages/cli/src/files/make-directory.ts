@@ -13,7 +13,7 @@ export function makeDirectory(path: string, mode = 0o777): void {
   try {
     mkdirSync(directory, { mode });
   } catch (error) {
-    // Another process may have been faster.
+    // Another process may have created the directory first.
     if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error;
   }
   syncDirectory(parent);
@@ -24,7 +24,7 @@ function syncDirectory(path: string): void {
   try {
     file = openSync(path, 'r');
   } catch {
-    // Windows cannot open directories, and this user may not read the directory.
+    // Skip the sync: Windows cannot open directories, and elsewhere this user may lack read permission.
     return;
   }
   try {

@@ -14,7 +14,7 @@ import { makeSigningKeys } from '../up/signing-keys.ts';
 import { makeDirectory } from './make-directory.ts';
 
 const SILENT: Terminal = { data: () => {}, bytes: () => {}, progress: () => {}, style: (_, text) => text };
-const modeOf = (path: string): number => statSync(path).mode & 0o777;
+const readMode = (path: string): number => statSync(path).mode & 0o777;
 
 test('a saved snapshot survives a power loss, and is private', async () => {
   const directory = temporaryDirectory();
@@ -34,7 +34,7 @@ test('a saved snapshot survives a power loss, and is private', async () => {
 test('a new directory and its new parents survive a power loss, and have the given mode', async () => {
   const directory = temporaryDirectory();
   expect(await unsyncedAfter(directory, () => makeDirectory(join(directory, 'a', 'b'), 0o700))).toEqual([]);
-  expect([modeOf(join(directory, 'a')), modeOf(join(directory, 'a', 'b'))]).toEqual([0o700, 0o700]);
+  expect([readMode(join(directory, 'a')), readMode(join(directory, 'a', 'b'))]).toEqual([0o700, 0o700]);
 });
 
 test('a power loss leaves the old or the new progress of a campaign, never half a file', async () => {
@@ -52,7 +52,7 @@ test.each<[string, (directory: string) => unknown]>([
   const directory = join(temporaryDirectory(), 'secrets');
   await write(directory);
   expect(readdirSync(directory)).not.toEqual([]);
-  expect([modeOf(directory), exposedFiles(directory)]).toEqual([0o700, []]);
+  expect([readMode(directory), exposedFiles(directory)]).toEqual([0o700, []]);
 });
 
 test('the file with the control token is private, and a failed write leaves no temporary file', () => {

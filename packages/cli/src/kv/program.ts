@@ -10,7 +10,7 @@ import { interruptible } from '../simulate/interruption.ts';
 import type { Terminal } from '../terminal.ts';
 
 /** Longer than a member's own time limit, so that the member can report the outcome. */
-const TIMEOUT_MS_DEFAULT = 7_000;
+const DEFAULT_TIMEOUT_MS = 7_000;
 const MAX_TIMEOUT_MS = 600_000;
 
 export function addKv(program: Command, terminal: Terminal): void {
@@ -65,7 +65,7 @@ export function addKv(program: Command, terminal: Terminal): void {
 function kvCommand(parent: Command, nameAndArguments: string): Command {
   return clusterCommand(parent, nameAndArguments)
     .option('--json', 'print JSON')
-    .option('--timeout-ms <n>', 'time limit in milliseconds', integer(1, MAX_TIMEOUT_MS), TIMEOUT_MS_DEFAULT);
+    .option('--timeout-ms <n>', 'time limit in milliseconds', integer(1, MAX_TIMEOUT_MS), DEFAULT_TIMEOUT_MS);
 }
 
 function collect(text: string, before: readonly string[] | undefined): string[] {

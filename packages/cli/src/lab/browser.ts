@@ -15,7 +15,7 @@ export function hasScreen({ env, platform, stdout }: ProcessInfo): boolean {
   return platform === 'darwin' || platform === 'win32' || hasAny('DISPLAY', 'WAYLAND_DISPLAY', 'WSL_DISTRO_NAME');
 }
 
-/** Never fails: the command has printed the address, and people can open that themselves. */
+/** Never fails, because the command has printed the address, which the user can open manually. */
 export async function openBrowser(url: string): Promise<void> {
   try {
     const { default: open } = await import('open');

@@ -36,10 +36,10 @@ test.each(['', 'missing', 'open/unknown'])('the response for /%s has the securit
 });
 
 test('serves a request target in absolute form, whose host overrides the Host header', async () => {
-  const statusOf = async (path: string): Promise<number | undefined> => {
+  const fetchStatusCode = async (path: string): Promise<number | undefined> => {
     const [response] = (await once(get(page.url, { path }), 'response')) as [IncomingMessage];
     return response.resume().statusCode;
   };
   const targets = [page.url, `${page.url}missing`, 'http://notlocalhost/'];
-  expect(await Promise.all(targets.map(statusOf))).toEqual([200, 404, 403]);
+  expect(await Promise.all(targets.map(fetchStatusCode))).toEqual([200, 404, 403]);
 });

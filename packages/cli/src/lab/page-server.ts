@@ -39,7 +39,7 @@ const HEADERS = {
 
 export interface PageServer {
   readonly url: string;
-  /** The URL for people, with the secret that the page needs to watch a real cluster. */
+  /** The URL to show to the user, with the secret that the page needs to watch a real cluster. */
   readonly address: string;
   /**
    * Returns a single-use URL that redirects to `address` with this fragment. Every user of the machine can read a
@@ -51,7 +51,7 @@ export interface PageServer {
 
 /** Loopback host names, which DNS rebinding cannot produce. */
 const LOOPBACK_HOST = /^(127\.0\.0\.1|localhost|\[::1\])(:\d+)?$/;
-const CONNECTIONS_MAX = 256;
+const MAX_CONNECTIONS = 256;
 /** The server uses the first free port of these, so that links and bookmarks still work after a restart. */
 const DEFAULT_PORTS = Array.from({ length: 10 }, (_, i) => 7653 + i);
 
@@ -115,7 +115,7 @@ export async function servePage(
     const metadata = { 'content-type': file.type, 'content-length': file.content.length, 'cache-control': cache };
     response.writeHead(200, { ...HEADERS, ...metadata }).end(request.method === 'HEAD' ? undefined : file.content);
   });
-  server.maxConnections = CONNECTIONS_MAX;
+  server.maxConnections = MAX_CONNECTIONS;
   await (port === undefined ? listenOnDefaultPort(server) : listen(server, port));
   const { port: chosen } = server.address() as AddressInfo;
   const url = `http://127.0.0.1:${chosen}/`;
@@ -151,7 +151,7 @@ async function listenOnDefaultPort(server: Server): Promise<void> {
     try {
       return await listen(server, port);
     } catch {
-      // Another lab has this port.
+      // The port is taken, probably by another lab.
     }
   }
   await listen(server, 0);

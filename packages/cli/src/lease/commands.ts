@@ -13,7 +13,7 @@ export interface LeaseOptions {
 const decoder = new TextDecoder();
 /** How many times a lease is renewed during its lifetime. */
 const RENEWALS_PER_TTL = 3;
-const SLEEP_MS_MAX = 2 ** 31 - 1;
+const MAX_SLEEP_MS = 2 ** 31 - 1;
 const RETRY_DELAY_MS = 500;
 
 export async function grant(located: LocatedCluster, ttlSeconds: number, options: LeaseOptions, terminal: Terminal) {
@@ -44,7 +44,7 @@ export async function keepAlive(
     const text = `lives for ${ttlSeconds} s`;
     terminal.data(options.json ? JSON.stringify({ id: formatLeaseId(id), ttlSeconds }) : text);
     if (options.once === true) return;
-    await sleep(Math.min((ttlSeconds * 1_000) / RENEWALS_PER_TTL, SLEEP_MS_MAX));
+    await sleep(Math.min((ttlSeconds * 1_000) / RENEWALS_PER_TTL, MAX_SLEEP_MS));
     ttlSeconds = await renewWithRetries(located, id, options, terminal);
   }
 }

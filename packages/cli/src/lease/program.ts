@@ -7,14 +7,14 @@ import type { Terminal } from '../terminal.ts';
 import { grant, keepAlive, type LeaseOptions, list, revoke, show } from './commands.ts';
 import { parseLeaseId } from './lease-id.ts';
 
-const TIMEOUT_MS_MAX = 600_000;
-const TTL_SECONDS_MAX = 9_000_000_000;
+const MAX_TIMEOUT_MS = 600_000;
+const MAX_TTL_SECONDS = 9_000_000_000;
 
 export function addLeases(program: Command, terminal: Terminal): void {
   const lease = program.command('lease').description('manage leases; a lease deletes its keys when it expires');
   withExitCodes(leaseCommand(lease, 'grant'), WRITE_EXIT_CODES)
     .description('create a lease, and print its ID')
-    .argument('<seconds>', 'time from the last renewal until the lease expires', integer(1, TTL_SECONDS_MAX))
+    .argument('<seconds>', 'time from the last renewal until the lease expires', integer(1, MAX_TTL_SECONDS))
     .action((seconds: number, options: ClusterFlags & LeaseOptions) =>
       grant(locate(options), seconds, options, terminal),
     );
@@ -46,5 +46,5 @@ function leaseIdCommand(parent: Command, name: string): Command {
 function leaseCommand(parent: Command, name: string): Command {
   return clusterCommand(parent, name)
     .option('--json', 'print JSON')
-    .option('--timeout-ms <n>', 'time limit in milliseconds', integer(1, TIMEOUT_MS_MAX), 5_000);
+    .option('--timeout-ms <n>', 'time limit in milliseconds', integer(1, MAX_TIMEOUT_MS), 5_000);
 }

@@ -21,7 +21,7 @@ const LOSS_GRACE_FRACTION = 1 / 20;
 const READ_TIMEOUT_MS = 10_000;
 
 export interface HoldOptions {
-  /** In seconds. */
+  /** The lease TTL, in seconds. */
   readonly ttl: number;
   readonly timeoutMs?: number;
   readonly json?: boolean;
@@ -90,7 +90,8 @@ export function campaign(
       outcome = hold(session, term, { name, subject, terminal }, (holder) =>
         printAndWait(holder, term, stop, options, terminal),
       );
-      // `lead` would campaign again after a lost term. Whoever has read the output must learn of the loss instead.
+      // `lead` would campaign again after a lost term. Withdraw instead, so that the consumer of the output learns of
+      // the loss.
       await outcome.then(withdraw, withdraw);
     };
     await store.lead(name, serve, { ttl: options.ttl * 1_000, value: proposal, signal: candidacy.signal });

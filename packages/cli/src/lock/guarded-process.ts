@@ -1,6 +1,6 @@
 /**
- * Runs a command that must not outlive a lock. It gets a process group of its own, so that signals also reach the
- * processes that it starts.
+ * Runs a command that must not outlive a lock. It gets its own process group, so that signals also reach its child
+ * processes.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -69,7 +69,7 @@ function startWatchdog({ pid }: ChildProcess): ChildProcess {
     stdio: ['pipe', 'ignore', 'ignore'],
     detached: true,
   });
-  // Without a watchdog, the command is still stopped on every path but SIGKILL.
+  // Ignore a failed spawn: without a watchdog, the command is still stopped unless this process gets SIGKILL.
   return watchdog.on('error', () => {});
 }
 

@@ -81,15 +81,17 @@ function checkName(name: string): void {
   if (name === '') throw new CommandError(ExitCode.unknown, 'The name is empty. Give a name such as "deploy".');
 }
 
-/** As in etcdctl, flags may stand anywhere before `--`. This rejects those that more likely belong to the command. */
+/**
+ * As in etcdctl, flags may appear anywhere before `--`. This rejects those that probably belong to the wrapped command.
+ */
 function rejectAmbiguousFlags(command: Command): void {
   const parseOptions = command.parseOptions.bind(command);
   command.parseOptions = (args) => {
     const parsed = parseOptions(args);
     const [name = '', file] = parsed.operands;
-    const own = args.includes('--') ? args.slice(0, args.indexOf('--')) : args;
-    const start = file === undefined ? -1 : own.indexOf(file, own.indexOf(name) + 1);
-    const flag = start < 0 ? undefined : own.slice(start).find((arg) => AMBIGUOUS_FLAGS.includes(arg));
+    const polderArgs = args.includes('--') ? args.slice(0, args.indexOf('--')) : args;
+    const start = file === undefined ? -1 : polderArgs.indexOf(file, polderArgs.indexOf(name) + 1);
+    const flag = start < 0 ? undefined : polderArgs.slice(start).find((arg) => AMBIGUOUS_FLAGS.includes(arg));
     if (flag !== undefined) command.error(`error: ${flag} may belong to polder or to the command`);
     return parsed;
   };

@@ -84,7 +84,7 @@ async function expectCaught(workload: string, bug: string, flags: string, messag
   return found;
 }
 
-// Runs mostly wait, so they run concurrently.
+// The runs are mostly idle, so they run concurrently.
 describe.concurrent('the examples solve their challenges', () => {
   test('1: echo', async () => {
     const hasEchoes = ({ operations }: Report): boolean => (operations['echo']?.ok ?? 0) > 2;
@@ -136,11 +136,11 @@ describe.concurrent('the examples solve their challenges', () => {
   });
 });
 
-describe.concurrent('catches a buggy node', () => {
-  test('an echo with a changed payload', () =>
+describe.concurrent('detects the bugs of broken nodes', () => {
+  test('an echo with a changed payload is detected', () =>
     expectCaught('echo', 'changes-echo', '--node-count 1 --time-limit 0.5 --rate 100', 'and echoed'));
 
-  test('duplicate IDs from two nodes', () =>
+  test('duplicate IDs from two nodes are detected', () =>
     expectCaught('unique-ids', 'repeats-ids', '--node-count 2 --time-limit 0.3 --rate 200', 'was given 2 times, by n'));
 
   test('a broadcast without retransmission loses messages in a partition', async () => {
@@ -156,17 +156,17 @@ describe.concurrent('catches a buggy node', () => {
     expect(found.code).toBe(1);
   });
 
-  test('counters that never merge', () => {
+  test('counters that never merge are detected', () => {
     const flags = '--node-count 2 --time-limit 0.3 --rate 100 --recovery 0.1';
     return expectCaught('g-counter', 'counts-alone', flags, 'in the end; expected');
   });
 
-  test('logs whose offsets each node assigns independently', () => {
+  test('log offsets that each node assigns independently are detected', () => {
     const flags = '--node-count 2 --time-limit 0.4 --rate 200 --recovery 0.1';
     return expectCaught('kafka', 'logs-alone', flags, 'inconsistent-offsets');
   });
 
-  test('writes of an aborted transaction that stay visible: G1a', () => {
+  test('visible writes of an aborted transaction are detected as G1a', () => {
     const flags = '--node-count 1 --concurrency 2 --time-limit 0.4 --rate 200';
     return expectCaught('txn-rw-register', 'keeps-aborted-writes', flags, 'G1a');
   });

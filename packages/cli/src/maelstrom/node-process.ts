@@ -16,7 +16,7 @@ export interface NodeProcessOptions {
   readonly id: string;
   readonly program: Program;
   readonly onMessage: (message: Message) => void;
-  /** Called with a description when the node fails. It is not used any more afterwards. */
+  /** Called with a description when the node fails. The node is not used afterwards. */
   readonly onFault: (problem: string) => void;
   readonly onStderr: (line: string) => void;
 }
@@ -102,7 +102,7 @@ export class NodeProcess {
     try {
       process.kill(-pid, 'SIGKILL');
     } catch {
-      // The node has just ended by itself, or this is Windows, which has no process groups.
+      // The node has just exited, or this is Windows, which has no process groups.
       this.#child.kill('SIGKILL');
     }
   }

@@ -40,7 +40,10 @@ export type ParsedLine =
 
 const SHAPE = '{"src": ..., "dest": ..., "body": {"type": ...}}';
 
-/** Parses a line of node `writer`. The `src` may be a client, because nodes may forward a client's message unchanged. */
+/**
+ * Parses a line written by the node `writer`. The `src` may be a client, because nodes may forward a client's message
+ * unchanged.
+ */
 export function parseLine(line: string, writer: string): ParsedLine {
   let value: unknown;
   try {

@@ -87,7 +87,7 @@ describe('seq-kv is sequentially consistent, but not linearizable', () => {
     );
   });
 
-  test('a client may read old values, but never older ones than before', () => {
+  test('a client may read stale values, but its reads are monotonic', () => {
     const service = sequential(3);
     let [stale, seen] = [0, 0];
     for (let value = 1; value <= 200; value++) {

@@ -1,4 +1,7 @@
-/** Runs nodes with a network, services, clients and faults, and checks the history. In real time, so every run differs. */
+/**
+ * Runs nodes with a network, services, clients and faults, and checks the history. It runs in real time, so every run
+ * differs.
+ */
 
 import { setTimeout as delay } from 'node:timers/promises';
 import { RpcError } from '@polder/testing/maelstrom';

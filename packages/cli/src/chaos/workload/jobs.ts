@@ -35,7 +35,7 @@ const BACKLOG_FRACTION = 0.015;
 const BACKLOG_JOBS = 30;
 /** More attempts than faults can use up, so a dead-lettered job is a finding. */
 const ATTEMPTS = 1_000;
-const PAGE = 5_000;
+const PAGE_SIZE = 5_000;
 
 interface Task extends Pick<Added, 'name' | 'key' | 'limit'> {
   readonly failsOnce: boolean;
@@ -130,7 +130,8 @@ class Service {
     for (let count = 1; !end.aborted; count++) {
       const stop = new AbortController();
       const worker = this.#work(await this.#open(), `${this.#process.name}/w${count}`, stop.signal);
-      // Nothing handles a rejection of this copy before the end, so a worker's error ends the process immediately.
+      // `then()` creates a promise that has no handler until the end, so a worker's error is an unhandled rejection and
+      // ends the process immediately.
       workers.push(worker.then());
       const lifetime = sleep(Math.random() * BETWEEN_DEPLOYMENTS_MS, undefined, { signal: end }).catch(() => undefined);
       await Promise.race([worker, lifetime]);
@@ -221,7 +222,10 @@ class Service {
     }
   }
 
-  /** The process that adds the last job sees it here, so one worker stays until all jobs are done. */
+  /**
+   * Waits until the queue is empty. The process that adds the last job waits for it here, so one worker stays until all
+   * jobs are done.
+   */
   async #waitUntilEmpty(): Promise<void> {
     // A job that moves between the reads of `status` can be missed by one call.
     for (let empty = 0; empty < 3; ) {
@@ -257,7 +261,7 @@ async function readStored({ endpoints, signal }: EndedRun): Promise<Stored> {
     const found = new Map<string, { version: number; createRevision: number }>();
     for (let from = prefix, more = true; more; ) {
       const span = { from, to: `${prefix.slice(0, -1)}0` };
-      const page = await retryUntilAnswered(() => store.range(span, { limit: PAGE }), signal);
+      const page = await retryUntilAnswered(() => store.range(span, { limit: PAGE_SIZE }), signal);
       for (const entry of page.entries) found.set(entry.key.slice(prefix.length), entry);
       [from, more] = [`${page.entries.at(-1)?.key}\0`, page.more];
     }
@@ -269,7 +273,7 @@ async function readStored({ endpoints, signal }: EndedRun): Promise<Stored> {
   return {
     done: await read(DONE),
     orders: new Set((await read(ORDERS)).keys()),
-    left: new Set([...(await names(() => queue.waiting({ limit: PAGE }))), ...(await names(() => queue.running()))]),
+    left: new Set([...(await names(() => queue.waiting({ limit: PAGE_SIZE }))), ...(await names(() => queue.running()))]),
     failed: new Set(await names(() => queue.failed())),
   };
 }

@@ -14,7 +14,7 @@ const ending = new AbortController();
 
 // A process never outlives the command.
 process.stdin.once('end', () => process.exit(1)).resume();
-// Ctrl-C in a terminal also reaches this process. The command decides what follows.
+// Ctrl-C in a terminal also reaches this process. Ignore it, because the parent command decides when to stop.
 process.on('SIGINT', () => undefined);
 process.on('message', ({ clock: conditions, isEnding }: ToProcess) => {
   clock.conditions = conditions;

@@ -36,7 +36,7 @@ const members: FaultField<readonly number[]> = {
   text: 'a list such as [1, 3]',
   isOptional: true,
 };
-const CUT_WORDS = { silent: 'is cut off from', answers: 'gets no answers from', reset: 'is refused by' };
+const CUT_PHRASES = { silent: 'is cut off from', answers: 'gets no answers from', reset: 'is refused by' };
 
 export const PROCESS_FAULTS: {
   readonly [Type in ProcessFault['type']]: FaultDefinition<ProcessFault & { readonly type: Type }>;
@@ -47,7 +47,7 @@ export const PROCESS_FAULTS: {
   resumeProcess: { fields: { process }, repairs: () => true, sentence: () => 'goes on' },
   cutOff: {
     fields: { process, how, members },
-    sentence: (fault) => `${CUT_WORDS[fault.how]} ${fault.members?.map((id) => `m${id}`).join(', ') ?? 'all members'}`,
+    sentence: (fault) => `${CUT_PHRASES[fault.how]} ${fault.members?.map((id) => `m${id}`).join(', ') ?? 'all members'}`,
   },
   reconnect: { fields: { process }, repairs: () => true, sentence: () => 'reaches all members again' },
   shiftClock: {

@@ -18,8 +18,8 @@ const SILENT_LIMIT_MS = 180_000;
 /** How long processes that still make progress may take to finish. */
 const ENDING_LIMIT_MS = 900_000;
 const CHECK_LIMIT_MS = 600_000;
-/** One bug often causes many findings. */
-const FINDINGS_MAX = 20;
+/** Reported findings are capped, because one bug often causes many. */
+const MAX_FINDINGS = 20;
 
 export class WorkloadLoad implements Load {
   readonly #workload: LoadedWorkload;
@@ -111,8 +111,8 @@ export class WorkloadLoad implements Load {
       ]);
       if (!isVerdict(verdict)) throw new Error('it must return an object such as { findings: [] }');
       const { findings, summary = [], isEnough = events.some(({ type }) => type === 'ok') } = verdict;
-      failures.push(...findings.slice(0, FINDINGS_MAX));
-      if (findings.length > FINDINGS_MAX) failures.push(`There are ${findings.length - FINDINGS_MAX} more findings.`);
+      failures.push(...findings.slice(0, MAX_FINDINGS));
+      if (findings.length > MAX_FINDINGS) failures.push(`There are ${findings.length - MAX_FINDINGS} more findings.`);
       [this.#summary, this.#isEnough] = [summary, isEnough];
     } catch (error) {
       this.#summary = [`its check failed: ${messageOf(error)}`];

@@ -70,8 +70,8 @@ export interface LoadedWorkload {
   readonly check: Workload['check'];
 }
 
-const PROCESSES_DEFAULT = 3;
-export const PROCESSES_MAX = 32;
+const DEFAULT_PROCESS_COUNT = 3;
+export const MAX_PROCESSES = 32;
 /** Built-in workloads always run from their compiled files. */
 const BUILT_IN: ReadonlyMap<string, string> = new Map([['jobs', '../../../dist/chaos/workload/jobs.js']]);
 
@@ -89,9 +89,9 @@ export async function loadWorkload(name: string): Promise<LoadedWorkload> {
   if (typeof workload?.run !== 'function' || typeof workload.check !== 'function') {
     throw loadError('its default export needs the functions "run" and "check". See packages/cli/src/chaos/README.md.');
   }
-  const { processes = PROCESSES_DEFAULT } = workload;
-  if (!Number.isInteger(processes) || processes < 1 || processes > PROCESSES_MAX) {
-    throw loadError(`"processes" is ${String(processes)}, and must be an integer from 1 to ${PROCESSES_MAX}.`);
+  const { processes = DEFAULT_PROCESS_COUNT } = workload;
+  if (!Number.isInteger(processes) || processes < 1 || processes > MAX_PROCESSES) {
+    throw loadError(`"processes" is ${String(processes)}, and must be an integer from 1 to ${MAX_PROCESSES}.`);
   }
   return { name, path, processes, check: (run) => workload.check(run) };
 }

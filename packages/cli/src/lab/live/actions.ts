@@ -15,7 +15,7 @@ export async function performAction(located: LocatedCluster, visitor: Visitor, a
   const { local, members } = located;
   if (local === null) throw new LiveError(409, 'Only "polder up" can stop and start its members.');
   if (!members.some(({ name }) => name === action.member)) throw new LiveError(404, 'There is no such member.');
-  // The supervisor knows no users, so a member is asked to authorize the visitor, with an empty list of faults.
+  // The supervisor has no notion of users, so a member authorizes the visitor by accepting an empty list of faults.
   const reachableIndex = names.findIndex((name) => name !== null);
   if (reachableIndex >= 0) await sendFaults(visitor, members[reachableIndex]?.url ?? '', []);
   await sendControlRequest(local, action.type === 'stop' ? 'fail' : 'recover', action.member);

@@ -4,12 +4,12 @@ import { afterPrefix, type EtcdClient, type EtcdResponse } from '@polder/client/
 import type { LiveHistory, LiveKey, LiveKeys, LiveLeases, LiveValue } from '@polder/lab/live-api.d.ts';
 
 const ROWS_PER_PAGE = 40;
-/** Each prefix needs a read of its own. */
-const READS_MAX = 12;
+/** The maximum number of reads per page. Each prefix needs its own read. */
+const MAX_READS = 12;
 const VALUES_PER_PAGE = 8;
 const SHOWN_BYTES = 8_192;
-const LEASES_MAX = 20;
-const LEASE_KEYS_MAX = 5;
+const MAX_LEASES = 20;
+const MAX_LEASE_KEYS = 5;
 const SLASH = 0x2f;
 const ZERO = Buffer.of(0);
 const TIMEOUT_MS = 8_000;
@@ -29,7 +29,7 @@ export async function listKeys(
   const rows: LiveKey[] = [];
   let key = from ?? (prefix.length === 0 ? ZERO : prefix);
   for (let reads = 0; ; reads++) {
-    if (reads === READS_MAX || rows.length >= ROWS_PER_PAGE) return { rows, next: key.toString('base64url') };
+    if (reads === MAX_READS || rows.length >= ROWS_PER_PAGE) return { rows, next: key.toString('base64url') };
     const request = { key, rangeEnd, keysOnly: true, limit: BigInt(ROWS_PER_PAGE - rows.length) };
     const response = await client.call('read', 'range', request, { signal, timeout: TIMEOUT_MS });
     let folder: Buffer | null = null;
@@ -108,19 +108,19 @@ function decodeText(bytes: Uint8Array, isTruncated = false): { readonly text: st
 export async function listLeases(client: EtcdClient, signal: AbortSignal): Promise<LiveLeases> {
   const limits = { signal, timeout: TIMEOUT_MS };
   const { leases } = await client.call('read', 'leaseLeases', {}, limits);
-  const shown = leases.slice(0, LEASES_MAX).map(async ({ ID }) => {
+  const shown = leases.slice(0, MAX_LEASES).map(async ({ ID }) => {
     const { TTL, grantedTTL, keys } = await client.call('read', 'leaseTimeToLive', { ID, keys: true }, limits);
     return {
       id: formatLeaseId(ID),
       remainingSeconds: Number(TTL),
       grantedSeconds: Number(grantedTTL),
-      keys: keys.slice(0, LEASE_KEYS_MAX).map((key) => decodeText(key).text),
-      moreKeys: Math.max(0, keys.length - LEASE_KEYS_MAX),
+      keys: keys.slice(0, MAX_LEASE_KEYS).map((key) => decodeText(key).text),
+      moreKeys: Math.max(0, keys.length - MAX_LEASE_KEYS),
     };
   });
   const all = await Promise.all(shown);
   // A lease may have expired since it was listed.
-  return { leases: all.filter((lease) => lease.remainingSeconds >= 0), more: Math.max(0, leases.length - LEASES_MAX) };
+  return { leases: all.filter((lease) => lease.remainingSeconds >= 0), more: Math.max(0, leases.length - MAX_LEASES) };
 }
 
 /** Formats a lease ID as etcdctl does. */

@@ -14,9 +14,9 @@ import { ClusterWatch } from './watch.ts';
  * The header that carries the secret. Forms and links cannot send it, and cross-origin requests need a CORS preflight.
  */
 export const PAGE_HEADER = 'x-polder-lab';
-const STREAMS_MAX = 32;
-const QUERIES_MAX = 8;
-const ACTION_MAX_BYTES = 65_536;
+const MAX_STREAMS = 32;
+const MAX_QUERIES = 8;
+const MAX_ACTION_BYTES = 65_536;
 /**
  * Streams are closed after this time, and the page reconnects with its login. So a revoked login stops working, and
  * none has to be stored.
@@ -99,7 +99,7 @@ export class LiveView {
   async #query(url: URL, visitor: Visitor, response: ServerResponse): Promise<unknown> {
     const query = QUERIES[url.pathname];
     if (query === undefined) throw new LiveError(404, 'There is no such path.');
-    if (this.#queriesInFlight >= QUERIES_MAX) throw new LiveError(503, 'Too many concurrent requests. Try again.');
+    if (this.#queriesInFlight >= MAX_QUERIES) throw new LiveError(503, 'Too many concurrent requests. Try again.');
     this.#queriesInFlight++;
     const disconnected = new AbortController();
     response.once('close', () => disconnected.abort());
@@ -116,7 +116,7 @@ export class LiveView {
 
   /** Sends the state about once a second, as server-sent events. */
   async #stream(visitor: Visitor, response: ServerResponse, headers: Readonly<Record<string, string>>): Promise<void> {
-    if (this.#streams.size >= STREAMS_MAX) throw new LiveError(503, 'Too many pages watch this cluster. Close some.');
+    if (this.#streams.size >= MAX_STREAMS) throw new LiveError(503, 'Too many pages watch this cluster. Close some.');
     this.#streams.add(response);
     response.once('close', () => this.#streams.delete(response));
     try {
@@ -153,7 +153,7 @@ function decodeBase64Url(encoded: string | null): Buffer {
 }
 
 async function readBody(request: IncomingMessage): Promise<string> {
-  if (!(Number(request.headers['content-length']) <= ACTION_MAX_BYTES))
+  if (!(Number(request.headers['content-length']) <= MAX_ACTION_BYTES))
     throw new LiveError(413, 'The request body is too large.');
   return readText(request);
 }

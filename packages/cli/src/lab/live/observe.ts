@@ -78,7 +78,7 @@ function toLiveRole(status: MemberStatus, isVoter: boolean): LiveRole {
   return status.role === 'follower' && !isVoter ? 'learner' : (status.role as LiveRole);
 }
 
-/** A link is cut if either end blocks it. A fault reads `m2 out block`. */
+/** Returns the cut links. A link is cut if either end blocks it. Faults have the form `m2 out block`. */
 function findCuts(statuses: readonly (MemberStatus | null)[], indexOf: (name: string) => number): LiveState['cuts'] {
   const cuts = new Map<string, readonly [number, number]>();
   for (const [i, status] of statuses.entries()) {

@@ -133,7 +133,7 @@ export class ClusterWatch {
   }
 }
 
-/** An empty list of faults changes nothing. */
+/** Probes with an empty list of faults, which changes nothing. */
 async function isBreakable(url: string): Promise<boolean> {
   const signal = AbortSignal.timeout(TIMEOUT_MS);
   const response = await anonymousClientFor(url).fetch('/polder/links', { json: '[]', signal });
