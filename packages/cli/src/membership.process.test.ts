@@ -37,7 +37,7 @@ beforeAll(async () => {
 });
 
 afterAll(async () => {
-  for (const startJoiner of joiners) startJoiner.kill('SIGKILL');
+  for (const joiner of joiners) joiner.kill('SIGKILL');
   await stop(cluster);
 });
 
@@ -96,7 +96,7 @@ const endpoints = (): string =>
     .members.map(({ clientHost, clientPort }) => `${clientHost}:${clientPort}`)
     .join();
 
-function pidOf(name: string): number {
+function findPid(name: string): number {
   const pid = file().members.find((each) => each.name === name)?.pid;
   if (typeof pid !== 'number') throw new Error(`${name} runs`);
   return pid;
@@ -142,7 +142,7 @@ describe('membership of a cluster of processes', () => {
     expect(names()).toEqual(['m1', 'm2', 'm3', 'm4', 'm5']);
     expect((await listMembers()).filter(({ isLearner }) => isLearner)).toEqual([]);
     // Replacing a dead member must work, too.
-    process.kill(pidOf('m5'), 'SIGKILL');
+    process.kill(findPid('m5'), 'SIGKILL');
     for (let old = 1; old <= 5; old++) await member('replace', `m${old}`);
     expect(names()).toEqual(['m6', 'm7', 'm8', 'm9', 'm10']);
     for (const name of ['m10', 'm8', 'm6', 'm7']) await member('remove', name);
@@ -159,10 +159,10 @@ describe('membership of a cluster of processes', () => {
   it('reuses a name with a new ID, resumes an interrupted command, and survives a restart of "polder up"', async () => {
     // Simulates an interrupted run of the command.
     await sendControlRequest({ directory: data, file: file() }, { type: 'join', id: 11 }, 'm1');
-    const pidBefore = pidOf('m1');
+    const pidBefore = findPid('m1');
     const added = JSON.parse(await member('add', 'm1', '--learner', '--json')) as { id: number; isLearner: boolean };
     expect(added).toMatchObject({ id: 11, isLearner: true });
-    expect(pidOf('m1')).toBe(pidBefore);
+    expect(findPid('m1')).toBe(pidBefore);
     await stop(cluster);
     cluster = await up();
     expect((await listMembers()).map(({ name, isLearner }) => [name, isLearner])).toEqual([

@@ -8,7 +8,10 @@ export function runProgram(args: readonly string[], terminal: Terminal): Promise
   return runCommand(GROUPS, args, terminal);
 }
 
-/** Adds only the group of `command`. Adds all commands if there is no such command, for the help and the suggestions. */
+/**
+ * Builds the program with only the group of `command`. If there is no such command, adds all groups, for help and
+ * suggestions.
+ */
 export function buildProgram(
   command: string | undefined,
   terminal: Terminal,

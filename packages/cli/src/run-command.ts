@@ -36,7 +36,7 @@ export async function runCommand(
   }
 }
 
-/** Commander's messages for these do not say which arguments the command takes. */
+/** Errors for which Commander's message does not say which arguments the command takes. */
 const ARGUMENT_ERRORS = ['commander.excessArguments', 'commander.missingArgument'];
 
 function formatUsage(program: Command, args: readonly string[]): string {
@@ -55,7 +55,10 @@ function version(): string {
   return (JSON.parse(file) as { version: string }).version;
 }
 
-/** Adds only the group of `command`. Adds all commands if there is no such command, for the help and the suggestions. */
+/**
+ * Builds the program with only the group of `command`. If there is no such command, adds all groups, for help and
+ * suggestions.
+ */
 export async function newProgram(
   groups: readonly CommandGroup[],
   command: string | undefined,

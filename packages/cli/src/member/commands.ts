@@ -12,7 +12,7 @@ import { hasStarted, type JoinOptions, joinAsLearner, parseAddress, waitUntil } 
 import { MembershipRejection, performMembership } from './membership-call.ts';
 
 const STEP_TIMEOUT_MS = 5_000;
-/** A shorter attempt would likely time out, which leaves its outcome unknown. */
+/** The minimum timeout of an attempt. A shorter one would likely expire, which leaves its outcome unknown. */
 const MIN_STEP_MS = 1_000;
 const CALL_TIMEOUT_MS = 10_000;
 const STOP_TIMEOUT_MS = 10_000;
@@ -29,12 +29,12 @@ export async function addMember(
 ): Promise<void> {
   const keepsPlaceFor = options.learner ? 'learner' : 'voter';
   const member = await joinAsLearner(name, { ...options, keepsPlaceFor }, terminal);
-  if (!hasStarted(member)) return showNotStarted(name ?? `m${member.id}`, member, options, terminal);
+  if (!hasStarted(member)) return printNotStarted(name ?? `m${member.id}`, member, options, terminal);
   if (member.isLearner && !options.learner) {
     await promote(locate(options), member, options, terminal);
     terminal.progress(`${member.name} is now a voter.`);
   }
-  await show(member.name, options, terminal);
+  await printMember(member.name, options, terminal);
 }
 
 export async function promoteMember(name: string, options: MemberOptions, terminal: Terminal): Promise<void> {
@@ -42,7 +42,7 @@ export async function promoteMember(name: string, options: MemberOptions, termin
   const member = findMember(await viewCluster(located), name);
   if (!member.isLearner) throw new CommandError(ExitCode.failure, `${name} is already a voter.`);
   await promote(located, member, options, terminal);
-  await show(name, options, terminal);
+  await printMember(name, options, terminal);
 }
 
 function promote(located: LocatedCluster, learner: ConfiguredMember, { timeoutMs }: MemberOptions, terminal: Terminal) {
@@ -91,10 +91,10 @@ export async function replaceMember(
     await changeWhenReady(locate(options), changes, { learner, timeoutMs: options.timeoutMs }, terminal);
     terminal.progress(`${learner.name} has replaced ${old} as a voter.`);
     await waitForExit(located, old, terminal);
-    return show(learner.name, options, terminal);
+    return printMember(learner.name, options, terminal);
   }
   await waitForExit(located, old, terminal);
-  await show(name ?? '', options, terminal);
+  await printMember(name ?? '', options, terminal);
 }
 
 /** Changes a member's peer address. The member may already listen there, or move later. */
@@ -107,7 +107,7 @@ export async function updateMember(
   const { id } = findMember(await viewCluster(located), name);
   const request = { type: 'readdress', member: id, ...parseAddress(parseEndpoint(options.peerUrl)) } as const;
   await performMembership(located, request, CALL_TIMEOUT_MS);
-  await show(name, options, terminal);
+  await printMember(name, options, terminal);
 }
 
 export async function transferLeadership(
@@ -192,7 +192,7 @@ async function waitForExit({ local }: LocatedCluster, name: string, terminal: Te
 }
 
 /** Explains how to start a member that was added before its process runs. */
-function showNotStarted(
+function printNotStarted(
   name: string,
   { id, peerUrl }: ConfiguredMember,
   options: MemberOptions,
@@ -212,7 +212,7 @@ function showNotStarted(
   );
 }
 
-async function show(name: string, options: MemberOptions, terminal: Terminal): Promise<void> {
+async function printMember(name: string, options: MemberOptions, terminal: Terminal): Promise<void> {
   const { id, isLearner, peerUrl, clientUrl } = findMember(await viewCluster(locate(options)), name);
   const role = isLearner ? 'learner' : 'voter';
   terminal.data(

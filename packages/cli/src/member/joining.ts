@@ -16,7 +16,7 @@ const CALL_TIMEOUT_MS = 10_000;
 export interface JoinOptions extends ClusterFlags {
   /** The peer address of a process that was started with --join. */
   readonly peerUrl?: string;
-  /** If no process responds at `peerUrl`, add the member in this role before it runs. Default: fail. */
+  /** If no process responds at `peerUrl`, reserve a place in this role until the member starts. Default: fail. */
   readonly keepsPlaceFor?: 'voter' | 'learner';
   /** Time limit for the learner to catch up. */
   readonly timeoutMs: number;
@@ -67,7 +67,7 @@ async function startJoiner(located: LocatedCluster, name: string, view: ClusterV
   }
   const { file, directory } = local;
   const leftover = file.members.find((member) => member.name === name);
-  // Another member has since taken its ID, so the process must start from scratch.
+  // Another member has since taken the leftover process's ID, so that process must start from scratch.
   if (leftover !== undefined && leftover.id !== view.nextMember)
     await sendControlRequest(local, { type: 'forget' }, name);
   await sendControlRequest(local, { type: 'join', id: view.nextMember }, name);

@@ -17,8 +17,8 @@ import {
 } from './commands.ts';
 import type { JoinOptions } from './joining.ts';
 
-const TIMEOUT_MS_DEFAULT = 60_000;
-const TIMEOUT_MS_MAX = 24 * 3_600_000;
+const DEFAULT_TIMEOUT_MS = 60_000;
+const MAX_TIMEOUT_MS = 24 * 3_600_000;
 
 const RESUME_HELP = '\nIf this command is interrupted, run it again: it continues where it stopped.';
 
@@ -61,9 +61,9 @@ export function addMembers(program: Command, raw: Terminal): void {
     .action((name: string | undefined, options: MemberOptions) => transferLeadership(name, options, terminal));
 }
 
-function memberCommand(parent: Command, nameAndArguments: string, timeoutMs = TIMEOUT_MS_DEFAULT): Command {
+function memberCommand(parent: Command, nameAndArguments: string, timeoutMs = DEFAULT_TIMEOUT_MS): Command {
   const command = clusterCommand(parent, nameAndArguments)
     .option('--json', 'print JSON')
-    .option('--timeout-ms <n>', 'time limit in milliseconds', integer(1, TIMEOUT_MS_MAX), timeoutMs);
+    .option('--timeout-ms <n>', 'time limit in milliseconds', integer(1, MAX_TIMEOUT_MS), timeoutMs);
   return withExitCodes(command, { ...WRITE_EXIT_CODES, 1: 'rejected, or the new member has not caught up yet' });
 }

@@ -39,7 +39,7 @@ test('prints latency, availability and staleness by level, with a comparison to 
   expect(data).toMatch(/^Too few outages and cuts to estimate the availability/m);
 });
 
-test('the same seed gives the same JSON, and another seed gives another', async () => {
+test('the same seed gives the same JSON, and another seed gives different JSON', async () => {
   const few = ['plan', file, '--json', '--requests', '200'];
   const [first, again, other] = await Promise.all([
     polder(...few),
@@ -74,9 +74,9 @@ test('a missing or invalid plan exits with 2, and the error explains what to do'
   expect(missing.code).toBe(ExitCode.unknown);
   expect(missing.progress).toContain('run: polder plan --example');
   writeFileSync(join(directory, 'wrong.json'), '{"regions":[{"name":"ireland","member":1}]}');
-  const planError = await polder('plan', join(directory, 'wrong.json'));
-  expect(planError.code).toBe(ExitCode.unknown);
-  expect(planError.progress).toContain(
+  const invalidPlan = await polder('plan', join(directory, 'wrong.json'));
+  expect(invalidPlan.code).toBe(ExitCode.unknown);
+  expect(invalidPlan.progress).toContain(
     'regions[0].member is not a known field; known are name, members, load, sessions',
   );
 });

@@ -31,8 +31,8 @@ export interface PbsComparison {
   /** The latency of reads from a majority, which take one round trip. */
   readonly strongReads: readonly PbsLatency[];
   /**
-   * The latency of writes, which query a majority and then store at one. The percentiles of both phases are added, so
-   * the real value is lower.
+   * The latency of writes, which query a majority and then store at a majority. The percentiles of both phases are
+   * added, so the real value is lower.
    */
   readonly strongWrites: readonly PbsLatency[];
   /** The fraction of writes that reads see after this time, for R = W = 1 and the load of each region. */
@@ -118,7 +118,7 @@ function minLatencyUs(latency: Latency | undefined): number {
     case 'measured':
       return latency.quantilesUs[0] ?? 0;
     case 'mixture':
-      return Math.min(...latency.parts.map((weight) => minLatencyUs(weight.latency)));
+      return Math.min(...latency.parts.map((part) => minLatencyUs(part.latency)));
     case 'regions':
     case 'links':
     case undefined:

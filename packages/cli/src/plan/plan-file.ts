@@ -1,4 +1,4 @@
-/** Reads a plan's file, checks it, and adds defaults. README.md beside this file explains the fields. */
+/** Reads a plan file, validates it, and adds defaults. README.md in this directory explains the fields. */
 import { LEVELS, type Level, REGISTER_TIMING } from '@polder/core/registers';
 import {
   knownRoundTripMs,

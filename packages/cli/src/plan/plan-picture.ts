@@ -31,7 +31,7 @@ const PLOT = { topPx: 96, bottomPx: 350, widthPx: 340 };
 const LEFT_PX = [74, 524] as const;
 /** Dots that are closer than this overlap. The ones underneath are drawn larger, to stay visible. */
 const DOT_PX = 10;
-/** These colours differ in greyscale and for colour-blind readers, too. */
+/** These colours are also distinguishable in greyscale and for colour-blind readers. */
 const COLOURS: Readonly<Record<Level, string>> = {
   weak: '#b8960f',
   eventual: '#3f8f5b',

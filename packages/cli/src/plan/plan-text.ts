@@ -82,18 +82,18 @@ function visibilityTable({ visibility, probedUs }: PlanReport, comparison: PbsCo
       each.written,
       each.read,
       String(each.probes),
-      ...steps.map((step) => share(each.seen[step])),
+      ...steps.map((step) => formatShare(each.seen[step])),
       formatSeenBy(each, probedUs, 0.99),
     ]);
-  const pbsRow = ['PBS', 'R = W = 1', '', ...LANDMARKS_US.map((us) => share(comparison.seen(us))), ''];
+  const pbsRow = ['PBS', 'R = W = 1', '', ...LANDMARKS_US.map((us) => formatShare(comparison.seen(us))), ''];
   const heads = LANDMARKS_US.map((us) => (us === 0 ? 'AT ONCE' : us === 1_000_000 ? '1 S' : `${us / 1_000} MS`));
   return formatTable(['WRITTEN', 'READ', 'TRIED', ...heads, '99 % BY'], [...rows, pbsRow]);
 }
 
 /** Returns the first probed time after which at least this fraction of reads sees the write. */
 export function seenByUs({ seen }: PlannedVisibility, probedUs: readonly number[], fraction: number): number | null {
-  const missed = seen.findLastIndex((share) => share !== null && share < fraction);
-  const next = seen.findIndex((share, step) => step > missed && share !== null);
+  const missed = seen.findLastIndex((formatShare) => formatShare !== null && formatShare < fraction);
+  const next = seen.findIndex((formatShare, step) => step > missed && formatShare !== null);
   return probedUs[next] ?? null;
 }
 
@@ -120,7 +120,7 @@ export function formatMilliseconds(us: number): string {
   return ms >= 100 ? ms.toFixed(0) : ms >= 10 ? ms.toFixed(1) : ms.toFixed(2);
 }
 
-function share(fraction: number | null | undefined): string {
+function formatShare(fraction: number | null | undefined): string {
   return fraction == null ? '–' : percent(fraction);
 }
 

@@ -1,6 +1,6 @@
 /**
- * Generates docs/CONFIGURATION.md from the flags of `polder serve` and its fields: npm run commands. Defaults that are
- * private to the server or to core are compared with the page there, in `documented-defaults.test.ts`.
+ * Generates docs/CONFIGURATION.md from the flags and fields of `polder serve`: npm run commands. Defaults that are
+ * private to the server or core package are checked in that package's `documented-defaults.test.ts`.
  */
 import type { RaftTiming } from '@polder/core';
 import { MAX_REQUEST_BYTES, MAX_TXN_OPS } from '@polder/core/kv';

@@ -63,7 +63,7 @@ export function resolveServeConfig(
     leaseReads: inFile('leaseReads') ?? false,
     ...tlsConfig((field) => flags[field] ?? variable(variableName(field)) ?? file[field]),
     ...omitUndefined({
-      // 0 turns this log off.
+      // A value of 0 disables the slow-request log.
       slowRequestMs: slowRequestMs === 0 ? null : slowRequestMs,
       eventLog: eventLog(given('eventLog'), inFile('eventLogBytes')),
       autoReplace: given('autoReplace'),

@@ -43,7 +43,7 @@ test('SIGTERM aborts a start that waits for admission, without an error', async 
   const logTo = {
     write: (line: string): void => {
       lines.push(line);
-      // Only the listener of `serve`, because the test runner has its own.
+      // Calls only the listener of `serve`, because the test runner has its own.
       const [listener] = process.listeners('SIGTERM').filter((each) => !before.includes(each));
       if (line.includes('AwaitsAdmission')) listener?.('SIGTERM');
     },

@@ -19,7 +19,7 @@ const PATH: SettingType = { ...TEXT, wanted: 'the path of a file' };
 const FLAG: SettingType = { wanted: 'true or false', read: (value) => FLAGS.get(value) };
 const FLAGS = new Map<unknown, boolean>([true, 'true', '1'].map((value) => [value, true]));
 for (const value of [false, 'false', '0']) FLAGS.set(value, false);
-/** Checked by the member itself. */
+/** Accepts any value, because the member validates it. */
 const ANYTHING: SettingType = { wanted: 'anything', read: (value) => value };
 
 const MEMBERS: SettingType = {

@@ -1,7 +1,9 @@
 /** Handles the request to shut down `polder serve`, and enforces its deadline. */
 import { once } from 'node:events';
 
-/** Shorter than the 15 s after which the deployment examples send SIGKILL, so that the log says why. */
+/**
+ * Shorter than the 15 s after which the deployment examples send SIGKILL, so that the process can log why it is killed.
+ */
 const STOP_LIMIT_MS = 12_000;
 const SIGNALS = ['SIGTERM', 'SIGINT'] as const;
 

@@ -82,14 +82,14 @@ describe.runIf(process.platform === 'linux')('systemd', () => {
     expect(supervisor.heard()).toEqual(['READY=1']);
   });
 
-  test('may have an abstract address', async () => {
+  test('can be notified at an abstract socket address', async () => {
     const abstract = new Supervisor(`\0polder-${process.pid}`);
     await new Systemd(`@polder-${process.pid}`).stopping();
     expect(abstract.heard()).toEqual(['STOPPING=1']);
     abstract.close();
   });
 
-  test('causes a warning if it cannot be notified', async () => {
+  test('a failed notification causes a warning', async () => {
     const warnings: string[] = [];
     const systemd = new Systemd(`${address()}-nobody`, (message) => warnings.push(message));
     expect(await systemd.whenStarted(Promise.resolve(1))).toBe(1);

@@ -24,20 +24,20 @@ export type TlsField = (typeof TLS_FIELDS)[number];
 
 type SettingReader = (field: TlsField) => unknown;
 
-export function tlsConfig(given: SettingReader): Pick<MemberConfig, 'clientTls' | 'peerTls'> {
+export function tlsConfig(readSetting: SettingReader): Pick<MemberConfig, 'clientTls' | 'peerTls'> {
   const clientTls = withRestrictions(
-    given,
-    readTlsFiles(given, ['certFile', 'keyFile', 'trustedCaFile', 'clientCrlFile', 'clientCertAuth']),
+    readSetting,
+    readTlsFiles(readSetting, ['certFile', 'keyFile', 'trustedCaFile', 'clientCrlFile', 'clientCertAuth']),
     { allowedHostname: 'clientCertAllowedHostname' },
     'certFile',
   );
   const peerTls = withRestrictions(
-    given,
-    readTlsFiles(given, ['peerCertFile', 'peerKeyFile', 'peerTrustedCaFile', 'peerCrlFile', 'peerClientCertAuth']),
+    readSetting,
+    readTlsFiles(readSetting, ['peerCertFile', 'peerKeyFile', 'peerTrustedCaFile', 'peerCrlFile', 'peerClientCertAuth']),
     { allowedCn: 'peerCertAllowedCn', allowedHostname: 'peerCertAllowedHostname' },
     'peerCertFile',
   );
-  if (clientTls === null && peerTls === null && given('cipherSuites') !== undefined) {
+  if (clientTls === null && peerTls === null && readSetting('cipherSuites') !== undefined) {
     throw missingSettingError('certFile', 'cipherSuites are for TLS');
   }
   if (peerTls === null) return clientTls === null ? {} : { clientTls };
@@ -47,9 +47,9 @@ export function tlsConfig(given: SettingReader): Pick<MemberConfig, 'clientTls' 
   return { ...(clientTls === null ? {} : { clientTls }), peerTls: { ...files, trustedCaFile } };
 }
 
-function readTlsFiles(given: SettingReader, fields: readonly [TlsField, TlsField, TlsField, TlsField, TlsField]) {
-  const [certFile, keyFile, trustedCaFile, crlFile] = fields.slice(0, 4).map((field) => parsePath(field, given(field)));
-  const requiresClientCert = parseBoolean(fields[4], given(fields[4]));
+function readTlsFiles(readSetting: SettingReader, fields: readonly [TlsField, TlsField, TlsField, TlsField, TlsField]) {
+  const [certFile, keyFile, trustedCaFile, crlFile] = fields.slice(0, 4).map((field) => parsePath(field, readSetting(field)));
+  const requiresClientCert = parseBoolean(fields[4], readSetting(fields[4]));
   if ([certFile, keyFile, trustedCaFile, crlFile].every((file) => file === undefined) && !requiresClientCert)
     return null;
   if (certFile === undefined) throw missingSettingError(fields[0], 'TLS needs a certificate');
@@ -71,13 +71,13 @@ function readTlsFiles(given: SettingReader, fields: readonly [TlsField, TlsField
 
 /** Adds restrictions on the other side's certificate, and the cipher suites, which are the same for both ports. */
 function withRestrictions<Files extends object>(
-  given: SettingReader,
+  readSetting: SettingReader,
   files: Files | null,
   fields: Readonly<Record<string, TlsField>>,
   certificate: TlsField,
 ): (Files & { readonly cipherSuites?: readonly string[] }) | null {
   const rules = Object.entries(fields).flatMap(([name, field]) => {
-    const value = given(field);
+    const value = readSetting(field);
     if (value === undefined) return [];
     if (typeof value !== 'string' || value === '') {
       throw new CommandError(ExitCode.unknown, `${field} must be the name in a certificate.`);
@@ -88,7 +88,7 @@ function withRestrictions<Files extends object>(
     if (rules.length > 0) throw missingSettingError(certificate, 'this name is for TLS');
     return null;
   }
-  const suites = given('cipherSuites');
+  const suites = readSetting('cipherSuites');
   if (suites === undefined) return { ...files, ...Object.fromEntries(rules) };
   const cipherSuites = typeof suites === 'string' ? suites.split(',') : suites;
   if (!Array.isArray(cipherSuites)) {

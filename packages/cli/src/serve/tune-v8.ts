@@ -21,8 +21,8 @@ export function tuneV8(): void {
   setFlagsFromString('--invocation-count-for-turbofan=500');
 }
 
-/** By this time the member has joined its cluster. */
-const AFTER_MS = 5_000;
+/** The delay of the startup GC. By this time the member has joined its cluster. */
+const STARTUP_GC_DELAY_MS = 5_000;
 
 /**
  * Frees the garbage from startup, about 6 MB. V8 collects only when a process allocates, so an idle member would keep
@@ -35,5 +35,5 @@ export function collectGarbageOnceStarted(): void {
     // V8 accepts its code cache only under the flags with which it was written.
     setFlagsFromString('--no-expose-gc');
     collect();
-  }, AFTER_MS).unref();
+  }, STARTUP_GC_DELAY_MS).unref();
 }

@@ -19,12 +19,12 @@ export interface CompareFlags {
 }
 
 export async function compare(flags: CompareFlags, terminal: Terminal, signal: AbortSignal): Promise<ExitCode> {
-  const own = flags.with === undefined ? [] : [await loadContestant(flags.with)];
+  const customContestants = flags.with === undefined ? [] : [await loadContestant(flags.with)];
   let currentStep = '';
   const progress = new ProgressLine(terminal, () => currentStep);
   const results: Compared[] = [];
   try {
-    for (const contestant of [...CONTESTANTS, ...own]) {
+    for (const contestant of [...CONTESTANTS, ...customContestants]) {
       const steps = comparing(contestant);
       let step = steps.next();
       while (step.done !== true) {

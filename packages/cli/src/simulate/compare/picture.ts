@@ -6,7 +6,7 @@ const WIDTH_PX = 760;
 const HEIGHT_PX = 420;
 const PLOT = { leftPx: 64, rightPx: 600, topPx: 84, bottomPx: 360 };
 const MEMBERS = [3, 5, 7, 10, 16, 31];
-/** These colours differ in greyscale and for colour-blind readers, too. */
+/** These colours are also distinguishable in greyscale and for colour-blind readers. */
 const COLOURS = ['#2673b3', '#3f8f5b', '#b5302a', '#b8960f', '#6b5aa8', '#3d4652'];
 const LABEL_PX = 16;
 const FONT = "'Helvetica Neue',Helvetica,Arial,'Liberation Sans','DejaVu Sans',sans-serif";

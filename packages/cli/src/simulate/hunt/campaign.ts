@@ -23,7 +23,7 @@ export interface CampaignOptions {
 
 /** The target duration of a chunk of seeds: long enough to keep the overhead low, short enough to stop promptly. */
 const CHUNK_MS = 300;
-const CHUNK_SEEDS_MAX = 250;
+const MAX_CHUNK_SEEDS = 250;
 
 export class Campaign {
   readonly #options: CampaignOptions;
@@ -75,7 +75,7 @@ export class Campaign {
       msPerSeed = (performance.now() - startedMs) / Math.max(1, report.seeds);
       this.#report = addReports(this.#report, report);
       this.#ledger.finish(chunk.from, report.seeds);
-      // Other threads finish their chunks, so the lowest seed is found with any number of threads.
+      // Other threads finish their chunks, so the lowest failing seed is found regardless of the number of threads.
       if (report.violations.length > 0 && !keepGoing) this.#hasFoundViolation = true;
       onChunk(this.progress);
       for (const violation of traceable(report)) await onViolation(violation, thread);
@@ -89,7 +89,7 @@ export class Campaign {
     if (this.#hasFoundViolation || this.#failure !== null || this.#elapsedMs() >= this.#options.forMs) return null;
     // Chunks get smaller towards the end, so that all threads finish at about the same time.
     const fairShare = Math.ceil(this.#ledger.left / (2 * threadCount));
-    return this.#ledger.claim(Math.min(Math.round(CHUNK_MS / msPerSeed), fairShare, CHUNK_SEEDS_MAX));
+    return this.#ledger.claim(Math.min(Math.round(CHUNK_MS / msPerSeed), fairShare, MAX_CHUNK_SEEDS));
   }
 
   #elapsedMs(): number {

@@ -31,7 +31,7 @@ export interface WrittenFinding extends Omit<Finding, 'report' | 'size'> {
 export interface FindingsOptions {
   readonly source: ScenarioSource;
   readonly directory: string;
-  /** Whether each rule gets a trace. Otherwise only the lowest seed does. */
+  /** Whether to save a trace for each violated rule. Otherwise only the lowest failing seed gets one. */
   readonly perRule: boolean;
   /** The wall-clock time limit for shrinking one trace. */
   readonly shrinkForMs: number;

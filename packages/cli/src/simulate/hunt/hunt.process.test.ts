@@ -62,14 +62,14 @@ function hunt(name: string, more = '', signal?: NodeJS.Signals): ReturnType<type
   return polder(`hunt --scenario own.mjs --export ${name} --threads 1 --seeds 5 ${more}`.trim(), signal);
 }
 
-function saved(): Trace {
+function readSavedTrace(): Trace {
   return parseTrace(readFileSync(join(folder, 'polder-traces/never-1.trace.json'), 'utf8'));
 }
 
 test('prints the violation and saves the trace before shrinking, so both survive a kill', async () => {
   const { progress } = await hunt('spinsWhenShort', '', 'SIGKILL');
   expect(progress).toContain('Seed 1 violates the invariant "Never": it is wrong\n');
-  expect(saved().violation?.rule).toBe('Never');
+  expect(readSavedTrace().violation?.rule).toBe('Never');
 });
 
 test.each([
@@ -79,21 +79,21 @@ test.each([
   const { code, out } = await hunt(name, more, 'SIGINT');
   expect(out).toContain('Seed 1 violates the invariant "Never":');
   expect(out).toContain('(interrupted)');
-  expect([code, saved().seed]).toEqual([1, 1]);
+  expect([code, readSavedTrace().seed]).toEqual([1, 1]);
 });
 
 test('explains the run on a new thread if a smaller trace kills the first thread', async () => {
   const { code, out, progress } = await hunt('exitsWhenShort');
   expect(progress).toContain('Shrinking stopped early');
   expect(out).toContain('This violates the invariant "Never".');
-  expect([code, saved().seed]).toEqual([1, 1]);
+  expect([code, readSavedTrace().seed]).toEqual([1, 1]);
 });
 
 test('prints the violation even if a check hangs during both shrinking and explaining', async () => {
   const { code, out, progress } = await hunt('spinsWhenShort');
   expect(progress).toMatch(/Shrinking stopped early: Seed 1 hangs.*Cannot explain the run: .* at own\.mjs/s);
   expect(out).toContain('Seed 1 violates the invariant "Never":');
-  expect([code, saved().seed]).toEqual([1, 1]);
+  expect([code, readSavedTrace().seed]).toEqual([1, 1]);
 });
 
 test('skips smaller traces that make the scenario throw', async () => {

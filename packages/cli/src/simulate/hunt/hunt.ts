@@ -182,8 +182,8 @@ class Hunt {
   }
 
   /**
-   * The code may have been fixed since the session that `--resume` continues. Otherwise the scenario is
-   * nondeterministic.
+   * Handles a seed that no longer fails. If it failed in an earlier session, the code may have been fixed since;
+   * otherwise the scenario is nondeterministic.
    */
   #onNotReproduced({ seed, rule }: FoundViolation, isEarlier: boolean): void {
     if (!isEarlier) {

@@ -9,7 +9,9 @@ import type { SeedRange } from './seed-ledger.ts';
 
 const VERSION = 1;
 
-/** Results may be added only if both sessions ran the same scenario with the same code. */
+/**
+ * Identifies a campaign. Results of two sessions may be combined only if both ran the same scenario with the same code.
+ */
 export interface CampaignIdentity {
   /** The flags that choose the scenario. */
   readonly scenario: string;
@@ -67,8 +69,8 @@ export function writeResumeFile(path: string, identity: PartIdentity, progress: 
 
 function partText(part: Part | undefined): string {
   if (part === undefined) return 'a whole campaign';
-  const { index, count, whole: isComplete } = part;
-  return `part ${index}/${count} of --from ${isComplete.from} --seeds ${isComplete.seeds}`;
+  const { index, count, whole } = part;
+  return `part ${index}/${count} of --from ${whole.from} --seeds ${whole.seeds}`;
 }
 
 function resumeError(path: string, why: string): CommandError {

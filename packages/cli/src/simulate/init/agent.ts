@@ -47,7 +47,7 @@ const FEATHERS_METHODS = {
   patch: 'PATCH /:id',
   remove: 'DELETE /:id',
 };
-// Loggers and instrumentation may replace this function later.
+// Captured early, because loggers and instrumentation may replace `stdout.write` later.
 const write = process.stdout.write.bind(process.stdout);
 const inspected = new WeakSet<object>();
 
@@ -96,7 +96,10 @@ function watchEnvironment(): void {
   });
 }
 
-/** The explorer ends its request bodies with a tab, which distinguishes them from other JSON. */
+/**
+ * Reports reads of missing body fields. The explorer ends its request bodies with a tab, which distinguishes them from
+ * other JSON.
+ */
 function watchBodies(): void {
   const trackReads = (value: unknown, path: readonly string[]): unknown => {
     if (typeof value !== 'object' || value === null || Array.isArray(value)) return value;

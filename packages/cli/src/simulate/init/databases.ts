@@ -7,7 +7,7 @@ import type { Project } from './project.ts';
 export interface SqlFiles {
   readonly glob: string;
   readonly files: readonly string[];
-  /** Whether the files also contain the statements that undo them. */
+  /** Whether the files also contain down migrations. */
   readonly hasDownSections: boolean;
 }
 
@@ -28,7 +28,7 @@ export interface Databases extends Servers {
 
 type Migrator = Pick<Databases, 'migrations' | 'setup'>;
 
-/** The markers of dbmate, goose and node-pg-migrate. */
+/** Matches the down-migration markers of dbmate, goose and node-pg-migrate. */
 export const DOWN_SECTION = /^-- *(?:migrate:down|\+goose down|down migration)/im;
 const POSTGRES = [
   'pg',

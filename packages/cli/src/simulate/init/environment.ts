@@ -1,4 +1,6 @@
-/** The environment of a service in the simulator. Values of a real `.env` never get into a scenario. */
+/**
+ * Builds the environment variables of a simulated service. Values from a real `.env` are never written to a scenario.
+ */
 import { parseEnv } from 'node:util';
 import type { Project } from './project.ts';
 
@@ -26,7 +28,7 @@ const REDIS_URL = 'redis://redis:6379';
 const POSTGRES_VARIABLE = /^(?:\w+_)?(?:DB|DATABASE|PG|POSTGRES(?:QL)?|TYPEORM)_?([A-Z_]+)$/;
 const REDIS_VARIABLE = /^(?:\w+_)?REDIS_?([A-Z_]+)$/;
 const URL_SUFFIX = /(?:URL|URI|DSN|CONNECTION_STRING)$/;
-/** Shorter values, such as `true` or a port, also occur by chance. */
+/** Shorter values, such as `true` or a port, are not redacted, because they also occur by chance. */
 const MIN_SECRET_LENGTH = 6;
 /** Long enough for libraries that require 32 characters. */
 const SECRET = 'a-secret-that-is-only-for-the-simulator';
