@@ -8,7 +8,7 @@ import { expect, onTestFinished, test } from 'vitest';
 
 test('a member whose stdout is never read keeps serving, and SIGTERM ends it', async () => {
   const [peerPort, clientPort] = [await freePort(), await freePort()];
-  // Each log line has the name, so that a few lines fill the pipe.
+  // Each log line contains the name, so a long name fills the pipe in a few lines.
   const name = 'm'.repeat(50_000);
   const members = `${name}=1@127.0.0.1:${peerPort}/127.0.0.1:${clientPort}`;
   const flags = ['--name', name, '--members', members, '--data', temporaryDirectory()];

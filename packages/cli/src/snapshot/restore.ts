@@ -19,12 +19,12 @@ export interface RestoreCommand {
   readonly bumpRevision: number;
 }
 
-const MEMBERS_DEFAULT = 3;
+const DEFAULT_MEMBER_COUNT = 3;
 
 /** Checks the complete file before it creates anything. Deletes what it created if it fails. */
 export async function restoreSnapshot(file: string, options: RestoreCommand, terminal: Terminal): Promise<void> {
   const directory = resolve(options.data);
-  const { name, cluster, consensus, bumpRevision, members = MEMBERS_DEFAULT } = options;
+  const { name, cluster, consensus, bumpRevision, members = DEFAULT_MEMBER_COUNT } = options;
   if ((name === undefined) !== (cluster === undefined)) {
     throw new CommandError(
       ExitCode.unknown,

@@ -9,7 +9,7 @@ import type { Terminal } from '../terminal.ts';
 import { inspectSnapshot } from './inspect.ts';
 
 /** A member that sends nothing for this long is considered dead. A large store needs some seconds for its first bytes. */
-const SILENCE_MS = 60_000;
+const IDLE_TIMEOUT_MS = 60_000;
 
 /** Writes, syncs and checks a temporary file, then renames it, so that `file` is always a complete backup. */
 export async function saveSnapshot(
@@ -57,7 +57,7 @@ async function chooseSource(
 
 async function download(url: string, part: string): Promise<string> {
   const silence = new AbortController();
-  const timer = setTimeout(() => silence.abort(new Error(`no data for ${SILENCE_MS / 1_000} s`)), SILENCE_MS);
+  const timer = setTimeout(() => silence.abort(new Error(`no data for ${IDLE_TIMEOUT_MS / 1_000} s`)), IDLE_TIMEOUT_MS);
   try {
     return await receive(url, part, silence.signal, () => timer.refresh());
   } finally {

@@ -28,7 +28,7 @@ async function polder(...args: string[]): Promise<string> {
 }
 
 /** Returns the error of a command that must fail. */
-async function refusal(...args: string[]): Promise<string> {
+async function expectFailure(...args: string[]): Promise<string> {
   const failed = await polder(...args).then(
     () => null,
     (error: { code: number; stderr: string }) => error,
@@ -98,11 +98,11 @@ describe('polder snapshot', () => {
     expect(await polder('get', 'key 3', '--rev', '6')).toContain('3 ');
     await polder('put', 'later', 'x');
     await down();
-    const [was, is] = await Promise.all(
+    const [oldIdentity, newIdentity] = await Promise.all(
       ['old/m1', 'new/m1'].map(async (member) => JSON.parse(await readFile(path(`${member}/identity.json`), 'utf8'))),
     );
-    expect(is.cluster).not.toBe(was.cluster);
-    expect(is.directory).not.toBe(was.directory);
+    expect(newIdentity.cluster).not.toBe(oldIdentity.cluster);
+    expect(newIdentity.directory).not.toBe(oldIdentity.directory);
   });
 
   it('rejects damaged and incomplete files and directories that are not empty, and leaves no files', async () => {
@@ -113,29 +113,29 @@ describe('polder snapshot', () => {
     await handle.write('x', bytes.length >> 1);
     await handle.close();
     for (const file of ['cut', 'damaged']) {
-      expect(await refusal('snapshot', 'status', path(file))).toContain(file);
-      expect(await refusal('snapshot', 'restore', path(file), '--data', path('never'))).toMatch(
+      expect(await expectFailure('snapshot', 'status', path(file))).toContain(file);
+      expect(await expectFailure('snapshot', 'restore', path(file), '--data', path('never'))).toMatch(
         /Use another (backup|snapshot)/,
       );
     }
     await mkdir(path('full'));
     await writeFile(path('full/mine'), 'something');
-    const answer = await refusal('snapshot', 'restore', path('backup'), '--data', path('full'));
+    const answer = await expectFailure('snapshot', 'restore', path('backup'), '--data', path('full'));
     expect(answer).toContain('is not empty');
     expect(await readdir(path('full'))).toEqual(['mine']);
     expect(await readdir(directory)).not.toContain('never');
   });
 
   it('keeps an existing directory, but no files in it, if the disk is full', async ({ skip }) => {
-    const alone = ['--user', '--map-root-user', '--mount', 'sh', '-c'];
+    const unshareFlags = ['--user', '--map-root-user', '--mount', 'sh', '-c'];
     const mount = `mkdir -p ${path('disk')} && mount -t tmpfs -o size=60k tmpfs ${path('disk')}`;
     try {
-      await run('unshare', [...alone, mount]);
+      await run('unshare', [...unshareFlags, mount]);
     } catch {
       return skip('This system lets nobody mount a file system in a name space of their own');
     }
     const restore = `"$0" "$1" snapshot restore ${path('backup')} --data ${path('disk')} 2>&1; ls -A ${path('disk')}`;
-    const { stdout } = await run('unshare', [...alone, `${mount} && ${restore}`, process.execPath, COMMAND], {
+    const { stdout } = await run('unshare', [...unshareFlags, `${mount} && ${restore}`, process.execPath, COMMAND], {
       env: environment(),
     });
     expect(stdout).toMatch(/Nothing was restored: .*Free some space, then start the member\.\n$/);

@@ -1,4 +1,4 @@
-/** Runs this step of the tour with three members in this process. */
+/** Runs the register steps of the tour with three in-process members. */
 import { LocalNetwork, type Member, startMember } from '@polder/server';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { RegisterSteps, type Side } from './register-steps.ts';
@@ -20,10 +20,10 @@ afterAll(async () => {
 const side = (index: number, size: number): Side => ({ name: `m${index + 1}`, url: urls[index] ?? '', size });
 
 test('shows each level on both sides of a partition, and the same value on all members after it', async () => {
-  const act = new RegisterSteps('tour/register');
-  await act.begin(urls[0] ?? '');
+  const registerSteps = new RegisterSteps('tour/register');
+  await registerSteps.begin(urls[0] ?? '');
   network.cut('m1');
-  const [heads = '', ...rows] = (await act.duringPartition(side(0, 1), side(1, 2))).split('\n');
+  const [heads = '', ...rows] = (await registerSteps.duringPartition(side(0, 1), side(1, 2))).split('\n');
   expect(heads).toMatch(/m1, on the side of 1 of 3 +m2, on the side of 2 of 3/);
   for (const level of ['weak', 'eventual', 'causal']) {
     expect(rows.find((row) => row.startsWith(level))).toMatch(
@@ -32,12 +32,12 @@ test('shows each level on both sides of a partition, and the same value on all m
   }
   expect(rows.at(-2)).toMatch(/^strong +NoMajority after \d+ ms: it did nothing +written in \d+ ms by 2, 3, and read/);
   expect(rows.at(-1)).toMatch(/^strong, else eventual +written at eventual in \d+ ms by 1, and read +written in/);
-  const mendedMs = performance.now();
+  const healedMs = performance.now();
   network.heal('m1');
-  expect(await act.afterPartition(urls, mendedMs)).toMatch(/^after \d+ ms all 3 hold "strong, else eventual at m1"/);
+  expect(await registerSteps.afterPartition(urls, healedMs)).toMatch(/^after \d+ ms all 3 hold "strong, else eventual at m1"/);
 });
 
 test('fails if a strong write succeeds without a majority', async () => {
-  const act = new RegisterSteps('tour/uncut');
-  await expect(act.duringPartition(side(0, 1), side(1, 2))).rejects.toThrow(/without a majority|was written/);
+  const registerSteps = new RegisterSteps('tour/uncut');
+  await expect(registerSteps.duringPartition(side(0, 1), side(1, 2))).rejects.toThrow(/without a majority|was written/);
 });

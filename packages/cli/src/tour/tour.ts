@@ -35,7 +35,7 @@ export class Tour {
   readonly #clients: Clients;
   readonly #registers = new RegisterSteps(`${this.#prefix}register`);
   #killed: ClusterMember | null = null;
-  /** The two sides of the partition, with the leader first. null before it. */
+  /** The two sides of the partition, or null before it exists. The leader is the first member of the minority. */
   #sides: { readonly minority: Members; readonly majority: Members } | null = null;
   #registersAgree = Promise.resolve('');
   #steps = 0;
@@ -69,7 +69,7 @@ export class Tour {
     await pollUntil(() => hasEnoughSuccesses(this.#clients.history));
     await this.#clients.pause();
     await this.#play(this.#cluster, [
-      { description: 'every acknowledged write is there', expects: () => this.#noWriteIsLost() },
+      { description: 'every acknowledged write is there', expects: () => this.#expectNoLostWrites() },
     ]);
     const passed = this.#verdict();
     const seconds = ((performance.now() - startedMs) / 1000).toFixed(0);
@@ -79,8 +79,8 @@ export class Tour {
   }
 
   readonly #script: readonly Step<ClusterFault>[] = [
-    { description: 'elect a leader', expects: () => this.#allKnowTheLeader() },
-    { description: 'write a key at every member, read it at the others', expects: () => this.#othersReadEachWrite() },
+    { description: 'elect a leader', expects: () => this.#expectLeaderKnown() },
+    { description: 'write a key at every member, read it at the others', expects: () => this.#expectWritesVisible() },
     {
       description: 'kill -9 the leader (process death)',
       afterMs: CALM_MS,
@@ -96,7 +96,7 @@ export class Tour {
     {
       description: 'cut off a minority that holds the leader',
       do: () => this.#isolateLeader(),
-      expects: (cutMs) => this.#onlyTheMajorityWrites(cutMs),
+      expects: (cutMs) => this.#expectOnlyMajorityWrites(cutMs),
     },
     { description: 'write one register at each level on both sides', expects: () => this.#expectLevelGuarantees() },
     {
@@ -115,7 +115,7 @@ export class Tour {
       do: () => this.#killAllAndStart(),
       expects: async (startedMs) => {
         const { by } = await this.#clients.writeUntilAcknowledged(this.#cluster.members);
-        return `none answered; ${by} acknowledged the next write ${since(startedMs)} after the start`;
+        return `none answered; ${by} acknowledged the next write ${formatElapsed(startedMs)} after the start`;
       },
     },
   ];
@@ -152,12 +152,12 @@ export class Tour {
 
   // ── what the steps do and expect ────────────────────────────────────────────────────────────────────────────
 
-  async #allKnowTheLeader(): Promise<string> {
+  async #expectLeaderKnown(): Promise<string> {
     const { leader, term } = await this.#cluster.waitForLeader();
     return `${leader.name} leads term ${term}, and all ${this.#cluster.members.length} members know it`;
   }
 
-  async #othersReadEachWrite(): Promise<string> {
+  async #expectWritesVisible(): Promise<string> {
     this.#clients.start();
     const { members } = this.#cluster;
     for (const [index, member] of members.entries()) {
@@ -183,7 +183,7 @@ export class Tour {
     const { by } = await this.#clients.writeUntilAcknowledged(
       this.#cluster.members.filter((each) => each !== this.#victim),
     );
-    return `${this.#victim.name} is dead; ${by} acknowledged the next write after ${since(killedMs)}`;
+    return `${this.#victim.name} is dead; ${by} acknowledged the next write after ${formatElapsed(killedMs)}`;
   }
 
   async #isolateLeader(): Promise<ClusterFault[]> {
@@ -204,11 +204,11 @@ export class Tour {
     return this.#sides;
   }
 
-  async #onlyTheMajorityWrites(cutMs: number): Promise<string> {
+  async #expectOnlyMajorityWrites(cutMs: number): Promise<string> {
     const { minority, majority } = this.#partition;
     const attempt = this.#clients.write(minority[0], MINORITY_TIMEOUT_MS);
     const { by } = await this.#clients.writeUntilAcknowledged(majority);
-    const gap = since(cutMs);
+    const gap = formatElapsed(cutMs);
     if ((await attempt) !== null) throw new Error(`${minority[0].name} acknowledged a write without a majority`);
     const cutOff = minority.map(({ name }) => name).join('+');
     return `${cutOff} acknowledged no write; ${by} of the majority acknowledged one after ${gap}`;
@@ -216,7 +216,7 @@ export class Tour {
 
   async #expectLevelGuarantees(): Promise<string> {
     const { minority, majority } = this.#partition;
-    const table = await this.#registers.duringPartition(sideOf(minority), sideOf(majority));
+    const table = await this.#registers.duringPartition(toSide(minority), toSide(majority));
     return `strong needs a majority, the others serve; the caller chooses\n${table}`;
   }
 
@@ -227,7 +227,7 @@ export class Tour {
       members.map(({ url }) => url),
       healedMs,
     );
-    // The next step reports a failure.
+    // Suppresses an unhandled rejection. The next step awaits this promise and reports a failure.
     this.#registersAgree.catch(() => undefined);
     await this.#clients.pause();
     const missing = await this.#cluster.waitForConvergence(LIMIT_MS);
@@ -236,16 +236,16 @@ export class Tour {
       const [first, ...statuses] = await this.#cluster.statuses();
       if (!first || statuses.some((each) => each?.commit !== first.commit || each.revision !== first.revision))
         return false;
-      const [keys = [], ...contents] = await Promise.all(members.map((member) => this.#contentsOf(member)));
+      const [keys = [], ...contents] = await Promise.all(members.map((member) => this.#readContents(member)));
       if (contents.some((each) => each.join('\n') !== keys.join('\n'))) return false;
       return `commit ${first.commit}, revision ${first.revision} and the same ${keys.length} keys`;
     };
     const state = await expectEventually(sameState, () => 'the members differ in their revisions or keys');
-    return `after ${since(healedMs)} all have ${state}`;
+    return `after ${formatElapsed(healedMs)} all have ${state}`;
   }
 
   /** Returns a line for each key of this tour that the member has. */
-  #contentsOf(member: ClusterMember): Promise<string[]> {
+  #readContents(member: ClusterMember): Promise<string[]> {
     const key = new TextEncoder().encode(this.#prefix);
     const rangeEnd = new TextEncoder().encode(`${this.#prefix.slice(0, -1)}0`); // '0' follows '/'
     return this.#clients.at(member, async (_, connection) => {
@@ -262,7 +262,7 @@ export class Tour {
     return members.map(({ id }) => ({ type: 'restart', member: id }));
   }
 
-  async #noWriteIsLost(): Promise<string> {
+  async #expectNoLostWrites(): Promise<string> {
     const lost = await this.#clients.lostWrites();
     if (lost.length > 0) throw new Error(`${lost.length} acknowledged writes are lost, such as ${lost[0]}`);
     const { ledger, keys } = this.#clients;
@@ -270,10 +270,10 @@ export class Tour {
   }
 }
 
-function sideOf(members: Members): Side {
+function toSide(members: Members): Side {
   return { name: members[0].name, url: members[0].url, size: members.length };
 }
 
-function since(momentMs: number): string {
+function formatElapsed(momentMs: number): string {
   return formatMs(performance.now() - momentMs);
 }

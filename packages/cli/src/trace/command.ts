@@ -30,7 +30,7 @@ export function addTrace(program: Command, terminal: Terminal, setExit: (code: E
   for (const relation of ['past', 'future', 'concurrent'] as const) {
     fileCommand(trace, `${relation} <file> <event>`)
       .description(descriptions[relation])
-      .option('--limit <n>', 'list at most n events; 0 prints only their number', upTo(0), 50)
+      .option('--limit <n>', 'list at most n events; 0 prints only their number', limitParser(0), 50)
       .option('--json', 'print JSON')
       .action((path: string, event: string, options: QueryOptions) => {
         terminal.data(traceRelation(path, event, relation, options));
@@ -47,7 +47,7 @@ export function addTrace(program: Command, terminal: Terminal, setExit: (code: E
     .description('draw a space-time diagram: an SVG file beside <file>, or text if the output is a pipe')
     .option('--text', 'print text, also in a terminal')
     .option('--output <path>', 'write SVG to this file')
-    .option('--limit <n>', 'draw at most n events', upTo(1), 500)
+    .option('--limit <n>', 'draw at most n events', limitParser(1), 500)
     .action((path: string, options: DiagramOptions) => {
       traceDiagram(path, options, terminal, process.stdout.isTTY === true);
     });
@@ -69,7 +69,7 @@ function fileCommand(parent: Command, nameAndArguments: string): Command {
   return withExitCodes(command, { 0: 'done', 1: 'failed', 2: 'unreadable file, or wrong usage' });
 }
 
-function upTo(minimum: number): (text: string) => number {
+function limitParser(minimum: number): (text: string) => number {
   return (text) => {
     const value = /^\d{1,7}$/.test(text) ? Number(text) : Number.NaN;
     if (value >= minimum && value <= MAX_LISTED) return value;

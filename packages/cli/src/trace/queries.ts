@@ -21,7 +21,7 @@ export interface QueryOptions extends TraceOptions {
 export function traceRelation(path: string, name: string, relation: Relation, options: QueryOptions): string {
   const log = readLog(path, options);
   const event = findEvent(log, name);
-  const ranges = rangesOf(log, event, relation);
+  const ranges = findRelatedRanges(log, event, relation);
   const listed = take(ranges, options.limit);
   if (options.json === true) {
     const { count } = ranges;
@@ -33,12 +33,12 @@ export function traceRelation(path: string, name: string, relation: Relation, op
       events: listed.map((id) => log.event(id)),
     });
   }
-  const says = {
+  const phrases = {
     past: `happened before ${name}`,
     future: `happened after ${name}`,
     concurrent: `are concurrent with ${name}`,
   };
-  const lines = [`${ranges.count} of ${log.size} events ${says[relation]}`, ...eventLines(log, listed)];
+  const lines = [`${ranges.count} of ${log.size} events ${phrases[relation]}`, ...eventLines(log, listed)];
   if (listed.length < ranges.count) lines.push(`… and ${ranges.count - listed.length} more; see --limit`);
   return lines.join('\n');
 }
@@ -56,7 +56,7 @@ export function traceChain(path: string, from: string, to: string, options: Trac
   return eventLines(log, chain).join('\n');
 }
 
-function rangesOf(log: EventLog, event: EventId, relation: Relation): EventRanges {
+function findRelatedRanges(log: EventLog, event: EventId, relation: Relation): EventRanges {
   switch (relation) {
     case 'past':
       return log.past(event);

@@ -13,7 +13,7 @@ import { CommandError, ExitCode, systemReason } from '../exit-code.ts';
 import { readTextFile, STANDARD_INPUT } from '../files/text-file.ts';
 import { joinLogs } from './joined-logs.ts';
 
-/** Extension of the members' event logs. */
+/** The file extension of the members' event logs. */
 export const EVENT_LOG_EXTENSION = '.shiviz';
 /** GoVector writes a file with this ending for each process. */
 const GOVECTOR_ENDING = '-Log.txt';

@@ -13,7 +13,7 @@ beforeEach(() => {
   directory = temporaryDirectory();
 });
 
-function recording(): { out: string; progress: string; terminal: Terminal } {
+function createRecorder(): { out: string; progress: string; terminal: Terminal } {
   const said = { out: '', progress: '' };
   const terminal: Terminal = {
     data: (text) => {
@@ -29,13 +29,13 @@ function recording(): { out: string; progress: string; terminal: Terminal } {
 }
 
 async function run(...args: string[]): Promise<{ code: number; out: string; progress: string }> {
-  const said = recording();
+  const said = createRecorder();
   const code = await runProgram(['trace', ...args], said.terminal);
   return { code, out: said.out, progress: said.progress };
 }
 
 /** `orders` sends a request to `stock` and `payments`. Both change the same order concurrently, and `stock` replies. */
-function shop(): LoggedEvent[] {
+function buildShopEvents(): LoggedEvent[] {
   const events: LoggedEvent[] = [];
   const [orders, stock, payments] = ['orders', 'stock', 'payments'].map(
     (process) => new EventRecorder({ process, sink: (event) => events.push(event) }),
@@ -56,7 +56,7 @@ function file(content: string, name = 'shop.log'): string {
 }
 
 test('summary counts events, messages and races, and checks all clocks', async () => {
-  const path = file(writeShiViz([{ label: 'first run', events: shop() }]));
+  const path = file(writeShiViz([{ label: 'first run', events: buildShopEvents() }]));
   const { code, out } = await run('summary', path);
   expect(code).toBe(0);
   expect(out.split('\n')).toEqual([
@@ -76,7 +76,7 @@ test('summary counts events, messages and races, and checks all clocks', async (
 
 test('summary reports the file, line and expected value of the first malformed clock, and exits with 1 (C4)', async () => {
   const path = file(
-    writeShiViz([{ label: '', events: shop() }], 'default').replace('{"orders":1,"stock":2}', '{"orders":1}'),
+    writeShiViz([{ label: '', events: buildShopEvents() }], 'default').replace('{"orders":1,"stock":2}', '{"orders":1}'),
   );
   const { code, out } = await run('summary', path);
   expect(code).toBe(1);
@@ -92,7 +92,7 @@ test('summary reports the file, line and expected value of the first malformed c
 });
 
 test('past, future and concurrent list events with their lines (S11)', async () => {
-  const path = file(writeShiViz([{ label: '', events: shop() }]));
+  const path = file(writeShiViz([{ label: '', events: buildShopEvents() }]));
   expect((await run('past', path, 'orders:2')).out.split('\n')).toEqual([
     '4 of 7 events happened before orders:2',
     'EVENT     KIND     WHERE    TEXT',
@@ -115,7 +115,7 @@ test('past, future and concurrent list events with their lines (S11)', async () 
 });
 
 test('chain prints the shortest chain, or exits with 1 and explains why there is none', async () => {
-  const path = file(writeShiViz([{ label: '', events: shop() }]));
+  const path = file(writeShiViz([{ label: '', events: buildShopEvents() }]));
   const { code, out } = await run('chain', path, 'orders:1', 'stock:2');
   expect(code).toBe(0);
   expect(out.split('\n').map((line) => line.split(' ')[0])).toEqual(['EVENT', 'orders:1', 'stock:1', 'stock:2', '']);
@@ -126,8 +126,8 @@ test('chain prints the shortest chain, or exits with 1 and explains why there is
 });
 
 test('diagram prints text to a pipe or with --text, and writes SVG from a terminal or with --output', async () => {
-  const path = file(writeShiViz([{ label: '', events: shop() }]));
-  const said = recording();
+  const path = file(writeShiViz([{ label: '', events: buildShopEvents() }]));
+  const said = createRecorder();
   traceDiagram(path, { limit: 10 }, said.terminal, false);
   expect(said.out).toContain('orders  stock  payments\n●       │      │         orders:1  send  asks both\n');
   traceDiagram(path, { limit: 10 }, said.terminal, true);
@@ -141,8 +141,8 @@ test('diagram prints text to a pipe or with --text, and writes SVG from a termin
 test('--trace chooses one of several traces by label or number', async () => {
   const path = file(
     writeShiViz([
-      { label: 'one', events: shop() },
-      { label: 'two', events: shop().slice(0, 1) },
+      { label: 'one', events: buildShopEvents() },
+      { label: 'two', events: buildShopEvents().slice(0, 1) },
     ]),
   );
   const undecided = await run('past', path, 'orders:1');
@@ -154,7 +154,7 @@ test('--trace chooses one of several traces by label or number', async () => {
 });
 
 test('wrong usage exits with 2 and explains what to do', async () => {
-  const path = file(writeShiViz([{ label: '', events: shop() }]));
+  const path = file(writeShiViz([{ label: '', events: buildShopEvents() }]));
   for (const [args, said] of [
     [['past', path, 'orders:9'], 'Event orders:9 does not exist: orders has events 1 to 2'],
     [['past', path, 'nobody'], 'use PROCESS:NUMBER with one of the processes orders, stock, payments'],
@@ -208,7 +208,7 @@ test('joins the event logs of a directory, without events whose causes are missi
   });
 });
 
-test('reads the logs that GoVector writes for each process from their directory, and says so if it gets only one', async () => {
+test('reads GoVector’s per-process logs from their directory, and gives advice if only one is passed', async () => {
   const a = file('a {"a":1}\nInitialization Complete\na {"a":2}\nasks\na {"a":3, "b":2}\nhears\n', 'a-Log.txt');
   file('b {"b":1}\nInitialization Complete\nb {"a":2, "b":2}\nanswers', 'b-Log.txt');
   expect(await run('summary', directory)).toMatchObject({ code: 0, out: expect.stringContaining('5 events of 2') });

@@ -30,7 +30,7 @@ export async function areFree(ports: readonly number[]): Promise<boolean> {
     const server = await hold(port).catch(() => null);
     if (server === null) return false;
     await release(server);
-    if (await accepts('127.0.0.1', port)) return false;
+    if (await isListening('127.0.0.1', port)) return false;
   }
   return true;
 }
@@ -58,7 +58,7 @@ export async function checkFree(
 }
 
 /** Whether a process accepts connections on this port. */
-export function accepts(host: string, port: number): Promise<boolean> {
+export function isListening(host: string, port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect(port, host, () => {
       socket.destroy();

@@ -1,4 +1,4 @@
-/** Formats a member's JSON log for people. */
+/** Formats a member's JSON log as readable text. */
 
 interface LogEntry {
   readonly msg?: unknown;

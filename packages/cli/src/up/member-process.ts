@@ -8,12 +8,15 @@ import { readLogEnd } from '../files/text-file.ts';
 import { polderCommand, shellWord } from '../shell-word.ts';
 
 const STOP_TIMEOUT_MS = 5_000;
-/** Enough for several messages with their stacks. */
+/** Large enough for several messages with stack traces. */
 const LOG_TAIL_BYTES = 16_384;
 
 const PROGRAM = fileURLToPath(new URL('../../bin/polder.js', import.meta.url));
 
-/** Removes POLDER_ variables: members read their files only. POLDER_DATA would give all of them the same directory. */
+/**
+ * Removes POLDER_ variables, so that members read only their configuration files. POLDER_DATA would give all of them
+ * the same directory.
+ */
 export function memberEnvironment(environment: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   return Object.fromEntries(Object.entries(environment).filter(([name]) => !name.startsWith('POLDER_')));
 }
@@ -87,7 +90,7 @@ export class MemberProcess {
     if (this.#child?.connected === true) this.#child.send(message, () => undefined);
   }
 
-  /** Sends SIGKILL: the member cannot write anything more. */
+  /** Sends SIGKILL, so the member cannot write anything more. */
   async kill(): Promise<void> {
     const child = this.#running();
     const ended = waitForExit(child);
@@ -119,7 +122,7 @@ export class MemberProcess {
     if (child === null) return;
     const ended = waitForExit(child);
     child.stdin?.end();
-    // A paused process notices it only after SIGCONT.
+    // A paused process notices the end of its input only after SIGCONT.
     if (this.#paused) child.kill('SIGCONT');
     const timer = setTimeout(() => child.kill('SIGKILL'), STOP_TIMEOUT_MS);
     await ended;

@@ -23,8 +23,9 @@ export async function newPlan(count: number, basePort: number | undefined): Prom
 }
 
 /**
- * Reserves the default ports for this process until it ends, and returns false if they are taken. Members bind their ports long
- * after the check, so two clusters that start together would both find them free. The port below them serves as a lock.
+ * Reserves the default ports until this process ends. Returns false if they are taken. Members bind their ports long
+ * after the check, so two clusters that start together would both find them free. The port just below them serves as a
+ * lock.
  */
 export async function reserveDefaultPorts(members: number): Promise<boolean> {
   const unlock = await lockPort(DEFAULT_BASE_PORT - 1);

@@ -11,15 +11,15 @@ export interface SigningKeyFiles {
 
 export function makeSigningKeys(directory: string, members: readonly string[]): SigningKeyFiles {
   const publicKeysFile = join(directory, 'public-keys');
-  const fileOf = (member: string): string => join(directory, `${member}.key`);
+  const keyPath = (member: string): string => join(directory, `${member}.key`);
   if (!existsSync(publicKeysFile)) {
     mkdirSync(directory, { recursive: true, mode: 0o700 });
     const lines = members.map((member) => {
       const { privateKey, publicKey } = generateKeyPairSync('ed25519');
-      writeAtomically(fileOf(member), privateKey.export({ format: 'pem', type: 'pkcs8' }) as string);
+      writeAtomically(keyPath(member), privateKey.export({ format: 'pem', type: 'pkcs8' }) as string);
       return `${member} ${publicKey.export({ format: 'der', type: 'spki' }).toString('base64')}\n`;
     });
     writeAtomically(publicKeysFile, lines.join(''));
   }
-  return { fieldsOf: (member) => ({ signingKeyFile: fileOf(member), publicKeysFile }) };
+  return { fieldsOf: (member) => ({ signingKeyFile: keyPath(member), publicKeysFile }) };
 }

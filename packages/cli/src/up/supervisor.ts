@@ -22,19 +22,19 @@ import { CommandError, ExitCode, systemReason } from '../exit-code.ts';
 import { makeDirectory } from '../files/make-directory.ts';
 import { polderCommand, shellWord } from '../shell-word.ts';
 import { type LocalCertificates, makeCertificates } from './certificates.ts';
-import { accepts, areFree, checkFree, findFreePorts } from './free-ports.ts';
+import { isListening, areFree, checkFree, findFreePorts } from './free-ports.ts';
 import { formatLogTail } from './log-lines.ts';
 import { configPath, writeFounderConfig, writeJoinerConfig } from './member-config.ts';
 import { MemberProcess } from './member-process.ts';
 import { HOST, newPlan, type Plan, reserveDefaultPorts } from './plan.ts';
 import { makeSigningKeys, type SigningKeyFiles } from './signing-keys.ts';
 
-/** Long, because a busy machine starts members slowly. A member that dies is noticed immediately. */
+/** Generous, because members start slowly on a busy machine. A member that dies is noticed immediately. */
 const READY_TIMEOUT_MS = 120_000;
 const SHUTDOWN_TIMEOUT_MS = 15_000;
 const POLL_MS = 50;
 
-const MEMBERS_DEFAULT = 5;
+const DEFAULT_MEMBER_COUNT = 5;
 
 export interface UpOptions {
   /** The size of a new cluster. */
@@ -151,16 +151,21 @@ export class Supervisor {
     }
   }
 
-  /** Starting members need the CPU, so this only probes their ports, one at a time, before it loads the HTTP client. */
+  /**
+   * Probes the members' ports one at a time before it loads the HTTP client, to leave the CPU to the starting members.
+   */
   async #isReady(): Promise<boolean> {
-    for (const { entry } of this.#members) if (!(await accepts(entry.clientHost, entry.clientPort))) return false;
+    for (const { entry } of this.#members) if (!(await isListening(entry.clientHost, entry.clientPort))) return false;
     const { fetchStatus, isMember, knowsLeader } = await import('../cluster/member-http.ts');
     const statuses = await Promise.all(this.#members.map(({ entry }) => fetchStatus(clientUrl(this.file, entry))));
     const isEachReady = statuses.every((status) => status !== null && (knowsLeader(status) || !isMember(status)));
     return isEachReady && statuses.some((status) => status !== null && knowsLeader(status));
   }
 
-  /** Whether the registers have opened with the buckets of this start. If their data contradicts them, only the registers fail. */
+  /**
+   * Whether the registers have opened with the newly configured buckets. If existing data conflicts with the buckets,
+   * only the registers fail, not the member.
+   */
   async #haveNewBuckets(): Promise<boolean> {
     if (this.#options.siblingsPrefix === undefined && this.#options.strongPrefix === undefined) return true;
     const { collectRegisters } = await import('../registers/status.ts');
@@ -291,7 +296,7 @@ function prepareDirectory(data: string | undefined): string {
   return directory;
 }
 
-/** The members of a `polder up` that was killed hold their ports until they have shut down. */
+/** Waits for the members of a killed `polder up`, which hold their ports until they have shut down. */
 async function waitForShutdown(members: readonly MemberEntry[]): Promise<void> {
   const deadline = performance.now() + SHUTDOWN_TIMEOUT_MS;
   for (const { pid, clientPort, peerPort } of members) {
@@ -323,6 +328,6 @@ async function planCluster(directory: string, options: UpOptions): Promise<Plan>
     );
     return { cluster: existing.cluster, members: existing.members };
   }
-  const count = options.members ?? MEMBERS_DEFAULT;
+  const count = options.members ?? DEFAULT_MEMBER_COUNT;
   return newPlan(count, options.basePort ?? ((await reserveDefaultPorts(count)) ? DEFAULT_BASE_PORT : 0));
 }

@@ -1,4 +1,4 @@
-/** One cluster of processes, so that each run of the tests has one. More of them: `npm run test:long`. */
+/** A minimal test with real processes, so that every test run includes one. `npm run test:long` has more. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
@@ -15,14 +15,14 @@ const COMMAND = fileURLToPath(new URL('../../bin/polder.js', import.meta.url));
 
 async function polder(...words: string[]): Promise<string> {
   const out: string[] = [];
-  const said: string[] = [];
+  const stderr: string[] = [];
   const code = await runProgram(words, {
     data: (text) => void out.push(text),
     bytes: (bytes) => void out.push(Buffer.from(bytes).toString()),
-    progress: (text) => void said.push(text),
+    progress: (text) => void stderr.push(text),
     style: (_, text) => text,
   });
-  expect(code, said.join('\n')).toBe(0);
+  expect(code, stderr.join('\n')).toBe(0);
   return out.join('\n');
 }
 
@@ -39,24 +39,24 @@ test('polder up starts a cluster that keeps a write when a member is killed, and
   );
   const ended = once(cluster, 'exit');
   try {
-    const said: string[] = [];
+    const stderr: string[] = [];
     for await (const line of createInterface({ input: cluster.stderr })) {
-      said.push(line);
+      stderr.push(line);
       if (line.startsWith('The cluster stays up')) break;
     }
-    expect(cluster.exitCode, said.join('\n')).toBeNull();
+    expect(cluster.exitCode, stderr.join('\n')).toBeNull();
     cluster.stderr.resume();
-    const on = ['--data', data];
-    await polder('put', 'key', 'value', ...on);
-    await polder('fail', 'm1', ...on);
-    expect(await polder('get', 'key', ...on)).toContain('value');
-    const { members } = JSON.parse(await polder('status', '--json', ...on)) as { members: { state: string }[] };
+    const dataFlags = ['--data', data];
+    await polder('put', 'key', 'value', ...dataFlags);
+    await polder('fail', 'm1', ...dataFlags);
+    expect(await polder('get', 'key', ...dataFlags)).toContain('value');
+    const { members } = JSON.parse(await polder('status', '--json', ...dataFlags)) as { members: { state: string }[] };
     expect(members.map(({ state }) => state)).toContain('failed');
     // With m1 down, half of this partition would separate m2 from m3, and no write could succeed.
-    await expect(polder('partition', 'm1,m2', 'm3', ...on)).rejects.toThrow('no link was changed');
-    await polder('put', 'key', 'next', ...on);
-    await polder('recover', 'm1', ...on);
-    await polder('partition', 'm1,m2', 'm3', ...on);
+    await expect(polder('partition', 'm1,m2', 'm3', ...dataFlags)).rejects.toThrow('no link was changed');
+    await polder('put', 'key', 'next', ...dataFlags);
+    await polder('recover', 'm1', ...dataFlags);
+    await polder('partition', 'm1,m2', 'm3', ...dataFlags);
   } finally {
     cluster.kill('SIGTERM');
     await ended;
@@ -68,11 +68,11 @@ test('polder up --auto-replace brings back members that are wiped while they run
   const directory = temporaryDirectory();
   const data = join(directory, 'data');
   const environment = { XDG_STATE_HOME: directory, POLDER_DATA: data };
-  const numbers = async (): Promise<unknown[]> => {
-    const numberOf = (name: string) => readFile(join(data, name, 'identity.json'), 'utf8').then(JSON.parse);
+  const listVoterIds = async (): Promise<unknown[]> => {
+    const readIdentity = (name: string) => readFile(join(data, name, 'identity.json'), 'utf8').then(JSON.parse);
     const { members } = JSON.parse(await polder('member', 'list', '--json', '--data', data));
     const voters = (members as { name: string; isLearner: boolean }[]).filter(({ isLearner }) => !isLearner);
-    return (await Promise.all(voters.map(({ name }) => numberOf(name)))).map(({ number }) => number);
+    return (await Promise.all(voters.map(({ name }) => readIdentity(name)))).map(({ number }) => number);
   };
   const first = startPolder(['up', '--base-port=0', '--members=3'], environment);
   await first.printed('m1');
@@ -81,10 +81,10 @@ test('polder up --auto-replace brings back members that are wiped while they run
   await rm(join(data, 'm2'), { recursive: true });
   const second = startPolder(['up', '--auto-replace'], environment);
   await second.printed('m1');
-  await expect.poll(numbers).toEqual([1, 3, 4]);
+  await expect.poll(listVoterIds).toEqual([1, 3, 4]);
   await rm(join(data, 'm1'), { recursive: true, maxRetries: 3 });
   // If the register store has not applied the first replacement yet, the leader waits a minute for it.
-  await expect.poll(numbers, { timeout: 150_000 }).toEqual([3, 4, 5]);
+  await expect.poll(listVoterIds, { timeout: 150_000 }).toEqual([3, 4, 5]);
   expect(await polder('get', 'key', '--data', data)).toContain('value');
   await second.stop('SIGTERM');
 });
@@ -92,31 +92,31 @@ test('polder up --auto-replace brings back members that are wiped while they run
 describe('a restart', () => {
   async function newCluster(...firstFlags: string[]) {
     const directory = temporaryDirectory();
-    const on = ['--data', join(directory, 'data')];
+    const dataFlags = ['--data', join(directory, 'data')];
     const up = (...flags: string[]) =>
-      startPolder(['up', '--base-port=0', ...on, ...flags], { XDG_STATE_HOME: directory });
+      startPolder(['up', '--base-port=0', ...dataFlags, ...flags], { XDG_STATE_HOME: directory });
     const first = up('--members=1', ...firstFlags);
     await first.printed('m1');
-    return { on, up, first };
+    return { dataFlags, up, first };
   }
 
   test.each(['--consensus=paxos', '--consensus=pbft', '--siblings-prefix=carts/'])(
-    'with %s fails, and the next one without it has the data',
+    'with %s fails, and the next start without that flag still has the data',
     async (flag) => {
-      const { on, up, first } = await newCluster();
-      await polder('write', 'carts/a', 'milk', '--level=strong', ...on);
+      const { dataFlags, up, first } = await newCluster();
+      await polder('write', 'carts/a', 'milk', '--level=strong', ...dataFlags);
       await first.stop('SIGTERM');
       expect(await up(flag).closed).toBe(1);
       await up().printed('m1');
-      expect(await polder('read', 'carts/a', ...on)).toContain('milk');
+      expect(await polder('read', 'carts/a', ...dataFlags)).toContain('milk');
     },
   );
 
   test('of a moved directory serves its data, and leaves the old directory alone', async () => {
-    const { on, up, first } = await newCluster();
-    await polder('put', 'key', 'value', ...on);
+    const { dataFlags, up, first } = await newCluster();
+    await polder('put', 'key', 'value', ...dataFlags);
     await first.stop('SIGTERM');
-    const [, data = ''] = on;
+    const [, data = ''] = dataFlags;
     await rename(data, `${data}-moved`);
     await up('--data', `${data}-moved`).printed('m1');
     expect(await polder('get', 'key', '--data', `${data}-moved`)).toContain('value');
@@ -124,10 +124,10 @@ describe('a restart', () => {
   });
 
   test('right after SIGKILL, with a new strong prefix, keeps the prefixes of siblings', async () => {
-    const { on, up, first } = await newCluster('--siblings-prefix=carts/');
-    await polder('write', 'carts/a', 'milk', '--siblings', ...on);
+    const { dataFlags, up, first } = await newCluster('--siblings-prefix=carts/');
+    await polder('write', 'carts/a', 'milk', '--siblings', ...dataFlags);
     await first.stop('SIGKILL');
     await up('--strong-prefix=locks/').printed('m1');
-    expect(await polder('read', 'carts/a', '--siblings', ...on)).toContain('milk');
+    expect(await polder('read', 'carts/a', '--siblings', ...dataFlags)).toContain('milk');
   });
 });

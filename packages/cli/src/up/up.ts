@@ -49,7 +49,7 @@ export async function up(options: UpCommand, terminal: Terminal): Promise<ExitCo
   }
 }
 
-/** The page is loaded only when the members are ready, because they need the CPU until then. */
+/** Starts the lab page. It is loaded only once the members are ready, because they need the CPU until then. */
 async function openPage(directory: string): Promise<PageServer | null> {
   const [{ LiveView }, { servePage }, { locate }] = await Promise.all([
     import('../lab/live/live-view.ts'),

@@ -49,7 +49,7 @@ const OTHER_FIELDS: readonly (readonly [RegExp, unknown])[] = [
   [/(?:List|^tags|^items|Ids)$/, []],
 ];
 
-/** Returns a value for a field of which only the name is known. */
+/** Returns a plausible value for a field, given only its name. */
 export function exampleByName(name: string): unknown {
   return [...ACCOUNT_FIELDS, ...OTHER_FIELDS].find(([pattern]) => pattern.test(name))?.[1] ?? exampleText(name);
 }

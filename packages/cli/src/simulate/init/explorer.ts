@@ -84,7 +84,7 @@ export class Explorer {
   #headers: Readonly<Record<string, string>> = {};
   /** The response bodies of successful POST requests, by path. They supply the IDs for other routes. */
   readonly #created = new Map<string, string>();
-  /** Requests that got a server error before their bodies were repaired. */
+  /** The original requests that got a server error and were then repaired. */
   #replaced: TriedRoute[] = [];
   #requestCount = 0;
   /** The first error that the service has printed during the current request. */
@@ -246,7 +246,7 @@ export class Explorer {
       body !== undefined && REJECTIONS.includes(first.status ?? 0) ? await repairBody(body, send) : undefined;
     if (repaired === undefined) return first;
     const second = await this.#sendAndRecord({ ...given, body: repaired });
-    // The repair must not hide a bug.
+    // Keeps the original failure too, so that the repair does not hide a bug.
     if (first.status === 500) this.#replaced.push(first);
     return second;
   }
@@ -304,7 +304,7 @@ function withAccount({ method, path, body = {} }: Route): Route {
   return { method, path, body: JSON.parse(JSON.stringify(body).replaceAll('{n}', ACCOUNT_NUMBER)) };
 }
 
-/** The password is optional where users may also log in through another provider. */
+/** Adds a password if the body lacks one. It is optional in services that also offer login through another provider. */
 function withPassword(route: Route): Route {
   const lacksPassword =
     Object.keys(pickCredentials(route.body)).length > 0 && !/password/i.test(JSON.stringify(route.body));
@@ -322,7 +322,7 @@ function findToken(value: unknown, path: readonly string[]): { path: readonly st
   return inner.map(([name, each]) => findToken(each, [...path, name])).find((each) => each !== null) ?? null;
 }
 
-/** Inside an operation, timers use virtual time. */
+/** Sleeps in virtual time, as all timers inside an operation do. */
 function sleep(ms: number): Promise<void> {
   return new Promise((done) => setTimeout(done, ms));
 }

@@ -28,7 +28,7 @@ const SETUP_HEADER = '// Applies the migrations. It runs in the simulator, befor
 const STAGGER = `// Members take turns, so that they do not race to create the tables.
 await new Promise((done) => setTimeout(done, 250 * (process.env.MEMBER - 1)));
 `;
-const USUAL_PORT = 3_000;
+const DEFAULT_PORT = 3_000;
 const MAX_LINE_LENGTH = 300;
 
 /**
@@ -107,7 +107,7 @@ function setupText(code: string, isShared: boolean): string {
 function guessExploration({ environment: { inherited, overrides } }: Discovery): Exploration {
   const { PORT, APP_PORT } = { ...inherited, ...overrides };
   const routes = [{ method: 'GET', path: '/', status: null, detail: 'the service did not start' }];
-  return { port: Number(PORT ?? APP_PORT) || USUAL_PORT, startupMs: 0, login: null, routes };
+  return { port: Number(PORT ?? APP_PORT) || DEFAULT_PORT, startupMs: 0, login: null, routes };
 }
 
 function describe(discovery: Discovery, { port, login, routes }: Exploration, databases: Databases): string[] {

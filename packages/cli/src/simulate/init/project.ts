@@ -58,7 +58,7 @@ export class Project {
       try {
         return createRequire(importer).resolve(name);
       } catch {
-        // The next importer may have it.
+        // Try the next importer.
       }
     }
     return null;
@@ -113,7 +113,7 @@ export class Project {
         return SKIPPED_FOLDERS.test(entry.name) ? [] : this.#list(`${prefix}${entry.name}/`, depth + 1);
       });
     } catch {
-      // The volume of a database container may be unreadable.
+      // Skip unreadable folders, such as the volume of a database container.
       return [];
     }
   }

@@ -41,11 +41,11 @@ export function mergeRoutes(declared: readonly Route[], documented: readonly Rou
   const routes = new Map(declared.map((route) => [routeKey(route), route]));
   for (const route of documented) {
     const [, suffix = ''] = routeKey(route).split(' ');
-    const own =
+    const declaredRoute =
       routes.get(routeKey(route)) ??
       declared.find((each) => each.method === route.method && routeKey(each).endsWith(suffix));
-    const prefix = own?.path.split('/').slice(0, 1 - suffix.split('/').length) ?? [];
-    const merged = { ...own, ...route, path: prefix.join('/') + route.path };
+    const prefix = declaredRoute?.path.split('/').slice(0, 1 - suffix.split('/').length) ?? [];
+    const merged = { ...declaredRoute, ...route, path: prefix.join('/') + route.path };
     routes.set(routeKey(merged), merged);
   }
   return [...routes.values()];

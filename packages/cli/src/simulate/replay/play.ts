@@ -45,7 +45,7 @@ async function findDivergence(scenario: AnyScenario, trace: Trace, report: RunRe
   const common = Math.min(trace.hashes.length, report.hashes.length);
   let matching = 0;
   while (matching < common && trace.hashes[matching] === report.hashes[matching]) matching++;
-  // A run that continues after the recorded end is the same run, without the violation.
+  // A run that matches and then continues past the recorded end has not diverged; it only lacks the violation.
   if (matching === common && trace.hashes.length <= report.hashes.length) return null;
   const afterEvent = matching * HASH_EVERY;
   const beforeEvent = afterEvent + HASH_EVERY;

@@ -42,7 +42,7 @@ test('starts with the seed, and ends with the counts and the verdict', () => {
   expect(events.filter((event) => event.type === 'healed').map(({ atUs }) => atUs)).toEqual([6_000_000]);
 });
 
-test('the same seed gives the same events, and another one gives others', () => {
+test('the same seed gives the same events, and another seed gives different ones', () => {
   expect(runNarration(3).events).toEqual(events);
   expect(runNarration(4).events).not.toEqual(events);
 });

@@ -47,9 +47,9 @@ export function narrate(
 
 function summarize(report: RunReport): SimReport {
   const { seed, members, sources, hash, events, simulatedUs, counts, faults, operations, frames } = report;
-  const { stopped, seen: narrator, violation, unknown, healedAtUs } = report;
+  const { stopped, seen, violation, unknown, healedAtUs } = report;
   const statistics = { seed, members, sources, hash, events, simulatedUs, counts, faults, operations, frames };
-  return { ...statistics, stopped, seen: narrator, violation, unknown, healedAtUs };
+  return { ...statistics, stopped, seen, violation, unknown, healedAtUs };
 }
 
 /** Returns the campaign's scenario with this cluster size and fault phase duration. */

@@ -24,13 +24,13 @@ export async function detectHang(worker: Worker, stepCounter: Int32Array, signal
     const sample: ThreadSample | null = await sampleThread(worker, SAMPLE_TIMEOUT_MS);
     if (signal.aborted) return null;
     const isSame = sample !== null && sample.seed === last?.seed && sample.step === last.step && step === lastStep;
-    if (isSame) return describe(sample, waitMs);
+    if (isSame) return describeHang(sample, waitMs);
     [last, lastStep] = [sample, step];
     waitMs *= 2;
   }
 }
 
-function describe({ seed, member, callback, location }: ThreadSample, sinceMs: number): string {
+function describeHang({ seed, member, callback, location }: ThreadSample, sinceMs: number): string {
   const what = callback === '' ? 'a function of the scenario' : `member ${member}'s callback ${callback}`;
   return `${seed === null ? 'The scenario' : `Seed ${seed}`} hangs: ${what} has not returned for ${sinceMs / 1_000} s${location === '' ? '' : `, at ${location}`}.`;
 }

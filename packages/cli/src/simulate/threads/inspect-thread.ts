@@ -29,7 +29,7 @@ interface Frame {
 
 /** Polder's and Node's files. Any other file on the stack belongs to the user. */
 const INTERNAL_FILES = /^$|^node:|\/(?:@polder|packages)\/(?:core|testing|cli)\/(?:dist|src)\//;
-/** Polder's checkers may run for a long time, but they always terminate. */
+/** Polder's checkers may run for a long time, but they always terminate, so they never count as a hang. */
 const CHECKERS = /\/core\/(?:dist|src)\/verification\/checkers\//;
 const DRIVEN_SIMULATION = call(findDrivenSimulation);
 
@@ -86,7 +86,7 @@ async function pauseAndDescribe(thread: ThreadDebugger): Promise<ThreadSample | 
 function attach(session: Session, threadId: number): Promise<string> {
   return new Promise((resolve) => {
     session.on('NodeWorker.attachedToWorker', ({ params: { sessionId, workerInfo } }) => {
-      // `workerId` only counts the threads that exist now.
+      // Matches by title, because `workerId` numbers only the threads that currently exist.
       if (workerInfo.title.startsWith(`[worker ${threadId}]`)) resolve(sessionId);
     });
     session.post('NodeWorker.enable', { waitForDebuggerOnStart: false });

@@ -22,7 +22,7 @@ interface Jobs {
       readonly hash: string;
       /** How many members the first seed has. */
       readonly members: number;
-      /** Whether its runs can be rewound, which the lab requires. Runs of asynchronous code cannot. */
+      /** Whether the scenario's runs can be rewound, which the lab requires. Runs of asynchronous code cannot. */
       readonly isInLab: boolean;
     };
   };
