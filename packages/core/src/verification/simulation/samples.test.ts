@@ -1,6 +1,5 @@
 /**
- * Runs a few seeds of each campaign and a few bugs of the zoo, so that every test run has some. `npm run test:long`
- * runs all of them.
+ * A smoke test that runs a few seeds of each campaign and a few injected bugs. `npm run test:long` runs all of them.
  */
 import { describe, expect, it } from 'vitest';
 import { BUGS } from '../protocols/catalog.ts';
@@ -30,7 +29,7 @@ describe('under random faults', () => {
   });
 });
 
-describe('the zoo', () => {
+describe('a sample of the injected bugs', () => {
   /** Each bug is listed with the first seed that exposes it. */
   it.each([
     ['r2-forgets-its-vote', 2],
@@ -41,7 +40,7 @@ describe('the zoo', () => {
     ['b7-executes-repeats', 1],
     ['g1-half-is-a-majority', 2],
     ['s5-seed-reads-count-only-holders', 34],
-  ])('catches %s', (id, from) => {
+  ])('%s is caught', (id, from) => {
     const bug = BUGS.find((each) => each.id === id);
     if (bug === undefined) throw new Error(`no bug is called ${id}`);
     expect(detect(bug, { from, seeds: 40 }).caught).toBe(true);

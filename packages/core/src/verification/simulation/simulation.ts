@@ -75,9 +75,9 @@ export interface Actor<Outcome> {
   load(reader: ByteReader): void;
 }
 
-/** Watches a simulation from within its steps. It must change nothing. */
+/** Observes a simulation from within its steps. It must not change anything. */
 export interface Observer extends NetworkObserver {
-  /** Called before an event happens, while the time is still that of the previous one. */
+  /** Called before an event is processed, while the time is still that of the previous event. */
   onEvent(queued: QueuedEvent): void;
   onActivity(member: number, activity: Activity | null): void;
   /** Called just before a member crashes, and again just after with `isOver` set. */
@@ -96,8 +96,8 @@ const CONDITIONS = openFields(
 const MAX_QUEUED = 200_000;
 
 /**
- * A shared-memory step counter, by which a watchdog thread detects hangs. It has a global name, because the scenario
- * may use another copy of this package.
+ * Key of a step counter in shared memory, which a watchdog thread uses to detect hangs. It is a global symbol, because
+ * the scenario may use another copy of this package.
  */
 const STEP_COUNTER = Symbol.for('polder.pulse');
 
@@ -136,7 +136,7 @@ export class Simulation<Types extends ProtocolTypes> {
   readonly #mayStop: boolean;
   readonly #actors: Actor<Types['outcome']>[] = [];
   #stopped = new Map<number, Error>();
-  /** Members whose disk a fault has damaged. They may stop or refuse to start. */
+  /** Members whose disk a fault has damaged. They may stop or refuse to start without causing a violation. */
   #excused = new Set<number>();
   readonly #stepCounter = (globalThis as { readonly [STEP_COUNTER]?: Int32Array })[STEP_COUNTER] ?? null;
   #nowUs = 0;
@@ -193,8 +193,8 @@ export class Simulation<Types extends ProtocolTypes> {
   }
 
   /**
-   * Number of events that reached a running member: frames, due wake-ups, completed disk operations and requests of
-   * clients.
+   * Number of events that reached a running member: frames, due wake-ups, completed disk operations and client
+   * requests.
    */
   get events(): number {
     return this.#events;
@@ -218,8 +218,8 @@ export class Simulation<Types extends ProtocolTypes> {
   }
 
   /**
-   * The current position, for reports about an interrupted run. `callback` is the user's function that has not returned
-   * yet, with its arguments.
+   * The current position in the run, for reports about an interrupted run. `callback` describes the user function that
+   * has not returned yet, with its arguments.
    */
   get present(): { readonly seed: number; readonly step: number; readonly member: number; readonly callback: string } {
     const callback = this.#callback === null ? '' : describeCallback(this.#callback.call);
@@ -231,7 +231,7 @@ export class Simulation<Types extends ProtocolTypes> {
     return this.#stopped;
   }
 
-  /** Members whose disk a fault has damaged. */
+  /** Members whose disk a fault has damaged. They may stop without causing a violation. */
   get excused(): ReadonlySet<number> {
     return this.#excused;
   }
@@ -350,8 +350,8 @@ export class Simulation<Types extends ProtocolTypes> {
   }
 
   /**
-   * Sends a request to a member. Returns the ID under which the actors receive its outcome, or 0 if the member is down
-   * and so refused the connection; then nothing happened.
+   * Sends a request to a member. Returns the ID under which the actors receive the outcome. Returns 0 if the member is
+   * down, in which case the request had no effect.
    */
   ask(member: number, request: Types['request']): number {
     if (!this.member(member).alive) return 0;
@@ -405,7 +405,7 @@ export class Simulation<Types extends ProtocolTypes> {
     this.network.setWeather(weather);
   }
 
-  /** Ends the effects of all faults on links, disks and clocks. Members that are down or paused stay so. */
+  /** Ends the effects of all faults on links, disks and clocks. Members that are down or paused remain so. */
   repair(): void {
     this.setWeather(NORMAL_NETWORK);
     this.heal();
@@ -414,8 +414,8 @@ export class Simulation<Types extends ProtocolTypes> {
   }
 
   /**
-   * Kills the member's process, and with it the requests that it had received. Unless `power` is false, unsynced writes
-   * may be lost, too.
+   * Kills the member's process. Its pending requests are lost. Unless `power` is false, unsynced writes may be lost,
+   * too.
    */
   crash(id: number, power = true): void {
     checkArgument(FLAG, power, 'power', 'simulation.crash(1), or simulation.crash(1, false) to keep unsynced writes');
@@ -434,7 +434,7 @@ export class Simulation<Types extends ProtocolTypes> {
     this.member(id).start();
   }
 
-  /** Asks the member's process to stop within this time. A new one starts after it. */
+  /** Asks the member's process to stop within `graceMs`, and then starts a new one. */
   terminate(id: number, graceMs: number): void {
     if (this.protocol.stopsGracefully === true) return this.control(id, { type: 'terminate', graceMs });
     if (!this.member(id).alive) return;

@@ -5,7 +5,7 @@
 import { assert, defined } from '../../base/assert.ts';
 import { EVENT_KINDS, type QueuedEvent, type WorldEvent } from './world/event-queue.ts';
 
-/** Something that happened to a member. */
+/** One entry of the event queue that was processed for a member. */
 export interface Step {
   readonly timeUs: number;
   /** The order in which the step was scheduled. */
@@ -17,16 +17,19 @@ export interface Step {
   readonly frameKind: string;
   /** How many random numbers the world had drawn after the step. */
   readonly draws: number;
-  /** How many events there had been after the step. Not every step is an event; see `Simulation.events`. */
+  /** The number of events so far, including this step. Not every step is an event; see `Simulation.events`. */
   readonly events: number;
   /** The rolling hash after the step, as a number. */
   readonly fingerprint: number;
 }
 
 const COLUMNS = 6;
-/** Limits for a column that packs four small numbers: kinds and members are below 32, kinds of frames below 64. */
-const MEMBERS = 32;
-const FRAME_KINDS = 64;
+/**
+ * Bounds for packing four small numbers into one column: event kinds and member IDs are below 32, and frame kinds below
+ * 64.
+ */
+const MEMBER_LIMIT = 32;
+const FRAME_KIND_LIMIT = 64;
 
 const KINDS = new Map(Object.entries(EVENT_KINDS).map(([type, kind]) => [kind, type as WorldEvent['type']]));
 
@@ -62,8 +65,8 @@ export class StepLog {
       this.#values = grown;
     }
     const from = event.type === 'frame' ? event.from : 0;
-    const packedIds = (EVENT_KINDS[event.type] * MEMBERS + event.member) * MEMBERS + from;
-    this.#values.set([timeUs, sequence, packedIds * FRAME_KINDS + frameKind, draws, events, fingerprint], start);
+    const packedIds = (EVENT_KINDS[event.type] * MEMBER_LIMIT + event.member) * MEMBER_LIMIT + from;
+    this.#values.set([timeUs, sequence, packedIds * FRAME_KIND_LIMIT + frameKind, draws, events, fingerprint], start);
     this.#length++;
   }
 
@@ -73,16 +76,16 @@ export class StepLog {
 
   at(index: number): Step {
     const packed = this.#value(index, 2);
-    const frameKind = packed % FRAME_KINDS;
-    const packedIds = Math.floor(packed / FRAME_KINDS);
-    const kind = defined(KINDS.get(Math.floor(packedIds / (MEMBERS * MEMBERS))), 'a logged step is of a known kind');
+    const frameKind = packed % FRAME_KIND_LIMIT;
+    const packedIds = Math.floor(packed / FRAME_KIND_LIMIT);
+    const kind = defined(KINDS.get(Math.floor(packedIds / (MEMBER_LIMIT * MEMBER_LIMIT))), 'a logged step is of a known kind');
     assert(kind !== 'timer', 'timers are not logged');
     return {
       timeUs: this.#value(index, 0),
       sequence: this.#value(index, 1),
-      member: Math.floor(packedIds / MEMBERS) % MEMBERS,
+      member: Math.floor(packedIds / MEMBER_LIMIT) % MEMBER_LIMIT,
       kind,
-      from: packedIds % MEMBERS,
+      from: packedIds % MEMBER_LIMIT,
       frameKind: kind === 'frame' ? (this.#frameKinds[frameKind] ?? '') : '',
       draws: this.#value(index, 3),
       events: this.#value(index, 4),
@@ -90,7 +93,10 @@ export class StepLog {
     };
   }
 
-  /** Returns the index of the step that was this event, the last index if there are fewer events, or -1 for event 0. */
+  /**
+   * Returns the index of the step for the given event number. Returns the last index if there are fewer events, and -1
+   * for event 0.
+   */
   indexOf(event: number): number {
     if (event <= 0) return -1;
     if (event > this.events) return this.#length - 1;

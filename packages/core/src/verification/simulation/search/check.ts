@@ -16,13 +16,13 @@ export interface Judgement {
   readonly result: 'valid' | 'invalid' | 'unknown';
   /** A message that says what is wrong, or why the result is unknown. Empty if the history is valid. */
   readonly sentence: string;
-  /** One event of each offending operation. The failure report of a program then omits all other operations. */
+  /** One event from each offending operation. If given, the failure report of a program omits all other operations. */
   readonly operations?: readonly Pick<HistoryEvent, 'index'>[];
 }
 
 /** An incremental checker for one history. */
 export interface Judge {
-  /** The name of the rule that it checks, for reports. */
+  /** The name of the rule that is checked, for reports. */
   readonly name: string;
   /** Adds an event. Returns an error message as soon as the history is invalid, else null. */
   add(event: HistoryEvent): string | null;
@@ -39,7 +39,7 @@ export interface Check {
   begin(model: string): Judge;
 }
 
-/** Bounds the search to about one second per key. Beyond that, the result is `unknown`. */
+/** Limits the search to about one second per key. Beyond that, the result is `unknown`. */
 const MAX_STATES = 100_000;
 
 const VALID: Judgement = { result: 'valid', sentence: '' };
@@ -140,7 +140,8 @@ export function check<State = unknown>(
   const usage = "check('Unique', (history) => ({ result: 'valid', sentence: '' }))";
   checkArgument(STRING, name, 'name', usage);
   checkArgument(FUNCTION, judge, 'judge', usage);
-  // The callback gets a copy, because a check that sorts a list would change what other checks and the report see.
+  // The callback gets a copy, because a check that mutates the history would change what other checks and the report
+  // see.
   return checkAtEnd(name, (history, model, states) => judge(deepCopy(history), model, states as States<State>));
 }
 

@@ -24,9 +24,9 @@ describe('a simulated run', () => {
     (seed) => {
       const uninterrupted = new Run(spec, seed);
       let current = new Run(spec, seed);
-      const places = new RandomStreams(seed);
+      const savePoints = new RandomStreams(seed);
       for (let round = 0; round < 4; round++) {
-        const steps = 100 + places.below(CONCERN.plan, 0, 4_000);
+        const steps = 100 + savePoints.below(CONCERN.plan, 0, 4_000);
         for (const run of [uninterrupted, current]) for (let i = 0; i < steps; i++) run.step();
         const bytes = current.save();
         current = new Run(spec, seed);
@@ -51,7 +51,7 @@ describe('a simulated run', () => {
     }
   });
 
-  it('keeps the other random streams unchanged when one takes an extra value (D1)', () => {
+  it('keeps the other random streams unchanged when an extra value is drawn from one (D1)', () => {
     const events = (extra: boolean): string[] => {
       const cluster = new SimulatedCluster({ seed: 5, members: 3 });
       const seen: string[] = [];
@@ -69,7 +69,7 @@ describe('a simulated run', () => {
 });
 
 describe('the event queue', () => {
-  it('returns events by time, timers first, and others in the order in which they were added', () => {
+  it('returns events in time order, with ties broken by timers first and then by insertion order', () => {
     const queue = new EventQueue();
     const random = new RandomStreams(1);
     for (let i = 0; i < 500; i++) {

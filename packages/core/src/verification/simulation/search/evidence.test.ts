@@ -59,7 +59,7 @@ describe('a nondeterministic campaign', () => {
     expect(traceable(report)).toEqual([]);
   });
 
-  it('fails if only the responses differ, and lists usual causes if it calls nothing suspicious', () => {
+  it('fails if only the responses differ, and lists common causes if no suspicious call is found', () => {
     let shared = 0;
     const counting = recorders(1, {
       create: (self) => Object.assign(new Recorder(self), { onOperation: (id: number) => self.ok(id, ++shared) }),
@@ -109,7 +109,7 @@ describe('a campaign that checks nothing', () => {
   });
 });
 
-describe('checks that are tested with mutated responses', () => {
+describe('checks that are run on mutated responses', () => {
   const register = direct('register', 'register', ({ draw: random, fresh }) =>
     random(2) === 0 ? { f: 'read', key: 'x', value: null } : { f: 'write', key: 'x', value: fresh() },
   );
@@ -164,7 +164,7 @@ describe('the coverage of a campaign', () => {
     expect(noveltyOf(createScenario().check(acceptAll).run({ seeds: 1 }))).toBeNull();
   });
 
-  it('is the same however the seeds are split, and unknown in reports of earlier versions', () => {
+  it('does not depend on how the seeds are split, and is unknown for reports of earlier versions', () => {
     const crashing = createScenario().faults(crash()).check(acceptAll);
     const whole = crashing.run({ seeds: 4 });
     const parts = [
@@ -187,7 +187,8 @@ describe('the coverage of a campaign', () => {
       }
       return orders.sample(seed);
     };
-    // Sequences of four events have 16 orders with 2 kinds, and 4,096 with 8. The shorter initial sequences add a few.
+    // With 2 event kinds there are 16 sequences of four events, and with 8 kinds 4,096. The shorter sequences at the
+    // start add a few more.
     expect(countOrders(sampleOrders(1, 2))).toBeGreaterThanOrEqual(16);
     expect(countOrders(sampleOrders(1, 2))).toBeLessThan(20);
     const merged = mergeOrders(sampleOrders(1, 8), sampleOrders(2, 8));

@@ -1,5 +1,5 @@
 /**
- * Measures how much a passing campaign proves. It proves nothing if nothing was checked, or if the checks accept
+ * Measures how much confidence a passing campaign gives. It gives none if nothing was checked, or if the checks accept
  * anything.
  */
 
@@ -21,11 +21,14 @@ export interface Evidence {
   readonly judged: readonly string[];
   /** Notes on what the simulation cannot find. Absent if there are none. */
   readonly blindSpots?: readonly string[];
-  /** Mutations of valid histories, with which the checks themselves were tested. */
+  /** How many valid histories were mutated to test the checks, and how many mutations were detected. */
   readonly alterations: MutationCounts;
   /** The lowest and the highest seed. */
   readonly seeds: readonly [first: number, last: number];
-  /** A sample of the orders of events that were seen, each with the first seed that showed it. */
+  /**
+   * A sample of the event orders (short sequences of event kinds) that were seen, each with the first seed that showed
+   * it.
+   */
   readonly orders: readonly SeenOrder[];
 }
 
@@ -36,12 +39,12 @@ export function listCheckedProperties<Types extends ProtocolTypes>(
 ): readonly string[] {
   const { rules, workload, always, eventually, checks } = spec;
   // A protocol may report violations of rules that it has not declared.
-  const unnamed = rules ?? (protocol.always === undefined ? [`invariants of ${protocol.name}`] : []);
-  const own = [...(protocol.always ?? []).map(({ name }) => name), ...(protocol.reports ?? unnamed)];
+  const fallbackNames = rules ?? (protocol.always === undefined ? [`invariants of ${protocol.name}`] : []);
+  const protocolRules = [...(protocol.always ?? []).map(({ name }) => name), ...(protocol.reports ?? fallbackNames)];
   // Without clients there is no history to check.
   const checkerNames = workload === null ? [] : checks.map((check) => check.begin(workload.model).name);
   return [
-    ...own.filter((name) => rules === null || rules.has(name)),
+    ...protocolRules.filter((name) => rules === null || rules.has(name)),
     ...[...always, ...eventually].map(({ name }) => name),
     ...checkerNames.filter((name) => name !== ''),
   ];
@@ -64,12 +67,13 @@ export function mergeEvidence(a: Evidence, b: Evidence): Evidence {
 export interface Novelty {
   /** The number of distinct sequences of four event kinds at one member. An estimate if it is large. */
   readonly orders: number;
-  /** The fraction of these orders that no seed of the first half had shown. */
+  /** The fraction of these sequences that first appeared in the second half of the seeds. */
   readonly newInLastHalf: number;
 }
 
 /**
- * Returns how much coverage the last seeds added, or null with fewer than two seeds. A high value calls for more seeds.
+ * Returns how much coverage the last seeds added, or null with fewer than two seeds. A high value means that more seeds
+ * are worthwhile.
  */
 export function noveltyOf({ evidence }: CampaignReport): Novelty | null {
   if (evidence === undefined || evidence.orders.length === 0 || evidence.seeds[0] === evidence.seeds[1]) return null;
@@ -92,10 +96,10 @@ function warnAboutRejectedCalls(counts: CampaignReport['counts']): string[] {
       ];
 }
 
-/** With fewer mutated responses, all may go undetected by chance. */
+/** With fewer mutated responses than this, all of them may go undetected by chance. */
 const MIN_MUTATIONS = 4;
 
-/** Returns warnings about a campaign that found no violations. */
+/** Returns warnings about why a campaign without violations may prove less than it seems. */
 export function doubts(report: CampaignReport): readonly string[] {
   checkArgument(OBJECT, report, 'report', 'doubts(scenario.run({ seeds: 100 }))');
   const { tried, noticed } = report.evidence?.alterations ?? { tried: 0, noticed: 0 };
@@ -108,14 +112,13 @@ export function doubts(report: CampaignReport): readonly string[] {
 }
 
 /**
- * Estimates coverage by event orders: the kinds of the last few events at one member. A campaign keeps a bottom-k
- * sketch of them, with the first seed that showed each. Sketches can be merged, and they give the share of orders that
- * only the last seeds found.
+ * Coverage is estimated from event orders: the kinds of the last four events at one member. A campaign keeps a bottom-k
+ * sketch of their hashes, with the first seed that showed each. This is k, the size of the sketch.
  */
 
 const SAMPLE_SIZE = 256;
 const HASH_RANGE = 0x1_0000_0000;
-/** The offset for the kinds of other events. Frame kinds are below it. */
+/** Offset for the kinds of non-frame events, so that they do not collide with frame kinds. */
 const NON_FRAME_KIND_OFFSET = 64;
 
 /** The hash of an order of events, and the first seed that showed it. */
@@ -124,20 +127,20 @@ export type SeenOrder = readonly [hash: number, seed: number];
 /** Collects the orders of one run. */
 export class EventOrderSketch {
   readonly #kindOf: (frame: Uint8Array) => number;
-  /** The kinds of the last events at each member, one in each byte. */
+  /** The kinds of the last four events at each member, packed into one byte each. */
   readonly #last: number[];
   readonly #hashes = new Set<number>();
   /** Hashes at or above this limit are not in the sample. */
   #limit: number;
 
-  /** `before` is the sample of the campaign so far. Orders that it would not keep are ignored. */
+  /** `campaignSample` is the campaign's sample so far. Orders that would not enter that sample are ignored. */
   constructor(
     { kindOf, members }: { readonly kindOf: (frame: Uint8Array) => number; readonly members: number },
-    before: readonly SeenOrder[],
+    campaignSample: readonly SeenOrder[],
   ) {
     this.#kindOf = kindOf;
     this.#last = Array.from({ length: members + 1 }, () => 0);
-    this.#limit = before.length < SAMPLE_SIZE ? HASH_RANGE : lastHash(before) + 1;
+    this.#limit = campaignSample.length < SAMPLE_SIZE ? HASH_RANGE : lastHash(campaignSample) + 1;
   }
 
   note({ event }: QueuedEvent): void {
@@ -172,7 +175,7 @@ export function mergeOrders(a: readonly SeenOrder[], b: readonly SeenOrder[]): r
   return merged;
 }
 
-/** Estimates the number of all orders that were seen. Exact if there are few. */
+/** Estimates the number of distinct orders that were seen. The result is exact if there are few. */
 export function countOrders(sample: readonly SeenOrder[]): number {
   return sample.length < SAMPLE_SIZE ? sample.length : Math.round(((SAMPLE_SIZE - 1) * HASH_RANGE) / lastHash(sample));
 }

@@ -16,21 +16,21 @@ const NO_CHECKS_MESSAGE =
 
 export interface ExaminedRun {
   readonly report: RunReport;
-  /** What is wrong with the scenario. */
+  /** Problems with the scenario itself, as opposed to the protocol. */
   readonly flaws: readonly FoundViolation[];
   readonly evidence: Evidence;
 }
 
 /**
- * A generator that yields runs for the caller to execute, because asynchronous members must be awaited. It is resumed
- * with the finished run.
+ * A generator that yields runs for the caller to execute, because asynchronous members must be awaited. The caller
+ * resumes it with the finished run.
  */
 export type Trials<Types extends ProtocolTypes, Result> = Generator<Trial<Types>, Result, Run<Types>>;
 
 /** A run to execute. `begin` is called again if the run has to be restarted. */
 export interface Trial<Types extends ProtocolTypes> {
   readonly begin: () => Run<Types>;
-  /** The number of events after which the run may end. Default: it must be played to its end. */
+  /** The number of events after which the run may be stopped. Default: it must be played to its end. */
   readonly events?: number;
 }
 
@@ -54,7 +54,7 @@ export function* runExamined<Types extends ProtocolTypes>(
   const { violation, unknown, history } = report;
   const isSelfTest = isSelfTestSeed(seed);
   const judged = listCheckedProperties(spec, protocol);
-  // A violation must be reproducible to be explained, so its seed is always rerun.
+  // Always rerun a failing seed, because a violation can be explained only if it is reproducible.
   const difference = isSelfTest || violation !== null ? yield* rerunAndCompare(spec, report) : null;
   const isValid = violation === null && unknown === null;
   return {
@@ -90,7 +90,7 @@ const RERUN_EVENTS = 2 * HASH_EVERY;
 
 const DIVERGED = 'it diverged';
 /** The hint for asynchronous members, whose clocks and random numbers are simulated. */
-const CAUSES = 'Usual causes are variables that members or seeds share, and promises that real I/O resolves';
+const ASYNC_CAUSES_HINT = 'Usual causes are variables that members or seeds share, and promises that real I/O resolves';
 
 /** Reruns the seed. Returns how the second run differs from `first`, or null if it does not. */
 export function* rerunAndCompare<Types extends ProtocolTypes>(
@@ -103,7 +103,7 @@ export function* rerunAndCompare<Types extends ProtocolTypes>(
   const same = run.over ? second.hash === first.hash : second.hashes.every((hash, i) => hash === first.hashes[i]);
   if (same && change === null) return null;
   const { canBeSaved = true } = run.simulation.protocol;
-  const explanation = canBeSaved ? explainDivergence(spec, first.seed, change) : `${change ?? DIVERGED}\n  ${CAUSES}`;
+  const explanation = canBeSaved ? explainDivergence(spec, first.seed, change) : `${change ?? DIVERGED}\n  ${ASYNC_CAUSES_HINT}`;
   return `the same seed gave a different run: ${explanation}`;
 }
 
@@ -139,7 +139,7 @@ function explainDivergence<Types extends ProtocolTypes>(
 type Callable = (...args: never[]) => unknown;
 type Scope = Record<string, unknown>;
 
-/** Nondeterministic functions, by the object that has them. `''` is the global scope. */
+/** Nondeterministic functions, grouped by the object that has them. `''` is the global scope. */
 const NONDETERMINISTIC: readonly (readonly [object: string, names: readonly string[]])[] = [
   ['Math', ['random']],
   ['Date', ['now']],
@@ -173,7 +173,7 @@ export function findNondeterministicCalls(body: () => void): readonly string[] {
         )
       )
         continue;
-      // `performance` inherits its functions.
+      // `performance` inherits its functions from its prototype, so the patch is deleted rather than overwritten.
       restore.push(() => (inherits ? Reflect.deleteProperty(scope, name) : Reflect.set(scope, name, original)));
     }
   }
@@ -191,7 +191,7 @@ function spyOn(original: Callable, recordCall: () => void): Callable {
       recordCall();
       return Reflect.apply(target, self, args);
     },
-    // `new Date(0)` is the same in every run.
+    // `new Date(0)` is deterministic; only `new Date()` is not.
     construct: (target, args, newTarget) => {
       if (args.length === 0) recordCall();
       return Reflect.construct(target as never, args, newTarget);
@@ -202,9 +202,9 @@ function spyOn(original: Callable, recordCall: () => void): Callable {
 /** Returns the innermost stack frame outside this file, as ` at Store.onStart (store.ts:7:3)`. */
 function findCallSite(stack: string): string {
   const frames = stack.split('\n').filter((line) => /:\d+:\d+\)?$/.test(line));
-  const fileOf = (frame = ''): string => frame.replace(/^.*?\(?([^\s(]+):\d+:\d+\)?$/, '$1');
-  const own = fileOf(frames[0]);
+  const getFile = (frame = ''): string => frame.replace(/^.*?\(?([^\s(]+):\d+:\d+\)?$/, '$1');
+  const own = getFile(frames[0]);
   // Test runners add a query to a module's URL.
-  const frame = frames.find((line) => fileOf(line) !== own)?.replace(/\?[^\s/:]*(?=:\d+:\d+\)?$)/, '');
+  const frame = frames.find((line) => getFile(line) !== own)?.replace(/\?[^\s/:]*(?=:\d+:\d+\)?$)/, '');
   return frame === undefined ? '' : ` ${frame.trim().replace(/(file:\/\/)?[^\s(]*[/\\]/, '')}`;
 }

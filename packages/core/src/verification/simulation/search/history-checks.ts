@@ -1,6 +1,6 @@
 /**
- * Feeds a run's history to its checks. It imports none of them, so a run without checks, as in the lab, loads no
- * checker.
+ * Feeds a run's history to its checks. This module imports no checker, so that a run without checks, as in the browser
+ * lab, does not load one.
  */
 import { draw, scaled } from '../../../base/random.ts';
 import type { HistoryEvent } from '../../checkers/index.ts';
@@ -11,7 +11,7 @@ import type { Check, Judge } from './check.ts';
 import type { Spec } from './spec.ts';
 import { requireStringOrNull, requireVerdict } from './user-functions.ts';
 
-/** Passes the history of a run to the scenario's checks, and each event only once. */
+/** Passes the history of a run to the scenario's checks. Each event is passed only once. */
 export class HistoryChecks {
   /** Why a check could not decide, or null. */
   unknown: string | null = null;
@@ -37,7 +37,7 @@ export class HistoryChecks {
     return this.#checkers.map(({ name }) => name);
   }
 
-  /** Starts again, after a run was loaded. The checks will then receive the whole history. */
+  /** Resets the checks after a saved run was loaded. They will then receive the whole history again. */
   restart(unknown: string | null): void {
     this.unknown = unknown;
     this.#checkers = this.#checks.map((check) => check.begin(this.#model));
@@ -47,8 +47,8 @@ export class HistoryChecks {
   }
 
   /**
-   * Passes new events to the checks. Throws `Violation` once the history is invalid, and again on every later call,
-   * because a member that responds synchronously may catch it.
+   * Passes new events to the checks. Throws `Violation` once the history is invalid. It throws again on every later
+   * call, because a member that responds synchronously may have caught the first error.
    */
   update(history: readonly HistoryEvent[]): void {
     if (this.#violation !== null) throw this.#violation;
@@ -111,20 +111,23 @@ export function tryMutations<Types extends ProtocolTypes>(
       responses[scaled(draw(seed, MUTATION_STREAM, tried, n), responses.length)] as HistoryEvent;
     if (isDetected(spec, mutateResponse(prefix, pick(0), pick(1), tried), states)) noticed++;
   }
-  // The real history is checked last, for the sake of stateful checks.
+  // Check the real history last, so that a stateful check ends in the right state.
   isDetected(spec, history, states);
   return { tried, noticed };
 }
 
-/** Returns the history with one response replaced, by another client's or by an impossible one. */
+/**
+ * Returns the history with the value of one response replaced, either by another response's value or by an impossible
+ * one.
+ */
 function mutateResponse(
   history: readonly HistoryEvent[],
   response: HistoryEvent,
   other: HistoryEvent,
   attempt: number,
 ): readonly HistoryEvent[] {
-  const isNew = JSON.stringify(response.value) === JSON.stringify(other.value) || attempt % 2 === 0;
-  const value = isNew ? IMPOSSIBLE_VALUE : other.value;
+  const useImpossibleValue = JSON.stringify(response.value) === JSON.stringify(other.value) || attempt % 2 === 0;
+  const value = useImpossibleValue ? IMPOSSIBLE_VALUE : other.value;
   // Some checks only compare responses with invocations, so every fourth attempt also mutates the invocation.
   const invoked = attempt % 4 === 0 ? history.findLast((event) => isInvocationOf(event, response)) : undefined;
   return history.map((event) => (event === response || event === invoked ? { ...event, value } : event));
@@ -143,7 +146,7 @@ function isDetected<Types extends ProtocolTypes>(
     new HistoryChecks(spec.checks, spec.workload?.model ?? '', () => 0).finish(history, states);
     return false;
   } catch {
-    // A violation, or a check that throws on the malformed response.
+    // Either a violation, or a check that throws on the malformed response. Both count as detection.
     return true;
   }
 }

@@ -1,4 +1,7 @@
-/** A register at member 1, to which the others forward operations. A request that arrives twice writes twice. */
+/**
+ * A toy protocol: member 1 holds a register, and the others forward operations to it. It has a bug: a duplicated
+ * request writes twice.
+ */
 import { network } from '../faults/index.ts';
 import { type Participant, type ParticipantTypes, participants, type Self } from '../participants/index.ts';
 import type { Json } from '../protocol.ts';
@@ -42,7 +45,7 @@ class Register implements Participant<Message> {
   }
 }
 
-/** `request` names the message that forwards an operation to member 1. */
+/** Returns the scenario. `request` is the name of the message type that forwards an operation to member 1. */
 export function register(request = 'ask'): Scenario<ParticipantTypes> {
   const replicas = participants<Message, { value: Json }>({
     name: 'register',

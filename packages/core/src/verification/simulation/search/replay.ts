@@ -29,7 +29,7 @@ export class Script<Types extends ProtocolTypes> implements Actor<Types['outcome
     this.#scheduleStep(0);
   }
 
-  /** Says which frames, faults and operations of the trace did not happen. Call it when the run is over. */
+  /** Describes the frames, faults and operations of the trace that did not happen. Call this when the run is over. */
   unplayed(workload: Workload<Types['request']> | null): string[] {
     const { frameKinds } = this.#simulation.protocol;
     const frames = describeMissingFrames(this.#trace.frames, frameKinds, this.#frames.fates);
@@ -44,7 +44,10 @@ export class Script<Types extends ProtocolTypes> implements Actor<Types['outcome
 
   onOutcome(): void {}
 
-  /** The position in the script is not saved here: it is the token of the timer, which the event queue saves. */
+  /**
+   * The position in the script need not be saved here. It is the token of the pending timer, which the event queue
+   * saves.
+   */
   save(writer: ByteWriter): void {
     writer.string(JSON.stringify(this.#missedFaults));
   }
@@ -82,7 +85,7 @@ export function checkTraceFits(
   }
 }
 
-/** How many operations are sampled from a workload before a name counts as unknown. */
+/** How many operations are sampled from a workload before an operation name counts as unknown. */
 const MAX_SAMPLES = 10_000;
 
 /** Returns why a fault has no effect now, or null. Faults that the script itself makes redundant are not reported. */
@@ -98,7 +101,7 @@ export function explainNoEffect<Types extends ProtocolTypes>(
 }
 
 /**
- * Describes the frames of the trace that were not sent. `fates` has one entry per frame of a kind that the protocol
+ * Describes the frames of the trace that were not sent. `fates` has one entry for each frame whose kind the protocol
  * knows.
  */
 export function describeMissingFrames(

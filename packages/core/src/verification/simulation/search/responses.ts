@@ -1,9 +1,9 @@
-/** Counts the HTTP responses that clients got, to warn about a search in which no request succeeded. */
+/** Counts the HTTP responses that clients received, to warn about a campaign in which no request succeeded. */
 
 /** Numbers of responses by route, such as `GET /orders/:id`, and then by status. */
 export type ResponseCounts = Readonly<Record<string, Readonly<Record<string, number>>>>;
 
-/** Further routes are counted together, because paths may contain any value. */
+/** Routes beyond this number are counted together, because paths may contain arbitrary values. */
 const MAX_ROUTES = 100;
 const OTHER_ROUTES = 'other routes';
 const FIRST_ERROR_STATUS = 400;
@@ -19,7 +19,7 @@ export function addResponses(a: ResponseCounts, b: ResponseCounts): ResponseCoun
   return Object.fromEntries(total);
 }
 
-/** Returns a warning if clients got responses, but only errors. */
+/** Returns a warning if all responses that clients received were errors. */
 export function warnAboutResponses(responses: ResponseCounts): string[] {
   const statuses = [...new Set(Object.values(responses).flatMap((counts) => Object.keys(counts)))].sort();
   if (statuses.length === 0 || statuses.some((status) => Number(status) < FIRST_ERROR_STATUS)) return [];

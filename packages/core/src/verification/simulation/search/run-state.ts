@@ -24,9 +24,9 @@ export interface StageProgress {
   endUs: number;
   /** How long the stage may last, in microseconds. */
   limitUs: number;
-  /** In `probing`: the number of successful operations when the stage began. */
+  /** During `probing`, the number of successful operations when the stage began. */
   okBefore: number;
-  /** In `settling`: the index of the `eventually` property that must hold next. */
+  /** During `settling`, the index of the `eventually` property that must hold next. */
   owed: number;
   /** Whether the `afterwards` fault has already been injected. */
   again: boolean;
@@ -77,37 +77,37 @@ export function newRunState(faultPhaseUs: number) {
     frames: [] as FrameOverride[],
     violation: null as TracedViolation | null,
     healedAtUs: null as number | null,
-    /** When the fault phase ended, or null during it. */
+    /** When the fault phase ended, or null while it lasts. */
     calmSinceUs: null as number | null,
-    /** The last operation of each client. */
+    /** The latest invocation of each client. */
     begun: [] as Invocation[],
     /** Operations that timed out, since the start or since the members were last probed. */
     givenUp: [] as TimedOut[],
     /** See `RunReport.unanswered`. */
     unanswered: [] as string[],
-    /** Members that left an operation unanswered and have not been probed again. */
+    /** Members that left an operation unanswered and have not been sent another one yet. */
     silent: [] as number[],
   };
 }
 
-/** What predicates read about a run, always up to date. */
+/** An always up-to-date view of a run, which predicates read. */
 export class LiveView<Types extends ProtocolTypes> implements View<Types> {
   readonly simulation: Simulation<Types>;
   readonly faults: View<Types>['faults'];
   readonly operations: View<Types>['operations'];
-  readonly #notes: Pick<View<Types>, 'faults' | 'operations' | 'underway'>;
+  readonly #runState: Pick<View<Types>, 'faults' | 'operations' | 'underway'>;
   /** Caches the protocol's counts for one step. */
   #cachedCounts: { readonly steps: number; readonly counts: View<Types>['counts'] } | null = null;
 
-  constructor(simulation: Simulation<Types>, notes: Pick<View<Types>, 'faults' | 'operations' | 'underway'>) {
+  constructor(simulation: Simulation<Types>, runState: Pick<View<Types>, 'faults' | 'operations' | 'underway'>) {
     this.simulation = simulation;
-    this.faults = notes.faults;
-    this.operations = notes.operations;
-    this.#notes = notes;
+    this.faults = runState.faults;
+    this.operations = runState.operations;
+    this.#runState = runState;
   }
 
   get underway(): number {
-    return this.#notes.underway;
+    return this.#runState.underway;
   }
 
   get counts(): Readonly<Record<string, number>> {
@@ -133,8 +133,8 @@ export interface TimedOut extends Invocation {
 }
 
 /**
- * Returns an operation that began at `sinceUs` or later and still has no response, or null. No response is required
- * while a member is down or has lost data, or if the protocol does not set `answersAll`.
+ * Returns an operation that began at `sinceUs` or later and still has no response, or null. Also returns null if no
+ * response is required: while a member is down or has lost data, or if the protocol does not set `answersAll`.
  */
 export function findUnanswered<Types extends ProtocolTypes>(
   simulation: Simulation<Types>,
@@ -142,11 +142,11 @@ export function findUnanswered<Types extends ProtocolTypes>(
   sinceUs: number,
 ): TimedOut | null {
   if (simulation.protocol.answersAll !== true || simulation.excused.size > 0) return null;
-  const late = givenUp.find(({ atUs, request }) => atUs >= sinceUs && simulation.isOpen(request));
-  return late !== undefined && simulation.ids.every((id) => simulation.member(id).alive) ? late : null;
+  const timedOut = givenUp.find(({ atUs, request }) => atUs >= sinceUs && simulation.isOpen(request));
+  return timedOut !== undefined && simulation.ids.every((id) => simulation.member(id).alive) ? timedOut : null;
 }
 
-/** Returns the members that have not responded to one of these operations, possibly because of a fault. */
+/** Returns the members that have not responded to one of these timed-out operations, possibly because of a fault. */
 export function findSilentMembers<Types extends ProtocolTypes>(
   simulation: Simulation<Types>,
   givenUp: readonly TimedOut[],
@@ -164,11 +164,12 @@ export function describeMissingResponse({ member, f, key }: Invocation): string 
 
 /** The result of one run. */
 export interface RunReport {
-  /** The HTTP responses that clients got. Only for Node programs. */
+  /** The HTTP responses that clients received. Only for Node programs. */
   readonly responses?: ResponseCounts;
   /**
-   * Opaque names of the operations that timed out or have an unknown outcome, which shrinking compares. Missing for
-   * protocols that need not answer every operation, because their checks must handle unknown outcomes anyway.
+   * Opaque names of the operations that timed out or have an unknown outcome. Shrinking uses them to avoid introducing
+   * new timeouts. Missing for protocols that need not answer every operation, because their checks must handle unknown
+   * outcomes anyway.
    */
   readonly unanswered?: readonly string[];
   readonly seed: number;
@@ -191,7 +192,7 @@ export interface RunReport {
     readonly duplicated: number;
     readonly damaged: number;
   };
-  /** Number of members that stopped themselves legitimately, such as after a disk error. */
+  /** Number of members that stopped legitimately, for example after a disk error. */
   readonly stopped: number;
   /** Names of the `sometimes` conditions that this run reached. */
   readonly seen: readonly string[];
@@ -204,13 +205,13 @@ export interface RunReport {
   /** When the faults ended, or null if a violation came first. */
   readonly healedAtUs: number | null;
   /**
-   * The run as a trace, if it was recorded or replayed. A replay's trace is complete: it also covers the time after the
-   * fault phase.
+   * The run as a trace, if it was recorded or replayed. The trace of a replay also covers the time after the fault
+   * phase.
    */
   readonly trace: Trace | null;
   /**
-   * In a replay without a violation: a message for each frame, fault and operation of the trace that did not happen,
-   * for example because a message type was renamed. If there is any, the replay does not show that a bug is fixed.
+   * For a replay without a violation, a message for each frame, fault and operation of the trace that did not happen,
+   * for example because a message type was renamed. If there are any, the replay does not prove that a bug is fixed.
    */
   readonly unplayed: readonly string[];
 }

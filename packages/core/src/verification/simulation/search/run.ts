@@ -44,7 +44,7 @@ import {
   resolveProtocol,
 } from './user-functions.ts';
 
-/** Number of events between two hashes in a report, by which runs are compared. */
+/** Number of events between two hashes in a report. The hashes are used to compare runs. */
 export const HASH_EVERY = 1_000;
 
 /** Options of one run. */
@@ -68,13 +68,13 @@ const DEFAULTS = {
 /** About one in this many seeds gets the `afterwards` fault, once the members are idle. */
 const AFTERWARDS_SEEDS = 4;
 /**
- * The liveness deadline, in multiples of `paceUs`: first for operations to succeed after the fault phase, then for all
- * pending responses.
+ * The liveness deadline in multiples of `paceUs`. It applies first to operations succeeding after the fault phase, then
+ * to pending responses.
  */
 const PROGRESS_PACES = 60;
 /**
- * The grace period after the fault phase in which members may still leave an operation unanswered, because they are
- * starting, electing a leader or have lost a message; in multiples of `paceUs`.
+ * Grace period after the fault phase, in multiples of `paceUs`. During it, members may still leave an operation
+ * unanswered, because they are starting, electing a leader or have lost a message.
  */
 const RECOVERY_PACES = 10;
 
@@ -97,11 +97,11 @@ export class Run<Types extends ProtocolTypes> {
   readonly #nemesis: Nemesis<Types> | null;
   readonly #checks: HistoryChecks;
   /**
-   * Whether events go to the checks immediately. A timeline clears this while it reruns a part that is known to be
-   * valid. Not part of the saved state.
+   * Whether events are passed to the checks immediately. A timeline clears this while it reruns a part that is known to
+   * be valid. Not part of the saved state.
    */
   judging = true;
-  #notes: RunState;
+  #state: RunState;
   #view: LiveView<Types>;
   #trace: Trace | null;
   #script: Script<Types> | null = null;
@@ -129,8 +129,8 @@ export class Run<Types extends ProtocolTypes> {
       seed,
       ...omitUndefined({ latency, diskSpeed, mayStop, rules: spec.rules ?? undefined }),
     });
-    this.#notes = newRunState(this.#settings.troubleUs);
-    this.#view = this.#connectNotes();
+    this.#state = newRunState(this.#settings.troubleUs);
+    this.#view = this.#createView();
     this.#checks = new HistoryChecks(spec.checks, spec.workload?.model ?? '', () => this.simulation.nowUs);
     this.clients = this.#newClients();
     this.#nemesis = this.#trace === null ? this.#newNemesis() : null;
@@ -146,7 +146,7 @@ export class Run<Types extends ProtocolTypes> {
 
   /** Whether the run has ended, with or without a violation. */
   get over(): boolean {
-    return this.#notes.course.stage === 'over';
+    return this.#state.course.stage === 'over';
   }
 
   get spec(): Spec<Types> {
@@ -155,12 +155,12 @@ export class Run<Types extends ProtocolTypes> {
 
   /** The faults so far, with their times; see `RunReport`. */
   get faultTimes(): RunReport['faultTimes'] {
-    return this.#notes.faultTimes;
+    return this.#state.faultTimes;
   }
 
   /** Whether the faults have ended. */
   get isHealed(): boolean {
-    return this.#notes.healedAtUs !== null;
+    return this.#state.healedAtUs !== null;
   }
 
   /** The indexes of the history events that a failed check blamed. */
@@ -169,7 +169,7 @@ export class Run<Types extends ProtocolTypes> {
   }
 
   get violation(): TracedViolation | null {
-    return this.#notes.violation;
+    return this.#state.violation;
   }
 
   /**
@@ -180,8 +180,8 @@ export class Run<Types extends ProtocolTypes> {
   }
 
   /**
-   * Runs work that members do outside `step`, as asynchronous code does, and checks the invariants. Returns false if
-   * the run is over. Like `step`, it never throws a `Violation`.
+   * Performs work that members do outside `step`, as asynchronous code does, and then checks the invariants. Returns
+   * false if the run is over. Like `step`, it never throws a `Violation`.
    */
   complete(act: () => void): boolean {
     return this.#attempt(() => {
@@ -199,8 +199,8 @@ export class Run<Types extends ProtocolTypes> {
     } catch (error) {
       if (!(error instanceof Violation)) throw error;
       const { rule, sentence, atUs, details } = error;
-      this.#notes.violation = { rule, sentence, atUs, ...(details && { details }) };
-      this.#notes.course.stage = 'over';
+      this.#state.violation = { rule, sentence, atUs, ...(details && { details }) };
+      this.#state.course.stage = 'over';
       return false;
     }
   }
@@ -215,7 +215,7 @@ export class Run<Types extends ProtocolTypes> {
   /** Performs the crash that an earlier `crashInCall` armed. The trace contains only the `crashInCall`. */
   interrupt(member: number, power: boolean): void {
     const fault = { type: 'crash', member, power } as const;
-    this.#notes.faultTimes.push({ atUs: this.simulation.nowUs, fault });
+    this.#state.faultTimes.push({ atUs: this.simulation.nowUs, fault });
     this.#options.onFault?.(this.simulation.nowUs, fault);
     applyFault(this.simulation, fault);
   }
@@ -223,7 +223,7 @@ export class Run<Types extends ProtocolTypes> {
   /** Saves the whole run: the simulated world and the run's own bookkeeping. */
   save(): Uint8Array {
     const writer = new ByteWriter(1 << 16);
-    const notes = { ...this.#notes, unknown: this.#checks.unknown };
+    const notes = { ...this.#state, unknown: this.#checks.unknown };
     writer.string(JSON.stringify(notes));
     this.simulation.saveTo(writer);
     return writer.finish();
@@ -236,76 +236,78 @@ export class Run<Types extends ProtocolTypes> {
   load(bytes: Uint8Array): void {
     const reader = new ByteReader(bytes);
     const { unknown, ...notes } = JSON.parse(reader.string());
-    this.#notes = notes;
-    this.#view = this.#connectNotes();
+    this.#state = notes;
+    this.#view = this.#createView();
     this.simulation.loadFrom(reader);
     this.#checks.restart(unknown);
     this.#unsettledAt = -1;
     reader.end();
   }
 
-  #connectNotes(): LiveView<Types> {
-    if (this.#isRecorded) this.simulation.network.record = this.#notes.frames;
-    return new LiveView(this.simulation, this.#notes);
+  #createView(): LiveView<Types> {
+    if (this.#isRecorded) this.simulation.network.record = this.#state.frames;
+    return new LiveView(this.simulation, this.#state);
   }
 
   get #isRecorded(): boolean {
     return this.#options.record === true || this.#trace !== null;
   }
 
-  /** Whether the run replays a complete trace. Progress is not required then, because clients send nothing more. */
+  /**
+   * Whether the run replays a complete trace. Progress is not required then, because clients send no further requests.
+   */
   get #isComplete(): boolean {
     return this.#trace?.complete === true;
   }
 
-  /** Ends all faults and repairs everything except lost data on disks. */
+  /** Ends all faults and repairs everything except data that was lost on disks. */
   #heal(): void {
     const { simulation } = this;
     this.#nemesis?.stop();
     this.clients?.stop();
-    this.#notes.scripting = this.#trace !== null && !this.#isComplete;
-    this.#notes.healedAtUs ??= simulation.nowUs;
-    this.#notes.calmSinceUs = simulation.nowUs;
+    this.#state.scripting = this.#trace !== null && !this.#isComplete;
+    this.#state.healedAtUs ??= simulation.nowUs;
+    this.#state.calmSinceUs = simulation.nowUs;
     for (const fault of [{ type: 'heal', all: true } as const, ...recoverAll(simulation)]) {
       this.#options.onFault?.(simulation.nowUs, fault);
-      this.#notes.faultTimes.push({ atUs: simulation.nowUs, fault });
+      this.#state.faultTimes.push({ atUs: simulation.nowUs, fault });
       this.#recordStep({ atUs: simulation.nowUs, do: 'fault', fault });
       simulation.protocolRun.onFault?.(fault);
       applyFault(simulation, fault);
     }
   }
 
-  /** Enters new stages as they are reached, then handles one event and what follows from it. */
+  /** Advances through all completed stages, then processes one event. */
   #advance(): boolean {
     while (this.#isStageDone()) this.#enter(this.#nextStage());
     if (this.over) return false;
     const { simulation } = this;
     const { events } = simulation;
-    if (!simulation.stepBy(this.#notes.course.endUs)) this.#onStageTimeout();
+    if (!simulation.stepBy(this.#state.course.endUs)) this.#onStageTimeout();
     else if (simulation.events !== events) this.#afterEvent();
     return true;
   }
 
   #nextStage(): Pick<StageProgress, 'stage' | 'owed'> {
-    const following = nextStage(this.#notes.course, this.#spec.eventually.length);
-    if (this.#isComplete) return following;
+    const next = nextStage(this.#state.course, this.#spec.eventually.length);
+    if (this.#isComplete) return next;
     // Members that have just recovered may have dropped requests, so they are probed once more.
-    if (this.#notes.course.stage === 'answering' && this.#unanswered(0) !== null) return { stage: 'probing', owed: 0 };
-    const isLast = this.#notes.course.stage === 'settling' && following.stage === 'over';
-    return isLast && this.#injectAfterwards() ? { stage: 'probing', owed: 0 } : following;
+    if (this.#state.course.stage === 'answering' && this.#findUnanswered(0) !== null) return { stage: 'probing', owed: 0 };
+    const isLast = this.#state.course.stage === 'settling' && next.stage === 'over';
+    return isLast && this.#injectAfterwards() ? { stage: 'probing', owed: 0 } : next;
   }
 
   /**
-   * May inject the `afterwards` fault. The decision has its own random stream, so it does not affect the rest of the
-   * seed. It only hits a member that the others can replace: they have all data and form a majority.
+   * May inject the `afterwards` fault. The decision uses its own random stream, so it does not affect the rest of the
+   * run. The fault hits only a member that the others can do without: they have all data and form a majority.
    */
   #injectAfterwards(): boolean {
     const { simulation } = this;
     const source = this.#spec.afterwards === null ? null : checkedSource(this.#spec.afterwards);
     let drawn = 0;
     const draw: Draw = (bound) => scaled(simulation.random.word(CONCERN.afterwards, 0, drawn++), bound);
-    if (source === null || this.#notes.course.again || draw(AFTERWARDS_SEEDS) !== 0) return false;
-    this.#notes.course.again = true;
+    if (source === null || this.#state.course.again || draw(AFTERWARDS_SEEDS) !== 0) return false;
+    this.#state.course.again = true;
     const running = simulation.status().filter((status) => status !== null);
     const isSpare = (id: number) => this.#majorityMissing(running.filter((status) => status.id !== id)) === null;
     const mayLoseEnd = (id: number) => simulation.protocolRun.mayLoseEnd?.(id) ?? true;
@@ -319,26 +321,26 @@ export class Run<Types extends ProtocolTypes> {
 
   /** Whether the current stage has reached its goal. */
   #isStageDone(): boolean {
-    switch (this.#notes.course.stage) {
+    switch (this.#state.course.stage) {
       case 'trouble':
       case 'over':
         return false;
       case 'probing':
-        return this.#isComplete || (this.#hasProgress() && this.#notes.silent.length === 0);
+        return this.#isComplete || (this.#hasProgress() && this.#state.silent.length === 0);
       case 'answering':
-        return this.clients?.waiting !== true && this.#unanswered(RECOVERY_PACES) === null;
+        return this.clients?.waiting !== true && this.#findUnanswered(RECOVERY_PACES) === null;
       case 'settling': {
-        const owed = this.#spec.eventually[this.#notes.course.owed];
+        const owed = this.#spec.eventually[this.#state.course.owed];
         if (owed === undefined) return true;
         if (owed.holds === null) return this.#isSettled();
         return requireBoolean(`\`holds\` of "${owed.name}"`, owed.holds(this.#view));
       }
       default:
-        return unreachable(this.#notes.course.stage);
+        return unreachable(this.#state.course.stage);
     }
   }
 
-  /** Whether the members have settled. They change only in their turns, so the result is cached per turn. */
+  /** Whether the members have settled. Their state changes only in turns, so the result is cached per turn. */
   #isSettled(): boolean {
     const { turns } = this.simulation;
     if (turns === this.#unsettledAt) return false;
@@ -348,7 +350,7 @@ export class Run<Types extends ProtocolTypes> {
 
   /** Enters a stage. After the fault phase, running members must make progress while a majority runs (zoo rule D7). */
   #enter({ stage, owed }: Pick<StageProgress, 'stage' | 'owed'>): void {
-    const course = this.#notes.course;
+    const course = this.#state.course;
     const probesAgain = course.stage === 'answering' && stage === 'probing';
     course.stage = stage;
     course.owed = owed;
@@ -358,9 +360,9 @@ export class Run<Types extends ProtocolTypes> {
         return;
       case 'probing':
         if (!probesAgain) this.#heal();
-        this.#notes.silent = findSilentMembers(this.simulation, this.#notes.givenUp);
-        this.#notes.givenUp = [];
-        course.okBefore = this.#notes.operations.ok;
+        this.#state.silent = findSilentMembers(this.simulation, this.#state.givenUp);
+        this.#state.givenUp = [];
+        course.okBefore = this.#state.operations.ok;
         if (!this.#isComplete) this.clients?.begin('prober');
         return this.#setDeadline(this.#settings.paceUs * PROGRESS_PACES);
       case 'answering':
@@ -369,7 +371,7 @@ export class Run<Types extends ProtocolTypes> {
       case 'settling':
         return this.#setDeadline(this.#spec.eventually[owed]?.withinUs ?? 0);
       case 'over':
-        // The last fault may not have been followed by an event that triggered this check.
+        // Check once more, because the last fault may not have been followed by an event.
         this.#checkInvariants();
         this.simulation.protocolRun.sweep();
         this.#recordCoverage();
@@ -380,23 +382,23 @@ export class Run<Types extends ProtocolTypes> {
   }
 
   #setDeadline(limitUs: number): void {
-    this.#notes.course.limitUs = limitUs;
-    this.#notes.course.endUs = this.simulation.nowUs + limitUs;
+    this.#state.course.limitUs = limitUs;
+    this.#state.course.endUs = this.simulation.nowUs + limitUs;
   }
 
   /** Handles a stage whose deadline has passed. */
   #onStageTimeout(): void {
     if (this.#isComplete) return this.#enter(this.#nextStage());
-    switch (this.#notes.course.stage) {
+    switch (this.#state.course.stage) {
       case 'trouble':
-        return this.#enter(nextStage(this.#notes.course, this.#spec.eventually.length));
+        return this.#enter(nextStage(this.#state.course, this.#spec.eventually.length));
       case 'probing':
         if (this.#hasProgress()) return this.#enter(this.#nextStage());
-        return this.#failLiveness('no operation succeeded', this.#unanswered(0) ?? this.#lastReason());
+        return this.#failLiveness('no operation succeeded', this.#findUnanswered(0) ?? this.#lastReason());
       case 'answering':
-        return this.#failLiveness('a client got no answer', this.#unanswered(RECOVERY_PACES));
+        return this.#failLiveness('a client got no answer', this.#findUnanswered(RECOVERY_PACES));
       case 'settling': {
-        const owed = defined(this.#spec.eventually[this.#notes.course.owed], 'something owed has a number');
+        const owed = defined(this.#spec.eventually[this.#state.course.owed], 'something owed has a number');
         return this.#failLiveness(
           `"${owed.name}" did not come true`,
           owed.holds === null ? this.#whyUnsettled() : null,
@@ -405,17 +407,17 @@ export class Run<Types extends ProtocolTypes> {
       case 'over':
         return;
       default:
-        unreachable(this.#notes.course.stage);
+        unreachable(this.#state.course.stage);
     }
   }
 
   #hasProgress(): boolean {
-    return this.clients === null || this.#notes.operations.ok >= this.#notes.course.okBefore + 3;
+    return this.clients === null || this.#state.operations.ok >= this.#state.course.okBefore + 3;
   }
 
   /** Returns an unanswered operation that began at least `healedPaces` × `paceUs` after the fault phase. */
-  #unanswered(healedPaces: number): TimedOut | null {
-    const { calmSinceUs, givenUp } = this.#notes;
+  #findUnanswered(healedPaces: number): TimedOut | null {
+    const { calmSinceUs, givenUp } = this.#state;
     if (calmSinceUs === null || givenUp.length === 0) return null;
     return findUnanswered(this.simulation, givenUp, calmSinceUs + healedPaces * this.#settings.paceUs);
   }
@@ -428,8 +430,8 @@ export class Run<Types extends ProtocolTypes> {
   #afterEvent(): void {
     const { simulation } = this;
     const { events } = simulation;
-    // Counts events, not steps: a replay has other timers than the recorded run.
-    if (events % HASH_EVERY === 0) this.#notes.hashes.push(Number.parseInt(simulation.hash.slice(0, 12), 16));
+    // Count events rather than steps, because a replay has different timers than the recorded run.
+    if (events % HASH_EVERY === 0) this.#state.hashes.push(Number.parseInt(simulation.hash.slice(0, 12), 16));
     if (events % 64 === 0) this.#recordCoverage();
     this.#checkInvariants();
   }
@@ -443,16 +445,16 @@ export class Run<Types extends ProtocolTypes> {
     }
   }
 
-  #requireHolds(name: string, held: true | string): void {
-    const broken = held === true ? null : requireInvariantResult(name, held);
-    if (broken !== null) throw new Violation(name, broken, this.simulation.nowUs);
+  #requireHolds(name: string, result: true | string): void {
+    const problem = result === true ? null : requireInvariantResult(name, result);
+    if (problem !== null) throw new Violation(name, problem, this.simulation.nowUs);
   }
 
   /** Records which `sometimes` conditions hold now. */
   #recordCoverage(): void {
     for (const { name, seen } of this.#spec.sometimes) {
-      if (this.#notes.seen.includes(name)) continue;
-      if (requireBoolean(`The function of \`sometimes\` "${name}"`, seen(this.#view))) this.#notes.seen.push(name);
+      if (this.#state.seen.includes(name)) continue;
+      if (requireBoolean(`The function of \`sometimes\` "${name}"`, seen(this.#view))) this.#state.seen.push(name);
     }
   }
 
@@ -467,11 +469,11 @@ export class Run<Types extends ProtocolTypes> {
     );
   }
 
-  /** Returns what checks see of the members, null for those that are down. */
+  /** Returns the members' final states as checks see them, with null for members that are down. */
   finalStates(): readonly unknown[] {
     const { protocol } = this.simulation;
-    const stateIn = protocol.finalState ?? ((status: Types['status']) => status);
-    return this.simulation.status().map((status) => (status === null ? null : stateIn(status)));
+    const getState = protocol.finalState ?? ((status: Types['status']) => status);
+    return this.simulation.status().map((status) => (status === null ? null : getState(status)));
   }
 
   #majorityMissing(running: readonly Types['status'][]): string | null {
@@ -481,7 +483,7 @@ export class Run<Types extends ProtocolTypes> {
   }
 
   #failLiveness(what: string, why: TimedOut | string | null): never {
-    const when = `within ${this.#notes.course.limitUs / 1_000} ms after the faults ended`;
+    const when = `within ${this.#state.course.limitUs / 1_000} ms after the faults ended`;
     const reason = typeof why === 'string' || why === null ? why : describeMissingResponse(why);
     const sentence = reason === null ? `${what} ${when}` : `${what} ${when}: ${reason}`;
     throw new Violation('Liveness', sentence, this.simulation.nowUs);
@@ -498,10 +500,10 @@ export class Run<Types extends ProtocolTypes> {
       timeoutUs,
       onOperation: (operation) => this.#onOperation(operation),
       onGivenUp: (client, request) => {
-        const begun = this.#notes.begun[client];
-        if (begun !== undefined) this.#notes.givenUp.push({ ...begun, request });
+        const begun = this.#state.begun[client];
+        if (begun !== undefined) this.#state.givenUp.push({ ...begun, request });
       },
-      onUnanswered: (client) => this.#notes.unanswered.push(this.#notes.begun[client]?.name ?? ''),
+      onUnanswered: (client) => this.#state.unanswered.push(this.#state.begun[client]?.name ?? ''),
       onEvent: (event) => this.#onEvent(event),
     });
   }
@@ -531,8 +533,8 @@ export class Run<Types extends ProtocolTypes> {
   }
 
   #onFault(fault: Fault): void {
-    this.#notes.faults[fault.type] = (this.#notes.faults[fault.type] ?? 0) + 1;
-    this.#notes.faultTimes.push({ atUs: this.simulation.nowUs, fault });
+    this.#state.faults[fault.type] = (this.#state.faults[fault.type] ?? 0) + 1;
+    this.#state.faultTimes.push({ atUs: this.simulation.nowUs, fault });
     this.#options.onFault?.(this.simulation.nowUs, fault);
     this.#recordStep({ atUs: this.simulation.nowUs, do: 'fault', fault });
     this.simulation.protocolRun.onFault?.(fault);
@@ -540,34 +542,34 @@ export class Run<Types extends ProtocolTypes> {
 
   #onOperation(operation: ScriptedOperation): void {
     const { client, member, f, key, timeoutUs } = operation;
-    // The timeout is random, so it distinguishes equal operations wherever shrinking moves them.
+    // The timeout is random, so it tells otherwise equal operations apart, even after shrinking has moved them.
     const name = `${client} ${f} ${timeoutUs}`;
-    this.#notes.begun[client] = { atUs: this.simulation.nowUs, member, f, key, name };
-    this.#notes.silent = this.#notes.silent.filter((id) => id !== member);
+    this.#state.begun[client] = { atUs: this.simulation.nowUs, member, f, key, name };
+    this.#state.silent = this.#state.silent.filter((id) => id !== member);
     this.#recordStep({ atUs: this.simulation.nowUs, do: 'operation', operation });
   }
 
   #onEvent(event: HistoryEvent): void {
     if (this.judging) this.#checks.update(this.clients?.history ?? []);
     if (event.type === 'invoke') {
-      this.#notes.underway++;
+      this.#state.underway++;
       return;
     }
-    this.#notes.underway--;
-    this.#notes.operations[event.type]++;
-    const [silent] = this.#notes.silent;
+    this.#state.underway--;
+    this.#state.operations[event.type]++;
+    const [silent] = this.#state.silent;
     if (silent !== undefined) this.clients?.moveTo(silent);
   }
 
   #recordStep(step: ScriptStep): void {
     this.simulation.network.names.onStep(step.atUs);
-    if (this.#notes.scripting && this.#isRecorded) this.#notes.script.push(step);
+    if (this.#state.scripting && this.#isRecorded) this.#state.script.push(step);
   }
 
   /** Reports what has happened so far. */
   report(): RunReport {
     const { simulation } = this;
-    const violation = this.#notes.violation;
+    const violation = this.#state.violation;
     const { edition = 1 } = this.#trace ?? this.#spec.options;
     const { troubleUs } = this.#settings;
     const plan = { scenario: this.#spec.name, edition, troubleUs, complete: this.#isComplete };
@@ -577,23 +579,23 @@ export class Run<Types extends ProtocolTypes> {
       sources: this.#nemesis?.sources ?? [],
       struck: this.#nemesis?.struck ?? [],
       hash: simulation.hash,
-      hashes: this.#notes.hashes,
+      hashes: this.#state.hashes,
       events: simulation.events,
       simulatedUs: simulation.nowUs,
       counts: simulation.protocolRun.counts(),
       ...omitUndefined({ responses: simulation.protocolRun.responses?.() }),
-      ...(simulation.protocol.answersAll === true && { unanswered: this.#notes.unanswered }),
-      faults: this.#notes.faults,
-      operations: this.#notes.operations,
+      ...(simulation.protocol.answersAll === true && { unanswered: this.#state.unanswered }),
+      faults: this.#state.faults,
+      operations: this.#state.operations,
       frames: simulation.network.counts,
       stopped: simulation.stopped.size,
-      seen: [...this.#notes.seen],
+      seen: [...this.#state.seen],
       violation,
       unknown: this.#checks.unknown,
       history: this.clients?.history ?? [],
-      faultTimes: this.#notes.faultTimes,
-      healedAtUs: this.#notes.healedAtUs,
-      trace: this.#isRecorded ? buildTrace(simulation, this.#notes, plan) : null,
+      faultTimes: this.#state.faultTimes,
+      healedAtUs: this.#state.healedAtUs,
+      trace: this.#isRecorded ? buildTrace(simulation, this.#state, plan) : null,
       unplayed: (this.over && violation === null ? this.#script?.unplayed(this.#spec.workload) : null) ?? [],
     };
   }

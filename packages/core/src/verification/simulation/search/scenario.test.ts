@@ -105,7 +105,7 @@ describe('a scenario', () => {
 describe('the invariants of a scenario', () => {
   const broken = generalRaft({ rules: { ...RAFT_RULES, majority: () => 1 } }).sometimes('', () => true);
 
-  it('are all of the protocol’s invariants, or only those that `always` names', () => {
+  it('are all of the protocol’s invariants by default, or else only those that `always` names', () => {
     const seen = (raftScenario: typeof broken): Set<string> => {
       const { violations } = raftScenario.run({ from: 11, seeds: 2 });
       return new Set(violations.map(({ rule }) => rule));
@@ -116,7 +116,7 @@ describe('the invariants of a scenario', () => {
     expect([...seen(broken.always(raft.leaderCompleteness))]).toContain('Leader Completeness');
   });
 
-  it('exclude those of the participants if `always` names others', () => {
+  it('exclude the participants’ invariants if `always` names other ones', () => {
     const always = [{ name: 'Nobody lives', holds: () => 'somebody lives' }];
     const strict = shortScenario({ replicas: recorders(1, { always }) }).workload(broadcasts);
     expect(strict.record(1).violation).toMatchObject({ rule: 'Nobody lives', sentence: 'somebody lives' });
@@ -150,7 +150,7 @@ describe('a campaign', () => {
     expect(report.violations).toEqual([]);
   });
 
-  it('counts what happened, and its reports on ranges of seeds can be merged (D5)', () => {
+  it('counts events, and reports for separate ranges of seeds can be merged (D5)', () => {
     const underTest = shortScenario().workload(broadcasts).faults(swarm(crash(), pause()));
     const whole = underTest.run({ seeds: 10 });
     expect(addReports(underTest.run({ seeds: 4 }), underTest.run({ seeds: 6, from: 5 }))).toEqual(whole);
@@ -197,7 +197,7 @@ describe('after the faults have ended', () => {
     expect(late.violation?.sentence).toBe('"at last" did not come true within 500 ms after the faults ended');
   });
 
-  it('members must become idle as their protocol defines it, and a violation says what is missing (D7)', () => {
+  it('members must settle as their protocol defines it, or the violation says what is missing (D7)', () => {
     const unsettled = recorders(3, { settled: (states) => `${states.length} members are restless` });
     const report = shortScenario({ replicas: unsettled })
       .eventually('rest', { withinUs: seconds(1) })
@@ -253,11 +253,11 @@ describe("clients' history", () => {
 /** Asserts that each process has one operation in flight at a time, and none after an unknown outcome. */
 function expectWellFormed(history: readonly HistoryEvent[]): void {
   const open = new Map<number, HistoryEvent>();
-  const gone = new Set<number>();
+  const retired = new Set<number>();
   for (const [i, event] of history.entries()) {
     const { index, process, type, f, key } = event;
     expect(index).toBe(i);
-    expect(gone.has(process)).toBe(false);
+    expect(retired.has(process)).toBe(false);
     if (type === 'invoke') {
       expect(open.has(process)).toBe(false);
       open.set(process, event);
@@ -265,12 +265,12 @@ function expectWellFormed(history: readonly HistoryEvent[]): void {
     }
     expect(open.get(process)).toMatchObject({ f, key });
     open.delete(process);
-    if (type === 'info') gone.add(process);
+    if (type === 'info') retired.add(process);
   }
 }
 
 describe('a trace of a run', () => {
-  it('plays the same run again, with the same violation at the same moment (S14)', () => {
+  it('replays the same run, with the same violation at the same moment (S14)', () => {
     const broken = shortScenario()
       .workload(broadcasts)
       .faults(swarm(crash(), pause()))

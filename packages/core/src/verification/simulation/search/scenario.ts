@@ -64,8 +64,8 @@ const OPTIONS = fields<ScenarioOptions<ProtocolTypes>>(
   'replicas',
 );
 const FAULT_OR_SWARM: Kind = (value, name) => ('swarm' in Object(value) ? null : FAULT_SOURCE(value, name));
-const OWN_INVARIANT = openFields({ name: STRING, holds: FUNCTION }, 'name', 'holds');
-const INVARIANT: Kind = (value, name) => ('rule' in Object(value) ? null : OWN_INVARIANT(value, name));
+const CUSTOM_INVARIANT = openFields({ name: STRING, holds: FUNCTION }, 'name', 'holds');
+const INVARIANT: Kind = (value, name) => ('rule' in Object(value) ? null : CUSTOM_INVARIANT(value, name));
 const DEADLINE = fields<Omit<Eventually<ProtocolTypes>, 'name'>>(
   {
     withinUs: kind((value) => typeof value === 'number' && value > 0, 'a number of microseconds above 0'),
@@ -84,12 +84,12 @@ const BOUNDS = openFields({
   onProgress: FUNCTION,
 });
 
-/** The maximum number of events over all variations, which limits the cost for long traces. */
+/** The maximum number of events over all variations of a replay. It limits the cost for long traces. */
 const MAX_VARIATION_EVENTS = 100_000;
 
 /** Options of `Scenario.replay`. */
 export interface ReplayOptions {
-  /** Maximum number of variations to try. Default: 0. */
+  /** Maximum number of variations (copies of the trace with jittered timing) to try. Default: 0. */
   readonly variations?: number;
 }
 
@@ -133,8 +133,8 @@ export class Scenario<Types extends ProtocolTypes> {
   }
 
   /**
-   * Adds a fault that is injected in about one of four seeds after all members have become idle and agree. Use it for
-   * faults that destroy acknowledged data, which a cluster survives only while the other members still have it.
+   * Adds a fault that about one in four seeds injects after all members have become idle and agree. Use it for faults
+   * that destroy acknowledged data, which a cluster survives only while the other members still have that data.
    * Afterwards, the members must make progress again. Requires an `eventually`.
    */
   afterwards(source: FaultSource): Scenario<Types> {
@@ -143,8 +143,8 @@ export class Scenario<Types extends ProtocolTypes> {
   }
 
   /**
-   * Adds invariants, which are checked after every event: custom ones, and built-in ones of the protocol by name. If no
-   * built-in invariant is named, all of them are checked.
+   * Adds invariants, which are checked after every event. They can be custom invariants, or names of the protocol's
+   * built-in ones. If no built-in invariant is named, all built-in ones are checked.
    */
   always(...invariants: readonly (Rule | Always<Types>)[]): Scenario<Types> {
     checkArgument(
@@ -154,17 +154,17 @@ export class Scenario<Types extends ProtocolTypes> {
       ".always(raft.logMatching, { name: 'my rule', holds: (view) => true })",
     );
     const named = invariants.flatMap((invariant) => ('rule' in invariant ? [invariant.rule] : []));
-    const own = invariants.flatMap((invariant) => ('rule' in invariant ? [] : [invariant]));
+    const custom = invariants.flatMap((invariant) => ('rule' in invariant ? [] : [invariant]));
     const { rules, always } = this.spec;
     return this.#with({
       rules: named.length === 0 ? rules : new Set([...(rules ?? []), ...named]),
-      always: [...always, ...own],
+      always: [...always, ...custom],
     });
   }
 
   /**
    * Adds a coverage condition that at least one seed must reach. A campaign that never reaches it fails, because it did
-   * not test what it was meant to test (zoo rule D5).
+   * not test what it was meant to test.
    */
   sometimes(name: string, seen: Sometimes<Types>['seen']): Scenario<Types> {
     const usage = ".sometimes('the leader changes', raft.leaderChanged)";
@@ -174,8 +174,8 @@ export class Scenario<Types extends ProtocolTypes> {
   }
 
   /**
-   * Adds a liveness property that must hold within `withinUs` microseconds after the fault phase (zoo rule D7). Without
-   * a predicate, the members must become idle and agree.
+   * Adds a liveness property that must hold within `withinUs` microseconds after the fault phase. Without a predicate,
+   * the members must become idle and agree.
    */
   eventually(
     name: string,
@@ -215,8 +215,8 @@ export class Scenario<Types extends ProtocolTypes> {
 
   /**
    * Replays a trace. Throws `TraceDoesNotFit` if the trace needs members or clients that this scenario does not have.
-   * With `variations`, a trace that no longer fails is retried up to that many times with jittered timing. The result
-   * is the report of the first replay with the same violation, or else that of the unchanged trace.
+   * With `variations`, a trace that no longer fails is retried up to that many times with jittered timing. Returns the
+   * report of the first replay that reproduces the violation, or else the report of the unchanged trace.
    */
   replay(trace: Trace, options: ReplayOptions = {}): RunReport {
     const usage = 'scenario.replay(parseTrace(text))';

@@ -20,12 +20,12 @@ const replicas = participants({
   messages: [],
   create: (self) => ({ state: {}, onStart: () => {}, onMessage: () => {}, onOperation: (id) => self.ok(id, 1) }),
 });
-const asks = direct('asks', 'none', () => ({ f: 'ask', key: '', value: null }));
-const echo = scenario({ replicas, faultPhaseUs: 1_000_000, thinkUs: 200_000 }).workload(asks);
+const workload = direct('asks', 'none', () => ({ f: 'ask', key: '', value: null }));
+const echo = scenario({ replicas, faultPhaseUs: 1_000_000, thinkUs: 200_000 }).workload(workload);
 const acceptAll = check('Anything', () => ({ result: 'valid', sentence: '' }));
 const rejectAll = check('Never', () => ({ result: 'invalid', sentence: 'it is wrong' }));
 
-test('a search lists the fault sources that never injected a fault, even if they made repairs', () => {
+test('a campaign lists the fault sources that never injected a fault, not counting repairs', () => {
   const faulty = echo.faults(crash(), partition(), leaderChurn(), leaderReturns()).check(acceptAll);
   const report = faulty.run({ seeds: 12 });
   expect(idleFaults(report)).toEqual(['partition', 'leader churn', 'leader returns']);
@@ -52,13 +52,13 @@ test('a fault that waits for a crash point is attributed to its source', () => {
   expect(report.struck?.['crash']).toBeGreaterThan(0);
 });
 
-test('a search says why its lowest undecided seed is undecided', () => {
+test('a campaign reports the reason for its first undecided seed', () => {
   const unsure = echo.check(check('Unsure', () => ({ result: 'unknown', sentence: 'too hard' })));
   const report = addReports(unsure.run({ from: 5, seeds: 1 }), unsure.run({ from: 3, seeds: 2 }));
   expect(report).toMatchObject({ undecided: 3, firstUndecided: { seed: 3, reason: 'Unsure: too hard' } });
 });
 
-test('the error of a seed that throws carries the violations of earlier seeds', () => {
+test('if a seed throws, the error includes the violations of earlier seeds', () => {
   const failing = echo.check(rejectAll).always({
     name: 'Throws',
     holds: ({ simulation }) => {

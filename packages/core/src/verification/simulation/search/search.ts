@@ -29,14 +29,11 @@ export interface CampaignOptions {
 /** A violation, with the seed that showed it. */
 export interface FoundViolation extends TracedViolation {
   readonly seed: number;
-  /** Set if the scenario is at fault and not the protocol. No trace can show such a violation. */
+  /** Set if the scenario is at fault rather than the protocol. No trace can reproduce such a violation. */
   readonly ofScenario?: true;
 }
 
-/**
- * The result of a campaign. It counts what happened, because a run in which nothing happened proves nothing (zoo rule
- * D5).
- */
+/** The result of a campaign. It includes counters, because a campaign in which nothing happened proves nothing. */
 export interface CampaignReport {
   readonly scenario: string;
   readonly seeds: number;
@@ -51,7 +48,7 @@ export interface CampaignReport {
   readonly faults: Readonly<Partial<Record<FaultType, number>>>;
   readonly operations: Readonly<Record<'ok' | 'fail' | 'info', number>>;
   readonly frames: Readonly<Record<'sent' | 'lost' | 'duplicated' | 'damaged', number>>;
-  /** Number of members that stopped themselves legitimately, such as after a disk error. */
+  /** Number of members that stopped legitimately, for example after a disk error. */
   readonly stopped: number;
   /** For each `sometimes` condition, the number of seeds that reached it. */
   readonly sometimes: Readonly<Record<string, number>>;
@@ -59,9 +56,9 @@ export interface CampaignReport {
    * For each fault source, the number of seeds in which it injected a fault. Missing in reports of earlier versions.
    */
   readonly struck?: Readonly<Record<string, number>>;
-  /** The HTTP responses that clients got. Only for Node programs. */
+  /** The HTTP responses that clients received. Only for Node programs. */
   readonly responses?: ResponseCounts;
-  /** How much the result proves. Missing if no seed was run, and in reports of earlier versions. */
+  /** How much confidence the result gives. Missing if no seed was run, and in reports of earlier versions. */
   readonly evidence?: Evidence;
 }
 
@@ -73,7 +70,7 @@ export function unseen(report: CampaignReport): string[] {
 
 /**
  * Returns the fault sources that never injected a fault, such as `leaderChurn` in a protocol without leaders. The
- * search proves nothing about these faults.
+ * campaign proves nothing about these faults.
  */
 export function idleFaults(report: CampaignReport): string[] {
   checkArgument(REPORT, report, 'report', 'idleFaults(scenario.run({ seeds: 100 }))');
@@ -128,7 +125,7 @@ export function runCampaign<Types extends ProtocolTypes>(spec: Spec<Types>, opti
 
 /**
  * Yields the runs of a campaign for the caller to execute. If a run throws, pass the error to the generator's `throw`.
- * It is rethrown with the violations of earlier seeds, in its message and as `violations`.
+ * The error is rethrown with the violations of earlier seeds added to its message and as `violations`.
  */
 export function* campaign<Types extends ProtocolTypes>(
   spec: Spec<Types>,
@@ -156,11 +153,11 @@ function withViolations(error: unknown, violations: readonly FoundViolation[]): 
   const known =
     error instanceof Error && Object.isExtensible(error) ? error : new Error(String(error), { cause: error });
   const message = `${known.message}\nBefore that: ${describeViolation(first.rule, first.seed)}: ${first.sentence}`;
-  // Some errors inherit a message that cannot be assigned.
+  // Use `defineProperty`, because some errors inherit a read-only `message`.
   return Object.assign(Object.defineProperty(known, 'message', { value: message, configurable: true }), { violations });
 }
 
-/** Turns the report on one seed into a campaign's report. */
+/** Turns the report of one run into a campaign report. */
 export function reportOf<Types extends ProtocolTypes>(spec: Spec<Types>, run: RunReport): CampaignReport {
   return {
     scenario: spec.name,
@@ -181,7 +178,7 @@ export function reportOf<Types extends ProtocolTypes>(spec: Spec<Types>, run: Ru
   };
 }
 
-/** Merges the reports on two ranges of seeds. */
+/** Merges the reports for two ranges of seeds. */
 export function addReports(a: CampaignReport, b: CampaignReport): CampaignReport {
   checkArgument(listOf(REPORT), [a, b], 'reports', 'addReports(first, second)');
   const evidence = a.evidence === undefined || b.evidence === undefined ? null : mergeEvidence(a.evidence, b.evidence);

@@ -39,7 +39,7 @@ const listStepKinds = (trace: Trace): string[] =>
   trace.script.map((step) => (step.do === 'fault' ? step.fault.type : step.operation.f)).sort();
 
 describe('shrinking', () => {
-  it('leaves only the fault that is needed, with the fewest members and the shortest time', () => {
+  it('keeps only the necessary fault, with the fewest members and the shortest time', () => {
     const broken = withInvariant('Nobody is paused', (view) => hasFault(view, 'pause'));
     const trace = findFailingTrace(broken);
     expect(trace.script.length).toBeGreaterThan(10);
@@ -56,7 +56,7 @@ describe('shrinking', () => {
     expect(shrunk.report.violation?.rule).toBe('Nobody is paused');
   });
 
-  it('leaves two faults if two are needed, and an operation if it is needed', () => {
+  it('keeps two faults if both are needed, and an operation if it is needed', () => {
     const both = withInvariant('Not both', (view) => hasFault(view, 'pause') && hasFault(view, 'crash'));
     expect(listStepKinds(both.shrink(findFailingTrace(both)).trace)).toEqual(['crash', 'pause']);
     // A client whose member is paused or dies never learns the outcome.
@@ -66,7 +66,7 @@ describe('shrinking', () => {
     expect(listStepKinds(trace)).toContain('tell');
   });
 
-  it('leaves only the frame that must be lost, out of many', () => {
+  it('keeps only the one frame that must be lost', () => {
     const broken = withInvariant(
       'Paused or lossy',
       (view) => hasFault(view, 'pause') && view.simulation.network.counts.lost > 0,

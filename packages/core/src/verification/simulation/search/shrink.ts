@@ -8,10 +8,11 @@ import type { RunReport } from './run-state.ts';
 import { generateVariations, type ScriptStep, type Trace, type TracedFrame } from './trace.ts';
 
 /**
- * Number of timing variations to try when removing a group of operations, and when removing all but the last quarter.
+ * Number of timing variations to try: `group` when removing a group of operations, and `mostOfAll` when removing all
+ * but the last quarter.
  */
 const VARIATIONS = { group: 8, mostOfAll: 30 } as const;
-/** The maximum number of events over all variations of one candidate, so that only short runs get many. */
+/** The maximum number of events over all variations of one candidate, so that only short runs get many variations. */
 const MAX_VARIATION_EVENTS = 1_000;
 
 /** Options of `Scenario.shrink`. */
@@ -42,7 +43,7 @@ export interface ShrinkProgress extends ShrinkSize {
 /** The result of shrinking a trace. */
 export interface Shrunk {
   readonly trace: Trace;
-  /** The report on the shrunk trace. */
+  /** The report from replaying the shrunk trace. */
   readonly report: RunReport;
   readonly runs: number;
   /**
@@ -56,10 +57,10 @@ export interface Shrunk {
  * decides how to replay them, for example asynchronously or in several threads. If a replay throws, pass the error to
  * the generator's `throw`: a trace that does not fit the scenario is skipped, and any other error is rethrown.
  */
-type Search<Result> = Generator<Trace, Result, RunReport>;
+type ShrinkSearch<Result> = Generator<Trace, Result, RunReport>;
 
 /** Searches for a smaller trace. Throws `NothingToShrink` if the trace no longer fails with the current code. */
-export function* shrinking(trace: Trace, options: ShrinkOptions = {}): Search<Shrunk> {
+export function* shrinking(trace: Trace, options: ShrinkOptions = {}): ShrinkSearch<Shrunk> {
   const report = yield trace;
   if (report.violation === null) {
     throw new PolderError(
@@ -101,12 +102,12 @@ class Shrinker {
     this.#rule = report.violation?.rule;
     this.#unanswered = new Set(report.unanswered);
     this.#report = report;
-    this.#best = asPlayed(trace, report);
+    this.#best = toPlayedTrace(trace, report);
   }
 
-  *shrink(): Search<Shrunk> {
+  *shrink(): ShrinkSearch<Shrunk> {
     yield* this.#completeTrace();
-    yield* this.#cutTime();
+    yield* this.#shortenTime();
     let before: string;
     do {
       before = sizeSignature(this.#best);
@@ -114,7 +115,7 @@ class Shrinker {
       yield* this.#reduceScript('fault');
       yield* this.#reduceScript('operation');
       yield* this.#reduceMembers();
-      yield* this.#cutTime();
+      yield* this.#shortenTime();
       yield* this.#closeGaps();
     } while (sizeSignature(this.#best) !== before && !this.#isExhausted);
     return { trace: this.#best, report: this.#report, runs: this.#runs, minimal: !this.#isExhausted };
@@ -125,15 +126,16 @@ class Shrinker {
   }
 
   /**
-   * Whether an operation that was answered in the original run times out or has an unknown outcome. A check that
-   * overlooks unknown outcomes would fail for that alone, and the smaller run would no longer show the bug.
+   * Whether an operation that got a response in the original run now times out or has an unknown outcome. Such a
+   * candidate is rejected, because a check that mishandles unknown outcomes would fail on it for a different reason
+   * than the original bug.
    */
   #hasNewTimeout({ unanswered = [] }: RunReport): boolean {
     return unanswered.some((name) => !this.#unanswered.has(name));
   }
 
   /** Runs a candidate. If it violates the same invariant, it becomes the best trace so far. */
-  *#try(candidate: Trace): Search<boolean> {
+  *#try(candidate: Trace): ShrinkSearch<boolean> {
     this.#stopped ||= this.#options.isOver?.() === true;
     if (this.#isExhausted) return false;
     this.#runs++;
@@ -147,7 +149,7 @@ class Shrinker {
       return false;
     }
     if (report.violation?.rule !== this.#rule || this.#hasNewTimeout(report)) return false;
-    this.#best = asPlayed(candidate, report);
+    this.#best = toPlayedTrace(candidate, report);
     this.#report = report;
     const { script, frames } = this.#best;
     const count = (kind: ScriptStep['do']): number => script.filter((step) => step.do === kind).length;
@@ -166,7 +168,7 @@ class Shrinker {
    * Also tries a candidate with jittered timing. Removing an operation shifts the random numbers of all later ones, so
    * a timing-sensitive violation would otherwise keep many unrelated operations.
    */
-  *#tryWithJitter(candidate: Trace, variationsMax: number): Search<boolean> {
+  *#tryWithJitter(candidate: Trace, variationsMax: number): ShrinkSearch<boolean> {
     if (yield* this.#try(candidate)) return true;
     const affordable = Math.floor(MAX_VARIATION_EVENTS / Math.max(1, this.#report.events));
     for (const variation of generateVariations(candidate, Math.min(affordable, variationsMax))) {
@@ -176,26 +178,26 @@ class Shrinker {
   }
 
   /**
-   * Adds the operations after the fault phase, so that the trace no longer depends on the workload. A liveness
-   * violation shows only while clients keep sending, so its trace stays as it is.
+   * Adds the operations after the fault phase to the trace, so that it no longer depends on the workload. A liveness
+   * violation appears only while clients keep sending, so its trace stays unchanged.
    */
-  *#completeTrace(): Search<void> {
+  *#completeTrace(): ShrinkSearch<void> {
     const { trace } = this.#report;
     if (this.#best.complete !== true && trace !== null) yield* this.#try(trace);
   }
 
-  *#reduceFrames(): Search<void> {
+  *#reduceFrames(): ShrinkSearch<void> {
     yield* this.#reduce(
       () => this.#best.frames,
       (frames: readonly TracedFrame[]) => ({ ...this.#best, frames }),
     );
   }
 
-  *#reduceScript(kind: ScriptStep['do']): Search<void> {
+  *#reduceScript(kind: ScriptStep['do']): ShrinkSearch<void> {
     const steps = (): ScriptStep[] => this.#best.script.filter((step) => step.do === kind);
     const withSteps = (kept: readonly ScriptStep[]): Trace => {
-      const keeps = new Set(kept);
-      return { ...this.#best, script: this.#best.script.filter((step) => step.do !== kind || keeps.has(step)) };
+      const keptSteps = new Set(kept);
+      return { ...this.#best, script: this.#best.script.filter((step) => step.do !== kind || keptSteps.has(step)) };
     };
     if (kind === 'fault') return yield* this.#reduce(steps, withSteps);
     const lastQuarter = steps().slice(-(steps().length >> 2));
@@ -204,13 +206,14 @@ class Shrinker {
   }
 
   /**
-   * Removes groups of items, from large to small and from the end, because late items are the least likely to matter.
+   * Tries to remove groups of items, from large groups to small ones. It starts at the end, because late items are the
+   * least likely to matter.
    */
   *#reduce<Item>(
     items: () => readonly Item[],
     withItems: (items: readonly Item[]) => Trace,
     variationsMax = 0,
-  ): Search<void> {
+  ): ShrinkSearch<void> {
     if (items().length === 0 || (yield* this.#try(withItems([])))) return;
     for (let size = items().length >> 1; size >= 1; size = size >> 1) {
       for (let end = items().length; end > 0 && !this.#isExhausted; end -= size) {
@@ -222,20 +225,20 @@ class Shrinker {
   }
 
   /** Removes members from the highest ID down, with every step and frame that names them. */
-  *#reduceMembers(): Search<void> {
+  *#reduceMembers(): ShrinkSearch<void> {
     while (this.#best.members > 1) {
       const removed = this.#best.members;
       const members = removed - 1;
       const script = this.#best.script.map((step) => removeMember(step, removed)).filter((step) => step !== null);
       const frames = this.#best.frames.filter((frame) => frame.from !== removed && frame.to !== removed);
-      // A smaller cluster survives less damage. A violation beyond its budget proves nothing.
+      // A smaller cluster tolerates less disk damage, and a violation beyond the fault budget proves nothing.
       if (getDamagedMembers(script).size > budgetFor(members).damagedMembers) return;
       if (!(yield* this.#try({ ...this.#best, members, script, frames }))) return;
     }
   }
 
   /** Removes everything after the violation, and shortens the fault phase to what the script needs. */
-  *#cutTime(): Search<void> {
+  *#shortenTime(): ShrinkSearch<void> {
     const { violation, script, troubleUs } = this.#best;
     const atUs = violation?.atUs ?? troubleUs;
     if (atUs < troubleUs) {
@@ -248,8 +251,8 @@ class Shrinker {
     }
   }
 
-  /** Halves the time between two steps as often as possible. */
-  *#closeGaps(): Search<void> {
+  /** Repeatedly halves the time between consecutive steps, as long as the trace still fails. */
+  *#closeGaps(): ShrinkSearch<void> {
     for (let i = 0; i < this.#best.script.length && !this.#isExhausted; i++) {
       for (;;) {
         const { script, troubleUs } = this.#best;
@@ -266,12 +269,12 @@ class Shrinker {
 }
 
 /** Returns the trace as it was actually played, for example without frames that were never sent. */
-function asPlayed(trace: Trace, { trace: played, violation, hashes }: RunReport): Trace {
+function toPlayedTrace(trace: Trace, { trace: played, violation, hashes }: RunReport): Trace {
   if (played === null) return { ...trace, violation, hashes };
   return trace.complete === true ? played : { ...trace, frames: played.frames, violation, hashes };
 }
 
-/** Adjusts a frame's `sinceUs` for a script whose steps from `stepUs` on happen `byUs` earlier. */
+/** Adjusts a frame's `sinceUs` after all steps from `stepUs` on were moved `byUs` earlier. */
 function shiftFrameEarlier(frame: TracedFrame, stepUs: number, byUs: number): TracedFrame {
   const { sinceUs = 0 } = frame;
   return { ...frame, sinceUs: sinceUs < stepUs ? Math.min(sinceUs, stepUs - byUs) : sinceUs - byUs };

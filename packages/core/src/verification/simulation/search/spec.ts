@@ -14,8 +14,8 @@ import type { Check } from './check.ts';
 export interface ScenarioOptions<Types extends ProtocolTypes> {
   readonly name?: string;
   /**
-   * The protocol, or a function that returns it for a seed. A trace passes the number of members that it needs, and the
-   * edition in which it was recorded.
+   * The protocol, or a function that returns it for a seed. When a trace is replayed, the function also receives the
+   * trace's number of members and its edition.
    */
   readonly replicas: Protocol<Types> | ((seed: number, members?: number, edition?: number) => Protocol<Types>);
   /**
@@ -114,7 +114,7 @@ export function createSpec<Types extends ProtocolTypes>(options: ScenarioOptions
   const { replicas, name } = rest;
   return {
     name: name ?? (typeof replicas === 'function' ? 'scenario' : replicas.name),
-    // Specs keep the old name `troubleUs`, which traces store, because existing code reads and overrides it.
+    // Specs keep the old name `troubleUs`, because traces store it and existing code reads and overrides it.
     options: { ...rest, ...omitUndefined({ troubleUs: faultPhaseUs }) },
     workload: null,
     faults: { sources: [], swarm: false },

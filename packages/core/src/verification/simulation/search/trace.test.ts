@@ -98,7 +98,7 @@ describe('a trace', () => {
     ],
     [JSON.stringify({ ...TRACE, script: [{ atUs: 1, do: 'fault' }] }), 'invalid step 0 in its script'],
     [JSON.stringify({ ...TRACE, script: [{ ...TRACE.script[0], atUs: 'soon' }] }), 'invalid step 0 in its script'],
-  ])('with the text %s is rejected with a reason', (text, problem) => {
+  ])('is rejected with a reason if its text is %s', (text, problem) => {
     const message = expect.stringMatching(new RegExp(`${problem}.*: give a file that`));
     expect(() => parseTrace(text)).toThrow(expect.objectContaining({ code: 'MalformedTrace', message }));
   });

@@ -1,8 +1,8 @@
 /**
  * A trace records a run as explicit decisions in JSON: client operations and faults with their virtual times, and the
- * frames that network faults affected. A frame is identified by sender, receiver, kind and its index within that kind
- * since a point in time, so a trace stays playable when unrelated code changes. Frames that the trace does not name are
- * delivered normally.
+ * frames that network faults affected. A frame is identified by its sender, receiver and kind, and by its index among
+ * such frames since a given time. So a trace stays playable when unrelated code changes. Frames that the trace does not
+ * list are delivered normally.
  */
 
 import { checkArgument, STRING } from '../../../base/argument-checks.ts';
@@ -16,8 +16,8 @@ import type { FrameOverride } from '../world/frame-names.ts';
 import { CONCERN, RandomStreams } from '../world/random-streams.ts';
 
 /**
- * The readable versions. Version 2 added `complete` and `sinceUs`, which a reader of version 1 would ignore. Version 3
- * added `edition`. Without these fields, all versions mean the same.
+ * The format versions that can be read. Version 2 added `complete` and `sinceUs`, which a version 1 reader would
+ * ignore. Version 3 added `edition`. Apart from these fields, the versions are identical.
  */
 const TRACE_VERSIONS = [1, 2, 3] as const;
 
@@ -45,7 +45,7 @@ export interface Trace {
   /** The length of the fault phase, in microseconds. */
   readonly troubleUs: number;
   /**
-   * Whether the script has every operation of the run, so that the run does not depend on the workload. Otherwise,
+   * Whether the script contains every operation of the run, so that the run does not depend on the workload. Otherwise,
    * clients continue with the workload after `troubleUs`, and the members must make progress. Default: false.
    */
   readonly complete?: boolean;
@@ -53,7 +53,7 @@ export interface Trace {
   readonly frames: readonly TracedFrame[];
   /** The violation that the trace shows, or null. */
   readonly violation: TracedViolation | null;
-  /** Hashes of the run, up to the violation. They tell whether a replay still behaves the same. */
+  /** Hashes of the run, up to the violation. They show whether a replay still behaves the same. */
   readonly hashes: readonly number[];
 }
 
@@ -157,9 +157,9 @@ const SCALE_PERMILLE = { least: 500, most: 2_000 } as const;
 const MAX_JITTER_US = 100;
 
 /**
- * Returns `count` variations of a trace: the same steps and frames with jittered timing. A violation often needs exact
- * timing, which a code change shifts, and the unchanged trace would then wrongly suggest that the bug is gone. Traces
- * that damage disks get no variations, because a cluster survives that only at certain moments.
+ * Generates `count` variations of a trace: the same steps and frames with jittered timing. A violation often depends on
+ * exact timing. After a code change shifts that timing, the unchanged trace would wrongly suggest that the bug is
+ * fixed. Traces that damage disks get no variations, because a cluster survives disk damage only at certain moments.
  */
 export function* generateVariations(trace: Trace, count: number): Generator<Trace, void> {
   if (trace.script.some((step) => step.do === 'fault' && FAULTS[step.fault.type].costs === 'damage')) return;

@@ -7,15 +7,15 @@ import { type Scenario, scenario } from './scenario.ts';
 
 const reads = direct('reads', 'none', () => ({ f: 'time', key: 'x', value: null }));
 
-/** Returns a scenario whose members ignore operations whenever `drops` returns true. */
-function droppingScenario(drops: (member: number, nowUs: number) => boolean): Scenario<ParticipantTypes> {
+/** Returns a scenario whose members ignore operations whenever `shouldDrop` returns true. */
+function droppingScenario(shouldDrop: (member: number, nowUs: number) => boolean): Scenario<ParticipantTypes> {
   const replicas = recorders(5, {
     create: (self) => {
       const recorder = new Recorder(self);
       const answer = recorder.onOperation.bind(recorder);
       return Object.assign(recorder, {
         onOperation: (id: number, operation: Intent) => {
-          if (!drops(self.member, self.nowUs())) answer(id, operation);
+          if (!shouldDrop(self.member, self.nowUs())) answer(id, operation);
         },
       });
     },
@@ -32,7 +32,7 @@ describe('an operation that nobody answers', () => {
     expect(found?.sentence).toContain('member 4 never answered the operation "time x". Answer every operation');
   });
 
-  it('is found after the faults, too', () => {
+  it('is also detected in a scenario with faults', () => {
     const { violations } = droppingScenario((member) => member === 4)
       .faults(crash(), partition())
       .run({ seeds: 10 });

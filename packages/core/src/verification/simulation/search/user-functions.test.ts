@@ -28,35 +28,35 @@ const cases: readonly (readonly [
   give: (returned: never) => TestScenario,
   answers: readonly unknown[],
 ])[] = [
-  ['The check "Mine"', (mine) => shortScenario().check(check('Mine', () => mine)), [{ result: 'valid', sentence: '' }]],
+  ['The check "Mine"', (returnValue) => shortScenario().check(check('Mine', () => returnValue)), [{ result: 'valid', sentence: '' }]],
   [
     '`add` of the check "Mine"',
-    (mine) =>
-      shortScenario().check({ begin: () => ({ name: 'Mine', add: () => mine, judge: () => VALID }) } satisfies Check),
+    (returnValue) =>
+      shortScenario().check({ begin: () => ({ name: 'Mine', add: () => returnValue, judge: () => VALID }) } satisfies Check),
     [null],
   ],
-  ['`holds` of "Mine"', (mine) => shortScenario().always({ name: 'Mine', holds: () => mine }), [true]],
-  ['`holds` of "Mine"', (mine) => shortScenario({ always: [{ name: 'Mine', holds: () => mine }] }), [true]],
-  ['`holds` of "Mine"', (mine) => shortScenario().eventually('Mine', { withinUs: 1_000, holds: () => mine }), [true]],
-  ['The function of `sometimes` "Mine"', (mine) => shortScenario().sometimes('Mine', () => mine), [true, false]],
-  ['`settled`', (mine) => shortScenario({ settled: () => mine }).eventually('Mine', { withinUs: 1_000 }), [null]],
-  ['`leads`', (mine) => shortScenario({ leads: () => mine }).sometimes('Mine', leads), [true, false]],
-  ['`replicas`', (mine) => scenario({ ...settings, replicas: () => mine }), [recorders(1)]],
+  ['`holds` of "Mine"', (returnValue) => shortScenario().always({ name: 'Mine', holds: () => returnValue }), [true]],
+  ['`holds` of "Mine"', (returnValue) => shortScenario({ always: [{ name: 'Mine', holds: () => returnValue }] }), [true]],
+  ['`holds` of "Mine"', (returnValue) => shortScenario().eventually('Mine', { withinUs: 1_000, holds: () => returnValue }), [true]],
+  ['The function of `sometimes` "Mine"', (returnValue) => shortScenario().sometimes('Mine', () => returnValue), [true, false]],
+  ['`settled`', (returnValue) => shortScenario({ settled: () => returnValue }).eventually('Mine', { withinUs: 1_000 }), [null]],
+  ['`leads`', (returnValue) => shortScenario({ leads: () => returnValue }).sometimes('Mine', leads), [true, false]],
+  ['`replicas`', (returnValue) => scenario({ ...settings, replicas: () => returnValue }), [recorders(1)]],
   [
     'The workload "mine"',
-    (mine) =>
+    (returnValue) =>
       shortScenario(
         {},
-        direct('mine', 'none', () => mine),
+        direct('mine', 'none', () => returnValue),
       ),
     [{ f: 'time', key: '', value: null }],
   ],
   [
     '`next` of the workload "mine"',
-    (mine) => shortScenario({}, { ...broadcasts, name: 'mine', next: () => mine }),
+    (returnValue) => shortScenario({}, { ...broadcasts, name: 'mine', next: () => returnValue }),
     [done(1)],
   ],
-  ['`plan` of the fault "mine"', (mine) => shortScenario().faults({ name: 'mine', weight: 1, plan: () => mine }), [[]]],
+  ['`plan` of the fault "mine"', (returnValue) => shortScenario().faults({ name: 'mine', weight: 1, plan: () => returnValue }), [[]]],
 ];
 
 const VALID = { result: 'valid', sentence: '' } as const;
@@ -75,16 +75,16 @@ describe('a user-supplied function of a scenario', () => {
   it('cannot return a string for a liveness property, or false for an invariant', () => {
     const sentence = shortScenario().eventually('Mine', { withinUs: 1_000, holds: () => 'not yet' as never });
     expect(() => sentence.run({ seeds: 1 })).toThrow('returned "not yet": it must return true or false');
-    const no = shortScenario().always({ name: 'Mine', holds: () => false as never });
-    expect(() => no.run({ seeds: 1 })).toThrow('returned false: it must return true, or a sentence');
-    const word = shortScenario().check(check('Mine', () => 'invalid' as never));
-    expect(() => word.run({ seeds: 1 })).toThrow('returned "invalid": it must return { result:');
+    const returnsFalse = shortScenario().always({ name: 'Mine', holds: () => false as never });
+    expect(() => returnsFalse.run({ seeds: 1 })).toThrow('returned false: it must return true, or a sentence');
+    const returnsString = shortScenario().check(check('Mine', () => 'invalid' as never));
+    expect(() => returnsString.run({ seeds: 1 })).toThrow('returned "invalid": it must return { result:');
   });
 
   it('may omit `sentence` from a check result', () => {
-    const mine = (result: string): TestScenario => shortScenario().check(check('Mine', () => ({ result }) as never));
-    expect(mine('valid').run({ seeds: 1 }).violations).toEqual([]);
-    expect(mine('invalid').run({ seeds: 1 }).violations).toMatchObject([{ rule: 'Mine' }]);
+    const returnValue = (result: string): TestScenario => shortScenario().check(check('Mine', () => ({ result }) as never));
+    expect(returnValue('valid').run({ seeds: 1 }).violations).toEqual([]);
+    expect(returnValue('invalid').run({ seeds: 1 }).violations).toMatchObject([{ rule: 'Mine' }]);
   });
 });
 

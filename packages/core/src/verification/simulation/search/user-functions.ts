@@ -1,4 +1,4 @@
-/** Validates the return values of a scenario's functions, so that a bug in one of them does not pass as a success. */
+/** Validates the return values of a scenario's functions, so that a bug in one of them is not mistaken for success. */
 import { PolderError } from '../../../base/error.ts';
 import { rejectReturnValue, requirePlainJson } from '../errors.ts';
 import type { FaultSource } from '../faults/index.ts';
@@ -23,14 +23,14 @@ export function requireVerdict(checker: Judge, returned: unknown): Judgement {
   return rejectReturnValue(`The check "${checker.name}"`, returned, wanted);
 }
 
-/** Returns the description of the violation, or null if the invariant holds. */
+/** Validates the result of an invariant. Returns the description of the violation, or null if the invariant holds. */
 export function requireInvariantResult(name: string, returned: unknown): string | null {
   if (returned === true) return null;
   if (typeof returned === 'string') return returned;
   return rejectReturnValue(`\`holds\` of "${name}"`, returned, 'true, or a sentence that describes the violation');
 }
 
-/** Returns what is missing, or null if nothing is. */
+/** Validates that a function returned a string or null, and returns that value. */
 export function requireStringOrNull(name: string, returned: unknown): string | null {
   if (returned === null || typeof returned === 'string') return returned;
   return rejectReturnValue(name, returned, 'null, or a sentence that says what is wrong');

@@ -7,7 +7,7 @@ import { generateVariations, type Trace } from './trace.ts';
 
 const RULE = 'Nobody is paused late';
 
-/** The bug shows only if the run ends after 30 ms. */
+/** A scenario whose invariant is violated only if the run lasts longer than 30 ms. */
 const late = scenario({ name: 'late', replicas: recorders(3) })
   .workload(direct('tells', 'none', ({ fresh }) => ({ f: 'tell', key: '', value: fresh() })))
   .always({ name: RULE, holds: ({ simulation }) => simulation.nowUs < 30_000 || 'a member is paused' });
@@ -38,7 +38,7 @@ describe('a replay with variations', () => {
     expect(late.replay(varied as Trace).violation).toEqual(violation);
   });
 
-  it('reports the trace itself if no variation reproduces its violation', () => {
+  it('reports the unchanged trace if no variation reproduces its violation', () => {
     const other = { ...trace, violation: { rule: 'Another rule', sentence: '', atUs: 1 } };
     expect(late.replay(other, { variations: 30 })).toEqual(late.replay(other));
   });

@@ -1,4 +1,4 @@
-/** Computes the causal slice of a story: the steps that its violation depends on. */
+/** Computes the causal slice of a story (the report of a failed run): the steps that its violation depends on. */
 import { plural } from '../../checkers/drawing/describe.ts';
 import type { HistoryEvent } from '../../checkers/index.ts';
 import type { Check } from '../search/check.ts';
@@ -29,7 +29,7 @@ function filterRelevant(
   rest: readonly StoryStep[],
   past: ReadonlySet<number>,
 ): readonly StoryStep[] {
-  const handled = new Set([...past].filter((id) => isHandling(steps[id])));
+  const handled = new Set([...past].filter((id) => isInputStep(steps[id])));
   const isEffect = ({ causes }: StoryStep): boolean => causes.some((cause) => handled.has(cause));
   const arrived = new Set(steps.flatMap(({ event, causes }) => (event.type === 'received' ? causes.slice(0, 1) : [])));
   let partitions = 0;
@@ -40,7 +40,7 @@ function filterRelevant(
       case 'leads':
       case 'storing':
         return past.has(id) || isEffect(step);
-      // A delivered message matters only if its effect does. An undelivered one may itself be the cause.
+      // A delivered message matters only if its effect does. A lost message may itself be the cause of the violation.
       case 'sent':
         return past.has(id) || (isEffect(step) && !arrived.has(id));
       case 'missed':
@@ -97,16 +97,16 @@ function findSuccessfulProbes(steps: readonly StoryStep[]): ReadonlySet<number> 
 }
 
 /** Whether a member handled an input in this step. Its effects are separate steps. */
-function isHandling(step: StoryStep | undefined): boolean {
+function isInputStep(step: StoryStep | undefined): boolean {
   return step !== undefined && ['asked', 'received', 'timer', 'stored', 'started'].includes(step.event.type);
 }
 
-/** Checks slow down with the history's length, so only histories up to this length are minimized. */
+/** Only histories up to this length are minimized, because checks get slow on longer ones. */
 const MAX_EVENTS = 400;
 
 /**
  * Minimizes an invalid history, and returns the positions of the remaining operations' invocations. An operation is
- * dropped if the check reports the same without it. Returns null if no check finds the history invalid.
+ * dropped if the check gives the same verdict without it. Returns null if no check finds the history invalid.
  */
 export function minimizeHistory(
   history: readonly HistoryEvent[],
@@ -119,7 +119,7 @@ export function minimizeHistory(
   if (history.length > MAX_EVENTS) return new Set(operations.map(([invoked]) => invoked));
   const wanted = maskedVerdict(history, check, model);
   let kept = operations;
-  // Removes chunks of halving size.
+  // Try to remove chunks, and halve the chunk size in each pass.
   for (let size = kept.length >> 1; size >= 1; size >>= 1) {
     for (let end = kept.length; end > 0; end -= size) {
       const fewer = [...kept.slice(0, Math.max(0, end - size)), ...kept.slice(end)];
@@ -132,7 +132,8 @@ export function minimizeHistory(
 }
 
 /**
- * Returns the history positions of the invocations of the operations that contain an event with one of these `indexes`.
+ * Finds the operations that contain an event with one of these `indexes`, and returns the positions of their
+ * invocations.
  */
 export function findInvocations(history: readonly HistoryEvent[], indexes: readonly number[]): ReadonlySet<number> {
   const wanted = new Set(indexes);
@@ -142,7 +143,10 @@ export function findInvocations(history: readonly HistoryEvent[], indexes: reado
   return new Set(found.map(([invoked]) => invoked));
 }
 
-/** Returns a check's verdict on a history as an opaque string for comparison, or null. Event numbers are masked. */
+/**
+ * Returns a check's error message for a history, with event numbers masked so that messages can be compared. Returns
+ * null if the history is not invalid.
+ */
 function maskedVerdict(history: readonly HistoryEvent[], check: Check, model: string): string | null {
   const checker = check.begin(model);
   let sentence: string | null = null;
@@ -173,9 +177,9 @@ function groupByOperation(history: readonly HistoryEvent[]): (readonly [number, 
   return operations;
 }
 
-/** How often a moment may recur before it is only counted. */
+/** How often a similar moment (one line of a story) is shown before further ones are only counted. */
 const MAX_REPEATS = 3;
-/** The last moments are always shown. */
+/** This many moments at the end are always shown. */
 const LAST_MOMENTS = 6;
 
 /** Collapses moments that differ from earlier ones only in their numbers. */

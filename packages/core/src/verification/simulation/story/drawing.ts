@@ -14,7 +14,7 @@ import { formatLocation, getMentionedLines, tell } from './format-program.ts';
 import { hasProgramActions } from './program-slice.ts';
 import type { StoryStep } from './step.ts';
 
-/** Draws these steps with a lane for each member, from 1 to `members`. */
+/** Draws these steps with one lane for each member, from 1 to `members`. */
 export function drawingOf(steps: readonly StoryStep[], members: number): SpaceTimeDrawing {
   const received = new Map<number, number[]>();
   for (const { atUs, event, causes } of steps) {
@@ -26,8 +26,8 @@ export function drawingOf(steps: readonly StoryStep[], members: number): SpaceTi
   const changes: MemberChange[] = [];
   for (const step of steps) {
     const label = formatLabel(step);
-    for (const member of label === null ? [] : lanesFor(step)) {
-      const state = stateAfter(step, lanes.get(member) ?? 'follower');
+    for (const member of label === null ? [] : getLanes(step)) {
+      const state = nextState(step, lanes.get(member) ?? 'follower');
       lanes.set(member, state);
       changes.push({ member, atUs: step.atUs, state, label: label ?? '' });
     }
@@ -53,7 +53,7 @@ function toDrawnMessages(
 }
 
 /** Returns the members in whose lane a step is drawn. A partition is drawn at the member with the most cut links. */
-function lanesFor({ member, event }: StoryStep): readonly number[] {
+function getLanes({ member, event }: StoryStep): readonly number[] {
   if (member !== 0) return [member];
   if (event.type !== 'fault' || event.fault.type !== 'partition') return [];
   const { links } = event.fault;
@@ -63,7 +63,7 @@ function lanesFor({ member, event }: StoryStep): readonly number[] {
   return senders.filter((from) => cut(from) === maxCut).slice(0, 1);
 }
 
-function stateAfter({ event }: StoryStep, before: MemberState): MemberState {
+function nextState({ event }: StoryStep, before: MemberState): MemberState {
   if (event.type === 'leads') return event.leads ? 'leader' : 'follower';
   if (event.type === 'stopped') return 'down';
   if (event.type !== 'fault') return before;
@@ -81,7 +81,7 @@ function stateAfter({ event }: StoryStep, before: MemberState): MemberState {
   }
 }
 
-/** Returns the text beside the diagram, or null for steps without a line of their own. */
+/** Returns the text shown beside the diagram, or null for steps that do not get their own line. */
 function formatLabel({ event }: StoryStep): string | null {
   switch (event.type) {
     case 'asked':
@@ -108,7 +108,8 @@ export interface FormatStoryOptions {
   /** Default: 120. */
   readonly widthColumns?: number;
   /**
-   * Maximum number of moments, and of lines in the diagram. The last ones are shown. Default: 40, and 60 for a program.
+   * Maximum number of moments (points in time), and of lines in the diagram. The last ones are shown. Default: 40, and
+   * 60 for a program.
    */
   readonly maxMoments?: number;
 }
@@ -146,9 +147,9 @@ function splitLongWords(text: string, columns: number): string {
   return text.replace(new RegExp(`\\S{${Math.max(1, columns)}}(?=\\S)`, 'gu'), '$& ');
 }
 
-function formatListing(named: readonly SourceLine[]): string[] {
-  const columns = Math.max(...named.map((line) => formatLocation(line).length));
-  const lines = named.flatMap((line) =>
+function formatListing(sourceLines: readonly SourceLine[]): string[] {
+  const columns = Math.max(...sourceLines.map((line) => formatLocation(line).length));
+  const lines = sourceLines.flatMap((line) =>
     line.code
       .split('\n')
       .map(

@@ -16,20 +16,20 @@ import type { StoryEvent, StoryStep } from './step.ts';
 type ActionEvent = Extract<StoryEvent, { type: 'did' }>;
 type ActionOfType<Type extends ProgramAction['type']> = Extract<ProgramAction, { type: Type }>;
 
-/** A message that takes longer has waited for something, such as a lost frame or a paused member. */
+/** A message that takes longer than this was delayed by something, such as a lost frame or a paused member. */
 const LATE_US = 20_000;
 const MAX_JSON_CHARACTERS = 400;
 
 interface Moment extends StoryMoment {
-  /** The text without durations, which differ between occurrences. null if the moment is never collapsed. */
+  /** The text without durations, which differ between occurrences. Null if the moment is never collapsed. */
   readonly pattern: string | null;
   readonly isFault: boolean;
   readonly lines: readonly SourceLine[];
 }
 
 /**
- * Formats the steps as sentences, in order. Consecutive steps of one member become one moment. Beyond `maxMoments`,
- * recurring moments are collapsed. If that is not enough, moments are omitted, but never the last ones.
+ * Formats the steps as sentences, in order. Consecutive steps of one member become one moment. If there are more than
+ * `maxMoments`, recurring moments are collapsed. If that is not enough, moments are omitted, but never the last ones.
  */
 export function tell(steps: readonly StoryStep[], maxMoments: number = Number.POSITIVE_INFINITY): StoryMoment[] {
   if (!hasProgramActions(steps)) return formatProtocolSteps(steps, maxMoments);
@@ -39,10 +39,10 @@ export function tell(steps: readonly StoryStep[], maxMoments: number = Number.PO
 /** Programs are repetitive, so their recurring moments are collapsed whenever there is a limit. */
 function formatProgramSteps(steps: readonly StoryStep[], maxMoments: number): Moment[] {
   const all = groupIntoMoments(steps);
-  const same = (pattern: string): string => pattern;
+  const identity = (pattern: string): string => pattern;
   let shown =
     maxMoments === Number.POSITIVE_INFINITY ? all : collapseRecurring(all, (pattern, faults) => `${faults} ${pattern}`);
-  if (shown.length > maxMoments) shown = collapseRecurring(all, same);
+  if (shown.length > maxMoments) shown = collapseRecurring(all, identity);
   if (shown.length > maxMoments) shown = collapseRecurring(all, withoutValues);
   if (shown.length > maxMoments) {
     const [first, last] = [shown.slice(0, maxMoments >> 2), shown.slice((maxMoments >> 2) - maxMoments)];
@@ -54,8 +54,8 @@ function formatProgramSteps(steps: readonly StoryStep[], maxMoments: number): Mo
 
 /** Returns the source lines that the output of `tell` mentions, sorted by file and line. */
 export function getMentionedLines(steps: readonly StoryStep[], maxMoments: number): SourceLine[] {
-  const named = formatProgramSteps(steps, maxMoments).flatMap(({ lines }) => lines);
-  const distinct = [...new Map(named.map((line) => [formatLocation(line), line])).values()];
+  const mentioned = formatProgramSteps(steps, maxMoments).flatMap(({ lines }) => lines);
+  const distinct = [...new Map(mentioned.map((line) => [formatLocation(line), line])).values()];
   return distinct.sort((a, b) => (a.file === b.file ? a.line - b.line : a.file < b.file ? -1 : 1));
 }
 
@@ -84,7 +84,10 @@ function groupIntoMoments(steps: readonly StoryStep[]): Moment[] {
   });
 }
 
-/** A client's request is shown on arrival, and its response as the result. SQL statements replace their file writes. */
+/**
+ * Whether another step already shows this action. A client's request is shown when it arrives, its response is shown as
+ * the result, and an SQL statement stands for its file writes.
+ */
 function isRedundant({ deed, byClient, tookUs }: ActionEvent): boolean {
   if (deed.type === 'file') return deed.isInternal === true;
   if (!byClient) return false;
@@ -102,10 +105,10 @@ function isSameMoment(group: readonly [StoryStep, ...StoryStep[]], next: StorySt
   if (next.atUs !== first.atUs) return false;
   if (first.event.type === 'healed') return next.event.type === 'fault';
   if (!isProgramStep(first) || !isProgramStep(next) || next.member !== first.member) return false;
-  const did = group.find(({ event }) => event.type === 'did');
-  if (next.event.type !== 'did') return did?.event.type !== 'did' || !did.event.byClient;
+  const actionEvent = group.find(({ event }) => event.type === 'did');
+  if (next.event.type !== 'did') return actionEvent?.event.type !== 'did' || !actionEvent.event.byClient;
   if (isExpiry(next.event.deed)) return false;
-  return did === undefined ? !next.event.byClient : formatSubject(did) === formatSubject(next);
+  return actionEvent === undefined ? !next.event.byClient : formatSubject(actionEvent) === formatSubject(next);
 }
 
 function isExpiry(deed: ProgramAction): boolean {
@@ -131,7 +134,8 @@ function formatActions(steps: readonly StoryStep[], formatDelay: (us: number) =>
         : `has the state ${formatJson(first.after)}`;
     }
     if (event.type !== 'did') return [];
-    // A request that is answered immediately is named only once, and so is a source line that does several things.
+    // Avoid repetition: a request that is answered immediately is named only once, and so is a source line that does
+    // several things.
     if (event.deed.type === 'request' && event.deed.action === 'receive') received = event.deed.line;
     const lines = formatCallChain(event.lines);
     const isNew = lines !== lastLines;
@@ -162,28 +166,28 @@ function formatOtherStep({ member, event }: StoryStep): string | null {
 
 function formatLoss(member: number, event: Extract<StoryEvent, { type: 'lost' }>): string {
   const { path, before, after, sync, lines } = event;
-  const had = before === null ? 'did not exist' : `held ${formatData(before)}`;
-  const has = after === null ? 'is gone' : `holds ${formatData(after)}`;
+  const beforeText = before === null ? 'did not exist' : `held ${formatData(before)}`;
+  const afterText = after === null ? 'is gone' : `holds ${formatData(after)}`;
   const change = `Its last change${formatCallChain(lines)}`;
   const why = {
     none: `${change} was not synced`,
     begun: `${change} was being synced at that moment`,
     done: `${change} was synced, but its directory was not`,
   }[sync];
-  return `Member ${member}'s file ${printable(path)} ${had}, and now ${has}. ${why}.`;
+  return `Member ${member}'s file ${printable(path)} ${beforeText}, and now ${afterText}. ${why}.`;
 }
 
-/** Keeps the first of the moments that have the same key, and says how often they happen. */
+/** Keeps only the first of the moments that have the same key, and notes how often it recurs. */
 function collapseRecurring(
   moments: readonly Moment[],
-  keyOf: (pattern: string, faultsBefore: number) => string,
+  getKey: (pattern: string, faultsBefore: number) => string,
 ): Moment[] {
   const groups = new Map<string, Moment[]>();
   let faults = 0;
   const groupsInOrder = moments.map((moment) => {
     if (moment.isFault) faults++;
     if (moment.pattern === null) return [moment];
-    const key = keyOf(moment.pattern, faults);
+    const key = getKey(moment.pattern, faults);
     const group = groups.get(key) ?? [];
     groups.set(key, group);
     group.push(moment);
@@ -195,7 +199,7 @@ function collapseRecurring(
     if (group.length <= 2) return moment;
     if (moment !== first && moment !== last) return [];
     const isSame = group.every(({ pattern }) => pattern === first.pattern);
-    // The last one has the latest values.
+    // Keep the last occurrence if its values differ, because it shows the latest ones.
     if (moment === last) return isSame ? [] : moment;
     const more = `${isSame ? 'The same' : 'With other values'} ${group.length - 1} more times`;
     return { ...moment, text: `${moment.text} ${more}, until ${formatMilliseconds(last.atUs)}.` };
@@ -210,15 +214,15 @@ function withoutValues(pattern: string): string {
 // ── Actions ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /** Returns the verb phrase for an action, without its subject. */
-function formatAction(did: ActionEvent, received: string | undefined, formatDelay: (us: number) => string): string {
-  const { deed } = did;
+function formatAction(actionEvent: ActionEvent, received: string | undefined, formatDelay: (us: number) => string): string {
+  const { deed } = actionEvent;
   switch (deed.type) {
     case 'file':
       return formatFileAction(deed);
     case 'request':
     case 'response':
     case 'socket':
-      return formatMessageAction(deed, did, received, formatDelay);
+      return formatMessageAction(deed, actionEvent, received, formatDelay);
     case 'timer': {
       const timer = `timer of ${formatDuration(Math.round(deed.afterMs * 1_000))}`;
       return { set: `sets a ${timer}`, clear: `clears a ${timer}`, expire: `is woken by its ${timer}` }[deed.action];
@@ -292,7 +296,7 @@ function formatMessageAction(
   return late === null ? sent : `${sent}, which arrives ${late} later`;
 }
 
-/** Returns ` (store.js:8, called in line 30, called in service.js:21)`. */
+/** Formats a call chain, such as ` (store.js:8, called in line 30, called in service.js:21)`. */
 function formatCallChain(lines: readonly SourceLine[]): string {
   const locations = lines.map((line, i) =>
     line.file === lines[i - 1]?.file ? `line ${line.line}` : formatLocation(line),

@@ -15,10 +15,10 @@ export interface StoryMoment {
 
 /** The kinds of a member's reactions to an input, in the order in which a sentence lists them. */
 const EFFECTS = ['changed', 'leads', 'storing', 'sent', 'answered'] as const;
-/** A reaction within this time shares a line with the request. A later one gets its own line. */
+/** A reaction within this time after a request shares its line. A later reaction gets its own line. */
 const SAME_LINE_US = 100;
 
-/** Like `tell`, for steps that are not program actions. */
+/** Formats steps that are not program actions. See `tell` for the parameters. */
 export function formatProtocolSteps(
   steps: readonly StoryStep[],
   maxMoments: number = Number.POSITIVE_INFINITY,
@@ -44,10 +44,10 @@ function formatAllMoments(steps: readonly StoryStep[]): StoryMoment[] {
   return moments;
 }
 
-/** Returns the latency above which a message is called late: several times the median. */
+/** Returns the latency above which a message is described as late: five times the median. */
 function lateThresholdUs(steps: readonly StoryStep[]): number {
-  const took = steps.flatMap(({ atUs, event }) => (event.type === 'received' ? atUs - event.sentUs : []));
-  const medianUs = took.sort((a, b) => a - b)[took.length >> 1] ?? 0;
+  const latenciesUs = steps.flatMap(({ atUs, event }) => (event.type === 'received' ? atUs - event.sentUs : []));
+  const medianUs = latenciesUs.sort((a, b) => a - b)[latenciesUs.length >> 1] ?? 0;
   return 5 * medianUs;
 }
 
@@ -217,7 +217,7 @@ function isObject(value: Json): value is { readonly [name: string]: Json } {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-/** Drops the empty fields, which make up most of a new object. */
+/** Drops the empty fields, which usually make up most of a newly created object. */
 function omitEmptyFields(value: { readonly [name: string]: Json }): Json {
   return Object.fromEntries(
     Object.entries(value).filter(([, field]) => (Array.isArray(field) ? field.length > 0 : field)),
@@ -236,7 +236,7 @@ export function formatValue(value: Json): string {
   return truncate(isList ? `[${parts.join(', ')}]` : `{${parts.join(', ')}}`, MAX_VALUE_COLUMNS);
 }
 
-/** Returns `a, b and c`. */
+/** Joins the parts as `a, b and c`. */
 export function formatList(parts: readonly string[]): string {
   return parts.length < 2 ? parts.join('') : `${parts.slice(0, -1).join(', ')} and ${parts.at(-1)}`;
 }

@@ -7,9 +7,9 @@ type Data = string | Uint8Array;
 type FileAction = Extract<ProgramAction<Data>, { type: 'file' }>;
 type Contents = (path: string) => Uint8Array | null;
 
-/** Data up to this length is kept whole. */
+/** Data up to this length is shown in full. */
 const MAX_WHOLE_CHARACTERS = 240;
-/** Longer data is cut to this many characters at each end, and on each side of a relevant position. */
+/** Longer data is shortened to this many characters at each end and on each side of a relevant position. */
 const CONTEXT_CHARACTERS = 40;
 const MAX_EXCERPTS = 4;
 /** Keys and values of this many recent operations are kept visible in shortened data. */
@@ -28,7 +28,7 @@ interface ChangedFile {
 export class ProgramActionLog {
   /** The keys and values of the latest operations, newest first. */
   #recentWords: readonly (readonly string[])[] = [];
-  /** The data that was seen last, for each member and file or request. */
+  /** The most recent data for each member and file or request, used to find the first difference. */
   readonly #latest = new Map<string, string>();
   readonly #changed = new Map<number, Map<string, ChangedFile>>();
   /** What the changed files of a member contained just before its crash. */
@@ -50,7 +50,7 @@ export class ProgramActionLog {
     return { ...action, data };
   }
 
-  /** Call it just before a member crashes, and `lossesOf` afterwards. */
+  /** Call this just before a member crashes, and `lossesOf` afterwards. */
   beforeCrash(member: number, contents: Contents): void {
     const paths = [...(this.#changed.get(member)?.keys() ?? [])];
     this.#contentsBeforeCrash.set(member, new Map(paths.map((path) => [path, contents(path)])));
@@ -63,9 +63,9 @@ export class ProgramActionLog {
       const [old, now] = [this.#contentsBeforeCrash.get(member)?.get(path) ?? null, contents(path)];
       if (!this.#contentsBeforeCrash.has(member) || isSame(old, now)) continue;
       const shown = (bytes: Uint8Array): string => (isInternal ? `[${bytes.length} bytes]` : decodeText(bytes));
-      const [had, has] = [old, now].map((bytes) => (bytes === null ? undefined : shown(bytes)));
-      const before = had === undefined ? null : this.#shorten(had, has);
-      const after = has === undefined ? null : this.#shorten(has, had);
+      const [oldText, newText] = [old, now].map((bytes) => (bytes === null ? undefined : shown(bytes)));
+      const before = oldText === undefined ? null : this.#shorten(oldText, newText);
+      const after = newText === undefined ? null : this.#shorten(newText, oldText);
       losses.push({ type: 'lost', path, before, after, sync, lines });
     }
     this.#contentsBeforeCrash.delete(member);
@@ -87,13 +87,15 @@ export class ProgramActionLog {
     }
   }
 
-  /** Keeps both ends of a long string, the first difference from `other`, and the values of recent operations. */
+  /**
+   * Shortens a long string. Keeps both ends, the first difference from `other`, and the values of recent operations.
+   */
   #shorten(text: string, other: string | undefined): string {
     if (text.length <= MAX_WHOLE_CHARACTERS) return text;
-    let same = 0;
-    while (other !== undefined && same < text.length && text[same] === other[same]) same++;
+    let commonLength = 0;
+    while (other !== undefined && commonLength < text.length && text[commonLength] === other[commonLength]) commonLength++;
     const found = this.#recentWords.flat().map((word) => text.search(new RegExp(`(?<!\\w)${word}(?!\\w)`, 'u')));
-    const positions = [...new Set([same, ...found])].filter((at) => at > 0 && at < text.length).slice(0, MAX_EXCERPTS);
+    const positions = [...new Set([commonLength, ...found])].filter((at) => at > 0 && at < text.length).slice(0, MAX_EXCERPTS);
     let [kept, end] = ['', 0];
     for (const at of [0, ...positions.sort((a, b) => a - b), text.length]) {
       const start = Math.max(end, at - CONTEXT_CHARACTERS);
@@ -104,7 +106,7 @@ export class ProgramActionLog {
   }
 }
 
-/** Reads bytes as UTF-8 if they are that. Otherwise each byte beyond ASCII becomes U+FFFD. */
+/** Decodes bytes as UTF-8 if they are valid. Otherwise each non-ASCII byte becomes U+FFFD. */
 function decodeText(data: Data): string {
   if (typeof data === 'string') return data;
   const escaped = Array.from(data, (byte) => `%${byte.toString(16).padStart(2, '0')}`).join('');
@@ -116,8 +118,8 @@ function decodeText(data: Data): string {
 }
 
 /**
- * Returns only the size of mostly binary data, and strips colours and indentation from text. Files bypass this, so that
- * the effects of a crash stay visible.
+ * Makes data readable: mostly binary data is replaced by its size, and text loses its colours and indentation. File
+ * contents bypass this, so that the effects of a crash stay visible.
  */
 function toReadable(data: Data): string {
   const text = decodeText(data)

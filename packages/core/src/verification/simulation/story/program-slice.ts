@@ -11,7 +11,9 @@ export function hasProgramActions(steps: readonly StoryStep[]): boolean {
   return steps.some(({ event }) => event.type === 'did');
 }
 
-/** Returns the causal slice. `ignored` are the operations known to be irrelevant, by the ID of their first step. */
+/**
+ * Returns the causal slice. `ignored` lists operations that are known to be irrelevant, by the ID of their first step.
+ */
 export function programSlice(
   steps: readonly StoryStep[],
   violation: StoryStep,
@@ -37,8 +39,8 @@ export function programSlice(
 }
 
 /**
- * Returns the operations that are irrelevant to a failed history check. If the check named operations, these are all
- * the others. Otherwise they are the operations that failed before they reached a program.
+ * Returns the operations that are irrelevant to a failed history check. If the check blamed specific operations, all
+ * others are irrelevant. Otherwise, those that failed before they reached a program are.
  */
 function findIrrelevantOperations(steps: readonly StoryStep[], violation: StoryStep): ReadonlySet<number> {
   if (!isHistoryViolation(steps, violation)) return new Set();
@@ -59,11 +61,11 @@ function isHistoryViolation(steps: readonly StoryStep[], violation: StoryStep): 
 }
 
 /**
- * Whether an event is noise: access to package files, which never change, or the start of a sync, which matters only to
- * what a crash loses.
+ * Whether an event is noise: an access to package files, which never change, or the start of a sync, which matters only
+ * for what a crash loses.
  */
 function isNoise(event: StoryEvent): boolean {
-  // The crash itself appears in the story when it strikes.
+  // Arming a crash is noise, because the crash itself appears in the story when it happens.
   if (event.type === 'fault') return event.fault.type === 'crashInCall';
   if (event.type !== 'did' || event.deed.type !== 'file') return false;
   const { action, path } = event.deed;
@@ -76,7 +78,10 @@ function momentKey({ member, atUs }: StoryStep): string {
   return `${member} ${atUs}`;
 }
 
-/** A program may remember anything, so an action depends on its causes and on everything that its member did before. */
+/**
+ * Returns the causal past of the violation. A program may remember anything, so an action depends on its causes and on
+ * everything that its member did before.
+ */
 function causalPast(steps: readonly StoryStep[], violation: StoryStep): ReadonlySet<number> {
   const wanted = new Set(violation.causes);
   const members = new Set(isHistoryViolation(steps, violation) ? [] : steps.map(({ member }) => member));
@@ -100,28 +105,28 @@ function causalPast(steps: readonly StoryStep[], violation: StoryStep): Readonly
  * timer that is still pending at a crash or at the end, and concurrent timers from one line, which may interfere.
  */
 function withoutIdleTimers(steps: readonly StoryStep[]): readonly StoryStep[] {
-  const keyOf = (member: number, { lines: [line] }: ActionEvent): string => `${member} ${line?.file}:${line?.line}`;
+  const getTimerKey = (member: number, { lines: [line] }: ActionEvent): string => `${member} ${line?.file}:${line?.line}`;
   const incarnations = new Map<number, number>();
   const waiting = new Map<string, number[]>();
   const overlapping = new Set<string>();
   for (const { id, member, event } of steps) {
     if (event.type === 'fault' && event.fault.type === 'restart') incarnations.set(member, id);
     if (event.type !== 'did' || event.deed.type !== 'timer') continue;
-    const key = `${incarnations.get(member)} ${keyOf(member, event)}`;
+    const key = `${incarnations.get(member)} ${getTimerKey(member, event)}`;
     const set = waiting.get(key) ?? [];
     waiting.set(key, set);
-    if (event.deed.action === 'expire' && set.length > 1) overlapping.add(keyOf(member, event));
+    if (event.deed.action === 'expire' && set.length > 1) overlapping.add(getTimerKey(member, event));
     if (event.deed.action === 'set') set.push(id);
     else set.shift();
   }
   const pending = new Set([...waiting.values()].flat());
   return steps.filter(({ id, member, event }) => {
     if (event.type !== 'did' || event.deed.type !== 'timer') return true;
-    return event.deed.action === 'expire' || pending.has(id) || overlapping.has(keyOf(member, event));
+    return event.deed.action === 'expire' || pending.has(id) || overlapping.has(getTimerKey(member, event));
   });
 }
 
-/** The end of the fault phase matters only if it repairs something, or for a liveness violation. */
+/** Drops the end of the fault phase, unless it repairs something or the violation is about liveness. */
 function withoutIdleHeal(steps: readonly StoryStep[]): readonly StoryStep[] {
   const at = steps.findIndex(({ event }) => event.type === 'healed');
   const last = steps.at(-1)?.event;

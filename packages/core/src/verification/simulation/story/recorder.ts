@@ -20,7 +20,7 @@ import { findInvocations, minimizeHistory } from './causal-slice.ts';
 import { ProgramActionLog } from './program-actions.ts';
 import { diffStates, type StoryEvent, type StoryMessage, type StoryStep } from './step.ts';
 
-/** The parts of a run that the recorder reads. A hand-written schedule has no `Run`, and provides them itself. */
+/** The parts of a run that the recorder reads. A hand-written schedule has no `Run`, so it provides them itself. */
 interface ObservedRun<Types extends ProtocolTypes>
   extends Pick<Run<Types>, 'simulation' | 'violation' | 'faultTimes' | 'isHealed'> {
   readonly culprits?: Run<Types>['culprits'];
@@ -37,16 +37,16 @@ interface Arrival {
 /** What the recorder knows about a member. */
 interface MemberTrack {
   inbox: Arrival[];
-  /** The steps that led to what the member does now. */
+  /** The steps that caused the member's current activity. */
   triggers: readonly number[];
-  /** The last step that changed its state, or -1. */
+  /** The last step that changed the member's state, or -1. */
   changed: number;
   /** The member's last readable state, or undefined if it has just started. */
   state: Json | undefined;
   leads: boolean;
-  /** The values that it has begun to write, by name, with their steps. */
+  /** The values that the member has begun to write, each with its name and step. */
   storing: { readonly name: string; readonly value: Json; readonly step: number }[];
-  /** Whether the current turn has reported callbacks, which identify exactly which event is handled. */
+  /** Whether the current turn has reported callbacks. They identify exactly which event is being handled. */
   hasCallbacks: boolean;
 }
 
@@ -55,7 +55,7 @@ interface InFlightMessage {
   readonly frame: Uint8Array;
   readonly from: number;
   readonly to: number;
-  /** When the copies that have not arrived yet will arrive. */
+  /** The arrival times of the copies that are still in flight. */
   readonly atUs: number[];
 }
 
@@ -64,13 +64,16 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
   readonly steps: StoryStep[] = [];
   readonly #run: ObservedRun<Types>;
   readonly #tracks: MemberTrack[];
-  #flights: InFlightMessage[] = [];
+  #inFlight: InFlightMessage[] = [];
   /** The arrival times of the message that was sent last. */
   #arrivesUs: number[] = [];
-  /** Messages that a schedule's filter holds back, with the `arrivesUs` arrays of their steps, filled in on release. */
-  readonly #withheld = new Map<Uint8Array, { readonly flight: InFlightMessage; readonly arrivesUs: number[] }[]>();
-  /** Messages that wait for a paused member. */
-  readonly #held = new Map<WorldEvent, number>();
+  /**
+   * Messages that a schedule's filter holds back. Each has the `arrivesUs` array of its step, which is filled in when
+   * the message is released.
+   */
+  readonly #heldByFilter = new Map<Uint8Array, { readonly flight: InFlightMessage; readonly arrivesUs: number[] }[]>();
+  /** Events that wait for a paused member, each with the step that caused it. */
+  readonly #heldByPause = new Map<WorldEvent, number>();
   #currentEvent: QueuedEvent | null = null;
   #eventCount = 0;
   #nextFault = 0;
@@ -85,7 +88,7 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
   readonly #actionSteps = new Map<number, number>();
   /** The step of the client's invocation, by request ID. */
   readonly #requests = new Map<number, number>();
-  /** What the latest crash of each member has done to its files. The story shows it after the fault. */
+  /** What each member's latest crash did to its files. The story shows this after the fault. */
   readonly #losses = new Map<number, readonly StoryEvent[]>();
 
   constructor(run: ObservedRun<Types>) {
@@ -95,7 +98,7 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
     run.simulation.observe(this);
   }
 
-  /** Adds what the last step of the run changed. */
+  /** Records the effects of the run's last step. */
   observe(): void {
     if (this.#currentEvent !== null) this.#finishEvent(this.#currentEvent);
     this.#catchUp();
@@ -119,25 +122,25 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
     const message = this.#decodeMessage(frame);
     this.#arrivesUs = [];
     const step = this.#addEffect(from, { type: 'sent', to, message, arrivesUs: this.#arrivesUs, cut });
-    this.#flights = this.#flights.filter(({ atUs }) => atUs.length > 0);
-    this.#flights.push({ step, frame, from, to, atUs: [] });
+    this.#inFlight = this.#inFlight.filter(({ atUs }) => atUs.length > 0);
+    this.#inFlight.push({ step, frame, from, to, atUs: [] });
   }
 
   onCopy(atUs: number): void {
     this.#arrivesUs.push(atUs);
-    this.#flights.at(-1)?.atUs.push(atUs);
+    this.#inFlight.at(-1)?.atUs.push(atUs);
   }
 
   onHeld(): void {
-    const flight = this.#flights.pop() as InFlightMessage;
-    const others = this.#withheld.get(flight.frame) ?? [];
-    this.#withheld.set(flight.frame, [...others, { flight, arrivesUs: this.#arrivesUs }]);
+    const flight = this.#inFlight.pop() as InFlightMessage;
+    const others = this.#heldByFilter.get(flight.frame) ?? [];
+    this.#heldByFilter.set(flight.frame, [...others, { flight, arrivesUs: this.#arrivesUs }]);
   }
 
   onReleased(frame: Uint8Array): void {
-    const held = this.#withheld.get(frame)?.shift();
+    const held = this.#heldByFilter.get(frame)?.shift();
     if (held === undefined) return;
-    this.#flights.push(held.flight);
+    this.#inFlight.push(held.flight);
     this.#arrivesUs = held.arrivesUs;
   }
 
@@ -149,7 +152,7 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
     if (activity.type === 'attributed') return this.#reattribute(activity);
     if (activity.type === 'storing') {
       const { name } = activity;
-      const value = copy(activity.value);
+      const value = deepCopy(activity.value);
       track.storing.push({ name, value, step: this.#addEffect(member, { type: 'storing', name, value }) });
       return;
     }
@@ -165,7 +168,7 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
   }
 
   #onAction(member: number, track: MemberTrack, report: ActionReport): void {
-    // The state has changed before the action, and the story keeps that order.
+    // Record state changes first, because they happened before the action.
     this.#recordChanges(member);
     const { name, lines, byClient, isFollowed } = report;
     const asked = this.#requests.get(report.operation) ?? -1;
@@ -177,17 +180,18 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
       this.steps[sent] = { ...sending, event: { ...sending.event, tookUs } };
     }
     const deed = this.#actions.add(member, report.deed, lines);
-    const event = { type: 'did', name, deed, lines, ...this.#clientOf(asked), byClient, tookUs, sent } as const;
+    const event = { type: 'did', name, deed, lines, ...this.#getClient(asked), byClient, tookUs, sent } as const;
     const step = this.#add(member, [asked, after, sent], event);
-    // An SQL statement may follow an action of another operation, so it must not inherit that operation.
+    // An SQL statement may directly follow an action of another operation, and must not be attributed to that
+    // operation.
     if (deed.type === 'command') this.steps[step] = { ...(this.steps[step] as StoryStep), asked };
     this.#actionSteps.set(report.number, step);
     track.triggers = [step];
   }
 
-  #clientOf(asked: number): { readonly forClient?: number } {
-    const begun = this.steps[asked]?.event;
-    return begun?.type === 'asked' ? { forClient: begun.client } : {};
+  #getClient(asked: number): { readonly forClient?: number } {
+    const invocation = this.steps[asked]?.event;
+    return invocation?.type === 'asked' ? { forClient: invocation.client } : {};
   }
 
   #reattribute({ number, operation, lines }: Extract<Activity, { type: 'attributed' }>): void {
@@ -196,7 +200,7 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
     const asked = this.#requests.get(operation) ?? -1;
     const { forClient: _, ...event } = step.event;
     const causes = asked < 0 ? [] : [asked];
-    this.steps[step.id] = { ...step, asked, causes, event: { ...event, lines, ...this.#clientOf(asked) } };
+    this.steps[step.id] = { ...step, asked, causes, event: { ...event, lines, ...this.#getClient(asked) } };
   }
 
   /** Returns the steps that led to the callback. */
@@ -205,7 +209,7 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
     const named = typeof first === 'string' ? first : name;
     switch (name) {
       case 'onStart':
-        return [this.#recordStart(member, track, copy(first))];
+        return [this.#recordStart(member, track, deepCopy(first))];
       case 'onOperation': {
         // An earlier callback of this turn may have emptied the inbox.
         const asked =
@@ -256,14 +260,14 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
     const cause = this.#findCause(event, timeUs);
     if (event.type === 'request') this.#requests.set(event.id, cause);
     const isAccepted = simulation.events > this.#eventCount;
-    if (isAccepted && paused) this.#held.set(event, cause);
+    if (isAccepted && paused) this.#heldByPause.set(event, cause);
     else if (isAccepted) track.inbox.push({ event, cause });
     else if (event.type === 'frame') this.#recordMissed(event, cause);
   }
 
   #findCause(event: WorldEvent, timeUs: number): number {
-    const held = this.#held.get(event);
-    this.#held.delete(event);
+    const held = this.#heldByPause.get(event);
+    this.#heldByPause.delete(event);
     if (held !== undefined) return held;
     if (event.type === 'request') {
       return this.#invocations.get(this.#run.clients?.processOf(event.id) ?? -1)?.step ?? -1;
@@ -273,7 +277,7 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
       from === event.from && to === event.member && atUs.includes(timeUs);
     // A corrupted frame is a different object, so this falls back to the link and the arrival time.
     const flight =
-      this.#flights.find((each) => each.frame === event.frame && arrives(each)) ?? this.#flights.find(arrives);
+      this.#inFlight.find((each) => each.frame === event.frame && arrives(each)) ?? this.#inFlight.find(arrives);
     flight?.atUs.splice(flight.atUs.indexOf(timeUs), 1);
     return flight?.step ?? -1;
   }
@@ -293,7 +297,7 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
     track.triggers = [...before, ...present];
   }
 
-  /** Records unhandled frames as missed: members that are still starting ignore messages. */
+  /** Records unhandled frames as missed, because members that are still starting ignore messages. */
   #dropInbox(track: MemberTrack): void {
     for (const { event, cause } of track.inbox) if (event.type === 'frame') this.#recordMissed(event, cause);
     track.inbox = [];
@@ -320,7 +324,7 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
     const track = this.#track(member);
     const status = simulation.member(member).status();
     if (status === null) return;
-    const state = copy(simulation.protocol.readable?.state(status) ?? null);
+    const state = deepCopy(simulation.protocol.readable?.state(status) ?? null);
     const changes = track.state === undefined ? [] : diffStates(track.state, state);
     track.state = state;
     if (changes.length > 0) track.changed = this.#addEffect(member, { type: 'changed', changes });
@@ -367,8 +371,8 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
       return;
     }
     const { step: asked, position: invoked } = this.#invocations.get(client) ?? { step: -1, position: -1 };
-    const begun = this.steps[asked]?.event;
-    const operation = begun?.type === 'asked' ? begun.operation : ({ f, key, value } as Intent);
+    const invocation = this.steps[asked]?.event;
+    const operation = invocation?.type === 'asked' ? invocation.operation : ({ f, key, value } as Intent);
     const isAlive = this.#run.simulation.member(member).alive;
     if (isAlive && this.#currentEvent?.event.type !== 'timer') {
       this.#takeInbox(member);
@@ -388,7 +392,10 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
     this.#tracks[member - 1] = { ...newMemberTrack(), storing };
   }
 
-  /** A failed history check depends on the clients' responses, and a violated invariant on the members' states. */
+  /**
+   * Records the violation with its causes: the clients' responses for a failed history check, and the members' states
+   * for an invariant.
+   */
   #onViolation({ rule, sentence, atUs }: TracedViolation): void {
     const { timeUs, event } = this.#currentEvent ?? { timeUs: -1, event: { member: 0 } };
     const triggers = timeUs === atUs && event.member > 0 ? this.#track(event.member).triggers : [];
@@ -399,7 +406,7 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
   }
 
   /**
-   * Returns the completion steps of the operations that a failed history check needs, or null if no check has failed.
+   * Returns the completion steps of the operations that explain a failed history check, or null if no check has failed.
    */
   #findCulpritSteps(): number[] | null {
     const { spec, clients, culprits = [] } = this.#run;
@@ -427,7 +434,7 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
     const origins = event.type === 'violation' ? [] : triggers.map((trigger) => this.steps[trigger]?.asked ?? -1);
     const asked = event.type === 'asked' ? id : (origins.find((origin) => origin >= 0) ?? -1);
     this.steps.push({ id, atUs: this.#run.simulation.nowUs, member, causes, asked, event });
-    // A member without a readable state may depend on anything that it has done.
+    // If a member has no readable state, anything that it has done may have changed that state.
     const track = this.#tracks[member - 1];
     if (track?.state === null && ['received', 'sent', 'answered'].includes(event.type)) track.changed = id;
     return id;
@@ -459,6 +466,6 @@ function takeArrival(track: MemberTrack, wanted: (event: WorldEvent) => boolean)
 }
 
 /** Returns a deep copy, because the member may mutate its object later. */
-function copy(value: Json): Json {
+function deepCopy(value: Json): Json {
   return JSON.parse(JSON.stringify(value ?? null));
 }
