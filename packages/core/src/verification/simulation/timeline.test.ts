@@ -119,7 +119,7 @@ describe('a timeline', () => {
     expect(timeline.run.report().violation).toEqual(violation);
   });
 
-  it('has the hash of every event, equal to the hashes in reports', () => {
+  it('records a hash for every event that matches the hashes in the run report', () => {
     const { hashes, events } = generalRaft().record(4);
     const timeline = generalRaft().timeline(4);
     for (const [i, hash] of hashes.entries()) {
@@ -131,7 +131,7 @@ describe('a timeline', () => {
     expect(timeline.stepsAt(700).at(-1)).toMatchObject({ events: 700, fingerprint: timeline.hashAt(700) });
   });
 
-  it('stays within its memory limit, and still goes to the exact event', () => {
+  it('stays within its memory limit, and still seeks to the exact event', () => {
     const unlimited = generalRaft().timeline(4);
     unlimited.end();
     const memoryBytesMax = 2_000_000;
@@ -145,7 +145,7 @@ describe('a timeline', () => {
     }
   });
 
-  it('plays a trace and can go back in it', () => {
+  it('replays a trace and can seek backward in it', () => {
     const recorded = generalRaft().record(6);
     if (recorded.trace === null) throw new Error('a recorded run has a trace');
     const timeline = generalRaft().timeline(6, { trace: recorded.trace });
@@ -165,7 +165,7 @@ describe('a timeline', () => {
 });
 
 describe('a fork', () => {
-  it('changes without affecting the original', () => {
+  it('changing a fork does not affect the original timeline', () => {
     const timeline = generalRaft().timeline(5);
     const before = timeline.end();
     timeline.seek(1_234);
@@ -179,13 +179,13 @@ describe('a fork', () => {
     expect(fork.hashAt(1_233)).toBe(timeline.hashAt(1_233));
   });
 
-  it('is the same as the original if nothing is changed', () => {
+  it('an unchanged fork ends like the original timeline', () => {
     const timeline = generalRaft().timeline(5);
     timeline.seek(2_000);
     expect(timeline.fork().end()).toEqual(timeline.end());
   });
 
-  it('can go to events before and after its changes', () => {
+  it('a fork can seek to events before and after its changes', () => {
     const fork = generalRaft().timeline(5).fork();
     for (const [event, member] of [
       [0, 1],
@@ -218,7 +218,7 @@ describe('a fork', () => {
     expect(paths[0]).toBe(paths[1]);
   });
 
-  it('cannot be changed at its end', () => {
+  it('rejects a change after the run has ended', () => {
     const timeline = pings().timeline(1);
     timeline.end();
     expect(() => timeline.change(() => {})).toThrow(expect.objectContaining({ code: 'RunIsOver' }));

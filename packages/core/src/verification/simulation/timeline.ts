@@ -28,15 +28,15 @@ export interface TimelineOptions {
 
 interface Checkpoint {
   readonly event: number;
-  /** How many steps had been logged. */
+  /** The length of the step log when the checkpoint was taken. */
   readonly steps: number;
   readonly bytes: Uint8Array;
-  /** Whether the checkpoint is never dropped: it holds the start or a change, which a rerun would not reproduce. */
+  /** A pinned checkpoint is never dropped. It holds the initial state, or a change that a rerun would not reproduce. */
   readonly pinned: boolean;
 }
 
 const CHECKPOINT_EVENTS = 1_000;
-const NEAR_EVENTS = 256;
+const RECENT_CHECKPOINT_DISTANCE = 256;
 const MEMORY_BYTES_MAX = 64 * 1024 * 1024;
 
 /** A run that supports seeking in both directions, forking and changes. */
@@ -48,13 +48,12 @@ export class Timeline<Types extends ProtocolTypes> implements Strand {
   #log: StepLog;
   #checkpoints: Checkpoint[];
   /**
-   * A checkpoint shortly before the event to which the timeline last went back, because users often go back several
-   * times in a row.
+   * An extra checkpoint just before the target of the last backward seek. Users often step back several times in a row.
    */
   #recentCheckpoint: Checkpoint | null = null;
   /** How many logged steps come before the current position. */
   #steps = 0;
-  /** Whether nothing has happened since the current event. */
+  /** Whether the run is positioned exactly at the current event, with no further steps taken. */
   #isAtEvent = true;
 
   /** `begin` must create the same run each time, such as `() => new Run(spec, seed)`. */
@@ -71,12 +70,12 @@ export class Timeline<Types extends ProtocolTypes> implements Strand {
     this.#traceSteps();
   }
 
-  /** The run at the timeline's present position. Read it until the next `seek`, and alter it only through `change`. */
+  /** The run at the current position. It is valid until the next `seek`. Modify it only through `change`. */
   get run(): Run<Types> {
     return this.#run;
   }
 
-  /** The present position, as a number of events. */
+  /** The current position, as a number of events. */
   get event(): number {
     return this.#run.simulation.events;
   }
@@ -98,9 +97,9 @@ export class Timeline<Types extends ProtocolTypes> implements Strand {
   seek(event: number): number {
     checkArgument(NON_NEGATIVE, event, 'event', 'timeline.seek(500)');
     const nearest = this.#findCheckpoint(event);
-    const behind = event < this.event || (event === this.event && !this.#isAtEvent);
-    if (behind || nearest.event > this.event) this.#load(nearest);
-    const stopBefore = behind && event - this.event > 2 * NEAR_EVENTS ? event - NEAR_EVENTS : 0;
+    const seeksBackward = event < this.event || (event === this.event && !this.#isAtEvent);
+    if (seeksBackward || nearest.event > this.event) this.#load(nearest);
+    const stopBefore = seeksBackward && event - this.event > 2 * RECENT_CHECKPOINT_DISTANCE ? event - RECENT_CHECKPOINT_DISTANCE : 0;
     while (this.event < event && this.#step()) {
       if (this.event === stopBefore && this.#recentCheckpoint?.event !== stopBefore)
         this.#recentCheckpoint = this.#takeCheckpoint(false);
@@ -115,8 +114,8 @@ export class Timeline<Types extends ProtocolTypes> implements Strand {
   }
 
   /**
-   * Alters the run at the current position, for example with `run.inject(fault)` or `run.simulation.setWeather(...)`.
-   * What was known about the future is dropped. Throws `RunIsOver` at the end of the run.
+   * Modifies the run at the current position, for example with `run.inject(fault)` or `run.simulation.setWeather(...)`.
+   * Later events and checkpoints are discarded. Throws `RunIsOver` at the end of the run.
    */
   change(alter: (run: Run<Types>) => void): void {
     checkArgument(FUNCTION, alter, 'alter', "timeline.change((run) => run.inject({ type: 'heal' }))");
@@ -184,10 +183,10 @@ export class Timeline<Types extends ProtocolTypes> implements Strand {
     if (this.#steps < this.#log.length || !this.#run.over) this.seek(event);
   }
 
-  /** Does one step of the run. Returns false if the run is over. */
+  /** Executes one step of the run. Returns false if the run is over. */
   #step(): boolean {
     const { event } = this;
-    // Steps that are already in the log have no violation, so their checks are skipped.
+    // Logged steps have already been checked, so a replay skips the checks.
     this.#run.judging = this.#steps === this.#log.length;
     const continues = this.#run.step();
     this.#isAtEvent = this.event !== event;
@@ -231,7 +230,7 @@ export class Timeline<Types extends ProtocolTypes> implements Strand {
     this.#traceSteps();
   }
 
-  /** Drops checkpoints until they fit into memory. The rest stay evenly spaced, at twice the distance. */
+  /** Drops every other checkpoint, doubling their spacing, until they fit within the memory limit. */
   #thinCheckpoints(): void {
     while (this.memoryBytes > this.#memoryBytesMax && this.#checkpoints.some(({ pinned }) => !pinned)) {
       this.#spacing *= 2;

@@ -1,6 +1,6 @@
 import { assert } from '../../../base/assert.ts';
 import type { Latency } from '../../simulation/world/latency.ts';
-import { exponential, minusLogarithm, sampleUs } from '../../simulation/world/latency.ts';
+import { exponential, negativeLog, sampleUs } from '../../simulation/world/latency.ts';
 import { CONCERN, type RandomStreams } from '../../simulation/world/random-streams.ts';
 
 const UINT32_RANGE = 0x100000000;
@@ -26,7 +26,7 @@ export class PlanRandom {
 
   /** Returns an exponentially distributed time of at least 1 µs. */
   intervalUs(meanUs: number): number {
-    return 1 + Math.floor(minusLogarithm(this.below(UINT32_RANGE)) * meanUs);
+    return 1 + Math.floor(negativeLog(this.below(UINT32_RANGE)) * meanUs);
   }
 
   latencyUs(latency: Latency): number {
@@ -60,7 +60,7 @@ export class WeightedChoice {
 /** Returns weights by Zipf's law: the i-th key has the weight i^-s. */
 export function zipfWeights(count: number, skewThousandths: number): number[] {
   return Array.from({ length: count }, (_, i) => {
-    const logarithm = LN_2_TO_32 - minusLogarithm(i);
+    const logarithm = LN_2_TO_32 - negativeLog(i);
     return 1 / exponential((logarithm * skewThousandths) / 1_000);
   });
 }

@@ -4,25 +4,27 @@ import type { StoryStep } from './step.ts';
 const SCHEMA_OR_SETTING = /^\s*(?:alter|comment|create|drop|grant|pragma|revoke|set|show)\b/i;
 const CATALOG =
   /\b(?:information_schema|pg_catalog|sqlite_master|sqlite_schema)\b|\bfrom\s+"?pg_|migrations|SequelizeMeta/i;
-/** A query without a table, such as for the server's version or a migration lock. */
+/** Matches a query that reads no table, such as one for the server's version or a migration lock. */
 const WITHOUT_TABLE =
   /^\s*select\s+(?:\*\s+from\s+)?(?:1\b|version\(|current_\w+\(|pg_(?:try_)?advisory_(?:un)?lock\()/i;
 const TRANSACTION = /^\s*(?:begin|start transaction|commit)\b/i;
 
 /**
- * Returns the steps without the setup that precedes the first ordinary statement (of a client's request, if there are
- * any). Nothing is removed if there is no such statement, or if the setup may be the cause: one of its statements
+ * Removes the setup statements that precede the first ordinary statement. If the story has client requests, only their
+ * statements count as ordinary.
+ *
+ * Nothing is removed if there is no ordinary statement, or if the setup may have caused the failure: a setup statement
  * failed, or the same row was inserted twice.
  */
 export function withoutStartUp(steps: readonly StoryStep[]): readonly StoryStep[] {
-  const isWork = (step: StoryStep): boolean => getStatement(step) !== null && !isSetUp(step);
+  const isOrdinaryStatement = (step: StoryStep): boolean => getStatement(step) !== null && !isSetupStatement(step);
   const hasRequests = steps.some(({ event }) => event.type === 'asked');
-  const first = steps.findIndex((step) => isWork(step) && (step.asked >= 0 || !hasRequests));
+  const first = steps.findIndex((step) => isOrdinaryStatement(step) && (step.asked >= 0 || !hasRequests));
   if (first < 0) return steps;
   // The transaction of the first ordinary statement began after this commit.
   const lastCommit = steps.slice(0, first).findLastIndex((step) => /^\s*commit\b/i.test(getStatement(step) ?? ''));
-  const isLeftOut = (step: StoryStep, at: number): boolean => {
-    if (at >= first || step.asked >= 0 || !isSetUp(step)) return false;
+  const isOmitted = (step: StoryStep, at: number): boolean => {
+    if (at >= first || step.asked >= 0 || !isSetupStatement(step)) return false;
     const statement = getStatement(step) ?? '';
     if (TRANSACTION.test(statement)) return at <= lastCommit;
     // Settings of a transaction, such as its isolation level, matter to a race.
@@ -30,9 +32,9 @@ export function withoutStartUp(steps: readonly StoryStep[]): readonly StoryStep[
   };
   const hasFailed = steps.some(
     (step, at) =>
-      isLeftOut(step, at) && step.event.type === 'did' && 'error' in step.event.deed && step.event.deed.error,
+      isOmitted(step, at) && step.event.type === 'did' && 'error' in step.event.deed && step.event.deed.error,
   );
-  return hasFailed || insertsTwice(steps.filter(isLeftOut)) ? steps : steps.filter((step, at) => !isLeftOut(step, at));
+  return hasFailed || insertsTwice(steps.filter(isOmitted)) ? steps : steps.filter((step, at) => !isOmitted(step, at));
 }
 
 /** Whether an `INSERT` is repeated without a `DELETE` in between. */
@@ -50,7 +52,7 @@ function getStatement({ event }: StoryStep): string | null {
   return event.type === 'did' && event.deed.type === 'command' ? event.deed.data : null;
 }
 
-function isSetUp(step: StoryStep): boolean {
+function isSetupStatement(step: StoryStep): boolean {
   const statement = getStatement(step);
   return (
     statement !== null && [SCHEMA_OR_SETTING, CATALOG, WITHOUT_TABLE, TRANSACTION].some((it) => it.test(statement))

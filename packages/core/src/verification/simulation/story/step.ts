@@ -7,17 +7,17 @@ import type { Intent } from '../workloads/index.ts';
 
 /** A message between members. */
 export interface StoryMessage {
-  /** Its kind, as in traces. */
+  /** The message kind, named as in traces. */
   readonly kind: string;
-  /** Its content without the kind, or null if the protocol has no readable form. */
+  /** The message's fields other than the kind, or null if the protocol cannot decode its messages for display. */
   readonly content: Json;
 }
 
 /** A part of a member's state that changed. */
 export interface StateChange {
-  /** Its path, such as `role` or `transactions.5.decision`. Empty if the state is not an object. */
+  /** The path of the field, such as `role` or `transactions.5.decision`. Empty if the state is not an object. */
   readonly field: string;
-  /** null also stands for a field that did not exist, or no longer does. */
+  /** In `before` and `after`, null also means that the field is absent. */
   readonly before: Json;
   readonly after: Json;
 }
@@ -64,22 +64,25 @@ export type StoryEvent =
   | { readonly type: 'changed'; readonly changes: readonly StateChange[] }
   /** The member became or stopped being the leader. `term` is set for a new leader whose state has one. */
   | { readonly type: 'leads'; readonly leads: boolean; readonly term?: number }
-  /** The member has read its stored values. `lost` has the writes in flight that the last crash lost. */
+  /** The member started and read its stored values. `lost` holds the pending writes that the last crash discarded. */
   | { readonly type: 'started'; readonly stored: Json; readonly lost: { readonly [name: string]: Json } }
-  /** The member's program, or the code of a client at the member, did something. Long data is shortened with `…`. */
+  /** An action of the member's program, or of client code running at the member. Long data is truncated with `…`. */
   | {
       readonly type: 'did';
-      /** What stories call the member, such as `member 4 (redis)`. */
+      /** The member's display name, such as `member 4 (redis)`. */
       readonly name: string;
       readonly deed: ProgramAction;
       /** The source line that caused the action, and its callers. */
       readonly lines: readonly SourceLine[];
-      /** The client for whose operation it was done, if any. */
+      /** The client whose operation caused the action, if any. */
       readonly forClient?: number;
       readonly byClient: boolean;
-      /** How long a message was in flight; null if it never arrived. 0 if it is not known, and for other actions. */
+      /**
+       * How long the message was in flight, or null if it never arrived. 0 if the time is unknown or the action is not
+       * a message.
+       */
       readonly tookUs: number | null;
-      /** The ID of the step that sent what this one receives, or -1. */
+      /** If this step receives a message, the ID of the step that sent it. Otherwise -1. */
       readonly sent: number;
     }
   /** A crash changed a file of the program. `before` or `after` is null if the file does not exist at that point. */
@@ -88,7 +91,10 @@ export type StoryEvent =
       readonly path: string;
       readonly before: string | null;
       readonly after: string | null;
-      /** How far the sync of the file's bytes had got. With `done`, only its directory entry was not durable. */
+      /**
+       * The progress of the file's sync at the crash. `done` means that the data was durable but the directory entry
+       * was not.
+       */
       readonly sync: 'none' | 'begun' | 'done';
       /** The source lines of the program's last change to the file. */
       readonly lines: readonly SourceLine[];
@@ -99,7 +105,7 @@ export type StoryEvent =
   | { readonly type: 'fault'; readonly fault: Fault }
   /** The fault phase ended. From here on, the members must make progress. */
   | { readonly type: 'healed' }
-  /** A violation. With `isExact`, the check itself named the operations whose completions are the causes. */
+  /** A violation. `isExact` means that the check itself identified the operations that caused it. */
   | { readonly type: 'violation'; readonly rule: string; readonly sentence: string; readonly isExact?: true };
 
 /** Something that happened in a run. */
@@ -107,7 +113,7 @@ export interface StoryStep {
   /** The step's position in the story, from 0. */
   readonly id: number;
   readonly atUs: number;
-  /** The member that did it, or to which it happened. 0 stands for the network or all members. */
+  /** The member that acted or was affected. 0 stands for the network or all members. */
   readonly member: number;
   /** IDs of the earlier steps that led directly to this one. */
   readonly causes: readonly number[];
@@ -118,9 +124,9 @@ export interface StoryStep {
 
 type Fields = { readonly [name: string]: Json };
 
-/** Returns the smallest parts of a state that differ. Lists are compared as a whole. */
+/** Returns the leaf fields that differ between two states. Arrays are compared as a whole. */
 export function diffStates(before: Json, after: Json, field = ''): StateChange[] {
-  if (!isFields(before) || !isFields(after)) {
+  if (!isObject(before) || !isObject(after)) {
     return JSON.stringify(before) === JSON.stringify(after) ? [] : [{ field, before, after }];
   }
   const names = [...new Set([...Object.keys(before), ...Object.keys(after)])];
@@ -129,6 +135,6 @@ export function diffStates(before: Json, after: Json, field = ''): StateChange[]
   );
 }
 
-function isFields(value: Json): value is Fields {
+function isObject(value: Json): value is Fields {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }

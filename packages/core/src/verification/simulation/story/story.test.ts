@@ -29,8 +29,8 @@ import {
 type Message = { readonly type: 'ask' | 'have'; readonly id: number; readonly f: string; readonly value: Json };
 
 /**
- * A register at member 1, to which the others forward. It acknowledges writes before they are durable, and does not
- * deduplicate requests.
+ * A register stored at member 1. Other members forward their requests to it. It has two bugs: it acknowledges writes
+ * before they are durable, and it does not deduplicate requests.
  */
 class Register implements Participant<Message> {
   state: { value: Json } = { value: null };
@@ -94,7 +94,7 @@ function recordStory<Types extends ProtocolTypes>({ spec }: Scenario<Types>, opt
 const format = (steps: readonly StoryStep[]): string => formatStory(steps, { members: 2 });
 
 describe('a story', () => {
-  it('follows a request through its member, messages, states and durable values to the response', () => {
+  it('traces a request through messages, state changes and writes to its response', () => {
     const { steps } = recordStory(register, { trace: createTrace([operation(5_000, 0, 2, 'write', 7)]) });
     const asked = steps.findIndex(({ event }) => event.type === 'asked');
     const operationSteps = steps.filter((step) => step.asked === asked);
@@ -129,7 +129,7 @@ describe('a story', () => {
     expect(restarted?.event).toEqual({ type: 'started', stored: {}, lost: { value: 7 } });
   });
 
-  it('is sliced to what the violation depends on, and explains it', () => {
+  it('a causal slice keeps only the steps that led to the violation, and explains it', () => {
     const twice = { from: 2, to: 1, kind: 'ask', nth: 0, delaysUs: [300, 20_000] };
     const { steps, report } = recordStory(register, {
       trace: createTrace(
@@ -164,7 +164,7 @@ describe('a story', () => {
     expect(text).toContain('This violates the invariant "Linearizability".');
   });
 
-  it('fits into its width, and escapes control characters in user data', () => {
+  it('wraps long lines, and escapes control characters in user data', () => {
     const nasty = `\u001b[31m${'long '.repeat(100)}\u202e`;
     const { steps } = recordStory(register, { trace: createTrace([operation(5_000, 0, 2, 'write', nasty)]) });
     const text = format(steps);
@@ -174,7 +174,7 @@ describe('a story', () => {
     expect(Math.max(...text.split('\n').map((line) => line.length))).toBeLessThanOrEqual(120);
   });
 
-  it('leaves out the beginning of a long story, and collapses recurring moments', () => {
+  it('omits the beginning of a long story, and collapses repeated steps', () => {
     const script = Array.from({ length: 60 }, (_, i) => operation(5_000 + i * 500, 0, 1, 'read', null));
     const text = format(recordStory(register, { trace: createTrace(script) }).steps);
     expect(text).toMatch(/Until here, \d+ more moments like those before\./);

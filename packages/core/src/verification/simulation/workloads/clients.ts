@@ -48,7 +48,7 @@ interface Client {
   /** Whether the current request may change state, so that its outcome is unknown if no response arrives. */
   changes: boolean;
   answers: Json[];
-  /** A generation counter, by which stale timers of earlier operations are ignored. */
+  /** A generation counter, used to ignore the stale timers of earlier operations. */
   turn: number;
   /** The client's last successful operation on each key. */
   known: { readonly key: string; readonly f: string; readonly value: Json }[];
@@ -119,8 +119,8 @@ export class Clients<Types extends ProtocolTypes> extends Archived implements Ac
   }
 
   /**
-   * Starts generating operations. As `prober`, clients use separate random numbers and values, so that they behave the
-   * same after a run and after its replay.
+   * Starts generating operations. The `prober` role uses a separate random stream and value range, so that probes
+   * behave the same in a run and in its replay.
    */
   begin(as: 'client' | 'prober' = 'client'): void {
     this.#isActive = true;
@@ -129,7 +129,7 @@ export class Clients<Types extends ProtocolTypes> extends Archived implements Ac
     for (const [i, client] of this.#clients.entries()) if (client.intent === null) this.#scheduleNext(i);
   }
 
-  /** Stops clients from beginning new operations. */
+  /** Stops clients from starting new operations. */
   stop(): void {
     this.#isActive = false;
   }

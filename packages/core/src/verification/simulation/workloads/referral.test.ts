@@ -22,7 +22,7 @@ function run(redirect: (member: number) => number | null): RunReport {
     .record(1);
 }
 
-it('clients follow a redirect, as the same operation', () => {
+it('clients follow a redirect without starting a new operation', () => {
   const { operations, history } = run((member) => (member === 2 ? null : 2));
   expect(operations.ok).toBeGreaterThan(50);
   // Only members that are still starting reject without a redirect.

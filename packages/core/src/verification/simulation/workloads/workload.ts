@@ -8,13 +8,13 @@ export interface Intent {
   readonly value: Json;
 }
 
-/** The next step of an operation: another request, or the end. */
+/** The next step of an operation: send another request, or complete. */
 export type Step<Request> =
   /** `changes` says whether the request may change state. If so, a missing response leaves the outcome unknown. */
   | { readonly type: 'ask'; readonly request: Request; readonly changes: boolean }
   | { readonly type: 'done'; readonly completion: Completion; readonly value: Json };
 
-/** What a workload may use to choose an operation. */
+/** The helpers that a workload can use to choose an operation. */
 export interface Choice {
   /** Returns a random integer from 0 to `bound` - 1. */
   readonly draw: (bound: number) => number;
@@ -26,7 +26,7 @@ export interface Choice {
   readonly last: () => { readonly key: string; readonly f: string; readonly value: Json } | null;
 }
 
-/** What clients do: which operations, and how each becomes one or more requests. */
+/** Defines which operations clients perform, and how each operation maps to one or more requests. */
 export interface Workload<Request> {
   readonly name: string;
   /** Name of the checker's model that defines what the operations mean. */
@@ -36,7 +36,7 @@ export interface Workload<Request> {
   /** Chooses the client's next operation. */
   begin(choice: Choice): Intent;
   /**
-   * Returns the next request of an operation, or its end, given the responses so far. Only the last request may change
+   * Given the responses so far, returns the operation's next request or its result. Only the last request may change
    * state.
    */
   next(intent: Intent, answers: readonly Json[]): Step<Request>;
@@ -50,7 +50,10 @@ export function done(
   return { type: 'done', completion, value };
 }
 
-/** Creates a workload whose operations are sent as they are. Use it for protocols that accept operations directly. */
+/**
+ * Creates a workload that sends each operation unchanged, as a single request. Use it for protocols that accept
+ * operations directly.
+ */
 export function direct(
   name: string,
   model: string,

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { ByteReader, ByteWriter } from '../../../base/bytes.ts';
-import { append, diskWithFile, seeded } from './disk.test-support.ts';
+import { append, createDiskWithFile, seeded } from './disk.test-support.ts';
 import { SimulatedDisk } from './disk.ts';
 
 const contents = (disk: SimulatedDisk, file: string): string | null => {
@@ -9,8 +9,8 @@ const contents = (disk: SimulatedDisk, file: string): string | null => {
 };
 
 describe('a full disk', () => {
-  it('accepts no bytes and no new files, but still syncs, reads and removes', () => {
-    const disk = diskWithFile('abc');
+  it('a full disk rejects appends and new files, but still syncs, reads and removes', () => {
+    const disk = createDiskWithFile('abc');
     disk.setFull(true);
     expect(append(disk, 'a', 'def')).toMatchObject({ type: 'error', code: 'ENOSPC' });
     expect(append(disk, 'b', 'x')).toMatchObject({ type: 'error', code: 'ENOSPC' });
@@ -21,7 +21,7 @@ describe('a full disk', () => {
   });
 
   it('stays full when its member restarts, until space is freed', () => {
-    const disk = diskWithFile('abc');
+    const disk = createDiskWithFile('abc');
     disk.setFull(true);
     disk.crash(seeded(1, 3));
     expect(append(disk, 'a', 'x')).toMatchObject({ code: 'ENOSPC' });
@@ -32,8 +32,8 @@ describe('a full disk', () => {
 });
 
 describe('a failing append', () => {
-  it('leaves half of its bytes, and only the next append fails', () => {
-    const disk = diskWithFile('abc');
+  it('a failed append writes half of its bytes, and the following append succeeds', () => {
+    const disk = createDiskWithFile('abc');
     disk.failNext('append', 'EIO');
     expect(append(disk, 'a', 'wxyz')).toMatchObject({ type: 'error', code: 'EIO' });
     expect(contents(disk, 'a')).toBe('abcwx');
@@ -42,8 +42,8 @@ describe('a failing append', () => {
 });
 
 describe('a misdirected write', () => {
-  it('lands over existing bytes and leaves zeros where it belonged', () => {
-    const disk = diskWithFile('abcdef');
+  it('a misdirected write overwrites existing bytes and leaves zeros at its intended offset', () => {
+    const disk = createDiskWithFile('abcdef');
     disk.misdirectNext('a', 1);
     expect(append(disk, 'a', 'XY')).toEqual({ type: 'done' });
     expect(contents(disk, 'a')).toBe('aXYdef\0\0');
@@ -51,17 +51,17 @@ describe('a misdirected write', () => {
     expect(contents(disk, 'a')).toBe('aXYdef\0\0g');
   });
 
-  it('is as durable as any other: a crash may lose it before its sync, but not after', () => {
+  it('a crash may lose a misdirected write before it is synced, but not after', () => {
     const outcomes = new Set<string | null>();
     for (let seed = 0; seed < 40; seed++) {
-      const disk = diskWithFile('abcdef');
+      const disk = createDiskWithFile('abcdef');
       disk.misdirectNext('a', 0);
       append(disk, 'a', 'XY');
       disk.crash(seeded(seed, 3));
       outcomes.add(contents(disk, 'a'));
     }
     expect(outcomes).toContain('abcdef');
-    const disk = diskWithFile('abcdef');
+    const disk = createDiskWithFile('abcdef');
     disk.misdirectNext('a', 0);
     append(disk, 'a', 'XY');
     disk.execute({ type: 'sync', file: 'a' });
@@ -71,7 +71,7 @@ describe('a misdirected write', () => {
 });
 
 describe('the durable size of a file', () => {
-  it('counts its synced bytes, once its name is synced', () => {
+  it('counts the synced bytes of a file once its directory entry is synced', () => {
     const disk = new SimulatedDisk();
     append(disk, 'a', 'abc');
     disk.execute({ type: 'sync', file: 'a' });
@@ -92,7 +92,7 @@ describe('the durable size of a file', () => {
 
 describe('a disk with planned failures', () => {
   const createFaultyDisk = (): SimulatedDisk => {
-    const disk = diskWithFile('abcdef');
+    const disk = createDiskWithFile('abcdef');
     disk.misdirectNext('a', 1);
     disk.failNext('sync', 'EIO');
     disk.setFull(true);
@@ -104,7 +104,7 @@ describe('a disk with planned failures', () => {
     return [...results, append(disk, 'a', 'XY'), contents(disk, 'a')];
   };
 
-  it('keeps them after a save and load', () => {
+  it('planned failures survive a save and load', () => {
     const disk = createFaultyDisk();
     const writer = new ByteWriter();
     disk.save(writer);
@@ -119,7 +119,7 @@ describe('a disk with planned failures', () => {
     expect(exercise(copy)).toEqual(seen);
   });
 
-  it('drops them when the faults end', () => {
+  it('planned failures are cancelled when the faults end', () => {
     const disk = createFaultyDisk();
     disk.calm();
     expect(exercise(disk)).toEqual([{ type: 'done' }, { type: 'done' }, { type: 'done' }, 'abcdefXYXY']);

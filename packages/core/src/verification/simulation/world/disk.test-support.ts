@@ -14,7 +14,7 @@ export function append(disk: SimulatedDisk, file: string, value: string): DiskRe
 }
 
 /** Returns a disk with a durable file `a` that contains `value`. */
-export function diskWithFile(value: string): SimulatedDisk {
+export function createDiskWithFile(value: string): SimulatedDisk {
   const disk = new SimulatedDisk();
   append(disk, 'a', value);
   disk.execute({ type: 'sync', file: 'a' });

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { ByteReader, ByteWriter, utf8 } from '../../../base/bytes.ts';
-import { append, diskWithFile, seeded } from './disk.test-support.ts';
+import { append, createDiskWithFile, seeded } from './disk.test-support.ts';
 import { SimulatedDisk } from './disk.ts';
 
 describe('a simulated disk', () => {
@@ -24,7 +24,7 @@ describe('a simulated disk', () => {
     const lengths = new Set<number>();
     let garbled = 0;
     for (let seed = 0; seed < 200; seed++) {
-      const disk = diskWithFile('synced');
+      const disk = createDiskWithFile('synced');
       append(disk, 'a', '+'.repeat(700));
       disk.crash(seeded(seed, 2));
       const bytes = disk.contents('a') ?? new Uint8Array(0);
@@ -38,7 +38,7 @@ describe('a simulated disk', () => {
     expect(garbled).toBeGreaterThan(20);
   });
 
-  it("may lose a name whose directory was not synced, although the file's bytes were", () => {
+  it("may lose a synced file if its directory was not synced", () => {
     const outcomes = new Set<boolean>();
     for (let seed = 0; seed < 20; seed++) {
       const disk = new SimulatedDisk();
@@ -53,7 +53,7 @@ describe('a simulated disk', () => {
   it('renames atomically: after a crash, the file has the old name or the new one', () => {
     const outcomes = new Set<string>();
     for (let seed = 0; seed < 20; seed++) {
-      const disk = diskWithFile('x');
+      const disk = createDiskWithFile('x');
       disk.execute({ type: 'rename', file: 'a', to: 'b' });
       disk.crash(seeded(seed, 2));
       outcomes.add(JSON.stringify(disk.execute({ type: 'list' })));
@@ -64,7 +64,7 @@ describe('a simulated disk', () => {
   it('may undo a removal and a truncation that were not synced', () => {
     const outcomes = new Set<string>();
     for (let seed = 0; seed < 40; seed++) {
-      const disk = diskWithFile('abc');
+      const disk = createDiskWithFile('abc');
       disk.execute({ type: 'truncate', file: 'a', length: 1 });
       disk.execute({ type: 'remove', file: 'a' });
       disk.crash(seeded(seed, 2));
@@ -74,7 +74,7 @@ describe('a simulated disk', () => {
   });
 
   it('loses what a failed sync should have written, and the next sync does not restore it (R24)', () => {
-    const disk = diskWithFile('a');
+    const disk = createDiskWithFile('a');
     append(disk, 'a', 'lost');
     disk.failNext('sync', 'EIO');
     expect(disk.execute({ type: 'sync', file: 'a' })).toMatchObject({ type: 'error', code: 'EIO' });
@@ -84,16 +84,16 @@ describe('a simulated disk', () => {
     expect(disk.contents('a')).toEqual(utf8('a'));
   });
 
-  it('flips a chosen durable bit', () => {
-    const disk = diskWithFile('abc');
+  it('corrupts the chosen bit even if it is already durable', () => {
+    const disk = createDiskWithFile('abc');
     disk.corrupt('a', 1, 0);
     disk.crash(seeded(1, 2));
     expect(disk.contents('a')).toEqual(utf8('acc'));
   });
 
-  it('has the same contents after a crash as its saved and loaded copy', () => {
+  it('a saved and reloaded disk has the same contents as the original after a crash', () => {
     for (let seed = 0; seed < 50; seed++) {
-      const disk = diskWithFile('abc');
+      const disk = createDiskWithFile('abc');
       append(disk, 'a', 'x'.repeat(600));
       append(disk, 'b', 'new');
       disk.execute({ type: 'rename', file: 'b', to: 'c' });

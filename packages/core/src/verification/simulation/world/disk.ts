@@ -1,7 +1,7 @@
 /**
- * A disk that guarantees only what POSIX does: a file's bytes after `sync`, and names after `syncDirectory`. Before
- * that, a crash may keep, lose or tear them. A failed sync drops the dirty bytes and marks them clean, as real kernels
- * do (zoo rule R24).
+ * A disk that guarantees only what POSIX does: file data is durable after `sync`, and directory entries after
+ * `syncDirectory`. Until then, a crash may keep, lose or tear a change. A failed sync discards the dirty data and marks
+ * it clean, as real kernels do (zoo rule R24).
  */
 
 import { assert, defined, unreachable } from '../../../base/assert.ts';
@@ -30,7 +30,9 @@ type Change =
   /** Replaces bytes that the file already has. */
   | { readonly type: 'overwrite'; readonly offset: number; readonly bytes: Uint8Array };
 
-/** A write at any offset of a file. Only programs use it; the faults of `append` apply to it. */
+/**
+ * A write at an arbitrary offset. Only simulated user programs issue it. Faults injected for `append` also apply to it.
+ */
 interface Write {
   readonly type: 'write';
   readonly file: string;
@@ -75,7 +77,7 @@ export class SimulatedDisk extends Archived {
   /** By file name, the offset at which the next append lands instead of at the end. */
   #misdirected = new Map<string, number>();
   #full = false;
-  // `#steps` and `#interruption` are not saved: only programs use them, and their runs are never saved.
+  // `#steps` and `#interruption` are not saved: only simulated user programs use them, and those runs are never saved.
   #steps = { latest: 0, most: 0 };
   #interruption: { readonly step: number; readonly power: boolean } | null = null;
 
@@ -105,7 +107,7 @@ export class SimulatedDisk extends Archived {
       case 'remove':
         return this.#unlink(operation.file, operation.type === 'rename' ? operation.to : null);
       default:
-        return this.#onContent(operation, opened);
+        return this.#executeOnContent(operation, opened);
     }
   }
 
@@ -145,7 +147,7 @@ export class SimulatedDisk extends Archived {
     return this.#steps;
   }
 
-  /** Arms a crash at the step with this number, from 1, in the next event that has that many steps. */
+  /** Schedules a crash at crash point number `step` (counted from 1), in the next event that has that many. */
   interruptAt(step: number, power: boolean): void {
     this.#interruption = { step, power };
   }
@@ -186,8 +188,8 @@ export class SimulatedDisk extends Archived {
   }
 
   /**
-   * Removes the last bytes of a file, although they were synced. Returns false if there is no such file. Only for a
-   * member that is down.
+   * Truncates a file by `bytes`, even if the data was synced. Returns false if there is no such file. The member must
+   * be down.
    */
   loseEnd(file: string, bytes: number): boolean {
     const content = this.#names.get(file);
@@ -212,8 +214,8 @@ export class SimulatedDisk extends Archived {
   }
 
   /**
-   * Applies a power loss: each unsynced change of a name is kept or lost, and each file keeps a part of its unsynced
-   * bytes.
+   * Simulates a power loss: each unsynced directory change is kept or lost, and each file keeps part of its unsynced
+   * data.
    */
   crash(random: RandomBelow): void {
     const names = this.#durableNames;
@@ -222,7 +224,7 @@ export class SimulatedDisk extends Archived {
       if (content !== null && to === null) names.set(file, content);
       else names.delete(file);
       if (content !== null && to !== null) names.set(to, content);
-      if (to !== null) moveInside(names, file, to);
+      if (to !== null) moveDirectoryEntries(names, file, to);
     }
     const seen = new Set<Content>();
     for (const content of names.values()) {
@@ -276,7 +278,7 @@ export class SimulatedDisk extends Archived {
     return DONE;
   }
 
-  #onContent(
+  #executeOnContent(
     operation: Extract<DiskOperation, { type: 'sync' | 'read' | 'size' | 'truncate' }>,
     opened?: Content,
   ): DiskResult {
@@ -323,14 +325,14 @@ export class SimulatedDisk extends Archived {
     if (content === undefined) return notFoundError(file);
     this.#names.delete(file);
     if (to !== null) this.#names.set(to, content);
-    if (to !== null) moveInside(this.#names, file, to);
+    if (to !== null) moveDirectoryEntries(this.#names, file, to);
     this.#nameChanges.push({ file, to, content: to === null ? null : content });
     return DONE;
   }
 }
 
-/** Renames what is inside `from`, if that is a directory. */
-function moveInside(names: Map<string, Content>, from: string, to: string): void {
+/** If `from` is a directory, moves its entries to `to`. */
+function moveDirectoryEntries(names: Map<string, Content>, from: string, to: string): void {
   if (!from.endsWith('/')) return;
   for (const [name, content] of [...names].filter(([each]) => each.startsWith(from))) {
     names.delete(name);

@@ -29,10 +29,7 @@ export type WorldEvent =
 /** An event with its time and order. */
 export interface QueuedEvent {
   readonly timeUs: number;
-  /**
-   * Number of earlier events, counted separately for timers and members' events. It orders events of the same
-   * microsecond.
-   */
+  /** Breaks ties between events at the same microsecond. Timers and member events use separate counters. */
   readonly sequence: number;
   readonly event: WorldEvent;
 }
@@ -67,8 +64,8 @@ export const eventCodec = messages<WorldEvent>(
 const QUEUED = record<QueuedEvent>({ timeUs: varint, sequence: varint, event: eventCodec });
 
 /**
- * A binary heap, ordered by time, then timers first, then sequence. Timers are numbered separately, so a replay of the
- * decisions of clients and faults leaves the members' events exactly as they were.
+ * A binary heap of events, ordered by time. Ties go to timers, then to the lower sequence number. Timers have a
+ * separate counter, so that replaying the decisions of clients and faults does not change the order of member events.
  */
 export class EventQueue extends Archived {
   #heap: QueuedEvent[] = [];

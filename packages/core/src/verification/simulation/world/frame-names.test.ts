@@ -30,7 +30,7 @@ function findMatches(name: FrameName, sentUs: readonly number[]): number[] {
 describe('the name of a frame', () => {
   const sentUs = [100, 900, 900, 900, 4_000, 5_000];
 
-  it('matches this frame only', () => {
+  it('each frame name matches exactly one frame', () => {
     const names = nameFrames(sentUs, [500, 4_900]);
     expect(names.map((name) => findMatches(name, sentUs))).toEqual(sentUs.map((atUs) => [atUs]));
     expect(new Set(names.map((name) => JSON.stringify(name))).size).toBe(sentUs.length);
@@ -56,8 +56,8 @@ describe('the name of a frame', () => {
   });
 });
 
-describe('the frames that a trace names', () => {
-  it('are sent, cut off or missing', () => {
+describe('the frames listed in a trace', () => {
+  it('reports whether a listed frame is missing or was sent on a cut link', () => {
     const plan = planFrame({ sinceUs: 10, nth: 1 });
     plan.delaysOf(STREAM, 0, 20, false);
     expect(plan.fates).toEqual(['missing']);
@@ -65,7 +65,7 @@ describe('the frames that a trace names', () => {
     expect(plan.fates).toEqual(['cut']);
   });
 
-  it('are still matched if the plan is saved and loaded while it counts frames', () => {
+  it('still matches a listed frame after the plan is saved and loaded midway', () => {
     const plan = planFrame({ sinceUs: 10, nth: 1 });
     plan.delaysOf(STREAM, 5, 20, false);
     const writer = new ByteWriter(64);

@@ -1,6 +1,6 @@
 /**
- * Traces identify a frame by link, kind, and its index since a point shortly before it was sent. That name stays valid
- * when a change adds or removes earlier frames.
+ * A trace identifies a frame by its link, its kind, and an index counted from a time shortly before it was sent. This
+ * name stays valid when a change adds or removes earlier frames.
  */
 import { type Archive, Archived } from '../../../consensus/codecs.ts';
 import { json, jsonMap } from '../json-codecs.ts';
@@ -9,11 +9,11 @@ import { json, jsonMap } from '../json-codecs.ts';
 export interface FrameName {
   /** The virtual time from which frames are counted, in microseconds. Default: 0, the start of the run. */
   readonly sinceUs?: number;
-  /** The number of earlier frames since then. */
+  /** The number of frames sent between `sinceUs` and this frame. */
   readonly nth: number;
 }
 
-/** The fate of one frame that a network fault affected. */
+/** Describes what a network fault did to one frame. */
 export interface FrameOverride extends FrameName {
   readonly from: number;
   readonly to: number;
@@ -31,7 +31,7 @@ export class FrameNames extends Archived {
   #latest = new Map<number, LatestFrame>();
   #stepUs = 0;
 
-  /** Records that a client or a fault acts now. The frames sent next are probably its consequence. */
+  /** Records the time of a client or fault action. The next frames are probably caused by that action. */
   onStep(nowUs: number): void {
     this.#stepUs = nowUs;
   }
@@ -51,13 +51,16 @@ export class FrameNames extends Archived {
     this.#stepUs = field(json(), this.#stepUs);
   }
 
-  /** Returns a moment after the previous frame: the latest step, or else the middle between the two frames. */
+  /**
+   * Picks the time to count from: the latest script step if it came after the previous frame, or else the midpoint
+   * between the two frames.
+   */
   #pickSinceUs(previousUs: number, nowUs: number): number {
     return this.#stepUs > previousUs ? this.#stepUs : nowUs - ((nowUs - previousUs - 1) >> 1);
   }
 }
 
-/** Whether a frame that a trace names was sent in the replay, perhaps on a link that was cut. */
+/** What happened in a replay to a frame listed in the trace: it was sent, sent on a cut link, or never sent. */
 export type FrameFate = 'sent' | 'cut' | 'missing';
 
 interface PlannedFrame {
@@ -78,7 +81,7 @@ interface PlannedStream {
   readonly byNumber: Map<number, PlannedFrame>;
 }
 
-/** Matches the frames that a trace names to the frames sent during its replay. */
+/** Matches the frames listed in a trace to the frames sent during its replay. */
 export class PlannedFrames extends Archived {
   readonly #overrides: readonly FrameOverride[];
   readonly #streamOf: (override: FrameOverride) => number;
@@ -95,14 +98,14 @@ export class PlannedFrames extends Archived {
     this.#streams = this.#groupByStream();
   }
 
-  /** The fate of each frame that the trace names. */
+  /** The outcome of each frame listed in the trace. */
   get fates(): readonly FrameFate[] {
     return this.#frames.map(({ fate }) => fate);
   }
 
   /**
-   * Returns the trace's delays for the frame that is being sent, or null if the trace does not name it. Call it for
-   * every frame, with its index in its stream.
+   * Returns the recorded delays for the frame being sent, or null if the trace does not list it. Call it for every
+   * frame. `number` is the frame's index in its stream.
    */
   delaysOf(stream: number, number: number, nowUs: number, isCut: boolean): readonly number[] | null {
     const planned = this.#streams.get(stream);

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { draw } from '../../../base/random.ts';
 import { generalRaft } from '../../protocols/raft/searches.ts';
-import { checkLatency, exponential, type Latency, minusLogarithm, REGIONS, sampleUs } from './latency.ts';
+import { checkLatency, exponential, type Latency, negativeLog, REGIONS, sampleUs } from './latency.ts';
 
 const WORDS = Array.from({ length: 20_000 }, (_, n) => draw(11, 1, 0, n));
 const sortedSamples = (latency: Latency, from = 1, to = 2): number[] =>
@@ -16,11 +16,11 @@ afterEach(() => vi.restoreAllMocks());
 describe('logarithms and exponentials computed by arithmetic', () => {
   const word = fc.integer({ min: 0, max: 0xffffffff });
 
-  it('have a relative error below 1e-8', () => {
+  it('the logarithm and the exponential have a relative error below 1e-8', () => {
     fc.assert(
       fc.property(word, (drawn) => {
         const exact = -Math.log((drawn + 1) / 0x100000000);
-        expect(Math.abs(minusLogarithm(drawn) - exact)).toBeLessThanOrEqual(1e-8 * Math.max(1, exact));
+        expect(Math.abs(negativeLog(drawn) - exact)).toBeLessThanOrEqual(1e-8 * Math.max(1, exact));
       }),
     );
     fc.assert(
@@ -30,23 +30,23 @@ describe('logarithms and exponentials computed by arithmetic', () => {
     );
   });
 
-  it('handle the limits: the largest random value gives zero, the smallest a finite result', () => {
-    expect(minusLogarithm(0xffffffff)).toBe(0);
-    expect(minusLogarithm(0)).toBeCloseTo(32 * Math.LN2, 9);
+  it('the largest random value gives zero, and the smallest gives a finite result', () => {
+    expect(negativeLog(0xffffffff)).toBe(0);
+    expect(negativeLog(0)).toBeCloseTo(32 * Math.LN2, 9);
     expect(exponential(0)).toBe(1);
     expect(exponential(1_000)).toBe(Number.MAX_SAFE_INTEGER);
   });
 });
 
 describe('latencies', () => {
-  it('from a uniform distribution reach both limits and nothing beyond', () => {
+  it('uniform latencies cover exactly the configured range', () => {
     const samples = sortedSamples({ type: 'uniform', minUs: 100, maxUs: 119 });
     expect([samples[0], samples.at(-1)]).toEqual([100, 119]);
     expect(new Set(samples).size).toBe(20);
     expect(mean(samples)).toBeCloseTo(109.5, 0);
   });
 
-  it('from an exponential distribution have the theoretical mean and tail', () => {
+  it('exponential latencies have the theoretical mean and tail', () => {
     const samples = sortedSamples({ type: 'exponential', minUs: 200, meanUs: 1_000 });
     expect(samples[0]).toBeGreaterThanOrEqual(200);
     expect(mean(samples) / 1_200).toBeCloseTo(1, 1.5);
@@ -55,7 +55,7 @@ describe('latencies', () => {
     }
   });
 
-  it("from a mixture pick each part by its weight, and follow that part's distribution", () => {
+  it("a mixture picks each part by its weight, and follows that part's distribution", () => {
     const mixture: Latency = {
       type: 'mixture',
       parts: [
@@ -71,7 +71,7 @@ describe('latencies', () => {
     expect(mean(tail) / 2_000).toBeCloseTo(1, 1);
   });
 
-  it('from measurements have the measured quantiles', () => {
+  it('measured latencies reproduce the given quantiles', () => {
     const samples = sortedSamples({ type: 'measured', quantilesUs: [100, 200, 400, 800, 10_000] });
     const quantile = (fraction: number): number => samples[Math.floor(fraction * samples.length)] as number;
     expect(samples[0]).toBe(100);
@@ -86,7 +86,7 @@ describe('latencies', () => {
     expect(sampleUs({ type: 'measured', quantilesUs: [7] }, 1, 2, 0xffffffff)).toBe(7);
   });
 
-  it('of links depend on the sites of the two members', () => {
+  it('link latencies depend on the sites of the two members', () => {
     const fixed = (us: number): Latency => ({ type: 'uniform', minUs: us, maxUs: us });
     const between = [
       [fixed(1), fixed(50)],
@@ -99,7 +99,7 @@ describe('latencies', () => {
     expect(() => sampleUs(links, 1, 4, 0)).toThrow('every member has a site');
   });
 
-  it('from a Pareto distribution have the theoretical median, mean and heavy tail', () => {
+  it('Pareto latencies have the theoretical median, mean and heavy tail', () => {
     const alpha = 2.5;
     const samples = sortedSamples({ type: 'pareto', minUs: 1_000, alphaThousandths: 2_500 });
     expect(samples[0]).toBeGreaterThanOrEqual(1_000);
@@ -111,12 +111,12 @@ describe('latencies', () => {
     }
   });
 
-  it('never exceed ten minutes, however heavy the tail', () => {
+  it('latencies never exceed ten minutes, however heavy the tail', () => {
     expect(sampleUs({ type: 'pareto', minUs: 1_000, alphaThousandths: 500 }, 1, 2, 0)).toBe(600_000_000);
     expect(sampleUs({ type: 'exponential', minUs: 0, meanUs: 1e9 }, 1, 2, 0)).toBe(600_000_000);
   });
 
-  it('between regions are half the round trip plus jitter, and the same in both directions', () => {
+  it('latencies between regions are half the round trip plus jitter, and the same in both directions', () => {
     const latency: Latency = { type: 'regions', regions: ['virginia', 'sydney', 'virginia'], jitterPercent: 10 };
     const samples = sortedSamples(latency);
     expect(samples[0]).toBeGreaterThanOrEqual(99_000);
@@ -133,7 +133,7 @@ describe('latencies', () => {
     }
   });
 
-  it('depend only on the random number, and are whole microseconds', () => {
+  it('latencies depend only on the random number, and are whole microseconds', () => {
     const latency = fc.oneof(
       fc.record({ type: fc.constant('exponential' as const), minUs: fc.nat(1_000), meanUs: fc.nat(1_000_000) }),
       fc.record({
@@ -151,7 +151,7 @@ describe('latencies', () => {
     );
   });
 
-  it('are rejected if their distribution is invalid', () => {
+  it('invalid distributions are rejected', () => {
     expect(() => checkLatency({ type: 'uniform', minUs: 2, maxUs: 1 })).toThrow('must not be empty');
     expect(() => checkLatency({ type: 'pareto', minUs: 2, alphaThousandths: 499 })).toThrow('at least 0.5');
     expect(() => checkLatency({ type: 'measured', quantilesUs: [] })).toThrow('non-empty and ascending');

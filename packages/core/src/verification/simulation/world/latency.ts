@@ -1,7 +1,6 @@
 /**
- * How long frames take. Logarithms and exponentials are computed only by additions, multiplications and divisions,
- * because the results of `Math.log` and `Math.exp` differ between JavaScript engines and would make runs differ
- * (zoo rule D3).
+ * Latency distributions for frames. Logarithms and exponentials are computed with basic arithmetic, because `Math.log`
+ * and `Math.exp` give different results in different JavaScript engines, which would break determinism (zoo rule D3).
  */
 import { AssertionError, assert, defined, unreachable } from '../../../base/assert.ts';
 
@@ -68,10 +67,10 @@ export function sampleUs(latency: Latency, from: number, to: number, word: numbe
     case 'uniform':
       return latency.minUs + Math.floor((word / TWO_TO_32) * (latency.maxUs - latency.minUs + 1));
     case 'exponential':
-      return clampLatency(latency.minUs + Math.floor(minusLogarithm(word) * latency.meanUs));
+      return clampLatency(latency.minUs + Math.floor(negativeLog(word) * latency.meanUs));
     case 'pareto':
       return clampLatency(
-        Math.floor(latency.minUs * exponential((minusLogarithm(word) * 1_000) / latency.alphaThousandths)),
+        Math.floor(latency.minUs * exponential((negativeLog(word) * 1_000) / latency.alphaThousandths)),
       );
     case 'regions': {
       const halfUs = roundTripMs(latency, from, to) * 500;
@@ -93,12 +92,12 @@ export function sampleUs(latency: Latency, from: number, to: number, word: numbe
  * within that interval selects the value.
  */
 function sampleMixtureUs(parts: readonly MixturePart[], from: number, to: number, word: number): number {
-  let left = word;
+  let remainder = word;
   let range = TWO_TO_32;
   for (const [i, { perMillion, latency }] of parts.entries()) {
     const share = i === parts.length - 1 ? range : (perMillion / 1_000_000) * TWO_TO_32;
-    if (left < share) return sampleUs(latency, from, to, Math.floor((left / share) * TWO_TO_32));
-    left -= share;
+    if (remainder < share) return sampleUs(latency, from, to, Math.floor((remainder / share) * TWO_TO_32));
+    remainder -= share;
     range -= share;
   }
   throw new AssertionError('the last part of a mixture takes what is left');
@@ -150,8 +149,8 @@ function clampLatency(us: number): number {
   return us < MAX_LATENCY_US ? us : MAX_LATENCY_US;
 }
 
-/** Returns -ln of a number in (0, 1], which is given as a random number of 32 bits. */
-export function minusLogarithm(word: number): number {
+/** Maps a random 32-bit value to x in (0, 1] and returns -ln(x). */
+export function negativeLog(word: number): number {
   const x = (word + 1) / TWO_TO_32;
   // x = mantissa / 2^shift with the mantissa in [1, 2).
   let mantissa = x;

@@ -26,13 +26,13 @@ describe("a member's clock", () => {
     [500, 1_000_500],
     [-500, 999_500],
     [0, 1_000_000],
-  ])('that drifts by %i ppm shows %i µs after a second', (driftPpm, shownUs) => {
+  ])('a clock that drifts by %i ppm shows %i µs after a second', (driftPpm, shownUs) => {
     const clock = new MemberClock();
     clock.setDrift(0, driftPpm);
     expect(clock.monotonicUs(SECOND_US)).toBe(shownUs);
   });
 
-  it('keeps its time when its speed changes', () => {
+  it('does not jump when its drift changes', () => {
     const clock = new MemberClock();
     clock.setDrift(0, 100_000);
     clock.setDrift(10 * SECOND_US, -100_000);
@@ -40,7 +40,7 @@ describe("a member's clock", () => {
     expect(clock.monotonicUs(20 * SECOND_US)).toBe(20 * SECOND_US);
   });
 
-  it('never goes back, however its speed changes', () => {
+  it('never runs backward, however its drift changes', () => {
     fc.assert(
       fc.property(changes, fc.nat(SECOND_US), (list, laterUs) => {
         const clock = new MemberClock();

@@ -48,7 +48,7 @@ export class MemberClock extends Archived {
     return EPOCH_MS + Math.floor(this.monotonicUs(nowUs) / 1_000) + this.#skewMs;
   }
 
-  /** Returns the first moment, in the world's time, at which this clock shows at least `localUs`. */
+  /** Returns the earliest simulation time at which this clock reads at least `localUs`. */
   whenUs(localUs: number): number {
     const ahead = localUs - this.#localUs;
     if (this.#driftPpm === 0) return this.#anchorUs + ahead;

@@ -42,7 +42,7 @@ describe("a member's wake-up", () => {
   it.each([
     [100_000, 909_091],
     [-100_000, 1_111_112],
-  ])('follows its own clock: at %i ppm, a second takes %i µs of virtual time', (driftPpm, atUs) => {
+  ])('a wake-up follows the member’s clock: at %i ppm, a second takes %i µs of virtual time', (driftPpm, atUs) => {
     const harness = new Harness();
     harness.world.setDrift(driftPpm);
     harness.world.clock.wakeAt(1_000_000);
@@ -50,7 +50,7 @@ describe("a member's wake-up", () => {
     expect(harness.wokenAtUs).toEqual([atUs]);
   });
 
-  it("happens once, as soon as the clock shows its time, even if the clock's speed changes", () => {
+  it("a wake-up fires once, as soon as the clock reaches its time, even if the drift changes", () => {
     const changes = fc.array(fc.record({ afterUs: fc.nat(300_000), driftPpm: ppm }), { maxLength: 5 });
     fc.assert(
       fc.property(changes, fc.integer({ min: 1, max: 1_000_000 }), (list, wakeAtUs) => {
@@ -59,18 +59,18 @@ describe("a member's wake-up", () => {
         clock.wakeAt(wakeAtUs);
         // The clock's readings just before and at each wake-up, with the drift at that time.
         const shown: (readonly [number, number])[] = [];
-        const note = (): void => {
+        const recordReadings = (): void => {
           for (const atUs of harness.wokenAtUs.slice(shown.length)) {
             shown.push([harness.world.time.monotonicUs(atUs - 1), harness.world.time.monotonicUs(atUs)]);
           }
         };
         for (const { afterUs, driftPpm } of list) {
           harness.run(harness.nowUs + afterUs);
-          note();
+          recordReadings();
           harness.world.setDrift(driftPpm);
         }
         harness.run(harness.nowUs + 2_000_000);
-        note();
+        recordReadings();
         expect(shown).toHaveLength(1);
         const [[before, at]] = shown as [readonly [number, number]];
         expect(at).toBeGreaterThanOrEqual(wakeAtUs);
@@ -79,7 +79,7 @@ describe("a member's wake-up", () => {
     );
   });
 
-  it('is replaced by a later request, and can be cancelled', () => {
+  it('a wake-up can be replaced by a later request, or cancelled', () => {
     const harness = new Harness();
     harness.world.clock.wakeAt(100);
     harness.world.clock.wakeAt(500);
@@ -91,7 +91,7 @@ describe("a member's wake-up", () => {
     expect(harness.wokenAtUs).toEqual([500]);
   });
 
-  it('is cancelled when its process crashes', () => {
+  it('a crash cancels the pending wake-up', () => {
     const harness = new Harness();
     harness.world.clock.wakeAt(100);
     harness.world.crash();
@@ -103,7 +103,7 @@ describe("a member's wake-up", () => {
 describe("a member's disk", () => {
   const tokens = (harness: Harness): number[] => harness.completed.map(({ token }) => token);
 
-  it('takes several times as long when slow, and keeps its order', () => {
+  it('a slow disk takes longer, and still completes operations in order', () => {
     const harness = new Harness();
     harness.world.setDiskSlowness(100);
     for (const token of [1, 2, 3]) harness.world.disk.submit(token, { type: 'list' });
@@ -135,7 +135,7 @@ describe("a member's disk", () => {
     expect(harness.world.files.contents('log')).toBeNull();
   });
 
-  it('is restored from saved bytes with its slowness, the wake-up and the clock drift', () => {
+  it('saving and loading preserves disk slowness, the pending wake-up and clock drift', () => {
     const harness = new Harness();
     harness.world.setDrift(-50_000);
     harness.world.setDiskSlowness(7);

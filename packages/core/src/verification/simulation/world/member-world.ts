@@ -67,7 +67,7 @@ export class MemberWorld extends Archived implements World {
   readonly #member: number;
   readonly #speed: DiskSpeed;
   #files = new SimulatedDisk();
-  /** Operations that were submitted and have not completed. They complete in this order, and take effect then. */
+  /** Pending operations. They complete in this order, and each takes effect when it completes. */
   #inFlight: InFlight[] = [];
   #diskFreeAtUs = 0;
   /** How many times slower than usual the disk is. */
@@ -79,7 +79,7 @@ export class MemberWorld extends Archived implements World {
   /** When the member wants to wake up, by its own clock. */
   #wakeLocalUs = Number.POSITIVE_INFINITY;
   /**
-   * Time of the earliest wake-up in the queue. If the member wants to wake up later, a new one is queued at that time.
+   * The time of the earliest queued wake-up. If it fires before the member's requested time, another wake-up is queued.
    */
   #queuedWakeUs = Number.POSITIVE_INFINITY;
   /** The incarnation number. Events that an earlier incarnation queued are ignored. */
@@ -129,8 +129,8 @@ export class MemberWorld extends Archived implements World {
   }
 
   /**
-   * Stalls operations on the files with this prefix, even across restarts. The empty prefix includes the directory.
-   * null ends the stall.
+   * Stalls operations on files with this prefix, even across restarts. An empty prefix also stalls directory
+   * operations. Pass null to end the stall.
    */
   setDiskStall(prefix: string | null): void {
     this.#stalledPrefix = prefix;
@@ -246,7 +246,7 @@ export class MemberWorld extends Archived implements World {
     this.#queueWake();
   }
 
-  /** Queues a wake-up, if it is earlier than the one in the queue. */
+  /** Queues a wake-up, unless one is already queued for the same or an earlier time. */
   #queueWake(): void {
     if (this.#wakeLocalUs === Number.POSITIVE_INFINITY) return;
     const atUs = Math.max(this.time.whenUs(this.#wakeLocalUs), this.#shared.nowUs());

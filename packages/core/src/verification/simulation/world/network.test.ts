@@ -107,7 +107,7 @@ describe('a frame in flight', () => {
     { what: 'is lost', atUs: [], counts: { lost: 1, duplicated: 0 } },
     { what: 'arrives later', atUs: [900], counts: { lost: 0, duplicated: 0 } },
     { what: 'arrives twice', atUs: [500, 900], counts: { lost: 0, duplicated: 1 } },
-  ])('$what when it is rescheduled, and other frames are unaffected', ({ atUs, counts }) => {
+  ])('a frame $what when it is rescheduled, and other frames are unaffected', ({ atUs, counts }) => {
     const wire = new TestNetwork();
     for (const to of [2, 3]) wire.network.send(0, 1, to, new Uint8Array([0]));
     const chosen = wire.network.inFlight.find(({ event }) => event.member === 2);
@@ -130,7 +130,7 @@ describe('a damaged frame', () => {
     );
   });
 
-  it('is lost, and counts as both damaged and lost', () => {
+  it('a damaged frame is dropped, and counts as both damaged and lost', () => {
     const wire = new TestNetwork();
     wire.network.setWeather({ ...NORMAL_NETWORK, corruptPerMillion: 1_000_000 });
     wire.chatter(50);
@@ -140,7 +140,7 @@ describe('a damaged frame', () => {
 });
 
 describe('a late frame', () => {
-  it('arrives after frames that were sent later', () => {
+  it('a latency spike makes a frame arrive after frames that were sent later', () => {
     const wire = new TestNetwork();
     wire.network.setWeather({ ...NORMAL_NETWORK, spikePerMillion: 300_000, spikeUs: 20_000 });
     wire.chatter(300);
@@ -174,7 +174,7 @@ describe('a replay of network faults', () => {
     expect(played.network.counts).toMatchObject(counts);
   });
 
-  it('affects only the frames that the trace names', () => {
+  it('affects only the frames listed in the trace', () => {
     const plain = new TestNetwork({ type: 'uniform', minUs: 100, maxUs: 600 });
     plain.chatter(60);
     const before = plain.arrivals();
@@ -190,7 +190,7 @@ describe('a replay of network faults', () => {
 });
 
 describe('a network loaded from a save', () => {
-  it('continues like the saved one, with its conditions, cuts, queues and held frames', () => {
+  it('a loaded network behaves like the original, with its conditions, cuts, queues and held frames', () => {
     const wire = new TestNetwork({ type: 'uniform', minUs: 100, maxUs: 600 });
     // The bandwidth is so low that frames are still queued when the network is saved.
     wire.network.setWeather({ ...BAD_CONDITIONS, bytesPerSecond: 2_000 });
@@ -215,7 +215,7 @@ describe('a network loaded from a save', () => {
 });
 
 describe('the network', () => {
-  it('rejects frames to oneself, to unknown members and of a 65th kind', () => {
+  it('rejects a frame to its own sender, to an unknown member, or with a kind above 63', () => {
     const { network } = new TestNetwork();
     expect(() => network.send(0, 1, 1, utf8('x'))).toThrow('does not send to itself');
     expect(() => network.send(0, 1, 4, utf8('x'))).toThrow('a member of the cluster');

@@ -1,7 +1,7 @@
 /**
- * A network that loses, delays, reorders, duplicates and damages frames, and whose links can be cut in one direction.
- * What happens to a frame depends only on the seed, the link, the frame's kind and its number within that kind, but
- * never on other frames. So a change of unrelated code does not affect it (zoo rule D1).
+ * A network that loses, delays, reorders, duplicates and corrupts frames. Links can be cut in one direction. What
+ * happens to a frame depends only on the seed, the link, the frame's kind and its index within that kind. Changes to
+ * unrelated code therefore do not affect it (zoo rule D1).
  */
 import { assert } from '../../../base/assert.ts';
 import { scaled } from '../../../base/random.ts';
@@ -50,7 +50,7 @@ export const NORMAL_NETWORK: NetworkConditions = {
 export type FrameVerdict = 'deliver' | 'drop' | 'hold';
 export type FrameFilter = (from: number, to: number, frame: Uint8Array) => FrameVerdict;
 
-/** Watches a network. It must change nothing. */
+/** Observes a network. An observer must not affect the simulation. */
 export interface NetworkObserver {
   onSent(from: number, to: number, frame: Uint8Array): void;
   /** Called for each copy of the frame that was sent last, with the time at which it arrives. A lost frame has none. */
@@ -99,17 +99,17 @@ export class SimulatedNetwork extends Archived {
   #lost = 0;
   #duplicated = 0;
   #damaged = 0;
-  /** Set by a test. Not part of the saved state. */
+  /** Lets a test drop or hold frames. Not part of the saved state. */
   filter: FrameFilter | null = null;
-  /** Not part of the saved state. */
+  /** Notified of every frame. Not part of the saved state. */
   observer: NetworkObserver | null = null;
-  /** Collects the fates of frames that network faults affected. Not part of the saved state. */
+  /** If set, collects what network faults did to each affected frame. Not part of the saved state. */
   record: FrameOverride[] | null = null;
   /** Names frames for `record`. */
   readonly names = new FrameNames();
   /** Called with the kind and the receiver of each frame that is sent. Not part of the saved state. */
   onKind: ((kind: number, to: number) => void) | null = null;
-  /** In a replay: what happens to the frames that the trace names. */
+  /** During a replay, the frames listed in the trace and their recorded delays. */
   #planned: PlannedFrames | null = null;
 
   constructor(options: NetworkOptions) {
@@ -145,7 +145,10 @@ export class SimulatedNetwork extends Archived {
     });
   }
 
-  /** Starts a replay: from now on, only these frames are affected by faults. The result reports their fates. */
+  /**
+   * Starts a replay: from now on, faults affect only the frames in `overrides`. The result reports whether each of them
+   * was sent.
+   */
   playBack(overrides: readonly FrameOverride[]): Pick<PlannedFrames, 'fates'> {
     this.#planned = new PlannedFrames(overrides, ({ from, to, kind }) => this.#stream(this.#link(from, to), kind));
     return this.#planned;
@@ -196,7 +199,7 @@ export class SimulatedNetwork extends Archived {
     return this.#queue.frames();
   }
 
-  /** Reschedules a frame in flight to these arrival times. With none it is lost, with several it is duplicated. */
+  /** Replaces the arrival time of a frame in flight. An empty list drops the frame, and several times duplicate it. */
   redirect(queued: QueuedFrame, atUs: readonly number[]): void {
     this.#queue.remove(queued);
     if (atUs.length === 0) this.#lost++;
@@ -328,8 +331,9 @@ function archiveSparse(field: Archive, values: Uint32Array | Float64Array): void
 }
 
 /**
- * Flips one bit of a frame in transit. Returns what the real transport's reader makes of it: null if the checksum or
- * the length reveals the damage. The connection is then closed and the frame is lost.
+ * Flips one bit of a frame in transit and passes it through the real transport's reader. Returns the payload, or null
+ * if the checksum or length reveals the corruption. A real transport would then close the connection and lose the
+ * frame.
  */
 export function damageFrame(frame: Uint8Array, word: number): Uint8Array | null {
   const wire = flipBit(wrapFrame(0, frame), word);

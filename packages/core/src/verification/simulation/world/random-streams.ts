@@ -23,8 +23,8 @@ export const CONCERN = {
   networkRepair: 1017,
 } as const;
 
-/** Keys of streams, such as members, links and clients, are integers below this. */
-const KEYS = 0x100000;
+/** The exclusive upper bound of stream keys. A key identifies a member, a link or a client, for example. */
+const KEY_LIMIT = 0x100000;
 
 /**
  * Random numbers in independent streams. Each concern and key has its own counter, so an additional draw in one stream
@@ -47,9 +47,9 @@ export class RandomStreams extends Archived {
 
   /** Returns a random integer from 0 to `bound` - 1. */
   below(concern: number, key: number, bound: number): number {
-    assert(key >= 0 && key < KEYS, 'a random stream has a key that is out of range');
+    assert(key >= 0 && key < KEY_LIMIT, 'a random stream has a key that is out of range');
     assert(bound >= 1, 'a draw needs a bound of at least 1');
-    const stream = concern * KEYS + key;
+    const stream = concern * KEY_LIMIT + key;
     const n = this.#counters.get(stream) ?? 0;
     this.#counters.set(stream, n + 1);
     this.#draws++;

@@ -24,7 +24,7 @@ function makeNetwork(seed = 1): { network: SimulatedNetwork; arrivals: () => num
 }
 
 describe('the simulated network', () => {
-  it('cuts a link in one direction only if asked to, and repairs it (S2)', () => {
+  it('can cut a link in one direction and repair it (S2)', () => {
     const { network, arrivals } = makeNetwork();
     network.block(1, 2);
     network.send(0, 1, 2, FRAME);
@@ -48,7 +48,7 @@ describe('the simulated network', () => {
     expect(arrivals().length).toBe(5_000 - lost + duplicated);
   });
 
-  it('holds the frames that a filter holds, and releases them as often as asked', () => {
+  it('a filter can hold frames, and releasing them delivers the requested number of copies', () => {
     const { network, arrivals } = makeNetwork();
     network.filter = (_, to) => (to === 2 ? 'hold' : to === 3 ? 'drop' : 'deliver');
     network.send(0, 1, 2, FRAME);
@@ -137,7 +137,7 @@ describe("a member's simulated world", () => {
 });
 
 describe('random streams', () => {
-  it('do not change when another stream is used once more (D1)', () => {
+  it('extra draws from one stream do not change other streams (D1)', () => {
     const draws = (extra: number): number[] => {
       const random = new RandomStreams(9);
       for (let i = 0; i < extra; i++) random.below(CONCERN.client, 1, 100);
