@@ -85,10 +85,8 @@ export class SvgPen implements Pen {
     this.#path += `L${this.#point(x, y)}`;
   }
 
-  /** Always draws a full circle: the start and end angles are ignored. */
-  arc(x: number, y: number, radius: number): void {
-    const half = `A${radius} ${radius} 0 1 1 `;
-    this.#path += `M${this.#point(x - radius, y)}${half}${this.#point(x + radius, y)}${half}${this.#point(x - radius, y)}Z`;
+  arc(x: number, y: number, radius: number, startAngle: number, endAngle: number): void {
+    this.#path += arcPath(this.#x + x, this.#y + y, radius, startAngle, endAngle);
   }
 
   rect(x: number, y: number, width: number, height: number): void {
@@ -172,6 +170,18 @@ export class SvgPen implements Pen {
 /** The page draws with plain colours only. */
 function toColour(paint: Pen['fillStyle']): string {
   return typeof paint === 'string' ? paint : 'none';
+}
+
+/** Returns SVG path data for a clockwise arc, with angles in radians as in the canvas API. */
+export function arcPath(x: number, y: number, radius: number, startAngle: number, endAngle: number): string {
+  const sweep = Math.min(endAngle - startAngle, 2 * Math.PI);
+  const pointAt = (fraction: number): string => {
+    const angle = startAngle + fraction * sweep;
+    return `${round(x + radius * Math.cos(angle))} ${round(y + radius * Math.sin(angle))}`;
+  };
+  // Two segments, because SVG omits an arc that ends where it starts.
+  const arcTo = `A${radius} ${radius} 0 0 1 `;
+  return `M${pointAt(0)}${arcTo}${pointAt(0.5)}${arcTo}${pointAt(1)}${sweep === 2 * Math.PI ? 'Z' : ''}`;
 }
 
 function round(pixels: number): number {
