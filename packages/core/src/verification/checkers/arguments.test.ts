@@ -6,20 +6,20 @@ const ENTRY_POINTS: Record<string, unknown> = checkers;
 const FUNCTIONS = Object.keys(checkers).filter(
   (name) => typeof ENTRY_POINTS[name] === 'function' && name !== 'clientOf',
 );
-const REJECTED = expect.objectContaining({
+const USAGE_ERROR = expect.objectContaining({
   code: expect.stringMatching(/^(InvalidArgument|MalformedHistory|UnknownModel)$/),
   message: expect.stringMatching(/Usage: |use one of /),
 });
 
-function call(name: string, ...given: unknown[]): unknown {
+function call(name: string, ...args: unknown[]): unknown {
   const entry = ENTRY_POINTS[name] as () => unknown;
-  return /^[A-Z]/.test(name) ? Reflect.construct(entry, given) : Reflect.apply(entry, undefined, given);
+  return /^[A-Z]/.test(name) ? Reflect.construct(entry, args) : Reflect.apply(entry, undefined, args);
 }
 
 test.each(FUNCTIONS)('%s rejects invalid and missing arguments with a usage example', (name) => {
-  const missing = name === 'LinearizabilityChecker' ? [] : [undefined, null];
-  for (const wrong of [...missing, 5, true, {}, [null], Promise.resolve([])]) {
-    expect(() => call(name, wrong), JSON.stringify(wrong)).toThrow(REJECTED);
+  const missingValues = name === 'LinearizabilityChecker' ? [] : [undefined, null];
+  for (const invalidValue of [...missingValues, 5, true, {}, [null], Promise.resolve([])]) {
+    expect(() => call(name, invalidValue), JSON.stringify(invalidValue)).toThrow(USAGE_ERROR);
   }
 });
 
@@ -45,6 +45,6 @@ test.each<[string, string, ...unknown[]]>([
   ['LinearizabilityChecker', 'options in place of the model', { model: 'register' }],
   ['drawText', 'events', { operations: events }],
   ['drawText', 'too few columns', { operations, widthColumns: 10 }],
-])('%s rejects %s', (name, _, ...given) => {
-  expect(() => call(name, ...given)).toThrow(REJECTED);
+])('%s rejects %s', (name, _, ...args) => {
+  expect(() => call(name, ...args)).toThrow(USAGE_ERROR);
 });

@@ -10,10 +10,10 @@ export type OperationTuple = readonly [
 ];
 
 /** Returns sequential operations: the i-th lasts from 2i to 2i + 1. */
-export function recorded(...operations: readonly OperationTuple[]): RecordedOperation[] {
-  return operations.map(([process, f, value, key = 'x', outcome = 'ok'], at) => {
-    const completedAt = outcome === 'info' ? Number.POSITIVE_INFINITY : 2 * at + 1;
-    return { process, f, key, value, outcome, invokedAt: 2 * at, completedAt };
+export function sequentialHistory(...operations: readonly OperationTuple[]): RecordedOperation[] {
+  return operations.map(([process, f, value, key = 'x', outcome = 'ok'], index) => {
+    const completedAt = outcome === 'info' ? Number.POSITIVE_INFINITY : 2 * index + 1;
+    return { process, f, key, value, outcome, invokedAt: 2 * index, completedAt };
   });
 }
 
@@ -33,8 +33,8 @@ export const TIMEOUT_MS = process.env['POLDER_RANDOM_HISTORIES'] === undefined ?
 
 export function permutations<Item>(items: readonly Item[]): Item[][] {
   if (items.length === 0) return [[]];
-  return items.flatMap((item, at) =>
-    permutations([...items.slice(0, at), ...items.slice(at + 1)]).map((rest) => [item, ...rest]),
+  return items.flatMap((item, index) =>
+    permutations([...items.slice(0, index), ...items.slice(index + 1)]).map((rest) => [item, ...rest]),
   );
 }
 

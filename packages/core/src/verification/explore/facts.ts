@@ -1,4 +1,7 @@
-/** Collects history facts from the members' states. Each set of facts is interned and referred to by its id. */
+/**
+ * Collects facts about a run's history, such as who led a term or which entry was committed, from the members' states.
+ * Each set of facts is interned and referred to by its id.
+ */
 import { unreachable } from '../../base/assert.ts';
 import type { Entry } from '../../consensus/replica.ts';
 import { Interned } from './interned.ts';
@@ -6,7 +9,7 @@ import type { Fact, MemberView } from './system.ts';
 
 export class Facts {
   readonly #sets = new Interned<readonly Fact[]>();
-  readonly #joined = new Map<number, number>();
+  readonly #unionCache = new Map<number, number>();
   readonly #entries = new Map<Entry, number>();
 
   constructor() {
@@ -18,26 +21,27 @@ export class Facts {
   }
 
   /**
-   * Returns the id of the set extended by the facts in `view`, whose local state id is `local`. The empty set has id 0.
+   * Returns the id of the set extended by the facts in `view`, a member's state with the id `localStateId`. The empty
+   * set has id 0.
    */
-  with(set: number, local: number, view: MemberView): number {
-    const key = local * 0x4000000 + set;
-    const known = this.#joined.get(key);
-    if (known !== undefined) return known;
-    const facts = new Map(this.at(set).map((fact) => [this.#key(fact), fact]));
+  with(set: number, localStateId: number, view: MemberView): number {
+    const key = localStateId * 0x4000000 + set;
+    const cachedId = this.#unionCache.get(key);
+    if (cachedId !== undefined) return cachedId;
+    const facts = new Map(this.at(set).map((fact) => [this.#getKey(fact), fact]));
     for (const fact of extractFacts(view)) {
-      const earlier = facts.get(this.#key(fact));
+      const earlier = facts.get(this.#getKey(fact));
       const keepsEarlier = earlier?.type === 'committed' && fact.type === 'committed' && earlier.term <= fact.term;
-      if (!keepsEarlier) facts.set(this.#key(fact), fact);
+      if (!keepsEarlier) facts.set(this.#getKey(fact), fact);
     }
     const sorted = [...facts].sort(([a], [b]) => (a < b ? -1 : 1));
     const text = sorted.map(([name, fact]) => (fact.type === 'committed' ? `${name} ${fact.term}` : name)).join(',');
-    const joined = this.#sets.numberOf(text, () => sorted.map(([, fact]) => fact));
-    this.#joined.set(key, joined);
-    return joined;
+    const unionId = this.#sets.numberOf(text, () => sorted.map(([, fact]) => fact));
+    this.#unionCache.set(key, unionId);
+    return unionId;
   }
 
-  #key(fact: Fact): string {
+  #getKey(fact: Fact): string {
     switch (fact.type) {
       case 'led':
         return `led ${fact.term} ${fact.member}`;
@@ -51,9 +55,9 @@ export class Facts {
 
   /** Returns an id for the entry. Entries are interned, so equal entries are the same object. */
   #entryId(entry: Entry): number {
-    const known = this.#entries.get(entry) ?? this.#entries.size;
-    this.#entries.set(entry, known);
-    return known;
+    const cachedId = this.#entries.get(entry) ?? this.#entries.size;
+    this.#entries.set(entry, cachedId);
+    return cachedId;
   }
 }
 

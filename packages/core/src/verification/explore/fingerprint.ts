@@ -19,13 +19,13 @@ export class Fingerprint {
       b = Math.imul(b + unit + 1, 0x85ebca6b);
       b ^= b >>> 13;
     }
-    this.low = finish(a ^ Math.imul(b, 0xc2b2ae35)) >>> 0;
-    this.high = finish(b ^ Math.imul(a, 0x27d4eb2f)) >>> 0;
+    this.low = finalize(a ^ Math.imul(b, 0xc2b2ae35)) >>> 0;
+    this.high = finalize(b ^ Math.imul(a, 0x27d4eb2f)) >>> 0;
   }
 }
 
 /** The finalizer of MurmurHash3. */
-function finish(lane: number): number {
+function finalize(lane: number): number {
   let h = lane ^ (lane >>> 16);
   h = Math.imul(h, 0x85ebca6b);
   h = Math.imul(h ^ (h >>> 13), 0xc2b2ae35);

@@ -9,12 +9,12 @@ export class Interned<T> {
     return this.#values.length;
   }
 
-  numberOf(key: string, make: () => T): number {
-    const known = this.#ids.get(key);
-    if (known !== undefined) return known;
+  numberOf(key: string, createValue: () => T): number {
+    const existingId = this.#ids.get(key);
+    if (existingId !== undefined) return existingId;
     const id = this.#values.length;
     this.#ids.set(key, id);
-    this.#values.push(make());
+    this.#values.push(createValue());
     return id;
   }
 

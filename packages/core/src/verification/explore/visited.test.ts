@@ -4,7 +4,7 @@ import { Fingerprint } from './fingerprint.ts';
 import { NONE, VisitedEncodings, VisitedFingerprints } from './visited.ts';
 
 /** Returns similar encodings, like those of a model's states: a few small numbers, most of them equal. */
-function encodings(count: number): Uint8Array[] {
+function createEncodings(count: number): Uint8Array[] {
   return Array.from({ length: count }, (_, i) => {
     const writer = new ByteWriter(24);
     for (const base of [3, 7, 20]) writer.varint(i % base);
@@ -17,7 +17,7 @@ function encodings(count: number): Uint8Array[] {
 
 describe('the set of visited states', () => {
   it('numbers states in order, finds each again, and records its parent (E2)', () => {
-    const all = encodings(30_000);
+    const all = createEncodings(30_000);
     for (const visited of [new VisitedFingerprints(), new VisitedEncodings()]) {
       all.forEach((encoding, i) => {
         expect(visited.find(encoding)).toBe(NONE);
@@ -49,7 +49,7 @@ describe('a fingerprint', () => {
     const fingerprint = new Fingerprint();
     const count = 300_000;
     const [low, high, both] = [new Set<number>(), new Set<number>(), new Set<string>()];
-    for (const encoding of encodings(count)) {
+    for (const encoding of createEncodings(count)) {
       fingerprint.of(encoding);
       low.add(fingerprint.low);
       high.add(fingerprint.high);

@@ -1,6 +1,7 @@
 /**
  * The processes and threads of one member. They share its disk, clock and ports, but each has its own modules, globals
- * and timers. They communicate only through timers, so every event belongs to exactly one of them.
+ * and timers. Messages between them are delivered as timer events of the receiver, so every event belongs to exactly
+ * one of them.
  */
 import type { EventEmitter } from 'node:events';
 import { constants } from 'node:os';
@@ -22,7 +23,7 @@ const IPC_LATENCY_US = 50;
 const RESTART_DELAY_US = 50_000;
 /** PIDs differ between members, because programs use them to tell each other apart. */
 const PID_STRIDE = 100;
-const RUNNING_MAX = 256;
+const MAX_PROCESSES = 256;
 
 /** Signals that are ignored unless the process has a listener. Node reserves `SIGUSR1` for its debugger. */
 const IGNORED_SIGNALS = ['SIGCHLD', 'SIGCONT', 'SIGPIPE', 'SIGURG', 'SIGUSR1', 'SIGWINCH'];
@@ -83,16 +84,16 @@ export class Machine {
     Realm.enter(running?.system.realm ?? null);
   }
 
-  /** Whether the member's program runs, and has not been asked to stop. */
+  /** Whether the member's program is running and has not been told to stop. */
   get isReady(): boolean {
     return this.#cancelKill === null;
   }
 
   /** Creates a process or thread. Its program runs when the caller calls `run`. */
   launch(launch: Launch): RunningProcess {
-    if (this.running.size >= RUNNING_MAX) {
+    if (this.running.size >= MAX_PROCESSES) {
       throw new NotSimulated(
-        `A member with more than ${RUNNING_MAX} processes and threads`,
+        `A member with more than ${MAX_PROCESSES} processes and threads`,
         'they share one real process',
       );
     }
@@ -222,15 +223,15 @@ export class RunningProcess {
   }
 
   /** Schedules a callback in this process, in FIFO order. It is dropped if the process exits first. */
-  later(act: () => void): void {
-    this.context.host.setTimer(IPC_LATENCY_US, act);
+  later(callback: () => void): void {
+    this.context.host.setTimer(IPC_LATENCY_US, callback);
   }
 
   /** Like `process.exit`, except that it returns. */
-  exit(given?: number | string): void {
+  exit(exitCode?: number | string): void {
     if (this.isOver) return;
     const { process } = this;
-    if (given !== undefined) process.exitCode = given;
+    if (exitCode !== undefined) process.exitCode = exitCode;
     if (!this.#isExiting) {
       this.#isExiting = true;
       process.emit('exit', Number(process.exitCode ?? 0));
@@ -320,12 +321,12 @@ export class RunningProcess {
     const { host } = this.machine.options;
     return {
       ...host,
-      setTimer: (afterUs, expired, keepsAlive = () => true) => {
+      setTimer: (afterUs, onExpired, keepsAlive = () => true) => {
         if (this.isOver) return () => {};
         const cancel = host.setTimer(afterUs, () => {
           this.#timers.delete(cancel);
           this.#enter();
-          expired();
+          onExpired();
         });
         this.#timers.set(cancel, keepsAlive);
         return () => {

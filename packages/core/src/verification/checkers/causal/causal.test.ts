@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { draw, scaled } from '../../../base/random.ts';
-import { type OperationTuple, recorded, runCount, TIMEOUT_MS, propertyOptions } from '../recorded.test-support.ts';
+import { type OperationTuple, sequentialHistory, runCount, TIMEOUT_MS, propertyOptions } from '../recorded.test-support.ts';
 import type { RecordedOperation } from '../recorded.ts';
 import { isCausal } from './brute-force.test-support.ts';
 import { type CausalModel, checkCausal } from './index.ts';
@@ -16,7 +16,7 @@ function parseSessions(...lines: string[]): RecordedOperation[] {
       return [process, f === 'w' ? 'write' : 'read', value === '0' ? null : Number(value), key as string];
     }),
   );
-  return recorded(...operations);
+  return sequentialHistory(...operations);
 }
 
 function satisfiedModels(history: readonly RecordedOperation[]): string {
@@ -81,7 +81,7 @@ function arbitraryHistories(length: number): fc.Arbitrary<RecordedOperation[]> {
   return fc.array(steps, { minLength: 2, maxLength: length }).map((chosen) => {
     const written: number[][] = [[], []];
     for (const [at, { write, key, odd }] of chosen.entries()) if (write && odd !== 1) written[key]?.push(at + 1);
-    return recorded(
+    return sequentialHistory(
       ...chosen.map(({ process, write, key, pick, odd }, at): OperationTuple => {
         const name = ['x', 'y'][key] as string;
         if (write) return [process, 'write', at + 1, name, odd === 0 || odd === 2 ? 'info' : odd === 1 ? 'fail' : 'ok'];
@@ -141,7 +141,7 @@ function allHistories(shape: readonly number[]): RecordedOperation[][] {
       return [...reads, [...start, [process, 'write', at + 1]]];
     });
   }
-  return all.map((short) => recorded(...short));
+  return all.map((short) => sequentialHistory(...short));
 }
 
 /**
@@ -190,7 +190,7 @@ function runReplicas(seed: number, lastWins: boolean, operations: number): Recor
     apply(process, write);
     history.push([process, 'write', at, key]);
   }
-  return recorded(...history);
+  return sequentialHistory(...history);
 }
 
 describe('stores', () => {
@@ -212,16 +212,16 @@ describe('stores', () => {
 
 describe('edge cases and inconclusive histories', () => {
   test('a history without operations, successes or reads is unknown (D5)', () => {
-    for (const history of [[], recorded([0, 'write', 1, 'x', 'info']), recorded([0, 'write', 1])]) {
+    for (const history of [[], sequentialHistory([0, 'write', 1, 'x', 'info']), sequentialHistory([0, 'write', 1])]) {
       expect(checkCausal(history)).toMatchObject({ result: 'unknown', violations: [] });
     }
   });
 
   test('a value that is written twice, or is null, makes the verdict unknown, with the reason', () => {
-    const twice = checkCausal(recorded([0, 'write', 1], [1, 'write', 1], [1, 'read', 1]));
+    const twice = checkCausal(sequentialHistory([0, 'write', 1], [1, 'write', 1], [1, 'read', 1]));
     expect(twice).toMatchObject({ result: 'unknown' });
     expect(twice.reason).toContain('write the same');
-    expect(checkCausal(recorded([0, 'write', null], [1, 'read', null])).reason).toContain('the initial value');
+    expect(checkCausal(sequentialHistory([0, 'write', null], [1, 'read', null])).reason).toContain('the initial value');
   });
 
   test('a history that exceeds maxCells is unknown', () => {
@@ -231,7 +231,7 @@ describe('edge cases and inconclusive histories', () => {
   });
 
   test('an unknown write may be seen late, by others before its own process, or never (D6)', () => {
-    const late = recorded(
+    const late = sequentialHistory(
       [0, 'write', 1, 'x', 'info'],
       [0, 'read', null],
       [1, 'read', 1],
@@ -239,30 +239,30 @@ describe('edge cases and inconclusive histories', () => {
       [0, 'read', 1],
     );
     for (const model of MODELS) expect(checkCausal(late, { model }).result).toBe('valid');
-    const regressing = recorded([0, 'write', 1, 'x', 'info'], [1, 'read', 1], [1, 'read', null]);
+    const regressing = sequentialHistory([0, 'write', 1, 'x', 'info'], [1, 'read', 1], [1, 'read', null]);
     for (const model of MODELS) expect(checkCausal(regressing, { model }).result).toBe('invalid');
   });
 
   test('a read of a failed write is a thin-air read', () => {
-    const history = recorded([0, 'write', 1, 'x', 'fail'], [1, 'read', 1]);
+    const history = sequentialHistory([0, 'write', 1, 'x', 'fail'], [1, 'read', 1]);
     expect(checkCausal(history).violations[0]?.sentence).toContain('the only operation to write that had failed');
   });
 
   test('a cas is a read and then a write; an indeterminate cas whose write was observed has also read', () => {
-    expect(checkCausal(recorded([0, 'cas', [null, 1]], [1, 'cas', [1, 2], 'x', 'info'], [2, 'read', 2])).result).toBe(
+    expect(checkCausal(sequentialHistory([0, 'cas', [null, 1]], [1, 'cas', [1, 2], 'x', 'info'], [2, 'read', 2])).result).toBe(
       'valid',
     );
     expect(
-      checkCausal(recorded([0, 'cas', [null, 1]], [1, 'cas', [1, 2], 'x', 'info'], [2, 'read', 2], [2, 'read', 1]))
+      checkCausal(sequentialHistory([0, 'cas', [null, 1]], [1, 'cas', [1, 2], 'x', 'info'], [2, 'read', 2], [2, 'read', 1]))
         .result,
     ).toBe('invalid');
-    expect(checkCausal(recorded([1, 'cas', [7, 2], 'x', 'info'], [2, 'read', 2])).violations[0]?.pattern).toBe(
+    expect(checkCausal(sequentialHistory([1, 'cas', [7, 2], 'x', 'info'], [2, 'read', 2])).violations[0]?.pattern).toBe(
       'ThinAirRead',
     );
-    expect(checkCausal(recorded([1, 'cas', [7, 2], 'x', 'info'], [2, 'read', null])).result).toBe('valid');
+    expect(checkCausal(sequentialHistory([1, 'cas', [7, 2], 'x', 'info'], [2, 'read', null])).result).toBe('valid');
   });
 
   test('an unsupported function is rejected', () => {
-    expect(() => checkCausal(recorded([0, 'enqueue', 1]))).toThrow('use read, write or cas');
+    expect(() => checkCausal(sequentialHistory([0, 'enqueue', 1]))).toThrow('use read, write or cas');
   });
 });

@@ -4,7 +4,7 @@ import { buildVerdict, inInvocationOrder, type RecordedOperation, whyInconclusiv
 import { Clocks } from './clocks.ts';
 import { CausalHistory } from './history.ts';
 import { checkMemory } from './memory.ts';
-import { CAUSAL, type CausalModel, type CausalVerdict, type CausalViolation } from './model.ts';
+import { CAUSAL_EDGES, type CausalModel, type CausalVerdict, type CausalViolation } from './model.ts';
 import { findCausalPatterns, findCyclicConflict, findThinAirReads } from './patterns.ts';
 
 /** Options of `checkCausal`. */
@@ -36,7 +36,7 @@ export function checkCausal(operations: readonly RecordedOperation[], options: C
   const limitReason = `${sizeDescription} need more than ${maxCells} cells: raise maxCells, or check a shorter history`;
   if (history.accesses.length * history.chains.length > maxCells) return buildVerdict(violations, limitReason);
   const graph = history.causalGraph().build();
-  const clocks = Clocks.of(graph, CAUSAL, history);
+  const clocks = Clocks.of(graph, CAUSAL_EDGES, history);
   violations.push(...findCausalPatterns(history, graph, clocks));
   if (clocks === null) return buildVerdict(violations, null);
   if (model === 'CCv') violations.push(...findCyclicConflict(history, clocks));

@@ -4,8 +4,8 @@ import type { Access, CausalHistory } from './history.ts';
 const NO_EDGES: ReadonlyMap<number, readonly number[]> = new Map();
 
 /**
- * Vector clocks. For each access and each chain, they count the chain's accesses up to and including that access in
- * causal order.
+ * Vector clocks. An *access* is a read or write, and a *chain* is a session's accesses in program order. The clock of
+ * an access holds, for each chain, the number of accesses that causally precede or equal it.
  */
 export class Clocks {
   readonly #chainCount: number;
@@ -17,14 +17,14 @@ export class Clocks {
   }
 
   /**
-   * Computes the clocks for the graph's edges in `mask`, plus the adjacency lists in `extra`. Returns null if they form
-   * a cycle.
+   * Computes the clocks for the graph's edges in `mask`, plus the adjacency lists in `extraEdges`. Returns null if they
+   * form a cycle.
    */
   static of(
     graph: Digraph,
     mask: number,
     { accesses, chains }: CausalHistory,
-    extra: ReadonlyMap<number, readonly number[]> = NO_EDGES,
+    extraEdges: ReadonlyMap<number, readonly number[]> = NO_EDGES,
   ): Clocks | null {
     const width = chains.length;
     const cells = new Int32Array(accesses.length * width);
@@ -32,17 +32,17 @@ export class Clocks {
     for (let edge = 0; edge < graph.edges; edge++) {
       if ((graph.label(edge) & mask) !== 0) inDegrees[graph.target(edge)] = (inDegrees[graph.target(edge)] ?? 0) + 1;
     }
-    for (const ends of extra.values()) for (const end of ends) inDegrees[end] = (inDegrees[end] ?? 0) + 1;
+    for (const targets of extraEdges.values()) for (const end of targets) inDegrees[end] = (inDegrees[end] ?? 0) + 1;
     const ready: number[] = [];
     for (const { id } of accesses) if (inDegrees[id] === 0) ready.push(id);
     const propagate = (id: number, target: number): void => {
-      for (let at = 0; at < width; at++) {
-        const count = cells[id * width + at] ?? 0;
-        if (count > (cells[target * width + at] ?? 0)) cells[target * width + at] = count;
+      for (let chainIndex = 0; chainIndex < width; chainIndex++) {
+        const count = cells[id * width + chainIndex] ?? 0;
+        if (count > (cells[target * width + chainIndex] ?? 0)) cells[target * width + chainIndex] = count;
       }
-      const left = (inDegrees[target] ?? 0) - 1;
-      inDegrees[target] = left;
-      if (left === 0) ready.push(target);
+      const remainingInDegree = (inDegrees[target] ?? 0) - 1;
+      inDegrees[target] = remainingInDegree;
+      if (remainingInDegree === 0) ready.push(target);
     };
     let visitedCount = 0;
     for (let id = ready.pop(); id !== undefined; id = ready.pop()) {
@@ -52,7 +52,7 @@ export class Clocks {
       for (let edge = graph.firstEdge(id); edge < graph.firstEdge(id + 1); edge++) {
         if ((graph.label(edge) & mask) !== 0) propagate(id, graph.target(edge));
       }
-      for (const target of extra.get(id) ?? []) propagate(id, target);
+      for (const target of extraEdges.get(id) ?? []) propagate(id, target);
     }
     return visitedCount === accesses.length ? new Clocks(width, cells) : null;
   }

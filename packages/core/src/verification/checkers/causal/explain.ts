@@ -10,7 +10,7 @@ export function describeAccess({ operation }: Access): string {
 }
 
 /** Returns the shortest path from one access to another along edges in the mask. Empty if there is none. */
-export function pathBetween(graph: Digraph, from: number, to: number, mask: number): Edge[] {
+export function findShortestPath(graph: Digraph, from: number, to: number, mask: number): Edge[] {
   const incomingEdges = new Map<number, Edge>();
   let layer = [from];
   while (layer.length > 0 && !incomingEdges.has(to)) {

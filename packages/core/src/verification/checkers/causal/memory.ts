@@ -2,7 +2,7 @@ import { addTo } from '../add-to.ts';
 import type { Digraph } from '../graph/digraph.ts';
 import { Clocks } from './clocks.ts';
 import type { Access, CausalHistory } from './history.ts';
-import { CAUSAL, type CausalViolation, ORDER } from './model.ts';
+import { CAUSAL_EDGES, type CausalViolation, ORDER } from './model.ts';
 import { describeInitialRead, findCycleViolation, violation } from './patterns.ts';
 
 export type MemoryResult =
@@ -16,7 +16,7 @@ interface ForcedEdge {
   readonly read: number;
 }
 
-const ALL_EDGES = CAUSAL | ORDER.happenedBefore;
+const ALL_EDGES = CAUSAL_EDGES | ORDER.happenedBefore;
 
 /**
  * Checks causal memory for each process: a single serialization must explain all of the process's reads. If a read
@@ -37,7 +37,7 @@ export function checkMemory(history: CausalHistory, maxCells: number): MemoryRes
     for (let hasGrown = true; hasGrown; ) {
       cells += history.accesses.length * history.chains.length;
       if (cells > maxCells) return violations.length > 0 ? { type: 'done', violations } : { type: 'gave-up' };
-      const clocks = Clocks.of(causal, CAUSAL, history, successors);
+      const clocks = Clocks.of(causal, CAUSAL_EDGES, history, successors);
       if (clocks === null) {
         const graph = buildGraphWith(history, edges.values());
         violations.push(findCycleViolation('CyclicHB', history, graph, ORDER.happenedBefore, ALL_EDGES));

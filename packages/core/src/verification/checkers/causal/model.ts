@@ -36,4 +36,4 @@ export type CausalVerdict = ConsistencyVerdict<CausalViolation>;
 /** Edge labels: program order, reads-from, conflict (section 5), and per-process happened-before. */
 export const ORDER = { program: 1, readsFrom: 2, conflict: 4, happenedBefore: 8 } as const;
 
-export const CAUSAL = ORDER.program | ORDER.readsFrom;
+export const CAUSAL_EDGES = ORDER.program | ORDER.readsFrom;

@@ -5,9 +5,9 @@ import type { Digraph } from '../graph/digraph.ts';
 import { clientOf } from '../history.ts';
 import { toMapKey, type RecordedOperation, getWrittenValue } from '../recorded.ts';
 import { Clocks } from './clocks.ts';
-import { describeAccess, describePath, pathBetween } from './explain.ts';
+import { describeAccess, describePath, findShortestPath } from './explain.ts';
 import type { Access, CausalHistory } from './history.ts';
-import { CAUSAL, type CausalPattern, type CausalViolation, ORDER } from './model.ts';
+import { CAUSAL_EDGES, type CausalPattern, type CausalViolation, ORDER } from './model.ts';
 
 const MAX_VISITS = 5_000_000;
 /** Maximum number of violations of each pattern that are described. */
@@ -32,7 +32,7 @@ export function findThinAirReads(
 
 /** Finds the other CC patterns, using the causal order's clocks. `clocks` is null if that order has a cycle. */
 export function findCausalPatterns(history: CausalHistory, graph: Digraph, clocks: Clocks | null): CausalViolation[] {
-  if (clocks === null) return [findCycleViolation('CyclicCO', history, graph, ORDER.readsFrom, CAUSAL)];
+  if (clocks === null) return [findCycleViolation('CyclicCO', history, graph, ORDER.readsFrom, CAUSAL_EDGES)];
   const found: CausalViolation[] = [];
   const counts = { WriteCOInitRead: 0, WriteCORead: 0 };
   for (const read of history.reads()) {
@@ -63,12 +63,12 @@ function staleReadViolation(
   write: Access,
   read: Access,
 ): CausalViolation {
-  const path = describePath(history, pathBetween(graph, write.id, read.id, CAUSAL));
+  const path = describePath(history, findShortestPath(graph, write.id, read.id, CAUSAL_EDGES));
   const readAfterWrite = `the read comes causally after ${describeAccess(write)}: ${path}`;
   if (source === null) {
     return violation(pattern, [write, read], `${describeAccess(read)} saw the initial value, yet ${readAfterWrite}.`);
   }
-  const overwritePath = describePath(history, pathBetween(graph, source.id, write.id, CAUSAL));
+  const overwritePath = describePath(history, findShortestPath(graph, source.id, write.id, CAUSAL_EDGES));
   const writeAfterSource = `that write itself comes causally after ${describeAccess(source)}: ${overwritePath}`;
   return violation(pattern, [source, write, read], `${describeAccess(read)} is stale: ${readAfterWrite}. And ${writeAfterSource}.`);
 }
@@ -85,7 +85,7 @@ export function findCyclicConflict(history: CausalHistory, clocks: Clocks): Caus
     }
   }
   const graph = builder.build();
-  const mask = CAUSAL | ORDER.conflict;
+  const mask = CAUSAL_EDGES | ORDER.conflict;
   if (Clocks.of(graph, mask, history) !== null) return [];
   return [findCycleViolation('CyclicCF', history, graph, ORDER.conflict, mask)];
 }
@@ -122,7 +122,7 @@ export function violation(pattern: CausalPattern, accesses: readonly Access[], s
 }
 
 export function describeInitialRead(history: CausalHistory, graph: Digraph, write: Access, read: Access): string {
-  const path = describePath(history, pathBetween(graph, write.id, read.id, CAUSAL | ORDER.happenedBefore));
+  const path = describePath(history, findShortestPath(graph, write.id, read.id, CAUSAL_EDGES | ORDER.happenedBefore));
   const who = `process ${clientOf(read.operation)}`;
   return `${describeAccess(read)} saw the initial value, yet in all that ${who} read ${describeAccess(write)} came before it: ${path}.`;
 }

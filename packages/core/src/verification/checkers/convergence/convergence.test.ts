@@ -1,11 +1,11 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { type OperationTuple, recorded, TIMEOUT_MS, propertyOptions } from '../recorded.test-support.ts';
+import { type OperationTuple, sequentialHistory, TIMEOUT_MS, propertyOptions } from '../recorded.test-support.ts';
 import { checkConvergence, checkReplicaStates } from './index.ts';
 
 describe('final reads', () => {
   test('equal reads after the last write count as converged, whatever was read before', () => {
-    const history = recorded(
+    const history = sequentialHistory(
       [0, 'write', 1],
       [1, 'read', null],
       [0, 'write', 2],
@@ -17,7 +17,7 @@ describe('final reads', () => {
   });
 
   test('a difference lists each value with the processes that read it', () => {
-    const history = recorded(
+    const history = sequentialHistory(
       [0, 'write', 1],
       [1, 'write', 2],
       [0, 'read', 2],
@@ -40,7 +40,7 @@ describe('final reads', () => {
       const seen = { valid: 0, invalid: 0, unknown: 0 };
       fc.assert(
         fc.property(fc.array(step, { minLength: 1, maxLength: 10 }), (steps) => {
-          const history = recorded(
+          const history = sequentialHistory(
             ...steps.map(
               ([process, write, value, key]): OperationTuple => [
                 process,
@@ -71,10 +71,10 @@ describe('final reads', () => {
   );
 
   test('a write of unknown outcome may explain a difference, unless `settled` is set (D6)', () => {
-    const history = recorded([0, 'write', 1], [1, 'write', 2, 'x', 'info'], [0, 'read', 1], [1, 'read', 2]);
+    const history = sequentialHistory([0, 'write', 1], [1, 'write', 2, 'x', 'info'], [0, 'read', 1], [1, 'read', 2]);
     expect(checkConvergence(history)).toMatchObject({ result: 'unknown', violations: [] });
     expect(checkConvergence(history, { settled: true }).result).toBe('invalid');
-    const both = recorded(
+    const both = sequentialHistory(
       [0, 'write', 1],
       [0, 'write', 3],
       [1, 'write', 2, 'x', 'info'],
@@ -87,13 +87,13 @@ describe('final reads', () => {
   test('without two readers after the last write, the result is unknown (D5)', () => {
     for (const history of [
       [],
-      recorded([0, 'write', 1], [0, 'read', 1]),
-      recorded([0, 'read', 1], [1, 'read', 1], [0, 'write', 2]),
+      sequentialHistory([0, 'write', 1], [0, 'read', 1]),
+      sequentialHistory([0, 'read', 1], [1, 'read', 1], [0, 'write', 2]),
     ]) {
       expect(checkConvergence(history)).toMatchObject({ result: 'unknown', keys: 0 });
     }
-    expect(checkConvergence(recorded([0, 'read', null], [1, 'read', null]))).toMatchObject({ result: 'unknown' });
-    const early = recorded([0, 'read', 1], [1, 'read', 2], [0, 'write', 2]);
+    expect(checkConvergence(sequentialHistory([0, 'read', null], [1, 'read', null]))).toMatchObject({ result: 'unknown' });
+    const early = sequentialHistory([0, 'read', 1], [1, 'read', 2], [0, 'write', 2]);
     expect(checkConvergence(early, { quietFrom: 0 }).result).toBe('invalid');
   });
 });

@@ -38,18 +38,18 @@ export function findDifference(
 }
 
 /** Names the parts that differ, for lists and objects. */
-function describeDifference(value: unknown, from: unknown): string {
-  if (Array.isArray(value) && Array.isArray(from)) {
-    const [missing, extra] = [subtract(from, value), subtract(value, from)];
+function describeDifference(value: unknown, majorityValue: unknown): string {
+  if (Array.isArray(value) && Array.isArray(majorityValue)) {
+    const [missing, extra] = [subtract(majorityValue, value), subtract(value, majorityValue)];
     if (missing.length === 0 && extra.length === 0) {
-      return value.length === from.length ? ': the same in another order' : ': different numbers of duplicates';
+      return value.length === majorityValue.length ? ': the same in another order' : ': different numbers of duplicates';
     }
     return `: ${describeChanges(missing, extra)}`;
   }
-  if (isObject(value) && isObject(from)) {
+  if (isObject(value) && isObject(majorityValue)) {
     const [missing, extra] = [
-      subtract(Object.entries(from), Object.entries(value)),
-      subtract(Object.entries(value), Object.entries(from)),
+      subtract(Object.entries(majorityValue), Object.entries(value)),
+      subtract(Object.entries(value), Object.entries(majorityValue)),
     ];
     return `: ${describeChanges(missing, extra)}`;
   }
@@ -64,8 +64,8 @@ function describeChanges(missing: readonly unknown[], extra: readonly unknown[])
 }
 
 function subtract(items: readonly unknown[], others: readonly unknown[]): unknown[] {
-  const known = new Set(others.map(toMapKey));
-  return items.filter((item) => !known.has(toMapKey(item)));
+  const otherKeys = new Set(others.map(toMapKey));
+  return items.filter((item) => !otherKeys.has(toMapKey(item)));
 }
 
 function isObject(value: unknown): value is object {

@@ -8,13 +8,13 @@ export function operation(
   value: unknown,
   invokedAt: number,
   completedAt = Number.POSITIVE_INFINITY,
-  rest: { readonly key?: string; readonly outcome?: Outcome } = {},
+  overrides: { readonly key?: string; readonly outcome?: Outcome } = {},
 ): DrawnOperation {
   const outcome = completedAt === Number.POSITIVE_INFINITY ? 'info' : 'ok';
-  return { f, key: 'x', process, outcome, value, invokedAt, completedAt, ...rest };
+  return { f, key: 'x', process, outcome, value, invokedAt, completedAt, ...overrides };
 }
 
 /** Returns sequential operations: the i-th is invoked at 2i and returns at 2i + 1. */
-export function sequence(count: number, make: (i: number) => Partial<DrawnOperation>): DrawnOperation[] {
-  return Array.from({ length: count }, (_, i) => ({ ...operation(i % 3, 'write', i, 2 * i, 2 * i + 1), ...make(i) }));
+export function sequence(count: number, getOverrides: (i: number) => Partial<DrawnOperation>): DrawnOperation[] {
+  return Array.from({ length: count }, (_, i) => ({ ...operation(i % 3, 'write', i, 2 * i, 2 * i + 1), ...getOverrides(i) }));
 }

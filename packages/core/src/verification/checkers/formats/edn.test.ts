@@ -30,7 +30,7 @@ describe('two values are equal exactly when EDN says so (F2)', () => {
     expect(canonical(read(one))).toBe(canonical(read(other)));
   });
 
-  const different = [
+  const distinctValues = [
     'nil',
     'false',
     '"false"',
@@ -88,7 +88,7 @@ describe('two values are equal exactly when EDN says so (F2)', () => {
 
   test('similar-looking values stay distinct', () => {
     const seen = new Map<string, string>();
-    for (const text of different) {
+    for (const text of distinctValues) {
       const value = canonical(read(text));
       expect(seen.get(value), `${text} is read as ${value}`).toBeUndefined();
       seen.set(value, text);

@@ -5,7 +5,7 @@ import { type HistoryEvent, malformed, type Where } from '../history.ts';
  * history is recognized by a read invoked with `[key nil]`, or a cas with `[key [old new]]`. Other histories are
  * returned unchanged. Throws `MalformedHistory` if only some operations have a key.
  */
-export function separateKeys(events: HistoryEvent[], where: Where, keyText: (key: unknown) => string): HistoryEvent[] {
+export function separateKeys(events: HistoryEvent[], describePosition: Where, formatKey: (key: unknown) => string): HistoryEvent[] {
   const invocations = events.filter(({ type }) => type === 'invoke');
   const read = invocations.find(isTupleRead);
   if (read === undefined && !invocations.some(isTupleCas)) return events;
@@ -13,23 +13,23 @@ export function separateKeys(events: HistoryEvent[], where: Where, keyText: (key
   const keylessIndex = events.findIndex(({ type, value }) => type === 'invoke' && !isPair(value));
   if (keylessIndex >= 0) {
     if (read === undefined) return events;
-    const what = `has no key, but ${where(events.indexOf(read))} has one: write each value as [key value]`;
-    throw malformed(where(keylessIndex), what);
+    const problem = `has no key, but ${describePosition(events.indexOf(read))} has one: write each value as [key value]`;
+    throw malformed(describePosition(keylessIndex), problem);
   }
   /** The key of the operation that each process has in progress. */
-  const open = new Map<number, string>();
+  const pendingKeys = new Map<number, string>();
   return events.map((event, position) => {
     const { type, process, value } = event;
     if (type !== 'invoke') {
-      const key = open.get(process) ?? '';
+      const key = pendingKeys.get(process) ?? '';
       if (type !== 'ok' || value === null || value === undefined) return { ...event, key };
-      if (isPair(value) && keyText(value[0]) === key) return { ...event, key, value: value[1] };
-      throw malformed(where(position), `answers without the key ${key}: write [${key} value]`);
+      if (isPair(value) && formatKey(value[0]) === key) return { ...event, key, value: value[1] };
+      throw malformed(describePosition(position), `answers without the key ${key}: write [${key} value]`);
     }
-    const [name, inner] = value as readonly [unknown, unknown];
-    const key = keyText(name);
-    open.set(process, key);
-    return { ...event, key, value: inner };
+    const [name, innerValue] = value as readonly [unknown, unknown];
+    const key = formatKey(name);
+    pendingKeys.set(process, key);
+    return { ...event, key, value: innerValue };
   });
 }
 

@@ -7,29 +7,29 @@ const PART_OF_EVENT = /[{}[\]]|"\s*:|(?:^|\s):\w|^\s*(?:[;,]|\)\s*$)/;
 
 /**
  * Removes the lines before the first event and after the last one, such as a title, while preserving line numbers.
- * `event` matches the start of a line with an event. Lines that may belong to a damaged event are kept, so that the
- * parser reports the damage.
+ * `eventPattern` matches the start of a line with an event. Lines that may belong to a damaged event are kept, so that
+ * the parser reports the damage.
  */
-export function stripHeaderAndFooter(text: string, event: RegExp, collector: EventCollector): string {
-  const start = Math.max(0, text.search(event));
-  const above = text.slice(0, start).split('\n').slice(0, -1);
-  if (above.some((line) => PART_OF_EVENT.test(line))) return text;
-  for (const [i, line] of above.entries())
+export function stripHeaderAndFooter(text: string, eventPattern: RegExp, collector: EventCollector): string {
+  const start = Math.max(0, text.search(eventPattern));
+  const headerLines = text.slice(0, start).split('\n').slice(0, -1);
+  if (headerLines.some((line) => PART_OF_EVENT.test(line))) return text;
+  for (const [i, line] of headerLines.entries())
     if (line.trim() !== '') collector.leaveOut('lines above the first event', i + 1);
   const events = text.slice(start).trimEnd();
-  const end = endOfEvents(events);
-  if (end === events.length) return '\n'.repeat(above.length) + events;
-  const before = above.length + events.slice(0, end).split('\n').length;
+  const end = findEndOfEvents(events);
+  if (end === events.length) return '\n'.repeat(headerLines.length) + events;
+  const linesBeforeFooter = headerLines.length + events.slice(0, end).split('\n').length;
   for (const [i, line] of events
     .slice(end + 1)
     .split('\n')
     .entries()) {
-    if (line.trim() !== '') collector.leaveOut('lines below the last event', before + i + 1);
+    if (line.trim() !== '') collector.leaveOut('lines below the last event', linesBeforeFooter + i + 1);
   }
-  return '\n'.repeat(above.length) + events.slice(0, end);
+  return '\n'.repeat(headerLines.length) + events.slice(0, end);
 }
 
-function endOfEvents(text: string): number {
+function findEndOfEvents(text: string): number {
   let end = text.length;
   for (;;) {
     const newline = text.lastIndexOf('\n', end - 1);

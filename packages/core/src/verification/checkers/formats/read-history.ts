@@ -45,10 +45,10 @@ export function readHistory(source: string | Uint8Array, format?: string): Recor
  * Matches the start of an EDN or JSON event, optionally tagged or inside a list. The captured character identifies the
  * format.
  */
-const MAP = /^(?:#[\w./]+\s*)?[[(]?\s*(?:#[\w./]+\s*)?\{\s*(.)/;
+const EVENT_START = /^(?:#[\w./]+\s*)?[[(]?\s*(?:#[\w./]+\s*)?\{\s*(.)/;
 /** Matches the columns of Jepsen's log, but not an EDN map in which `:type :ok` precedes `:f`. */
-const COLUMNS = /(?:^|\s)"?(?!:type\s)[^\s"{}]+"?\s+"?:(?:invoke|ok|fail|info)"?\s+"?:/m;
-const FIRST_MAP = /^[ \t]*(?:#[\w./]+\s*)?[[({]/m;
+const LOG_COLUMNS = /(?:^|\s)"?(?!:type\s)[^\s"{}]+"?\s+"?:(?:invoke|ok|fail|info)"?\s+"?:/m;
+const FIRST_EVENT_LINE = /^[ \t]*(?:#[\w./]+\s*)?[[({]/m;
 
 /** Detects the format from the first event. Unknown content is treated as JSON lines. */
 export function formatOf(text: string): HistoryFormat {
@@ -59,11 +59,11 @@ export function formatOf(text: string): HistoryFormat {
 function detectFormat(text: string): HistoryFormat | null {
   const start = text.slice(0, 100_000).replace(/^(?:\s|,|\ufeff|;[^\n]*\n)+/, '');
   if (start === '') return 'jsonl';
-  const first = MAP.exec(start);
+  const first = EVENT_START.exec(start);
   if (first !== null) return first[1] === '"' || first[1] === '}' ? 'jsonl' : 'edn';
-  if (COLUMNS.test(text)) return 'log';
+  if (LOG_COLUMNS.test(text)) return 'log';
   // Lines above the first event are a title.
-  const below = start.search(FIRST_MAP);
-  if (below > 0) return detectFormat(start.slice(below));
+  const firstEventOffset = start.search(FIRST_EVENT_LINE);
+  if (firstEventOffset > 0) return detectFormat(start.slice(firstEventOffset));
   return /^[[(#]/.test(start) ? 'edn' : null;
 }

@@ -12,13 +12,13 @@ const NO_PREDECESSOR = -1;
  * value's predecessor, so its append becomes a `cas` from that predecessor. An append that no read contains comes after
  * all others, and becomes a plain write. This leaves the search few choices.
  *
- * Only reads that returned before position `before` are used, because a later read cannot contradict an earlier one.
+ * Only reads that returned before `endPosition` are used, because a later read cannot contradict an earlier one.
  */
 export function translateAppendsToCas(
   history: readonly HistoryEvent[],
   { invokedAt, completedAt, outcome }: Columns,
   events: Int32Array,
-  before: number,
+  endPosition: number,
 ): ((operation: number) => Call | null) | null {
   const getInvocation = (operation: number): HistoryEvent => history[invokedAt[operation] as number] as HistoryEvent;
   const appends = new Map<unknown, number>();
@@ -29,23 +29,23 @@ export function translateAppendsToCas(
     appends.set(value, operation);
   }
   /** For each append, its immediate predecessor according to the reads. */
-  const previous = new Map<number, number>();
+  const predecessors = new Map<number, number>();
   const readResults = new Map<number, unknown>();
   for (const event of events) {
     const read = ~event;
     if (read < 0 || outcome[read] !== OK || getInvocation(read).f !== 'read') continue;
-    const at = completedAt[read] as number;
-    if (at >= before) break;
-    const { value } = history[at] as HistoryEvent;
+    const completionPosition = completedAt[read] as number;
+    if (completionPosition >= endPosition) break;
+    const { value } = history[completionPosition] as HistoryEvent;
     let last = NO_PREDECESSOR;
     let isPossible = true;
     for (const element of Array.isArray(value) ? (value as unknown[]) : []) {
       const append = appends.get(toMapKey(element));
-      if (append === undefined || (previous.get(append) ?? last) !== last) {
+      if (append === undefined || (predecessors.get(append) ?? last) !== last) {
         isPossible = false;
         break;
       }
-      previous.set(append, last);
+      predecessors.set(append, last);
       last = append;
     }
     readResults.set(read, isPossible ? (last === NO_PREDECESSOR ? null : last) : IMPOSSIBLE_VALUE);
@@ -55,7 +55,7 @@ export function translateAppendsToCas(
     if (getInvocation(operation).f === 'read') {
       return readResults.has(operation) ? call('read', null, readResults.get(operation)) : null;
     }
-    const last = previous.get(operation);
+    const last = predecessors.get(operation);
     if (last !== undefined) return call('cas', [last === NO_PREDECESSOR ? null : last, operation]);
     return outcome[operation] === OK ? call('write', operation) : null;
   };

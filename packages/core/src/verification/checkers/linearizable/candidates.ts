@@ -7,20 +7,27 @@ import type { UnknownKinds } from './unknown-kinds.ts';
  */
 export const AWAITED = -1;
 
-/** The action of the operation in each slot, or `AWAITED` if there is none. */
+/**
+ * The action (the model's id for an operation) in each slot, or `UNAVAILABLE` if there is none. Each operation in
+ * progress occupies one slot.
+ */
 export type SlotActions = readonly number[];
 
 /**
- * Chooses the operations that are worth linearizing before the returning one. A *topic* is something, such as a
- * register value, that one operation produces and another consumes (see `Model.gives`). The candidates produce a topic
- * that is consumed, directly or transitively, by the returning operation or by one that cannot be deferred.
+ * When an operation returns, the search must linearize it. This class chooses the other operations that are worth
+ * linearizing first. A *topic* is something, such as a register value, that one operation produces and another consumes
+ * (see `Model.gives`). The candidates produce a topic that is consumed, directly or transitively, by the returning
+ * operation or by one that cannot be deferred. A *kind* is a group of equal operations whose outcome is unknown.
  */
 export class Candidates {
   readonly slots: number[] = [];
   readonly kinds: number[] = [];
-  /** The last round in which each topic was consumed. `#chosen` has the last round in which each slot was chosen. */
-  readonly #consumed: number[] = [];
-  readonly #chosen: number[] = [];
+  /**
+   * The last round in which each topic was consumed. `#lastChosenRound` has the last round in which each slot was
+   * chosen.
+   */
+  readonly #lastConsumedRound: number[] = [];
+  readonly #lastChosenRound: number[] = [];
   #round = 0;
 
   choose(target: number, machine: Machine, actions: SlotActions, kinds: UnknownKinds): void {
@@ -43,7 +50,7 @@ export class Candidates {
       }
       for (let slot = 0; slot < actions.length; slot++) {
         const action = actions[slot] as number;
-        if (action === AWAITED || slot === target || this.#chosen[slot] === this.#round) continue;
+        if (action === AWAITED || slot === target || this.#lastChosenRound[slot] === this.#round) continue;
         if (!this.#producesConsumedTopic(machine.gives(action))) continue;
         this.#choose(slot);
         const consumedTopics = machine.takes(action);
@@ -54,22 +61,22 @@ export class Candidates {
   }
 
   #choose(slot: number): void {
-    while (this.#chosen.length <= slot) this.#chosen.push(0);
-    this.#chosen[slot] = this.#round;
+    while (this.#lastChosenRound.length <= slot) this.#lastChosenRound.push(0);
+    this.#lastChosenRound[slot] = this.#round;
     this.slots.push(slot);
   }
 
   #producesConsumedTopic(topics: readonly number[] | null): boolean {
     if (topics === null) return false;
-    for (const topic of topics) if (this.#consumed[topic] === this.#round) return true;
+    for (const topic of topics) if (this.#lastConsumedRound[topic] === this.#round) return true;
     return false;
   }
 
   #consume(topics: readonly number[], kinds: UnknownKinds): void {
     for (const topic of topics) {
-      if (this.#consumed[topic] === this.#round) continue;
-      while (this.#consumed.length <= topic) this.#consumed.push(0);
-      this.#consumed[topic] = this.#round;
+      if (this.#lastConsumedRound[topic] === this.#round) continue;
+      while (this.#lastConsumedRound.length <= topic) this.#lastConsumedRound.push(0);
+      this.#lastConsumedRound[topic] = this.#round;
       if (kinds.size === 0) continue;
       for (const kind of kinds.giving(topic)) if (!this.kinds.includes(kind)) this.kinds.push(kind);
     }

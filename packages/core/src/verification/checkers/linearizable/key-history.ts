@@ -7,7 +7,7 @@ import type { Columns } from './columns.ts';
 import { KeySearch, type KeySearchResult } from './key-search.ts';
 import { Trace } from './trace.ts';
 
-/** The operations of one key, and the searches that answer questions about them. */
+/** The operations of one key, with the linearizability searches that run on them. */
 export class KeyHistory {
   readonly #history: readonly HistoryEvent[];
   readonly #columns: Columns;
@@ -24,15 +24,15 @@ export class KeyHistory {
   }
 
   /** Creates a search that may use every response before the given position of the history. */
-  search(before = Number.POSITIVE_INFINITY, trace: Trace | null = null): KeySearch {
+  search(endPosition = Number.POSITIVE_INFINITY, trace: Trace | null = null): KeySearch {
     const [history, columns, events] = [this.#history, this.#columns, this.#events];
-    const call = this.#translateToCas(before);
+    const call = this.#translateToCas(endPosition);
     if (call === null) return new KeySearch(history, columns, events, this.#model, { trace });
     return new KeySearch(history, columns, events, CAS_REGISTER, { trace, call });
   }
 
-  #translateToCas(before: number): ReturnType<typeof translateAppendsToCas> {
-    return this.#model === APPEND_LOG ? translateAppendsToCas(this.#history, this.#columns, this.#events, before) : null;
+  #translateToCas(endPosition: number): ReturnType<typeof translateAppendsToCas> {
+    return this.#model === APPEND_LOG ? translateAppendsToCas(this.#history, this.#columns, this.#events, endPosition) : null;
   }
 
   /**
@@ -40,19 +40,19 @@ export class KeyHistory {
    * have used later responses and blamed an operation too early, so this method bisects. Returns null if it needs too
    * many configurations.
    */
-  firstImpossible(found: number): KeySearchResult | null {
-    if (this.#translateToCas(0) === null) return { type: 'invalid', operation: found };
-    const ends = [...this.#events].filter((event) => event < 0).map((event) => ~event);
-    let [legal, illegal] = [-1, ends.length - 1];
-    while (illegal - legal > 1) {
-      const middle = Math.floor((legal + illegal) / 2);
-      const end = (this.#columns.completedAt[ends[middle] as number] as number) + 1;
+  firstImpossible(blamedOperation: number): KeySearchResult | null {
+    if (this.#translateToCas(0) === null) return { type: 'invalid', operation: blamedOperation };
+    const completedOperations = [...this.#events].filter((event) => event < 0).map((event) => ~event);
+    let [lastLegalIndex, firstIllegalIndex] = [-1, completedOperations.length - 1];
+    while (firstIllegalIndex - lastLegalIndex > 1) {
+      const middle = Math.floor((lastLegalIndex + firstIllegalIndex) / 2);
+      const end = (this.#columns.completedAt[completedOperations[middle] as number] as number) + 1;
       const result = this.search(end).run(this.maxStates, end);
-      if (result?.type === 'valid') legal = middle;
-      else if (result?.type === 'invalid') illegal = middle;
+      if (result?.type === 'valid') lastLegalIndex = middle;
+      else if (result?.type === 'invalid') firstIllegalIndex = middle;
       else return result;
     }
-    return { type: 'invalid', operation: ends[illegal] as number };
+    return { type: 'invalid', operation: completedOperations[firstIllegalIndex] as number };
   }
 
   /**
@@ -61,8 +61,8 @@ export class KeyHistory {
    */
   orderBefore(end: number): number[] {
     const trace = new Trace(this.maxStates);
-    const before = this.#columns.completedAt[end] as number;
-    const search = this.search(before, trace);
-    return search.run(this.maxStates, before)?.type === 'valid' ? search.longestOrder(trace) : [];
+    const endPosition = this.#columns.completedAt[end] as number;
+    const search = this.search(endPosition, trace);
+    return search.run(this.maxStates, endPosition)?.type === 'valid' ? search.longestOrder(trace) : [];
   }
 }

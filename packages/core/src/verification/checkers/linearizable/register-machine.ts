@@ -6,7 +6,10 @@ import { ValueTable } from './value-table.ts';
 /** Maximum number of values in one search, so that a pair of value ids fits into one safe integer. */
 const MAX_VALUES = 2 ** 26;
 
-/** A machine for registers with and without cas. States and topics are value ids. */
+/**
+ * The register models, with and without cas, compiled to integer states and actions for the search. Each state is the
+ * id of a value.
+ */
 export class RegisterMachine implements Machine {
   readonly initial: number;
   readonly #initialValue: unknown;
@@ -14,10 +17,10 @@ export class RegisterMachine implements Machine {
   readonly #values: unknown[] = [];
   readonly #actionIds = new Map<number, number>();
   /** For each action, the value that it expects (-1 for any) and the value that it writes (-1 for none). */
-  readonly #expected: number[] = [];
-  readonly #written: number[] = [];
-  readonly #gives: (readonly number[])[] = [];
-  readonly #takes: (readonly number[])[] = [];
+  readonly #expectedValues: number[] = [];
+  readonly #writtenValues: number[] = [];
+  readonly #producedTopics: (readonly number[])[] = [];
+  readonly #consumedTopics: (readonly number[])[] = [];
 
   constructor(initialValue: unknown) {
     this.#initialValue = initialValue;
@@ -25,7 +28,7 @@ export class RegisterMachine implements Machine {
   }
 
   get weight(): number {
-    return this.#values.length + this.#expected.length;
+    return this.#values.length + this.#expectedValues.length;
   }
 
   action({ f, argument, result }: Call): number {
@@ -45,23 +48,23 @@ export class RegisterMachine implements Machine {
   }
 
   step(state: number, action: number): number {
-    const expected = this.#expected[action] as number;
+    const expected = this.#expectedValues[action] as number;
     if (expected >= 0 && expected !== state) return -1;
-    const written = this.#written[action] as number;
+    const written = this.#writtenValues[action] as number;
     return written < 0 ? state : written;
   }
 
   reads(action: number): boolean {
-    const written = this.#written[action] as number;
-    return written < 0 || written === this.#expected[action];
+    const written = this.#writtenValues[action] as number;
+    return written < 0 || written === this.#expectedValues[action];
   }
 
   overwrites(action: number): boolean {
-    return this.#expected[action] === -1 && this.#written[action] !== -1;
+    return this.#expectedValues[action] === -1 && this.#writtenValues[action] !== -1;
   }
 
   gives(action: number): readonly number[] {
-    return this.#gives[action] as readonly number[];
+    return this.#producedTopics[action] as readonly number[];
   }
 
   canWait(action: number): boolean {
@@ -69,7 +72,7 @@ export class RegisterMachine implements Machine {
   }
 
   takes(action: number): readonly number[] {
-    return this.#takes[action] as readonly number[];
+    return this.#consumedTopics[action] as readonly number[];
   }
 
   fresh(): Machine {
@@ -92,14 +95,14 @@ export class RegisterMachine implements Machine {
 
   #actionId(expected: number, written: number): number {
     const key = (expected + 1) * MAX_VALUES + written + 1;
-    const known = this.#actionIds.get(key);
-    if (known !== undefined) return known;
-    const action = this.#expected.length;
+    const existingId = this.#actionIds.get(key);
+    if (existingId !== undefined) return existingId;
+    const action = this.#expectedValues.length;
     this.#actionIds.set(key, action);
-    this.#expected.push(expected);
-    this.#written.push(written);
-    this.#gives.push(written < 0 ? [] : [written]);
-    this.#takes.push(expected < 0 ? [] : [expected]);
+    this.#expectedValues.push(expected);
+    this.#writtenValues.push(written);
+    this.#producedTopics.push(written < 0 ? [] : [written]);
+    this.#consumedTopics.push(expected < 0 ? [] : [expected]);
     return action;
   }
 }

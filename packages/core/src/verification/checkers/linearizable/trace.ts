@@ -1,4 +1,4 @@
-/** How an operation was linearized (see `TraceNode.way`). */
+/** How an operation was linearized (see `TraceNode`). */
 export type Placement = 'placed' | 'unchanged' | 'hidden';
 
 interface TraceNode {
@@ -13,7 +13,10 @@ interface TraceNode {
 
 export const NO_TRACE = -1;
 
-/** Records how each configuration was reached. It grows with the search, so it is used only to explain violations. */
+/**
+ * Records how the search reached each configuration (a model state with the operations linearized so far). It grows
+ * with the search, so it is used only to explain violations.
+ */
 export class Trace {
   readonly #nodes: TraceNode[] = [];
   readonly #limit: number;

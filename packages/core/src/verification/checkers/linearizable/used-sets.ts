@@ -1,20 +1,20 @@
 import { defined } from '../../../base/assert.ts';
 
-/** Maximum number of kinds in one search, so that a set id and a kind fit into one numeric cache key. */
+/** Maximum number of operation kinds in one search, so that a set id and a kind fit into one numeric cache key. */
 const MAX_KINDS = 2 ** 24;
 /** Cost of copying an entry into a map key, measured in comparisons. */
 const STEPS_PER_KEY_ENTRY = 10;
 
 /**
- * Interns the multisets of unknown operations that configurations have used. A multiset is a sorted list of kinds, with
- * one entry per use. The empty set has id 0.
+ * Interns multisets that record which indeterminate operations a search path has linearized. Equal operations share a
+ * *kind* number, so a multiset is a sorted list of kinds, with one entry per use. The empty set has id 0.
  */
 export class UsedSets {
   /** Work counter: the number of entries read plus the number of configurations compared. */
   steps = 0;
   readonly #sets: (readonly number[])[] = [[]];
   readonly #ids = new Map<string, number>([['', 0]]);
-  readonly #with = new Map<number, number>();
+  readonly #additionCache = new Map<number, number>();
 
   get size(): number {
     return this.#sets.length;
@@ -26,21 +26,21 @@ export class UsedSets {
 
   with(set: number, kind: number): number {
     const key = set * MAX_KINDS + kind;
-    const known = this.#with.get(key);
-    if (known !== undefined) return known;
+    const cachedId = this.#additionCache.get(key);
+    if (cachedId !== undefined) return cachedId;
     const kinds = this.kinds(set);
     this.steps += STEPS_PER_KEY_ENTRY * kinds.length;
-    const at = kinds.findIndex((other) => other > kind);
-    const id = this.id(at < 0 ? [...kinds, kind] : [...kinds.slice(0, at), kind, ...kinds.slice(at)]);
-    this.#with.set(key, id);
+    const insertionIndex = kinds.findIndex((other) => other > kind);
+    const id = this.id(insertionIndex < 0 ? [...kinds, kind] : [...kinds.slice(0, insertionIndex), kind, ...kinds.slice(insertionIndex)]);
+    this.#additionCache.set(key, id);
     return id;
   }
 
   /** Returns the id of a set, given as sorted kinds. */
   id(kinds: readonly number[]): number {
     const key = kinds.join();
-    const known = this.#ids.get(key);
-    if (known !== undefined) return known;
+    const cachedId = this.#ids.get(key);
+    if (cachedId !== undefined) return cachedId;
     this.#ids.set(key, this.#sets.length);
     this.#sets.push(kinds);
     return this.#sets.length - 1;

@@ -2,23 +2,23 @@ import { stringifyCanonical, toStoredValue } from '../history.ts';
 
 /** Interns JSON values: equal values get the same id, starting from 0. */
 export class ValueTable {
-  readonly #plain = new Map<unknown, number>();
-  readonly #structured = new Map<string, number>();
+  readonly #primitiveIds = new Map<unknown, number>();
+  readonly #objectIds = new Map<string, number>();
   #size = 0;
 
   get size(): number {
     return this.#size;
   }
 
-  id(given: unknown): number {
-    const value = toStoredValue(given);
-    if (typeof value === 'object' && value !== null) return this.#intern(this.#structured, stringifyCanonical(value));
-    return this.#intern(this.#plain, value);
+  id(input: unknown): number {
+    const value = toStoredValue(input);
+    if (typeof value === 'object' && value !== null) return this.#intern(this.#objectIds, stringifyCanonical(value));
+    return this.#intern(this.#primitiveIds, value);
   }
 
   #intern<Key>(table: Map<Key, number>, key: Key): number {
-    const known = table.get(key);
-    if (known !== undefined) return known;
+    const existingId = table.get(key);
+    if (existingId !== undefined) return existingId;
     table.set(key, this.#size);
     return this.#size++;
   }

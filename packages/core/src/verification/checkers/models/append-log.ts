@@ -7,7 +7,7 @@ class LogNode {
   readonly parent: LogNode | null;
   readonly value: string;
   readonly length: number;
-  readonly #next = new Map<string, LogNode>();
+  readonly #children = new Map<string, LogNode>();
 
   constructor(parent: LogNode | null, value: string) {
     this.parent = parent;
@@ -16,16 +16,16 @@ class LogNode {
   }
 
   with(value: string): LogNode {
-    let next = this.#next.get(value);
+    let next = this.#children.get(value);
     if (next === undefined) {
       next = new LogNode(this, value);
-      this.#next.set(value, next);
+      this.#children.set(value, next);
     }
     return next;
   }
 }
 
-/** A topic that cannot collide with the JSON of any value. */
+/** The dependency token for the end of the log (see `Model.gives`). It cannot collide with the JSON of any value. */
 const END = 'end';
 
 /** Values in the order in which they were appended: `append v`, and `read`, which returns the whole list. */
@@ -36,12 +36,12 @@ export const APPEND_LOG: Model<LogNode> = {
   initial: () => new LogNode(null, ''),
   holding(value: unknown): LogNode | Impossible {
     if (value !== null && !Array.isArray(value)) return IMPOSSIBLE;
-    return elements(value).reduce<LogNode>((log, each) => log.with(canonical(each)), new LogNode(null, ''));
+    return toElements(value).reduce<LogNode>((log, each) => log.with(canonical(each)), new LogNode(null, ''));
   },
   identity: (state) => state,
   step(state: LogNode, call: Call): LogNode | Impossible {
     if (call.f === 'append') return state.with(canonical(call.argument));
-    return call.result === undefined || hasValues(state, elements(call.result)) ? state : IMPOSSIBLE;
+    return call.result === undefined || hasValues(state, toElements(call.result)) ? state : IMPOSSIBLE;
   },
   complaint({ f, argument, result }: Call): string | null {
     if (f === 'append') {
@@ -52,13 +52,13 @@ export const APPEND_LOG: Model<LogNode> = {
   },
   // An append can be postponed past reads but not past other appends, because the log records their order.
   gives: (call) => (call.f === 'append' ? [canonical(call.argument), END] : []),
-  takes: (call) => (call.f === 'read' ? elements(call.result).map(canonical) : [END]),
+  takes: (call) => (call.f === 'read' ? toElements(call.result).map(canonical) : [END]),
   canWait: (call) => call.f === 'append',
   seenInAnswers: true,
 };
 
-/** A log that was never written may be read as null. */
-function elements(result: unknown): readonly unknown[] {
+/** Returns the elements of a read result. A log that was never written may be read as null. */
+function toElements(result: unknown): readonly unknown[] {
   return Array.isArray(result) ? result : [];
 }
 

@@ -1,7 +1,7 @@
 import { type Call, IMPOSSIBLE, type Impossible, type Model, MUTATES, READS } from './model.ts';
 import { validateEcho } from './registers.ts';
 
-const SUM = 'sum';
+const SUM_TOKEN = 'sum';
 
 /**
  * A sum that starts at 0: `add n` for any integer n, `increment` and `decrement` by one, and `read`, which returns the
@@ -15,7 +15,7 @@ export const COUNTER: Model<number> = {
   holding: (value) => (value === null || Number.isSafeInteger(value) ? ((value as number | null) ?? 0) : IMPOSSIBLE),
   identity: (state) => state,
   step(state: number, call: Call): number | Impossible {
-    if (call.f !== 'read') return state + amount(call);
+    if (call.f !== 'read') return state + getDelta(call);
     return call.result === undefined || (call.result ?? 0) === state ? state : IMPOSSIBLE;
   },
   complaint({ f, argument, result }: Call): string | null {
@@ -26,12 +26,13 @@ export const COUNTER: Model<number> = {
     if (f === 'add' && !Number.isSafeInteger(argument)) return 'adds a value that is not an integer: write an integer';
     return f === 'add' ? validateEcho(f, argument, result) : null;
   },
-  gives: (call) => (call.f === 'read' ? [] : [SUM]),
-  takes: (call) => (call.f === 'read' ? [SUM] : []),
+  // The dependencies that an operation produces and consumes, which prune the search (see `Model.gives`).
+  gives: (call) => (call.f === 'read' ? [] : [SUM_TOKEN]),
+  takes: (call) => (call.f === 'read' ? [SUM_TOKEN] : []),
   canWait: (call) => call.f !== 'read',
 };
 
-function amount(call: Call): number {
+function getDelta(call: Call): number {
   switch (call.f) {
     case 'increment':
       return 1;

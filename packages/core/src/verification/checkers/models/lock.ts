@@ -16,14 +16,15 @@ export const LOCK: Model<string> = {
   holding: (value) => (value === null ? FREE : canonical(value)),
   identity: (state) => state,
   step(state: string, call: Call): string | Impossible {
-    const [from, to] = call.f === 'acquire' ? [FREE, holder(call)] : [holder(call), FREE];
+    const [from, to] = call.f === 'acquire' ? [FREE, getHolder(call)] : [getHolder(call), FREE];
     return state === from ? to : IMPOSSIBLE;
   },
   complaint: ({ f, argument, result }: Call) => validateEcho(f, argument, result),
-  gives: (call) => [call.f === 'acquire' ? holder(call) : FREE],
-  takes: (call) => [call.f === 'acquire' ? FREE : holder(call)],
+  // The dependencies that an operation produces and consumes, which prune the search (see `Model.gives`).
+  gives: (call) => [call.f === 'acquire' ? getHolder(call) : FREE],
+  takes: (call) => [call.f === 'acquire' ? FREE : getHolder(call)],
 };
 
-function holder(call: Call): string {
+function getHolder(call: Call): string {
   return canonical(call.argument ?? null);
 }

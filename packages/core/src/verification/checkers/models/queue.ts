@@ -2,7 +2,9 @@ import { canonical } from '../history.ts';
 import { type Call, EXTENDS, IMPOSSIBLE, type Impossible, type Model, TAKES } from './model.ts';
 import { validateEcho } from './registers.ts';
 
-/** Topics that cannot collide with the JSON of any value. */
+/**
+ * Dependency tokens for the two ends of the queue (see `Model.gives`). They cannot collide with the JSON of any value.
+ */
 const FRONT = 'front';
 const BACK = 'back';
 

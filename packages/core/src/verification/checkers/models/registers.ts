@@ -8,10 +8,10 @@ import { type Call, IMPOSSIBLE, type Impossible, type Model, MUTATES, READS } fr
 const INITIAL_VALUES = new WeakMap<Model, unknown>();
 
 /** A single value, which starts as null: `write v`, and `read`, which returns it. */
-export const REGISTER: Model<string> = register('register', { read: READS, write: MUTATES });
+export const REGISTER: Model<string> = createRegisterModel('register', { read: READS, write: MUTATES });
 
 /** A register with compare-and-set: `cas [old, new]` happens only if the value is `old`. */
-export const CAS_REGISTER: Model<string> = register('cas-register', { read: READS, write: MUTATES, cas: MUTATES });
+export const CAS_REGISTER: Model<string> = createRegisterModel('cas-register', { read: READS, write: MUTATES, cas: MUTATES });
 
 export function isRegister(model: Model): boolean {
   return INITIAL_VALUES.has(model);
@@ -23,10 +23,10 @@ export function initialRegisterValue(model: Model): unknown {
 
 /** Returns the same kind of register with a different initial value. */
 export function registerWith({ name, functions }: Model, initialValue: unknown): Model {
-  return register(name, functions, initialValue);
+  return createRegisterModel(name, functions, initialValue);
 }
 
-function register(name: string, functions: Model['functions'], initialValue: unknown = null): Model<string> {
+function createRegisterModel(name: string, functions: Model['functions'], initialValue: unknown = null): Model<string> {
   const model: Model<string> = {
     name,
     functions,

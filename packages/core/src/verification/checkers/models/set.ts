@@ -22,13 +22,13 @@ export const SET: Model<State> = {
   holding(value: unknown): State | Impossible {
     if (value !== null && !Array.isArray(value)) return IMPOSSIBLE;
     const sets = new SharedSets();
-    return { sets, set: sets.of(elements(value)), answered: new WeakMap() };
+    return { sets, set: sets.of(toElements(value)), answered: new WeakMap() };
   },
   identity: (state) => state.set,
   step(state: State, call: Call): State | Impossible {
     if (call.f === 'add') return { ...state, set: state.sets.with(state.set, canonical(call.argument)) };
     if (call.result === undefined) return state;
-    return resultSet(state, call.result) === state.set ? state : IMPOSSIBLE;
+    return toSharedSet(state, call.result) === state.set ? state : IMPOSSIBLE;
   },
   complaint({ f, argument, result }: Call): string | null {
     if (f === 'add')
@@ -37,20 +37,20 @@ export const SET: Model<State> = {
     return 'reads something other than a set: write its elements as a list';
   },
   gives: (call) => (call.f === 'add' ? [canonical(call.argument)] : []),
-  takes: (call) => (call.f === 'read' ? elements(call.result) : []),
+  takes: (call) => (call.f === 'read' ? toElements(call.result) : []),
   canWait: (call) => call.f === 'add',
 };
 
-/** A set that was never written may be read as null. */
-function elements(result: unknown): readonly string[] {
+/** Returns the elements of a read result. A set that was never written may be read as null. */
+function toElements(result: unknown): readonly string[] {
   return Array.isArray(result) ? result.map(canonical) : [];
 }
 
-function resultSet({ sets, answered }: State, result: unknown): SharedSet {
+function toSharedSet({ sets, answered }: State, result: unknown): SharedSet {
   if (!Array.isArray(result)) return sets.empty;
-  const known = answered.get(result);
-  if (known !== undefined) return known;
-  const set = sets.of(elements(result));
+  const cachedSet = answered.get(result);
+  if (cachedSet !== undefined) return cachedSet;
+  const set = sets.of(toElements(result));
   answered.set(result, set);
   return set;
 }

@@ -19,24 +19,24 @@ export interface SharedSet {
  */
 export class SharedSets {
   readonly empty: SharedSet;
-  readonly #numbers = new Map<string, number>();
+  readonly #elementIds = new Map<string, number>();
   readonly #leaves = new Map<number, SharedSet>();
   readonly #pairs = new Map<number, SharedSet>();
-  #nodes = 0;
+  #nodeCount = 0;
 
   constructor() {
-    this.empty = this.#leaf(0);
+    this.empty = this.#internLeaf(0);
   }
 
   with(set: SharedSet, element: string): SharedSet {
-    let number = this.#numbers.get(element);
+    let number = this.#elementIds.get(element);
     if (number === undefined) {
-      number = this.#numbers.size;
-      this.#numbers.set(element, number);
+      number = this.#elementIds.size;
+      this.#elementIds.set(element, number);
     }
     let root = set;
-    while (number >= LEAF_SIZE * 2 ** root.height) root = this.#pair(root, null, root.height + 1);
-    return this.#with(root, number);
+    while (number >= LEAF_SIZE * 2 ** root.height) root = this.#internPair(root, null, root.height + 1);
+    return this.#insert(root, number);
   }
 
   of(elements: Iterable<string>): SharedSet {
@@ -45,19 +45,19 @@ export class SharedSets {
     return set;
   }
 
-  #with(set: SharedSet, number: number): SharedSet {
-    if (set.height === 0) return this.#leaf(set.mask | (1 << number));
+  #insert(set: SharedSet, number: number): SharedSet {
+    if (set.height === 0) return this.#internLeaf(set.mask | (1 << number));
     const half = LEAF_SIZE * 2 ** (set.height - 1);
-    if (number < half) return this.#pair(this.#with(set.lower ?? this.#emptyHalf(set), number), set.upper, set.height);
-    return this.#pair(set.lower, this.#with(set.upper ?? this.#emptyHalf(set), number - half), set.height);
+    if (number < half) return this.#internPair(this.#insert(set.lower ?? this.#emptyHalf(set), number), set.upper, set.height);
+    return this.#internPair(set.lower, this.#insert(set.upper ?? this.#emptyHalf(set), number - half), set.height);
   }
 
   /** Returns an empty subtree for one half of the set. */
   #emptyHalf({ height }: SharedSet): SharedSet {
-    return height === 1 ? this.empty : this.#pair(null, null, height - 1);
+    return height === 1 ? this.empty : this.#internPair(null, null, height - 1);
   }
 
-  #leaf(mask: number): SharedSet {
+  #internLeaf(mask: number): SharedSet {
     let leaf = this.#leaves.get(mask);
     if (leaf === undefined) {
       leaf = { id: this.#nextId(), height: 0, mask, lower: null, upper: null };
@@ -66,7 +66,7 @@ export class SharedSets {
     return leaf;
   }
 
-  #pair(lower: SharedSet | null, upper: SharedSet | null, height: number): SharedSet {
+  #internPair(lower: SharedSet | null, upper: SharedSet | null, height: number): SharedSet {
     // A pair of two empty halves is not interned, because its cache key would not include the height.
     if (lower === null && upper === null) return { id: -1, height, mask: 0, lower, upper };
     const key = ((lower?.id ?? -1) + 1) * MAX_NODES + (upper?.id ?? -1) + 1;
@@ -79,7 +79,7 @@ export class SharedSets {
   }
 
   #nextId(): number {
-    assert(this.#nodes < MAX_NODES - 1, 'a search has a bounded number of parts of sets');
-    return this.#nodes++;
+    assert(this.#nodeCount < MAX_NODES - 1, 'a search has a bounded number of parts of sets');
+    return this.#nodeCount++;
   }
 }

@@ -6,7 +6,7 @@ let checker: ToldRevisions;
 
 beforeEach(() => {
   violations = [];
-  checker = new ToldRevisions((_, sentence) => violations.push(sentence));
+  checker = new ToldRevisions((_, message) => violations.push(message));
 });
 
 const put = (revision: number, key: string, value = `v${revision}`): ToldChange => ({ revision, key, value });
@@ -20,7 +20,7 @@ function notify(name: string, ...changes: readonly ToldChange[]): void {
   checker.add({ type: 'changes', watch: name, changes, through: changes.at(-1)?.revision ?? 0 });
 }
 
-/** Each element of `kvs` is [key, value, revision]. */
+/** Reports a read response from m3. Each element of `kvs` is [key, value, revision]. */
 function read(
   asked: Extract<Told, { type: 'read' }>['asked'],
   revision: number,
@@ -57,14 +57,14 @@ test.each([
     'm2 tells a watch of revision 3: nothing; m1 told: b=v3, c=v3',
   ],
   ['misses a key of a revision', [put(2, 'a'), put(3, 'c')], 'revision 3: c=v3; m1 told: b=v3, c=v3'],
-  ['is told another value', [put(2, 'a', 'x')], 'revision 2: a=x; m1 told: a=v2'],
-  ['is told a change twice', [put(2, 'a'), put(2, 'a')], 'revision 2: a=v2, a=v2; m1 told: a=v2'],
-  ['is told in another order', [put(3, 'b'), put(3, 'c'), put(2, 'a')], 'of revision 2 after 3'],
-] as const)('V5: reports a watch that %s', (_, changes, sentence) => {
+  ['receives a different value', [put(2, 'a', 'x')], 'revision 2: a=x; m1 told: a=v2'],
+  ['receives a change twice', [put(2, 'a'), put(2, 'a')], 'revision 2: a=v2, a=v2; m1 told: a=v2'],
+  ['receives changes out of order', [put(3, 'b'), put(3, 'c'), put(2, 'a')], 'of revision 2 after 3'],
+] as const)('V5: reports a watch that %s', (_, changes, message) => {
   notifyFourRevisions();
   watch('m2', 2, 1);
   notify('m2', ...changes);
-  expect(violations.join('\n')).toContain(sentence);
+  expect(violations.join('\n')).toContain(message);
 });
 
 test('V5: reports a watch that receives a change from before its start, or skips a revision', () => {
@@ -111,6 +111,7 @@ test('V6: reports a member whose revision goes backwards, but not reordered conc
 test('V6: accepts stale reads, but not a new watch, from a member that has announced it is behind', () => {
   notifyFourRevisions();
   read({ key: 'b' }, 5, [['b', 'v5', 5]]);
+  // m3 announces that it restarted without a quorum, so its reads may be stale.
   checker.add({ type: 'alone', member: 'm3' });
   read({ key: 'b' }, 3, [['b', 'v3', 3]], 5);
   expect(violations).toEqual([]);
@@ -147,7 +148,7 @@ test('the checker resumes from its saved state', () => {
   watch('m2 new', null, 7);
   notify('m2 new', put(8, 'd'));
   read({ key: 'd' }, 8, []);
-  checker = new ToldRevisions((_, sentence) => violations.push(sentence), JSON.parse(JSON.stringify(checker.state)));
+  checker = new ToldRevisions((_, message) => violations.push(message), JSON.parse(JSON.stringify(checker.state)));
   expect([checker.known, checker.next('m2 new'), checker.newest('m3')]).toEqual([5, 9, 8]);
   notify('m1', put(6, 'a'), put(7, 'a'), put(8, 'd'));
   expect(violations).toEqual([

@@ -13,7 +13,7 @@ import { PolderError } from '../../../base/error.ts';
 import type { KeySeen, KvAnswered, RangeRequest } from './kv-operation.ts';
 import { NO_END } from './kv-state.ts';
 
-/** A change of one key. */
+/** A change of one key, as reported to a watch. */
 export interface ToldChange {
   readonly revision: number;
   readonly key: string;
@@ -22,11 +22,15 @@ export interface ToldChange {
 }
 
 /**
- * Something that a member reported to a client, as plain JSON. `atLeast` is the value of `newest(member)` when the
- * client sent the request. It is captured then because concurrent responses may overtake each other.
+ * Something that a member reported ("told") to a client, as plain JSON. `atLeast` is the minimum revision that the
+ * response may have: the value of `newest(member)` when the client sent the request. It is captured then because
+ * concurrent responses may overtake each other.
  */
 export type Told =
-  /** A range read at the current or an older revision. A write's response counts as a read of its key. */
+  /**
+   * A range read at the current or an older revision: `asked` is the request and `answer` the response. A write's
+   * response counts as a read of its key.
+   */
   | {
       readonly type: 'read';
       readonly member: string;
@@ -54,7 +58,10 @@ export type Told =
     }
   /** The changes before `from` are compacted, so the watch can only resume at `from`. */
   | { readonly type: 'compacted'; readonly watch: string; readonly from: number }
-  /** The member has restarted without a quorum, and announces that its reads may be stale until it has caught up. */
+  /**
+   * The member has restarted and has no quorum (it is "alone"). It announces that its reads may be stale until it has
+   * caught up.
+   */
   | { readonly type: 'alone'; readonly member: string };
 
 /**
@@ -99,21 +106,21 @@ export class ToldRevisions {
   readonly #changes = new Map<string, ToldChange[]>();
   #knownThrough = FIRST_REVISION;
   readonly #watches = new Map<string, { readonly member: string; through: number }>();
-  readonly #newest = new Map<string, number>();
+  readonly #newestRevisions = new Map<string, number>();
   readonly #staleMembers = new Set<string>();
   /** Reads at revisions that no watch has reported yet. */
   #waitingReads: readonly ReportedRead[] = [];
 
-  /** `violated` is called for each violation. With `state`, the checker resumes where another one stopped. */
-  constructor(violated: (rule: ToldRule, sentence: string) => void, state?: ToldState) {
-    if (typeof violated !== 'function' || (state !== undefined && !Array.isArray(state?.revisions))) {
+  /** `onViolation` is called for each violation. With `state`, the checker resumes where another one stopped. */
+  constructor(onViolation: (rule: ToldRule, sentence: string) => void, state?: ToldState) {
+    if (typeof onViolation !== 'function' || (state !== undefined && !Array.isArray(state?.revisions))) {
       throw usageError('new ToldRevisions((rule, sentence) => { … }, savedState)');
     }
-    this.#onViolation = violated;
+    this.#onViolation = onViolation;
     if (state === undefined) return;
     for (const [revision, member, changes] of state.revisions) this.#recordRevision(revision, member, changes);
     for (const [watch, member, through] of state.watches) this.#watches.set(watch, { member, through });
-    for (const [member, revision] of state.newest) this.#newest.set(member, revision);
+    for (const [member, revision] of state.newest) this.#newestRevisions.set(member, revision);
     for (const member of state.alone) this.#staleMembers.add(member);
     this.#waitingReads = state.waiting;
   }
@@ -122,7 +129,7 @@ export class ToldRevisions {
     return {
       revisions: [...this.#revisions].map(([revision, { member, changes }]) => [revision, member, changes]),
       watches: [...this.#watches].map(([watch, { member, through }]) => [watch, member, through]),
-      newest: [...this.#newest],
+      newest: [...this.#newestRevisions],
       alone: [...this.#staleMembers],
       waiting: this.#waitingReads,
     };
@@ -140,7 +147,7 @@ export class ToldRevisions {
 
   /** Returns the newest revision that the member has reported, or 0. */
   newest(member: string): number {
-    return this.#newest.get(member) ?? 0;
+    return this.#newestRevisions.get(member) ?? 0;
   }
 
   /** Returns the first revision that the watch has not received. */
@@ -179,39 +186,39 @@ export class ToldRevisions {
   }
 
   #onChanges({ watch, changes, through }: Extract<Told, { type: 'changes' }>): void {
-    const open = this.#openWatch(watch);
-    const { member, through: before } = open;
-    /** The changes after `before`, grouped by revision. */
+    const open = this.#getWatch(watch);
+    const { member, through: previousRevision } = open;
+    /** The changes after `previousRevision`, grouped by revision. */
     const report: ToldChange[][] = [];
-    let last = before;
+    let last = previousRevision;
     for (const change of changes) {
       const { revision } = change;
-      if (revision <= before || revision < last || revision > through) {
-        const why = revision <= before ? `, although the watch goes on after ${before}` : ` after ${last}`;
-        this.#onViolation('Watch', `${member} tells a watch of revision ${revision}${why}`);
+      if (revision <= previousRevision || revision < last || revision > through) {
+        const explanation = revision <= previousRevision ? `, although the watch goes on after ${previousRevision}` : ` after ${last}`;
+        this.#onViolation('Watch', `${member} tells a watch of revision ${revision}${explanation}`);
       }
       last = revision;
-      const all = report[revision - before - 1];
-      if (all === undefined) report[revision - before - 1] = [change];
+      const all = report[revision - previousRevision - 1];
+      if (all === undefined) report[revision - previousRevision - 1] = [change];
       else all.push(change);
     }
-    for (let revision = before + 1; revision <= through; revision++) {
-      this.#compare(member, revision, report[revision - before - 1] ?? []);
+    for (let revision = previousRevision + 1; revision <= through; revision++) {
+      this.#checkRevision(member, revision, report[revision - previousRevision - 1] ?? []);
     }
-    open.through = Math.max(before, through);
+    open.through = Math.max(previousRevision, through);
     this.#noteRevision(member, through);
     if (this.#waitingReads.length > 0) this.#checkWaitingReads();
   }
 
-  #compare(member: string, revision: number, changes: readonly ToldChange[]): void {
+  #checkRevision(member: string, revision: number, changes: readonly ToldChange[]): void {
     const known = this.#revisions.get(revision);
     if (known !== undefined) {
-      if (areSame(changes, known.changes)) return;
+      if (haveSamePairs(changes, known.changes)) return;
       // The order of a revision's changes does not matter.
       const [reported, first] = [formatChanges(changes), formatChanges(known.changes)];
       if (reported === first) return;
-      const why = `${known.member} told: ${first}`;
-      this.#onViolation('Watch', `${member} tells a watch of revision ${revision}: ${reported}; ${why}`);
+      const explanation = `${known.member} told: ${first}`;
+      this.#onViolation('Watch', `${member} tells a watch of revision ${revision}: ${reported}; ${explanation}`);
     } else if (changes.length === 0) {
       this.#onViolation(
         'Watch',
@@ -236,13 +243,13 @@ export class ToldRevisions {
   }
 
   #onCompacted({ watch, from }: Extract<Told, { type: 'compacted' }>): void {
-    const open = this.#openWatch(watch);
+    const open = this.#getWatch(watch);
     const next = open.through + 1;
     if (from <= next) this.#onViolation('Watch', `${open.member} calls revision ${next} compacted, but not ${from}`);
     open.through = from - 1;
   }
 
-  #openWatch(watch: string): { readonly member: string; through: number } {
+  #getWatch(watch: string): { readonly member: string; through: number } {
     const open = this.#watches.get(watch);
     assert(open !== undefined, 'a member accepts a watch before it tells it anything');
     return open;
@@ -262,22 +269,22 @@ export class ToldRevisions {
 
   #noteRevision(member: string, revision: number): void {
     if (revision < this.newest(member)) return;
-    this.#newest.set(member, revision);
+    this.#newestRevisions.set(member, revision);
     this.#staleMembers.delete(member);
   }
 
   #checkWaitingReads(): void {
-    const due = this.#waitingReads.filter((read) => getReadRevision(read) <= this.#knownThrough);
-    if (due.length === 0) return;
+    const readyReads = this.#waitingReads.filter((read) => getReadRevision(read) <= this.#knownThrough);
+    if (readyReads.length === 0) return;
     this.#waitingReads = this.#waitingReads.filter((read) => getReadRevision(read) > this.#knownThrough);
-    for (const read of due) this.#checkRead(read);
+    for (const read of readyReads) this.#checkRead(read);
   }
 
   #checkRead(read: ReportedRead): void {
     const revision = getReadRevision(read);
     const { kvs } = read.answer;
-    const known = this.#keysAt(read.asked, revision);
-    if (areSame(kvs, known) && kvs.every(({ modRevision }, i) => modRevision === known[i]?.modRevision)) return;
+    const known = this.#getRangeAt(read.asked, revision);
+    if (haveSamePairs(kvs, known) && kvs.every(({ modRevision }, i) => modRevision === known[i]?.modRevision)) return;
     const [reported, expected] = [formatKeys(kvs), formatKeys(known)];
     if (reported === expected) return;
     this.#onViolation(
@@ -287,9 +294,9 @@ export class ToldRevisions {
   }
 
   /** Returns what a range contained at a revision, in the order of its keys. */
-  #keysAt({ key, end }: ReportedRead['asked'], revision: number): KeySeen[] {
-    const isInside = (each: string): boolean => each >= key && (end === NO_END || each < (end ?? ''));
-    const keys = end === undefined ? [key] : [...this.#changes.keys()].filter(isInside).sort();
+  #getRangeAt({ key, end }: ReportedRead['asked'], revision: number): KeySeen[] {
+    const isInRange = (each: string): boolean => each >= key && (end === NO_END || each < (end ?? ''));
+    const keys = end === undefined ? [key] : [...this.#changes.keys()].filter(isInRange).sort();
     const seen: KeySeen[] = [];
     for (const each of keys) {
       const last = this.#changes.get(each)?.findLast((change) => change.revision <= revision);
@@ -306,16 +313,16 @@ function getReadRevision({ asked, answer }: ReportedRead): number {
 }
 
 /** Whether two lists have the same keys and values in the same order. This is much faster than comparing their JSON. */
-function areSame<Pair extends ToldChange | KeySeen>(a: readonly Pair[], b: readonly Pair[]): boolean {
+function haveSamePairs<Pair extends ToldChange | KeySeen>(a: readonly Pair[], b: readonly Pair[]): boolean {
   return a.length === b.length && a.every(({ key, value }, i) => key === b[i]?.key && value === b[i].value);
 }
 
 function formatChanges(changes: readonly ToldChange[]): string {
-  const texts = changes.map(({ key, value }) => (value === null ? `${key} deleted` : `${key}=${value}`));
-  return texts.length === 0 ? 'nothing' : texts.sort().join(', ');
+  const descriptions = changes.map(({ key, value }) => (value === null ? `${key} deleted` : `${key}=${value}`));
+  return descriptions.length === 0 ? 'nothing' : descriptions.sort().join(', ');
 }
 
 function formatKeys(kvs: readonly KeySeen[]): string {
-  const texts = kvs.map(({ key, value, modRevision }) => `${key}=${value} of revision ${modRevision}`);
-  return texts.length === 0 ? 'nothing' : texts.join(', ');
+  const descriptions = kvs.map(({ key, value, modRevision }) => `${key}=${value} of revision ${modRevision}`);
+  return descriptions.length === 0 ? 'nothing' : descriptions.join(', ');
 }

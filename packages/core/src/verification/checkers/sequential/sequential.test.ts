@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { draw, scaled } from '../../../base/random.ts';
 import { checkCausal } from '../causal/index.ts';
-import { type OperationTuple, recorded, subsets, TIMEOUT_MS, propertyOptions } from '../recorded.test-support.ts';
+import { type OperationTuple, sequentialHistory, subsets, TIMEOUT_MS, propertyOptions } from '../recorded.test-support.ts';
 import type { RecordedOperation } from '../recorded.ts';
 import { checkSequential } from './index.ts';
 
@@ -37,7 +37,7 @@ const steps = fc.record({
 });
 
 const histories = fc.array(steps, { minLength: 2, maxLength: 7 }).map((all) =>
-  recorded(
+  sequentialHistory(
     ...all.map(({ process, f, key, one, other, outcome }): OperationTuple => {
       const value = (at: number): number | null => (at === 0 ? null : at);
       const argument = f === 'cas' ? [value(one), value(other)] : f === 'write' ? Math.max(1, one) : value(one);
@@ -87,7 +87,7 @@ describe('sequential consistency', () => {
       for (const b of kinds) {
         for (const c of kinds) {
           for (const d of kinds) {
-            const history = recorded(...[a, b, c, d].map(([, ...rest], at): OperationTuple => [at >> 1, ...rest]));
+            const history = sequentialHistory(...[a, b, c, d].map(([, ...rest], at): OperationTuple => [at >> 1, ...rest]));
             const { result } = checkSequential(history);
             if (result === 'unknown') continue;
             count++;
@@ -115,7 +115,7 @@ describe('sequential consistency', () => {
   );
 
   test("rejects Lamport's example, in which two processes each read the other's flag as unset", () => {
-    const history = recorded(
+    const history = sequentialHistory(
       [0, 'write', 1, 'a'],
       [0, 'read', null, 'b'],
       [1, 'write', 1, 'b'],
@@ -128,26 +128,26 @@ describe('sequential consistency', () => {
   });
 
   test('stale reads are valid, but two processes that see writes in different orders are not', () => {
-    expect(checkSequential(recorded([0, 'write', 1], [1, 'read', null])).result).toBe('valid');
+    expect(checkSequential(sequentialHistory([0, 'write', 1], [1, 'read', null])).result).toBe('valid');
     const writes: OperationTuple[] = [
       [0, 'write', 1],
       [1, 'write', 2],
     ];
-    expect(checkSequential(recorded(...writes, [2, 'read', 1], [2, 'read', 2], [3, 'read', 1])).result).toBe('valid');
-    const orders = recorded(...writes, [2, 'read', 1], [2, 'read', 2], [3, 'read', 2], [3, 'read', 1]);
+    expect(checkSequential(sequentialHistory(...writes, [2, 'read', 1], [2, 'read', 2], [3, 'read', 1])).result).toBe('valid');
+    const orders = sequentialHistory(...writes, [2, 'read', 1], [2, 'read', 2], [3, 'read', 2], [3, 'read', 1]);
     expect(checkSequential(orders).result).toBe('invalid');
   });
 
   test('an unknown write may take effect after a later read by the same process (D6)', () => {
-    const history = recorded([0, 'write', 1, 'x', 'info'], [0, 'read', null], [1, 'read', 1], [0, 'read', 1]);
+    const history = sequentialHistory([0, 'write', 1, 'x', 'info'], [0, 'read', null], [1, 'read', 1], [0, 'read', 1]);
     expect(checkSequential(history).result).toBe('valid');
-    expect(checkSequential(recorded([0, 'write', 1, 'x', 'fail'], [1, 'read', 1])).violations[0]?.sentence).toContain(
+    expect(checkSequential(sequentialHistory([0, 'write', 1, 'x', 'fail'], [1, 'read', 1])).violations[0]?.sentence).toContain(
       'saw what no operation can have written',
     );
   });
 
   test('an unknown write that was used too early is tried again where it is needed', () => {
-    const history = recorded(
+    const history = sequentialHistory(
       [0, 'write', 1, 'x', 'info'],
       [1, 'read', 1],
       [2, 'write', 1],
@@ -159,9 +159,9 @@ describe('sequential consistency', () => {
 
   test('a history without a successful read is unknown, and so is a search that hits its limit (D5)', () => {
     expect(checkSequential([])).toMatchObject({ result: 'unknown', violations: [] });
-    expect(checkSequential(recorded([0, 'write', 1, 'x', 'info']))).toMatchObject({ result: 'unknown' });
-    expect(checkSequential(recorded([0, 'write', 1]))).toMatchObject({ result: 'unknown' });
-    const wide = recorded(
+    expect(checkSequential(sequentialHistory([0, 'write', 1, 'x', 'info']))).toMatchObject({ result: 'unknown' });
+    expect(checkSequential(sequentialHistory([0, 'write', 1]))).toMatchObject({ result: 'unknown' });
+    const wide = sequentialHistory(
       ...[0, 1, 2, 3].flatMap((process): OperationTuple[] => [
         [process, 'write', 1],
         [process, 'read', 2],
@@ -190,10 +190,10 @@ describe('sequential consistency', () => {
       counts[process] = Math.min(log.length, from + pick(5));
       return [process, 'read', log.slice(0, counts[process]).findLast(([name]) => name === key)?.[1] ?? null, key];
     });
-    expect(checkSequential(recorded(...operations))).toMatchObject({ result: 'valid' });
+    expect(checkSequential(sequentialHistory(...operations))).toMatchObject({ result: 'valid' });
   });
 
   test('an unsupported function is rejected', () => {
-    expect(() => checkSequential(recorded([0, 'enqueue', 1]))).toThrow('use read, write or cas');
+    expect(() => checkSequential(sequentialHistory([0, 'enqueue', 1]))).toThrow('use read, write or cas');
   });
 });

@@ -47,20 +47,20 @@ export function checkSessions(operations: readonly VersionedOperation[], options
   const reasons: string[] = [];
   for (const [key, keyOperations] of byKey) {
     if (keyOperations.some(({ version, outcome }) => version !== undefined && outcome === 'ok')) {
-      const untagged = keyOperations.find((operation) => operation.outcome === 'ok' && getVersion(operation) === null);
-      if (untagged === undefined) violations.push(...checkVersions(key, keyOperations, guarantees));
-      else reasons.push(`${describeOperation(untagged)} has no version, and others of that key have: tag all or none`);
+      const unversionedOperation = keyOperations.find((operation) => operation.outcome === 'ok' && getVersion(operation) === null);
+      if (unversionedOperation === undefined) violations.push(...checkVersions(key, keyOperations, guarantees));
+      else reasons.push(`${describeOperation(unversionedOperation)} has no version, and others of that key have: tag all or none`);
       continue;
     }
-    const ambiguous = whyAmbiguous(keyOperations);
-    if (ambiguous !== null) {
-      reasons.push(ambiguous);
+    const ambiguityReason = whyAmbiguous(keyOperations);
+    if (ambiguityReason !== null) {
+      reasons.push(ambiguityReason);
       continue;
     }
     const order = new ValueOrder(key, keyOperations, guarantees);
     const thinAirOperation = order.thinAir();
     if (thinAirOperation === null) violations.push(...order.check());
-    else violations.push(thinAirRead(key, thinAirOperation));
+    else violations.push(buildThinAirViolation(key, thinAirOperation));
   }
   if (!operations.some(({ outcome, f }) => outcome === 'ok' && f !== 'write')) {
     reasons.push('no read succeeded, so nothing shows what a session knew: run for longer, with reads');
@@ -68,7 +68,7 @@ export function checkSessions(operations: readonly VersionedOperation[], options
   return buildVerdict(violations, reasons[0] ?? null);
 }
 
-function thinAirRead(key: string, operation: VersionedOperation): SessionViolation {
+function buildThinAirViolation(key: string, operation: VersionedOperation): SessionViolation {
   const pairs = [{ guarantee: null, first: null, second: operation }];
   return { guarantees: [], key, pairs, sentence: describeThinAirRead(operation) };
 }

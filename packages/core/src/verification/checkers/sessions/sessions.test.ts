@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { checkCausal } from '../causal/index.ts';
-import { type OperationTuple, permutations, recorded, TIMEOUT_MS, propertyOptions } from '../recorded.test-support.ts';
+import { type OperationTuple, permutations, sequentialHistory, TIMEOUT_MS, propertyOptions } from '../recorded.test-support.ts';
 import type { RecordedOperation } from '../recorded.ts';
 import { checkSessions, type SessionGuarantee, type VersionedOperation } from './index.ts';
 
@@ -64,7 +64,7 @@ const steps = fc.record({ process: fc.nat(2), f: fc.nat(7), pick: fc.nat(4), odd
 const valueHistories = fc.array(steps, { minLength: 2, maxLength: 8 }).map((chosen) => {
   const writes = chosen.map(({ f }) => f >= 4);
   const written = chosen.flatMap(({ odd }, at) => (writes[at] === true && odd !== 0 ? [at + 1] : []));
-  return recorded(
+  return sequentialHistory(
     ...chosen.map(({ process, f, pick, odd }, at): OperationTuple => {
       const values = [null, ...written];
       const value = values[pick % values.length];
@@ -81,7 +81,7 @@ const versionHistories = fc
     maxLength: 8,
   })
   .map((chosen): VersionedOperation[] =>
-    recorded(
+    sequentialHistory(
       ...chosen.map(({ process, write, version, key }): OperationTuple => {
         return [
           process,
@@ -169,10 +169,10 @@ test(
 
 describe('histories that violate a single guarantee (Terry et al.)', () => {
   test.each<[SessionGuarantee, VersionedOperation[]]>([
-    ['read-your-writes', recorded([0, 'write', 1], [0, 'read', null])],
-    ['monotonic-reads', recorded([0, 'write', 1], [1, 'read', 1], [1, 'read', null])],
-    ['monotonic-reads', recorded([0, 'write', 1], [2, 'write', 2], [1, 'read', 1], [1, 'read', 2], [1, 'read', 1])],
-    ['writes-follow-reads', recorded([0, 'read', 1], [0, 'write', 2], [1, 'read', 2], [1, 'write', 1])],
+    ['read-your-writes', sequentialHistory([0, 'write', 1], [0, 'read', null])],
+    ['monotonic-reads', sequentialHistory([0, 'write', 1], [1, 'read', 1], [1, 'read', null])],
+    ['monotonic-reads', sequentialHistory([0, 'write', 1], [2, 'write', 2], [1, 'read', 1], [1, 'read', 2], [1, 'read', 1])],
+    ['writes-follow-reads', sequentialHistory([0, 'read', 1], [0, 'write', 2], [1, 'read', 2], [1, 'write', 1])],
   ])('detects a violation of %s', (guarantee, history) => {
     const { violations } = checkSessions(history);
     expect(violations.map(({ guarantees }) => guarantees)).toEqual([[guarantee]]);
@@ -183,7 +183,7 @@ describe('histories that violate a single guarantee (Terry et al.)', () => {
   });
 
   test('detects a violation of monotonic-writes from versions', () => {
-    const [first, second, third] = recorded([0, 'write', 'a'], [0, 'write', 'b'], [1, 'read', 'a']) as [
+    const [first, second, third] = sequentialHistory([0, 'write', 'a'], [0, 'write', 'b'], [1, 'read', 'a']) as [
       VersionedOperation,
       VersionedOperation,
       VersionedOperation,
@@ -199,7 +199,7 @@ describe('histories that violate a single guarantee (Terry et al.)', () => {
   });
 
   test('without versions, reports both guarantees if it is unclear which one is violated', () => {
-    const { violations } = checkSessions(recorded([0, 'write', 1], [0, 'write', 2], [1, 'read', 2], [1, 'read', 1]));
+    const { violations } = checkSessions(sequentialHistory([0, 'write', 1], [0, 'write', 2], [1, 'read', 2], [1, 'read', 1]));
     expect(violations).toMatchObject([{ guarantees: ['monotonic-reads', 'monotonic-writes'] }]);
     expect(violations[0]?.sentence).toContain('monotonic-reads and monotonic-writes cannot both hold at "x"');
   });
@@ -207,40 +207,40 @@ describe('histories that violate a single guarantee (Terry et al.)', () => {
 
 describe('edge cases and inconclusive histories', () => {
   test('a history without operations or without successful reads is unknown (D5)', () => {
-    for (const history of [[], recorded([0, 'write', 1]), recorded([0, 'read', null, 'x', 'info'])]) {
+    for (const history of [[], sequentialHistory([0, 'write', 1]), sequentialHistory([0, 'read', null, 'x', 'info'])]) {
       expect(checkSessions(history)).toMatchObject({ result: 'unknown', violations: [] });
     }
   });
 
   test('an unknown write constrains later reads only after it has been read (D6)', () => {
-    expect(checkSessions(recorded([0, 'write', 1, 'x', 'info'], [0, 'read', null], [0, 'read', 1])).result).toBe(
+    expect(checkSessions(sequentialHistory([0, 'write', 1, 'x', 'info'], [0, 'read', null], [0, 'read', 1])).result).toBe(
       'valid',
     );
-    expect(checkSessions(recorded([0, 'write', 1, 'x', 'info'], [0, 'read', 1], [0, 'read', null])).result).toBe(
+    expect(checkSessions(sequentialHistory([0, 'write', 1, 'x', 'info'], [0, 'read', 1], [0, 'read', null])).result).toBe(
       'invalid',
     );
   });
 
   test('duplicate values or partial versions make the verdict unknown, with the reason', () => {
-    expect(checkSessions(recorded([0, 'write', 1], [1, 'write', 1], [0, 'read', 1])).reason).toContain(
+    expect(checkSessions(sequentialHistory([0, 'write', 1], [1, 'write', 1], [0, 'read', 1])).reason).toContain(
       'write the same',
     );
-    const [write, read] = recorded([0, 'write', 1], [0, 'read', 1]);
+    const [write, read] = sequentialHistory([0, 'write', 1], [0, 'read', 1]);
     const mixed = [{ ...write, version: 3 }, read] as VersionedOperation[];
     expect(checkSessions(mixed).reason).toContain('tag all or none');
   });
 
   test('with versions, values may repeat and deletes are fine', () => {
-    const history = recorded([0, 'write', 1], [0, 'write', null], [0, 'write', 1], [0, 'read', 1]);
+    const history = sequentialHistory([0, 'write', 1], [0, 'write', null], [0, 'write', 1], [0, 'read', 1]);
     const tagged = history.map((operation, at) => ({ ...operation, version: Math.min(at + 1, 3) }));
     expect(checkSessions(tagged).result).toBe('valid');
   });
 
   test('a thin-air read is reported', () => {
-    expect(checkSessions(recorded([0, 'read', 7])).violations[0]?.sentence).toContain('no operation can have written');
+    expect(checkSessions(sequentialHistory([0, 'read', 7])).violations[0]?.sentence).toContain('no operation can have written');
   });
 
   test('an unsupported function is rejected', () => {
-    expect(() => checkSessions(recorded([0, 'enqueue', 1]))).toThrow('use read, write or cas');
+    expect(() => checkSessions(sequentialHistory([0, 'enqueue', 1]))).toThrow('use read, write or cas');
   });
 });

@@ -10,15 +10,15 @@ type MicroOperation = readonly [f: string, key: unknown, value: unknown];
  * respect real time.
  */
 export function isSerializable(history: readonly RecordedOperation[], strict = false): boolean {
-  const ok = history.filter(({ outcome }) => outcome === 'ok');
-  const info = history.filter(({ outcome }) => outcome === 'info');
-  return subsets(info).some((happened) =>
-    permutations([...ok, ...happened]).some((order) => (!strict || respectsRealTime(order)) && explainsReads(order)),
+  const committed = history.filter(({ outcome }) => outcome === 'ok');
+  const indeterminate = history.filter(({ outcome }) => outcome === 'info');
+  return subsets(indeterminate).some((happened) =>
+    permutations([...committed, ...happened]).some((order) => (!strict || respectsRealTime(order)) && explainsReads(order)),
   );
 }
 
 function respectsRealTime(order: readonly RecordedOperation[]): boolean {
-  return order.every((later, at) => order.slice(0, at).every((earlier) => earlier.invokedAt <= later.completedAt));
+  return order.every((later, index) => order.slice(0, index).every((earlier) => earlier.invokedAt <= later.completedAt));
 }
 
 function explainsReads(order: readonly RecordedOperation[]): boolean {
@@ -40,8 +40,8 @@ function explainsReads(order: readonly RecordedOperation[]): boolean {
  */
 export function isFullyObserved(history: readonly RecordedOperation[]): boolean {
   const observed = new Map<unknown, Set<unknown>>();
-  const ok = history.filter(({ outcome }) => outcome === 'ok');
-  for (const { value } of ok) {
+  const committed = history.filter(({ outcome }) => outcome === 'ok');
+  for (const { value } of committed) {
     for (const [f, key, list] of value as MicroOperation[]) {
       const seen = observed.get(key) ?? new Set();
       if (f === 'r') for (const element of list as unknown[]) seen.add(element);
@@ -51,12 +51,12 @@ export function isFullyObserved(history: readonly RecordedOperation[]): boolean 
   const happened = (value: unknown): boolean =>
     (value as MicroOperation[]).some(([f, key, element]) => f === 'append' && observed.get(key)?.has(element) === true);
   return [...observed].every(([key, seen]) => {
-    const hidden = history.filter(
+    const unobservedWriters = history.filter(
       ({ value, outcome }) =>
         outcome !== 'fail' &&
         (outcome === 'ok' || happened(value)) &&
         (value as MicroOperation[]).some(([f, name, element]) => f === 'append' && name === key && !seen.has(element)),
     );
-    return hidden.length <= 1;
+    return unobservedWriters.length <= 1;
   });
 }

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { recorded, TIMEOUT_MS, propertyOptions } from '../recorded.test-support.ts';
+import { sequentialHistory, TIMEOUT_MS, propertyOptions } from '../recorded.test-support.ts';
 import type { RecordedOperation } from '../recorded.ts';
 import { isFullyObserved, isSerializable } from './brute-force.test-support.ts';
 import { checkTransactions } from './index.ts';
@@ -124,7 +124,7 @@ function* allHistories(): Generator<RecordedOperation[]> {
         );
       }
       for (const value of all) {
-        yield recorded([0, 'txn', value.slice(0, 2), ''], [1, 'txn', value.slice(2), '', outcome]);
+        yield sequentialHistory([0, 'txn', value.slice(0, 2), ''], [1, 'txn', value.slice(2), '', outcome]);
       }
     }
   }

@@ -19,8 +19,8 @@ export function formatElement(interned: Interned, element: number): string {
 
 /** Formats a list. Only the end of a long one is shown, because that is where versions differ. */
 export function formatList(interned: Interned, elements: readonly number[]): string {
-  const all = elements.slice(-MAX_LIST_LENGTH).map((element) => formatElement(interned, element));
-  return `[${elements.length > MAX_LIST_LENGTH ? `(${elements.length - MAX_LIST_LENGTH} more), ` : ''}${all.join(', ')}]`;
+  const formattedElements = elements.slice(-MAX_LIST_LENGTH).map((element) => formatElement(interned, element));
+  return `[${elements.length > MAX_LIST_LENGTH ? `(${elements.length - MAX_LIST_LENGTH} more), ` : ''}${formattedElements.join(', ')}]`;
 }
 
 /** For example: process 2's transaction (event 9) read "x" as [1, 2]. */

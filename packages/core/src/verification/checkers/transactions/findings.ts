@@ -6,8 +6,8 @@ export class Findings {
   readonly counts: Partial<Record<Anomaly, number>> = {};
   readonly #maxPerKind: number;
 
-  constructor(maxOfEach: number) {
-    this.#maxPerKind = maxOfEach;
+  constructor(maxPerKind: number) {
+    this.#maxPerKind = maxPerKind;
   }
 
   add(anomaly: Anomaly, describe: () => Omit<TransactionViolation, 'anomaly'>): void {

@@ -16,11 +16,11 @@ const LEVELS: readonly TransactionModel[] = [
  * "r x [1]".
  */
 function parse(history: string) {
-  return history.split('; ').map((transaction, at) => {
+  return history.split('; ').map((transaction, index) => {
     const [head = '', steps = ''] = transaction.split(': ');
     const value = steps.split(', ').map((step) => step.split(' ').map((word, i) => (i < 2 ? word : JSON.parse(word))));
     const outcome = head.endsWith('fail') ? ('fail' as const) : ('ok' as const);
-    return { process: Number(head[0]), f: 'txn', key: '', value, outcome, invokedAt: 2 * at, completedAt: 2 * at + 1 };
+    return { process: Number(head[0]), f: 'txn', key: '', value, outcome, invokedAt: 2 * index, completedAt: 2 * index + 1 };
   });
 }
 
@@ -28,7 +28,7 @@ function parse(history: string) {
 test.each<[string, TransactionModel, string]>([
   ['G0', 'read-uncommitted', '0: append x 1, append y 1; 1: append x 2, append y 2; 2: r x [1,2], r y [2,1]'],
   [
-    'G0 beside a read that was rolled back',
+    'G0 together with a read of an aborted write',
     'read-uncommitted',
     '3 fail: append x 9; 4: r x [9]; 0: append x 1, append y 1; 1: append x 2, append y 2; 2: r x [1,2], r y [2,1]',
   ],
@@ -44,9 +44,9 @@ test.each<[string, TransactionModel, string]>([
   ['G-single', 'snapshot-isolation', '0: w x 1, w y 1; 1: r x 1, r y null'],
   ['G-nonadjacent', 'snapshot-isolation', '0: w x 1; 1: w y 1; 2: r x 1, r y null; 3: r x null, r y 1'],
   ['G2-item', 'serializable', '0: r x null, w y 1; 1: r y null, w x 1'],
-  ['a stale read of the writer', 'strong-session-serializable', '0: w x 1; 0: r x null'],
-  ['a stale read of another client', 'strict-serializable', '0: w x 1; 1: r x null'],
-])('%s is forbidden at %s and above', (_, weakest, history) => {
+  ['a stale read by the writer', 'strong-session-serializable', '0: w x 1; 0: r x null'],
+  ['a stale read by another client', 'strict-serializable', '0: w x 1; 1: r x null'],
+])('%s is forbidden at %s and above', (_, weakestLevel, history) => {
   const results = LEVELS.map((model) => checkTransactions(parse(history), { model }).result);
-  expect(results).toEqual(LEVELS.map((__, at) => (at < LEVELS.indexOf(weakest) ? 'valid' : 'invalid')));
+  expect(results).toEqual(LEVELS.map((__, index) => (index < LEVELS.indexOf(weakestLevel) ? 'valid' : 'invalid')));
 });

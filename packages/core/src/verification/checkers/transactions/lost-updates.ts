@@ -10,19 +10,19 @@ export function findLostUpdates(updates: readonly Update[], interned: Interned, 
   for (const update of updates) {
     const { transaction, key, version } = update;
     const name = version === INITIAL ? `key ${key}` : `element ${version}`;
-    const known = updatesByVersion.get(name);
-    if (known === undefined) updatesByVersion.set(name, { update, transactions: [transaction] });
-    else known.transactions.push(transaction);
+    const group = updatesByVersion.get(name);
+    if (group === undefined) updatesByVersion.set(name, { update, transactions: [transaction] });
+    else group.transactions.push(transaction);
   }
   for (const { update, transactions } of updatesByVersion.values()) {
     if (transactions.length < 2) continue;
     findings.add('lost-update', () => {
-      const who = transactions.slice(0, 2).map(describeTransaction).join(' and ');
+      const subjects = transactions.slice(0, 2).map(describeTransaction).join(' and ');
       const others = transactions.length > 2 ? ` and ${transactions.length - 2} more` : '';
-      const what = `${formatKey(interned, update.key)} when its newest value was ${formatElement(interned, update.version)}`;
+      const versionDescription = `${formatKey(interned, update.key)} when its newest value was ${formatElement(interned, update.version)}`;
       return acyclicAnomaly(
         transactions,
-        `${who}${others} all read ${what}, and all wrote it: all but one of them lost an update.`,
+        `${subjects}${others} all read ${versionDescription}, and all wrote it: all but one of them lost an update.`,
       );
     });
   }

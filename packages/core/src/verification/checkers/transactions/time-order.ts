@@ -4,8 +4,8 @@ import type { Transaction } from './model.ts';
 
 /**
  * Adds real-time edges, from each transaction to those that began after it ended. The edges go through a chain of
- * junctions, so their number is linear in the number of events. A transaction of unknown outcome never ends, so nothing
- * comes after it (zoo rule D6).
+ * auxiliary nodes (junctions), so their number is linear in the number of events. A transaction of unknown outcome
+ * never ends, so nothing comes after it (rule D6 in zoo/README.md).
  */
 export function addRealtimeOrder(builder: DigraphBuilder, transactions: readonly Transaction[]): void {
   const events: { at: number; node: number; ends: boolean }[] = [];

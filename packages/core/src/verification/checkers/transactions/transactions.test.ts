@@ -1,12 +1,12 @@
 import { describe, expect, test } from 'vitest';
 import { draw, scaled } from '../../../base/random.ts';
-import { recorded, runCount } from '../recorded.test-support.ts';
+import { sequentialHistory, runCount } from '../recorded.test-support.ts';
 import type { RecordedOperation } from '../recorded.ts';
 import { checkTransactions, type TransactionModel } from './index.ts';
 import { type Isolation, runTinyDatabase } from './tiny-database.test-support.ts';
 
 function txns(...values: unknown[][]): RecordedOperation[] {
-  return recorded(...values.map((value, process) => [process, 'txn', value, ''] as const));
+  return sequentialHistory(...values.map((value, process) => [process, 'txn', value, ''] as const));
 }
 
 function concurrent(...values: unknown[][]): RecordedOperation[] {
@@ -99,7 +99,7 @@ describe('examples from the literature', () => {
   });
 
   test('Adya, G1a: a read of a transaction that aborted', () => {
-    const history = recorded([0, 'txn', [['w', 'x', 10]], '', 'fail'], [1, 'txn', [['r', 'x', 10]], '']);
+    const history = sequentialHistory([0, 'txn', [['w', 'x', 10]], '', 'fail'], [1, 'txn', [['r', 'x', 10]], '']);
     expect(findAnomalies(history)).toEqual(['G1a']);
   });
 
@@ -330,7 +330,7 @@ describe('other anomalies and edge cases', () => {
   });
 
   test('a visible aborted append does not hide dependencies on later appends', () => {
-    const history = recorded(
+    const history = sequentialHistory(
       [0, 'txn', [['append', 'x', 1]], '', 'fail'],
       [
         1,
@@ -395,7 +395,7 @@ describe('other anomalies and edge cases', () => {
   });
 
   test('an append on top of an aborted one is a dirty update', () => {
-    const history = recorded(
+    const history = sequentialHistory(
       [0, 'txn', [['append', 'x', 1]], '', 'fail'],
       [1, 'txn', [['append', 'x', 2]], ''],
       [2, 'txn', [['r', 'x', [1, 2]]], ''],
@@ -414,15 +414,15 @@ describe('other anomalies and edge cases', () => {
   });
 
   test('a transaction of unknown outcome may commit late or never, and has committed if it was read (D6)', () => {
-    const unseen = recorded([0, 'txn', [['append', 'x', 1]], '', 'info'], [1, 'txn', [['r', 'x', []]], '']);
+    const unseen = sequentialHistory([0, 'txn', [['append', 'x', 1]], '', 'info'], [1, 'txn', [['r', 'x', []]], '']);
     expect(checkTransactions(unseen, { model: 'strict-serializable' }).result).toBe('valid');
-    const late = recorded(
+    const late = sequentialHistory(
       [0, 'txn', [['append', 'x', 1]], '', 'info'],
       [1, 'txn', [['r', 'x', []]], ''],
       [1, 'txn', [['r', 'x', [1]]], ''],
     );
     expect(checkTransactions(late, { model: 'strict-serializable' }).result).toBe('valid');
-    const half = recorded(
+    const half = sequentialHistory(
       [
         0,
         'txn',
@@ -449,8 +449,8 @@ describe('other anomalies and edge cases', () => {
   test('a history without transactions, commits or reads is unknown, not valid (D5)', () => {
     for (const history of [
       [],
-      recorded([0, 'txn', [['append', 'x', 1]], '', 'info']),
-      recorded([0, 'txn', [['r', 'x', null]], '', 'fail']),
+      sequentialHistory([0, 'txn', [['append', 'x', 1]], '', 'info']),
+      sequentialHistory([0, 'txn', [['r', 'x', null]], '', 'fail']),
       txns([['append', 'x', 1]], [['append', 'x', 2]]),
     ]) {
       expect(checkTransactions(history)).toMatchObject({ result: 'unknown', violations: [] });
@@ -497,7 +497,7 @@ describe('other anomalies and edge cases', () => {
   });
 
   test('a malformed transaction is rejected with a usage hint', () => {
-    expect(() => checkTransactions(recorded([0, 'txn', { x: 1 }, '']))).toThrow('is a txn without a list');
+    expect(() => checkTransactions(sequentialHistory([0, 'txn', { x: 1 }, '']))).toThrow('is a txn without a list');
     expect(() => checkTransactions(txns([['cas', 'x', 1]]))).toThrow('has the step ["cas","x",1]');
     expect(() =>
       checkTransactions(
@@ -526,7 +526,7 @@ describe('other anomalies and edge cases', () => {
 
 describe('registers with blind writes', () => {
   test('reading an already overwritten value violates both real-time order and process order', () => {
-    const stale = recorded(
+    const stale = sequentialHistory(
       [0, 'txn', [['w', 'x', 1]], ''],
       [0, 'txn', [['w', 'x', 2]], ''],
       [0, 'txn', [['r', 'x', 1]], ''],

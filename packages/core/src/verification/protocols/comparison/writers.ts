@@ -18,9 +18,9 @@ export class Writers {
   readonly #simulation: Simulation<ProtocolTypes>;
   readonly #contestant: Contestant;
   readonly #thinkTimeUs: number;
-  readonly #owner: number;
+  readonly #participantId: number;
   readonly #pending = new Map<number, { readonly member: number; readonly atUs: number }>();
-  #writes = 0;
+  #writeCount = 0;
   #isStopped = false;
 
   /** `thinkTimeUs` is the time between a response and the next write. */
@@ -28,7 +28,7 @@ export class Writers {
     this.#simulation = simulation;
     this.#contestant = contestant;
     this.#thinkTimeUs = thinkTimeUs;
-    this.#owner = simulation.attach({
+    this.#participantId = simulation.attach({
       onTimer: (member) => this.#write(member),
       onOutcome: (id, outcome) => this.#onOutcome(id, outcome),
       save: () => {},
@@ -38,7 +38,7 @@ export class Writers {
 
   begin(members: readonly number[]): void {
     this.#isStopped = false;
-    for (const member of members) this.#simulation.timer(this.#owner, this.#simulation.nowUs, member);
+    for (const member of members) this.#simulation.timer(this.#participantId, this.#simulation.nowUs, member);
   }
 
   end(): void {
@@ -53,9 +53,9 @@ export class Writers {
       if (nowUs < request.atUs + RETRY_TIMEOUT_US) return;
       this.#pending.delete(id);
     }
-    const id = this.#simulation.ask(member, this.#contestant.write(++this.#writes));
+    const id = this.#simulation.ask(member, this.#contestant.write(++this.#writeCount));
     if (id !== 0) this.#pending.set(id, { member, atUs: nowUs });
-    this.#simulation.timer(this.#owner, nowUs + RETRY_TIMEOUT_US, member);
+    this.#simulation.timer(this.#participantId, nowUs + RETRY_TIMEOUT_US, member);
   }
 
   #onOutcome(id: number, outcome: unknown): void {
@@ -65,6 +65,6 @@ export class Writers {
     const { nowUs, protocol } = this.#simulation;
     const isDone = protocol.answerOf(outcome).completion === 'ok';
     if (isDone) this.done.push({ askedUs: request.atUs, answeredUs: nowUs });
-    this.#simulation.timer(this.#owner, nowUs + (isDone ? this.#thinkTimeUs : RETRY_DELAY_US), request.member);
+    this.#simulation.timer(this.#participantId, nowUs + (isDone ? this.#thinkTimeUs : RETRY_DELAY_US), request.member);
   }
 }

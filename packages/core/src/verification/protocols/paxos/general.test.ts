@@ -13,8 +13,8 @@ describe('Paxos under random faults', () => {
     const replay = `POLDER_SEED=${violation?.seed} npx vitest run packages/core/src/verification/protocols/paxos/general.test.ts`;
     expect(violation, `replay with: ${replay}`).toBeUndefined();
     if (onlySeed !== undefined) return;
-    // Check that the campaign exercised the protocol, because a run in which nothing happened proves nothing (zoo rule
-    // D5).
+    // Check that the runs exercised the protocol, because a run in which nothing happened proves nothing (rule D5 in
+    // zoo/README.md).
     expect(report.undecided).toBe(0);
     expect(report.counts['elections']).toBeGreaterThan(2 * SEEDS);
     expect(report.counts['acknowledged']).toBeGreaterThan(100 * SEEDS);

@@ -17,9 +17,9 @@ function newClient() {
     send: (to, request) => sent.push({ to, request }),
     onResult: (result) => results.push(text(result)),
   });
-  const reply = (member: number, result: string, more: Partial<Reply> = {}): void => {
+  const reply = (member: number, result: string, overrides: Partial<Reply> = {}): void => {
     const unsigned = { type: 'reply', member, view: 2, client: CLIENT, timestamp: 10, result: utf8(result) } as const;
-    client.onReply({ ...unsigned, signature: createSigner(member).sign(contentOf(unsigned)), ...more });
+    client.onReply({ ...unsigned, signature: createSigner(member).sign(contentOf(unsigned)), ...overrides });
   };
   return { client, sent, results, reply };
 }

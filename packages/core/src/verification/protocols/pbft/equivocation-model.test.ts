@@ -4,10 +4,10 @@ import { EquivocationModel, type EquivocationOptions } from './equivocation-mode
 
 const FIRST_VIEW: EquivocationOptions = { viewChange: false };
 
-describe('PBFT, every order of events with a primary that proposes two batches', () => {
+describe('model checking of PBFT with a primary that proposes two conflicting batches', () => {
   it('correct members execute the same batch in the first view (PB2)', () => {
-    const found = explore(new EquivocationModel(FIRST_VIEW));
-    expect(found).toMatchObject({ complete: true, violation: null, states: 193, unreached: [] });
+    const exploration = explore(new EquivocationModel(FIRST_VIEW));
+    expect(exploration).toMatchObject({ complete: true, violation: null, states: 193, unreached: [] });
   });
 
   it('the explorer catches a quorum of 2f members (PB4)', () => {
@@ -40,9 +40,9 @@ describe('PBFT, every order of events with a primary that proposes two batches',
       );
       return seen;
     };
-    const together = collectOutcomes(FIRST_VIEW, 1_000);
-    const singly = collectOutcomes({ ...FIRST_VIEW, votes: 'singly' }, 10_000);
-    expect(singly.size).toBeGreaterThan(20);
-    expect([...singly].filter((outcome) => !together.has(outcome))).toEqual([]);
+    const batchedOutcomes = collectOutcomes(FIRST_VIEW, 1_000);
+    const unbatchedOutcomes = collectOutcomes({ ...FIRST_VIEW, votes: 'singly' }, 10_000);
+    expect(unbatchedOutcomes.size).toBeGreaterThan(20);
+    expect([...unbatchedOutcomes].filter((outcome) => !batchedOutcomes.has(outcome))).toEqual([]);
   });
 });

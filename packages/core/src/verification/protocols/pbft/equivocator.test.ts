@@ -18,10 +18,10 @@ describe('members that receive the command `equivocate`', () => {
     cluster.run(SECOND / 10);
   });
 
-  /** Clients on the same machine write these values concurrently. */
+  /** Writes these values concurrently, from clients on the member's machine. Returns the request IDs. */
   const write = (member: number, ...values: number[]): number[] =>
     values.map((value) => cluster.ask(member, { f: 'write', key: 'x', value }));
-  const executed = (): number[] => cluster.status().map((status) => status?.executed ?? 0);
+  const getExecutedCounts = (): number[] => cluster.status().map((status) => status?.executed ?? 0);
 
   it('an equivocating primary gets nothing executed, and is replaced (B1, PB2)', () => {
     write(1, 1);
@@ -29,10 +29,10 @@ describe('members that receive the command `equivocate`', () => {
     cluster.control(1, { type: 'equivocate' });
     const requestIds = write(1, 2, 3, 4);
     cluster.run(SECOND / 50);
-    expect(executed()).toEqual([1, 1, 1, 1]);
+    expect(getExecutedCounts()).toEqual([1, 1, 1, 1]);
     cluster.run(2 * SECOND);
     expect(requestIds.map((id) => results.get(id))).toEqual([2, 3, 4]);
-    expect(new Set(executed().slice(1)).size).toBe(1);
+    expect(new Set(getExecutedCounts().slice(1)).size).toBe(1);
     expect(cluster.status().map((status) => status?.primary)).toEqual([2, 2, 2, 2]);
     expect(cluster.status().map((status) => status?.correct)).toEqual([false, true, true, true]);
   });

@@ -62,7 +62,7 @@ export function createSigner(signer: number): Signer {
   return {
     digest: hashOf,
     sign: (bytes) => computeSignature(signer, bytes),
-    verify: (by, bytes, signature) => signature.length === SIGNATURE_BYTES && keyedHash(by, bytes).isSavedIn(signature),
+    verify: (signerId, bytes, signature) => signature.length === SIGNATURE_BYTES && keyedHash(signerId, bytes).isSavedIn(signature),
   };
 }
 
@@ -82,9 +82,9 @@ function keyedHash(signer: number, bytes: Uint8Array): RollingHash {
 }
 
 /** Returns an invalid signature. */
-export function invalidSignature(word: number): Uint8Array {
+export function invalidSignature(randomBits: number): Uint8Array {
   const writer = new ByteWriter(8);
-  writer.u32(word);
-  writer.u32(word ^ 0x5ea1);
+  writer.u32(randomBits);
+  writer.u32(randomBits ^ 0x5ea1);
   return new ByteReader(writer.finish()).raw(8);
 }

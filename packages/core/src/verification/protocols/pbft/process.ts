@@ -19,11 +19,11 @@ import { type PbftSimulationOptions, type PbftStatusOfMember, QUICK_PBFT, SMALL_
 const MAX_CLIENTS = 64;
 const MEMBER_ID_LIMIT = 32;
 
-const REPLY = PBFT_MESSAGE_TYPES.indexOf('reply');
+const REPLY_TYPE = PBFT_MESSAGE_TYPES.indexOf('reply');
 
 interface ClientSlot {
   readonly client: PbftClient;
-  /** ID of the request that the client is working on, or 0. */
+  /** ID of the client's pending request, or 0. */
   asked: number;
 }
 
@@ -47,14 +47,15 @@ export class PbftProcess extends Archived implements Process<PbftStatusOfMember>
   constructor(environment: Environment<Answer>, options: PbftSimulationOptions, invariants: PbftInvariants) {
     super();
     const { member, members, world, stop } = environment;
+    // `shape` configures the log window and the checkpoint interval.
     const { timing = QUICK_PBFT, shape = SMALL_PBFT, byzantine = [], collusionSeed = 0 } = options;
     this.#environment = environment;
     this.#options = options;
     this.#invariants = invariants;
     this.#rules = { ...PBFT_RULES, ...options.rules };
     const network: World['network'] = { send: (to, frame) => this.#sendFromMember(to, frame) };
-    const path: DiskPath = { world, onResult: (_, result) => result };
-    this.#disk = options.disk?.(path) ?? path;
+    const directDisk: DiskPath = { world, onResult: (_, result) => result };
+    this.#disk = options.disk?.(directDisk) ?? directDisk;
     const { window } = shape;
     const send = (to: number, frame: Uint8Array): void => this.#route(to, frame);
     const nowUs = (): number => world.clock.monotonicUs();
@@ -94,7 +95,7 @@ export class PbftProcess extends Archived implements Process<PbftStatusOfMember>
   onFrame(from: number, frame: Uint8Array): void {
     this.#byzantine?.hear(frame);
     this.#equivocator?.hear(frame);
-    const reply = frame[0] === REPLY ? tryDecodeReply(frame) : null;
+    const reply = frame[0] === REPLY_TYPE ? tryDecodeReply(frame) : null;
     if (reply === null) this.#host.onFrame(from, frame);
     else this.#clients[reply.client % MAX_CLIENTS]?.client.onReply(reply);
   }
@@ -106,6 +107,7 @@ export class PbftProcess extends Archived implements Process<PbftStatusOfMember>
   onWake(): void {}
 
   onRequest(id: number, bytes: Uint8Array): void {
+    // `boot` is the incarnation number, which is 0 until the member has started.
     const { boot } = this.#host.status();
     const intent = decodeOperation(bytes);
     assert(intent !== null, 'simulated clients send well-formed operations');
@@ -152,17 +154,18 @@ export class PbftProcess extends Archived implements Process<PbftStatusOfMember>
     return { ...status, member, leads, ready: status.phase === 'running', correct: this.isCorrect };
   }
 
+  /** Saves or loads this process's state, depending on the direction of the serializer. */
   archive(field: Archive): void {
     archivePart(field, this.#host);
     this.#byzantine?.archive(field);
     this.#equivocator = field(orNull(part(() => this.#newEquivocator())), this.#equivocator);
-    for (const [i, asked] of field(
+    for (const [i, requestId] of field(
       list(varint),
       this.#clients.map((slot) => slot.asked),
     ).entries()) {
       const slot = this.#clients[i] ?? this.#newClient(1);
       assert(slot !== null, 'a loaded process has as many clients as the saved one');
-      slot.asked = asked;
+      slot.asked = requestId;
       slot.client.archive(field);
     }
   }

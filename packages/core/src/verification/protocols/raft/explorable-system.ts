@@ -56,7 +56,7 @@ export function raftSystem(options: RaftSystemOptions = {}): ExplorableSystem<Ra
     directoryOf,
     disk: (member) => {
       const { term, votedFor = 0, log } = getStartState(member);
-      return { ...shared, term, votedFor, entries: log.map((factsOfType, i) => noOp(factsOfType, i + 1)) };
+      return { ...shared, term, votedFor, entries: log.map((entryTerm, i) => noOp(entryTerm, i + 1)) };
     },
     carries: (message) => message.type !== 'register' && message.type !== 'forward' && (notices || !isNotice(message)),
     ignores: (member, message) => ignores(member, message, notices),

@@ -1,7 +1,10 @@
 import { checkArgument, FUNCTION, STRING } from '../../../base/argument-checks.ts';
 import type { Completion, Json } from '../protocol.ts';
 
-/** An operation that a client wants to perform, as it appears in a history. */
+/**
+ * An operation that a client wants to perform, as it appears in a history. As in Jepsen, `f` is the function name, such
+ * as `read`.
+ */
 export interface Intent {
   readonly f: string;
   readonly key: string;
@@ -10,7 +13,10 @@ export interface Intent {
 
 /** The next step of an operation: send another request, or complete. */
 export type Step<Request> =
-  /** `changes` says whether the request may change state. If so, a missing response leaves the outcome unknown. */
+  /**
+   * Sends a request. `changes` says whether the request may change state. If so, a missing response leaves the outcome
+   * unknown.
+   */
   | { readonly type: 'ask'; readonly request: Request; readonly changes: boolean }
   | { readonly type: 'done'; readonly completion: Completion; readonly value: Json };
 

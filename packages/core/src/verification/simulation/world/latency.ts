@@ -1,6 +1,7 @@
 /**
  * Latency distributions for frames. Logarithms and exponentials are computed with basic arithmetic, because `Math.log`
- * and `Math.exp` give different results in different JavaScript engines, which would break determinism (zoo rule D3).
+ * and `Math.exp` give different results in different JavaScript engines, which would break determinism (rule D3 in
+ * zoo/README.md).
  */
 import { AssertionError, assert, defined, unreachable } from '../../../base/assert.ts';
 
@@ -61,27 +62,27 @@ const MAX_LATENCY_US = 600_000_000;
 const TWO_TO_32 = 0x100000000;
 const LN_2 = 0.6931471805599453;
 
-/** Draws a latency in whole microseconds. `word` is a random number of 32 bits. */
-export function sampleUs(latency: Latency, from: number, to: number, word: number): number {
+/** Samples a latency in whole microseconds. `randomBits` is a random 32-bit value. */
+export function sampleUs(latency: Latency, from: number, to: number, randomBits: number): number {
   switch (latency.type) {
     case 'uniform':
-      return latency.minUs + Math.floor((word / TWO_TO_32) * (latency.maxUs - latency.minUs + 1));
+      return latency.minUs + Math.floor((randomBits / TWO_TO_32) * (latency.maxUs - latency.minUs + 1));
     case 'exponential':
-      return clampLatency(latency.minUs + Math.floor(negativeLog(word) * latency.meanUs));
+      return clampLatency(latency.minUs + Math.floor(negativeLog(randomBits) * latency.meanUs));
     case 'pareto':
       return clampLatency(
-        Math.floor(latency.minUs * exponential((negativeLog(word) * 1_000) / latency.alphaThousandths)),
+        Math.floor(latency.minUs * exponential((negativeLog(randomBits) * 1_000) / latency.alphaThousandths)),
       );
     case 'regions': {
       const halfUs = roundTripMs(latency, from, to) * 500;
-      return halfUs + Math.floor((word / TWO_TO_32) * ((halfUs * latency.jitterPercent) / 100));
+      return halfUs + Math.floor((randomBits / TWO_TO_32) * ((halfUs * latency.jitterPercent) / 100));
     }
     case 'mixture':
-      return sampleMixtureUs(latency.parts, from, to, word);
+      return sampleMixtureUs(latency.parts, from, to, randomBits);
     case 'measured':
-      return sampleMeasuredUs(latency.quantilesUs, word);
+      return sampleMeasuredUs(latency.quantilesUs, randomBits);
     case 'links':
-      return sampleUs(getLinkLatency(latency, from, to), from, to, word);
+      return sampleUs(getLinkLatency(latency, from, to), from, to, randomBits);
     default:
       return unreachable(latency);
   }
@@ -91,20 +92,20 @@ export function sampleUs(latency: Latency, from: number, to: number, word: numbe
  * Uses one random number for two choices: the weight interval that contains it selects the part, and its position
  * within that interval selects the value.
  */
-function sampleMixtureUs(parts: readonly MixturePart[], from: number, to: number, word: number): number {
-  let remainder = word;
+function sampleMixtureUs(parts: readonly MixturePart[], from: number, to: number, randomBits: number): number {
+  let remainder = randomBits;
   let range = TWO_TO_32;
   for (const [i, { perMillion, latency }] of parts.entries()) {
-    const share = i === parts.length - 1 ? range : (perMillion / 1_000_000) * TWO_TO_32;
-    if (remainder < share) return sampleUs(latency, from, to, Math.floor((remainder / share) * TWO_TO_32));
-    remainder -= share;
-    range -= share;
+    const intervalWidth = i === parts.length - 1 ? range : (perMillion / 1_000_000) * TWO_TO_32;
+    if (remainder < intervalWidth) return sampleUs(latency, from, to, Math.floor((remainder / intervalWidth) * TWO_TO_32));
+    remainder -= intervalWidth;
+    range -= intervalWidth;
   }
   throw new AssertionError('the last part of a mixture takes what is left');
 }
 
-function sampleMeasuredUs(quantilesUs: readonly number[], word: number): number {
-  const position = (word / TWO_TO_32) * (quantilesUs.length - 1);
+function sampleMeasuredUs(quantilesUs: readonly number[], randomBits: number): number {
+  const position = (randomBits / TWO_TO_32) * (quantilesUs.length - 1);
   const index = Math.floor(position);
   const low = defined(quantilesUs[index], 'a measured latency has quantiles');
   const high = quantilesUs[index + 1] ?? low;
@@ -141,8 +142,8 @@ export function knownRoundTripMs(from: Region, to: Region): number {
 }
 
 function roundTripMs({ regions }: Extract<Latency, { type: 'regions' }>, from: number, to: number): number {
-  const ends = [regions[from - 1], regions[to - 1]].map((region) => defined(region, 'every member has a region'));
-  return knownRoundTripMs(...(ends as [Region, Region]));
+  const endpoints = [regions[from - 1], regions[to - 1]].map((region) => defined(region, 'every member has a region'));
+  return knownRoundTripMs(...(endpoints as [Region, Region]));
 }
 
 function clampLatency(us: number): number {
@@ -150,8 +151,8 @@ function clampLatency(us: number): number {
 }
 
 /** Maps a random 32-bit value to x in (0, 1] and returns -ln(x). */
-export function negativeLog(word: number): number {
-  const x = (word + 1) / TWO_TO_32;
+export function negativeLog(randomBits: number): number {
+  const x = (randomBits + 1) / TWO_TO_32;
   // x = mantissa / 2^shift with the mantissa in [1, 2).
   let mantissa = x;
   let shift = 0;

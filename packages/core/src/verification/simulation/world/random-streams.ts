@@ -2,7 +2,7 @@ import { assert } from '../../../base/assert.ts';
 import { draw, type Random, scaled } from '../../../base/random.ts';
 import { type Archive, Archived, sortedMap, varint } from '../../../consensus/codecs.ts';
 
-/** IDs of the simulation's own random streams, one per purpose (a *concern*). Replicas use IDs below 1,000. */
+/** IDs of the simulation's own random streams, one per purpose. The replicas' streams have IDs below 1,000. */
 export const CONCERN = {
   networkLoss: 1001,
   networkLatency: 1002,
@@ -27,8 +27,8 @@ export const CONCERN = {
 const KEY_LIMIT = 0x100000;
 
 /**
- * Random numbers in independent streams. Each concern and key has its own counter, so an additional draw in one stream
- * does not change another (zoo rule D1).
+ * Random numbers in independent streams. Each pair of stream ID and key has its own counter, so taking an extra value
+ * from one stream does not change another (rule D1 in zoo/README.md).
  */
 export class RandomStreams extends Archived {
   readonly #seed: number;
@@ -40,30 +40,30 @@ export class RandomStreams extends Archived {
     this.#seed = seed;
   }
 
-  /** Total number of draws. */
+  /** Total number of random values generated. */
   get draws(): number {
     return this.#draws;
   }
 
   /** Returns a random integer from 0 to `bound` - 1. */
-  below(concern: number, key: number, bound: number): number {
+  below(streamId: number, key: number, bound: number): number {
     assert(key >= 0 && key < KEY_LIMIT, 'a random stream has a key that is out of range');
     assert(bound >= 1, 'a draw needs a bound of at least 1');
-    const stream = concern * KEY_LIMIT + key;
+    const stream = streamId * KEY_LIMIT + key;
     const n = this.#counters.get(stream) ?? 0;
     this.#counters.set(stream, n + 1);
     this.#draws++;
-    return scaled(draw(this.#seed, concern, key, n), bound);
+    return scaled(draw(this.#seed, streamId, key, n), bound);
   }
 
   /** Returns the nth 32-bit random value of a stream. The caller keeps track of `n`. */
-  word(concern: number, key: number, n: number): number {
-    return draw(this.#seed, concern, key, n);
+  word(streamId: number, key: number, n: number): number {
+    return draw(this.#seed, streamId, key, n);
   }
 
   /** Returns the streams of one member, for its `World`. */
   of(key: number): Random {
-    return { below: (concern, bound) => this.below(concern, key, bound) };
+    return { below: (streamId, bound) => this.below(streamId, key, bound) };
   }
 
   archive(field: Archive): void {

@@ -138,11 +138,11 @@ describe("a member's simulated world", () => {
 
 describe('random streams', () => {
   it('extra draws from one stream do not change other streams (D1)', () => {
-    const draws = (extra: number): number[] => {
+    const sampleAfter = (extraSamples: number): number[] => {
       const random = new RandomStreams(9);
-      for (let i = 0; i < extra; i++) random.below(CONCERN.client, 1, 100);
+      for (let i = 0; i < extraSamples; i++) random.below(CONCERN.client, 1, 100);
       return [random.below(CONCERN.client, 2, 1 << 20), random.below(CONCERN.nemesis, 1, 1 << 20)];
     };
-    expect(draws(5)).toEqual(draws(0));
+    expect(sampleAfter(5)).toEqual(sampleAfter(0));
   });
 });

@@ -15,7 +15,10 @@ import {
   wipedAcceptor,
 } from './schedules.ts';
 
-/** The first seed to try for each bug, to skip seeds that do not expose it. The zoo's README counts from seed 1. */
+/**
+ * The first seed to try for each bug, to skip seeds that do not expose it. The seed counts in zoo/README.md start at
+ * seed 1 instead.
+ */
 const FIRST_SEED: Readonly<Record<string, number>> = {
   'm1-promise-omits-the-chosen': 4,
   'm1-promise-omits-the-compacted': 3,
@@ -26,14 +29,14 @@ const FIRST_SEED: Readonly<Record<string, number>> = {
 
 describe('injected bugs in Paxos', () => {
   it.each(PAXOS_BUGS.filter(({ caughtBy }) => caughtBy.type === 'general'))(
-    '$id is caught by the general campaign (M1, M3, M5, S1)',
+    '$id is caught by random fault testing (M1, M3, M5, S1)',
     (bug) => {
       expect(detect(bug, { from: FIRST_SEED[bug.id] ?? 1, seeds: 50 })).toMatchObject({ caught: true });
     },
   );
 
   it.each(PAXOS_BUGS.filter(({ id }) => /^r\d+-paxos/.test(id)))(
-    '$id is caught by its schedule (R10, R13, R14, R16, R25)',
+    '$id is caught by its hand-written schedule (R10, R13, R14, R16, R25)',
     (bug) => {
       expect(detect(bug, { from: FIRST_SEED[bug.id] ?? 1, seeds: 20 })).toMatchObject({ caught: true });
     },

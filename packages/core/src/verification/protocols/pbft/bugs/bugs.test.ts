@@ -4,7 +4,8 @@ import { PBFT_BUGS } from './bugs.ts';
 import { starvedClient, unawareMember } from './schedules.ts';
 
 /**
- * The bugs that the general campaign catches quickly, each with the first seed to try. The zoo's README counts from 1.
+ * The bugs that random fault testing catches quickly, each with the first seed to try. The seed counts in zoo/README.md
+ * start at seed 1 instead.
  */
 const FIRST_SEED: ReadonlyMap<string, number> = new Map([
   ['b3-believes-view-changes', 527],
@@ -15,7 +16,7 @@ const FIRST_SEED: ReadonlyMap<string, number> = new Map([
 ]);
 
 describe('injected bugs in PBFT', () => {
-  it.each(PBFT_BUGS.filter(({ id }) => FIRST_SEED.has(id)))('the campaign catches $id (B3, B4, B7, B9, B11)', (bug) => {
+  it.each(PBFT_BUGS.filter(({ id }) => FIRST_SEED.has(id)))('random testing catches $id (B3, B4, B7, B9, B11)', (bug) => {
     expect(detect(bug, { from: FIRST_SEED.get(bug.id) ?? 1, seeds: 5 })).toMatchObject({ caught: true });
   });
 

@@ -23,7 +23,7 @@ export function withByzantinePrimary(rules: Partial<PbftRules>, recording: Recor
       return recordState(member, recording.add(nowUs, member, { type: 'asked', client: message.client, operation }));
     }
     const readable = { kind: message.type, content: describeMessage(message) };
-    // A message without a sender comes from the schedule, which acts as the primary.
+    // A message without a sender was injected by the test, which plays the Byzantine primary.
     recordState(
       member,
       recording.add(nowUs, member, { type: 'received', from: from || 1, message: readable, sentUs: nowUs }),

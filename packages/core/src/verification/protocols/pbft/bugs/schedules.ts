@@ -1,4 +1,7 @@
-/** Hand-written schedules for PBFT. Each returns a description of the violation, or null. */
+/**
+ * Hand-written event sequences (schedules) that expose injected PBFT bugs. Each returns a description of the violation,
+ * or null.
+ */
 
 import type { Vote } from '../../../../consensus/pbft/index.ts';
 import type { Recording } from '../../zoo/recording.ts';

@@ -28,7 +28,8 @@ const WORKLOADS: readonly (readonly [string, Workload<StoreRequest>])[] = [
  * read, so those workloads use fewer clients to keep their histories checkable.
  */
 const getSettings = ({ name }: Workload<StoreRequest>): { clients?: number; thinkUs?: number; edition?: number } => {
-  // In edition 2 of the campaign, one seed produces a queue history that the checker cannot decide.
+  // `edition` is the version of the random fault generator. With version 2, one seed produces a queue history that the
+  // checker cannot decide.
   if (name === 'queue') return { clients: 2, thinkUs: 120_000, edition: 1 };
   return name === 'appends' ? { clients: 3 } : {};
 };
@@ -41,14 +42,14 @@ describe('Raft under random faults', () => {
     expect(report.operations.ok).toBeGreaterThan(20 * SEEDS);
   });
 
-  const readingTitles = ['registers, read-heavy', 'appends', 'counters', 'sets', 'transactions'];
-  const readingWorkloads = WORKLOADS.filter(([title]) => readingTitles.includes(title));
-  it.each(readingWorkloads)('fails the check for %s if leaders serve unconfirmed reads (R9)', (_, workload) => {
+  const titlesWithReads = ['registers, read-heavy', 'appends', 'counters', 'sets', 'transactions'];
+  const workloadsWithReads = WORKLOADS.filter(([title]) => titlesWithReads.includes(title));
+  it.each(workloadsWithReads)('fails the check for %s if leaders serve unconfirmed reads (R9)', (_, workload) => {
     const majorityWithoutReadQuorum = (members: number, purpose: string): number => (purpose === 'read' ? 1 : (members >> 1) + 1);
-    const broken = raftSteady({ rules: { ...RAFT_RULES, majority: majorityWithoutReadQuorum } })
+    const buggyScenario = raftSteady({ rules: { ...RAFT_RULES, majority: majorityWithoutReadQuorum } })
       .workload(workload)
       .faults(partition());
-    const { violations } = broken.run({ ...STALE_READ_SEARCH, onSeed: ({ violation }) => violation === null });
+    const { violations } = buggyScenario.run({ ...STALE_READ_SEARCH, onSeed: ({ violation }) => violation === null });
     expect(violations[0]?.rule).toMatch(/Linearizability|Strict serializability/);
   });
 });
