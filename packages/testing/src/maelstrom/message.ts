@@ -25,12 +25,12 @@ export const ErrorCode = {
 } as const;
 
 /** Errors that leave the outcome of a request unknown. Codes that Maelstrom does not define are also indefinite. */
-const INDEFINITE: readonly number[] = [ErrorCode.timeout, ErrorCode.crash];
-const KNOWN: readonly number[] = Object.values(ErrorCode);
+const INDEFINITE_CODES: readonly number[] = [ErrorCode.timeout, ErrorCode.crash];
+const KNOWN_CODES: readonly number[] = Object.values(ErrorCode);
 
 /** Whether this error says that the request was not executed, and never will be. */
 export function isDefinite(code: number): boolean {
-  return KNOWN.includes(code) && !INDEFINITE.includes(code);
+  return KNOWN_CODES.includes(code) && !INDEFINITE_CODES.includes(code);
 }
 
 /** An error reply. `rpc` throws it, and a handler throws it to reply with an error. */

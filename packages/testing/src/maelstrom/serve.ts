@@ -13,8 +13,8 @@ export function serve(program: NodeProgram, { main, filename }: ImportMeta): voi
   const node = new MessageNode({
     stored: {},
     send: (src, dest, body) => process.stdout.write(`${JSON.stringify({ src, dest, body })}\n`),
-    setTimer: (afterMs, expired) => {
-      const timer = setTimeout(expired, afterMs);
+    setTimer: (afterMs, onExpired) => {
+      const timer = setTimeout(onExpired, afterMs);
       return () => clearTimeout(timer);
     },
     failed: (type, error) => process.stderr.write(`${type}: ${error instanceof Error ? error.stack : String(error)}\n`),

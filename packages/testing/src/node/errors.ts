@@ -11,8 +11,8 @@ export function fileError(code: string, syscall: string, path?: string, dest?: s
 }
 
 /** Creates an error with one of Node's own codes, such as `ERR_FS_EISDIR`. */
-export function nodeError(code: string, message: string, Kind: new (message: string) => Error = Error): Error {
-  return Object.assign(new Kind(message), { code });
+export function nodeError(code: string, message: string, ErrorClass: new (message: string) => Error = Error): Error {
+  return Object.assign(new ErrorClass(message), { code });
 }
 
 export function invalidTypeError(name: string, expected: string, value: unknown): Error {
@@ -24,7 +24,7 @@ export function invalidValueError(name: string, value: unknown, reason = 'is inv
   return nodeError('ERR_INVALID_ARG_VALUE', `The argument '${name}' ${reason}. Received ${inspect(value)}`, TypeError);
 }
 
-export function outOfRange(name: string, range: string, value: unknown): Error {
+export function outOfRangeError(name: string, range: string, value: unknown): Error {
   const message = `The value of "${name}" is out of range. It must be ${range}. Received ${inspect(value)}`;
   return nodeError('ERR_OUT_OF_RANGE', message, RangeError);
 }

@@ -7,12 +7,12 @@ export class NotSimulated extends Error {
   readonly code = 'NotSimulated';
 
   constructor(
-    what: string,
-    why = 'it would act on the real system',
+    apiName: string,
+    reason = 'it would act on the real system',
     remedy = 'Replace it, or leave it out in the simulator',
   ) {
-    super(`${what} is not simulated: ${why}. ${remedy}.`);
-    currentRealm()?.onRejected(what);
+    super(`${apiName} is not simulated: ${reason}. ${remedy}.`);
+    currentRealm()?.onRejected(apiName);
   }
 }
 
@@ -47,16 +47,16 @@ export function withStubs(name: string, simulated: Exports): Record<string, unkn
   return { ...stubs, ...simulated };
 }
 
-function stubExports(name: string, real: object, seen: Set<unknown>): Exports {
-  seen.add(real);
+function stubExports(name: string, realObject: object, seen: Set<unknown>): Exports {
+  seen.add(realObject);
   const exports: Record<string, unknown> = {};
-  for (const [key, value] of Object.entries(real)) {
-    const what = `${name}.${key}`;
-    if (typeof value === 'function') exports[key] = notSimulated(what);
+  for (const [key, value] of Object.entries(realObject)) {
+    const apiName = `${name}.${key}`;
+    if (typeof value === 'function') exports[key] = notSimulated(apiName);
     // Skip caches such as `Module._cache`, which holds the real process's modules, whose getters must not run.
     else if (/^_\w*[cC]ache$/.test(key)) exports[key] = {};
     else if (typeof value !== 'object' || value === null || Array.isArray(value)) exports[key] = value;
-    else if (!seen.has(value)) exports[key] = stubExports(what, value, seen);
+    else if (!seen.has(value)) exports[key] = stubExports(apiName, value, seen);
     // Nested objects are shared by all processes, so changes to them must be tracked.
     if (typeof exports[key] === 'object') watch(exports[key]);
   }
@@ -64,19 +64,19 @@ function stubExports(name: string, real: object, seen: Set<unknown>): Exports {
 }
 
 /** Returns a stub that throws `NotSimulated` for each method of this object. */
-export function stubMethods(what: string, real: object): Exports {
+export function stubMethods(apiName: string, realObject: object): Exports {
   const methods: Record<string, unknown> = {};
-  for (let owner = real; owner !== Object.prototype && owner !== null; owner = Object.getPrototypeOf(owner)) {
+  for (let owner = realObject; owner !== Object.prototype && owner !== null; owner = Object.getPrototypeOf(owner)) {
     for (const [name, { value }] of Object.entries(Object.getOwnPropertyDescriptors(owner))) {
-      if (typeof value === 'function' && name !== 'constructor') methods[name] = notSimulated(`${what}.${name}`);
+      if (typeof value === 'function' && name !== 'constructor') methods[name] = notSimulated(`${apiName}.${name}`);
     }
   }
   return methods;
 }
 
 /** Returns a stub that throws `NotSimulated` when it is called or constructed. */
-export function notSimulated(what: string): () => never {
+export function notSimulated(apiName: string): () => never {
   return function throwNotSimulated(): never {
-    throw new NotSimulated(what);
+    throw new NotSimulated(apiName);
   };
 }

@@ -20,7 +20,10 @@ declare global {
   var polder: Simulator | undefined;
 }
 
-/** Creates the `polder` global of one incarnation, and a function that reads the state that the program exposes. */
+/**
+ * Creates the `polder` global for one incarnation of a member (from a start to the next crash), and a function that
+ * reads the state that the program exposes.
+ */
 export function createSimulatorGlobal(host: Host): { readonly polder: Simulator; readonly state: () => Json } {
   let getExposedState: () => unknown = () => null;
   const polder: Simulator = {

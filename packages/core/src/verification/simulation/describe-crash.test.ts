@@ -3,14 +3,14 @@ import { PolderError } from '../../base/error.ts';
 import { type Intent, type Participant, participants, type Self, Simulation } from '../index.ts';
 import { describeCallback, describeCrash } from './errors.ts';
 
-type Word = { readonly type: 'word'; readonly text: string };
+type TextMessage = { readonly type: 'word'; readonly text: string };
 
 /** Throws in `onMessage` or `onStored`, depending on the operation. */
-class ThrowingParticipant implements Participant<Word> {
+class ThrowingParticipant implements Participant<TextMessage> {
   state = {};
-  readonly #self: Self<Word>;
+  readonly #self: Self<TextMessage>;
 
-  constructor(self: Self<Word>) {
+  constructor(self: Self<TextMessage>) {
     this.#self = self;
   }
 
@@ -31,7 +31,7 @@ class ThrowingParticipant implements Participant<Word> {
 }
 
 function runAndGetErrorMessage(f: string, prepare: (simulation: Simulation<never>) => void = () => {}): string {
-  const protocol = participants<Word>({
+  const protocol = participants<TextMessage>({
     name: 'clumsy',
     members: 2,
     messages: ['word'],
@@ -62,9 +62,9 @@ describe('an exception in a callback', () => {
   });
 
   it("names the user's line if a function of this package threw", () => {
-    const core = new URL('../../base/assert.ts', import.meta.url).pathname;
+    const corePath = new URL('../../base/assert.ts', import.meta.url).pathname;
     const error = new PolderError('Refused', 'no');
-    error.stack = `Error: no\n    at assert (${core}:7:9)\n    at Mine.onTimer (file:///home/me/my%20app/mine.ts:26:12)`;
+    error.stack = `Error: no\n    at assert (${corePath}:7:9)\n    at Mine.onTimer (file:///home/me/my%20app/mine.ts:26:12)`;
     expect(describeCrash(error, '')).toBe('PolderError: no at mine.ts:26:12');
     error.stack = 'Error: no\n    at Mine.onTimer (C:\\my app\\mine.js:26:12)';
     expect(describeCrash(error, '')).toBe('PolderError: no at mine.js:26:12');

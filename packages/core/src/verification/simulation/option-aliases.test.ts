@@ -9,12 +9,12 @@ const ALIAS_CONFLICT = expect.objectContaining({
 
 test('troubleUs is an alias of faultPhaseUs, even if the scenario has its own default', () => {
   for (const options of [{ faultPhaseUs: 50_000 }, { troubleUs: 50_000 }]) {
-    for (const built of [scenario({ replicas: raft(3), ...options }), generalPbft({}, options)]) {
-      expect(built.record(1).trace?.troubleUs).toBe(50_000);
-      const { spec } = built as unknown as Scenario<simulation.ProtocolTypes>;
+    for (const builtScenario of [scenario({ replicas: raft(3), ...options }), generalPbft({}, options)]) {
+      expect(builtScenario.record(1).trace?.troubleUs).toBe(50_000);
+      const { spec } = builtScenario as unknown as Scenario<simulation.ProtocolTypes>;
       for (const override of [{ faultPhaseUs: 20_000 }, { troubleUs: 20_000 }]) {
-        const changed = new Scenario({ ...spec, options: { ...spec.options, ...override } });
-        expect(changed.record(1).trace?.troubleUs).toBe(20_000);
+        const overriddenScenario = new Scenario({ ...spec, options: { ...spec.options, ...override } });
+        expect(overriddenScenario.record(1).trace?.troubleUs).toBe(20_000);
       }
     }
   }

@@ -1,6 +1,6 @@
 /** Implements the functions that `functions.ts` has replaced, for the running statement. */
-import { advisoryHolders, CANCELLED, parseTimeoutMs, STATEMENT_TIMEOUT } from './locks.ts';
-import { literal } from './messages.ts';
+import { findAdvisoryHolders, CANCELLED, parseTimeoutMs, STATEMENT_TIMEOUT } from './locks.ts';
+import { quoteLiteral } from './messages.ts';
 import type { Lock, Session } from './session.ts';
 import type { Tape, Transaction } from './transaction.ts';
 
@@ -30,7 +30,7 @@ export function handleHostCall(words: readonly (string | null)[], execution: Exe
     case 'lock':
     case 'try': {
       const lock = { key: first, mode: second, scope: rest[0] as Lock['scope'] };
-      if (advisoryHolders(backends.sessions, lock, session).length === 0) {
+      if (findAdvisoryHolders(backends.sessions, lock, session).length === 0) {
         session.locks = [...session.locks, lock];
         return 't';
       }
@@ -71,7 +71,7 @@ export function handleHostCall(words: readonly (string | null)[], execution: Exe
 }
 
 function quote(value: string | null): string {
-  return value === null ? 'null' : literal(value);
+  return value === null ? 'null' : quoteLiteral(value);
 }
 
 function signal(transaction: Transaction, onlyCancels: boolean, pid: number, backends: Backends): string {

@@ -11,21 +11,21 @@ const SET_TIMEOUT = /\b(?:lock|statement)_timeout\W+(?:to\W+|E')?(\d+ ?[a-z]*)/g
 const UNITS_MS: Readonly<Record<string, number>> = { ms: 1, s: 1_000, min: 60_000, h: 3_600_000, d: 86_400_000 };
 
 /** Returns the other connections that hold an advisory lock conflicting with the requested lock. */
-export function advisoryHolders(sessions: Iterable<Session>, { key, mode }: Lock, requester: Session): Session[] {
+export function findAdvisoryHolders(sessions: Iterable<Session>, { key, mode }: Lock, requester: Session): Session[] {
   const conflicts = (held: Lock): boolean => held.key === key && [held.mode, mode].includes('ExclusiveLock');
   return [...sessions].filter((session) => session !== requester && session.locks.some(conflicts));
 }
 
 /** Whether the connection is part of a cycle in the wait-for graph. */
 export function isDeadlocked(session: Session): boolean {
-  const holdersFor = ({ pause, wait }: Session): readonly Session[] => (pause === 'lock' && wait?.holders()) || [];
-  const reached = new Set(holdersFor(session));
-  for (const holder of reached) for (const next of holdersFor(holder)) reached.add(next);
-  return reached.has(session);
+  const getBlockers = ({ pause, wait }: Session): readonly Session[] => (pause === 'lock' && wait?.holders()) || [];
+  const reachableSessions = new Set(getBlockers(session));
+  for (const holder of reachableSessions) for (const next of getBlockers(holder)) reachableSessions.add(next);
+  return reachableSessions.has(session);
 }
 
 /** Returns a lock wait's timeout and its error, given `statement_timeout` and `lock_timeout` as `SHOW` prints them. */
-export function waitLimit(timeouts: readonly string[]): { readonly ms: number; readonly error: string } | null {
+export function getWaitTimeout(timeouts: readonly string[]): { readonly ms: number; readonly error: string } | null {
   const [statementMs = Number.POSITIVE_INFINITY, lockMs = Number.POSITIVE_INFINITY] = timeouts.map(
     (timeout) => parseTimeoutMs(timeout) || Number.POSITIVE_INFINITY,
   );
@@ -35,8 +35,8 @@ export function waitLimit(timeouts: readonly string[]): { readonly ms: number; r
 
 /** Whether the connection's settings, or one of the statements, limit lock waits to at most `SHORT_TIMEOUT_MS`. */
 export function hasShortTimeout({ settings }: Session, statements: readonly string[]): boolean {
-  const local = statements.flatMap((sql) => [...sql.matchAll(SET_TIMEOUT)].map(([, value]) => value));
-  return [settings.get('lock_timeout'), settings.get('statement_timeout'), ...local]
+  const statementTimeouts = statements.flatMap((sql) => [...sql.matchAll(SET_TIMEOUT)].map(([, value]) => value));
+  return [settings.get('lock_timeout'), settings.get('statement_timeout'), ...statementTimeouts]
     .map((value = '0') => parseTimeoutMs(value.replace(' ', '')))
     .some((ms) => ms > 0 && ms <= SHORT_TIMEOUT_MS);
 }

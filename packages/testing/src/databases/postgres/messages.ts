@@ -28,14 +28,14 @@ export function encodeMessages(messages: readonly Message[]): Buffer {
 /** Returns the complete messages at the start of these bytes, and the remainder. */
 export function parseMessages(bytes: Buffer): { readonly messages: Message[]; readonly rest: Buffer } {
   const messages: Message[] = [];
-  let at = 0;
-  while (at + 5 <= bytes.length) {
-    const end = at + 1 + Math.max(4, bytes.readUInt32BE(at + 1));
+  let offset = 0;
+  while (offset + 5 <= bytes.length) {
+    const end = offset + 1 + Math.max(4, bytes.readUInt32BE(offset + 1));
     if (end > bytes.length) break;
-    messages.push({ type: String.fromCharCode(bytes[at] as number), body: bytes.subarray(at + 5, end) });
-    at = end;
+    messages.push({ type: String.fromCharCode(bytes[offset] as number), body: bytes.subarray(offset + 5, end) });
+    offset = end;
   }
-  return { messages, rest: bytes.subarray(at) };
+  return { messages, rest: bytes.subarray(offset) };
 }
 
 /** Returns the NUL-terminated string at the start of these bytes, and the remainder. */
@@ -47,10 +47,10 @@ export function readCString(bytes: Buffer): readonly [string, Buffer] {
 /** Parses the count-prefixed value list of a `DataRow` or `Bind` message. */
 export function parseValues(bytes: Buffer): (Buffer | null)[] {
   const values: (Buffer | null)[] = [];
-  for (let [left, at] = [bytes.length < 2 ? 0 : bytes.readUInt16BE(0), 2]; left > 0 && at + 4 <= bytes.length; left--) {
-    const length = bytes.readInt32BE(at);
-    values.push(length < 0 ? null : bytes.subarray(at + 4, at + 4 + length));
-    at += 4 + Math.max(0, length);
+  for (let [remaining, offset] = [bytes.length < 2 ? 0 : bytes.readUInt16BE(0), 2]; remaining > 0 && offset + 4 <= bytes.length; remaining--) {
+    const length = bytes.readInt32BE(offset);
+    values.push(length < 0 ? null : bytes.subarray(offset + 4, offset + 4 + length));
+    offset += 4 + Math.max(0, length);
   }
   return values;
 }
@@ -62,7 +62,7 @@ export function parseErrorFields({ body }: Message): Readonly<Record<string, str
 }
 
 /** Builds the error with which PostgreSQL closes a connection. */
-export function fatal(code: string, text: string): Message {
+export function fatalError(code: string, text: string): Message {
   return errorResponse(code, text, 'FATAL');
 }
 
@@ -71,10 +71,10 @@ export function errorResponse(code: string, text: string, severity = 'ERROR'): M
 }
 
 /** Quotes a string as a SQL literal that is valid regardless of `standard_conforming_strings`. */
-export function literal(text: string): string {
+export function quoteLiteral(text: string): string {
   return `E'${text.replaceAll('\\', '\\\\').replaceAll("'", "''")}'`;
 }
 
-export function identifier(name: string): string {
+export function quoteIdentifier(name: string): string {
   return `"${name.replaceAll('"', '""')}"`;
 }

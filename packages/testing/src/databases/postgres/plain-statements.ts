@@ -26,17 +26,17 @@ export function requiredKeys(sql: string, routines: Routines): string[] | null {
   if (EXPOSES_TRANSACTION_ID.test(sql) || routines.isCalledBy(sql)) return null;
   const keys = splitStatements(sql)
     .filter(({ text }) => routines.mayWrite(text))
-    .map(({ text }) => keysOfWrite(normalize(text)));
+    .map(({ text }) => getKeysForWrite(normalize(text)));
   return keys.every((each) => each !== null) ? keys.flat() : null;
 }
 
-function keysOfWrite(sql: string): string[] | null {
+function getKeysForWrite(sql: string): string[] | null {
   const [, values] = INSERT.exec(sql) ?? [];
   if (values !== undefined) return IMPURE.test(values) ? null : [];
-  const [, updated, assignments, updatedBy, returning = ''] = UPDATE.exec(sql) ?? [];
-  if (updated !== undefined) return IMPURE.test(assignments + returning) ? null : [`${updated}.${updatedBy}`];
-  const [, columns = '', locked, lockedBy] = SELECT.exec(sql) ?? [];
-  return locked === undefined || IMPURE.test(columns) ? null : [`${locked}.${lockedBy}`];
+  const [, updatedTable, assignments, updateKey, returning = ''] = UPDATE.exec(sql) ?? [];
+  if (updatedTable !== undefined) return IMPURE.test(assignments + returning) ? null : [`${updatedTable}.${updateKey}`];
+  const [, columns = '', lockedTable, lockKey] = SELECT.exec(sql) ?? [];
+  return lockedTable === undefined || IMPURE.test(columns) ? null : [`${lockedTable}.${lockKey}`];
 }
 
 /** Empties string literals, unquotes identifiers, collapses whitespace and converts to lower case. */

@@ -6,7 +6,7 @@ import type { FaultSource } from '@polder/core/simulator';
 import type { HostService } from '../../node/program.ts';
 import { Engine, hasExtension } from './engine.ts';
 import { FUNCTIONS } from './functions.ts';
-import { literal } from './messages.ts';
+import { quoteLiteral } from './messages.ts';
 import { findCreatedExtensions, readScripts, runScript, type SchemaSource } from './schema.ts';
 import { type CommitMoment, type Database, Server } from './server.ts';
 import { reportedSettings, queryRows } from './settings.ts';
@@ -115,7 +115,7 @@ async function prepareDatabase(
   const libraries = queryRows(engine, `select pg_ls_dir(setting) from pg_config where name = 'PKGLIBDIR'`).flat();
   const extensionLibraries = extensions.map((name) => (name === 'intarray' ? '_int' : name));
   for (const name of [...LIBRARIES, ...extensionLibraries].filter((each) => libraries.includes(`${each}.so`))) {
-    queryRows(engine, `load ${literal(name)}`);
+    queryRows(engine, `load ${quoteLiteral(name)}`);
   }
   queryRows(engine, FUNCTIONS);
   for (const script of scripts) runScript(engine, script);

@@ -16,27 +16,27 @@ export interface RealServer {
   stop(): Promise<void>;
 }
 
-const VERSIONS = '/usr/lib/postgresql';
-const programs = (existsSync(VERSIONS) ? readdirSync(VERSIONS) : [])
-  .map((version) => join(VERSIONS, version, 'bin'))
+const INSTALL_ROOT = '/usr/lib/postgresql';
+const binDirectory = (existsSync(INSTALL_ROOT) ? readdirSync(INSTALL_ROOT) : [])
+  .map((version) => join(INSTALL_ROOT, version, 'bin'))
   .findLast((folder) => existsSync(join(folder, 'initdb')));
 const run = promisify(execFile);
 /** PostgreSQL refuses to run as root. */
 const owner = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : {};
 
-export const hasRealServer = programs !== undefined;
+export const hasRealServer = binDirectory !== undefined;
 
 export async function startRealServer(): Promise<RealServer> {
   const folder = temporaryDirectory();
   await chmod(folder, 0o777);
   const [data, port, options] = [join(folder, 'data'), await freePort(), { ...owner, cwd: folder }];
-  await run(`${programs}/initdb`, ['-N', '-U', 'postgres', '-A', 'trust', '-E', 'UTF8', '--no-locale', data], options);
+  await run(`${binDirectory}/initdb`, ['-N', '-U', 'postgres', '-A', 'trust', '-E', 'UTF8', '--no-locale', data], options);
   const settings = ['listen_addresses=127.0.0.1', 'unix_socket_directories=', 'timezone=UTC', `port=${port}`];
   const args = ['-F', '-D', data, ...settings.flatMap((setting) => ['-c', setting])];
-  const server = spawn(`${programs}/postgres`, args, { ...options, stdio: 'ignore', timeout: 900_000 });
+  const server = spawn(`${binDirectory}/postgres`, args, { ...options, stdio: 'ignore', timeout: 900_000 });
   const env = { PGHOST: '127.0.0.1', PGPORT: String(port), PGUSER: 'postgres' };
   const client: RealServer['client'] = async (name, ...rest) =>
-    (await run(`${programs}/${name}`, rest, { env })).stdout;
+    (await run(`${binDirectory}/${name}`, rest, { env })).stdout;
   await vi.waitFor(() => client('pg_isready'), { timeout: 60_000 });
   return {
     env,

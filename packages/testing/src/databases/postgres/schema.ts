@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
 import { PolderError } from '@polder/core/base';
 import type { Engine } from './engine.ts';
-import { identifier } from './messages.ts';
+import { quoteIdentifier } from './messages.ts';
 import { queryRows, SqlError } from './settings.ts';
 import { type ScriptStatement, splitStatements } from './sql-script.ts';
 
@@ -100,8 +100,8 @@ function runStatement(engine: Engine, statement: ScriptStatement): void {
     const isOwner = /\bowner\s+to\b|\bauthorization\b/i.test(text);
     try {
       const user = queryRows(engine, 'select session_user')[0]?.[0] as string;
-      const create = `create role ${identifier(role)} login ${isOwner ? 'in role postgres' : ''}`;
-      queryRows(engine, `set session authorization postgres; ${create}; set session authorization ${identifier(user)}`);
+      const create = `create role ${quoteIdentifier(role)} login ${isOwner ? 'in role postgres' : ''}`;
+      queryRows(engine, `set session authorization postgres; ${create}; set session authorization ${quoteIdentifier(user)}`);
     } catch {
       throw error;
     }

@@ -7,8 +7,8 @@ import { NotSimulated } from '../../node/not-simulated.ts';
 import type { Host } from '../../runtime/host.ts';
 import type { Engine } from './engine.ts';
 import { handleHostCall, type Backends, type Execution } from './function-handlers.ts';
-import { advisoryHolders, CANCELLED, DEADLOCK, isDeadlocked, waitLimit } from './locks.ts';
-import { encodeMessages, errorResponse, fatal, parseErrorFields, identifier, type Message, message, readCString } from './messages.ts';
+import { findAdvisoryHolders, CANCELLED, DEADLOCK, isDeadlocked, getWaitTimeout } from './locks.ts';
+import { encodeMessages, errorResponse, fatalError, parseErrorFields, quoteIdentifier, type Message, message, readCString } from './messages.ts';
 import { isSerializationFailure, Multiplexer } from './multiplexer.ts';
 import { FAILING_MESSAGE, FAILING_QUERY, isNotification } from './replay.ts';
 import { Scheduler } from './scheduler.ts';
@@ -46,7 +46,7 @@ export type CommitMoment = 'before' | 'after';
 const COMMIT_US = 500;
 const DEADLOCK_TIMEOUT_US = 1_000_000;
 
-const TERMINATED = fatal('57P01', 'terminating connection due to administrator command');
+const TERMINATED = fatalError('57P01', 'terminating connection due to administrator command');
 const CLOSED_CONNECTION_TARGET = 'the transaction of a connection that is gone';
 const SHARED_SESSION_REASON = 'the connections of the simulated PostgreSQL share one session';
 const UNSUPPORTED_TAGS = /^(?:PREPARE|DEALLOCATE|DISCARD ALL|CREATE DATABASE)/;
@@ -225,7 +225,7 @@ export class Server {
       this.#multiplexer.begin(transaction, !isSynced || texts.some(beginsTransaction));
     } catch (error) {
       if (!(error instanceof SqlError)) throw error;
-      this.#close(session, [fatal(error.code, error.message)]);
+      this.#close(session, [fatalError(error.code, error.message)]);
     }
   }
 
@@ -308,7 +308,7 @@ export class Server {
     const statement = session.statementOf(request);
     const text = (request.type === 'Q' || request.type === 'E' ? statement?.text : undefined) ?? '';
     if (request.type === 'X') this.#close(session, []);
-    else if (!'QPBDECHS'.includes(request.type)) this.#close(session, [fatal('08P01', 'invalid frontend message type')]);
+    else if (!'QPBDECHS'.includes(request.type)) this.#close(session, [fatalError('08P01', 'invalid frontend message type')]);
     else if (text !== '') this.#beforeStatement(transaction, statement as Statement, request);
     if (this.#running !== transaction) return false;
     const mayWrite = text !== '' && this.#database.routines.mayWrite(text);
@@ -422,7 +422,7 @@ export class Server {
       session.channels = transaction.channels;
       // The engine listens on the channels of all connections.
       const channels = [...this.#sessions].flatMap((each) => [...each.channels]);
-      this.#query(channels.map((channel) => `listen ${identifier(channel)}`).join(';'));
+      this.#query(channels.map((channel) => `listen ${quoteIdentifier(channel)}`).join(';'));
     }
     if (transaction.changesSettings) {
       session.settings.read(this.#database.customNames);
@@ -448,7 +448,7 @@ export class Server {
   #startIdleTimeout(session: Session): void {
     const limitMs = Number(session.settings.get('idle_in_transaction_session_timeout'));
     if (!(limitMs > 0) || session.inbox.length > 0 || session.isClosed) return;
-    const error = fatal('25P03', 'terminating connection due to idle-in-transaction timeout');
+    const error = fatalError('25P03', 'terminating connection due to idle-in-transaction timeout');
     session.cancelLimit = this.#schedule(1_000 * limitMs, () => this.#close(session, [error]));
   }
 
@@ -469,12 +469,12 @@ export class Server {
     session.flush();
     if (session.wait === null) {
       request.did?.({ ...toStoryAction(statement, []), result: 'nothing yet: the lock is taken' });
-      const limit = waitLimit(blocked?.timeouts ?? timeouts);
+      const limit = getWaitTimeout(blocked?.timeouts ?? timeouts);
       const cancelTimers =
         limit === null ? [] : [this.#schedule(1_000 * limit.ms, () => this.#endWait(session, limit.error))];
       session.wait = { holders: () => [], error: null, cancelTimers };
     }
-    if (blocked !== null) session.wait.holders = () => advisoryHolders(this.#sessions, blocked.lock, session);
+    if (blocked !== null) session.wait.holders = () => findAdvisoryHolders(this.#sessions, blocked.lock, session);
     else if (awaited !== null) {
       const holders = this.#multiplexer
         .holdersOf(awaited)

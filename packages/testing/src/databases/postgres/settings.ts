@@ -1,6 +1,6 @@
 /** Gives each connection its own settings. The engine has one set, which is swapped between transactions. */
 import type { Engine } from './engine.ts';
-import { parseErrorFields, literal, type Message, message, parseValues } from './messages.ts';
+import { parseErrorFields, quoteLiteral, type Message, message, parseValues } from './messages.ts';
 
 /** The parameters that PostgreSQL reports to each new connection. */
 const REPORTED_PARAMETERS = `application_name client_encoding DateStyle default_transaction_read_only in_hot_standby
@@ -79,7 +79,7 @@ export class Settings {
   /** Reads back from the engine the settings that a transaction has changed. */
   read(customNames: ReadonlySet<string>): void {
     const others = [...customNames, ...this.#values.keys()].filter((name) => name.includes('.'));
-    const names = `unnest(array[${[...others, ...ROLES].map(literal).join(', ')}])`;
+    const names = `unnest(array[${[...others, ...ROLES].map(quoteLiteral).join(', ')}])`;
     const rows = queryRows(
       this.#engine,
       `select lower(name), setting from pg_settings where source = 'session' and name !~ '^transaction_[idr]';
@@ -92,7 +92,7 @@ export class Settings {
    * Returns the defaults set by `ALTER DATABASE` and `ALTER ROLE`. A user without a role is treated as the superuser.
    */
   #readUserDefaults(): (readonly [string, string])[] {
-    const role = `from pg_roles where rolname = ${literal(this.#user)}`;
+    const role = `from pg_roles where rolname = ${quoteLiteral(this.#user)}`;
     const rows = queryRows(
       this.#engine,
       `select unnest(setconfig) from pg_db_role_setting where setrole in (0, (select oid ${role})) order by setrole;
@@ -105,7 +105,7 @@ export class Settings {
     this.#values = values;
     const calls = [...values]
       .sort(([a], [b]) => ROLES.indexOf(a) - ROLES.indexOf(b))
-      .map(([name, value]) => `select polder_set_config(${literal(name)}, ${literal(value)}, false)`);
+      .map(([name, value]) => `select polder_set_config(${quoteLiteral(name)}, ${quoteLiteral(value)}, false)`);
     this.#sql = [AS_SUPERUSER, ...calls].join(';');
   }
 }

@@ -26,12 +26,12 @@ const COPY_FROM_STDIN = /^copy\b.*\bfrom\s+stdin\b/is;
 /** Returns the statements of a script. A meta-command such as `\restrict` counts as a statement. */
 export function splitStatements(script: string): ScriptStatement[] {
   const statements: ScriptStatement[] = [];
-  let [text, offset, depth, at] = ['', 0, 0, 0];
-  while (at < script.length) {
-    TOKEN.lastIndex = at;
+  let [text, offset, depth, position] = ['', 0, 0, 0];
+  while (position < script.length) {
+    TOKEN.lastIndex = position;
     const [token] = TOKEN.exec(script) as RegExpExecArray;
-    if (text === '') offset = at;
-    at = token === '/*' ? endOfComment(script, at) : at + token.length;
+    if (text === '') offset = position;
+    position = token === '/*' ? findCommentEnd(script, position) : position + token.length;
     if (token === '/*' || /^(?:--|\s)/.test(token)) {
       if (text !== '') text += /^\s/.test(token) ? token : ' ';
     } else if (token.startsWith('\\') && text === '') {
@@ -40,9 +40,9 @@ export function splitStatements(script: string): ScriptStatement[] {
       depth += getDepthChange(token, text);
       text += token;
     } else if (text !== '') {
-      const copy = COPY_FROM_STDIN.test(text) ? readCopyData(script, at) : null;
+      const copy = COPY_FROM_STDIN.test(text) ? readCopyData(script, position) : null;
       statements.push({ text: text.trimEnd(), offset, ...(copy && { data: copy.data }) });
-      [text, depth, at] = ['', 0, copy?.end ?? at];
+      [text, depth, position] = ['', 0, copy?.end ?? position];
     }
   }
   return text === '' ? statements : [...statements, { text: text.trimEnd(), offset }];
@@ -52,15 +52,15 @@ export function splitStatements(script: string): ScriptStatement[] {
  * Returns the token's change in nesting depth. Semicolons inside parentheses or a routine's `BEGIN ATOMIC … END` do not
  * end a statement.
  */
-function getDepthChange(token: string, before: string): number {
+function getDepthChange(token: string, precedingText: string): number {
   if (token === '(' || token === ')') return token === '(' ? 1 : -1;
-  if (!/^(?:atomic|case|end)$/i.test(token) || !ROUTINE.test(before)) return 0;
-  if (/^atomic$/i.test(token)) return /\bbegin\s+$/i.test(before) ? 1 : 0;
+  if (!/^(?:atomic|case|end)$/i.test(token) || !ROUTINE.test(precedingText)) return 0;
+  if (/^atomic$/i.test(token)) return /\bbegin\s+$/i.test(precedingText) ? 1 : 0;
   return /^end$/i.test(token) ? -1 : 1;
 }
 
 /** Returns the offset after a block comment. Block comments can be nested. */
-function endOfComment(script: string, start: number): number {
+function findCommentEnd(script: string, start: number): number {
   let depth = 0;
   for (const { 0: delimiter, index } of script.slice(start).matchAll(/\/\*|\*\//g)) {
     depth += delimiter === '/*' ? 1 : -1;
@@ -73,6 +73,6 @@ function readCopyData(script: string, from: number): { readonly data: string; re
   const start = script.indexOf('\n', from) + 1 || script.length;
   const marker = /(?<=\n)\\\.(?:\r?\n|$)/g;
   marker.lastIndex = start;
-  const found = marker.exec(script);
-  return { data: script.slice(start, found?.index), end: found === null ? script.length : marker.lastIndex };
+  const match = marker.exec(script);
+  return { data: script.slice(start, match?.index), end: match === null ? script.length : marker.lastIndex };
 }

@@ -14,19 +14,19 @@ const KEEP_ALIVE_MS = 1_000;
 const STARTUP = { protocol3: 196_608, cancel: 80_877_102, tls: 80_877_103, kerberos: 80_877_104, maxBytes: 10_000 };
 
 export function readStartup(socket: Socket, handler: StartupHandler): void {
-  let unread = Buffer.alloc(0);
+  let buffered = Buffer.alloc(0);
   const onData = (bytes: Buffer): void => {
-    unread = Buffer.concat([unread, bytes]);
-    if (unread.length < 8) return;
-    const [length, code] = [unread.readUInt32BE(0), unread.readUInt32BE(4)];
+    buffered = Buffer.concat([buffered, bytes]);
+    if (buffered.length < 8) return;
+    const [length, code] = [buffered.readUInt32BE(0), buffered.readUInt32BE(4)];
     if (length < 8 || length > STARTUP.maxBytes) return void socket.destroy();
-    if (unread.length < length) return;
-    const body = unread.subarray(8, length);
-    unread = unread.subarray(length);
+    if (buffered.length < length) return;
+    const body = buffered.subarray(8, length);
+    buffered = buffered.subarray(length);
     if (code === STARTUP.kerberos) return void socket.write('N');
     socket.off('data', onData).off('end', onEnd);
     if (code === STARTUP.tls) return void socket.write('S', () => readStartup(handler.secure(socket), handler));
-    if (code >> 16 === STARTUP.protocol3 >> 16) return handler.onStartup(socket, parseParameters(body), unread);
+    if (code >> 16 === STARTUP.protocol3 >> 16) return handler.onStartup(socket, parseParameters(body), buffered);
     socket.end();
     if (code === STARTUP.cancel && body.length >= 4) handler.onCancel(body.readInt32BE(0));
   };

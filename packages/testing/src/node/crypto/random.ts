@@ -3,9 +3,9 @@ import type { Host } from '../../runtime/host.ts';
 /** Fills a view with bytes that depend on the seed. */
 export function fillRandom<T extends ArrayBufferView>(host: Host, view: T): T {
   const bytes = new Uint8Array(view.buffer, view.byteOffset, view.byteLength);
-  for (let at = 0; at < bytes.length; at += 4) {
+  for (let offset = 0; offset < bytes.length; offset += 4) {
     const word = host.draw(2 ** 32);
-    for (let i = at; i < Math.min(at + 4, bytes.length); i++) bytes[i] = word >>> (8 * (i - at));
+    for (let i = offset; i < Math.min(offset + 4, bytes.length); i++) bytes[i] = word >>> (8 * (i - offset));
   }
   return view;
 }

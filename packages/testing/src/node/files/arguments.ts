@@ -2,7 +2,7 @@
 import { isUtf8 } from 'node:buffer';
 import { constants } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { abortError, outOfRange, invalidTypeError, invalidValueError } from '../errors.ts';
+import { abortError, outOfRangeError, invalidTypeError, invalidValueError } from '../errors.ts';
 import { NotSimulated } from '../not-simulated.ts';
 
 const { O_APPEND, O_CREAT, O_EXCL, O_RDWR, O_SYNC, O_TRUNC, O_WRONLY } = constants;
@@ -39,8 +39,8 @@ export function parsePath(value: unknown, name = 'path'): string {
 
 export function parseInteger(value: unknown, name: string, min = 0, max = Number.MAX_SAFE_INTEGER): number {
   if (typeof value !== 'number') throw invalidTypeError(name, 'of type number', value);
-  if (!Number.isInteger(value)) throw outOfRange(name, 'an integer', value);
-  if (value < min || value > max) throw outOfRange(name, `>= ${min} && <= ${max}`, value);
+  if (!Number.isInteger(value)) throw outOfRangeError(name, 'an integer', value);
+  if (value < min || value > max) throw outOfRangeError(name, `>= ${min} && <= ${max}`, value);
   return value;
 }
 
@@ -168,9 +168,9 @@ function parseRange([offset, length, position]: readonly unknown[]): Readonly<Re
 function sliceBytes(all: Uint8Array, offset: unknown, length: number | undefined): Uint8Array {
   const start = parseInteger(offset ?? 0, 'offset');
   if (length === 0) return all.subarray(0, 0);
-  if (start > all.length) throw outOfRange('offset', `<= ${all.length}`, start);
+  if (start > all.length) throw outOfRangeError('offset', `<= ${all.length}`, start);
   const maxLength = all.length - start;
   if (length === undefined) return all.subarray(start);
-  if (length < 0 || length > maxLength) throw outOfRange('length', length < 0 ? '>= 0' : `<= ${maxLength}`, length);
+  if (length < 0 || length > maxLength) throw outOfRangeError('length', length < 0 ? '>= 0' : `<= ${maxLength}`, length);
   return all.subarray(start, start + length);
 }

@@ -5,14 +5,14 @@ import { Kernel } from './kernel.ts';
 import type { OwnFiles } from './own-files.ts';
 
 /** A no-op disk operation, used only to wait for the disk's latency. */
-const PAUSE: DiskOperation = { type: 'size', file: '' };
+const NOOP_OPERATION: DiskOperation = { type: 'size', file: '' };
 
 /** Performs the calls of `node:fs` for one process: synchronously, or step by step with the disk's latency. */
 export class Files {
   readonly kernel: Kernel;
   readonly host: Host;
   /** Callbacks that resume the calls that are waiting for the disk. */
-  readonly #waiting: (() => void)[] = [];
+  readonly #waiters: (() => void)[] = [];
 
   constructor(host: Host, programFiles: OwnFiles, print: (bytes: Uint8Array) => void) {
     this.host = host;
@@ -21,10 +21,10 @@ export class Files {
 
   /** Performs a call synchronously. */
   now(name: string, ...args: unknown[]): unknown {
-    const did = this.host.here();
+    const reportAction = this.host.here();
     const steps = (CALLS[name] as Call)(this, ...args);
     for (;;) {
-      const step = this.#next(steps, did);
+      const step = this.#next(steps, reportAction);
       if (step.done) return step.value;
     }
   }
@@ -35,10 +35,10 @@ export class Files {
   }
 
   /** Starts an asynchronous call. Like Node's callback API, it throws synchronously for an invalid argument. */
-  later(name: string, args: readonly unknown[], did = this.host.here()): Promise<unknown> {
+  later(name: string, args: readonly unknown[], reportAction = this.host.here()): Promise<unknown> {
     const steps = (CALLS[name] as Call)(this, ...args);
     try {
-      return this.#finish(steps, this.#next(steps, did), did);
+      return this.#finish(steps, this.#next(steps, reportAction), reportAction);
     } catch (error) {
       if (error instanceof TypeError || error instanceof RangeError) throw error;
       return Promise.reject(error);
@@ -48,27 +48,27 @@ export class Files {
   async #finish(
     steps: Steps<unknown>,
     first: ReturnType<Steps<unknown>['next']>,
-    did: ReportAction | null,
+    reportAction: ReportAction | null,
   ): Promise<unknown> {
     let step = first;
     while (!step.done) {
       const result = await (step.value === undefined ? this.#waitForDisk() : this.host.submit(step.value));
-      step = this.#next(steps, did, result);
+      step = this.#next(steps, reportAction, result);
     }
     return step.value;
   }
 
-  #next(steps: Steps<unknown>, did: ReportAction | null, result?: DiskResult): ReturnType<Steps<unknown>['next']> {
-    this.kernel.did = did;
+  #next(steps: Steps<unknown>, reportAction: ReportAction | null, result?: DiskResult): ReturnType<Steps<unknown>['next']> {
+    this.kernel.did = reportAction;
     return steps.next(result);
   }
 
   /** Waits for the disk. Calls that wait at the same time resume in any order, as in Node's thread pool. */
   #waitForDisk(): Promise<undefined> {
-    void this.host.submit(PAUSE).then(() => {
-      const at = this.#waiting.length === 1 ? 0 : this.host.draw(this.#waiting.length);
-      for (const resume of this.#waiting.splice(at, 1)) resume();
+    void this.host.submit(NOOP_OPERATION).then(() => {
+      const index = this.#waiters.length === 1 ? 0 : this.host.draw(this.#waiters.length);
+      for (const resume of this.#waiters.splice(index, 1)) resume();
     });
-    return new Promise((resolve) => this.#waiting.push(() => resolve(undefined)));
+    return new Promise((resolve) => this.#waiters.push(() => resolve(undefined)));
   }
 }

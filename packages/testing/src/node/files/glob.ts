@@ -6,7 +6,7 @@ import type { Kernel } from './kernel.ts';
 import { createDirent } from './stats.ts';
 
 /** Implements `fs.globSync`, with sorted results. Each pattern segment is matched by Node's own matcher. */
-export function expandGlob(kernel: Kernel, given: unknown, settings: unknown): (string | Dirent)[] {
+export function expandGlob(kernel: Kernel, patterns: unknown, settings: unknown): (string | Dirent)[] {
   const { cwd = '.', exclude, withFileTypes } = parseOptions(settings);
   const root = kernel.resolve(parsePath(cwd, 'options.cwd'));
   const resolve = (path: string): string => posix.resolve(root, path);
@@ -17,11 +17,11 @@ export function expandGlob(kernel: Kernel, given: unknown, settings: unknown): (
     typeof exclude === 'function'
       ? exclude(toResult(path))
       : Array.isArray(exclude) && exclude.some((pattern) => posix.matchesGlob(resolve(path), resolve(pattern)));
-  const found = new Set<string>();
+  const matches = new Set<string>();
   const visit = (path: string, segments: readonly string[]): void => {
     const [segment, ...rest] = segments;
     if (kernel.find(resolve(path)) === null || (path !== '.' && isExcluded(path))) return;
-    if (segment === undefined) return void found.add(path);
+    if (segment === undefined) return void matches.add(path);
     if (!isDirectory(path)) return;
     if (!/[*?[(]/.test(segment)) return visit(posix.join(path, segment), rest);
     if (segment === '**') visit(path, rest);
@@ -30,18 +30,18 @@ export function expandGlob(kernel: Kernel, given: unknown, settings: unknown): (
       visit(child, segment === '**' && isDirectory(child) ? segments : rest);
     }
   };
-  for (const pattern of [given].flat()) {
+  for (const pattern of [patterns].flat()) {
     if (typeof pattern !== 'string') throw invalidTypeError('patterns', 'of type string', pattern);
     for (const each of expandBraces(pattern)) visit(each.startsWith('/') ? '/' : '.', each.split('/'));
   }
-  return [...found].sort().map(toResult);
+  return [...matches].sort().map(toResult);
 }
 
 /** Expands `{a,b}` and `{1..3}`, innermost first. */
 function expandBraces(pattern: string): string[] {
-  const [whole, list, first, last] = /\{(?:([^{}]*,[^{}]*)|(\d+)\.\.(\d+))\}/.exec(pattern) ?? [];
-  if (whole === undefined) return [pattern];
+  const [match, list, first, last] = /\{(?:([^{}]*,[^{}]*)|(\d+)\.\.(\d+))\}/.exec(pattern) ?? [];
+  if (match === undefined) return [pattern];
   const length = Number(last) - Number(first) + 1;
-  const choices = list?.split(',') ?? Array.from({ length }, (_, at) => String(Number(first) + at));
-  return choices.flatMap((choice) => expandBraces(pattern.replace(whole, () => choice)));
+  const choices = list?.split(',') ?? Array.from({ length }, (_, index) => String(Number(first) + index));
+  return choices.flatMap((choice) => expandBraces(pattern.replace(match, () => choice)));
 }

@@ -1,6 +1,6 @@
-const TABLE = /[\\/]node_modules[\\/]mime-(?:db|types)[\\/]/;
-/** These packages only read the table. */
-const READERS =
+const MIME_PACKAGES = /[\\/]node_modules[\\/]mime-(?:db|types)[\\/]/;
+/** Packages that are known to read the MIME table without modifying it. */
+const READ_ONLY_IMPORTERS =
   /[\\/]node_modules[\\/](?:accepts|compressible|express|form-data|mime-db|mime-types|send|type-is)[\\/](?!node_modules)/;
 
 /**
@@ -9,19 +9,19 @@ const READERS =
  */
 export class MimeTable {
   /** The cached exports, by importer and specifier, or null if the program could modify them. */
-  #shared: Map<string, unknown> | null = new Map();
+  #cache: Map<string, unknown> | null = new Map();
 
   /** Must be called for each static import before the first run. */
-  onImport(from: string, file: string): void {
-    if (TABLE.test(file) && !READERS.test(from)) this.#shared = null;
+  onImport(importer: string, file: string): void {
+    if (MIME_PACKAGES.test(file) && !READ_ONLY_IMPORTERS.test(importer)) this.#cache = null;
   }
 
   /** Calls `load`, or returns its cached result from an earlier run. */
-  share(from: string, specifier: string, load: () => unknown): unknown {
+  share(importer: string, specifier: string, load: () => unknown): unknown {
     const isTable = specifier === 'mime-types' || specifier === 'mime-db';
-    if (this.#shared === null || !isTable || !READERS.test(from)) return load();
-    const key = `${from}\n${specifier}`;
-    if (!this.#shared.has(key)) this.#shared.set(key, load());
-    return this.#shared.get(key);
+    if (this.#cache === null || !isTable || !READ_ONLY_IMPORTERS.test(importer)) return load();
+    const key = `${importer}\n${specifier}`;
+    if (!this.#cache.has(key)) this.#cache.set(key, load());
+    return this.#cache.get(key);
   }
 }

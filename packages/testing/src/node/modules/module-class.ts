@@ -51,21 +51,21 @@ export function createModuleClass(defaults: Defaults): ModuleClass {
   }
   Object.assign(Module.prototype, {
     require(this: Module, specifier: string): unknown {
-      return self._load(specifier, this);
+      return moduleClass._load(specifier, this);
     },
     load: notSimulated('module.load'),
     _compile: notSimulated('module._compile'),
   });
-  const self = Object.assign(Module, withStubs('node:module', { builtinModules, isBuiltin, ...defaults }), {
+  const moduleClass = Object.assign(Module, withStubs('node:module', { builtinModules, isBuiltin, ...defaults }), {
     Module,
     _cache: Object.create(null),
     _extensions: {},
     _nodeModulePaths: nodeModulePaths,
   }) as unknown as ModuleClass;
-  return self;
+  return moduleClass;
 }
 
 function nodeModulePaths(from: string): string[] {
-  const own = from.endsWith('/node_modules') ? [] : [join(from, 'node_modules')];
-  return from === dirname(from) ? own : [...own, ...nodeModulePaths(dirname(from))];
+  const localPaths = from.endsWith('/node_modules') ? [] : [join(from, 'node_modules')];
+  return from === dirname(from) ? localPaths : [...localPaths, ...nodeModulePaths(dirname(from))];
 }

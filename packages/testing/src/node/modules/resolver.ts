@@ -21,28 +21,28 @@ export class Resolver {
   }
 
   /** Returns null if there is no such module. */
-  resolve(from: string, specifier: string, kind: ResolveKind): Target | null {
-    const addon = findAddonStub(from, specifier);
+  resolve(importer: string, specifier: string, kind: ResolveKind): Target | null {
+    const addon = findAddonStub(importer, specifier);
     if (addon !== null) return addon;
-    if (isBuiltin(specifier)) return this.#findReplacement(withNodePrefix(specifier), from) ?? specifier;
-    const byName = this.#findReplacement(specifier, from);
-    if (byName !== null) return byName;
-    const file = this.#sources.resolve(from, specifier, kind);
-    return file === null ? null : (this.#findReplacement(file, from) ?? file);
+    if (isBuiltin(specifier)) return this.#findReplacement(withNodePrefix(specifier), importer) ?? specifier;
+    const replacement = this.#findReplacement(specifier, importer);
+    if (replacement !== null) return replacement;
+    const file = this.#sources.resolve(importer, specifier, kind);
+    return file === null ? null : (this.#findReplacement(file, importer) ?? file);
   }
 
   /** Whether the specifier is replaced by name or stubbed. The original file need not exist. */
-  replaces(from: string, specifier: string): boolean {
-    return findAddonStub(from, specifier) !== null || this.#findReplacement(specifier, from) !== null;
+  replaces(importer: string, specifier: string): boolean {
+    return findAddonStub(importer, specifier) !== null || this.#findReplacement(specifier, importer) !== null;
   }
 
   /**
    * Looks up a replacement. A replacement file that imports the module it replaces gets the original, so that it can
    * wrap it.
    */
-  #findReplacement(key: string, from: string): Target | null {
+  #findReplacement(key: string, importer: string): Target | null {
     const replacement = this.#replacements.get(key) ?? null;
-    return replacement === from ? null : replacement;
+    return replacement === importer ? null : replacement;
   }
 }
 

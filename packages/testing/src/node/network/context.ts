@@ -6,7 +6,9 @@ import { NotSimulated } from '../not-simulated.ts';
 import type { Endpoint } from './host-names.ts';
 import type { Network } from './network.ts';
 
-/** An open resource of a process. It adds itself to `handles` when it opens, and removes itself when it closes. */
+/**
+ * An open resource of a process. It adds itself to `Context.handles` when it opens, and removes itself when it closes.
+ */
 export interface Handle {
   /** Whether the handle keeps the process alive. */
   keepsAlive(): boolean;
@@ -29,7 +31,7 @@ export interface Context {
   /** Whether this is a scenario's client. For a client, `localhost` resolves to any address of its member. */
   readonly isClient?: boolean;
   /** Set in a `node:cluster` worker, whose servers share their ports with the other workers. */
-  readonly onListening?: ((server: Server, at: Endpoint) => void) | undefined;
+  readonly onListening?: ((server: Server, endpoint: Endpoint) => void) | undefined;
 }
 
 export type Dispatch = <T>(event: () => T) => T;
@@ -54,13 +56,13 @@ export function findOptions<Options = object>(args: readonly unknown[]): Options
 }
 
 /** Makes a class callable without `new`, like Node's older classes. */
-export function makeCallable<Class extends new (...args: never[]) => object>(Real: Class): Class {
+export function makeCallable<Class extends new (...args: never[]) => object>(RealClass: Class): Class {
   const apply = (_: Class, self: object, args: unknown[]): object => {
-    if (!Object.prototype.isPrototypeOf.call(Real.prototype, self)) return Reflect.construct(Real, args);
+    if (!Object.prototype.isPrototypeOf.call(RealClass.prototype, self)) return Reflect.construct(RealClass, args);
     throw new NotSimulated(
-      `\`${Real.name}.call(this)\``,
+      `\`${RealClass.name}.call(this)\``,
       'only `class … extends` can inherit from the simulated class',
     );
   };
-  return new Proxy(Real, { apply });
+  return new Proxy(RealClass, { apply });
 }

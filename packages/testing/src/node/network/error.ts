@@ -27,15 +27,15 @@ const LISTEN_MESSAGES: Readonly<Record<string, string>> = {
 export type SystemCode = keyof typeof ERRNO;
 
 /** Creates the error of a system call, such as `connect ECONNREFUSED 10.0.0.2:80`. */
-export function systemError(syscall: string, code: SystemCode, at?: Endpoint): Error {
+export function systemError(syscall: string, code: SystemCode, endpoint?: Endpoint): Error {
   const meaning = syscall === 'listen' ? `: ${LISTEN_MESSAGES[code]}` : '';
-  const location = at === undefined ? '' : ` ${at.address}${at.port > 0 ? `:${at.port}` : ''}`;
+  const location = endpoint === undefined ? '' : ` ${endpoint.address}${endpoint.port > 0 ? `:${endpoint.port}` : ''}`;
   const error = Object.assign(new Error(`${syscall} ${code}${meaning}${location}`), {
     errno: ERRNO[code],
     code,
     syscall,
   });
-  return Object.assign(error, at && { address: at.address }, at && at.port > 0 && { port: at.port });
+  return Object.assign(error, endpoint && { address: endpoint.address }, endpoint && endpoint.port > 0 && { port: endpoint.port });
 }
 
 export function lookupError(hostname: string): Error {
@@ -47,18 +47,18 @@ export function lookupError(hostname: string): Error {
 export function validatePort(port: unknown, name = 'Port', min = 0): number {
   const number = typeof port === 'string' && port.trim() !== '' ? Number(port) : port;
   if (Number.isInteger(number) && Number(number) >= min && Number(number) < 65_536) return Number(number);
-  const shown = typeof port === 'string' ? `'${port}'` : String(port);
-  const received = port === undefined || port === null ? shown : `type ${typeof port} (${shown})`;
+  const formattedPort = typeof port === 'string' ? `'${port}'` : String(port);
+  const received = port === undefined || port === null ? formattedPort : `type ${typeof port} (${formattedPort})`;
   const message = `${name} should be ${min === 0 ? '>=' : '>'} 0 and < 65536. Received ${received}.`;
   throw nodeError('ERR_SOCKET_BAD_PORT', message, RangeError);
 }
 
 /** Throws `NotSimulated` if an unsupported option is set. `reasons` maps each such option to an explanation. */
-export function rejectOptions(what: string, options: object, reasons: Readonly<Record<string, string>>): void {
-  for (const [name, why] of Object.entries(reasons)) {
+export function rejectOptions(apiName: string, options: object, reasons: Readonly<Record<string, string>>): void {
+  for (const [name, reason] of Object.entries(reasons)) {
     const value: unknown = Reflect.get(options, name);
     if (value !== undefined && value !== null && value !== false) {
-      throw new NotSimulated(`The option \`${name}\` of ${what}`, why);
+      throw new NotSimulated(`The option \`${name}\` of ${apiName}`, reason);
     }
   }
 }

@@ -9,13 +9,13 @@ const RESERVED = /^(?:localhost|member-\d+|[\d.]+)$/;
 export class HostNames {
   readonly #hostnames: readonly string[];
 
-  /** The argument has the custom name of each member, ordered by member number. Throws `InvalidHostName`. */
-  constructor(own: readonly (string | undefined)[]) {
-    this.#hostnames = own.map((given, at) => {
-      const name = given?.toLowerCase() ?? `member-${at + 1}`;
-      if (name === `member-${at + 1}` || (HOST_NAME.test(name) && !RESERVED.test(name))) return name;
+  /** `customNames` is ordered by member number. Throws `InvalidHostName`. */
+  constructor(customNames: readonly (string | undefined)[]) {
+    this.#hostnames = customNames.map((customName, index) => {
+      const name = customName?.toLowerCase() ?? `member-${index + 1}`;
+      if (name === `member-${index + 1}` || (HOST_NAME.test(name) && !RESERVED.test(name))) return name;
       const advice = 'use a name such as "redis" or "api.example.com", without a scheme or port';
-      throw new PolderError('InvalidHostName', `${JSON.stringify(given)} cannot be the name of a host: ${advice}`);
+      throw new PolderError('InvalidHostName', `${JSON.stringify(customName)} cannot be the name of a host: ${advice}`);
     });
   }
 
@@ -26,8 +26,8 @@ export class HostNames {
   /** Returns the members that have this name or address. */
   membersOf(host: string): number[] {
     const name = host.toLowerCase().replace(/\.$/, '');
-    return this.#hostnames.flatMap((own, at) =>
-      [own, `member-${at + 1}`, getMemberAddress(at + 1)].includes(name) ? [at + 1] : [],
+    return this.#hostnames.flatMap((hostname, index) =>
+      [hostname, `member-${index + 1}`, getMemberAddress(index + 1)].includes(name) ? [index + 1] : [],
     );
   }
 }

@@ -39,7 +39,7 @@ export function encodeSegment({
 }: Segment): Uint8Array {
   const frame = new Uint8Array(HEADER_BYTES + payload.length);
   view.setUint8(0, KINDS.indexOf(kind));
-  for (const [at, number] of [from, to, sequence, acknowledged].entries()) view.setUint32(1 + 4 * at, number);
+  for (const [index, number] of [from, to, sequence, acknowledged].entries()) view.setUint32(1 + 4 * index, number);
   view.setFloat64(17, windowEdge);
   frame.set(header);
   frame.set(payload, HEADER_BYTES);
@@ -47,7 +47,7 @@ export function encodeSegment({
 }
 
 export function decodeSegment(frame: Uint8Array): Segment {
-  for (let at = 0; at < HEADER_BYTES; at++) header[at] = frame[at] ?? 0;
+  for (let index = 0; index < HEADER_BYTES; index++) header[index] = frame[index] ?? 0;
   return {
     kind: KINDS[view.getUint8(0)] ?? 'reset',
     from: view.getUint32(1),

@@ -26,7 +26,10 @@ interface Bindings {
   readonly values: readonly unknown[];
 }
 
-/** The globals of a process. Those in `names` are passed to modules as parameters, which shadow the real ones. */
+/**
+ * The globals of a simulated process. The globals listed in `names` are passed to modules as parameters, which shadow
+ * the real globals.
+ */
 export class GlobalScope {
   readonly #global: Exports;
   readonly #names: readonly string[];
@@ -63,25 +66,25 @@ export class GlobalScope {
  * real process added are hidden, because singletons such as pools hold real connections.
  */
 function createGlobalObject(realm: Realm, globals: Exports, onChange: (key: PropertyKey) => void): Record<string, unknown> {
-  const foreign = new Set(realm.inspect(() => Object.keys(globalThis)).filter((name) => !NODE_GLOBALS.has(name)));
+  const hiddenNames = new Set(realm.inspect(() => Object.keys(globalThis)).filter((name) => !NODE_GLOBALS.has(name)));
   const isHidden = (key: string | symbol): boolean =>
-    typeof key === 'symbol' ? key !== Symbol.toStringTag : foreign.has(key);
+    typeof key === 'symbol' ? key !== Symbol.toStringTag : hiddenNames.has(key);
   const inherited = new Proxy(Object.create(Object.prototype), {
     get: (_, key) => (isHidden(key) ? undefined : Reflect.get(globalThis, key)),
     has: (_, key) => !isHidden(key) && key in globalThis,
   });
-  const own = Object.create(inherited, Object.getOwnPropertyDescriptors(globals));
+  const processGlobals = Object.create(inherited, Object.getOwnPropertyDescriptors(globals));
   const notifyChange = (key: PropertyKey, hasSucceeded: boolean): boolean => {
-    if (typeof key === 'string') realm.declareGlobal(own, key, foreign.has(key));
+    if (typeof key === 'string') realm.declareGlobal(processGlobals, key, hiddenNames.has(key));
     onChange(key);
     return hasSucceeded;
   };
-  const global: Record<string, unknown> = new Proxy(own, {
-    defineProperty: (_, key, descriptor) => notifyChange(key, Reflect.defineProperty(own, key, descriptor)),
-    deleteProperty: (_, key) => notifyChange(key, Reflect.deleteProperty(own, key)),
+  const global: Record<string, unknown> = new Proxy(processGlobals, {
+    defineProperty: (_, key, descriptor) => notifyChange(key, Reflect.defineProperty(processGlobals, key, descriptor)),
+    deleteProperty: (_, key) => notifyChange(key, Reflect.deleteProperty(processGlobals, key)),
     // An inherited setter, such as that of `Buffer`, would change the real global.
-    set: (_, key, value, self) => Reflect.set(Object.hasOwn(own, key) ? own : {}, key, value, self),
+    set: (_, key, value, self) => Reflect.set(Object.hasOwn(processGlobals, key) ? processGlobals : {}, key, value, self),
   });
-  for (const name of ['global', 'globalThis']) Object.defineProperty(own, name, { value: global, writable: true });
+  for (const name of ['global', 'globalThis']) Object.defineProperty(processGlobals, name, { value: global, writable: true });
   return global;
 }

@@ -8,7 +8,7 @@ import type { UnknownKinds } from './unknown-kinds.ts';
 export const AWAITED = -1;
 
 /**
- * The action (the model's id for an operation) in each slot, or `UNAVAILABLE` if there is none. Each operation in
+ * The action (the model's id for an operation) in each slot, or `AWAITED` if there is none. Each operation in
  * progress occupies one slot.
  */
 export type SlotActions = readonly number[];

@@ -18,8 +18,8 @@ describe('PBFT with Byzantine members, under random faults', () => {
     const replay = `POLDER_SEED=${violation?.seed} npx vitest run packages/core/src/verification/protocols/pbft/general.test.ts`;
     expect(violation, `replay with: ${replay}`).toBeUndefined();
     if (onlySeed !== undefined) return;
-    // Check that the campaign exercised the protocol, because a run in which nothing happened proves nothing (zoo rule
-    // D5).
+    // Check that the runs exercised the protocol, because a run in which nothing happened proves nothing (rule D5 in
+    // zoo/README.md).
     expect(report.undecided).toBe(0);
     expect(unseen(report)).toEqual([]);
     expect(report.operations.ok).toBeGreaterThan(50 * SEEDS);
@@ -27,22 +27,22 @@ describe('PBFT with Byzantine members, under random faults', () => {
 
   it('gives the same run from the same seed, and from a checkpoint in the middle (PB21)', () => {
     const scenario = generalPbft({}, { faultPhaseUs: 500_000 });
-    const whole = runOnce(scenario.spec, 10);
+    const fullRun = runOnce(scenario.spec, 10);
     const timeline = scenario.timeline(10);
     timeline.seek(1_500);
     const fork = timeline.fork();
-    expect(fork.end().hash).toBe(whole.hash);
+    expect(fork.end().hash).toBe(fullRun.hash);
   });
 
-  it('has a 0.5 s fault phase for most seeds, and keeps that length when the long campaign replays a trace', () => {
-    const short = generalPbft().record(1);
-    expect([short.healedAtUs, runOnce(generalPbft().spec, 31).healedAtUs]).toEqual([500_000, 3_000_000]);
-    const replay = longPbft().replay(short.trace as Trace);
-    expect(replay).toMatchObject({ healedAtUs: 500_000, operations: short.operations, unplayed: [] });
+  it('has a 0.5 s fault phase for most seeds, and keeps that length when `longPbft` replays the trace', () => {
+    const shortRun = generalPbft().record(1);
+    expect([shortRun.healedAtUs, runOnce(generalPbft().spec, 31).healedAtUs]).toEqual([500_000, 3_000_000]);
+    const replay = longPbft().replay(shortRun.trace as Trace);
+    expect(replay).toMatchObject({ healedAtUs: 500_000, operations: shortRun.operations, unplayed: [] });
   });
 
   it('correct members agree in every interleaving with an equivocating primary and a view change (PB2, PB9)', () => {
-    const found = explore(new EquivocationModel());
-    expect(found).toMatchObject({ complete: true, violation: null, states: 75_690, unreached: [] });
+    const exploration = explore(new EquivocationModel());
+    expect(exploration).toMatchObject({ complete: true, violation: null, states: 75_690, unreached: [] });
   });
 });

@@ -11,18 +11,18 @@ describe('PBFT, slow primaries', () => {
   });
 
   /** Returns how long the cluster takes to execute a request that all members know. The timeout is 400 ms. */
-  const measureRequestMs = (heldMs: number, syncMs = 0): number => {
+  const measureRequestMs = (proposalDelayMs: number, syncMs = 0): number => {
     const startUs = cluster.nowUs;
-    const before = cluster.status(2).executed;
+    const executedBefore = cluster.status(2).executed;
     cluster.keep = (from, _, { type }) => from === 1 && type === 'proposal';
     cluster.tell(cluster.request(CLIENT, ++timestamp, 'x', timestamp));
-    cluster.run(heldMs * MS);
+    cluster.run(proposalDelayMs * MS);
     cluster.keep = () => false;
     if (syncMs > 0) for (const id of [2, 3, 4]) cluster.slow.add(id);
     cluster.release();
     if (syncMs > 0) cluster.run(syncMs * MS);
     for (const id of [2, 3, 4]) cluster.sync(id);
-    while (cluster.status(2).executed === before) cluster.run(MS);
+    while (cluster.status(2).executed === executedBefore) cluster.run(MS);
     return (cluster.nowUs - startUs) / MS;
   };
 

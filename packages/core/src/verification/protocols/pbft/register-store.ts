@@ -1,4 +1,4 @@
-/** The store that simulated PBFT members replicate is a map of registers. This is its result for a failed operation. */
+/** The result of a failed operation. */
 import { ByteReader, encoded, text, utf8 } from '../../../base/bytes.ts';
 import type { Service } from '../../../consensus/pbft/index.ts';
 import type { Answer, Json } from '../../simulation/protocol.ts';
@@ -6,6 +6,7 @@ import type { Intent } from '../../simulation/workloads/workload.ts';
 
 const FAILED = 'fail';
 
+/** The state machine that simulated PBFT members replicate: a map of registers. */
 export class RegisterStore implements Service {
   #values = new Map<string, string>();
 
@@ -29,14 +30,14 @@ export class RegisterStore implements Service {
   install(snapshot: Uint8Array): void {
     const reader = new ByteReader(snapshot);
     this.#values = new Map();
-    for (let left = reader.varint(); left > 0; left--) this.#values.set(reader.string(), reader.string());
+    for (let remaining = reader.varint(); remaining > 0; remaining--) this.#values.set(reader.string(), reader.string());
   }
 
   #perform({ f, key, value }: Intent): string {
-    const old = this.#values.get(key) ?? 'null';
-    if (f === 'read') return old;
+    const oldValue = this.#values.get(key) ?? 'null';
+    if (f === 'read') return oldValue;
     const [expected, next] = f === 'cas' && Array.isArray(value) ? value : [null, value];
-    if (f === 'cas' && JSON.stringify(expected) !== old) return FAILED;
+    if (f === 'cas' && JSON.stringify(expected) !== oldValue) return FAILED;
     this.#values.set(key, JSON.stringify(next));
     return JSON.stringify(value);
   }

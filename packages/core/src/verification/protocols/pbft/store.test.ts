@@ -27,7 +27,7 @@ describe('the key-value store on PBFT', () => {
 });
 
 describe('a primary that is the only member to start a view change', () => {
-  it('is replaced although no client sends the others a request', () => {
+  it('is replaced even if the other members receive no client request', () => {
     const cluster = new Simulation({ protocol: pbftStore(4), seed: 1 });
     const leader = () => cluster.status().find((status) => status?.leads)?.id;
     cluster.run(seconds(1));

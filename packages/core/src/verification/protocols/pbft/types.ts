@@ -22,7 +22,7 @@ export interface PbftSimulationOptions {
   readonly plot?: number;
   /** For injected bugs: wraps the member's access to its disk. */
   readonly disk?: RaftSabotage['disk'];
-  /** For injected bugs: members serve reads from their own state, without ordering them (zoo rule B11). */
+  /** For injected bugs: members serve reads from their own state, without ordering them (rule B11 in zoo/README.md). */
   readonly readsUnordered?: boolean;
 }
 
@@ -43,5 +43,5 @@ export interface PbftTypes {
 
 /** Short timeouts, so that everything happens within a second or two of virtual time. */
 export const QUICK_PBFT: PbftTiming = { viewTimeoutUs: 100_000, longestTimeoutUs: 800_000, statusUs: 30_000 };
-/** A small window that fills quickly, and small chunks, so that a state transfer needs several. */
+/** A small log window that fills quickly, and small snapshot chunks, so that a state transfer needs several of them. */
 export const SMALL_PBFT: PbftShape = { checkpointEvery: 8, window: 24, partBytes: 48 };

@@ -17,8 +17,8 @@ export class AcknowledgedWrites {
     let position = writes.length;
     while (position > 0 && compareTags((writes[position - 1] as Write).tag, tag) > 0) position--;
     writes.splice(position, 0, { tag, atUs });
-    // Staleness is capped at `BEHIND_MAX`, so older writes do not matter. Keep twice that many, because some of them
-    // may have been acknowledged after a read began.
+    // Staleness is capped at `BEHIND_MAX` versions, so older writes do not matter. Keep twice that many, because some
+    // of them may have been acknowledged after a read began.
     if (writes.length > 2 * BEHIND_MAX) writes.shift();
   }
 

@@ -4,16 +4,19 @@ import type { PlanTypes } from './member.ts';
 
 type Outcome = PlanTypes['outcome'];
 
-/** Base class of the actors in a `Plan` simulation. It schedules actions on the simulator's timers. */
+/**
+ * Base class of the actors in a `Plan`, the simulation that predicts a deployment's latency and staleness. It schedules
+ * actions on the simulator's timers.
+ */
 export abstract class Agent<Action> implements Actor<Outcome> {
   protected readonly simulation: Simulation<PlanTypes>;
-  readonly #owner: number;
+  readonly #actorId: number;
   readonly #scheduled = new Map<number, Action>();
   #lastToken = 0;
 
   constructor(simulation: Simulation<PlanTypes>) {
     this.simulation = simulation;
-    this.#owner = simulation.attach(this);
+    this.#actorId = simulation.attach(this);
   }
 
   /** Number of scheduled actions. */
@@ -29,14 +32,14 @@ export abstract class Agent<Action> implements Actor<Outcome> {
 
   protected after(delayUs: number, action: Action): void {
     this.#scheduled.set(++this.#lastToken, action);
-    this.simulation.timer(this.#owner, this.simulation.nowUs + delayUs, this.#lastToken);
+    this.simulation.timer(this.#actorId, this.simulation.nowUs + delayUs, this.#lastToken);
   }
 
   protected abstract onDue(action: Action): void;
 
   abstract onOutcome(id: number, outcome: Outcome): void;
 
-  /** A plan always runs from start to end, so it is never saved. */
+  /** A `Plan` always runs from start to end, so it needs no checkpoints. */
   save(): void {
     assert(false, 'a plan is not saved');
   }

@@ -1,5 +1,6 @@
 /**
- * The request, outcome and status types of a member in a `Plan`. It runs the production host, without invariant checks.
+ * The request, outcome and status types of a member in a `Plan`, the simulation that predicts a deployment's latency
+ * and staleness. The member runs the production code without invariant checks.
  */
 import { ByteReader, encoded } from '../../../base/bytes.ts';
 import {
@@ -20,7 +21,7 @@ export interface PlanTypes {
   readonly status: { readonly ready: boolean };
 }
 
-/** Returns the register protocol without its invariants, which are too slow for a plan. */
+/** Returns the register protocol without its invariants, which are too slow to check in a `Plan`. */
 export function plannedRegisters(members: number, timing: RegisterTiming): Protocol<PlanTypes> {
   const { frameKinds, kindOf, answerOf } = registers(members);
   return {

@@ -6,7 +6,7 @@ import { CONCERN, type RandomStreams } from '../../simulation/world/random-strea
 const UINT32_RANGE = 0x100000000;
 const LN_2_TO_32 = 22.18070977791825;
 
-/** A stream of random numbers for a plan. Clients and faults use separate streams. */
+/** A stream of random numbers for a `Plan` simulation. Clients and faults use separate streams. */
 export class PlanRandom {
   readonly #streams: RandomStreams;
   readonly #key: number;
@@ -36,21 +36,21 @@ export class PlanRandom {
 
 /** Chooses an index by weight. */
 export class WeightedChoice {
-  readonly #sums: number[] = [];
+  readonly #cumulativeWeights: number[] = [];
 
   constructor(weights: readonly number[]) {
     let sum = 0;
-    for (const weight of weights) this.#sums.push((sum += weight));
+    for (const weight of weights) this.#cumulativeWeights.push((sum += weight));
     assert(sum > 0, 'there is something to choose from');
   }
 
   draw(random: PlanRandom): number {
-    const sums = this.#sums;
-    const drawn = (random.below(UINT32_RANGE) / UINT32_RANGE) * (sums.at(-1) as number);
-    let [low, high] = [0, sums.length - 1];
+    const cumulativeWeights = this.#cumulativeWeights;
+    const randomWeight = (random.below(UINT32_RANGE) / UINT32_RANGE) * (cumulativeWeights.at(-1) as number);
+    let [low, high] = [0, cumulativeWeights.length - 1];
     while (low < high) {
       const middle = (low + high) >> 1;
-      if ((sums[middle] as number) > drawn) high = middle;
+      if ((cumulativeWeights[middle] as number) > randomWeight) high = middle;
       else low = middle + 1;
     }
     return low;

@@ -1,5 +1,6 @@
 /**
- * The input of a plan: where members and clients are, how far apart, what clients ask for, and how often things fail.
+ * The input of a `Plan`, the simulation that predicts a deployment's latency and staleness: the locations of members
+ * and clients, the latencies between them, the workload and the fault rates.
  */
 import type { Level, RegisterTiming } from '../../../registers/index.ts';
 import type { Latency } from '../../simulation/world/latency.ts';
@@ -20,7 +21,7 @@ export interface PlanFaults {
   /** The fraction of time that each member is down, and the average length of one outage. */
   readonly memberDownPerMillion: number;
   readonly memberOutageUs: number;
-  /** The fraction of time that each pair of regions cannot reach each other, and the average length of one cut. */
+  /** The fraction of time that each pair of regions is partitioned, and the average length of one partition. */
   readonly regionsCutPerMillion: number;
   readonly cutUs: number;
   /** Fraction of frames that never arrive. */
@@ -57,7 +58,7 @@ export interface PlanSpec {
   readonly roamingPerMillion: number;
   readonly timeoutUs: number;
   readonly faults: PlanFaults;
-  /** How many writes are probed until they are visible, for each pair of a write level and a read level. */
+  /** Number of writes whose time to visibility is measured, for each pair of a write level and a read level. */
   readonly probes: number;
 }
 

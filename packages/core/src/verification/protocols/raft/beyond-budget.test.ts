@@ -17,8 +17,8 @@ it('a run that exceeds the fault budget reports a violated invariant or stopped 
     partition(),
   );
   const report = overBudget.run({ seeds: 12 });
-  const damaged = (report.faults.wipe ?? 0) + (report.faults.rot ?? 0) + (report.faults.misdirect ?? 0);
-  expect(damaged).toBeGreaterThan(20);
+  const diskFaultCount = (report.faults.wipe ?? 0) + (report.faults.rot ?? 0) + (report.faults.misdirect ?? 0);
+  expect(diskFaultCount).toBeGreaterThan(20);
   // A cluster with a majority of empty disks cannot make progress.
   expect(report.violations.length + report.stopped).toBeGreaterThanOrEqual(8);
   expect(report.violations.filter(({ rule }) => !['Liveness', 'Memory', 'Linearizability'].includes(rule))).toEqual([]);

@@ -32,7 +32,7 @@ describe('a leader that returns with a longer log of an earlier term', () => {
 });
 
 describe('duplicated or delayed votes', () => {
-  it('never create a second leader in a term (R4)', () => {
+  it('no term ever has a second leader (R4)', () => {
     expect(() => runCorrect(duplicatedVotes)).not.toThrow();
     expect(() => runCorrect(lateVotes)).not.toThrow();
   });

@@ -10,33 +10,33 @@ const SECOND_US = 1_000_000;
  * committed.
  */
 it('a snapshot that replaces the log also reverts an uncommitted membership change (R14, R17)', () => {
-  const five = cluster(5, { seed: 1, initial: 5, snapshotEntries: 10, trailingEntries: 2 });
-  const leads = (id: number) => () => five.member(id).status()?.role === 'leader';
+  const testCluster = cluster(5, { seed: 1, initial: 5, snapshotEntries: 10, trailingEntries: 2 });
+  const isLeader = (id: number) => () => testCluster.member(id).status()?.role === 'leader';
   const elect = (id: number) => {
-    five.filter = (from, _, message) => (message.type === 'requestVote' && from !== id ? 'drop' : 'deliver');
-    expect(five.runUntil(leads(id), 10 * SECOND_US)).toBe(true);
+    testCluster.filter = (from, _, message) => (message.type === 'requestVote' && from !== id ? 'drop' : 'deliver');
+    expect(testCluster.runUntil(isLeader(id), 10 * SECOND_US)).toBe(true);
   };
-  const put = (at: number, value: string): string => {
-    const id = five.propose(at, { type: 'put', key: utf8('k'), value: utf8(value) });
-    five.runUntil(() => five.outcome(id).type !== 'pending', SECOND_US);
-    return five.outcome(id).type;
+  const put = (member: number, value: string): string => {
+    const id = testCluster.propose(member, { type: 'put', key: utf8('k'), value: utf8(value) });
+    testCluster.runUntil(() => testCluster.outcome(id).type !== 'pending', SECOND_US);
+    return testCluster.outcome(id).type;
   };
   elect(1);
-  five.run(SECOND_US);
-  five.partition([1, 2], [3, 4, 5]);
-  five.changeMembership(1, 'remove 4', 'remove 5');
-  five.run(20_000);
-  expect(five.member(2).status()?.configuration.joint).toBe(true);
-  five.crash(1);
+  testCluster.run(SECOND_US);
+  testCluster.partition([1, 2], [3, 4, 5]);
+  testCluster.changeMembership(1, 'remove 4', 'remove 5');
+  testCluster.run(20_000);
+  expect(testCluster.member(2).status()?.configuration.joint).toBe(true);
+  testCluster.crash(1);
   elect(3);
   for (let i = 0; i < 30; i++) expect(put(3, `${i}`)).toBe('applied');
-  five.heal();
-  expect(five.runUntil(() => five.invariants.snapshotsInstalled > 0, 5 * SECOND_US)).toBe(true);
+  testCluster.heal();
+  expect(testCluster.runUntil(() => testCluster.invariants.snapshotsInstalled > 0, 5 * SECOND_US)).toBe(true);
   expect(put(3, 'all')).toBe('applied');
-  five.restart(1);
-  five.run(SECOND_US);
-  five.transferLeadership(3, 2);
+  testCluster.restart(1);
+  testCluster.run(SECOND_US);
+  testCluster.transferLeadership(3, 2);
   elect(2);
-  five.partition([1, 2], [3, 4, 5]);
+  testCluster.partition([1, 2], [3, 4, 5]);
   expect(put(2, 'by two of five')).not.toBe('applied');
 });

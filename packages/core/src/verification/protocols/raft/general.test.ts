@@ -28,8 +28,8 @@ describe('Raft under random faults', () => {
 });
 
 /**
- * Checks that the campaign exercised the protocol, because a run in which nothing happened proves nothing (zoo rule
- * D5).
+ * Checks that the runs exercised the protocol, because a run in which nothing happened proves nothing (rule D5 in
+ * zoo/README.md). `unseen` lists the coverage goals that no run reached.
  */
 function expectExercised(report: CampaignReport): void {
   expect(report.undecided).toBe(0);

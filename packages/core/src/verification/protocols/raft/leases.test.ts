@@ -5,7 +5,7 @@ import { raftLeases } from './searches.ts';
 const SEEDS = 6;
 
 describe('leases under random faults', () => {
-  it('never expire too early, and all expire in the end (LE9)', () => {
+  it('no lease expires too early, and all expire eventually (LE9)', () => {
     const report = raftLeases().run({ seeds: SEEDS });
     expect(report.violations).toEqual([]);
     expect(unseen(report)).toEqual([]);

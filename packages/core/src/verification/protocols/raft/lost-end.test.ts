@@ -4,13 +4,14 @@ import { cluster } from './protocol.ts';
 const SECOND_US = 1_000_000;
 
 it('forbids log truncation faults after a removal, because old voters could then elect a leader', () => {
-  const four = cluster(4, { seed: 1, initial: 4 });
-  const leader = (): number => [1, 2, 3, 4].find((id) => four.member(id).status()?.role === 'leader') ?? 0;
-  expect(four.runUntil(() => leader() !== 0, 10 * SECOND_US)).toBe(true);
-  four.run(SECOND_US);
-  expect(four.protocolRun.mayLoseEnd?.(1)).toBe(true);
-  const removed = leader() === 4 ? 3 : 4;
-  four.changeMembership(leader(), `remove ${removed}`);
-  four.run(SECOND_US);
-  expect(four.protocolRun.mayLoseEnd?.(1)).toBe(false);
+  const testCluster = cluster(4, { seed: 1, initial: 4 });
+  const findLeader = (): number => [1, 2, 3, 4].find((id) => testCluster.member(id).status()?.role === 'leader') ?? 0;
+  expect(testCluster.runUntil(() => findLeader() !== 0, 10 * SECOND_US)).toBe(true);
+  testCluster.run(SECOND_US);
+  // `mayLoseEnd` says whether a fault may truncate the end of the member's log.
+  expect(testCluster.protocolRun.mayLoseEnd?.(1)).toBe(true);
+  const removedMember = findLeader() === 4 ? 3 : 4;
+  testCluster.changeMembership(findLeader(), `remove ${removedMember}`);
+  testCluster.run(SECOND_US);
+  expect(testCluster.protocolRun.mayLoseEnd?.(1)).toBe(false);
 });

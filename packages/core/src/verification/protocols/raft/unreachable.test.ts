@@ -11,7 +11,7 @@ function startCluster(seed: number): { cluster: SimulatedCluster; leader: number
 
 describe('a hint that the leader has died', () => {
   it('triggers an election long before the timeout if the hint is correct and votes are not split', () => {
-    const elected = Array.from({ length: 20 }, (_, i) => i + 1).filter((seed) => {
+    const seedsWithNewLeader = Array.from({ length: 20 }, (_, i) => i + 1).filter((seed) => {
       const { cluster, leader, followers } = startCluster(seed);
       cluster.crash(leader);
       for (const member of followers) cluster.control(member, { type: 'unreachable', peer: leader });
@@ -19,7 +19,7 @@ describe('a hint that the leader has died', () => {
       return followers.includes(cluster.leader());
     });
     // The latency here is a tenth of the randomized election delay, so about one seed in seven has a split vote.
-    expect(elected.length).toBeGreaterThan(14);
+    expect(seedsWithNewLeader.length).toBeGreaterThan(14);
   });
 
   it('changes neither leader nor term if the hint is wrong and only one member receives it (R12)', () => {

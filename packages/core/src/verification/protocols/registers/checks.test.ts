@@ -19,7 +19,7 @@ interface Step {
 function checkSteps(steps: readonly Step[], check: Check = honestAnswers(new Map([['begun', -1]]))): string {
   const history = steps.flatMap(
     ({ f, key = 'k', asked, degradeTo = null, level, v, fails = false, client }, i): HistoryEvent[] => {
-      const common = { process: client ?? 100 + i, f, key, time: 0 };
+      const commonFields = { process: client ?? 100 + i, f, key, time: 0 };
       const request = {
         level: asked,
         v: f === 'write' ? v : null,
@@ -28,9 +28,9 @@ function checkSteps(steps: readonly Step[], check: Check = honestAnswers(new Map
         degradeTo,
       };
       return [
-        { ...common, index: 2 * i, type: 'invoke', value: request },
+        { ...commonFields, index: 2 * i, type: 'invoke', value: request },
         {
-          ...common,
+          ...commonFields,
           index: 2 * i + 1,
           type: fails ? 'fail' : 'ok',
           value: fails ? 'NoMajority' : { level, token: null, v },
@@ -38,15 +38,15 @@ function checkSteps(steps: readonly Step[], check: Check = honestAnswers(new Map
       ];
     },
   );
-  const judge = check.begin('levels');
-  for (const event of history) judge.add(event);
-  return judge.judge().sentence;
+  const checker = check.begin('levels');
+  for (const event of history) checker.add(event);
+  return checker.judge().sentence;
 }
 
 const WRITE = { f: 'write', asked: 'eventual', level: 'eventual', v: 1 } as const;
 
-describe('responses that pass the honestAnswers check', () => {
-  it('have the requested level or one that the client accepts, and return written values', () => {
+describe('the honestAnswers check', () => {
+  it('accepts responses that have an acceptable level and return written values', () => {
     const reads = [
       { f: 'read', asked: 'weak', level: 'weak', v: 1 },
       { f: 'read', asked: 'strong', degradeTo: 'eventual', level: 'eventual', v: null },
@@ -55,7 +55,7 @@ describe('responses that pass the honestAnswers check', () => {
     expect(checkSteps([WRITE, ...reads])).toBe('');
   });
 
-  it('never have a lower level than the client accepts', () => {
+  it('rejects a response with a lower level than the client accepts', () => {
     expect(checkSteps([{ ...WRITE, asked: 'strong' }])).toContain(
       'served at eventual, where its client accepts strong',
     );
@@ -72,18 +72,18 @@ describe('responses that pass the honestAnswers check', () => {
       ],
     ],
     ['was written only later', [{ f: 'read', asked: 'weak', level: 'weak', v: 1 }, WRITE]],
-  ] as const)('never return a value that %s', (_, steps) => {
+  ] as const)('rejects a read of a value that %s', (_, steps) => {
     expect(checkSteps(steps)).toContain('which nobody had written there');
   });
 });
 
 describe('sessions', () => {
-  const written = { f: 'write', asked: 'causal', level: 'causal', v: 1, client: 1 } as const;
+  const causalWrite = { f: 'write', asked: 'causal', level: 'causal', v: 1, client: 1 } as const;
 
-  it.each(['causal', 'strong'] as const)('read their own causal writes at the %s level', (level) => {
-    const seen = { f: 'read', asked: level, level, v: 1, client: 1 } as const;
-    expect(checkSteps([written, seen], causalSessions())).toBe('');
-    expect(checkSteps([written, { ...seen, v: null }], causalSessions())).not.toBe('');
-    expect(checkSteps([written, { ...seen, v: null, client: 2 }], causalSessions())).toBe('');
+  it.each(['causal', 'strong'] as const)('a %s read must see its session’s causal writes', (level) => {
+    const matchingRead = { f: 'read', asked: level, level, v: 1, client: 1 } as const;
+    expect(checkSteps([causalWrite, matchingRead], causalSessions())).toBe('');
+    expect(checkSteps([causalWrite, { ...matchingRead, v: null }], causalSessions())).not.toBe('');
+    expect(checkSteps([causalWrite, { ...matchingRead, v: null, client: 2 }], causalSessions())).toBe('');
   });
 });

@@ -8,7 +8,7 @@ const SEEDS = 24;
 const onlySeed = process.env['POLDER_SEED'];
 
 describe('the registers under random faults', () => {
-  it('keep the guarantees of mixed levels (REG1, REG2, REG3, REG4, REG5, S1, S2, S3, S4, S5, S6, S7)', () => {
+  it('the guarantees of mixed levels hold (REG1, REG2, REG3, REG4, REG5, S1, S2, S3, S4, S5, S6, S7)', () => {
     const range = onlySeed === undefined ? { seeds: SEEDS } : { seeds: 1, from: Number(onlySeed) };
     const report = generalRegisters().run(range);
     const [violation] = report.violations;
@@ -17,36 +17,36 @@ describe('the registers under random faults', () => {
     if (onlySeed === undefined) expectExercised(report);
   });
 
-  it('stop a member whose log lost writes that others have seen, instead of reusing version numbers (REG21)', () => {
+  it('a member whose log lost writes that others have seen stops instead of reusing version numbers (REG21)', () => {
     const report = generalRegisters().run({ seeds: 1, from: 5 });
     expect(report).toMatchObject({ violations: [], stopped: 1, faults: { truncate: 1 } });
   });
 
-  it('fetch everything again from a member whose log has lost the record of its last start', () => {
+  it('peers refetch everything from a member whose log has lost the record of its last start', () => {
     const report = generalRegisters().run({ seeds: 1, from: 7_001_185 });
     expect(report).toMatchObject({ violations: [], faults: { truncate: 1 } });
   });
 
-  it('replay a trace in which the members change', () => {
-    const search = generalRegisters({}, { faultPhaseUs: 800_000 });
-    const { hash, trace } = search.record(5);
-    expect(trace && search.replay(trace).hash).toBe(hash);
+  it('a trace with membership changes can be replayed', () => {
+    const scenario = generalRegisters({}, { faultPhaseUs: 800_000 });
+    const { hash, trace } = scenario.record(5);
+    expect(trace && scenario.replay(trace).hash).toBe(hash);
   });
 
-  it('reproduce a run from the same seed, and from a checkpoint in the middle', () => {
+  it('a run can be reproduced from its seed, and from a checkpoint in the middle', () => {
     const spec = generalRegisters({}, { faultPhaseUs: 800_000 }).spec;
-    const whole = runOnce(spec, 5);
-    expect(runOnce(spec, 5).hash).toBe(whole.hash);
+    const fullRun = runOnce(spec, 5);
+    expect(runOnce(spec, 5).hash).toBe(fullRun.hash);
     const timeline = generalRegisters({}, { faultPhaseUs: 800_000 }).timeline(5);
     timeline.seek(2_000);
     const fork = timeline.fork();
-    expect(fork.end().hash).toBe(whole.hash);
+    expect(fork.end().hash).toBe(fullRun.hash);
   });
 });
 
 /**
- * Checks that the campaign exercised the protocol, because a run in which nothing happened proves nothing (zoo rule
- * D5).
+ * Checks that the runs exercised the protocol, because a run in which nothing happened proves nothing (rule D5 in
+ * zoo/README.md). `unseen` lists the coverage goals that no run reached.
  */
 function expectExercised(report: CampaignReport): void {
   expect(report.undecided).toBe(0);

@@ -1,4 +1,4 @@
-/** Hex encoding of tokens and contexts, for histories. */
+/** Hex encoding of session tokens and causal contexts, so that they can be stored in JSON histories. */
 import { text, utf8 } from '../../../base/bytes.ts';
 
 const DIGITS = utf8('0123456789abcdef');
@@ -21,7 +21,7 @@ export function fromHex(hex: string): Uint8Array {
   return bytes;
 }
 
-function digitAt(hex: string, at: number): number {
-  const unit = hex.charCodeAt(at);
-  return unit < 0x3a ? unit - 0x30 : unit - 0x57;
+function digitAt(hex: string, index: number): number {
+  const charCode = hex.charCodeAt(index);
+  return charCode < 0x3a ? charCode - 0x30 : charCode - 0x57;
 }

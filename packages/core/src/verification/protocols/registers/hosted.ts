@@ -2,7 +2,9 @@ import { type Archive, Archived, archivePart } from '../../../consensus/codecs.t
 import type { RegistersHost } from '../../../registers/index.ts';
 import type { DiskResult } from '../../../world/world.ts';
 
-/** Base class of simulated members. It forwards their events to the production host. */
+/**
+ * Base class of simulated members. It forwards their events to `RegistersHost`, the same code that runs in production.
+ */
 export abstract class HostedProcess extends Archived {
   abstract readonly host: RegistersHost;
 

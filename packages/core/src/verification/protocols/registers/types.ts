@@ -21,7 +21,10 @@ export interface RegistersSimulationOptions {
   readonly changes?: MemberChanges;
 }
 
-/** A client's request. With `repeats`, a strong write with unknown outcome is retried once, under the same tag. */
+/**
+ * A client's request. If `repeats` is set, a strong write with unknown outcome is retried once, with the same version
+ * tag.
+ */
 export interface AskedOfRegisters {
   readonly request: RegisterRequest;
   readonly repeats: boolean;

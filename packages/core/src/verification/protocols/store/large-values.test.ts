@@ -1,15 +1,15 @@
-/** Runs the general search with the newest rules and with values that a durable store keeps in a separate tree. */
+/** The default Raft scenario includes values large enough for a durable store to keep in a separate tree. */
 import { describe, expect, it, vi } from 'vitest';
 import { LARGE_VALUES_TREE } from '../../../kv/index.ts';
 import { MemoryEngine } from '../../../kv/memory-engine.ts';
 import { generalRaft } from '../raft/searches.ts';
 
 describe('members that store large values separately', () => {
-  it('keep every guarantee under random faults, while clients replace the values and compact the history', () => {
-    const written = vi.spyOn(MemoryEngine.prototype, 'restore');
-    const search = generalRaft();
-    expect(search.run({ from: 8, seeds: 8 }).violations).toEqual([]);
-    const changes = written.mock.calls.flatMap(([{ changes }]) => [...(changes.get(LARGE_VALUES_TREE) ?? [])]);
+  it('all guarantees hold under random faults while clients replace the values and compact the history', () => {
+    const restoreSpy = vi.spyOn(MemoryEngine.prototype, 'restore');
+    const scenario = generalRaft();
+    expect(scenario.run({ from: 8, seeds: 8 }).violations).toEqual([]);
+    const changes = restoreSpy.mock.calls.flatMap(([{ changes }]) => [...(changes.get(LARGE_VALUES_TREE) ?? [])]);
     expect(changes.filter(({ bytes }) => bytes !== null).length, 'values written').toBeGreaterThan(20);
     expect(changes.filter(({ bytes }) => bytes === null).length, 'values removed').toBeGreaterThan(20);
   });

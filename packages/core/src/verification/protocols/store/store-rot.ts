@@ -10,30 +10,30 @@ import { flipBit } from '../../simulation/world/flip-bit.ts';
 
 /** Corrupts the next transaction, so that the damage is durable, as on a real disk. */
 export class StoreRot extends Archived {
-  /** A random value that selects the record and the bit to flip, or null if no corruption is planned. */
-  #pick: number | null = null;
+  /** A random value that selects the record and the bit to flip, or null if no corruption is pending. */
+  #selector: number | null = null;
 
-  plan(pick: number): void {
-    this.#pick = pick;
+  plan(selector: number): void {
+    this.#selector = selector;
   }
 
   /** Returns the transaction to commit, which is unchanged unless a corruption is planned. */
   damage(engine: Pick<Engine, 'tree'>, transaction: NewTransaction): NewTransaction {
-    const pick = this.#pick;
-    if (pick === null) return transaction;
+    const selector = this.#selector;
+    if (selector === null) return transaction;
     const changes = new Map([...transaction.changes].map(([name, list]) => [name, [...list]]));
-    const victims = [...changes].flatMap(([name, list]) => recordsAfter(engine, name, list));
-    const victim = victims[pick % victims.length];
+    const victims = [...changes].flatMap(([name, list]) => getRecordsAfterCommit(engine, name, list));
+    const victim = victims[selector % victims.length];
     if (victim === undefined) return { changes, record: transaction.record };
-    this.#pick = null;
+    this.#selector = null;
     const { tree, key, bytes, existed } = victim;
     const others = (changes.get(tree) ?? []).filter((change) => !equalBytes(change.key, key));
-    changes.set(tree, [...others, { key, bytes: flipBit(bytes, pick >> 8), existed }]);
+    changes.set(tree, [...others, { key, bytes: flipBit(bytes, selector >> 8), existed }]);
     return { changes, record: transaction.record };
   }
 
   archive(field: Archive): void {
-    this.#pick = field(orNull(varint), this.#pick);
+    this.#selector = field(orNull(varint), this.#selector);
   }
 }
 
@@ -53,7 +53,7 @@ export class RottingEngine extends MemoryEngine {
 type Victim = Change & { readonly tree: string; readonly bytes: Uint8Array };
 
 /** Returns the records that a tree has once these changes are committed. */
-function recordsAfter(engine: Pick<Engine, 'tree'>, tree: string, changes: readonly Change[]): Victim[] {
+function getRecordsAfterCommit(engine: Pick<Engine, 'tree'>, tree: string, changes: readonly Change[]): Victim[] {
   const records = changes.flatMap(({ key, bytes, existed }) => (bytes === null ? [] : [{ tree, key, bytes, existed }]));
   engine.tree(tree).scan(EMPTY_BYTES, null, (key, bytes) => {
     if (!changes.some((change) => equalBytes(change.key, key))) records.push({ tree, key, bytes, existed: true });

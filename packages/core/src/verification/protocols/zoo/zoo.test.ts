@@ -3,7 +3,7 @@ import { BUGS } from '../catalog.ts';
 import { detect } from './bug.ts';
 
 /**
- * Bugs that the general campaign catches quickly, one per sabotaged component. Each has a starting seed, to skip seeds
+ * Bugs that random fault testing catches quickly, one per affected component. Each has a starting seed, to skip seeds
  * that are known to find nothing. The statistics in zoo/README.md count from seed 1.
  */
 const FIRST_SEEDS: ReadonlyMap<string, number> = new Map([
@@ -25,10 +25,10 @@ const FIRST_SEEDS: ReadonlyMap<string, number> = new Map([
   ['wire-without-checksum', 5],
 ]);
 
-/** Starting seeds for bugs that need a rare coincidence even in their own schedule. */
+/** Starting seeds for bugs that need a rare coincidence even in their hand-written schedule. */
 const RARE_FIRST_SEEDS: ReadonlyMap<string, number> = new Map([['r13-paxos-changes-on-a-guess', 140]]);
 
-describe('the zoo', () => {
+describe('the zoo of injected bugs', () => {
   it('contains at least 35 bugs, each with its own ID, a description and a source', () => {
     expect(BUGS.length).toBeGreaterThanOrEqual(35);
     expect(new Set(BUGS.map(({ id }) => id)).size).toBe(BUGS.length);
@@ -40,21 +40,21 @@ describe('the zoo', () => {
   });
 
   it.each(BUGS.filter(({ id }) => FIRST_SEEDS.has(id)))(
-    '$id is caught by the general campaign (S1, R2, R3, R4, R5, R6, R7, R8, R9, R20, R23, R24, R29)',
+    '$id is caught by random fault testing (S1, R2, R3, R4, R5, R6, R7, R8, R9, R20, R23, R24, R29)',
     (bug) => {
       expect(detect(bug, { from: FIRST_SEEDS.get(bug.id) ?? 1, seeds: 150 })).toMatchObject({ caught: true });
     },
   );
 
   it.each(BUGS.filter(({ caughtBy }) => caughtBy.type === 'directed'))(
-    '$id is caught by its own schedule (R1, R3, R4, R11, R12, R17, R18, M2, M4, M6, M7, M8, M9)',
+    '$id is caught by its hand-written schedule (R1, R3, R4, R11, R12, R17, R18, M2, M4, M6, M7, M8, M9)',
     (bug) => {
       expect(detect(bug, { from: RARE_FIRST_SEEDS.get(bug.id) ?? 1, seeds: 40 })).toMatchObject({ caught: true });
     },
   );
 
   it.each(BUGS.filter(({ reproduction }) => reproduction?.type === 'schedule'))(
-    '$id has a story that ends in the same violation as the unrecorded run',
+    'the failure report of $id ends in the same violation as the unrecorded run',
     (bug) => {
       const { seed, violation } = detect(bug, { from: RARE_FIRST_SEEDS.get(bug.id) ?? 1, seeds: 40 });
       const story = bug.reproduction?.type === 'schedule' ? bug.reproduction.tell(seed) : [];

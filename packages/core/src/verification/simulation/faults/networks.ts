@@ -18,7 +18,7 @@ export const network = {
       spikePerMillion: draw(200_000),
       spikeUs: draw(scene.paceUs * 2),
     })),
-  /** The mean latency rises to at most about half of `paceUs`. */
+  /** The mean latency rises to at most about half of `paceUs`, the time scale of the scenario's faults. */
   slow: (): FaultSource =>
     networkFault('slow network', 1, (scene, draw) => ({
       latency: { type: 'exponential', minUs: 100, meanUs: 1 + draw(scene.paceUs / 2) },
@@ -33,26 +33,26 @@ function networkFault(
   weight: number,
   draw: (scene: Scene, draw: Draw) => Partial<NetworkConditions>,
 ): FaultSource {
-  return source(name, weight, (scene, choose) => [
-    { afterUs: 0, act: { type: 'weather', weather: { ...NORMAL_NETWORK, ...draw(scene, choose) } } },
-    { afterUs: scene.paceUs + choose(scene.paceUs * 8), act: { type: 'weather', weather: NORMAL_NETWORK } },
+  return source(name, weight, (scene, randomInt) => [
+    { afterUs: 0, act: { type: 'weather', weather: { ...NORMAL_NETWORK, ...draw(scene, randomInt) } } },
+    { afterUs: scene.paceUs + randomInt(scene.paceUs * 8), act: { type: 'weather', weather: NORMAL_NETWORK } },
   ]);
 }
 
 function randomConditions(scene: Scene, draw: Draw): Partial<NetworkConditions> {
-  const drawOccasionally = (bound: number): number => (draw(3) === 0 ? draw(bound) : 0);
+  const randomOrZero = (bound: number): number => (draw(3) === 0 ? draw(bound) : 0);
   return {
     latency: randomLatency(scene, draw),
-    lossPerMillion: drawOccasionally(200_000),
-    duplicatePerMillion: drawOccasionally(200_000),
-    corruptPerMillion: drawOccasionally(20_000),
-    spikePerMillion: drawOccasionally(100_000),
+    lossPerMillion: randomOrZero(200_000),
+    duplicatePerMillion: randomOrZero(200_000),
+    corruptPerMillion: randomOrZero(20_000),
+    spikePerMillion: randomOrZero(100_000),
     spikeUs: draw(draw(3) === 0 ? scene.paceUs * 20 : scene.paceUs * 2),
     bytesPerSecond: draw(12) === 0 ? 50_000 + draw(500_000) : 0,
   };
 }
 
-/** Draws a latency distribution of up to about `paceUs`, which is slow enough for elections to collide. */
+/** Returns a random latency distribution of up to about `paceUs`, which is slow enough to cause split votes. */
 function randomLatency(scene: Scene, draw: Draw): Latency | null {
   switch (draw(4)) {
     case 0:

@@ -9,9 +9,9 @@ interface State {
 
 /** Explores one member that draws random numbers when its timer expires. */
 function explore(
-  draws: (self: Self<Message>) => number[],
+  drawNumbers: (self: Self<Message>) => number[],
   bounds: ExplorationBounds = {},
-  forbidden = -1,
+  forbiddenValue = -1,
 ): ExplorationReport {
   const create = (self: Self<Message>): Participant<Message> & { readonly state: State } => ({
     state: { drawn: [] },
@@ -19,11 +19,11 @@ function explore(
     onMessage: () => {},
     onOperation: () => {},
     onTimer(): void {
-      this.state.drawn = draws(self);
+      this.state.drawn = drawNumbers(self);
     },
   });
   const holds = ([state]: readonly (State | null)[]): true | string =>
-    state?.drawn.includes(forbidden) === true ? `${forbidden} was drawn` : true;
+    state?.drawn.includes(forbiddenValue) === true ? `${forbiddenValue} was drawn` : true;
   const protocol = participants<Message, State>({
     name: 'gamblers',
     members: 1,
@@ -35,8 +35,8 @@ function explore(
   return protocol.explore(bounds);
 }
 
-describe('the random numbers of an exploration', () => {
-  it('are tried with one value if they only set timers, however large their bound', () => {
+describe('random numbers in model checking', () => {
+  it('tries a single value for numbers that only set timers, however large their bound', () => {
     const setRandomTimers = (self: Self<Message>): number[] => {
       self.setTimer('again', 1 + self.draw(250_000));
       self.setTimer('other', self.draw(1_000) + self.draw(1_000));
@@ -45,7 +45,7 @@ describe('the random numbers of an exploration', () => {
     expect(explore(setRandomTimers)).toMatchObject({ states: 3, transitions: 3, complete: true, leftOut: [] });
   });
 
-  it('are tried with all values if they affect the state', () => {
+  it('tries all values for numbers that affect the state', () => {
     expect(explore((self) => [self.draw(600)], { timeouts: 1 })).toMatchObject({ states: 601, complete: true });
     expect(explore((self) => [self.draw(600)], {}, 577).violation?.actions).toEqual([
       `1's timer "first" is due, drawing 577`,
@@ -53,31 +53,31 @@ describe('the random numbers of an exploration', () => {
     expect(explore((self) => (self.draw(100) < self.draw(100) ? [1] : [2]), {}, 1).violation).not.toBeNull();
   });
 
-  it('are sampled if there are too many values, and the report says so', () => {
-    const large = explore((self) => [self.draw(1_000_000)]);
-    expect(large).toMatchObject({ states: 17, complete: false });
-    expect(large.leftOut?.join()).toContain('draw(1000000)');
-    const endless = explore((self) => {
+  it('samples the values if there are too many, and says so in the report', () => {
+    const largeBoundReport = explore((self) => [self.draw(1_000_000)]);
+    expect(largeBoundReport).toMatchObject({ states: 17, complete: false });
+    expect(largeBoundReport.leftOut?.join()).toContain('draw(1000000)');
+    const endlessLoopReport = explore((self) => {
       while (self.draw(2) === 0);
       return [];
     });
-    expect(endless).toMatchObject({ states: 2, complete: false });
-    const many = explore((self) => Array.from({ length: 10 }, () => self.draw(100)), { maxStates: 500 });
-    expect(many).toMatchObject({ states: 500, complete: false });
+    expect(endlessLoopReport).toMatchObject({ states: 2, complete: false });
+    const manyDrawsReport = explore((self) => Array.from({ length: 10 }, () => self.draw(100)), { maxStates: 500 });
+    expect(manyDrawsReport).toMatchObject({ states: 500, complete: false });
   });
 });
 
 describe('an exploration', () => {
   it('stops at its limits, and reports what was left out', () => {
-    const draws = (self: Self<Message>): number[] => [self.draw(900)];
-    expect(explore(draws, { maxStates: 100 })).toMatchObject({
+    const drawNumbers = (self: Self<Message>): number[] => [self.draw(900)];
+    expect(explore(drawNumbers, { maxStates: 100 })).toMatchObject({
       states: 100,
       complete: false,
       leftOut: ['every state after the first 100 (maxStates)'],
     });
-    expect(explore(draws, { depth: 0 }).leftOut).toEqual(['everything after 0 actions in a row (depth)']);
-    const stopped = explore(draws, { onProgress: () => false });
-    expect(stopped.complete).toBe(false);
-    expect(stopped.leftOut?.join()).toContain('onProgress');
+    expect(explore(drawNumbers, { depth: 0 }).leftOut).toEqual(['everything after 0 actions in a row (depth)']);
+    const stoppedReport = explore(drawNumbers, { onProgress: () => false });
+    expect(stoppedReport.complete).toBe(false);
+    expect(stoppedReport.leftOut?.join()).toContain('onProgress');
   });
 });

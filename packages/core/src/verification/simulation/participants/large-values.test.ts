@@ -2,19 +2,19 @@ import { expect, it } from 'vitest';
 import { RecorderWorld } from './recorder.test-support.ts';
 
 const MS = 1_000;
-const LARGE = 'ä'.repeat(2_000_000);
+const LARGE_VALUE = 'ä'.repeat(2_000_000);
 
 it('large values are stored and sent completely, however many there are', () => {
   const world = new RecorderWorld(2);
   world.simulation.run(10 * MS);
-  for (let i = 0; i < 5; i++) world.ask(1, 'store', [`v${i}`, LARGE + i]);
-  world.ask(1, 'tell', LARGE);
+  for (let i = 0; i < 5; i++) world.ask(1, 'store', [`v${i}`, LARGE_VALUE + i]);
+  world.ask(1, 'tell', LARGE_VALUE);
   world.simulation.run(20 * MS);
-  expect(world.heard(2)).toEqual([`heard 1: "${LARGE}"`]);
+  expect(world.heard(2)).toEqual([`heard 1: "${LARGE_VALUE}"`]);
   world.simulation.crash(1);
   world.simulation.restart(1);
   world.simulation.run(20 * MS);
-  const found = world.state(1).found ?? {};
-  expect(Object.entries(found).every(([name, value]) => value === LARGE + name.slice(1))).toBe(true);
-  expect(Object.keys(found)).toHaveLength(5);
+  const recoveredValues = world.state(1).found ?? {};
+  expect(Object.entries(recoveredValues).every(([name, value]) => value === LARGE_VALUE + name.slice(1))).toBe(true);
+  expect(Object.keys(recoveredValues)).toHaveLength(5);
 });

@@ -3,37 +3,40 @@ import { assert } from '../../../base/assert.ts';
 /** The maximum number of random values per step. Without a limit, rejection sampling could loop forever. */
 export const MAX_DRAWS = 32;
 
-/** Supplies predetermined random numbers to one step of an exploration. */
+/**
+ * Supplies predetermined random numbers to one step of the model checker, so that it can enumerate their values. A
+ * *draw* is one request for a random number.
+ */
 export class PlannedDraws {
   /** The bound of the first draw that had no planned number, or 0. The step is aborted at that draw. */
   missing = 0;
   /** The delays of the timers that the step has set. */
   readonly delays: number[] = [];
-  readonly #planned: readonly number[];
+  readonly #plannedValues: readonly number[];
   readonly #fallback: 'missing' | 'least' | 'most';
-  #used = 0;
+  #drawCount = 0;
 
   /**
    * `fallback` says what a draw does once the planned values run out: abort the step, or return the min or max value.
    */
   constructor(planned: readonly number[], fallback: 'missing' | 'least' | 'most' = 'missing') {
-    this.#planned = planned;
+    this.#plannedValues = planned;
     this.#fallback = fallback;
   }
 
   next(bound: number): number {
     assert(bound >= 1, 'a draw needs a bound of at least 1');
-    const planned = this.#planned[this.#used++];
+    const planned = this.#plannedValues[this.#drawCount++];
     if (planned !== undefined) return planned;
-    if (this.#fallback !== 'missing' && this.#used <= MAX_DRAWS) return this.#fallback === 'least' ? 0 : bound - 1;
+    if (this.#fallback !== 'missing' && this.#drawCount <= MAX_DRAWS) return this.#fallback === 'least' ? 0 : bound - 1;
     this.missing ||= bound;
     throw new Error('no random number is planned');
   }
 
-  /** Runs `act`, and swallows the error with which an unplanned draw aborts it. */
-  use(act: () => void): void {
+  /** Runs `action`, and swallows the error that an unplanned draw throws to abort it. */
+  use(action: () => void): void {
     try {
-      act();
+      action();
     } catch (error) {
       if (this.missing === 0) throw error;
     }

@@ -20,8 +20,8 @@ describe('when the faults end', () => {
 
   it.each([
     ['a slow network', { latency: { type: 'uniform', minUs: 900 * MS, maxUs: 900 * MS } }],
-    ['a narrow link', { bytesPerSecond: 10 }],
-    ['a spike', { spikePerMillion: 1_000_000, spikeUs: 900 * MS }],
+    ['low bandwidth', { bytesPerSecond: 10 }],
+    ['a latency spike', { spikePerMillion: 1_000_000, spikeUs: 900 * MS }],
   ] as const)('messages delayed by %s arrive with normal latency, and so do later ones', (_, conditions) => {
     const world = new RecorderWorld(2);
     world.simulation.run(10 * MS);

@@ -15,8 +15,8 @@ test('a violation is thrown again if the responding member has caught it', () =>
     time: index,
   });
   const history = [event(0, 'invoke', null), event(1, 'ok', 5)];
-  const wrong = /nobody had written that/;
-  expect(() => checks.update(history)).toThrow(wrong);
+  const violationMessage = /nobody had written that/;
+  expect(() => checks.update(history)).toThrow(violationMessage);
   history.push(event(2, 'invoke', null));
-  expect(() => checks.update(history)).toThrow(wrong);
+  expect(() => checks.update(history)).toThrow(violationMessage);
 });

@@ -20,18 +20,18 @@ interface Message {
 class Register implements Participant<Message> {
   state: { value: Json } = { value: null };
   readonly #self: Self<Message>;
-  readonly #request: string;
+  readonly #requestType: string;
 
   constructor(self: Self<Message>, request: string) {
     this.#self = self;
-    this.#request = request;
+    this.#requestType = request;
   }
 
   onStart(): void {}
 
   onOperation(id: number, { f, value }: Intent): void {
     if (this.#self.member === 1) this.#self.ok(id, this.#apply(f, value));
-    else this.#self.send(1, { type: this.#request, id, f, value });
+    else this.#self.send(1, { type: this.#requestType, id, f, value });
   }
 
   onMessage(from: number, { type, id, f, value }: Message): void {
@@ -46,7 +46,7 @@ class Register implements Participant<Message> {
 }
 
 /** Returns the scenario. `request` is the name of the message type that forwards an operation to member 1. */
-export function register(request = 'ask'): Scenario<ParticipantTypes> {
+export function registerScenario(request = 'ask'): Scenario<ParticipantTypes> {
   const replicas = participants<Message, { value: Json }>({
     name: 'register',
     members: 3,
@@ -64,7 +64,7 @@ export function readsAndWrites(writeOneIn: number): ReturnType<typeof direct> {
 }
 
 /** A duplicate of the first write arrives after the second write, and a client reads the stale value. */
-export const WRITTEN_TWICE: Trace = {
+export const DUPLICATE_WRITE_TRACE: Trace = {
   polder: 'trace',
   version: 1,
   scenario: 'register',

@@ -8,7 +8,7 @@ it('adds responses by route and status, and counts routes beyond the first hundr
   expect(total).toMatchObject({ 'GET /': { 200: 150 }, 'other routes': { 404: 102 } });
 });
 
-it('warns only if all responses of a campaign were errors', () => {
+it('warns only if all responses were errors', () => {
   expect(warnAboutResponses({ 'GET /a': { 404: 3 }, 'GET /b': { 401: 1 } })).toEqual([
     expect.stringContaining('every response had the status 401 or 404'),
   ]);

@@ -1,4 +1,4 @@
-/** Counts the HTTP responses that clients received, to warn about a campaign in which no request succeeded. */
+/** Counts the HTTP responses that clients received, to warn if no request succeeded in any run. */
 
 /** Numbers of responses by route, such as `GET /orders/:id`, and then by status. */
 export type ResponseCounts = Readonly<Record<string, Readonly<Record<string, number>>>>;
@@ -10,8 +10,8 @@ const FIRST_ERROR_STATUS = 400;
 
 export function addResponses(a: ResponseCounts, b: ResponseCounts): ResponseCounts {
   const total = new Map(Object.entries(a));
-  for (const [given, counts] of Object.entries(b)) {
-    const route = total.has(given) || total.size < MAX_ROUTES ? given : OTHER_ROUTES;
+  for (const [originalRoute, counts] of Object.entries(b)) {
+    const route = total.has(originalRoute) || total.size < MAX_ROUTES ? originalRoute : OTHER_ROUTES;
     const sum = { ...total.get(route) };
     for (const [status, count] of Object.entries(counts)) sum[status] = (sum[status] ?? 0) + count;
     total.set(route, sum);

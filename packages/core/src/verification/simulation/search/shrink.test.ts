@@ -3,7 +3,7 @@ import { crash, type FaultType, network, partition, pause } from '../faults/inde
 import type { ParticipantTypes } from '../participants/index.ts';
 import { recorders } from '../participants/recorder.test-support.ts';
 import { direct } from '../workloads/index.ts';
-import { readsAndWrites, register } from './register.test-support.ts';
+import { readsAndWrites, registerScenario } from './register.test-support.ts';
 import { type Scenario, scenario } from './scenario.ts';
 import { milliseconds, type View } from './spec.ts';
 import type { Trace } from './trace.ts';
@@ -79,21 +79,21 @@ describe('shrinking', () => {
   });
 
   it('removes steps that only shift the indexes of frames', () => {
-    const { violations } = register().run({ seeds: 30, from: 1 });
+    const { violations } = registerScenario().run({ seeds: 30, from: 1 });
     expect(violations.length).toBeGreaterThan(1);
     for (const { seed } of violations.slice(0, 3)) {
-      const { trace } = register().shrink(register().record(seed).trace as Trace);
+      const { trace } = registerScenario().shrink(registerScenario().record(seed).trace as Trace);
       expect(trace.script.length, `seed ${seed}`).toBeLessThanOrEqual(6);
     }
   });
 
   it('produces a trace that reproduces the violation with another workload', () => {
-    const { violations } = register().run({ seeds: 30 });
+    const { violations } = registerScenario().run({ seeds: 30 });
     for (const { seed } of violations.slice(0, 3)) {
-      const { trace, report } = register().shrink(register().record(seed).trace as Trace);
+      const { trace, report } = registerScenario().shrink(registerScenario().record(seed).trace as Trace);
       const asked = report.history.filter(({ type }) => type === 'invoke');
       expect(asked.length, `seed ${seed}`).toBe(trace.script.filter((step) => step.do === 'operation').length);
-      expect(register().workload(readsAndWrites(9)).replay(trace).violation).toEqual(trace.violation);
+      expect(registerScenario().workload(readsAndWrites(9)).replay(trace).violation).toEqual(trace.violation);
     }
   });
 

@@ -12,10 +12,10 @@ function droppingScenario(shouldDrop: (member: number, nowUs: number) => boolean
   const replicas = recorders(5, {
     create: (self) => {
       const recorder = new Recorder(self);
-      const answer = recorder.onOperation.bind(recorder);
+      const handleOperation = recorder.onOperation.bind(recorder);
       return Object.assign(recorder, {
         onOperation: (id: number, operation: Intent) => {
-          if (!shouldDrop(self.member, self.nowUs())) answer(id, operation);
+          if (!shouldDrop(self.member, self.nowUs())) handleOperation(id, operation);
         },
       });
     },
@@ -26,10 +26,10 @@ function droppingScenario(shouldDrop: (member: number, nowUs: number) => boolean
 }
 
 describe('an operation that nobody answers', () => {
-  it('violates Liveness in the absence of faults, with the name of the member and of the operation', () => {
-    const [found] = droppingScenario((member) => member === 4).run({ seeds: 5 }).violations;
-    expect(found?.rule).toBe('Liveness');
-    expect(found?.sentence).toContain('member 4 never answered the operation "time x". Answer every operation');
+  it('causes a Liveness violation that names the member and the operation, in a run without faults', () => {
+    const [firstViolation] = droppingScenario((member) => member === 4).run({ seeds: 5 }).violations;
+    expect(firstViolation?.rule).toBe('Liveness');
+    expect(firstViolation?.sentence).toContain('member 4 never answered the operation "time x". Answer every operation');
   });
 
   it('is also detected in a scenario with faults', () => {
@@ -54,10 +54,10 @@ describe('an operation that nobody answers', () => {
 
   it('is tolerated while members recover, and after a member has lost its disk', () => {
     // The fault phase ends after 4 s. Member 4 needs another half second to recover.
-    const recovering = droppingScenario((member, nowUs) => member === 4 && nowUs < 4_500_000);
-    expect(recovering.faults(pause()).run({ seeds: 10 }).violations).toEqual([]);
-    const damaged = droppingScenario((member) => member === 4).faults(disk.lost());
-    const reports = [1, 2, 3].map((seed) => damaged.record(seed));
+    const recoveringScenario = droppingScenario((member, nowUs) => member === 4 && nowUs < 4_500_000);
+    expect(recoveringScenario.faults(pause()).run({ seeds: 10 }).violations).toEqual([]);
+    const lostDiskScenario = droppingScenario((member) => member === 4).faults(disk.lost());
+    const reports = [1, 2, 3].map((seed) => lostDiskScenario.record(seed));
     expect(reports.every(({ faults }) => faults.wipe !== undefined)).toBe(true);
     expect(reports.map(({ violation }) => violation)).toEqual([null, null, null]);
   });

@@ -1,47 +1,47 @@
 import { describe, expect, it } from 'vitest';
 import { generalRaft } from '../../protocols/raft/searches.ts';
 import { kv } from '../../protocols/store/workloads/kv.ts';
-import { readsAndWrites, register, WRITTEN_TWICE } from './register.test-support.ts';
+import { readsAndWrites, registerScenario, DUPLICATE_WRITE_TRACE } from './register.test-support.ts';
 import type { ScriptStep, Trace } from './trace.ts';
 
-const getUnplayed = (trace: Trace, scenario = register()): readonly string[] => scenario.replay(trace).unplayed;
-const [first, ...others] = WRITTEN_TWICE.script as readonly [ScriptStep, ...ScriptStep[]];
-const [frame] = WRITTEN_TWICE.frames;
+const getReplayWarnings = (trace: Trace, scenario = registerScenario()): readonly string[] => scenario.replay(trace).unplayed;
+const [first, ...others] = DUPLICATE_WRITE_TRACE.script as readonly [ScriptStep, ...ScriptStep[]];
+const [frame] = DUPLICATE_WRITE_TRACE.frames;
 
-describe('a replay', () => {
-  it('names messages that the protocol no longer has', () => {
-    expect(register().replay(WRITTEN_TWICE)).toMatchObject({ violation: { rule: 'Linearizability' }, unplayed: [] });
-    expect(register('request').replay(WRITTEN_TWICE)).toMatchObject({
+describe('the warnings about trace steps that could not be replayed', () => {
+  it('reports messages that the protocol no longer has', () => {
+    expect(registerScenario().replay(DUPLICATE_WRITE_TRACE)).toMatchObject({ violation: { rule: 'Linearizability' }, unplayed: [] });
+    expect(registerScenario('request').replay(DUPLICATE_WRITE_TRACE)).toMatchObject({
       violation: null,
       unplayed: ['The protocol has no message "ask". It has "request", "have".'],
     });
   });
 
-  it('names frames that were not sent, or whose link was cut', () => {
-    const complete = { ...WRITTEN_TWICE, version: 2, complete: true } as const;
-    const late = { ...complete, frames: [{ ...frame, sinceUs: 2_000, delaysUs: [] }] } as Trace;
-    expect(getUnplayed(late)).toEqual(['Member 2 did not send "ask" number 1 after 2 ms to member 1.']);
+  it('reports frames that were not sent, or whose link was cut', () => {
+    const complete = { ...DUPLICATE_WRITE_TRACE, version: 2, complete: true } as const;
+    const lateFrameTrace = { ...complete, frames: [{ ...frame, sinceUs: 2_000, delaysUs: [] }] } as Trace;
+    expect(getReplayWarnings(lateFrameTrace)).toEqual(['Member 2 did not send "ask" number 1 after 2 ms to member 1.']);
     const links = [[2, 1]] as const;
     const cut: ScriptStep = { atUs: 500, do: 'fault', fault: { type: 'partition', shape: 'one-way', links } };
-    expect(getUnplayed({ ...complete, script: [cut, first, ...others] })).toEqual([
+    expect(getReplayWarnings({ ...complete, script: [cut, first, ...others] })).toEqual([
       'The link from member 2 to 1 was cut when "ask" number 1 was sent.',
     ]);
   });
 
-  it('names operations that the workload no longer generates', () => {
-    const trace = { ...WRITTEN_TWICE, frames: [] };
-    expect(getUnplayed(trace)).toEqual([]);
-    const onlyReads = register().workload({
+  it('reports operations that the workload no longer generates', () => {
+    const trace = { ...DUPLICATE_WRITE_TRACE, frames: [] };
+    expect(getReplayWarnings(trace)).toEqual([]);
+    const readOnlyScenario = registerScenario().workload({
       ...readsAndWrites(2),
       begin: () => ({ f: 'read', key: 'x', value: null }),
     });
-    expect(getUnplayed(trace, onlyReads)).toEqual(['The workload "register" has no operation "write". It has "read".']);
+    expect(getReplayWarnings(trace, readOnlyScenario)).toEqual(['The workload "register" has no operation "write". It has "read".']);
   });
 
-  it('names files that were too short to be damaged', () => {
+  it('reports files that were too short to be damaged', () => {
     const rot = { type: 'rot', member: 2, file: 'values', offset: 9_000, bit: 1 } as const;
-    const trace: Trace = { ...WRITTEN_TWICE, frames: [], script: [{ atUs: 1, do: 'fault', fault: rot }] };
-    expect(getUnplayed(trace)).toEqual(['The file "values" of member 2 was not damaged, because it had only 0 bytes.']);
+    const trace: Trace = { ...DUPLICATE_WRITE_TRACE, frames: [], script: [{ atUs: 1, do: 'fault', fault: rot }] };
+    expect(getReplayWarnings(trace)).toEqual(['The file "values" of member 2 was not damaged, because it had only 0 bytes.']);
   });
 
   it('recognizes operations that the workload generates only after others', () => {
@@ -50,6 +50,6 @@ describe('a replay', () => {
     const script = ['acquire', 'release'].map((f, i) => {
       return { ...step, atUs: 1_000 + i * 10_000, operation: { ...step.operation, f } } as ScriptStep;
     });
-    expect(getUnplayed({ ...WRITTEN_TWICE, scenario: 'raft', frames: [], script }, scenario as never)).toEqual([]);
+    expect(getReplayWarnings({ ...DUPLICATE_WRITE_TRACE, scenario: 'raft', frames: [], script }, scenario as never)).toEqual([]);
   });
 });

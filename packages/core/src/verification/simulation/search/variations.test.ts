@@ -8,7 +8,7 @@ import { generateVariations, type Trace } from './trace.ts';
 const RULE = 'Nobody is paused late';
 
 /** A scenario whose invariant is violated only if the run lasts longer than 30 ms. */
-const late = scenario({ name: 'late', replicas: recorders(3) })
+const lateFailureScenario = scenario({ name: 'late', replicas: recorders(3) })
   .workload(direct('tells', 'none', ({ fresh }) => ({ f: 'tell', key: '', value: fresh() })))
   .always({ name: RULE, holds: ({ simulation }) => simulation.nowUs < 30_000 || 'a member is paused' });
 
@@ -32,15 +32,15 @@ describe('a replay with variations', () => {
   const trace = createTrace({ type: 'pause', member: 1 }, { type: 'resume', member: 1 });
 
   it('reproduces a bug whose timing has shifted', () => {
-    expect(late.replay(trace).violation).toBeNull();
-    const { violation, trace: varied } = late.replay(trace, { variations: 30 });
+    expect(lateFailureScenario.replay(trace).violation).toBeNull();
+    const { violation, trace: variedTrace } = lateFailureScenario.replay(trace, { variations: 30 });
     expect(violation?.rule).toBe(RULE);
-    expect(late.replay(varied as Trace).violation).toEqual(violation);
+    expect(lateFailureScenario.replay(variedTrace as Trace).violation).toEqual(violation);
   });
 
   it('reports the unchanged trace if no variation reproduces its violation', () => {
-    const other = { ...trace, violation: { rule: 'Another rule', sentence: '', atUs: 1 } };
-    expect(late.replay(other, { variations: 30 })).toEqual(late.replay(other));
+    const otherTrace = { ...trace, violation: { rule: 'Another rule', sentence: '', atUs: 1 } };
+    expect(lateFailureScenario.replay(otherTrace, { variations: 30 })).toEqual(lateFailureScenario.replay(otherTrace));
   });
 
   it('keeps the order of the steps, and moves frames with them', () => {

@@ -1,4 +1,7 @@
-/** Removes from a story the statements with which drivers, ORMs and migration tools set up a database. */
+/**
+ * Filters a story (the report of a failed run), removing the statements that drivers, ORMs and migration tools use to
+ * set up a database.
+ */
 import type { StoryStep } from './step.ts';
 
 const SCHEMA_OR_SETTING = /^\s*(?:alter|comment|create|drop|grant|pragma|revoke|set|show)\b/i;
@@ -19,22 +22,22 @@ const TRANSACTION = /^\s*(?:begin|start transaction|commit)\b/i;
 export function withoutStartUp(steps: readonly StoryStep[]): readonly StoryStep[] {
   const isOrdinaryStatement = (step: StoryStep): boolean => getStatement(step) !== null && !isSetupStatement(step);
   const hasRequests = steps.some(({ event }) => event.type === 'asked');
-  const first = steps.findIndex((step) => isOrdinaryStatement(step) && (step.asked >= 0 || !hasRequests));
-  if (first < 0) return steps;
+  const firstOrdinaryIndex = steps.findIndex((step) => isOrdinaryStatement(step) && (step.asked >= 0 || !hasRequests));
+  if (firstOrdinaryIndex < 0) return steps;
   // The transaction of the first ordinary statement began after this commit.
-  const lastCommit = steps.slice(0, first).findLastIndex((step) => /^\s*commit\b/i.test(getStatement(step) ?? ''));
-  const isOmitted = (step: StoryStep, at: number): boolean => {
-    if (at >= first || step.asked >= 0 || !isSetupStatement(step)) return false;
+  const lastCommit = steps.slice(0, firstOrdinaryIndex).findLastIndex((step) => /^\s*commit\b/i.test(getStatement(step) ?? ''));
+  const isOmitted = (step: StoryStep, index: number): boolean => {
+    if (index >= firstOrdinaryIndex || step.asked >= 0 || !isSetupStatement(step)) return false;
     const statement = getStatement(step) ?? '';
-    if (TRANSACTION.test(statement)) return at <= lastCommit;
+    if (TRANSACTION.test(statement)) return index <= lastCommit;
     // Settings of a transaction, such as its isolation level, matter to a race.
     return !/^\s*set\s+(?:transaction|local)\b/i.test(statement);
   };
   const hasFailed = steps.some(
-    (step, at) =>
-      isOmitted(step, at) && step.event.type === 'did' && 'error' in step.event.deed && step.event.deed.error,
+    (step, index) =>
+      isOmitted(step, index) && step.event.type === 'did' && 'error' in step.event.deed && step.event.deed.error,
   );
-  return hasFailed || insertsTwice(steps.filter(isOmitted)) ? steps : steps.filter((step, at) => !isOmitted(step, at));
+  return hasFailed || insertsTwice(steps.filter(isOmitted)) ? steps : steps.filter((step, index) => !isOmitted(step, index));
 }
 
 /** Whether an `INSERT` is repeated without a `DELETE` in between. */
@@ -55,6 +58,6 @@ function getStatement({ event }: StoryStep): string | null {
 function isSetupStatement(step: StoryStep): boolean {
   const statement = getStatement(step);
   return (
-    statement !== null && [SCHEMA_OR_SETTING, CATALOG, WITHOUT_TABLE, TRANSACTION].some((it) => it.test(statement))
+    statement !== null && [SCHEMA_OR_SETTING, CATALOG, WITHOUT_TABLE, TRANSACTION].some((pattern) => pattern.test(statement))
   );
 }

@@ -1,7 +1,7 @@
-/** Returns a copy of `bytes` with one flipped bit, which the random `word` chooses. */
-export function flipBit(bytes: Uint8Array, word: number): Uint8Array {
+/** Returns a copy of `bytes` with one bit flipped. `randomBits` selects the bit. */
+export function flipBit(bytes: Uint8Array, randomBits: number): Uint8Array {
   const flipped = bytes.slice();
-  const bit = word % (flipped.length * 8);
+  const bit = randomBits % (flipped.length * 8);
   flipped[bit >> 3] = (flipped[bit >> 3] as number) ^ (1 << (bit & 7));
   return flipped;
 }

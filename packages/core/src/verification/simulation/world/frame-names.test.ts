@@ -4,7 +4,7 @@ import { type FrameName, FrameNames, type FrameOverride, PlannedFrames } from '.
 
 const STREAM = 7;
 
-/** Returns the names of frames sent at `sentUs`, with script steps at `stepsUs`. */
+/** Returns the names (the identifiers used in traces) of frames sent at `sentUs`, given script steps at `stepsUs`. */
 function nameFrames(sentUs: readonly number[], stepsUs: readonly number[] = []): FrameName[] {
   const names = new FrameNames();
   const events = [...stepsUs.map((atUs) => ({ atUs, step: true })), ...sentUs.map((atUs) => ({ atUs, step: false }))];
@@ -24,7 +24,7 @@ const planFrame = (name: FrameName): PlannedFrames => {
 /** Returns the send times of the frames that match this name. */
 function findMatches(name: FrameName, sentUs: readonly number[]): number[] {
   const plan = planFrame(name);
-  return sentUs.filter((atUs, number) => plan.delaysOf(STREAM, number, atUs, false) !== null);
+  return sentUs.filter((atUs, sequence) => plan.delaysOf(STREAM, sequence, atUs, false) !== null);
 }
 
 describe('the name of a frame', () => {
@@ -46,8 +46,8 @@ describe('the name of a frame', () => {
 
   it('stays valid if earlier frames are removed, added or slightly delayed', () => {
     const last = nameFrames(sentUs).at(-1) as FrameName;
-    for (const changed of [[5_000], [100, 4_200, 5_000], [50, 60, 100, 900, 4_000, 5_000]]) {
-      expect(findMatches(last, changed), changed.join(' ')).toEqual([5_000]);
+    for (const changedTimesUs of [[5_000], [100, 4_200, 5_000], [50, 60, 100, 900, 4_000, 5_000]]) {
+      expect(findMatches(last, changedTimesUs), changedTimesUs.join(' ')).toEqual([5_000]);
     }
   });
 

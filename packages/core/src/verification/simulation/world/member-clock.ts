@@ -29,11 +29,11 @@ export class MemberClock extends Archived {
   }
 
   /** Steps the wall clock by this many milliseconds. */
-  step(byMs: number): void {
-    this.#skewMs += byMs;
+  step(deltaMs: number): void {
+    this.#skewMs += deltaMs;
   }
 
-  /** Sets the wall clock to the right time. */
+  /** Resets the wall clock to the true time. */
   correct(nowUs: number): void {
     this.#skewMs = Math.floor(nowUs / 1_000) - Math.floor(this.monotonicUs(nowUs) / 1_000);
   }
@@ -50,9 +50,9 @@ export class MemberClock extends Archived {
 
   /** Returns the earliest simulation time at which this clock reads at least `localUs`. */
   whenUs(localUs: number): number {
-    const ahead = localUs - this.#localUs;
-    if (this.#driftPpm === 0) return this.#anchorUs + ahead;
-    let atUs = this.#anchorUs + Math.floor((ahead * MILLION) / (MILLION + this.#driftPpm));
+    const sinceAnchorUs = localUs - this.#localUs;
+    if (this.#driftPpm === 0) return this.#anchorUs + sinceAnchorUs;
+    let atUs = this.#anchorUs + Math.floor((sinceAnchorUs * MILLION) / (MILLION + this.#driftPpm));
     while (this.monotonicUs(atUs) < localUs) atUs++;
     while (atUs > this.#anchorUs && this.monotonicUs(atUs - 1) >= localUs) atUs--;
     return atUs;

@@ -2,7 +2,7 @@ import { assert } from '../../../base/assert.ts';
 import { draw, type Random, scaled } from '../../../base/random.ts';
 import { type Archive, Archived, sortedMap, varint } from '../../../consensus/codecs.ts';
 
-/** IDs of the simulation's own random streams, one per purpose. The replicas' streams have IDs below 1,000. */
+/** IDs of the simulation's own random streams, one per purpose ("concern"). The replicas' streams have IDs below 1,000. */
 export const CONCERN = {
   networkLoss: 1001,
   networkLatency: 1002,

@@ -138,6 +138,7 @@ describe("a member's simulated world", () => {
 
 describe('random streams', () => {
   it('extra draws from one stream do not change other streams (D1)', () => {
+    // The values of `CONCERN` are stream IDs.
     const sampleAfter = (extraSamples: number): number[] => {
       const random = new RandomStreams(9);
       for (let i = 0; i < extraSamples; i++) random.below(CONCERN.client, 1, 100);

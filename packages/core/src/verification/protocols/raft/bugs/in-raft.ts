@@ -13,8 +13,8 @@ export function defineRaftBugs(
 ): readonly Bug[] {
   const breakWith = (change: Change): RaftSabotage => ({ ...noSabotage(), ...change });
   const search = (sabotage: RaftSabotage) => generalRaft({ sabotage }, ZOO_SEARCH);
-  return defineBugs({ breakWith, search }, table).map(({ change, caughtBy, ...known }) => ({
-    ...known,
+  return defineBugs({ breakWith, search }, table).map(({ change, caughtBy, ...otherFields }) => ({
+    ...otherFields,
     change,
     caughtBy: { ...caughtBy, raft: change },
   }));

@@ -1,4 +1,7 @@
-/** Injected bugs in membership changes (Raft paper §6; dissertation §4). */
+/**
+ * Injected bugs in membership changes (Raft paper §6; dissertation §4). In each definition, `breaks` describes the bug,
+ * `change` injects it, and `needs` names the special scenario required to expose it.
+ */
 
 import { votingSets } from '../../../../consensus/configuration.ts';
 import type { KvRequest, KvResult } from '../../../../kv/index.ts';
@@ -7,11 +10,11 @@ import { raftMembershipStorm } from '../searches.ts';
 import { defineRaftBugs } from './in-raft.ts';
 import { lastVoterDies, replaceVotersDuringPartition } from './schedules.ts';
 
-const NONE = new Uint8Array(0);
+const EMPTY_CONFIGURATION = new Uint8Array(0);
 
 class ForgetfulStateMachine extends WrappedStateMachine<KvResult, KvRequest, KvResult> {
   override configuration(): Uint8Array {
-    return NONE;
+    return EMPTY_CONFIGURATION;
   }
 }
 

@@ -16,7 +16,7 @@ import {
   weakerWriteDuringRead,
 } from './schedules.ts';
 
-/** Bugs that the general campaign catches within a few seeds. */
+/** Bugs that random fault testing catches within a few seeds. */
 const QUICKLY_CAUGHT_BUGS = [
   'g1-counts-only-the-reached',
   'g1-half-is-a-majority',
@@ -28,14 +28,14 @@ const QUICKLY_CAUGHT_BUGS = [
 
 describe('injected bugs in the registers', () => {
   it.each(REGISTER_BUGS.filter(({ id }) => QUICKLY_CAUGHT_BUGS.includes(id)))(
-    '$id is caught by the general campaign (G1, G9, G11, R29, S1, S4)',
+    '$id is caught by random fault testing (G1, G9, G11, R29, S1, S4)',
     (bug) => {
       expect(detect(bug, { seeds: 20 })).toMatchObject({ caught: true });
     },
   );
 
   it.each(REGISTER_BUGS.filter(({ caughtBy }) => caughtBy.type === 'directed'))(
-    '$id is caught by its own schedule (G3, G4, G5, G6, G9, G10, G11, G13, G14, G16)',
+    '$id is caught by its hand-written schedule (G3, G4, G5, G6, G9, G10, G11, G13, G14, G16)',
     (bug) => {
       expect(detect(bug, { seeds: 20 })).toMatchObject({ caught: true });
     },

@@ -1,17 +1,20 @@
-/** Short forms of the key-value store's requests, for workloads. */
+/**
+ * Shorthand constructors of key-value store requests, for workloads. `ask` builds a workload step that proposes a
+ * request, and `askRead` one that only reads.
+ */
 import { utf8 } from '../../../../base/bytes.ts';
 import type { Compare, KvRequest, RequestOp } from '../../../../kv/index.ts';
 import type { Json } from '../../../simulation/protocol.ts';
 import type { KvAnswer } from '../requests.ts';
 import type { StoreRequest } from '../types.ts';
 
-type Ask = { readonly type: 'ask'; readonly request: StoreRequest; readonly changes: boolean };
+type RequestStep = { readonly type: 'ask'; readonly request: StoreRequest; readonly changes: boolean };
 
-export function ask(request: KvRequest): Ask {
+export function ask(request: KvRequest): RequestStep {
   return { type: 'ask', request: { kind: 'propose', request }, changes: true };
 }
 
-export function askRead(request: KvRequest): Ask {
+export function askRead(request: KvRequest): RequestStep {
   return { type: 'ask', request: { kind: 'read', request }, changes: false };
 }
 
@@ -38,7 +41,7 @@ export function remove(key: string): RequestOp {
  * Returns a comparison that holds if the key was last changed at this revision. Revision 0 means that the key is
  * absent.
  */
-export function unchanged(key: string, mod: number): Compare {
+export function hasModRevision(key: string, mod: number): Compare {
   return { key: utf8(key), target: 'mod', result: 'equal', modRevision: mod };
 }
 
@@ -46,17 +49,17 @@ export function hasValue(key: string, value: Json): Compare {
   return { key: utf8(key), target: 'value', result: 'equal', value: utf8(JSON.stringify(value)) };
 }
 
-export function when(compare: readonly Compare[], success: readonly RequestOp[]): KvRequest {
+export function guardedTxn(compare: readonly Compare[], success: readonly RequestOp[]): KvRequest {
   return { type: 'txn', compare, success, failure: [] };
 }
 
-export function kvs(answer: Json | undefined): KvAnswer['kvs'] {
+export function getKvs(answer: Json | undefined): KvAnswer['kvs'] {
   return (answer as KvAnswer).kvs;
 }
 
 /** Returns a key's value and mod revision from a response, or null and 0 if the key is absent. */
 export function findValue(answer: Json | undefined, key: string): { value: Json; mod: number } {
-  const kv = kvs(answer).find((candidate) => candidate.key === key);
+  const kv = getKvs(answer).find((candidate) => candidate.key === key);
   return kv === undefined ? { value: null, mod: 0 } : { value: JSON.parse(kv.value), mod: kv.mod };
 }
 

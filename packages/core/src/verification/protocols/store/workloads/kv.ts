@@ -4,7 +4,7 @@ import { COUNT, checkArgument, FLAG, fields, NON_NEGATIVE, POSITIVE } from '../.
 import type { Json } from '../../../simulation/protocol.ts';
 import { type Choice, done, type Intent, type Step, type Workload } from '../../../simulation/workloads/workload.ts';
 import type { StoreRequest } from '../types.ts';
-import { ask, askRead, findValue, get, hasValue, kvs, list, put, remove, succeeded, unchanged, when } from './kv-requests.ts';
+import { ask, askRead, findValue, get, hasValue, getKvs, list, put, remove, succeeded, hasModRevision, guardedTxn } from './kv-requests.ts';
 
 const KEYS = { keys: POSITIVE, hot: FLAG };
 const KEY_OPTIONS = fields<KeyOptions>(KEYS);
@@ -61,7 +61,7 @@ export const kv = {
         if (answers.length > 0) return succeeded(answers[0]) ? done(value) : done(value, 'fail');
         if (f === 'write') return ask(put(key, value));
         const [old, next] = value as readonly [Json, Json];
-        return ask(when([hasValue(key, old)], [put(key, next)]));
+        return ask(guardedTxn([hasValue(key, old)], [put(key, next)]));
       },
     };
   },
@@ -107,7 +107,7 @@ export const kv = {
         if (f === 'add') return answers.length === 0 ? ask(put(`set/${JSON.stringify(value)}`, value)) : done(value);
         if (answers.length === 0) return askRead(list('set/'));
         return done(
-          kvs(answers[0])
+          getKvs(answers[0])
             .map((element) => JSON.parse(element.value))
             .sort((a: number, b: number) => a - b),
         );
@@ -127,9 +127,9 @@ export const kv = {
           return answers.length === 0 ? ask(put(`queue/${JSON.stringify(value)}`, value)) : done(value);
         const [head] = answers;
         if (head === undefined) return askRead(list('queue/', 1));
-        const oldest = kvs(head)[0];
+        const oldest = getKvs(head)[0];
         if (oldest === undefined) return done(null);
-        if (answers.length === 1) return ask(when([unchanged(oldest.key, oldest.mod)], [remove(oldest.key)]));
+        if (answers.length === 1) return ask(guardedTxn([hasModRevision(oldest.key, oldest.mod)], [remove(oldest.key)]));
         return succeeded(answers[1]) ? done(JSON.parse(oldest.value)) : done(null, 'fail');
       },
     };
@@ -156,8 +156,8 @@ export const kv = {
       },
       next({ f, key, value }, answers) {
         if (answers.length > 0) return succeeded(answers[0]) ? done(value) : done(value, 'fail');
-        if (f === 'acquire') return ask(when([unchanged(key, 0)], [put(key, value)]));
-        return ask(when([hasValue(key, value)], [remove(key)]));
+        if (f === 'acquire') return ask(guardedTxn([hasModRevision(key, 0)], [put(key, value)]));
+        return ask(guardedTxn([hasValue(key, value)], [remove(key)]));
       },
     };
   },
@@ -217,7 +217,7 @@ function chooseReadOr(change: string, key: string, { draw, fresh }: Choice): Int
 function readThenChange(key: string, answers: readonly Json[], change: (old: Json) => Json, value: Json): KvStep {
   if (answers.length === 0) return askRead(get(key));
   const { value: old, mod } = findValue(answers[0], key);
-  if (answers.length === 1) return ask(when([unchanged(key, mod)], [put(key, change(old))]));
+  if (answers.length === 1) return ask(guardedTxn([hasModRevision(key, mod)], [put(key, change(old))]));
   return succeeded(answers[1]) ? done(value) : done(value, 'fail');
 }
 
@@ -234,7 +234,7 @@ function nextBankStep({ f, value }: Intent, answers: readonly Json[], accounts: 
   const left = Number(source.value ?? openingBalance) - amount;
   if (left < 0) return done(value, 'fail');
   const changes = [put(`bank/${from}`, left), put(`bank/${to}`, Number(target.value ?? openingBalance) + amount)];
-  return ask(when([unchanged(`bank/${from}`, source.mod), unchanged(`bank/${to}`, target.mod)], changes));
+  return ask(guardedTxn([hasModRevision(`bank/${from}`, source.mod), hasModRevision(`bank/${to}`, target.mod)], changes));
 }
 
 /**
@@ -255,9 +255,9 @@ function nextTransactionStep({ value }: Intent, answers: readonly Json[]): KvSte
   });
   if (written.size === 0) return done(results);
   if (answers.length > 1) return succeeded(answers[1]) ? done(results) : done(value, 'fail');
-  const compare = used.map((key) => unchanged(key, findValue(answers[0], key).mod));
+  const compare = used.map((key) => hasModRevision(key, findValue(answers[0], key).mod));
   return ask(
-    when(
+    guardedTxn(
       compare,
       [...written].map((key) => put(key, lists.get(key) ?? [])),
     ),

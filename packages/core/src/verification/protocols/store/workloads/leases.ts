@@ -1,4 +1,4 @@
-/** Adds clients' use of leases to another workload. */
+/** Adds lease operations to another workload. */
 
 import { checkArgument, NON_NEGATIVE } from '../../../../base/argument-checks.ts';
 import { utf8 } from '../../../../base/bytes.ts';
@@ -7,8 +7,8 @@ import { type Choice, done, type Intent, type Workload } from '../../../simulati
 import type { StoreRequest } from '../types.ts';
 import { ask, askRead } from './kv-requests.ts';
 
-/** The name under which each client remembers its lease. It has one at a time. */
-const LEASE = 'lease';
+/** The history key of lease operations. Each client holds one lease at a time. */
+const LEASE_KEY = 'lease';
 /** The shortest TTL that the store accepts, because a run is short. */
 const TTL_SECONDS = 1;
 /** Lease IDs above 2^53, as most are in practice. */
@@ -26,29 +26,29 @@ export function withLeases(workload: Workload<StoreRequest>, share = 15): Worklo
   return {
     ...workload,
     unrecorded: new Set(['grant', 'attach', 'keepAlive', 'revoke']),
-    begin: (choice) => (choice.draw(100) < share ? beginWithLease(choice) : workload.begin(choice)),
+    begin: (choice) => (choice.draw(100) < share ? chooseLeaseOperation(choice) : workload.begin(choice)),
     next: (intent, answers) =>
-      intent.key === LEASE ? nextWithLease(intent, answers.length) : workload.next(intent, answers),
+      intent.key === LEASE_KEY ? nextLeaseStep(intent, answers.length) : workload.next(intent, answers),
   };
 }
 
-function beginWithLease({ draw, fresh, known }: Choice): Intent {
-  const held = known(LEASE);
+function chooseLeaseOperation({ draw, fresh, known }: Choice): Intent {
+  const lastLeaseOperation = known(LEASE_KEY);
   const roll = draw(100);
   // Sometimes grant a new lease without revoking the old one, which then expires.
-  if (held === null || held.f === 'revoke' || roll < 10) return { f: 'grant', key: LEASE, value: fresh() };
-  const f = roll < 40 || held.f === 'grant' ? 'attach' : roll < 90 ? 'keepAlive' : 'revoke';
-  return { f, key: LEASE, value: held.value };
+  if (lastLeaseOperation === null || lastLeaseOperation.f === 'revoke' || roll < 10) return { f: 'grant', key: LEASE_KEY, value: fresh() };
+  const f = roll < 40 || lastLeaseOperation.f === 'grant' ? 'attach' : roll < 90 ? 'keepAlive' : 'revoke';
+  return { f, key: LEASE_KEY, value: lastLeaseOperation.value };
 }
 
-function nextWithLease({ f, value }: Intent, answers: number): ReturnType<Workload<StoreRequest>['next']> {
+function nextLeaseStep({ f, value }: Intent, answers: number): ReturnType<Workload<StoreRequest>['next']> {
   if (answers > 0) return done(value);
   const id = FIRST_ID + BigInt(Number(value));
   switch (f) {
     case 'grant':
       return ask({ type: 'leaseGrant', id, ttlSeconds: TTL_SECONDS });
     case 'attach':
-      return ask({ type: 'put', key: utf8(`${LEASE}/${Number(value)}`), lease: id });
+      return ask({ type: 'put', key: utf8(`${LEASE_KEY}/${Number(value)}`), lease: id });
     case 'keepAlive':
       return askRead({ type: 'leaseGet', id });
     default:
