@@ -28,7 +28,7 @@ export interface InvestigateOptions {
 }
 
 /** Real time in milliseconds. Avoids `Date` and `performance`, which tests may mock. */
-export function realMs(): number {
+export function realTimeMs(): number {
   return process.uptime() * 1_000;
 }
 
@@ -39,13 +39,13 @@ export async function investigate<Types extends ProtocolTypes>(
   { forMs = Number.POSITIVE_INFINITY, signal, onProgress }: InvestigateOptions = {},
 ): Promise<Finding> {
   const scenario = typedScenario as unknown as Scenario<ProtocolTypes>;
-  const deadlineMs = realMs() + forMs;
+  const deadlineMs = realTimeMs() + forMs;
   try {
     const { minimal, ...shrunk } = await shrink(scenario, trace, {
       onProgress: (progress): undefined => {
         onProgress?.(progress);
       },
-      isOver: () => realMs() >= deadlineMs || signal?.aborted === true,
+      isOver: () => realTimeMs() >= deadlineMs || signal?.aborted === true,
       onError: () => {},
     });
     const runStory = await tellRun(scenario, shrunk.trace.seed, shrunk.trace);

@@ -6,7 +6,7 @@ import { expect, test } from 'vitest';
 import { program } from '../node/program.ts';
 import { record, shrink } from './run.ts';
 
-const TOGGLE = `
+const TOGGLE_SERVER_SOURCE = `
   import { createServer } from 'node:http';
   import { setTimeout as sleep } from 'node:timers/promises';
   let flag = false;
@@ -21,27 +21,27 @@ const TOGGLE = `
   }).listen(80);`;
 
 /** Ignores unknown outcomes, so a client timeout fails this check even though the service is correct. */
-const alternating = check('Toggles alternate', (history) => {
+const alternationCheck = check('Toggles alternate', (history) => {
   const surplus = history.filter(({ type }) => type === 'ok').reduce((sum, { value }) => sum + (value ? 1 : -1), 0);
   return { result: surplus === 0 || surplus === 1 ? 'valid' : 'invalid', sentence: 'the responses do not alternate' };
 });
 
 test('shrinking does not turn completed operations into timeouts', async () => {
   const file = join(temporaryDirectory(), 'toggle.mjs');
-  await writeFile(file, TOGGLE);
+  await writeFile(file, TOGGLE_SERVER_SOURCE);
   const replicas = await program(file, {
     members: 1,
     operation: async (_, { fetch }) => (await (await fetch('http://localhost/')).json()) as boolean,
   });
-  const toggles = scenario({ replicas, faultPhaseUs: seconds(0.15) })
+  const toggleScenario = scenario({ replicas, faultPhaseUs: seconds(0.15) })
     .workload(direct('toggles', 'none', () => ({ f: 'toggle', key: '', value: null })))
-    .check(alternating);
-  const found: RunReport[] = [];
-  for (let seed = 1; seed <= 12; seed++) found.push(await record(toggles, seed));
-  const races = found.filter(({ violation, operations }) => violation !== null && operations.info === 0);
+    .check(alternationCheck);
+  const reports: RunReport[] = [];
+  for (let seed = 1; seed <= 12; seed++) reports.push(await record(toggleScenario, seed));
+  const races = reports.filter(({ violation, operations }) => violation !== null && operations.info === 0);
   expect(races.length).toBeGreaterThan(2);
   for (const { seed, trace } of races) {
-    const { report } = await shrink(toggles, trace as Trace, { maxRuns: 100 });
+    const { report } = await shrink(toggleScenario, trace as Trace, { maxRuns: 100 });
     expect(report.operations.info, `seed ${seed}`).toBe(0);
   }
 });

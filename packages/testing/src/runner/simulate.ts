@@ -19,7 +19,7 @@ import {
   traceable,
   unseen,
 } from '@polder/core/simulator';
-import { type Finding, investigate, realMs } from './finding.ts';
+import { type Finding, investigate, realTimeMs } from './finding.ts';
 import { play, record, replay, run } from './run.ts';
 import { BODY_OPTIONS, type BodyOptions, createBodyScenario, type TestLocation } from './test-body/body-scenario.ts';
 
@@ -177,7 +177,7 @@ function describeTest({ signal = new AbortController().signal, task, name, fileP
   const file = path === undefined ? '' : relative('', path);
   const pattern = title.replace(/[\\^$.*+?()[\]{}|/]/g, '\\$&');
   // The real time at which Vitest times out. A timeout of 0 means no timeout.
-  const endMs = realMs() + (task?.timeout || Number.POSITIVE_INFINITY);
+  const endMs = realTimeMs() + (task?.timeout || Number.POSITIVE_INFINITY);
   const [command, debugging] =
     task === undefined
       ? [
@@ -191,7 +191,7 @@ function describeTest({ signal = new AbortController().signal, task, name, fileP
     command: file === '' ? null : command,
     debugging,
     signal,
-    leftMs: () => endMs - realMs(),
+    leftMs: () => endMs - realTimeMs(),
   };
 }
 
@@ -217,7 +217,7 @@ async function runTest(settings: Settings, test: Test): Promise<void> {
 
 async function search(settings: Settings, test: Test): Promise<void> {
   const { scenario, seeds, from } = settings;
-  const startedMs = realMs();
+  const startedMs = realTimeMs();
   const report = await run(scenario, {
     seeds,
     from,
@@ -232,7 +232,7 @@ async function search(settings: Settings, test: Test): Promise<void> {
   }
   if (report.violations.length > 0) throw new PolderError('RuleBroken', report.violations.map(formatHeadline).join('\n'));
   if (report.seeds < seeds) {
-    const neededMs = Math.ceil(((realMs() - startedMs) * seeds) / report.seeds / 1_000) * 3_000;
+    const neededMs = Math.ceil(((realTimeMs() - startedMs) * seeds) / report.seeds / 1_000) * 3_000;
     const advice = `Run fewer seeds, or give the test more time: test(name, { timeout: ${neededMs} }, simulate(…))`;
     const message = `The test timed out after ${report.seeds} of ${seeds} seeds, without a violation. ${advice}`;
     // The runner may already have reported its own error instead of this one.

@@ -10,7 +10,7 @@ import {
 } from '@polder/core/simulator';
 import { play } from './run.ts';
 
-/** The story of an unshrunk run can be as long as the run, so only its last steps are kept. */
+/** The story (failure report) of an unshrunk run can be as long as the run, so only its last steps are kept. */
 const MAX_STEPS = 2_000;
 /** For runs with more steps, the HTML report contains only the story. */
 const MAX_STEPS_ON_PAGE = 20_000;
@@ -38,8 +38,8 @@ export async function tellRun<T extends ProtocolTypes>(
   if (violation === null || storyRecorder === null) return { story: [], steps: [] };
   storyRecorder.observe();
   const { steps } = storyRecorder;
-  // Programs get a higher limit, because repeated steps are collapsed when printed, and the cause of an endless loop is
-  // at its start.
+  // Simulated Node programs get a higher limit, because repeated steps are collapsed when printed, and the cause of an
+  // endless loop is at its start.
   const story = causalSlice(steps).slice(hasProgramActions(steps) ? -MAX_STEPS_ON_PAGE : -MAX_STEPS);
   return { story, steps: steps.length > MAX_STEPS_ON_PAGE ? story : steps };
 }

@@ -31,12 +31,12 @@ export function seats(hasRace: boolean): (node: Node) => void {
   };
 }
 
-const soldOnce = check('Once', (history) => {
-  const sold = history.filter(({ type }) => type === 'ok').map(({ key }) => key);
-  const twice = sold.find((key, i) => sold.indexOf(key) !== i);
-  return twice === undefined
+const soldOnceCheck = check('Once', (history) => {
+  const soldSeats = history.filter(({ type }) => type === 'ok').map(({ key }) => key);
+  const duplicateSeat = soldSeats.find((key, i) => soldSeats.indexOf(key) !== i);
+  return duplicateSeat === undefined
     ? { result: 'valid', sentence: '' }
-    : { result: 'invalid', sentence: `${twice} was sold twice` };
+    : { result: 'invalid', sentence: `${duplicateSeat} was sold twice` };
 });
 
 export function theatre(program: (node: Node) => void): Scenario<ProtocolTypes> {
@@ -47,5 +47,5 @@ export function theatre(program: (node: Node) => void): Scenario<ProtocolTypes> 
   return scenario({ replicas: nodes({ name: 'seats', members: 3, program }) })
     .workload(booking)
     .faults(swarm(partition(), network.any(), crash(), disk.slow()))
-    .check(soldOnce) as unknown as Scenario<ProtocolTypes>;
+    .check(soldOnceCheck) as unknown as Scenario<ProtocolTypes>;
 }

@@ -1,8 +1,8 @@
 const KINDS_MAX = 63;
 
 /**
- * Maps frame kinds to numbers by hashing. A name must have the same number in every run and every version of a program,
- * because frame latencies depend on it. If two kinds collide, traces use the first name for both.
+ * Maps message type names to numbers by hashing. A name must have the same number in every run and every version of a
+ * program, because simulated latencies depend on it. If two names collide, traces use the first name for both.
  */
 export class MessageKinds {
   readonly names: string[];

@@ -40,7 +40,7 @@ function parseExamples(): Example[] {
 }
 
 function parseOperations(lines: readonly string[]): VersionedOperation[] {
-  return lines.map((line, at) => {
+  return lines.map((line, index) => {
     const match = /^(\d+) (ok|fail|info) (?:(\d+)-(\d+) )?(?:(\w+) (\w+) )?(.+?)(?: version (\d+))?$/.exec(line);
     expect(match, `"${line}" is an operation`).not.toBeNull();
     const [, process, outcome, from, to, f = 'txn', key = '', value = '', version] = match ?? [];
@@ -50,8 +50,8 @@ function parseOperations(lines: readonly string[]): VersionedOperation[] {
       key,
       value: JSON.parse(value) as unknown,
       outcome: outcome as 'ok',
-      invokedAt: Number(from ?? 2 * at),
-      completedAt: Number(to ?? 2 * at + 1),
+      invokedAt: Number(from ?? 2 * index),
+      completedAt: Number(to ?? 2 * index + 1),
     };
     return version === undefined ? operation : { ...operation, version: Number(version) };
   });
@@ -80,7 +80,7 @@ function found({ section, name, language }: Example, operations: readonly Versio
 }
 
 describe('the anomalies in docs/CHECKERS.md', () => {
-  test('explains every anomaly of transactions', () => {
+  test('the page explains every transaction anomaly', () => {
     const names = parseExamples()
       .filter(({ section }) => section === 'Transactions')
       .map(({ name }) => name);
@@ -91,14 +91,14 @@ describe('the anomalies in docs/CHECKERS.md', () => {
     'the example for %s shows that anomaly, and every line is needed',
     (name, example) => {
       expect(found(example, parseOperations(example.lines))).toContain(name);
-      for (let omitted = 0; omitted < example.lines.length; omitted++) {
-        const fewer = found(
+      for (let omittedIndex = 0; omittedIndex < example.lines.length; omittedIndex++) {
+        const anomaliesWithoutLine = found(
           example,
-          parseOperations(example.lines).filter((_, at) => at !== omitted),
+          parseOperations(example.lines).filter((_, index) => index !== omittedIndex),
         );
         // Removing a write turns its reads into thin-air reads, which is a different anomaly.
-        const isDifferentAnomaly = fewer.some((each) => /thin-?air/i.test(each)) && !/thin-?air/i.test(name);
-        if (!isDifferentAnomaly) expect(fewer, `without "${example.lines[omitted]}"`).not.toContain(name);
+        const isDifferentAnomaly = anomaliesWithoutLine.some((each) => /thin-?air/i.test(each)) && !/thin-?air/i.test(name);
+        if (!isDifferentAnomaly) expect(anomaliesWithoutLine, `without "${example.lines[omittedIndex]}"`).not.toContain(name);
       }
     },
   );

@@ -16,7 +16,10 @@ interface InFlightOperation {
   answer: unknown;
 }
 
-/** Average number of attempts at a currently impossible operation, such as a release, before the client gives up. */
+/**
+ * Average number of attempts at an operation that is currently impossible, such as releasing a free lock, before it
+ * fails.
+ */
 const MEAN_ATTEMPTS = 12;
 
 /**
@@ -26,13 +29,13 @@ const MEAN_ATTEMPTS = 12;
 const UNIQUE_ARGUMENT_FUNCTIONS: readonly string[] = ['enqueue', 'append'];
 
 /**
- * Generates a history that is linearizable by construction. Some operations time out and take effect later or never. A
- * currently impossible one, such as a cas that expects another value, fails.
+ * Generates a history that is linearizable by construction. Some operations time out and take effect later or never. An
+ * operation that is currently impossible, such as a cas that expects another value, fails.
  */
 export function generateHistory(
   model: ReferenceModel,
   kinds: readonly Kind[],
-  pick: RandomInt,
+  randomInt: RandomInt,
   operations: number,
   clients: number,
 ): HistoryEvent[] {
@@ -54,10 +57,10 @@ export function generateHistory(
     return true;
   };
   while (invokedCount < operations || running.length > 0) {
-    const timedOutOperation = timedOut[pick(3 * clients)];
+    const timedOutOperation = timedOut[randomInt(3 * clients)];
     if (timedOutOperation?.state === 'asked') takeEffect(timedOutOperation);
-    if (invokedCount < operations && running.length < clients && pick(2) === 0) {
-      const template = kinds[pick(kinds.length)] as Kind;
+    if (invokedCount < operations && running.length < clients && randomInt(2) === 0) {
+      const template = kinds[randomInt(kinds.length)] as Kind;
       const uniqueArgument = typeof template.argument === 'string' ? `${invokedCount};` : invokedCount;
       const kind = UNIQUE_ARGUMENT_FUNCTIONS.includes(template.f) ? { ...template, argument: uniqueArgument } : template;
       const operation: InFlightOperation = { process: invokedCount++, kind, state: 'asked', answer: null };
@@ -65,15 +68,15 @@ export function generateHistory(
       running.push(operation);
       continue;
     }
-    const at = pick(clients);
-    const operation = running[at];
+    const index = randomInt(clients);
+    const operation = running[index];
     if (operation === undefined) continue;
-    if (operation.state === 'asked' && pick(25) > 0) {
-      if (!takeEffect(operation) && pick(MEAN_ATTEMPTS) === 0) operation.state = 'refused';
+    if (operation.state === 'asked' && randomInt(25) > 0) {
+      if (!takeEffect(operation) && randomInt(MEAN_ATTEMPTS) === 0) operation.state = 'refused';
       continue;
     }
-    running.splice(at, 1);
-    if (operation.state === 'asked' || pick(25) === 0) {
+    running.splice(index, 1);
+    if (operation.state === 'asked' || randomInt(25) === 0) {
       emit(operation, 'info', operation.kind.argument);
       if (operation.state === 'asked') timedOut.push(operation);
     } else {

@@ -2,8 +2,8 @@ import { expect, test } from 'vitest';
 import { PolderError } from '../../base/error.ts';
 import { checkLinearizable, formatHistory, type HistoryEvent, parseHistory, readHistory } from './index.ts';
 
-const LINE = { index: 0, process: 1, type: 'invoke', f: 'write', key: 'a', value: 1, time: 0 };
-const READ = { index: 0, process: 1, type: 'invoke', f: 'read', key: 'a', time: 0 };
+const WRITE_EVENT = { index: 0, process: 1, type: 'invoke', f: 'write', key: 'a', value: 1, time: 0 };
+const READ_EVENT = { index: 0, process: 1, type: 'invoke', f: 'read', key: 'a', time: 0 };
 
 function catchError(action: () => unknown): { code: string; message: string } {
   try {
@@ -24,28 +24,28 @@ function parseAndCatch(...lines: unknown[]): { code: string; message: string } {
 }
 
 const MALFORMED: [string, unknown[], RegExp][] = [
-  ['a completion without an invocation', [{ ...LINE, type: 'ok' }], /^line 1 completes .* never invoked: record/],
-  ['two open invocations', [LINE, { ...LINE, index: 1 }], /^line 2 invokes, but process 1 still .* of line 1 open/],
-  ['an unknown type', [{ ...LINE, type: 'done' }], /^line 1 has the unknown type "done": use one of invoke, ok/],
-  ['an unknown f', [{ ...LINE, f: 'sing' }], /^line 1 has the unknown f "sing": use one of read, write, cas/],
-  ['a completion of another key', [LINE, { ...LINE, index: 1, type: 'ok', key: 'b' }], /^line 2 .* make them the same/],
+  ['a completion without an invocation', [{ ...WRITE_EVENT, type: 'ok' }], /^line 1 completes .* never invoked: record/],
+  ['two open invocations', [WRITE_EVENT, { ...WRITE_EVENT, index: 1 }], /^line 2 invokes, but process 1 still .* of line 1 open/],
+  ['an unknown type', [{ ...WRITE_EVENT, type: 'done' }], /^line 1 has the unknown type "done": use one of invoke, ok/],
+  ['an unknown f', [{ ...WRITE_EVENT, f: 'sing' }], /^line 1 has the unknown f "sing": use one of read, write, cas/],
+  ['a completion of another key', [WRITE_EVENT, { ...WRITE_EVENT, index: 1, type: 'ok', key: 'b' }], /^line 2 .* make them the same/],
   [
     'a completion with another value',
-    [LINE, { ...LINE, index: 1, type: 'ok', value: 2 }],
+    [WRITE_EVENT, { ...WRITE_EVENT, index: 1, type: 'ok', value: 2 }],
     /^line 2 .* repeat the value/,
   ],
-  ['a non-increasing index', [LINE, { ...LINE, process: 2 }], /^line 2 has index 0 after 0: put the events in order/],
-  ['a cas of one value', [{ ...LINE, f: 'cas' }], /^line 1 is a cas without its two values: write \[old, new\]/],
+  ['a non-increasing index', [WRITE_EVENT, { ...WRITE_EVENT, process: 2 }], /^line 2 has index 0 after 0: put the events in order/],
+  ['a cas of one value', [{ ...WRITE_EVENT, f: 'cas' }], /^line 1 is a cas without its two values: write \[old, new\]/],
   [
     'an f of another object',
-    [LINE, { ...LINE, index: 1, process: 2, f: 'append' }],
+    [WRITE_EVENT, { ...WRITE_EVENT, index: 1, process: 2, f: 'append' }],
     /^line 2 has the unknown f "append": use one of read, write, cas/,
   ],
-  ['a read without a result', [READ, { ...READ, index: 1, type: 'ok' }], /^line 2 completes a read without a value/],
-  ['no process', [{ ...LINE, process: '' }], /^line 1 has no process/],
-  ['no key', [{ ...LINE, key: {} }], /^line 1 has no key/],
-  ['no time', [{ ...LINE, time: null }], /^line 1 has no time/],
-  ['no index', [{ ...LINE, index: -1 }], /^line 1 has no index/],
+  ['a read without a result', [READ_EVENT, { ...READ_EVENT, index: 1, type: 'ok' }], /^line 2 completes a read without a value/],
+  ['no process', [{ ...WRITE_EVENT, process: '' }], /^line 1 has no process/],
+  ['no key', [{ ...WRITE_EVENT, key: {} }], /^line 1 has no key/],
+  ['no time', [{ ...WRITE_EVENT, time: null }], /^line 1 has no time/],
+  ['no index', [{ ...WRITE_EVENT, index: -1 }], /^line 1 has no index/],
   ['no object', [[1]], /^line 1 is not an object/],
 ];
 
@@ -58,20 +58,20 @@ for (const [name, lines, message] of MALFORMED) {
 }
 
 test('a truncated line is rejected with its line number, counting empty lines (H1)', () => {
-  const error = catchError(() => parseHistory(`${JSON.stringify(LINE)}\n\n{"index":1,"pro`));
+  const error = catchError(() => parseHistory(`${JSON.stringify(WRITE_EVENT)}\n\n{"index":1,"pro`));
   expect(error.code).toBe('MalformedHistory');
   expect(error.message).toMatch(/^line 3 is not JSON: /);
 });
 
 test('the checker rejects unpaired events, and names the position (H2)', () => {
-  const events = [{ ...LINE, type: 'ok' }] as HistoryEvent[];
+  const events = [{ ...WRITE_EVENT, type: 'ok' }] as HistoryEvent[];
   expect(catchError(() => checkLinearizable(events)).message).toMatch(/^the event at position 0 completes/);
 });
 
 test('a process may continue after an operation of unknown outcome (H3)', () => {
-  const info = { ...LINE, index: 1, type: 'info' };
-  const next = { ...LINE, index: 2, value: 2 };
-  const lines = [LINE, info, next, { ...next, index: 3, type: 'ok' }].map((line) => JSON.stringify(line)).join('\n');
+  const info = { ...WRITE_EVENT, index: 1, type: 'info' };
+  const next = { ...WRITE_EVENT, index: 2, value: 2 };
+  const lines = [WRITE_EVENT, info, next, { ...next, index: 3, type: 'ok' }].map((line) => JSON.stringify(line)).join('\n');
   expect(checkLinearizable(parseHistory(lines)).operations.write).toEqual({ ok: 1, fail: 0, info: 1 });
 });
 
@@ -101,11 +101,11 @@ test.each<[string, unknown, unknown, unknown]>([
   ],
   ['a nested Set', { tags: new Set([1]) }, { tags: new Set([1]) }, { tags: new Set() }],
   ['a BigInt', 2n ** 60n, 2n ** 60n, 2n ** 60n + 1n],
-])('compares %s by content, also after a round trip through a file', (_, written, same, other) => {
-  const verdicts = [same, other].map((read) => {
+])('compares %s by content, also after a round trip through a file', (_, writtenValue, equalValue, differentValue) => {
+  const verdicts = [equalValue, differentValue].map((read) => {
     const steps = [
-      ['invoke', 'write', written],
-      ['ok', 'write', written],
+      ['invoke', 'write', writtenValue],
+      ['ok', 'write', writtenValue],
       ['invoke', 'read', null],
       ['ok', 'read', read],
     ];

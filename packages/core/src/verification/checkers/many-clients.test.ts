@@ -30,20 +30,20 @@ test.each([1, 2, 3])('checking a log with 50 concurrent clients takes few states
 
 test.each([1, 2, 3])('a read that misses an append is detected among 50 clients, seed %i', (seed) => {
   const events = textLog(createPicker(seed), 50, 10, 1_000);
-  const long = events.filter(({ type, f, value }) => type === 'ok' && f === 'get' && `${value}`.split('y').length > 4);
-  const victim = long[Math.floor(long.length / 2)] as HistoryEvent;
+  const longReads = events.filter(({ type, f, value }) => type === 'ok' && f === 'get' && `${value}`.split('y').length > 4);
+  const victim = longReads[Math.floor(longReads.length / 2)] as HistoryEvent;
   const value = `${victim.value}`.replace(/yx[^y]*y/, 'y');
-  const altered = events.map((event) => (event === victim ? { ...event, value } : event));
-  const { result, violation } = checkLinearizable(altered, { model: TEXT });
+  const alteredEvents = events.map((event) => (event === victim ? { ...event, value } : event));
+  const { result, violation } = checkLinearizable(alteredEvents, { model: TEXT });
   expect(result).toBe('invalid');
   expect(violation?.prefixLength).toBeLessThanOrEqual(victim.index + 1);
 });
 
 /** Returns a history that dequeues in reverse invocation order, so the search must try many orders of the enqueues. */
-function hardQueueHistory(key: string, clients: number, first: number): HistoryEvent[] {
+function hardQueueHistory(key: string, clients: number, firstProcess: number): HistoryEvent[] {
   const clientIds = Array.from({ length: clients }, (_, i) => i);
   const emit = (process: number, type: 'invoke' | 'ok', f: string, value: unknown): HistoryEvent => {
-    return { index: 0, process: first + process, type, f, key, value, time: 0 };
+    return { index: 0, process: firstProcess + process, type, f, key, value, time: 0 };
   };
   return [
     ...clientIds.map((i) => emit(i, 'invoke', 'enqueue', i)),
@@ -54,15 +54,15 @@ function hardQueueHistory(key: string, clients: number, first: number): HistoryE
 
 test('a log to which 50 clients append is checked using the order that reads reveal (L8)', () => {
   const pick = createPicker(5);
-  const [events, log, open]: [HistoryEvent[], number[], number[]] = [[], [], []];
+  const [events, log, pendingAppends]: [HistoryEvent[], number[], number[]] = [[], [], []];
   const emit = (process: number, type: 'invoke' | 'ok', f: string, value: unknown): void => {
     events.push({ index: events.length, process, type, f, key: '', value, time: 0 });
   };
   for (let value = 0; value < 1_000; value++) {
     emit(value, 'invoke', 'append', value);
-    open.push(value);
-    if (open.length < 50) continue;
-    const [next] = open.splice(pick(open.length), 1) as [number];
+    pendingAppends.push(value);
+    if (pendingAppends.length < 50) continue;
+    const [next] = pendingAppends.splice(pick(pendingAppends.length), 1) as [number];
     log.push(next);
     emit(next, 'ok', 'append', next);
   }
@@ -81,12 +81,12 @@ test('a log to which 50 clients append is checked using the order that reads rev
 
 test.each(['first', 'last'])('an obvious violation that comes %s is found without solving a hard key (L8)', (position) => {
   const call = { index: 0, process: 99, f: 'dequeue', key: 'plain', time: 0 };
-  const plain: HistoryEvent[] = [
+  const obviousViolation: HistoryEvent[] = [
     { ...call, type: 'invoke', value: null },
     { ...call, type: 'ok', value: 'ghost' },
   ];
-  const hard = hardQueueHistory('difficult', 12, 0);
-  const events = position === 'first' ? [...plain, ...hard] : [...hard, ...plain];
+  const hardHistory = hardQueueHistory('difficult', 12, 0);
+  const events = position === 'first' ? [...obviousViolation, ...hardHistory] : [...hardHistory, ...obviousViolation];
   const verdict = checkLinearizable(events.map((event, index) => ({ ...event, index })));
   expect(verdict).toMatchObject({ result: 'invalid', violation: { key: 'plain' } });
   expect(verdict.states).toBeLessThan(30_000);

@@ -1,4 +1,6 @@
-/** Options and result of `Scenario.explore`, which tries every order of events within small bounds. */
+/**
+ * Options and result of `Scenario.explore`, the model checker, which tries every order of events within small bounds.
+ */
 
 import { omitUndefined } from '../simulation/optional-fields.ts';
 import type { Intent } from '../simulation/workloads/workload.ts';
@@ -48,26 +50,26 @@ export interface ExplorationReport {
 /** Number of states between two calls of `onProgress`. */
 const PROGRESS_STATES = 256;
 
-/** Explores a model. `skipped` collects descriptions of what the model itself omits. */
+/** Explores a model. `omissions` collects descriptions of what the model itself omits. */
 export function exploreModel<State, Action>(
   model: Model<State, Action>,
   { depth, maxStates, onProgress }: ExplorationBounds,
-  skipped: ReadonlySet<string> = new Set(),
+  omissions: ReadonlySet<string> = new Set(),
 ): ExplorationReport {
   const explorer = new Explorer(model, omitUndefined({ maxDepth: depth, maxStates }));
-  let stopped = false;
-  while (!stopped && !explorer.advance(PROGRESS_STATES)) stopped = onProgress?.(explorer.progress()) === false;
-  const { violation, stoppedBy, ...found } = explorer.result();
-  const leftOut = [...skipped];
-  if (stopped) leftOut.push('everything that was not found before `onProgress` stopped the exploration');
+  let isStopped = false;
+  while (!isStopped && !explorer.advance(PROGRESS_STATES)) isStopped = onProgress?.(explorer.progress()) === false;
+  const { violation, stoppedBy, ...summary } = explorer.result();
+  const leftOut = [...omissions];
+  if (isStopped) leftOut.push('everything that was not found before `onProgress` stopped the exploration');
   if (stoppedBy === 'maxStates') leftOut.push(`every state after the first ${maxStates} (maxStates)`);
   if (stoppedBy === 'maxDepth') leftOut.push(`everything after ${depth} actions in a row (depth)`);
   if (violation !== null) leftOut.push('everything that was not found before the violation');
   return {
-    states: found.states,
-    transitions: found.transitions,
-    depth: found.depth,
-    complete: found.complete && leftOut.length === 0,
+    states: summary.states,
+    transitions: summary.transitions,
+    depth: summary.depth,
+    complete: summary.complete && leftOut.length === 0,
     leftOut,
     violation:
       violation === null

@@ -16,8 +16,8 @@ export interface Visited {
   parentOf(state: number): number;
 }
 
-const PAGE_STATES = 1 << 14;
-const FIELDS = 3;
+const STATES_PER_PAGE = 1 << 14;
+const FIELDS_PER_STATE = 3;
 const INITIAL_SLOTS = 1 << 12;
 /** A state's id plus 1 must fit into a 32-bit slot. */
 const STATES_MAX = 0xfffffffe;
@@ -37,14 +37,14 @@ export class VisitedFingerprints implements Visited {
   #slots = new Uint32Array(INITIAL_SLOTS);
   #size = 0;
   /** The free slot at which the last `find` ended. */
-  #slot = 0;
+  #freeSlot = 0;
 
   get size(): number {
     return this.#size;
   }
 
   get memoryBytes(): number {
-    return this.#pages.length * PAGE_STATES * FIELDS * 4 + this.#slots.length * 4;
+    return this.#pages.length * STATES_PER_PAGE * FIELDS_PER_STATE * 4 + this.#slots.length * 4;
   }
 
   find(encoding: Encoding): number {
@@ -59,21 +59,21 @@ export class VisitedFingerprints implements Visited {
       if (this.#field(state, 0) === low && this.#field(state, 1) === high) return state;
       slot = (slot + 1) & mask;
     }
-    this.#slot = slot;
+    this.#freeSlot = slot;
     return NONE;
   }
 
   append(parent: number): void {
     assert(this.#size < STATES_MAX, 'states are numbered in 32 bits');
-    assert(this.#slots[this.#slot] === 0, 'append follows a find that found nothing');
-    const at = this.#size % PAGE_STATES;
-    if (at === 0) this.#pages.push(new Uint32Array(PAGE_STATES * FIELDS));
+    assert(this.#slots[this.#freeSlot] === 0, 'append follows a find that found nothing');
+    const indexInPage = this.#size % STATES_PER_PAGE;
+    if (indexInPage === 0) this.#pages.push(new Uint32Array(STATES_PER_PAGE * FIELDS_PER_STATE));
     const page = defined(this.#pages.at(-1), 'a page was made');
-    page[at * FIELDS] = this.#fingerprint.low;
-    page[at * FIELDS + 1] = this.#fingerprint.high;
-    page[at * FIELDS + 2] = parent + 1;
+    page[indexInPage * FIELDS_PER_STATE] = this.#fingerprint.low;
+    page[indexInPage * FIELDS_PER_STATE + 1] = this.#fingerprint.high;
+    page[indexInPage * FIELDS_PER_STATE + 2] = parent + 1;
     this.#size++;
-    this.#slots[this.#slot] = this.#size;
+    this.#slots[this.#freeSlot] = this.#size;
     if (this.#size * 10 > this.#slots.length * 7) this.#grow();
   }
 
@@ -82,8 +82,8 @@ export class VisitedFingerprints implements Visited {
   }
 
   #field(state: number, field: number): number {
-    const page = this.#pages[Math.floor(state / PAGE_STATES)] as Uint32Array;
-    return page[(state % PAGE_STATES) * FIELDS + field] as number;
+    const page = this.#pages[Math.floor(state / STATES_PER_PAGE)] as Uint32Array;
+    return page[(state % STATES_PER_PAGE) * FIELDS_PER_STATE + field] as number;
   }
 
   #grow(): void {

@@ -28,8 +28,8 @@ function nondeterministicRaft(oneIn: number) {
 function findDivergenceLinearly(a: Timeline<never>, b: Timeline<never>): Step | undefined {
   for (let event = 1; ; event++) {
     const [stepsA, stepsB] = [a.stepsAt(event), b.stepsAt(event)];
-    const differing = stepsA.find((step, i) => JSON.stringify(step) !== JSON.stringify(stepsB[i]));
-    if (differing !== undefined) return differing;
+    const differingStep = stepsA.find((step, i) => JSON.stringify(step) !== JSON.stringify(stepsB[i]));
+    if (differingStep !== undefined) return differingStep;
   }
 }
 
@@ -43,42 +43,42 @@ function fakeRun(length: number, from: number): Strand {
   return { hashAt, reaches: (event) => event <= length, stepsAt: (event) => (event <= length ? [step(event)] : []) };
 }
 
-describe('the first divergence of two runs', () => {
+describe('finding the first divergence of two runs', () => {
   afterEach(() => vi.restoreAllMocks());
 
-  it('does not exist if both runs are the same', () => {
+  it('returns null for identical runs', () => {
     expect(firstDivergence(generalRaft().timeline(SEED), generalRaft().timeline(SEED))).toBeNull();
   });
 
-  it.each([1, 2, 3])('is found if a process uses unseeded randomness (variant %i)', (variant) => {
+  it.each([1, 2, 3])('finds the divergence if a process uses unseeded randomness (variant %i)', (variant) => {
     let n = 0;
     vi.spyOn(Math, 'random').mockImplementation(() => draw(variant, 0, 0, n++) / 2 ** 32);
     const [a, b] = [nondeterministicRaft(1_000).timeline(SEED), nondeterministicRaft(1_000).timeline(SEED)];
     for (const timeline of [a, b]) timeline.end();
-    const found = firstDivergence(a, b);
-    if (found === null) throw new Error('these runs differ');
-    expect(found.event).toBeGreaterThan(10);
-    expect(a.hashAt(found.event - 1)).toBe(b.hashAt(found.event - 1));
-    expect(a.hashAt(found.event)).not.toBe(b.hashAt(found.event));
-    expect(found.a).toEqual(findDivergenceLinearly(a as never, b as never));
-    expect(found.sentence).toContain(`at event ${found.event} they differ in `);
-    expect(found.sentence).toContain(`${found.a?.timeUs} µs, member ${found.a?.member}`);
+    const divergence = firstDivergence(a, b);
+    if (divergence === null) throw new Error('these runs differ');
+    expect(divergence.event).toBeGreaterThan(10);
+    expect(a.hashAt(divergence.event - 1)).toBe(b.hashAt(divergence.event - 1));
+    expect(a.hashAt(divergence.event)).not.toBe(b.hashAt(divergence.event));
+    expect(divergence.a).toEqual(findDivergenceLinearly(a as never, b as never));
+    expect(divergence.sentence).toContain(`at event ${divergence.event} they differ in `);
+    expect(divergence.sentence).toContain(`${divergence.a?.timeUs} µs, member ${divergence.a?.member}`);
   });
 
-  it('is at the right event, wherever the runs diverge', () => {
+  it('returns the right event, wherever the runs diverge', () => {
     for (const from of [1, 2, 1_023, 1_024, 1_025, 5_000, 9_999, 10_000]) {
       expect(firstDivergence(fakeRun(10_000, Infinity), fakeRun(10_000, from))?.event).toBe(from);
     }
     expect(firstDivergence(fakeRun(10_000, 10_001), fakeRun(10_000, Infinity))).toBeNull();
   });
 
-  it('is right after the end of the shorter run if the runs agree until then', () => {
-    const found = firstDivergence(fakeRun(3_000, Infinity), fakeRun(2_500, Infinity));
-    expect(found).toMatchObject({ event: 2_501, a: { events: 2_501 }, b: null });
-    expect(found?.sentence).toContain('the second run is over');
+  it('returns the event after the end of the shorter run if the runs agree until then', () => {
+    const divergence = firstDivergence(fakeRun(3_000, Infinity), fakeRun(2_500, Infinity));
+    expect(divergence).toMatchObject({ event: 2_501, a: { events: 2_501 }, b: null });
+    expect(divergence?.sentence).toContain('the second run is over');
   });
 
-  it('lies between the first recorded hashes that differ', () => {
+  it('narrows the divergence to the interval before the first recorded hashes that differ', () => {
     const recorded = generalRaft().record(SEED).hashes;
     const other = [...recorded.slice(0, 3), 5, 6];
     expect(divergentStretch(recorded, recorded, HASH_EVERY)).toBeNull();

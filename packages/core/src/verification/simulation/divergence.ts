@@ -52,16 +52,16 @@ export function firstDivergence(a: Strand, b: Strand): Divergence | null {
 }
 
 /**
- * Compares two lists of hashes, taken every `every` events. Returns the range of events in which the runs diverge, or
- * null if they are equal.
+ * Compares two lists of hashes, taken every `intervalEvents` events. Returns the range of events in which the runs
+ * diverge, or null if they are equal.
  */
 export function divergentStretch(
   a: readonly number[],
   b: readonly number[],
-  every: number,
+  intervalEvents: number,
 ): { readonly after: number; readonly upTo: number } | null {
   for (let i = 0; i < Math.max(a.length, b.length); i++) {
-    if (a[i] !== b[i]) return { after: i * every, upTo: (i + 1) * every };
+    if (a[i] !== b[i]) return { after: i * intervalEvents, upTo: (i + 1) * intervalEvents };
   }
   return null;
 }
@@ -72,13 +72,13 @@ function describeDivergence(event: number, stepsA: readonly Step[], stepsB: read
   const a = stepsA[i] ?? null;
   const b = stepsB[i] ?? null;
   if (a === null || b === null) {
-    const ended = a === null ? 'the first' : 'the second';
-    const sentence = `at event ${event} ${ended} run is over, while in the other: ${formatStep(a ?? b)}`;
+    const endedRun = a === null ? 'the first' : 'the second';
+    const sentence = `at event ${event} ${endedRun} run is over, while in the other: ${formatStep(a ?? b)}`;
     return { event, a, b, sentence };
   }
   const names = ['timeUs', 'sequence', 'member', 'kind', 'from', 'frameKind', 'draws', 'events'] as const;
-  const differing = names.filter((name) => a[name] !== b[name]).map((name) => `${name} ${a[name]} or ${b[name]}`);
-  const difference = differing.length === 0 ? 'what was hashed before' : differing.join(', ');
+  const differingFields = names.filter((name) => a[name] !== b[name]).map((name) => `${name} ${a[name]} or ${b[name]}`);
+  const difference = differingFields.length === 0 ? 'what was hashed before' : differingFields.join(', ');
   const sentence = `at event ${event} they differ in ${difference}\n  one:   ${formatStep(a)}\n  other: ${formatStep(b)}`;
   return { event, a, b, sentence };
 }
@@ -86,6 +86,6 @@ function describeDivergence(event: number, stepsA: readonly Step[], stepsB: read
 function formatStep(step: Step | null): string {
   if (step === null) return 'nothing';
   const { timeUs, member, kind, from, frameKind, draws, sequence } = step;
-  const what = kind === 'frame' ? `frame ${frameKind} from member ${from}` : kind;
-  return `${timeUs} µs, member ${member}: ${what} (sequence ${sequence}, ${draws} draws)`;
+  const description = kind === 'frame' ? `frame ${frameKind} from member ${from}` : kind;
+  return `${timeUs} µs, member ${member}: ${description} (sequence ${sequence}, ${draws} draws)`;
 }

@@ -28,7 +28,7 @@ const MAX_PROCESSES = 256;
 /** Signals that are ignored unless the process has a listener. Node reserves `SIGUSR1` for its debugger. */
 const IGNORED_SIGNALS = ['SIGCHLD', 'SIGCONT', 'SIGPIPE', 'SIGURG', 'SIGUSR1', 'SIGWINCH'];
 
-/** A file that a process can run. */
+/** A file that a process can run. `own` holds the program's own files: the real files that it can see. */
 export interface Code extends Pick<StartOptions, 'file' | 'own'> {
   readonly run: (system: System, host: Host) => void | Promise<void>;
 }
@@ -349,8 +349,9 @@ export class RunningProcess {
         if (this.isOver) throw new Error('The process has ended.');
         return host.disk();
       },
-      step: (last) => {
-        if (!this.isOver) host.step(last, () => this.machine.releaseAll());
+      // Marks a crash point inside a synchronous call (see `Host.step`).
+      step: (onCrash) => {
+        if (!this.isOver) host.step(onCrash, () => this.machine.releaseAll());
       },
       here: () => (this.isOver ? null : host.here()),
     };

@@ -1,6 +1,6 @@
 /**
- * A reference checker for CC, CCv and CM. It applies the definitions in section 2 of Bouajjani et al. (POPL 2017)
- * directly, by trying every causal order.
+ * A reference checker for causal consistency (CC), causal convergence (CCv) and causal memory (CM). It applies the
+ * definitions in section 2 of Bouajjani et al. (POPL 2017) directly, by trying every causal order.
  */
 import { subsets } from '../recorded.test-support.ts';
 import type { RecordedOperation } from '../recorded.ts';
@@ -9,22 +9,24 @@ import type { CausalModel } from './index.ts';
 /** A partial order. Element i is a bitmask of the operations that come after operation i. */
 type Order = readonly number[];
 
-/** For small read/write histories. Passes if some subset of the indeterminate writes makes the history causal. */
+/**
+ * Checks a small read/write history. Returns true if some subset of the indeterminate writes makes the history causal.
+ */
 export function isCausal(history: readonly RecordedOperation[], model: CausalModel): boolean {
-  const ok = history.filter(({ outcome }) => outcome === 'ok');
-  const info = history.filter(({ outcome, f }) => outcome === 'info' && f === 'write');
-  return subsets(info).some((happened) => {
-    const operations = [...ok, ...happened].sort((a, b) => a.invokedAt - b.invokedAt);
-    return ordersExtending(programOrder(operations)).some((order) => satisfies(operations, order, model));
+  const successful = history.filter(({ outcome }) => outcome === 'ok');
+  const indeterminateWrites = history.filter(({ outcome, f }) => outcome === 'info' && f === 'write');
+  return subsets(indeterminateWrites).some((appliedWrites) => {
+    const operations = [...successful, ...appliedWrites].sort((a, b) => a.invokedAt - b.invokedAt);
+    return findExtendingOrders(programOrder(operations)).some((order) => satisfies(operations, order, model));
   });
 }
 
 function programOrder(operations: readonly RecordedOperation[]): Order {
   return operations.map((before) => {
     let mask = 0;
-    for (const [at, after] of operations.entries()) {
+    for (const [index, after] of operations.entries()) {
       const isLater = after.process === before.process && after.invokedAt > before.invokedAt;
-      if (isLater && before.outcome === 'ok') mask |= 1 << at;
+      if (isLater && before.outcome === 'ok') mask |= 1 << index;
     }
     return mask;
   });
@@ -33,23 +35,23 @@ function programOrder(operations: readonly RecordedOperation[]): Order {
 const orderCache = new Map<string, Order[]>();
 
 /** Returns every strict partial order that contains the given one. */
-function ordersExtending(start: Order): Order[] {
+function findExtendingOrders(start: Order): Order[] {
   const cached = orderCache.get(start.join());
   if (cached !== undefined) return cached;
-  const found = new Map<string, Order>([[start.join(), start]]);
-  for (const order of found.values()) {
+  const extensions = new Map<string, Order>([[start.join(), start]]);
+  for (const order of extensions.values()) {
     for (let a = 0; a < order.length; a++) {
       for (let b = 0; b < order.length; b++) {
         if (a === b || isBefore(order, a, b) || isBefore(order, b, a)) continue;
-        const next = order.map((mask, at) =>
-          at === a || isBefore(order, at, a) ? mask | (1 << b) | (order[b] ?? 0) : mask,
+        const next = order.map((mask, index) =>
+          index === a || isBefore(order, index, a) ? mask | (1 << b) | (order[b] ?? 0) : mask,
         );
-        found.set(next.join(), next);
+        extensions.set(next.join(), next);
       }
     }
   }
-  orderCache.set(start.join(), [...found.values()]);
-  return [...found.values()];
+  orderCache.set(start.join(), [...extensions.values()]);
+  return [...extensions.values()];
 }
 
 function isBefore(order: Order, before: number, after: number): boolean {
@@ -57,37 +59,37 @@ function isBefore(order: Order, before: number, after: number): boolean {
 }
 
 function satisfies(operations: readonly RecordedOperation[], order: Order, model: CausalModel): boolean {
-  const all = operations.map((_, at) => at);
-  const past = (at: number): number[] => all.filter((other) => isBefore(order, other, at));
-  const explains = (sequence: readonly number[], isChecked: (at: number) => boolean): boolean => {
+  const indexes = operations.map((_, index) => index);
+  const getCausalPast = (index: number): number[] => indexes.filter((other) => isBefore(order, other, index));
+  const explains = (sequence: readonly number[], isChecked: (index: number) => boolean): boolean => {
     const state = new Map<string, unknown>();
-    return sequence.every((at) => {
-      const { f, key, value } = operations[at] as RecordedOperation;
+    return sequence.every((index) => {
+      const { f, key, value } = operations[index] as RecordedOperation;
       if (f === 'write') state.set(key, value);
-      return f === 'write' || !isChecked(at) || (state.get(key) ?? null) === value;
+      return f === 'write' || !isChecked(index) || (state.get(key) ?? null) === value;
     });
   };
   if (model === 'CCv') {
-    return someExtension(order, all, (total) =>
-      all.every((at) => explains([...total.filter((other) => isBefore(order, other, at)), at], (other) => other === at)),
+    return someExtension(order, indexes, (totalOrder) =>
+      indexes.every((index) => explains([...totalOrder.filter((other) => isBefore(order, other, index)), index], (other) => other === index)),
     );
   }
-  const isInSessionPrefix = (at: number, other: number): boolean =>
-    operations[at]?.process === operations[other]?.process && other <= at && operations[other]?.outcome === 'ok';
-  return all.every((at) =>
-    someExtension(order, past(at), (sequence) =>
-      explains([...sequence, at], (other) => other === at || (model === 'CM' && isInSessionPrefix(at, other))),
+  const isInSessionPrefix = (index: number, other: number): boolean =>
+    operations[index]?.process === operations[other]?.process && other <= index && operations[other]?.outcome === 'ok';
+  return indexes.every((index) =>
+    someExtension(order, getCausalPast(index), (sequence) =>
+      explains([...sequence, index], (other) => other === index || (model === 'CM' && isInSessionPrefix(index, other))),
     ),
   );
 }
 
 /** Whether some linear extension of `order` over the items satisfies `passes`. */
-function someExtension(order: Order, items: readonly number[], passes: (total: readonly number[]) => boolean): boolean {
-  const extend = (total: readonly number[], rest: readonly number[]): boolean => {
-    if (rest.length === 0) return passes(total);
+function someExtension(order: Order, items: readonly number[], passes: (totalOrder: readonly number[]) => boolean): boolean {
+  const extend = (totalOrder: readonly number[], rest: readonly number[]): boolean => {
+    if (rest.length === 0) return passes(totalOrder);
     return rest.some((next) => {
       const others = rest.filter((other) => other !== next);
-      return !others.some((other) => isBefore(order, other, next)) && extend([...total, next], others);
+      return !others.some((other) => isBefore(order, other, next)) && extend([...totalOrder, next], others);
     });
   };
   return extend([], items);

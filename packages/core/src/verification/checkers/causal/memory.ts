@@ -21,31 +21,31 @@ const ALL_EDGES = CAUSAL_EDGES | ORDER.happenedBefore;
 /**
  * Checks causal memory for each process: a single serialization must explain all of the process's reads. If a read
  * returns write w, every other write to that key that precedes the read must also precede w. Those edges can put more
- * writes before reads, so they are added until a fixed point is reached. This is HB_o from section 5.3 of the paper; it
- * suffices to compute it for the last operation of each process. `maxCells` limits the number of clock entries
- * computed.
+ * writes before reads, so they are added until a fixed point is reached. This is HB_o from section 5.3 of Bouajjani et
+ * al. (POPL 2017); it suffices to compute it for the last operation of each process. `maxCells` limits the number of
+ * vector clock entries computed.
  */
 export function checkMemory(history: CausalHistory, maxCells: number): MemoryResult {
   const readsByChain = new Map<number, Access[]>();
   for (const read of history.reads()) addTo(readsByChain, read.chain, read);
-  const causal = history.causalGraph().build();
-  let cells = 0;
+  const causalGraph = history.causalGraph().build();
+  let cellCount = 0;
   const violations: CausalViolation[] = [];
   for (const reads of readsByChain.values()) {
     const edges = new Map<string, ForcedEdge>();
     const successors = new Map<number, number[]>();
     for (let hasGrown = true; hasGrown; ) {
-      cells += history.accesses.length * history.chains.length;
-      if (cells > maxCells) return violations.length > 0 ? { type: 'done', violations } : { type: 'gave-up' };
-      const clocks = Clocks.of(causal, CAUSAL_EDGES, history, successors);
+      cellCount += history.accesses.length * history.chains.length;
+      if (cellCount > maxCells) return violations.length > 0 ? { type: 'done', violations } : { type: 'gave-up' };
+      const clocks = Clocks.of(causalGraph, CAUSAL_EDGES, history, successors);
       if (clocks === null) {
         const graph = buildGraphWith(history, edges.values());
         violations.push(findCycleViolation('CyclicHB', history, graph, ORDER.happenedBefore, ALL_EDGES));
         break;
       }
-      const initial = findInitialRead(history, reads, clocks, edges);
-      if (initial !== null) {
-        violations.push(initial);
+      const initialReadViolation = findInitialRead(history, reads, clocks, edges);
+      if (initialReadViolation !== null) {
+        violations.push(initialReadViolation);
         break;
       }
       hasGrown = addForcedEdges(history, reads, clocks, edges, successors);
@@ -86,7 +86,7 @@ function addForcedEdges(
   edges: Map<string, ForcedEdge>,
   successors: Map<number, number[]>,
 ): boolean {
-  const before = edges.size;
+  const previousEdgeCount = edges.size;
   for (const read of reads) {
     const source = history.source(read);
     if (!source) continue;
@@ -99,5 +99,5 @@ function addForcedEdges(
       addTo(successors, write.id, source.id);
     }
   }
-  return edges.size > before;
+  return edges.size > previousEdgeCount;
 }

@@ -9,7 +9,7 @@ const COMBINING = /\p{M}/u;
 const WIDE =
   /[\u1100-\u115f\u2e80-\u303e\u3041-\ua4cf\ua960-\ua97f\uac00-\ud7a3\uf900-\ufaff\ufe30-\ufe6f\uff00-\uff60\uffe0-\uffe6\u{1f300}-\u{1faff}\u{20000}-\u{3fffd}]/u;
 /** A string that needs no quotes, because it cannot be confused with a number, null or the surrounding words. */
-const BARE = /^[\p{L}_][\p{L}\p{M}\p{N}_./:#@-]*$/u;
+const UNQUOTED_STRING = /^[\p{L}_][\p{L}\p{M}\p{N}_./:#@-]*$/u;
 const RESERVED = ['null', 'true', 'false', 'nothing', 'failed', 'unknown'];
 
 const MAX_NAME_COLUMNS = 18;
@@ -21,10 +21,10 @@ export interface OperationLabel {
   readonly ending: string;
 }
 
-export function labelOperation(operation: DrawnOperation, shortened = true): OperationLabel {
+export function labelOperation(operation: DrawnOperation, shouldTruncate = true): OperationLabel {
   const name = (value: unknown): string => {
     const text = formatName(value);
-    return shortened ? truncate(text, MAX_NAME_COLUMNS) : text;
+    return shouldTruncate ? truncate(text, MAX_NAME_COLUMNS) : text;
   };
   const { f, key, outcome, value, member } = operation;
   const ending = outcome === 'ok' ? '' : outcome === 'fail' ? 'failed' : '? unknown';
@@ -52,7 +52,7 @@ export function formatClient(operation: DrawnOperation): string {
 
 function formatName(value: unknown): string {
   if (value === null || value === undefined) return 'nothing';
-  if (typeof value === 'string' && BARE.test(value) && !RESERVED.includes(value)) return value;
+  if (typeof value === 'string' && UNQUOTED_STRING.test(value) && !RESERVED.includes(value)) return value;
   return printable(canonical(value));
 }
 
@@ -83,14 +83,14 @@ export function displayWidth(text: string): number {
 
 export function truncate(text: string, columns: number): string {
   if (displayWidth(text) <= columns) return text;
-  let kept = '';
-  let used = 1;
+  let prefix = '';
+  let usedColumns = 1;
   for (const character of text) {
-    used += displayWidth(character);
-    if (used > columns) break;
-    kept += character;
+    usedColumns += displayWidth(character);
+    if (usedColumns > columns) break;
+    prefix += character;
   }
-  return `${kept}…`;
+  return `${prefix}…`;
 }
 
 export function pad(text: string, columns: number): string {

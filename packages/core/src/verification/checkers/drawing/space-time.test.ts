@@ -75,9 +75,9 @@ describe('drawSpaceTimeText', () => {
 
   it('orders simultaneous events: arrival, then state change, then send', () => {
     const lines = drawSpaceTimeText(ELECTION).split('\n');
-    const at = (words: string): number => lines.findIndex((line) => line.includes(words));
-    expect(at('vote yes')).toBeLessThan(at('m2 leads, term 2'));
-    expect(at('m2 is a candidate')).toBeLessThan(at('vote? term 2, lost'));
+    const findLine = (words: string): number => lines.findIndex((line) => line.includes(words));
+    expect(findLine('vote yes')).toBeLessThan(findLine('m2 leads, term 2'));
+    expect(findLine('m2 is a candidate')).toBeLessThan(findLine('vote? term 2, lost'));
   });
 });
 
@@ -102,18 +102,18 @@ describe('drawSpaceTimeSvg', () => {
 
   it('shows that a member is down, even if it crashed before the first drawn row', () => {
     expect(drawSpaceTimeSvg(ELECTION)).toContain('class="span down"');
-    const late = drawSpaceTimeSvg({ ...ELECTION, maxMoments: 3 });
-    expect(late).toContain('9 earlier lines');
-    expect(count(late, 'class="span down"')).toBe(1);
-    expect(count(late, 'class="span candidate"')).toBe(1);
+    const lastRowsSvg = drawSpaceTimeSvg({ ...ELECTION, maxMoments: 3 });
+    expect(lastRowsSvg).toContain('9 earlier lines');
+    expect(count(lastRowsSvg, 'class="span down"')).toBe(1);
+    expect(count(lastRowsSvg, 'class="span candidate"')).toBe(1);
   });
 
   it('shows malicious labels as text', () => {
-    const hostile = '</title><script>alert(1)</script>"\u202e';
+    const maliciousLabel = '</title><script>alert(1)</script>"\u202e';
     const svg = drawSpaceTimeSvg({
       members: [1, 2],
-      messages: [message(1, 2, 0, 1, hostile)],
-      changes: [change(1, 0, 'leader', hostile)],
+      messages: [message(1, 2, 0, 1, maliciousLabel)],
+      changes: [change(1, 0, 'leader', maliciousLabel)],
     });
     expect(svg).not.toContain('<script');
     expect(svg).not.toContain('\u202e');

@@ -17,20 +17,20 @@ export function parseEdnHistory(text: string): RecordedHistory {
   const collector = new EventCollector();
   const reader = new EdnReader(stripHeaderAndFooter(text, /^[ \t]*(?:#[\w./]+\s*)?[[({]/m, collector));
   try {
-    let closing: string | null = null;
+    let closingBracket: string | null = null;
     while (!reader.ended) {
       reader.skipTag();
-      if (closing !== null && reader.take(closing)) closing = null;
-      else if (closing === null && reader.take('[')) closing = ']';
-      else if (closing === null && reader.take('(')) closing = ')';
+      if (closingBracket !== null && reader.take(closingBracket)) closingBracket = null;
+      else if (closingBracket === null && reader.take('[')) closingBracket = ']';
+      else if (closingBracket === null && reader.take('(')) closingBracket = ')';
       else addEvent(reader, collector);
     }
-    if (closing !== null) reader.next();
+    if (closingBracket !== null) reader.next();
   } catch (error) {
     if (error instanceof EdnError) throw malformed(`line ${error.line}`, `${error.message}: write a vector of maps`);
     throw error;
   }
-  return collector.finish(appendsStrings(collector.events) ? withPlainText : undefined);
+  return collector.finish(appendsStrings(collector.events) ? unquoteValue : undefined);
 }
 
 /** Whether this is a history of string appends. All values are then strings, so quotes carry no information. */
@@ -45,29 +45,29 @@ function appendsStrings(events: readonly HistoryEvent[]): boolean {
  * Removes the quotes that distinguish a string from other EDN values, because a concatenated result would not contain
  * them.
  */
-function withPlainText(event: HistoryEvent): HistoryEvent {
+function unquoteValue(event: HistoryEvent): HistoryEvent {
   return { ...event, value: decodeString(event.value) ?? event.value };
 }
 
 function addEvent(reader: EdnReader, collector: EventCollector): void {
   const { line } = reader;
-  const where = `line ${line}`;
+  const location = `line ${line}`;
   const form = reader.next();
   if (typeof form !== 'object' || form === null || Array.isArray(form))
-    throw malformed(where, `is not a map: ${ADVICE}`);
+    throw malformed(location, `is not a map: ${ADVICE}`);
   const fields = form as Readonly<Record<string, unknown>>;
   const getRequiredField = (name: string): unknown => {
     if (fields[name] !== undefined) return fields[name];
-    throw malformed(where, `has no ${name}: write {:process :type :f :value}`);
+    throw malformed(location, `has no ${name}: write {:process :type :f :value}`);
   };
   const client = getRequiredField(':process');
   if (isNemesis(client))
     return collector.leaveOutNemesis(keywordName(fields[':type']), keywordName(fields[':f']), line);
   const process = collector.processOf(clientName(client), line);
   const type = parseEventType(keywordName(getRequiredField(':type')));
-  if (type === undefined) throw malformed(where, 'has an unknown :type: use one of :invoke, :ok, :fail, :info');
+  if (type === undefined) throw malformed(location, 'has an unknown :type: use one of :invoke, :ok, :fail, :info');
   const f = keywordName(fields[':f'] ?? collector.functionOf(process, type, fields[':value']) ?? getRequiredField(':f'));
-  if (f === '') throw malformed(where, 'has no :f: write what the operation does, such as :read');
+  if (f === '') throw malformed(location, 'has no :f: write what the operation does, such as :read');
   collector.follow(fields[':index'], line);
   const key = fields[':key'] === undefined ? '' : collector.keyText(fields[':key']);
   const time = roughNumber(fields[':time']);

@@ -11,8 +11,8 @@ const INTEGER = /^[+-]?(?:0|[1-9]\d*)N?$/;
 const DOUBLE = /^[+-]?\d+(?:\.\d*)?(?:[eE][+-]?\d+)?$/;
 const DECIMAL = /^[+-]?\d+(?:\.\d*)?(?:[eE][+-]?\d+)?M$/;
 const RATIO = /^([+-]?\d+)\/(\d+)$/;
-const LIKE_AN_ATOM = /^(?:[:'\\#"]|[+-]?\d[\d.eE+-]*(?:M|\/\d+)$)/;
-const LIKE_A_KEY = /^(?:[-\d[{]|(?:true|false|null)$)/;
+const RESEMBLES_ATOM = /^(?:[:'\\#"]|[+-]?\d[\d.eE+-]*(?:M|\/\d+)$)/;
+const RESEMBLES_JSON_KEY = /^(?:[-\d[{]|(?:true|false|null)$)/;
 const CHARACTERS: ReadonlyMap<string, string> = new Map([
   ['newline', '\n'],
   ['return', '\r'],
@@ -24,14 +24,14 @@ const CHARACTERS: ReadonlyMap<string, string> = new Map([
 const SET = '#set';
 
 export function stringOf(text: string): string {
-  return LIKE_AN_ATOM.test(text) ? JSON.stringify(text) : text;
+  return RESEMBLES_ATOM.test(text) ? JSON.stringify(text) : text;
 }
 
 /** Returns the content of an EDN string, or null if `value` is not a string. */
 export function decodeString(value: unknown): string | null {
   if (typeof value !== 'string') return null;
   if (value.startsWith('"')) return JSON.parse(value) as string;
-  return LIKE_AN_ATOM.test(value) ? null : value;
+  return RESEMBLES_ATOM.test(value) ? null : value;
 }
 
 /** Encodes a character literal. `name` is the text after the backslash. */
@@ -105,7 +105,7 @@ export function keyText(key: unknown, namespace: string): string {
     if (key.startsWith(':_/')) return `:${key.slice(3)}`;
     return key.includes('/') ? key : `:${namespace}/${key.slice(1)}`;
   }
-  return LIKE_A_KEY.test(key) ? JSON.stringify(key) : key;
+  return RESEMBLES_JSON_KEY.test(key) ? JSON.stringify(key) : key;
 }
 
 /** Returns the name in a string, keyword, symbol or UUID. Anything else stays as it is. */

@@ -10,7 +10,7 @@ import type { RecordedHistory } from './recorded.ts';
  */
 const OPERATION = /(?:^|\s)("[^"]+"|[^\s"]+)\s+:(invoke|ok|fail|info)\s+:([^\s]+)(?:\s+(.*))?$/;
 /** Matches lines that look like a damaged operation. */
-const LIKE_AN_OPERATION =
+const DAMAGED_OPERATION =
   /(?:^|\s):(?:invoke|ok|fail|info)\s+:\w|(?:^|\s)\d+\s+:(?:invoke|ok|fail|info)\s|^\s*"?\d+(?:\.\d+)?"?(?:\t|\s{2,})\S/;
 /** Spreadsheets may write 1 as 1.0 or 1E+00. */
 const PROCESS = /^\d{1,15}(?:\.0+)?(?:E\+0+)?$/;
@@ -42,7 +42,7 @@ export function parseJepsenLog(text: string): RecordedHistory {
       collector.addForeign({ process: collector.processOf(client, line), type: eventType, f, key: '', value }, line);
     } else if (content.trim() !== '') {
       collector.leaveOut('lines without an operation', line);
-      if (LIKE_AN_OPERATION.test(content)) {
+      if (DAMAGED_OPERATION.test(content)) {
         collector.doubt(`line ${line} looks like an operation but cannot be read: write it as "0 :invoke :read nil"`);
       }
     }
@@ -58,9 +58,9 @@ export function parseJepsenLog(text: string): RecordedHistory {
  */
 function parseClient(word: string, line: string): number | string | undefined {
   if (PROCESS.test(word)) return Number(word);
-  const [, quoted, bare] = NAME.exec(word) ?? [];
+  const [, quotedName, unquotedName] = NAME.exec(word) ?? [];
   const cell = FIRST_CELL.exec(line)?.[1]?.trim();
-  return quoted ?? (cell === undefined || LOG_PREFIX.test(cell) ? bare : cell.replace(/^:/, ''));
+  return quotedName ?? (cell === undefined || LOG_PREFIX.test(cell) ? unquotedName : cell.replace(/^:/, ''));
 }
 
 /** Removes a spreadsheet's quotes around cells, and unescapes the doubled quotes inside them. */

@@ -4,7 +4,7 @@ import { roughNumber } from '../../../base/exact-json.ts';
 import { TEXT_OR_BYTES } from '../arguments.ts';
 import { checkEvent, type HistoryEvent } from '../history.ts';
 import { EventCollector, isNemesis, unquoteNumber } from './events.ts';
-import { jsonValues } from './json-values.ts';
+import { parseJsonValues } from './json-values.ts';
 import { convertMaelstromCompletion, convertMaelstromInvocation, isMaelstromCompletion } from './maelstrom-history.ts';
 import { stripHeaderAndFooter } from './plain-lines.ts';
 import type { RecordedHistory } from './recorded.ts';
@@ -26,7 +26,7 @@ export function parseHistory(jsonl: string): HistoryEvent[] {
 export function parseJsonLines(text: string): RecordedHistory {
   const collector = new EventCollector();
   let fromMaelstrom = false;
-  for (const { value, line } of jsonValues(stripHeaderAndFooter(text, /^[ \t]*[[{]/m, collector))) {
+  for (const { value, line } of parseJsonValues(stripHeaderAndFooter(text, /^[ \t]*[[{]/m, collector))) {
     if (!isObject(value)) {
       checkEvent(value, 0, () => `line ${line}`);
       continue;

@@ -18,41 +18,41 @@ const PRIMITIVE = /[^\s,[\]{}"]+/y;
  * Yields the JSON values in a string: one per line, pretty-printed over several lines, or the elements of one array.
  * Throws `MalformedHistory` with the line number of a value that cannot be parsed.
  */
-export function* jsonValues(text: string): Generator<JsonValue, void> {
-  let [at, line, arrayLine] = [0, 1, 0];
+export function* parseJsonValues(text: string): Generator<JsonValue, void> {
+  let [position, line, arrayStartLine] = [0, 1, 0];
   // Most files have one value per line, which saves scanning for the value's end.
-  let isByLine = true;
+  let hasOneValuePerLine = true;
   const advanceTo = (to: number): void => {
-    line += countNewlines(text.slice(at, to));
-    at = to;
+    line += countNewlines(text.slice(position, to));
+    position = to;
   };
   for (;;) {
-    SEPARATORS.lastIndex = at;
+    SEPARATORS.lastIndex = position;
     SEPARATORS.test(text);
     advanceTo(SEPARATORS.lastIndex);
-    if (at >= text.length) break;
-    if (text[at] === (arrayLine === 0 ? '[' : ']')) {
-      arrayLine = arrayLine === 0 ? line : 0;
-      at++;
+    if (position >= text.length) break;
+    if (text[position] === (arrayStartLine === 0 ? '[' : ']')) {
+      arrayStartLine = arrayStartLine === 0 ? line : 0;
+      position++;
       continue;
     }
-    let end = at;
+    let end = position;
     let value: unknown;
-    if (isByLine) {
-      end = lineEnd(text, at);
-      value = tryParse(withoutComma(text.slice(at, end)));
-      isByLine = value !== undefined;
+    if (hasOneValuePerLine) {
+      end = findLineEnd(text, position);
+      value = tryParse(withoutComma(text.slice(position, end)));
+      hasOneValuePerLine = value !== undefined;
     }
-    if (!isByLine) {
-      end = findValueEnd(text, at);
-      value = tryParse(text.slice(at, end));
+    if (!hasOneValuePerLine) {
+      end = findValueEnd(text, position);
+      value = tryParse(text.slice(position, end));
     }
-    if (value === undefined) throw invalidJsonError(text.slice(at, lineEnd(text, at)), line);
+    if (value === undefined) throw invalidJsonError(text.slice(position, findLineEnd(text, position)), line);
     yield { value, line };
     advanceTo(end);
   }
-  if (arrayLine > 0)
-    throw malformed(`line ${arrayLine}`, 'begins a JSON array that does not end: the file is cut short');
+  if (arrayStartLine > 0)
+    throw malformed(`line ${arrayStartLine}`, 'begins a JSON array that does not end: the file is cut short');
 }
 
 /** Removes the trailing comma from a line that holds one array element. */
@@ -78,48 +78,48 @@ function findValueEnd(text: string, start: number): number {
   PRIMITIVE.lastIndex = start;
   if (PRIMITIVE.test(text)) return PRIMITIVE.lastIndex;
   let depth = 0;
-  for (let at = start; at < text.length; at++) {
-    const code = text.charCodeAt(at);
+  for (let position = start; position < text.length; position++) {
+    const code = text.charCodeAt(position);
     if (code === QUOTE) {
-      at = closingQuote(text, at);
-      if (at < 0) break;
+      position = findClosingQuote(text, position);
+      if (position < 0) break;
     } else if (OPENING.has(code)) {
       depth++;
     } else if (CLOSING.has(code) && --depth <= 0) {
-      return at + 1;
+      return position + 1;
     }
   }
-  return lineEnd(text, start);
+  return findLineEnd(text, start);
 }
 
-function lineEnd(text: string, at: number): number {
-  const end = text.indexOf('\n', at);
+function findLineEnd(text: string, position: number): number {
+  const end = text.indexOf('\n', position);
   return end < 0 ? text.length : end;
 }
 
-function closingQuote(text: string, opening: number): number {
-  for (let at = text.indexOf('"', opening + 1); at >= 0; at = text.indexOf('"', at + 1)) {
+function findClosingQuote(text: string, opening: number): number {
+  for (let position = text.indexOf('"', opening + 1); position >= 0; position = text.indexOf('"', position + 1)) {
     let backslashes = 0;
-    while (text.charCodeAt(at - 1 - backslashes) === BACKSLASH) backslashes++;
-    if (backslashes % 2 === 0) return at;
+    while (text.charCodeAt(position - 1 - backslashes) === BACKSLASH) backslashes++;
+    if (backslashes % 2 === 0) return position;
   }
   return -1;
 }
 
 function countNewlines(text: string): number {
   let count = 0;
-  for (let at = text.indexOf('\n'); at >= 0; at = text.indexOf('\n', at + 1)) count++;
+  for (let position = text.indexOf('\n'); position >= 0; position = text.indexOf('\n', position + 1)) count++;
   return count;
 }
 
-function invalidJsonError(found: string, line: number): Error {
-  if (/[:[,]\s*(?:NaN|-?Infinity)\b/.test(found)) {
+function invalidJsonError(invalidText: string, line: number): Error {
+  if (/[:[,]\s*(?:NaN|-?Infinity)\b/.test(invalidText)) {
     return malformed(`line ${line}`, 'has NaN or Infinity, which is not JSON: write null, or a string');
   }
   const advice =
     'is not JSON: if the writer was killed in mid-line, remove the line; otherwise write one object per line';
   try {
-    JSON.parse(found);
+    JSON.parse(invalidText);
   } catch (cause) {
     return malformed(`line ${line}`, advice, cause);
   }

@@ -24,8 +24,8 @@ function jsonLines(...rows: readonly Row[]): string {
 
 const edn = (client: string): string =>
   `{:process ${client} :type :invoke :f :write :value 1}\n{:process ${client} :type :ok :f :write :value 1}`;
-const log = (start: string, gap = ' '): string =>
-  ['invoke', 'ok'].map((type) => [start, `:${type}`, ':write', '1'].join(gap)).join('\n');
+const log = (start: string, separator = ' '): string =>
+  ['invoke', 'ok'].map((type) => [start, `:${type}`, ':write', '1'].join(separator)).join('\n');
 const UUID = 'f81d4fae-7dec-11d0-a765-00a0c91e6bf6';
 
 test.each([
@@ -56,9 +56,9 @@ test('a named client never gets the process number of a numbered client, even a 
   expect(pairOperations(events).map(({ process }) => process)).toEqual([1, 0, 3, 2]);
 });
 
-test('a nemesis that invokes client functions makes the verdict uncertain', () => {
-  const doubtAfter = (f: string) => readHistory(jsonLines(['nemesis', f, 1], ['ann', 'write', 2])).doubt;
-  expect([doubtAfter('partition'), doubtAfter('write')]).toEqual([
+test('the verdict is uncertain if a process named "nemesis" (the fault injector) invokes client functions', () => {
+  const getUncertaintyReason = (f: string) => readHistory(jsonLines(['nemesis', f, 1], ['ann', 'write', 2])).doubt;
+  expect([getUncertaintyReason('partition'), getUncertaintyReason('write')]).toEqual([
     null,
     expect.stringMatching(/^line 1 .* rename it$/),
   ]);
@@ -74,10 +74,10 @@ test('the messages of all checkers use client names', () => {
   const { events } = readHistory(jsonLines(...rows));
   const operations = pairOperations(events);
   const stream = new LinearizabilityChecker('register');
-  const skew = jsonLines(['bob', 'txn', [['append', 'x', 1]]], ['bob', 'txn', [['r', 'x', []]]]);
+  const staleReadHistory = jsonLines(['bob', 'txn', [['append', 'x', 1]]], ['bob', 'txn', [['r', 'x', []]]]);
   const verdicts = [
     ...[checkCausal, checkSessions, checkSequential, checkConvergence].map((check) => check(operations)),
-    checkTransactions(pairOperations(readHistory(skew).events), { model: 'strong-session-serializable' }),
+    checkTransactions(pairOperations(readHistory(staleReadHistory).events), { model: 'strong-session-serializable' }),
   ];
   const violations = [
     checkLinearizable(events).violation,

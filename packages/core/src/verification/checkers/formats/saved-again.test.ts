@@ -17,9 +17,9 @@ const OPERATION = fc.record({
 type Event = Pick<HistoryEvent, 'process' | 'type' | 'f' | 'key' | 'value'>;
 
 const HISTORY = fc.array(OPERATION, { minLength: 1, maxLength: 8 }).map((operations) => {
-  return operations.flatMap(({ f, value, ...shared }): Event[] => [
-    { ...shared, f, type: 'invoke', value: f === 'read' ? null : value },
-    { ...shared, f, type: 'ok', value },
+  return operations.flatMap(({ f, value, ...commonFields }): Event[] => [
+    { ...commonFields, f, type: 'invoke', value: f === 'read' ? null : value },
+    { ...commonFields, f, type: 'ok', value },
   ]);
 });
 
@@ -75,16 +75,16 @@ const oneOf = <Value>(choices: Readonly<Record<string, Value>>): fc.Arbitrary<st
 
 test('a history parses the same in any layout, line ending and encoding (F1)', () => {
   fc.assert(
-    fc.property(HISTORY, oneOf(LAYOUTS), oneOf(WHITESPACE_VARIANTS), oneOf(ENCODINGS), (events, form, variant, encoding) => {
+    fc.property(HISTORY, oneOf(LAYOUTS), oneOf(WHITESPACE_VARIANTS), oneOf(ENCODINGS), (events, layout, variant, encoding) => {
       const text = (WHITESPACE_VARIANTS[variant] as (text: string) => string)(
-        (LAYOUTS[form] as (events: readonly Event[]) => string)(events),
+        (LAYOUTS[layout] as (events: readonly Event[]) => string)(events),
       );
-      const read = readHistory((ENCODINGS[encoding] as (text: string) => Uint8Array | string)(text));
+      const parsedHistory = readHistory((ENCODINGS[encoding] as (text: string) => Uint8Array | string)(text));
       const expected = events.map((event, index) => ({ ...event, index, time: index }));
-      expect(read.events.map(({ process, type, f, key }) => [process, type, f, key])).toEqual(
+      expect(parsedHistory.events.map(({ process, type, f, key }) => [process, type, f, key])).toEqual(
         expected.map(({ process, type, f, key }) => [process, type, f, key]),
       );
-      expect(checkLinearizable(read.events).result).toBe(checkLinearizable(expected).result);
+      expect(checkLinearizable(parsedHistory.events).result).toBe(checkLinearizable(expected).result);
     }),
     { numRuns: 400 },
   );
@@ -97,11 +97,11 @@ test('a randomly corrupted file either parses or throws MalformedHistory (F3)', 
     put: fc.constantFrom('', '\n', '"', '{', ']', ':', '#', '\\', ' ', '0', '\r'),
   });
   fc.assert(
-    fc.property(HISTORY, oneOf(LAYOUTS), fc.array(edit, { minLength: 1, maxLength: 3 }), (events, form, edits) => {
-      let text = (LAYOUTS[form] as (events: readonly Event[]) => string)(events);
+    fc.property(HISTORY, oneOf(LAYOUTS), fc.array(edit, { minLength: 1, maxLength: 3 }), (events, layout, edits) => {
+      let text = (LAYOUTS[layout] as (events: readonly Event[]) => string)(events);
       for (const { at, gone, put } of edits) {
-        const where = at % (text.length + 1);
-        text = text.slice(0, where) + put + text.slice(where + gone);
+        const offset = at % (text.length + 1);
+        text = text.slice(0, offset) + put + text.slice(offset + gone);
       }
       try {
         for (const { value } of readHistory(text).events) canonical(value);

@@ -1,7 +1,10 @@
 import type { Digraph } from './digraph.ts';
 
 export interface Components {
-  /** The component ID of each node, or -1 if its component has fewer than two plain (non-junction) nodes. */
+  /**
+   * The component ID of each node, or -1 if its component has fewer than two plain nodes. Plain nodes exclude the
+   * auxiliary junction nodes (see `Digraph`).
+   */
   readonly of: Int32Array;
   /** The plain nodes of each component that has at least two of them, in ascending order. */
   readonly cyclic: readonly (readonly number[])[];
@@ -9,26 +12,26 @@ export interface Components {
 
 /**
  * Finds the strongly connected components along edges whose label is in `mask` (Tarjan, 1972). It is iterative, so long
- * paths cannot overflow the stack. Pass the component IDs of a larger mask as `among` to search only within those
- * components.
+ * paths cannot overflow the stack. Pass the component IDs of a larger mask as `enclosingComponents` to search only
+ * within those components.
  */
-export function findComponents(graph: Digraph, mask: number, among?: Int32Array): Components {
+export function findComponents(graph: Digraph, mask: number, enclosingComponents?: Int32Array): Components {
   const of = new Int32Array(graph.nodes).fill(-1);
-  const order = new Int32Array(graph.nodes).fill(-1);
-  const low = new Int32Array(graph.nodes);
+  const discoveryOrder = new Int32Array(graph.nodes).fill(-1);
+  const lowLink = new Int32Array(graph.nodes);
   const nextEdge = new Int32Array(graph.nodes);
   const stack: number[] = [];
   const path: number[] = [];
   const cyclic: number[][] = [];
   const isCyclic: boolean[] = [];
-  let visited = 0;
+  let visitCount = 0;
   const enter = (node: number): void => {
-    order[node] = low[node] = visited++;
+    discoveryOrder[node] = lowLink[node] = visitCount++;
     nextEdge[node] = graph.firstEdge(node);
     stack.push(node);
     path.push(node);
   };
-  const close = (root: number): void => {
+  const popComponent = (root: number): void => {
     const members: number[] = [];
     for (let node = -1; node !== root; ) {
       node = stack.pop() ?? root;
@@ -39,22 +42,22 @@ export function findComponents(graph: Digraph, mask: number, among?: Int32Array)
     if (members.length > 1) cyclic.push(members.sort((a, b) => a - b));
   };
   for (let start = 0; start < graph.nodes; start++) {
-    if (order[start] !== -1 || (among?.[start] ?? 0) < 0) continue;
+    if (discoveryOrder[start] !== -1 || (enclosingComponents?.[start] ?? 0) < 0) continue;
     enter(start);
     for (let node = path.at(-1); node !== undefined; node = path.at(-1)) {
       const edge = nextEdge[node] ?? 0;
       if (edge < graph.firstEdge(node + 1)) {
         nextEdge[node] = edge + 1;
         const target = graph.target(edge);
-        if ((graph.label(edge) & mask) === 0 || (among !== undefined && among[target] !== among[node])) continue;
-        if (order[target] === -1) enter(target);
-        else if (of[target] === -1) low[node] = Math.min(low[node] ?? 0, order[target] ?? 0);
+        if ((graph.label(edge) & mask) === 0 || (enclosingComponents !== undefined && enclosingComponents[target] !== enclosingComponents[node])) continue;
+        if (discoveryOrder[target] === -1) enter(target);
+        else if (of[target] === -1) lowLink[node] = Math.min(lowLink[node] ?? 0, discoveryOrder[target] ?? 0);
         continue;
       }
       path.pop();
       const parent = path.at(-1);
-      if (parent !== undefined) low[parent] = Math.min(low[parent] ?? 0, low[node] ?? 0);
-      if (low[node] === order[node]) close(node);
+      if (parent !== undefined) lowLink[parent] = Math.min(lowLink[parent] ?? 0, lowLink[node] ?? 0);
+      if (lowLink[node] === discoveryOrder[node]) popComponent(node);
     }
   }
   for (let node = 0; node < graph.nodes; node++) if (isCyclic[of[node] ?? -1] !== true) of[node] = -1;
@@ -81,9 +84,9 @@ export function computeLevels(graph: Digraph, mask: number): Int32Array {
       if ((graph.label(edge) & mask) === 0) continue;
       const target = graph.target(edge);
       depth[target] = Math.max(depth[target] ?? 0, level + 1);
-      const left = (inDegrees[target] ?? 0) - 1;
-      inDegrees[target] = left;
-      if (left === 0) ready.push(target);
+      const remainingInDegree = (inDegrees[target] ?? 0) - 1;
+      inDegrees[target] = remainingInDegree;
+      if (remainingInDegree === 0) ready.push(target);
     }
   }
   return levels;

@@ -40,11 +40,11 @@ export class Digraph {
     this.#labels = new Uint8Array(edges);
     this.#firstEvidence = new Int32Array(edges);
     this.#secondEvidence = new Int32Array(edges);
-    const free = this.#offsets.slice(0, this.nodes);
+    const nextFreeSlots = this.#offsets.slice(0, this.nodes);
     for (let edge = 0; edge < edges; edge++) {
       const source = sources[edge] ?? 0;
-      const slot = free[source] ?? 0;
-      free[source] = slot + 1;
+      const slot = nextFreeSlots[source] ?? 0;
+      nextFreeSlots[source] = slot + 1;
       this.#targets[slot] = targets[edge] ?? 0;
       this.#labels[slot] = labels[edge] ?? 0;
       this.#firstEvidence[slot] = first[edge] ?? 0;
@@ -84,8 +84,8 @@ export class DigraphBuilder {
   readonly #sources: number[] = [];
   readonly #targets: number[] = [];
   readonly #labels: number[] = [];
-  readonly #first: number[] = [];
-  readonly #second: number[] = [];
+  readonly #firstEvidence: number[] = [];
+  readonly #secondEvidence: number[] = [];
 
   constructor(plainNodes: number) {
     this.plainNodes = plainNodes;
@@ -107,8 +107,8 @@ export class DigraphBuilder {
     this.#sources.push(from);
     this.#targets.push(to);
     this.#labels.push(label);
-    this.#first.push(first);
-    this.#second.push(second);
+    this.#firstEvidence.push(first);
+    this.#secondEvidence.push(second);
   }
 
   columns(): Record<'sources' | 'targets' | 'labels' | 'first' | 'second', readonly number[]> {
@@ -116,8 +116,8 @@ export class DigraphBuilder {
       sources: this.#sources,
       targets: this.#targets,
       labels: this.#labels,
-      first: this.#first,
-      second: this.#second,
+      first: this.#firstEvidence,
+      second: this.#secondEvidence,
     };
   }
 

@@ -24,42 +24,42 @@ export interface Columns {
 }
 
 /** Converts a history to columns. Throws `MalformedHistory`. */
-export function toColumns(history: readonly HistoryEvent[], model: Model, where: Where): Columns {
-  const pairs = new EventPairs(where);
-  const operationAt = new Int32Array(history.length);
+export function toColumns(history: readonly HistoryEvent[], model: Model, describePosition: Where): Columns {
+  const pairs = new EventPairs(describePosition);
+  const eventByPosition = new Int32Array(history.length);
   const invokedAt = new Int32Array(history.length);
   const completedAt = new Int32Array(history.length).fill(-1);
   const outcome = new Uint8Array(history.length).fill(INFO);
   const keyByOperation = new Int32Array(history.length);
   const keyIds = new Map<string, number>();
-  const keyEvents: number[] = [];
+  const eventCountByKey: number[] = [];
   const counts = new Map(Object.keys(model.functions).map((f) => [f, [0, 0, 0]]));
   let operations = 0;
   for (let position = 0; position < history.length; position++) {
     const event = history[position] as HistoryEvent;
     const invocationPosition = pairs.add(event, position);
     if (invocationPosition < 0) {
-      validateCall(model, event, null, position, where);
+      validateCall(model, event, null, position, describePosition);
       const key = model.partitioned ? event.key : '';
       let id = keyIds.get(key);
       if (id === undefined) {
-        id = keyEvents.push(0) - 1;
+        id = eventCountByKey.push(0) - 1;
         keyIds.set(key, id);
       }
       invokedAt[operations] = position;
       keyByOperation[operations] = id;
-      operationAt[position] = operations++;
+      eventByPosition[position] = operations++;
     } else {
       const invoke = history[invocationPosition] as HistoryEvent;
-      if (event.type === 'ok') validateCall(model, invoke, event, position, where);
-      const operation = operationAt[invocationPosition] as number;
+      if (event.type === 'ok') validateCall(model, invoke, event, position, describePosition);
+      const operation = eventByPosition[invocationPosition] as number;
       completedAt[operation] = position;
       outcome[operation] = event.type === 'ok' ? OK : event.type === 'fail' ? FAIL : INFO;
-      operationAt[position] = ~operation;
+      eventByPosition[position] = ~operation;
     }
-    const at = operationAt[position] as number;
-    const id = keyByOperation[at < 0 ? ~at : at] as number;
-    keyEvents[id] = (keyEvents[id] as number) + 1;
+    const encodedEvent = eventByPosition[position] as number;
+    const id = keyByOperation[encodedEvent < 0 ? ~encodedEvent : encodedEvent] as number;
+    eventCountByKey[id] = (eventCountByKey[id] as number) + 1;
   }
   for (let operation = 0; operation < operations; operation++) {
     const { f } = history[invokedAt[operation] as number] as HistoryEvent;
@@ -67,44 +67,44 @@ export function toColumns(history: readonly HistoryEvent[], model: Model, where:
     const outcomeCode = outcome[operation] as number;
     count[outcomeCode] = (count[outcomeCode] as number) + 1;
   }
-  const events = groupByKey(operationAt, keyByOperation, keyEvents);
+  const events = groupByKey(eventByPosition, keyByOperation, eventCountByKey);
   return { operations, invokedAt, completedAt, outcome, keys: [...keyIds.keys()], events, counts };
 }
 
-function groupByKey(operationAt: Int32Array, keyByOperation: Int32Array, sizes: readonly number[]): Int32Array[] {
+function groupByKey(eventByPosition: Int32Array, keyByOperation: Int32Array, sizes: readonly number[]): Int32Array[] {
   const events = sizes.map((size) => new Int32Array(size));
-  const filled = sizes.map(() => 0);
-  for (const at of operationAt) {
-    const key = keyByOperation[at < 0 ? ~at : at] as number;
-    const writeIndex = filled[key] as number;
-    (events[key] as Int32Array)[writeIndex] = at;
-    filled[key] = writeIndex + 1;
+  const filledCounts = sizes.map(() => 0);
+  for (const encodedEvent of eventByPosition) {
+    const key = keyByOperation[encodedEvent < 0 ? ~encodedEvent : encodedEvent] as number;
+    const writeIndex = filledCounts[key] as number;
+    (events[key] as Int32Array)[writeIndex] = encodedEvent;
+    filledCounts[key] = writeIndex + 1;
   }
   return events;
 }
 
-export function toCall(invoke: HistoryEvent, ok: HistoryEvent | null, model: Model): Call {
-  const hasResult = ok !== null && model.functions[invoke.f]?.answers === true;
-  return { f: invoke.f, key: invoke.key, argument: invoke.value, result: hasResult ? ok.value : undefined };
+export function toCall(invoke: HistoryEvent, okEvent: HistoryEvent | null, model: Model): Call {
+  const hasResult = okEvent !== null && model.functions[invoke.f]?.answers === true;
+  return { f: invoke.f, key: invoke.key, argument: invoke.value, result: hasResult ? okEvent.value : undefined };
 }
 
 /** Throws `MalformedHistory` if the model rejects the values of an invocation or of a successful operation. */
 export function validateCall(
   model: Model,
   invoke: HistoryEvent,
-  ok: HistoryEvent | null,
+  okEvent: HistoryEvent | null,
   position: number,
-  where: Where,
+  describePosition: Where,
 ): void {
   const kind = Object.hasOwn(model.functions, invoke.f) ? model.functions[invoke.f] : undefined;
   if (kind === undefined) {
-    const known = `the model ${model.name} knows ${Object.keys(model.functions).join(', ')}`;
-    throw malformed(where(position), `has the unknown f ${JSON.stringify(invoke.f)}: ${known}`);
+    const supportedFunctions = `the model ${model.name} knows ${Object.keys(model.functions).join(', ')}`;
+    throw malformed(describePosition(position), `has the unknown f ${JSON.stringify(invoke.f)}: ${supportedFunctions}`);
   }
-  if (ok !== null && kind.answers && ok.value === undefined) {
-    throw malformed(where(position), `completes a ${invoke.f} without a value: write what was answered, or null`);
+  if (okEvent !== null && kind.answers && okEvent.value === undefined) {
+    throw malformed(describePosition(position), `completes a ${invoke.f} without a value: write what was answered, or null`);
   }
-  const call = { f: invoke.f, key: invoke.key, argument: invoke.value, result: ok === null ? undefined : ok.value };
+  const call = { f: invoke.f, key: invoke.key, argument: invoke.value, result: okEvent === null ? undefined : okEvent.value };
   const complaint = model.complaint(call);
-  if (complaint !== null) throw malformed(where(position), complaint);
+  if (complaint !== null) throw malformed(describePosition(position), complaint);
 }

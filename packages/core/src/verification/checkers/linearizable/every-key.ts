@@ -6,9 +6,12 @@ import { KeyHistory } from './key-history.ts';
 import type { KeySearch } from './key-search.ts';
 import { Zones } from './zones.ts';
 
-/** Maximum number of configurations for one key in the first pass. Each further pass allows `GROWTH` times as many. */
+/**
+ * Maximum number of search states for one key in the first pass. Each further pass allows `GROWTH_FACTOR` times as
+ * many.
+ */
 const FIRST_PASS_STATES = 1_000;
-const GROWTH = 4;
+const GROWTH_FACTOR = 4;
 /**
  * Once a violation is known, the search for an earlier one may explore as many states as were explored so far, and at
  * least this many.
@@ -30,7 +33,7 @@ export class AllKeysSearch {
   violation: { readonly key: number; readonly operation: number } | null = null;
   /** Keys without a result, and the resource that their searches ran out of. */
   readonly undecided: { readonly key: number; readonly lacks: 'states' | 'memory' }[] = [];
-  /** Number of configurations explored. */
+  /** Number of search states explored. */
   states = 0;
   readonly #history: readonly HistoryEvent[];
   readonly #columns: Columns;
@@ -61,13 +64,13 @@ export class AllKeysSearch {
         continue;
       }
       const history = new KeyHistory(this.#history, this.#columns, events, model, getMaxStates(events));
-      const each = { key, history, search: history.search() };
-      if (!this.#continue(each, FIRST_PASS_STATES)) unfinished.push(each);
+      const keySearch = { key, history, search: history.search() };
+      if (!this.#resumeSearch(keySearch, FIRST_PASS_STATES)) unfinished.push(keySearch);
     }
-    for (let passLimit = FIRST_PASS_STATES * GROWTH; unfinished.length > 0; passLimit *= GROWTH) {
-      unfinished = unfinished.filter((each) => {
-        if (this.states < this.#stateLimit) return !this.#continue(each, passLimit);
-        this.#abandoned.push(each);
+    for (let passLimit = FIRST_PASS_STATES * GROWTH_FACTOR; unfinished.length > 0; passLimit *= GROWTH_FACTOR) {
+      unfinished = unfinished.filter((keySearch) => {
+        if (this.states < this.#stateLimit) return !this.#resumeSearch(keySearch, passLimit);
+        this.#abandoned.push(keySearch);
         return false;
       });
     }
@@ -75,22 +78,22 @@ export class AllKeysSearch {
 
   /** Returns the keys that may have a violation before the one that was found. */
   unprovenKeys(): number[] {
-    const before = this.#positionOfViolation();
+    const before = this.#getViolationPosition();
     return this.#abandoned.filter(({ search }) => !search.hasExplained(before)).map(({ key }) => key);
   }
 
   /** Continues the search of one key. Returns false if the key needs another pass. */
-  #continue(unfinished: UnfinishedSearch, passLimit: number): boolean {
+  #resumeSearch(unfinished: UnfinishedSearch, passLimit: number): boolean {
     const { key, history, search } = unfinished;
     const { maxStates } = history;
     const before = search.states;
-    let found = search.run(Math.min(passLimit, maxStates), this.#positionOfViolation());
+    let result = search.run(Math.min(passLimit, maxStates), this.#getViolationPosition());
     this.states += search.states - before;
-    if (found === null && passLimit < maxStates) return false;
-    if (found?.type === 'invalid') found = history.firstImpossible(found.operation);
-    if (found?.type === 'invalid') this.#recordViolation(key, found.operation);
-    else if (found?.type !== 'valid') {
-      this.undecided.push({ key, lacks: found === null ? 'states' : 'memory' });
+    if (result === null && passLimit < maxStates) return false;
+    if (result?.type === 'invalid') result = history.firstImpossible(result.operation);
+    if (result?.type === 'invalid') this.#recordViolation(key, result.operation);
+    else if (result?.type !== 'valid') {
+      this.undecided.push({ key, lacks: result === null ? 'states' : 'memory' });
       this.#abandoned.push(unfinished);
     }
     return true;
@@ -99,10 +102,10 @@ export class AllKeysSearch {
   #recordViolation(key: number, operation: number): void {
     if (this.violation === null) this.#stateLimit = this.states + Math.max(this.states, MIN_EXTRA_STATES);
     const position = this.#columns.completedAt[operation] as number;
-    if (position < this.#positionOfViolation()) this.violation = { key, operation };
+    if (position < this.#getViolationPosition()) this.violation = { key, operation };
   }
 
-  #positionOfViolation(): number {
+  #getViolationPosition(): number {
     if (this.violation === null) return Number.POSITIVE_INFINITY;
     return this.#columns.completedAt[this.violation.operation] as number;
   }

@@ -5,7 +5,10 @@ import { initialRegisterValue, isRegister } from '../models/registers.ts';
 import { RegisterMachine } from './register-machine.ts';
 import { ValueTable } from './value-table.ts';
 
-/** A model with its states, actions (distinct calls) and topics (see `Model.gives`) interned as small integers. */
+/**
+ * A `Model` compiled for the search: its states, actions (distinct calls) and dependency topics (see `Model.gives`) are
+ * interned as small integers.
+ */
 export interface Machine {
   readonly initial: number;
   /** Approximate size of its tables, in units of a small record. A search rebuilds them when they grow too large. */
@@ -48,9 +51,9 @@ class InternedMachine implements Machine {
   readonly #calls: Call[] = [];
   readonly #actionIds = new Map<string, number>();
   readonly #topics = new ValueTable();
-  readonly #gives: (readonly number[] | null)[] = [];
-  readonly #takes: (readonly number[])[] = [];
-  readonly #steps = new Map<number, number>();
+  readonly #producedTopics: (readonly number[] | null)[] = [];
+  readonly #consumedTopics: (readonly number[])[] = [];
+  readonly #stepCache = new Map<number, number>();
   #stringLength = 0;
 
   constructor(model: Model) {
@@ -59,31 +62,31 @@ class InternedMachine implements Machine {
   }
 
   get weight(): number {
-    return this.#states.length + this.#calls.length + this.#steps.size + Math.floor(this.#stringLength / UNITS_PER_RECORD);
+    return this.#states.length + this.#calls.length + this.#stepCache.size + Math.floor(this.#stringLength / UNITS_PER_RECORD);
   }
 
   action(call: Call): number {
     const result = call.result === undefined ? '' : canonical(call.result);
     const key = `${call.f} ${this.#model.partitioned ? '' : canonical(call.key)} ${canonical(call.argument)} ${result}`;
-    const known = this.#actionIds.get(key);
-    if (known !== undefined) return known;
+    const cachedId = this.#actionIds.get(key);
+    if (cachedId !== undefined) return cachedId;
     const action = this.#calls.length;
     assert(action < MAX_ACTIONS, 'a search has a bounded number of distinct calls');
     this.#actionIds.set(key, action);
     this.#calls.push(call);
     this.#stringLength += key.length;
-    this.#gives.push(this.#model.gives?.(call)?.map((topic) => this.#topics.id(topic)) ?? null);
-    this.#takes.push((this.#model.takes?.(call) ?? []).map((topic) => this.#topics.id(topic)));
+    this.#producedTopics.push(this.#model.gives?.(call)?.map((topic) => this.#topics.id(topic)) ?? null);
+    this.#consumedTopics.push((this.#model.takes?.(call) ?? []).map((topic) => this.#topics.id(topic)));
     return action;
   }
 
   step(state: number, action: number): number {
     const key = state * MAX_ACTIONS + action;
-    const known = this.#steps.get(key);
-    if (known !== undefined) return known;
+    const cachedId = this.#stepCache.get(key);
+    if (cachedId !== undefined) return cachedId;
     const next = this.#model.step(this.#states[state], this.#call(action));
     const id = next === IMPOSSIBLE ? -1 : this.#stateId(next);
-    this.#steps.set(key, id);
+    this.#stepCache.set(key, id);
     return id;
   }
 
@@ -96,7 +99,7 @@ class InternedMachine implements Machine {
   }
 
   gives(action: number): readonly number[] | null {
-    return this.#gives[action] ?? null;
+    return this.#producedTopics[action] ?? null;
   }
 
   canWait(action: number): boolean {
@@ -104,7 +107,7 @@ class InternedMachine implements Machine {
   }
 
   takes(action: number): readonly number[] {
-    return this.#takes[action] ?? [];
+    return this.#consumedTopics[action] ?? [];
   }
 
   fresh(): Machine {
@@ -118,8 +121,8 @@ class InternedMachine implements Machine {
 
   #stateId(state: unknown): number {
     const identity = this.#model.identity(state);
-    const known = this.#stateIds.get(identity);
-    if (known !== undefined) return known;
+    const cachedId = this.#stateIds.get(identity);
+    if (cachedId !== undefined) return cachedId;
     const id = this.#states.length;
     this.#states.push(state);
     this.#stateIds.set(identity, id);

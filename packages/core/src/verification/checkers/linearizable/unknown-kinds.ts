@@ -31,10 +31,10 @@ export class UnknownKinds {
   /** Adds an operation of unknown outcome and returns its kind. */
   add(call: Call, operation: number, machine: Machine): number {
     const action = machine.action(call);
-    const known = this.#kindByAction.get(action);
-    if (known === undefined) return this.#addKind(call, action, [operation], machine);
-    this.kind(known).operations.push(operation);
-    return known;
+    const existingKind = this.#kindByAction.get(action);
+    if (existingKind === undefined) return this.#addKind(call, action, [operation], machine);
+    this.kind(existingKind).operations.push(operation);
+    return existingKind;
   }
 
   #addKind(call: Call, action: number, operations: number[], machine: Machine): number {
@@ -61,37 +61,37 @@ export class UnknownKinds {
   }
 
   /**
-   * Rebuilds the kinds for another machine. Uses that all `live` configurations share are removed, and a kind with no
-   * unused operation left is dropped.
+   * Rebuilds the kinds for another machine. Operations that all `liveConfigurations` have already linearized are
+   * removed, and a kind with no unused operation left is dropped.
    */
   settled(
-    live: Iterable<Configurations>,
+    liveConfigurations: Iterable<Configurations>,
     used: UsedSets,
     machine: Machine,
   ): { kinds: UnknownKinds; used: UsedSets; translate: (set: number) => number } {
     const sets = new Set<number>();
-    for (const each of live) each.usedSets(sets);
+    for (const each of liveConfigurations) each.usedSets(sets);
     const kinds = new UnknownKinds();
-    const shared: number[] = [];
-    const numbers: number[] = [];
+    const commonUseCounts: number[] = [];
+    const newKindIds: number[] = [];
     for (const [kind, { call, operations }] of this.#kinds.entries()) {
-      let common = operations.length;
-      for (const set of sets) common = Math.min(common, used.count(set, kind));
-      shared.push(common);
-      const left = operations.slice(common);
-      numbers.push(left.length > 0 ? kinds.#addKind(call, machine.action(call), left, machine) : -1);
+      let commonUseCount = operations.length;
+      for (const set of sets) commonUseCount = Math.min(commonUseCount, used.count(set, kind));
+      commonUseCounts.push(commonUseCount);
+      const remaining = operations.slice(commonUseCount);
+      newKindIds.push(remaining.length > 0 ? kinds.#addKind(call, machine.action(call), remaining, machine) : -1);
     }
-    const fresh = new UsedSets();
+    const newUsedSets = new UsedSets();
     const translate = (set: number): number => {
-      const left = [...shared];
-      const rest: number[] = [];
+      const remaining = [...commonUseCounts];
+      const translatedKinds: number[] = [];
       for (const kind of used.kinds(set)) {
-        if ((left[kind] as number) > 0) left[kind] = (left[kind] as number) - 1;
-        else rest.push(numbers[kind] as number);
+        if ((remaining[kind] as number) > 0) remaining[kind] = (remaining[kind] as number) - 1;
+        else translatedKinds.push(newKindIds[kind] as number);
       }
-      return fresh.id(rest.sort((a, b) => a - b));
+      return newUsedSets.id(translatedKinds.sort((a, b) => a - b));
     };
-    return { kinds, used: fresh, translate };
+    return { kinds, used: newUsedSets, translate };
   }
 
   giving(topic: number): readonly number[] {

@@ -55,13 +55,13 @@ export function checkSequential(
   checkArgument(OPTIONS, options, 'options', USAGE);
   const { maxStates = DEFAULT_MAX_STATES } = options;
   const program = new Program(inInvocationOrder(operations));
-  const noSearch = { states: 0, order: null };
+  const emptySearchResult = { states: 0, order: null };
   const reason = whyInconclusive(operations);
-  if (reason !== null) return { ...buildVerdict<SequentialViolation>([], reason), ...noSearch };
+  if (reason !== null) return { ...buildVerdict<SequentialViolation>([], reason), ...emptySearchResult };
   const thinAirStep = program.thinAir[0];
   if (thinAirStep !== undefined) {
     const violation = { longestOrder: [], stuck: [thinAirStep.operation], sentence: describeThinAirRead(thinAirStep.operation) };
-    return { ...buildVerdict([violation], null), ...noSearch };
+    return { ...buildVerdict([violation], null), ...emptySearchResult };
   }
   const search = new SequentialSearch(program, maxStates);
   const result = search.run();
@@ -70,16 +70,16 @@ export function checkSequential(
     case 'valid':
       return { ...buildVerdict<SequentialViolation>([], null), states, order: result.order };
     case 'unknown': {
-      const limit = `no answer within ${maxStates} states: raise maxStates, or use fewer processes or a shorter history`;
-      return { ...buildVerdict<SequentialViolation>([], limit), states, order: null };
+      const limitReason = `no answer within ${maxStates} states: raise maxStates, or use fewer processes or a shorter history`;
+      return { ...buildVerdict<SequentialViolation>([], limitReason), states, order: null };
     }
     case 'invalid': {
       const obstacles = result.stuck.map(({ step, met: value }) => {
-        const why = step.sees === null ? 'may not be overwritten yet' : 'stands there';
-        return `${describeOperation(step.operation)}, where ${formatValue(program.values[value])} ${why}`;
+        const obstacle = step.sees === null ? 'may not be overwritten yet' : 'stands there';
+        return `${describeOperation(step.operation)}, where ${formatValue(program.values[value])} ${obstacle}`;
       });
-      const placed = result.order.length;
-      const start = `No order that preserves each process's program order explains every response: the longest found places ${placed} operations`;
+      const placedCount = result.order.length;
+      const start = `No order that preserves each process's program order explains every response: the longest found places ${placedCount} operations`;
       const sentence = `${start}, and then none of these fits: ${obstacles.join('; ')}.`;
       const stuck = result.stuck.map(({ step }) => step.operation);
       return { ...buildVerdict([{ longestOrder: result.order, stuck, sentence }], null), states, order: null };

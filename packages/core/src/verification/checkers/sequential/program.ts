@@ -31,7 +31,7 @@ export class Program {
   readonly observers: number[] = [];
   readonly writers: number[] = [];
   readonly values: unknown[] = [];
-  /** Reads and cas operations that saw a value which nobody can have written. */
+  /** Reads and cas operations that saw a value that no operation wrote. */
   readonly thinAir: Step[];
   readonly #keys = new Map<string, number>();
   readonly #valueIds: Map<unknown, number>[] = [];
@@ -40,11 +40,11 @@ export class Program {
   constructor(operations: readonly RecordedOperation[]) {
     for (const operation of operations) this.#add(operation);
     this.#dropUnobservable();
-    for (const { step } of this.optional) this.#count(this.writers, step.leaves);
+    for (const { step } of this.optional) this.#increment(this.writers, step.leaves);
     const steps = this.processes.flat();
     for (const step of steps) {
-      this.#count(this.writers, step.leaves);
-      this.#count(this.observers, step.sees);
+      this.#increment(this.writers, step.leaves);
+      this.#increment(this.observers, step.sees);
     }
     this.thinAir = steps.filter(({ key, sees }) => {
       return sees !== null && sees !== this.initial[key] && (this.writers[sees] ?? 0) === 0;
@@ -55,11 +55,11 @@ export class Program {
     const { f, key: name, value, process, outcome } = operation;
     checkRegisterOperation(operation);
     if (outcome === 'fail' || (outcome === 'info' && f === 'read')) return;
-    const key = this.#key(name);
+    const key = this.#internKey(name);
     const [old, next] = f === 'cas' ? (value as [unknown, unknown]) : [value, value];
-    const sees = f === 'write' ? null : this.#value(key, old);
-    const leaves = f === 'read' ? null : this.#value(key, next);
-    const index = this.#process(process);
+    const sees = f === 'write' ? null : this.#internValue(key, old);
+    const leaves = f === 'read' ? null : this.#internValue(key, next);
+    const index = this.#internProcess(process);
     const steps = defined(this.processes[index], 'the process is known');
     const step = { operation, key, sees, leaves };
     if (outcome === 'ok') steps.push(step);
@@ -68,31 +68,31 @@ export class Program {
 
   /** Removes optional steps whose value nobody read, because they cannot help to explain the history. */
   #dropUnobservable(): void {
-    for (let before = -1; before !== this.optional.length; ) {
-      before = this.optional.length;
-      const seen = new Set(
+    for (let previousCount = -1; previousCount !== this.optional.length; ) {
+      previousCount = this.optional.length;
+      const observedValues = new Set(
         [...this.processes.flat(), ...this.optional.map(({ step }) => step)].map(({ sees }) => sees),
       );
-      const kept = this.optional.filter(({ step }) => seen.has(step.leaves));
-      this.optional.splice(0, before, ...kept);
+      const observableSteps = this.optional.filter(({ step }) => observedValues.has(step.leaves));
+      this.optional.splice(0, previousCount, ...observableSteps);
     }
   }
 
-  #key(name: string): number {
-    const known = this.#keys.get(name);
-    if (known !== undefined) return known;
+  #internKey(name: string): number {
+    const existingId = this.#keys.get(name);
+    if (existingId !== undefined) return existingId;
     const key = this.initial.length;
     this.#keys.set(name, key);
     this.#valueIds.push(new Map());
-    this.initial.push(this.#value(key, null));
+    this.initial.push(this.#internValue(key, null));
     return key;
   }
 
-  #value(key: number, value: unknown): number {
+  #internValue(key: number, value: unknown): number {
     const valueIds = defined(this.#valueIds[key], 'the key is known');
     const identity = toMapKey(value);
-    const known = valueIds.get(identity);
-    if (known !== undefined) return known;
+    const existingId = valueIds.get(identity);
+    if (existingId !== undefined) return existingId;
     valueIds.set(identity, this.values.length);
     this.values.push(value);
     this.observers.push(0);
@@ -100,15 +100,15 @@ export class Program {
     return this.values.length - 1;
   }
 
-  #process(process: number): number {
-    const known = this.#processes.get(process);
-    if (known !== undefined) return known;
+  #internProcess(process: number): number {
+    const existingId = this.#processes.get(process);
+    if (existingId !== undefined) return existingId;
     this.#processes.set(process, this.processes.length);
     this.processes.push([]);
     return this.processes.length - 1;
   }
 
-  #count(counts: number[], value: number | null): void {
+  #increment(counts: number[], value: number | null): void {
     if (value !== null) counts[value] = (counts[value] ?? 0) + 1;
   }
 }

@@ -10,8 +10,8 @@ import type { TransactionHistory } from './parse.ts';
 const { ww, wr, rw } = LABELS;
 
 /**
- * Shapes of cycles, most serious first. A `lesser` shape is not searched for among transactions that are already part
- * of a more serious cycle.
+ * Patterns of cycles, most serious first: the label of the first edge and the labels allowed on the others. A `lesser`
+ * pattern is not searched for among transactions that are already part of a more serious cycle.
  */
 const SHAPES: readonly (CycleShape & { readonly lesser: boolean })[] = [
   { start: ww, rest: ww, lesser: false },
@@ -37,18 +37,18 @@ export function findCycles(
   /** Adds the rw and ww dependencies that follow only from process or real-time order. */
   const withTimeEdges = (labels: number): number =>
     labels | (labels & rw ? RW_IN_TIME : 0) | (labels & ww ? WW_IN_TIME : 0);
-  const all = findComponents(graph, timeLabel === 0 ? ww | wr | rw : withTimeEdges(ww | wr | rw) | timeLabel);
-  if (all.cyclic.length === 0) return true;
+  const allComponents = findComponents(graph, timeLabel === 0 ? ww | wr | rw : withTimeEdges(ww | wr | rw) | timeLabel);
+  if (allComponents.cyclic.length === 0) return true;
   const search = new CycleSearch(graph, maxVisits);
-  const reported = new Uint8Array(graph.nodes);
+  const isReported = new Uint8Array(graph.nodes);
   const searchShape = (shape: CycleShape, lesser: boolean): void => {
-    const { of, cyclic } = findComponents(graph, shape.start | shape.rest, all.of);
+    const { of, cyclic } = findComponents(graph, shape.start | shape.rest, allComponents.of);
     const levels = cyclic.length === 0 ? null : search.levels(shape);
     for (const members of cyclic) {
-      if (lesser && members.some((node) => reported[node] === 1)) continue;
+      if (lesser && members.some((node) => isReported[node] === 1)) continue;
       const cycle = search.shortest(members, of, shape, levels);
       if (cycle === null) continue;
-      for (const { from } of cycle) reported[from] = 1;
+      for (const { from } of cycle) isReported[from] = 1;
       const anomaly = classifyCycle(cycle, timeOrder);
       findings.add(anomaly, () => explainCycle(cycle, history, anomaly));
     }
@@ -69,11 +69,11 @@ export function findCycles(
  */
 function classifyCycle(cycle: readonly Edge[], timeOrder: TimeOrder): Anomaly {
   const count = (label: number): number => cycle.filter((edge) => edge.label === label).length;
-  const adjacent = cycle.some((edge, at) => edge.label === rw && cycle[(at + 1) % cycle.length]?.label === rw);
+  const hasAdjacentAntiDependencies = cycle.some((edge, index) => edge.label === rw && cycle[(index + 1) % cycle.length]?.label === rw);
   const needsTime = cycle.some(({ label }) => (label & (ww | wr | rw)) === 0);
   const suffix = needsTime && timeOrder !== 'none' ? (`-${timeOrder}` as const) : '';
   const antiDependencies = count(rw) + count(RW_IN_TIME);
-  if (antiDependencies > 1) return suffix === '' && !adjacent ? 'G-nonadjacent' : `G2-item${suffix}`;
+  if (antiDependencies > 1) return suffix === '' && !hasAdjacentAntiDependencies ? 'G-nonadjacent' : `G2-item${suffix}`;
   if (antiDependencies === 1) return `G-single${suffix}`;
   return `${count(wr) > 0 ? 'G1c' : 'G0'}${suffix}`;
 }

@@ -12,7 +12,7 @@ export const WW_IN_TIME = 64;
  * Limit on pairwise edges among transactions that read and then replaced the same version. Each such pair is a lost
  * update.
  */
-const MAX_RIVALS = 8;
+const MAX_CONFLICTING_UPDATERS = 8;
 
 /** A transaction that read a version of a key and then wrote the key. */
 export interface Update {
@@ -25,7 +25,8 @@ export interface Update {
 /**
  * The graph of direct dependencies (Adya, section 3.1.3). A ww edge leads from the writer of a version to that of the
  * next one, a wr edge from the writer of a version to its reader, and an rw edge from the reader of a version to the
- * writer of the next one. The evidence of an edge is the element before and the element after.
+ * writer of the next one. An *element* is the ID of a written value. Each edge stores the earlier and the later
+ * element, to explain it in reports.
  */
 export class Dependencies {
   readonly builder: DigraphBuilder;
@@ -88,19 +89,19 @@ export class Dependencies {
   overwritten(readers: readonly Transaction[], version: number, later: readonly number[]): void {
     if (readers.length === 0 || later.length === 0) return;
     const writers = new Set(later.map((element) => this.writer(element)));
-    const outside: Transaction[] = [];
-    let rivals = 0;
+    const nonWritingReaders: Transaction[] = [];
+    let updaterCount = 0;
     for (const reader of readers) {
-      if (later.length > 1 && !writers.has(reader.id)) outside.push(reader);
-      else if (later.length === 1 || rivals++ < MAX_RIVALS) {
+      if (later.length > 1 && !writers.has(reader.id)) nonWritingReaders.push(reader);
+      else if (later.length === 1 || updaterCount++ < MAX_CONFLICTING_UPDATERS) {
         for (const element of later) {
           this.builder.addEdge(reader.id, this.writer(element), LABELS.rw, version, element);
         }
       }
     }
-    if (outside.length === 0) return;
+    if (nonWritingReaders.length === 0) return;
     const junction = this.builder.addJunction();
-    for (const reader of outside) this.builder.addEdge(reader.id, junction, LABELS.rw, version, INITIAL);
+    for (const reader of nonWritingReaders) this.builder.addEdge(reader.id, junction, LABELS.rw, version, INITIAL);
     for (const element of later) {
       this.builder.addEdge(junction, this.writer(element), LABELS.rw, version, element);
     }

@@ -23,16 +23,16 @@ export function explainCycle(
   anomaly: Anomaly,
 ): Omit<TransactionViolation, 'anomaly'> {
   const members = cycle.map(({ from }) => defined(transactions[from], 'a cycle leads through transactions'));
-  const dependencies = cycle.map((edge, at): Dependency => {
-    const to = (at + 1) % cycle.length;
-    const [before, after] = [members[at], members[to]];
+  const dependencies = cycle.map((edge, index): Dependency => {
+    const to = (index + 1) % cycle.length;
+    const [before, after] = [members[index], members[to]];
     assert(before !== undefined && after !== undefined, 'both ends of an edge are members of its cycle');
-    const format = edgeFormatter(getDependencyType(edge), edge, interned, type === 'list-append' ? 'appended' : 'wrote');
-    const sentence = format(`T${at + 1}`, `T${to + 1}`, before, after);
-    return { type: getDependencyType(edge), from: at, to, sentence };
+    const format = createEdgeFormatter(getDependencyType(edge), edge, interned, type === 'list-append' ? 'appended' : 'wrote');
+    const sentence = format(`T${index + 1}`, `T${to + 1}`, before, after);
+    return { type: getDependencyType(edge), from: index, to, sentence };
   });
-  const legend = members.map(({ operation }, at) => {
-    return `T${at + 1} is process ${clientOf(operation)}'s ${canonical(operation.value)} (event ${operation.invokedAt})`;
+  const legend = members.map(({ operation }, index) => {
+    return `T${index + 1} is process ${clientOf(operation)}'s ${canonical(operation.value)} (event ${operation.invokedAt})`;
   });
   const meaning = MEANING[anomaly.replace(/-(process|realtime)$/, '') as Anomaly] ?? '';
   const reasons = dependencies.map(({ from, to, sentence }) => `T${from + 1} comes before T${to + 1}, for ${sentence}`);
@@ -42,23 +42,23 @@ export function explainCycle(
 
 type EdgeFormatter = (before: string, after: string, first: Transaction, second: Transaction) => string;
 
-function edgeFormatter(
+function createEdgeFormatter(
   type: DependencyType,
-  { evidence: [one, other] }: Edge,
+  { evidence: [firstElement, secondElement] }: Edge,
   interned: Interned,
   writeVerb: string,
 ): EdgeFormatter {
   const value = (element: number): string => formatElement(interned, element);
-  const key = formatKey(interned, interned.keyOf[other === INITIAL ? one : other] ?? INITIAL);
+  const key = formatKey(interned, interned.keyOf[secondElement === INITIAL ? firstElement : secondElement] ?? INITIAL);
   switch (type) {
     case 'ww':
       return (before, after) =>
-        `${before} ${writeVerb} ${value(one)} to ${key} and ${after} ${writeVerb} ${value(other)} after it`;
+        `${before} ${writeVerb} ${value(firstElement)} to ${key} and ${after} ${writeVerb} ${value(secondElement)} after it`;
     case 'wr':
-      return (before, after) => `${before} ${writeVerb} ${value(one)} to ${key} and ${after} read it`;
+      return (before, after) => `${before} ${writeVerb} ${value(firstElement)} to ${key} and ${after} read it`;
     case 'rw':
       return (before, after) =>
-        `${before} read ${key} when its newest value was ${value(one)}, without ${value(other)}, which ${after} ${writeVerb} later`;
+        `${before} read ${key} when its newest value was ${value(firstElement)}, without ${value(secondElement)}, which ${after} ${writeVerb} later`;
     case 'process':
       return (before, after, { operation }) => `process ${clientOf(operation)} ran ${before} and then ${after}`;
     case 'realtime':

@@ -101,7 +101,7 @@ export interface Transaction {
  */
 export type DependencyType = 'ww' | 'wr' | 'rw' | 'process' | 'realtime';
 
-/** One edge of a cycle, with the reason why `from` must come before `to`. */
+/** One edge of a cycle. `sentence` explains why `from` must come before `to`. */
 export interface Dependency {
   readonly type: DependencyType;
   /** Positions in the violation's `transactions`. */

@@ -36,47 +36,47 @@ export interface Run {
 }
 
 /** `pick(bound)` is the only source of randomness. A register is modeled as a list whose last element is its value. */
-export function runTinyDatabase(run: Run, pick: (bound: number) => number): RecordedOperation[] {
+export function runTinyDatabase(run: Run, randomInt: (bound: number) => number): RecordedOperation[] {
   const history: RecordedOperation[] = [];
   const versions: State[] = [new Map()];
   const clients = Array.from({ length: run.clients }, (_, process) => idleClient(process));
-  let started = 0;
+  let startedCount = 0;
   let time = 0;
   let nextValue = 1;
   const current = (): State => versions.at(-1) as State;
 
   const begin = (client: Client): void => {
-    started++;
+    startedCount++;
     client.invokedAt = time++;
     client.done = [];
     client.own = new Map();
-    client.steps = Array.from({ length: 1 + pick(3) }, (): MicroOperation => {
-      const key = `k${pick(run.keys)}`;
-      if (pick(2) === 0) return ['r', key, null];
+    client.steps = Array.from({ length: 1 + randomInt(3) }, (): MicroOperation => {
+      const key = `k${randomInt(run.keys)}`;
+      if (randomInt(2) === 0) return ['r', key, null];
       return [run.type === 'list-append' ? 'append' : 'w', key, nextValue++];
     });
     const readOnly = client.steps.every(([f]) => f === 'r');
     const oldest = run.isolation === 'session-reads' ? client.lastCommit : 0;
-    const stale = readOnly && (run.isolation === 'stale-reads' || run.isolation === 'session-reads');
-    client.snapshotAt = stale ? oldest + pick(versions.length - oldest) : versions.length - 1;
+    const isStale = readOnly && (run.isolation === 'stale-reads' || run.isolation === 'session-reads');
+    client.snapshotAt = isStale ? oldest + randomInt(versions.length - oldest) : versions.length - 1;
     client.snapshot = versions[client.snapshotAt] as State;
   };
 
-  const base = (client: Client, key: string): List => {
-    const live = run.isolation === 'read-committed' || run.isolation === 'dirty-writes';
-    return (live ? current() : client.snapshot).get(key) ?? [];
+  const readBaseValue = (client: Client, key: string): List => {
+    const readsLatest = run.isolation === 'read-committed' || run.isolation === 'dirty-writes';
+    return (readsLatest ? current() : client.snapshot).get(key) ?? [];
   };
 
   const step = (client: Client): void => {
     const [f, key, value] = client.steps[client.done.length] as MicroOperation;
-    const own = client.own.get(key) ?? [];
+    const ownWrites = client.own.get(key) ?? [];
     if (f !== 'r') {
-      client.own.set(key, [...own, value as number]);
+      client.own.set(key, [...ownWrites, value as number]);
       if (run.isolation === 'dirty-writes') versions.push(withAppended(current(), new Map([[key, [value as number]]])));
       client.done.push([f, key, value]);
       return;
     }
-    const list = run.isolation === 'dirty-writes' ? base(client, key) : [...base(client, key), ...own];
+    const list = run.isolation === 'dirty-writes' ? readBaseValue(client, key) : [...readBaseValue(client, key), ...ownWrites];
     client.done.push(['r', key, run.type === 'list-append' ? list : (list.at(-1) ?? null)]);
   };
 
@@ -84,13 +84,13 @@ export function runTinyDatabase(run: Run, pick: (bound: number) => number): Reco
     const conflict =
       run.isolation === 'snapshot-isolation' &&
       [...client.own.keys()].some((key) => (current().get(key) ?? []).length > (client.snapshot.get(key) ?? []).length);
-    const roll = pick(100);
+    const roll = randomInt(100);
     const commits = !conflict && roll >= run.fail;
-    const unknown = pick(100) < run.info;
+    const isIndeterminate = randomInt(100) < run.info;
     if (commits && run.isolation !== 'dirty-writes' && client.own.size > 0) {
       versions.push(withAppended(current(), client.own));
     }
-    const outcome = unknown ? 'info' : commits ? 'ok' : 'fail';
+    const outcome = isIndeterminate ? 'info' : commits ? 'ok' : 'fail';
     if (outcome === 'ok') client.lastCommit = client.own.size > 0 ? versions.length - 1 : client.snapshotAt;
     history.push({
       process: client.process,
@@ -105,13 +105,13 @@ export function runTinyDatabase(run: Run, pick: (bound: number) => number): Reco
     client.steps = [];
   };
 
-  const oneAtATime = ['serial', 'stale-reads', 'session-reads'].includes(run.isolation);
+  const isSerial = ['serial', 'stale-reads', 'session-reads'].includes(run.isolation);
   for (;;) {
-    const busy = clients.filter((client) => client.steps.length > 0);
-    const free = started < run.transactions ? clients.filter((client) => client.steps.length === 0) : [];
-    const runnable = oneAtATime && busy.length > 0 ? busy : [...busy, ...free];
+    const busyClients = clients.filter((client) => client.steps.length > 0);
+    const idleClients = startedCount < run.transactions ? clients.filter((client) => client.steps.length === 0) : [];
+    const runnable = isSerial && busyClients.length > 0 ? busyClients : [...busyClients, ...idleClients];
     if (runnable.length === 0) break;
-    const client = runnable[pick(runnable.length)] as Client;
+    const client = runnable[randomInt(runnable.length)] as Client;
     if (client.steps.length === 0) begin(client);
     else if (client.done.length < client.steps.length) step(client);
     else end(client);
@@ -120,12 +120,12 @@ export function runTinyDatabase(run: Run, pick: (bound: number) => number): Reco
 }
 
 function idleClient(process: number): Client {
-  const nothing = { steps: [], done: [], snapshot: new Map(), snapshotAt: 0, own: new Map() };
-  return { process, ...nothing, invokedAt: 0, lastCommit: 0 };
+  const emptyState = { steps: [], done: [], snapshot: new Map(), snapshotAt: 0, own: new Map() };
+  return { process, ...emptyState, invokedAt: 0, lastCommit: 0 };
 }
 
-function withAppended(state: State, own: ReadonlyMap<string, List>): State {
+function withAppended(state: State, ownWrites: ReadonlyMap<string, List>): State {
   const next = new Map(state);
-  for (const [key, list] of own) next.set(key, [...(next.get(key) ?? []), ...list]);
+  for (const [key, list] of ownWrites) next.set(key, [...(next.get(key) ?? []), ...list]);
   return next;
 }

@@ -1,4 +1,4 @@
-/** The Paxos scenarios of `polder hunt`. */
+/** The Paxos scenarios of the bug-finding command `polder hunt`. */
 import {
   crash,
   disk,
@@ -30,7 +30,7 @@ const protocolFactory =
   (members, randomOptions) =>
     paxos(members, { ...SMALL, ...randomOptions, ...options });
 
-/** Returns the general campaign of Paxos: a mix of all fault types. `polder hunt` runs it. */
+/** Returns the default Paxos scenario, with a random mix of all fault types. */
 export function generalPaxos(
   options: PaxosSimulationOptions = {},
   settings: Partial<ScenarioOptions<StoreTypes>> = {},
@@ -39,23 +39,23 @@ export function generalPaxos(
 }
 
 /**
- * Returns a campaign in which members join and leave all the time, several at a time, while leaders die and are cut
- * off.
+ * Returns a scenario in which members constantly join and leave, several at a time, while leaders crash and are
+ * partitioned.
  */
 export function paxosMembershipStorm(options: PaxosSimulationOptions = {}): Scenario<StoreTypes> {
   return membershipStorm('paxos-membership-storm', protocolFactory(options));
 }
 
 /**
- * Returns a campaign that grows a cluster from one member to five, replaces all five, and shrinks it to one, while the
- * network and processes fail. The leader decides each step by the current membership.
+ * Returns a scenario that grows a cluster from one member to five, replaces all five, and shrinks it to one, while the
+ * network and processes fail. The leader chooses each step based on the current membership.
  */
 export function paxosMembershipWalk(options: PaxosSimulationOptions = {}): Scenario<StoreTypes> {
   return membershipReplaced('paxos-membership', protocolFactory(options));
 }
 
 /**
- * Returns a campaign with constant leader changes, so that a leader's entries are discovered only after its successor's
+ * Returns a scenario with constant leader changes, so that a leader's entries are discovered only after its successor's
  * (consensus/paxos/SPEC.md, "Order").
  */
 export function paxosStorm(options: PaxosSimulationOptions = {}): Scenario<StoreTypes> {
@@ -82,12 +82,12 @@ export function paxosStorm(options: PaxosSimulationOptions = {}): Scenario<Store
     .check(consistent());
 }
 
-/** Returns a campaign in which all members restart at the same moment, and others join. */
+/** Returns a scenario in which all members restart at the same moment, and others join. */
 export function paxosRestarts(options: PaxosSimulationOptions = {}): Scenario<StoreTypes> {
   return restarts('paxos-restarts', protocolFactory(options));
 }
 
-/** Returns a campaign in which disks hang, are corrupted or are lost, and the members repair themselves. */
+/** Returns a scenario in which disks hang, are corrupted or are lost, and the members repair themselves. */
 export function paxosBadDisks(options: PaxosSimulationOptions = {}): Scenario<StoreTypes> {
   return badDisks('paxos-bad-disks', protocolFactory(options));
 }

@@ -17,11 +17,11 @@ export class Colluders {
   readonly #byzantine: readonly number[];
   readonly #randomBelow: RandomBelow;
   /** Recent proposals, by view, sequence number and digest. */
-  #proposed = new Map<string, Vote>();
+  #recentProposals = new Map<string, Vote>();
   /** View changes, by view and member. */
   readonly #viewChanges = new Map<number, Map<number, ViewChange>>();
   #seenCount = 0;
-  #requests = 0;
+  #requestCount = 0;
 
   constructor(cluster: PbftCluster, byzantine: readonly number[], randomBelow: RandomBelow) {
     this.#cluster = cluster;
@@ -30,11 +30,11 @@ export class Colluders {
   }
 
   act(): void {
-    this.#listen();
-    for (const faulty of this.#byzantine) {
-      this.#voteForAll(faulty);
-      for (const [view, changes] of [...this.#viewChanges].slice(-3)) this.#sendTwoNewViews(faulty, view, changes);
-      this.#proposeTwice(faulty);
+    this.#readNewMessages();
+    for (const byzantineMember of this.#byzantine) {
+      this.#voteForAll(byzantineMember);
+      for (const [view, changes] of [...this.#viewChanges].slice(-3)) this.#sendTwoNewViews(byzantineMember, view, changes);
+      this.#proposeTwice(byzantineMember);
     }
   }
 
@@ -43,7 +43,7 @@ export class Colluders {
     return this.#cluster.ids.filter((id) => !this.#byzantine.includes(id) && this.#randomBelow(3) > 0);
   }
 
-  #listen(): void {
+  #readNewMessages(): void {
     for (const { message } of this.#cluster.heard.slice(this.#seenCount)) {
       if (message.type === 'prepare' || message.type === 'commit') this.#remember(message);
       if (message.type === 'proposal') this.#remember(message.prePrepare);
@@ -56,13 +56,13 @@ export class Colluders {
   }
 
   #remember(vote: Vote): void {
-    this.#proposed.set(`${vote.view}:${vote.sequence}:${vote.digest}`, vote);
-    this.#proposed = new Map([...this.#proposed].slice(-MAX_REMEMBERED));
+    this.#recentProposals.set(`${vote.view}:${vote.sequence}:${vote.digest}`, vote);
+    this.#recentProposals = new Map([...this.#recentProposals].slice(-MAX_REMEMBERED));
   }
 
   #voteForAll(member: number): void {
     const proofs = this.#cluster.proofs(member);
-    for (const { view, sequence, digest } of this.#proposed.values()) {
+    for (const { view, sequence, digest } of this.#recentProposals.values()) {
       for (const type of ['prepare', 'commit'] as const)
         this.#cluster.tell(proofs.sign<Vote>({ type, member, view, sequence, digest }), this.some());
     }
@@ -73,11 +73,11 @@ export class Colluders {
     const proofs = this.#cluster.proofs(member);
     if (proofs.primaryOf(view) !== member) return;
     const emptyViewChange = { type: 'viewChange', view, stable: 0, proof: [], prepared: [] } as const;
-    const own = this.#byzantine.map((faulty) =>
-      this.#cluster.proofs(faulty).sign<ViewChange>({ ...emptyViewChange, member: faulty }),
+    const byzantineViewChanges = this.#byzantine.map((byzantineMember) =>
+      this.#cluster.proofs(byzantineMember).sign<ViewChange>({ ...emptyViewChange, member: byzantineMember }),
     );
-    for (let times = 0; times < 2; times++) {
-      const viewChanges = [...changes.values(), ...own];
+    for (let attempt = 0; attempt < 2; attempt++) {
+      const viewChanges = [...changes.values(), ...byzantineViewChanges];
       while (viewChanges.length > proofs.quorum) viewChanges.splice(this.#randomBelow(viewChanges.length), 1);
       const { stable, digests } = proofs.beginning(viewChanges);
       const prePrepares = digests.map((digest, i) =>
@@ -91,11 +91,11 @@ export class Colluders {
 
   #proposeTwice(member: number): void {
     const proofs = this.#cluster.proofs(member);
-    const last = [...this.#proposed.values()].reduce((max, { view }) => Math.max(max, view), 0);
-    const highest = [...this.#proposed.values()].reduce((max, { sequence }) => Math.max(max, sequence), 1);
-    for (const view of [last, last + 1].filter((each) => proofs.primaryOf(each) === member)) {
-      for (const sequence of [highest, highest + 1, highest, highest + 1]) {
-        const batch = [this.#cluster.request(CLIENT + 1, ++this.#requests, 'x', this.#requests)];
+    const highestView = [...this.#recentProposals.values()].reduce((max, { view }) => Math.max(max, view), 0);
+    const highestSequence = [...this.#recentProposals.values()].reduce((max, { sequence }) => Math.max(max, sequence), 1);
+    for (const view of [highestView, highestView + 1].filter((each) => proofs.primaryOf(each) === member)) {
+      for (const sequence of [highestSequence, highestSequence + 1, highestSequence, highestSequence + 1]) {
+        const batch = [this.#cluster.request(CLIENT + 1, ++this.#requestCount, 'x', this.#requestCount)];
         const digest = proofs.digestOf(batch);
         const prePrepare = proofs.sign<Vote>({ type: 'prePrepare', member, view, sequence, digest });
         this.#remember(prePrepare);

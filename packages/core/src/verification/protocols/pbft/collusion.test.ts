@@ -9,17 +9,17 @@ const SCHEDULES = Number(process.env['POLDER_SCHEDULES'] ?? 6);
 const STEPS = 40;
 
 /** Performs a random fault, repair or client request. */
-function disturb(
+function performRandomAction(
   cluster: PbftCluster,
-  correct: readonly number[],
+  correctMembers: readonly number[],
   randomSubset: () => number[],
   randomBelow: RandomBelow,
 ): void {
-  const id = correct[randomBelow(correct.length)] as number;
+  const id = correctMembers[randomBelow(correctMembers.length)] as number;
   switch (randomBelow(7)) {
     case 0: {
-      const lost = 1 + randomBelow(4);
-      cluster.cut = () => randomBelow(5) < lost;
+      const lossInFifths = 1 + randomBelow(4);
+      cluster.cut = () => randomBelow(5) < lossInFifths;
       return;
     }
     case 1:
@@ -46,25 +46,25 @@ function disturb(
 
 /** Runs one random schedule. Returns a description of a disagreement or a liveness failure, or null. */
 function runSchedule(seed: number, size: number, rules: Partial<PbftRules> = {}): string | null {
-  let draws = 0;
-  const randomBelow: RandomBelow = (bound) => scaled(draw(seed, 1, 0, draws++), bound);
+  let drawCount = 0;
+  const randomBelow: RandomBelow = (bound) => scaled(draw(seed, 1, 0, drawCount++), bound);
   const first = randomBelow(size);
   const byzantine = Array.from({ length: Math.floor((size - 1) / 3) }, (_, i) => 1 + ((first + 2 * i) % size));
   const cluster = new PbftCluster(size, { rules, byzantine });
-  const correct = cluster.ids.filter((id) => !byzantine.includes(id));
+  const correctMembers = cluster.ids.filter((id) => !byzantine.includes(id));
   const colluders = new Colluders(cluster, byzantine, randomBelow);
-  const agreed = new Map<number, string>();
+  const digestBySequence = new Map<number, string>();
   const findDisagreement = (): string | null => {
-    for (const id of correct) {
+    for (const id of correctMembers) {
       for (const [sequence, digest] of cluster.members.get(id)?.executed ?? []) {
-        if ((agreed.get(sequence) ?? digest) !== digest) return `schedule ${seed}: two batches at ${sequence}`;
-        agreed.set(sequence, digest);
+        if ((digestBySequence.get(sequence) ?? digest) !== digest) return `schedule ${seed}: two batches at ${sequence}`;
+        digestBySequence.set(sequence, digest);
       }
     }
     return null;
   };
   for (let step = 0; step < STEPS; step++) {
-    disturb(cluster, correct, () => colluders.some(), randomBelow);
+    performRandomAction(cluster, correctMembers, () => colluders.some(), randomBelow);
     colluders.act();
     cluster.run(([1, 20, 100, 500][randomBelow(4)] as number) * MS);
     const disagreement = findDisagreement();
@@ -74,8 +74,8 @@ function runSchedule(seed: number, size: number, rules: Partial<PbftRules> = {})
   for (const id of [...cluster.slow]) cluster.sync(id);
   cluster.tell(cluster.request(CLIENT, 1, 'last', 1));
   cluster.run(120_000 * MS);
-  const executed = new Set(correct.map((id) => cluster.status(id).executed));
-  const isServed = cluster.answers(CLIENT, 1).get('1') === correct.length && executed.size === 1;
+  const executedCounts = new Set(correctMembers.map((id) => cluster.status(id).executed));
+  const isServed = cluster.answers(CLIENT, 1).get('1') === correctMembers.length && executedCounts.size === 1;
   return findDisagreement() ?? (isServed ? null : `schedule ${seed}: members do not come to rest`);
 }
 

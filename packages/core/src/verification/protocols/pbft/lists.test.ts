@@ -6,20 +6,20 @@ import type { StoreOutcome } from '../store/types.ts';
 import { type PbftStoreTypes, pbftStore } from './replicated-store.ts';
 
 const SECOND_US = 1_000_000;
-const ALL = [1, 2, 3, 4];
+const ALL_MEMBERS = [1, 2, 3, 4];
 
 /**
  * Returns four hosts, each of which can be started with any member list. The invariants expect a single cluster, so
  * they are disabled.
  */
 function createHosts() {
-  const lists = new Map<number, readonly number[]>();
-  const protocol = pbftStore(ALL.length);
+  const memberLists = new Map<number, readonly number[]>();
+  const protocol = pbftStore(ALL_MEMBERS.length);
   const begin: typeof protocol.begin = (context) => {
     const run = protocol.begin(context);
     const create = run.createProcess.bind(run);
     run.createProcess = (environment) =>
-      create({ ...environment, members: lists.get(environment.member) ?? [environment.member] });
+      create({ ...environment, members: memberLists.get(environment.member) ?? [environment.member] });
     return run;
   };
   const simulation = new Simulation<PbftStoreTypes>({ seed: 7, protocol: { ...protocol, begin }, rules: new Set() });
@@ -30,11 +30,11 @@ function createHosts() {
     save: () => {},
     load: () => {},
   });
-  for (const id of ALL) simulation.wipe(id);
+  for (const id of ALL_MEMBERS) simulation.wipe(id);
   return {
     start: (members: readonly number[], list: readonly number[]): void => {
       for (const member of members) {
-        lists.set(member, list);
+        memberLists.set(member, list);
         simulation.restart(member);
       }
       simulation.run(SECOND_US);
@@ -51,9 +51,9 @@ function createHosts() {
     keys: (member: number): readonly string[] => {
       const machine = new KvStateMachine();
       machine.load(new ByteReader(simulation.member(member).stateBytes() ?? expect.fail('it is down')));
-      const found = machine.query({ type: 'range', key: utf8('\0'), rangeEnd: utf8('\0') });
-      if (found.type === 'error' || found.response.type !== 'range') expect.fail('the keys cannot be read');
-      return found.response.kvs.map(({ key }) => text(key));
+      const result = machine.query({ type: 'range', key: utf8('\0'), rangeEnd: utf8('\0') });
+      if (result.type === 'error' || result.response.type !== 'range') expect.fail('the keys cannot be read');
+      return result.response.kvs.map(({ key }) => text(key));
     },
   };
 }
@@ -63,7 +63,7 @@ it('a single member keeps serving its data if its member list grows; the others 
   start([1], [1]);
   expect(write(1, 'old')).toBe(true);
   stop(1);
-  start(ALL, ALL);
+  start(ALL_MEMBERS, ALL_MEMBERS);
   // Write enough for several checkpoints. If member 1 had joined, a state transfer would replace its data.
   for (let i = 0; i < 40; i++) expect(write(2, `new ${i % 3}`)).toBe(true);
   expect(keys(1)).toEqual(['old']);
@@ -73,9 +73,9 @@ it('a single member keeps serving its data if its member list grows; the others 
 
 it('members keep their data and their quorum if the member list shrinks (PB26)', () => {
   const { start, stop, write, keys } = createHosts();
-  start(ALL, ALL);
+  start(ALL_MEMBERS, ALL_MEMBERS);
   expect(write(1, 'old')).toBe(true);
-  stop(...ALL);
+  stop(...ALL_MEMBERS);
   start([1], [1]);
   expect(write(1, 'alone')).toBe(false);
   start([2, 3], [2, 3]);

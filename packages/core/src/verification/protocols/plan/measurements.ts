@@ -1,4 +1,7 @@
-/** The measurements of a `Plan`, by region, kind of request and consistency level. */
+/**
+ * The measurements of a `Plan` (a simulation that predicts latency and staleness), by region, kind of request and
+ * consistency level.
+ */
 import { defined } from '../../../base/assert.ts';
 import { LEVELS, type Level } from '../../../registers/index.ts';
 import { sortedQuantile } from './quantile.ts';
@@ -9,7 +12,7 @@ export type Kind = (typeof KINDS)[number];
 /** Reads that are at least this many versions behind are counted together. */
 export const BEHIND_MAX = 16;
 
-export class Cell {
+export class RequestStats {
   asked = 0;
   readonly answeredUs: number[] = [];
   readonly failures = new Map<string, number>();
@@ -47,14 +50,14 @@ export interface PlannedRequests {
 
 export class Measurements {
   readonly #regions: readonly string[];
-  readonly #cells: readonly Cell[];
+  readonly #cells: readonly RequestStats[];
 
   constructor(regions: readonly string[]) {
     this.#regions = regions;
-    this.#cells = Array.from({ length: regions.length * KINDS.length * LEVELS.length }, () => new Cell());
+    this.#cells = Array.from({ length: regions.length * KINDS.length * LEVELS.length }, () => new RequestStats());
   }
 
-  cell(region: number, kind: Kind, level: Level): Cell {
+  cell(region: number, kind: Kind, level: Level): RequestStats {
     const index = (region * KINDS.length + KINDS.indexOf(kind)) * LEVELS.length + LEVELS.indexOf(level);
     return defined(this.#cells[index], 'every region, kind and level has a cell');
   }
@@ -91,16 +94,16 @@ export class Measurements {
 
 function computePercentiles(sortedUs: readonly number[]): PlannedLatency | null {
   if (sortedUs.length === 0) return null;
-  const at = (fraction: number): number => sortedQuantile(sortedUs, fraction);
-  return { p50Us: at(0.5), p90Us: at(0.9), p99Us: at(0.99), p999Us: at(0.999) };
+  const quantile = (fraction: number): number => sortedQuantile(sortedUs, fraction);
+  return { p50Us: quantile(0.5), p90Us: quantile(0.9), p99Us: quantile(0.99), p999Us: quantile(0.999) };
 }
 
-function stalenessCdf(cells: readonly Cell[]): number[] | null {
+function stalenessCdf(cells: readonly RequestStats[]): number[] | null {
   const counts = Array.from({ length: BEHIND_MAX + 1 }, (_, k) =>
     cells.reduce((sum, { behind }) => sum + (behind[k] ?? 0), 0),
   );
   const all = counts.reduce((sum, count) => sum + count, 0);
   if (all === 0) return null;
-  let within = 0;
-  return counts.slice(0, BEHIND_MAX).map((count) => (within += count) / all);
+  let cumulativeCount = 0;
+  return counts.slice(0, BEHIND_MAX).map((count) => (cumulativeCount += count) / all);
 }

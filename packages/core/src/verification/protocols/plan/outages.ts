@@ -16,8 +16,8 @@ const MILLION = 1_000_000;
 export class Outages extends Agent<Action> {
   readonly #spec: PlanSpec;
   readonly #random: PlanRandom;
-  readonly #members: readonly (readonly number[])[];
-  #active = false;
+  readonly #membersByRegion: readonly (readonly number[])[];
+  #isActive = false;
   /** Number of member outages that have started. */
   memberOutages = 0;
   cuts = 0;
@@ -27,22 +27,22 @@ export class Outages extends Agent<Action> {
     this.#spec = spec;
     this.#random = random;
     const memberRegions = placesOf(spec);
-    this.#members = spec.regions.map((_, region) => simulation.ids.filter((id) => memberRegions[id - 1] === region));
+    this.#membersByRegion = spec.regions.map((_, region) => simulation.ids.filter((id) => memberRegions[id - 1] === region));
   }
 
   begin(): void {
-    this.#active = true;
+    this.#isActive = true;
     const { memberDownPerMillion, regionsCutPerMillion } = this.#spec.faults;
     if (memberDownPerMillion > 0) for (const member of this.simulation.ids) this.#scheduleFailure(member);
     if (regionsCutPerMillion === 0) return;
-    for (const a of this.#members.keys()) {
-      for (let b = a + 1; b < this.#members.length; b++) this.#scheduleCut([a, b]);
+    for (const a of this.#membersByRegion.keys()) {
+      for (let b = a + 1; b < this.#membersByRegion.length; b++) this.#scheduleCut([a, b]);
     }
   }
 
   /** Starts no more outages. Those in progress end as scheduled. */
   stop(): void {
-    this.#active = false;
+    this.#isActive = false;
   }
 
   onOutcome(): void {}
@@ -51,7 +51,7 @@ export class Outages extends Agent<Action> {
     const { faults } = this.#spec;
     switch (action.type) {
       case 'fails':
-        if (!this.#active) return;
+        if (!this.#isActive) return;
         this.memberOutages++;
         this.simulation.crash(action.member, false);
         return this.after(this.#random.intervalUs(faults.memberOutageUs), { type: 'recovers', member: action.member });
@@ -59,7 +59,7 @@ export class Outages extends Agent<Action> {
         this.simulation.restart(action.member);
         return this.#scheduleFailure(action.member);
       case 'parts':
-        if (!this.#active) return;
+        if (!this.#isActive) return;
         this.cuts++;
         this.#forEachLink(action.regions, (from, to) => this.simulation.network.block(from, to));
         return this.after(this.#random.intervalUs(faults.cutUs), { type: 'meets', regions: action.regions });
@@ -82,8 +82,8 @@ export class Outages extends Agent<Action> {
   }
 
   #forEachLink([a, b]: readonly [number, number], change: (from: number, to: number) => void): void {
-    for (const left of this.#members[a] ?? []) {
-      for (const right of this.#members[b] ?? []) {
+    for (const left of this.#membersByRegion[a] ?? []) {
+      for (const right of this.#membersByRegion[b] ?? []) {
         change(left, right);
         change(right, left);
       }

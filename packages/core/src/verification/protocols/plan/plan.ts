@@ -1,6 +1,6 @@
 /**
- * Predicts what each consistency level costs. It runs the real register code in a simulation with the given latencies,
- * requests and faults, and measures the result.
+ * Predicts the latency and staleness of each consistency level. A *plan* runs the real register code in a simulation
+ * with the given latencies, requests and faults, and measures the result.
  */
 import { assert } from '../../../base/assert.ts';
 import { Simulation } from '../../simulation/simulation.ts';

@@ -25,7 +25,7 @@ export type RaftSimulationOptions = StoreOptions<RaftMessage, RaftRules>;
 /** How an injected bug changes members that run Raft. */
 export type RaftSabotage = Sabotage<RaftMessage, RaftRules>;
 
-/** Explores replicas alone, without log, driver and state machine; see explore/SPEC.md. */
+/** Model-checks the replicas alone, without log, driver and state machine; see explore/SPEC.md. */
 function explore(members: number, options: RaftSimulationOptions, bounds: ExplorationBounds): ExplorationReport {
   const { timeouts = 2, crashes = 0, duplicates = 0, operations = [] } = bounds;
   const rules = { ...options.rules, ...options.sabotage?.rules };

@@ -1,4 +1,7 @@
-/** The Raft scenarios of `polder hunt`. The general search uses the same faults for every injected bug. */
+/**
+ * The Raft scenarios of the bug-finding command `polder hunt`. The default scenario uses the same faults for every
+ * injected bug.
+ */
 import { clock, crash, leaderChurn, leaderReturns, partition, pause } from '../../simulation/faults/index.ts';
 import { type Scenario, scenario } from '../../simulation/search/scenario.ts';
 import { counted, type ScenarioOptions, seconds } from '../../simulation/search/spec.ts';
@@ -21,8 +24,8 @@ const protocolFactory =
     raft(members, { ...SMALL, ...randomOptions, ...options });
 
 /**
- * Returns Raft's general campaign, a mix of all fault types, which `polder hunt` runs. Use `settings` to get fewer or
- * slower clients, whose histories are easier to check.
+ * Returns the default Raft scenario, with a random mix of all fault types. Use `settings` to get fewer or slower
+ * clients, whose histories are easier to check.
  */
 export function generalRaft(
   options: RaftSimulationOptions = {},
@@ -31,13 +34,13 @@ export function generalRaft(
   return generalSearch('raft', protocolFactory(options), settings);
 }
 
-/** Returns the general campaign for a fixed cluster of three or five members with in-memory stores. */
+/** Returns the default scenario with a fixed ("steady") membership of three or five members and in-memory stores. */
 export function raftSteady(options: RaftSimulationOptions = {}): Scenario<RaftTypes> {
   const steady = (seed: number, members = seed % 2 === 0 ? 3 : 5) => raft(members, { ...SMALL, ...options });
   return generalRaft({}, { name: 'raft-steady', replicas: steady });
 }
 
-/** Returns a campaign in which clients mostly use leases, while leaders change often. */
+/** Returns a scenario in which clients mostly use leases, while leaders change often. */
 export function raftLeases(options: RaftSimulationOptions = {}): Scenario<RaftTypes> {
   return scenario<RaftTypes>({
     name: 'raft-leases',
@@ -55,27 +58,27 @@ export function raftLeases(options: RaftSimulationOptions = {}): Scenario<RaftTy
 }
 
 /**
- * Returns a campaign in which members join and leave all the time, several at a time, while leaders die and are cut
- * off.
+ * Returns a scenario in which members constantly join and leave, several at a time, while leaders crash and are
+ * partitioned.
  */
 export function raftMembershipStorm(options: RaftSimulationOptions = {}): Scenario<RaftTypes> {
   return membershipStorm('raft-membership-storm', protocolFactory(options));
 }
 
 /**
- * Returns a campaign that grows a cluster from one member to five, replaces all five, and shrinks it to one, while the
- * network and processes fail. The leader decides each step by the current membership.
+ * Returns a scenario that grows a cluster from one member to five, replaces all five, and shrinks it to one, while the
+ * network and processes fail. The leader chooses each step based on the current membership.
  */
 export function raftMembershipWalk(options: RaftSimulationOptions = {}): Scenario<RaftTypes> {
   return membershipReplaced('raft-membership', protocolFactory(options));
 }
 
-/** Returns a campaign in which all members restart at the same moment, and others join. */
+/** Returns a scenario in which all members restart at the same moment, and others join. */
 export function raftRestarts(options: RaftSimulationOptions = {}): Scenario<RaftTypes> {
   return restarts('raft-restarts', protocolFactory(options));
 }
 
-/** Returns a campaign in which disks hang, are corrupted or are lost, and the members repair themselves. */
+/** Returns a scenario in which disks hang, are corrupted or are lost, and the members repair themselves. */
 export function raftBadDisks(options: RaftSimulationOptions = {}): Scenario<RaftTypes> {
   return badDisks('raft-bad-disks', protocolFactory(options));
 }

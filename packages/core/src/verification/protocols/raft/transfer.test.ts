@@ -40,9 +40,9 @@ describe('leadership transfer', () => {
         [other],
         cluster.ids.filter((id) => id !== other),
       );
-      const before = cluster.propose(leader, put('before'));
+      const earlierWrite = cluster.propose(leader, put('before'));
       cluster.run(20_000);
-      expect(cluster.outcome(before).type, `seed ${seed}`).toBe('applied');
+      expect(cluster.outcome(earlierWrite).type, `seed ${seed}`).toBe('applied');
       cluster.transferLeadership(leader, other);
       const waitingWrite = cluster.propose(leader, put('waits'));
       cluster.run(400_000);
@@ -59,11 +59,11 @@ describe('leadership transfer', () => {
     );
     for (let i = 0; i < 50; i++) cluster.propose(leader, put(`${i}`));
     cluster.run(50_000);
-    const last = cluster.member(leader).status()?.lastIndex ?? 0;
+    const leaderLastIndex = cluster.member(leader).status()?.lastIndex ?? 0;
     cluster.heal();
     let wasEarly = false;
     cluster.filter = (_, to, message) => {
-      if (message.type === 'timeoutNow' && (cluster.member(to).status()?.lastIndex ?? 0) < last) wasEarly = true;
+      if (message.type === 'timeoutNow' && (cluster.member(to).status()?.lastIndex ?? 0) < leaderLastIndex) wasEarly = true;
       return 'deliver';
     };
     cluster.transferLeadership(leader, other);
@@ -80,8 +80,8 @@ describe('a snapshot of several chunks', () => {
       const cluster = new SimulatedCluster({ seed, members: 3, snapshotEntries: 20, trailingEntries: 2 });
       cluster.run(1_000_000);
       const leader = cluster.leader();
-      const behind = cluster.ids.find((id) => id !== leader) as number;
-      cluster.crash(behind);
+      const laggingMember = cluster.ids.find((id) => id !== leader) as number;
+      cluster.crash(laggingMember);
       for (let i = 0; i < 25; i++) {
         cluster.propose(leader, put(`${i}`, 60_000));
         cluster.run(20_000);
@@ -95,21 +95,21 @@ describe('a snapshot of several chunks', () => {
       });
       const chunks = new Set<number>();
       cluster.filter = (_, to, message) => {
-        if (to === behind && message.type === 'snapshotChunk') chunks.add(message.offset);
+        if (to === laggingMember && message.type === 'snapshotChunk') chunks.add(message.offset);
         return 'deliver';
       };
-      cluster.restart(behind);
+      cluster.restart(laggingMember);
       expect(cluster.runUntil(() => chunks.size >= 2, 2_000_000)).toBe(true);
       expect(cluster.invariants.snapshotsInstalled).toBe(0);
-      const current = cluster.leader();
-      cluster.crash(current);
+      const currentLeader = cluster.leader();
+      cluster.crash(currentLeader);
       cluster.run(50_000);
-      cluster.restart(current);
-      const caughtUp = (): boolean => {
+      cluster.restart(currentLeader);
+      const hasCaughtUp = (): boolean => {
         const index = cluster.invariants.appliedIndex;
         return cluster.status().every((status) => status?.appliedIndex === index);
       };
-      expect(cluster.runUntil(() => cluster.invariants.snapshotsInstalled > 0 && caughtUp(), 20_000_000)).toBe(true);
+      expect(cluster.runUntil(() => cluster.invariants.snapshotsInstalled > 0 && hasCaughtUp(), 20_000_000)).toBe(true);
       expect(chunks.size).toBeGreaterThan(4);
       const states = cluster.ids.map((id) => cluster.member(id).stateBytes() as Uint8Array);
       expect(states.every((state) => equalBytes(state, states[0] as Uint8Array))).toBe(true);

@@ -11,9 +11,9 @@ function isRegistration(message: RaftMessage): boolean {
 }
 
 function putAndAwaitApplied(cluster: SimulatedCluster, value: string): boolean {
-  const at = cluster.leader();
-  if (at === 0) return false;
-  const id = cluster.propose(at, put(value));
+  const leader = cluster.leader();
+  if (leader === 0) return false;
+  const id = cluster.propose(leader, put(value));
   return cluster.runUntil(() => cluster.outcome(id).type === 'applied', 2_000_000);
 }
 
@@ -24,32 +24,32 @@ function replaceDirectory(cluster: SimulatedCluster, member: number): void {
 }
 
 describe('a member whose directory was wiped', () => {
-  it.each([3, 5])('stops with DirectoryReplaced and never votes, and the other %i - 1 continue (R26)', (members) => {
+  it.each([3, 5])('stops with DirectoryReplaced and never votes, while the rest of %i members continue (R26)', (members) => {
     const cluster = new SimulatedCluster({ seed: 11, members, mayStop: true });
     cluster.run(1_000_000);
     expect(putAndAwaitApplied(cluster, 'before')).toBe(true);
     const victim = cluster.ids.find((id) => id !== cluster.leader()) as number;
-    const sent: string[] = [];
+    const sentTypes: string[] = [];
     cluster.filter = (from, _, message) => {
-      if (from === victim && !isRegistration(message)) sent.push(message.type);
+      if (from === victim && !isRegistration(message)) sentTypes.push(message.type);
       return 'deliver';
     };
     replaceDirectory(cluster, victim);
     cluster.run(1_000_000);
     expect(cluster.stopped.get(victim)).toMatchObject({ code: 'DirectoryReplaced' });
-    expect(sent).toEqual([]);
+    expect(sentTypes).toEqual([]);
     expect(putAndAwaitApplied(cluster, 'after')).toBe(true);
     expect(cluster.stopped.size).toBe(1);
   });
 
   /**
-   * Wipes the last member. Its messages reach only the members in `old` before the wipe, and only those in `fresh`
-   * after it. Returns which of its incarnations completed registration.
+   * Wipes the last member. Its messages reach only `receiversBefore` until the wipe, and only `receiversAfter`
+   * afterwards. Returns which of its incarnations completed registration.
    */
-  function findVotingIncarnations(members: number, old: readonly number[], fresh: readonly number[]): string[] {
+  function findVotingIncarnations(members: number, receiversBefore: readonly number[], receiversAfter: readonly number[]): string[] {
     const cluster = new SimulatedCluster({ seed: 3, members, mayStop: true });
     const voters = new Set<string>();
-    let receivers = old;
+    let receivers = receiversBefore;
     let incarnation = 'old';
     cluster.filter = (from, to, message) => {
       if (from !== members) return 'deliver';
@@ -57,7 +57,7 @@ describe('a member whose directory was wiped', () => {
       return receivers.includes(to) ? 'deliver' : 'drop';
     };
     cluster.run(1_500_000);
-    receivers = fresh;
+    receivers = receiversAfter;
     incarnation = 'new';
     replaceDirectory(cluster, members);
     cluster.run(1_500_000);
@@ -74,8 +74,8 @@ describe('a member whose directory was wiped', () => {
     [5, [1], [2, 3, 4], ['new']],
   ] as const)(
     '%i members, old directory known to %j, new one to %j: %j may vote, never both (R26)',
-    (n, old, fresh, voters) => {
-      expect(findVotingIncarnations(n, old, fresh)).toEqual(voters);
+    (memberCount, receiversBefore, receiversAfter, voters) => {
+      expect(findVotingIncarnations(memberCount, receiversBefore, receiversAfter)).toEqual(voters);
     },
   );
 
@@ -103,10 +103,10 @@ describe('a member whose directory was wiped', () => {
     const cluster = new SimulatedCluster({ seed: 3, members: 3, mayStop: true });
     cluster.filter = (_, to, message) => (to === 3 && message.type === 'registered' ? 'hold' : 'deliver');
     cluster.run(300_000);
-    const sent: string[] = [];
+    const sentTypes: string[] = [];
     cluster.filter = (from, _, message) => {
       if (from !== 3) return 'deliver';
-      if (!isRegistration(message)) sent.push(message.type);
+      if (!isRegistration(message)) sentTypes.push(message.type);
       return 'drop';
     };
     replaceDirectory(cluster, 3);
@@ -114,6 +114,6 @@ describe('a member whose directory was wiped', () => {
     expect(cluster.member(3).status()?.phase).toBe('running');
     expect(cluster.releaseHeld()).toBeGreaterThan(1);
     cluster.run(1_000_000);
-    expect(sent).toEqual([]);
+    expect(sentTypes).toEqual([]);
   });
 });

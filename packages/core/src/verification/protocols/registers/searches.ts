@@ -1,7 +1,4 @@
-/**
- * The general campaign of the registers, which uses all fault types. Every injected bug is tested with the same
- * campaign.
- */
+/** Scenarios for the replicated registers. Every injected bug is tested with the same default scenario. */
 
 import { utf8 } from '../../../base/bytes.ts';
 import { blackout, clock, crash, disk, freeze, network, partition, pause } from '../../simulation/faults/index.ts';
@@ -14,7 +11,7 @@ import { QUICK_REGISTERS, type RegistersSimulationOptions, type RegistersTypes }
 import { INITIAL, levels, SIBLINGS } from './workload.ts';
 
 /** Small pages and few attempts for each read, so that limits are reached within seconds. */
-const SMALL: RegistersSimulationOptions = {
+const SMALL_LIMITS: RegistersSimulationOptions = {
   limits: { rounds: 3, pageVersions: 20, hints: 40, siblings: 6, pageKeys: 1 },
   buckets: [{ prefix: SIBLINGS, admits: 'siblings' }],
   initial: new Map([...INITIAL].map(([key, v]) => [key, utf8(JSON.stringify(v))])),
@@ -23,7 +20,7 @@ const SMALL: RegistersSimulationOptions = {
 /** Number of spare members in seeds with membership changes. */
 const SPARES = 2;
 
-/** Returns the registers' general campaign, which `polder hunt` runs. */
+/** Returns the default scenario for the registers, with a random mix of all fault types. */
 export function generalRegisters(
   options: RegistersSimulationOptions = {},
   settings: Partial<ScenarioOptions<RegistersTypes>> = {},
@@ -31,11 +28,11 @@ export function generalRegisters(
   return scenario<RegistersTypes>({
     name: 'registers',
     replicas: (seed, members) => {
-      const first = seed % 2 === 0 ? 3 : 5;
+      const initialSize = seed % 2 === 0 ? 3 : 5;
       // When a trace is replayed, `members` includes the spares. Any other member count means a cluster without spares.
-      const hasSpares = seed % 4 < 2 && (members === undefined || members === first + SPARES);
-      if (hasSpares) return registers(first, { ...SMALL, changes: { spares: SPARES, seed }, ...options });
-      return registers(members ?? first, { ...SMALL, ...options });
+      const hasSpares = seed % 4 < 2 && (members === undefined || members === initialSize + SPARES);
+      if (hasSpares) return registers(initialSize, { ...SMALL_LIMITS, changes: { spares: SPARES, seed }, ...options });
+      return registers(members ?? initialSize, { ...SMALL_LIMITS, ...options });
     },
     clients: 5,
     faultPhaseUs: seconds(3),
@@ -79,7 +76,7 @@ export function generalRegisters(
 }
 
 /**
- * Returns a campaign that provokes races. Three members with skewed wall clocks serve many strong operations and
+ * Returns a scenario that provokes races. Three members with skewed wall clocks serve many strong operations and
  * eventual writes on one key. Latency is high and anti-entropy is rare. This finds bugs that need a stale response, a
  * slow clock and a weaker write at the same time.
  */
@@ -90,7 +87,7 @@ export function registersRaces(
   const timing = { ...QUICK_REGISTERS, exchangeUs: 1_000_000, auditUs: 3_000_000, retryUs: 150_000 };
   return scenario<RegistersTypes>({
     name: 'registers-races',
-    replicas: (_, members = 3) => registers(members, { ...SMALL, timing, ...options }),
+    replicas: (_, members = 3) => registers(members, { ...SMALL_LIMITS, timing, ...options }),
     clients: 8,
     thinkUs: 4_000,
     latency: { type: 'exponential', minUs: 200, meanUs: 8_000 },

@@ -21,12 +21,12 @@ describe.each([
 
   it('resumes a run identically from any saved state', () => {
     const { spec } = search();
-    const hasRepairAndReplacement = (each: number): boolean => {
-      const { replacements = 0, repairs = 0 } = new Run(spec, each).play().counts;
+    const hasRepairAndReplacement = (candidateSeed: number): boolean => {
+      const { replacements = 0, repairs = 0 } = new Run(spec, candidateSeed).play().counts;
       return replacements > 0 && repairs > 0;
     };
     const seed = [1, 2, 3, 4, 5, 6, 7].find(hasRepairAndReplacement) ?? expect.fail('No seed has a repair and a replacement.');
-    const whole = new Run(spec, seed).play();
+    const uninterruptedRun = new Run(spec, seed).play();
     let run = new Run(spec, seed);
     for (let steps = 1; run.step(); steps++) {
       if (steps % 1_500 !== 0) continue;
@@ -35,7 +35,7 @@ describe.each([
       run.load(saved);
     }
     const { hash, violation } = run.report();
-    expect({ hash, violation }, `seed ${seed}`).toEqual({ hash: whole.hash, violation: null });
+    expect({ hash, violation }, `seed ${seed}`).toEqual({ hash: uninterruptedRun.hash, violation: null });
   });
 });
 
@@ -43,12 +43,12 @@ describe('the invariants for bad disks', () => {
   it.each([
     ['stalled-leader-revokes-leases', 'Lease Liveness', 'kept renewing'],
     ['replacement-keeps-its-number', 'Liveness', 'not back at full strength'],
-  ])('catch %s', (id, rule, messagePart) => {
+  ])('the injected bug %s is caught', (id, rule, messagePart) => {
     const { violation } = detect(BUGS.find((bug) => bug.id === id) ?? expect.fail(id), { seeds: 20 });
     expect(violation).toMatchObject({ rule, sentence: expect.stringContaining(messagePart) });
   });
 
-  it('catch a store that serves damaged data', () => {
+  it('a store that serves damaged data is caught', () => {
     const search = raftBadDisks({ sabotage: { ...noSabotage(), integrityRules: { isIntact: () => true } } });
     // Most corruption stops a member or is caught by the state comparison before a client reads it.
     const { spec } = search.faults(disk.storeRot());
@@ -57,8 +57,11 @@ describe('the invariants for bad disks', () => {
   });
 });
 
-describe('a trace of the general campaign', () => {
-  /** In edition 2 of the general campaign, this seed's cluster uses the newest rules. */
+describe('a trace of the default Raft scenario', () => {
+  /**
+   * An edition is a version of the scenario's random generator. In edition 2, this seed's cluster uses the newest
+   * features.
+   */
   const SEED = 12;
 
   it.each([1, 2])('replays with the cluster options of the edition that recorded it (edition %i)', (edition) => {

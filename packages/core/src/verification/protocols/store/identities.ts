@@ -34,9 +34,9 @@ export class Identities extends Archived {
 
   /** Returns the identity with which a host starts on this directory. */
   onStart(host: number, directory: number): Identity {
-    const known = this.#byHost.get(host);
-    if (known?.directory === NEXT_DIRECTORY) this.#byHost.set(host, { ...known, directory });
-    else if (known?.directory !== directory) this.#byHost.set(host, { directory, member: host, role: 'founder' });
+    const previous = this.#byHost.get(host);
+    if (previous?.directory === NEXT_DIRECTORY) this.#byHost.set(host, { ...previous, directory });
+    else if (previous?.directory !== directory) this.#byHost.set(host, { directory, member: host, role: 'founder' });
     const identity = this.of(host);
     this.#byDirectory.set(directory, identity.member);
     return identity;

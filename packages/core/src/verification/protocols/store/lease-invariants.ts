@@ -8,8 +8,8 @@ import { jsonMap, jsonSet } from '../../simulation/json-codecs.ts';
 import type { RunContext } from '../../simulation/protocol.ts';
 import { HELD_LEASE } from './held-lease.ts';
 
-/** Maximum clock drift of a leader, as a fraction. Simulated faults stay below it (zoo rule R10). */
-const DRIFT = 0.001;
+/** Maximum clock drift of a leader, as a fraction. Simulated faults stay below it (rule R10 in zoo/README.md). */
+const MAX_DRIFT = 0.001;
 
 interface LeaseRecord {
   /** The earliest time at which the lease may expire, as promised to its holder; 0 before the first response. */
@@ -50,7 +50,7 @@ export class LeaseSafety extends Archived {
   }
 
   onAsked(request: KvRequest): void {
-    if (request.type === 'leaseRevoke') this.#recordFor(request.id).isGivenUp = true;
+    if (request.type === 'leaseRevoke') this.#getOrCreateRecord(request.id).isGivenUp = true;
   }
 
   /** Called when the holder receives the response to the request that it sent at `requestedUs`. */
@@ -60,8 +60,8 @@ export class LeaseSafety extends Archived {
     if (response.type !== 'leaseGrant' && response.type !== 'leaseGet') return;
     const { id, ttlSeconds } = response.lease;
     if (response.type === 'leaseGet') this.#keepAliveCount++;
-    const record = this.#recordFor(id);
-    record.untilUs = Math.max(record.untilUs, requestedUs + ttlSeconds * 1_000_000 * (1 - DRIFT));
+    const record = this.#getOrCreateRecord(id);
+    record.untilUs = Math.max(record.untilUs, requestedUs + ttlSeconds * 1_000_000 * (1 - MAX_DRIFT));
     this.#check(id, record);
   }
 
@@ -71,7 +71,7 @@ export class LeaseSafety extends Archived {
     const { response } = result;
     if (response.type === 'leaseGrant' && response.lease.id === HELD_LEASE) return;
     if (response.type === 'leaseGrant' && !this.#records.has(String(response.lease.id))) {
-      this.#recordFor(response.lease.id);
+      this.#getOrCreateRecord(response.lease.id);
       this.#liveLeases.add(String(response.lease.id));
     }
     if (response.type === 'leaseRevoke' && this.#liveLeases.delete(String(response.lease.id)))
@@ -85,7 +85,7 @@ export class LeaseSafety extends Archived {
   }
 
   #onEnded({ id }: Lease): void {
-    const record = this.#recordFor(id);
+    const record = this.#getOrCreateRecord(id);
     if (record.isGivenUp) return;
     record.ranOutUs = this.nowUs;
     this.#check(id, record);
@@ -97,9 +97,9 @@ export class LeaseSafety extends Archived {
     this.#context.violated('Lease', `lease ${id} ran out ${earlyMs} ms before the time that its holder was promised`);
   }
 
-  #recordFor(id: bigint): LeaseRecord {
-    const found = this.#records.get(String(id));
-    if (found !== undefined) return found;
+  #getOrCreateRecord(id: bigint): LeaseRecord {
+    const existing = this.#records.get(String(id));
+    if (existing !== undefined) return existing;
     const record = { untilUs: 0, ranOutUs: 0, isGivenUp: false };
     this.#records.set(String(id), record);
     return record;

@@ -1,6 +1,7 @@
 /**
- * Schedules that test read leases, for any leader-based protocol: the new leader acknowledges a write while the old one
- * still believes that it leads. Each throws a `Violation` if the old leader then serves a stale read.
+ * Hand-written event sequences (schedules) that test read leases, for any leader-based protocol: the new leader
+ * acknowledges a write while the old one still believes that it leads. Each throws a `Violation` if the old leader then
+ * serves a stale read.
  */
 
 import { text, utf8 } from '../../../base/bytes.ts';
@@ -10,7 +11,7 @@ import { withRecording } from '../zoo/store-recording.ts';
 import type { StoreCluster } from './cluster.ts';
 
 /** The minimum election timeout; see QUICK. */
-const ELECTION_US = 100_000;
+const ELECTION_TIMEOUT_US = 100_000;
 const KEY = utf8('k');
 
 export interface LeaseScheduleOptions<Message extends { readonly type: string }, Sabotage> {
@@ -18,7 +19,7 @@ export interface LeaseScheduleOptions<Message extends { readonly type: string },
   readonly newCluster: (sabotage: Sabotage, seed: number) => StoreCluster<Message>;
   /** The message type that requests a vote or promise. */
   readonly request: Message['type'];
-  /** Whether this message is the first one of a campaign. Default: every request. */
+  /** Whether this message is the first one of an election. Default: every request. */
   readonly begins?: (message: Message) => boolean;
   /** The message type with which a follower responds to its leader. */
   readonly answer: Message['type'];
@@ -40,7 +41,7 @@ export function leaseSchedules<Message extends { readonly type: string }, Sabota
     cluster.runUntil(() => cluster.member(1).status()?.role === 'leader', 3_000_000);
     cluster.filter = null;
     cluster.propose(1, { type: 'put', key: KEY, value: utf8('old') });
-    cluster.run(ELECTION_US);
+    cluster.run(ELECTION_TIMEOUT_US);
     return cluster;
   };
 
@@ -51,28 +52,28 @@ export function leaseSchedules<Message extends { readonly type: string }, Sabota
   const restart: Schedule<Sabotage> = (sabotage, seed, recording) => {
     const cluster = startWithLease(sabotage, seed, recording);
     cluster.partition([1], [2]);
-    let held = false;
+    let isHeld = false;
     cluster.filter = (from, to, message) => {
       if (!begins(message) || from !== 2 || to !== 3) return 'deliver';
-      held = true;
+      isHeld = true;
       return 'hold';
     };
-    cluster.runUntil(() => held, 4 * ELECTION_US);
+    cluster.runUntil(() => isHeld, 4 * ELECTION_TIMEOUT_US);
     cluster.crash(3);
     cluster.restart(3);
     cluster.partition([1], [3]);
-    cluster.runUntil(() => (cluster.member(3).status()?.term ?? 0) > 0, ELECTION_US / 4);
+    cluster.runUntil(() => (cluster.member(3).status()?.term ?? 0) > 0, ELECTION_TIMEOUT_US / 4);
     cluster.filter = null;
     cluster.releaseHeld();
     readAfterWrite(cluster);
   };
 
-  /** Leader 1 asks member 2 to take over, and is cut off before it hears of the campaign. */
+  /** Leader 1 asks member 2 to take over, and is partitioned before it hears of the election. */
   const handOver: Schedule<Sabotage> = (sabotage, seed, recording) => {
     const cluster = startWithLease(sabotage, seed, recording);
     cluster.filter = (_, to, { type }) => (type === request && to === 1 ? 'drop' : 'deliver');
     cluster.transferLeadership(1, 2);
-    cluster.runUntil(() => cluster.member(2).status()?.role === 'candidate', ELECTION_US / 4);
+    cluster.runUntil(() => cluster.member(2).status()?.role === 'candidate', ELECTION_TIMEOUT_US / 4);
     cluster.partition([1], [2, 3]);
     readAfterWrite(cluster);
   };
@@ -85,12 +86,12 @@ export function leaseSchedules<Message extends { readonly type: string }, Sabota
     cluster.filter = (from, to, { type }) => (from === 3 && to === 1 && type === answer ? 'hold' : 'deliver');
     cluster.run(15_000);
     cluster.blockOneWay(1, 3);
-    cluster.run(ELECTION_US - 10_000);
+    cluster.run(ELECTION_TIMEOUT_US - 10_000);
     cluster.releaseHeld();
     cluster.filter = null;
     cluster.run(5_000);
     cluster.partition([1], [2, 3]);
-    cluster.runUntil(() => cluster.member(2).status()?.role === 'leader', ELECTION_US / 2);
+    cluster.runUntil(() => cluster.member(2).status()?.role === 'leader', ELECTION_TIMEOUT_US / 2);
     readAfterWrite(cluster);
   };
 
@@ -99,15 +100,15 @@ export function leaseSchedules<Message extends { readonly type: string }, Sabota
 
 /** Member 2 leads and acknowledges "new". After that, a read from member 1 must not return "old". */
 function readAfterWrite<Message>(cluster: StoreCluster<Message>): void {
-  if (!cluster.runUntil(() => cluster.member(2).status()?.role === 'leader', ELECTION_US / 4)) return;
+  if (!cluster.runUntil(() => cluster.member(2).status()?.role === 'leader', ELECTION_TIMEOUT_US / 4)) return;
   const write = cluster.propose(2, { type: 'put', key: KEY, value: utf8('new') });
-  if (!cluster.runUntil(() => cluster.outcome(write).type === 'applied', ELECTION_US / 4)) return;
+  if (!cluster.runUntil(() => cluster.outcome(write).type === 'applied', ELECTION_TIMEOUT_US / 4)) return;
   const read = cluster.read(1, { type: 'range', key: KEY });
   cluster.run(5_000);
   const outcome = cluster.outcome(read);
   if (outcome.type !== 'answer' || outcome.answer.type !== 'ok' || outcome.answer.response.type !== 'range') return;
-  const [found] = outcome.answer.response.kvs;
-  if (found === undefined || text(found.value) !== 'old') return;
+  const [entry] = outcome.answer.response.kvs;
+  if (entry === undefined || text(entry.value) !== 'old') return;
   const sentence = 'a read at member 1 gave "old" after member 2 had acknowledged "new"';
   throw new Violation('Linearizability', sentence, cluster.nowUs);
 }

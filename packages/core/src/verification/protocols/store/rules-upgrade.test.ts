@@ -1,4 +1,7 @@
-/** Rolling upgrade: members restart with newer rules one by one, while clients write and the leader changes. */
+/**
+ * Rolling upgrade: members restart one by one with a newer version of the state machine's semantics ("rules"), while
+ * clients write and the leader changes.
+ */
 import { describe, expect, it } from 'vitest';
 import { equalBytes, utf8 } from '../../../base/bytes.ts';
 import { PaxosCluster } from '../paxos/protocol.ts';
@@ -10,35 +13,35 @@ const PROTOCOLS = { raft: SimulatedCluster, paxos: PaxosCluster };
 
 function start(protocol: keyof typeof PROTOCOLS, seed: number, members = 3) {
   /** The rules version that each member's binary supports. */
-  const supported = new Map<number, number>();
+  const supportedVersions = new Map<number, number>();
   const cluster = new PROTOCOLS[protocol]({
     ...SMALL,
     seed,
     members,
     durable: seed % 2 === 0,
     mayStop: true,
-    supportedRules: (member) => supported.get(member) ?? 0,
+    supportedRules: (member) => supportedVersions.get(member) ?? 0,
   });
-  let written = 0;
+  let writeCount = 0;
   const write = (count: number): void => {
     for (let i = 0; i < count; i++) {
       let id = 0;
       const applied = (): boolean => {
         const { type } = cluster.outcome(id);
-        const to = cluster.leader();
-        if ((id === 0 || type === 'rejected') && to !== 0) {
-          id = cluster.propose(to, { type: 'put', key: utf8('k'), value: utf8(`${written}`) });
+        const leader = cluster.leader();
+        if ((id === 0 || type === 'rejected') && leader !== 0) {
+          id = cluster.propose(leader, { type: 'put', key: utf8('k'), value: utf8(`${writeCount}`) });
         }
         return type === 'applied';
       };
-      expect(cluster.runUntil(applied, 10_000_000), `seed ${seed}, write ${written}`).toBe(true);
-      written++;
+      expect(cluster.runUntil(applied, 10_000_000), `seed ${seed}, write ${writeCount}`).toBe(true);
+      writeCount++;
     }
   };
   const replace = (member: number, version: number, writesWhileDown = 10): void => {
     cluster.crash(member);
     write(members === 1 ? 0 : writesWhileDown);
-    supported.set(member, version);
+    supportedVersions.set(member, version);
     cluster.restart(member);
   };
   const agreedVersions = (): (number | undefined)[] => cluster.status().map((status) => status?.rules);
@@ -94,7 +97,7 @@ describe.each(['raft', 'paxos'] as const)('with %s, an upgrade of the state mach
     }
   });
 
-  it('needs no other member in a cluster of one (K20)', () => {
+  it('takes effect in a single-member cluster (K20)', () => {
     const { cluster, write, replace, agreed: agreedVersions } = start(protocol, 1, 1);
     write(5);
     replace(1, 1);

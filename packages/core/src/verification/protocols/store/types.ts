@@ -9,7 +9,7 @@ export type StoreStatus = DriverStatus & {
   readonly member: number;
   readonly leads: boolean;
   readonly ready: boolean;
-  /** The version of the store's rules under which entries are executed. */
+  /** The version of the store's semantics with which entries are executed. */
   readonly rules: number;
 };
 

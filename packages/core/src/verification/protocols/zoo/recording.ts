@@ -1,4 +1,7 @@
-/** Records a hand-written schedule as story steps, so that its failure is reported like that of a random run. */
+/**
+ * Records a hand-written event sequence (a schedule) as the steps of a story, the report of a failed run, so that its
+ * failure is reported like that of a random run.
+ */
 
 import type { Json } from '../../simulation/protocol.ts';
 import type { TracedViolation } from '../../simulation/search/trace.ts';
@@ -22,9 +25,9 @@ export class Recording {
 
   /** Adds a step if the member's state has changed since the previous call. */
   addState(atUs: number, member: number, state: Json, cause: number): void {
-    const before = this.#states.get(member);
+    const previousState = this.#states.get(member);
     this.#states.set(member, state);
-    const changes = before === undefined ? [] : diffStates(before, state);
+    const changes = previousState === undefined ? [] : diffStates(previousState, state);
     if (changes.length > 0) this.add(atUs, member, { type: 'changed', changes }, cause);
   }
 
@@ -49,32 +52,32 @@ const LAST_DELIVERIES = 2;
  * request, or if it is the first of its kind to be lost or late since the last fault, request or election.
  */
 function selectMilestones(steps: readonly StoryStep[]): readonly StoryStep[] {
-  const kept = new Set<number>();
-  const shapes = new Set<string>();
-  const isFirst = (from: number, to: number, message: StoryMessage, fate: 'lost' | 'late'): boolean => {
-    const shape = `${fate} ${from} ${to} ${JSON.stringify(message).replace(/\d+/g, '')}`;
-    if (shapes.has(shape)) return false;
-    shapes.add(shape);
+  const keptIds = new Set<number>();
+  const seenSignatures = new Set<string>();
+  const isFirstOfKind = (from: number, to: number, message: StoryMessage, fate: 'lost' | 'late'): boolean => {
+    const signature = `${fate} ${from} ${to} ${JSON.stringify(message).replace(/\d+/g, '')}`;
+    if (seenSignatures.has(signature)) return false;
+    seenSignatures.add(signature);
     return true;
   };
   const keepDelivery = (step: StoryStep | undefined): void => {
     if (step?.event.type !== 'received') return;
-    kept.add(step.id);
-    for (const cause of step.causes) if (steps[cause]?.event.type === 'sent') kept.add(cause);
+    keptIds.add(step.id);
+    for (const cause of step.causes) if (steps[cause]?.event.type === 'sent') keptIds.add(cause);
   };
   for (const step of steps) {
     const { id, atUs, member, causes, event } = step;
     if (event.type === 'sent') {
-      if (event.arrivesUs.length === 0 && isFirst(member, event.to, event.message, 'lost')) kept.add(id);
+      if (event.arrivesUs.length === 0 && isFirstOfKind(member, event.to, event.message, 'lost')) keptIds.add(id);
     } else if (event.type === 'received') {
-      if (atUs - event.sentUs > LATE_US && isFirst(event.from, member, event.message, 'late')) keepDelivery(step);
+      if (atUs - event.sentUs > LATE_US && isFirstOfKind(event.from, member, event.message, 'late')) keepDelivery(step);
     } else if (event.type !== 'missed') {
-      if (['fault', 'asked', 'leads'].includes(event.type)) shapes.clear();
-      kept.add(id);
+      if (['fault', 'asked', 'leads'].includes(event.type)) seenSignatures.clear();
+      keptIds.add(id);
       for (const cause of causes) keepDelivery(steps[cause]);
     }
   }
   const deliveries = steps.filter(({ event }) => event.type === 'received' && event.message.content !== null);
   deliveries.slice(-LAST_DELIVERIES).forEach(keepDelivery);
-  return steps.filter(({ id }) => kept.has(id));
+  return steps.filter(({ id }) => keptIds.has(id));
 }

@@ -13,7 +13,7 @@ export function linksBetween(a: readonly number[], b: readonly number[]): Links 
 export function linksBetweenGroups(groups: readonly (readonly number[])[], ids: readonly number[]): Links {
   const [first = []] = groups;
   const sides = groups.length > 1 ? groups : [first, ids.filter((id) => !first.includes(id))];
-  return sides.flatMap((side, at) => linksBetween(side, sides.slice(at + 1).flat()));
+  return sides.flatMap((side, index) => linksBetween(side, sides.slice(index + 1).flat()));
 }
 
 /** Returns two random groups in ascending order. Neither is empty, unless there is only one member. */
@@ -56,30 +56,30 @@ function planFlapping(cut: Fault, scene: Scene, draw: Draw): PlannedStep[] {
 }
 
 function pickLinks(shape: Shape, scene: Scene, draw: Draw): Links {
-  const order = shuffle(scene.ids, draw);
+  const shuffledIds = shuffle(scene.ids, draw);
   switch (shape) {
     case 'split': {
-      const cut = 1 + draw(order.length - 1);
-      return linksBetween(order.slice(0, cut), order.slice(cut));
+      const cut = 1 + draw(shuffledIds.length - 1);
+      return linksBetween(shuffledIds.slice(0, cut), shuffledIds.slice(cut));
     }
     case 'isolate': {
-      const isolated = scene.leader() || (order[0] as number);
+      const isolated = scene.leader() || (shuffledIds[0] as number);
       return linksBetween(
         [isolated],
-        order.filter((id) => id !== isolated),
+        shuffledIds.filter((id) => id !== isolated),
       );
     }
     case 'one-way': {
-      const [from, ...others] = order as [number, ...number[]];
+      const [from, ...others] = shuffledIds as [number, ...number[]];
       return (draw(2) === 0 ? others.slice(0, 1) : others).map((to) => [from, to] as const);
     }
     case 'bridge': {
-      const half = (order.length - 1) >> 1;
-      return linksBetween(order.slice(0, half), order.slice(half + 1));
+      const half = (shuffledIds.length - 1) >> 1;
+      return linksBetween(shuffledIds.slice(0, half), shuffledIds.slice(half + 1));
     }
     case 'ring':
-      return order.flatMap((from, i) =>
-        order.filter((_, j) => j !== i && !areNeighbours(i, j, order.length)).map((to) => [from, to] as const),
+      return shuffledIds.flatMap((from, i) =>
+        shuffledIds.filter((_, j) => j !== i && !areNeighbours(i, j, shuffledIds.length)).map((to) => [from, to] as const),
       );
   }
 }

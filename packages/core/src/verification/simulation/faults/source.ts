@@ -12,8 +12,8 @@ export interface Scene {
   /** Whether the member runs and takes part in the protocol. */
   isReady(id: number): boolean;
   /**
-   * Returns the number of `crashInCall` steps in the member's latest event that had any, and the maximum over all its
-   * events.
+   * Returns how many crash points for the `crashInCall` fault the member passed in its latest event that had any, and
+   * the maximum over all its events.
    */
   steps?(id: number): { readonly latest: number; readonly most: number };
   /** Whether some of the member's disk operations hang. Default: no. */
@@ -29,7 +29,7 @@ export type Draw = (bound: number) => number;
 export interface PlannedStep {
   readonly afterUs: number;
   readonly act: Act;
-  /** The name of the source that planned it. The nemesis fills it in. */
+  /** The name of the source that planned the step. The fault scheduler (`Nemesis`) fills it in. */
   readonly source?: string;
 }
 

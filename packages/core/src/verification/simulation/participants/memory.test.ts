@@ -72,7 +72,7 @@ class Voter implements Participant<Message> {
   }
 }
 
-function voters(bug: Bug, remembers: Remembers): Scenario<ParticipantTypes> {
+function createVoterScenario(bug: Bug, remembers: Remembers): Scenario<ParticipantTypes> {
   const replicas = participants<Message, State>({
     name: 'voters',
     members: 3,
@@ -86,39 +86,39 @@ function voters(bug: Bug, remembers: Remembers): Scenario<ParticipantTypes> {
     .faults(crash(), blackout(), network.any());
 }
 
-const findMemoryViolations = (underTest: Scenario<ParticipantTypes>, seeds: number) =>
-  underTest.run({ seeds }).violations.filter(({ rule }) => rule === 'Memory');
+const findMemoryViolations = (voterScenario: Scenario<ParticipantTypes>, seeds: number) =>
+  voterScenario.run({ seeds }).violations.filter(({ rule }) => rule === 'Memory');
 
 describe('a member that has crashed', () => {
-  it('must remember its votes, which works only if it stores them before sending', () => {
-    expect(findMemoryViolations(voters('none', remembersVotes), 20)).toEqual([]);
-    const [found] = findMemoryViolations(voters('votes early', remembersVotes), 10);
-    expect(found?.sentence).toMatch(
+  it('remembers its votes only if it stores them before sending them', () => {
+    expect(findMemoryViolations(createVoterScenario('none', remembersVotes), 20)).toEqual([]);
+    const [violation] = findMemoryViolations(createVoterScenario('votes early', remembersVotes), 10);
+    expect(violation?.sentence).toMatch(
       /^member \d sent {"type":"vote","term":\d+} to member \d, crashed, and has forgotten/,
     );
   });
 
   it('must remember its responses to clients', () => {
-    expect(findMemoryViolations(voters('votes early', remembersTickets), 20)).toEqual([]);
-    const [found] = findMemoryViolations(voters('answers early', remembersTickets), 10);
-    expect(found?.sentence).toMatch(/^member \d answered a client's "take" with \d+, crashed, and has forgotten/);
+    expect(findMemoryViolations(createVoterScenario('votes early', remembersTickets), 20)).toEqual([]);
+    const [violation] = findMemoryViolations(createVoterScenario('answers early', remembersTickets), 10);
+    expect(violation?.sentence).toMatch(/^member \d answered a client's "take" with \d+, crashed, and has forgotten/);
   });
 
-  it('may forget if its disk was lost', () => {
-    const underTest = voters('none', remembersVotes).faults(disk.lost(), crash());
-    const report = underTest.run({ seeds: 20 });
+  it('may forget its votes if its disk was lost', () => {
+    const voterScenario = createVoterScenario('none', remembersVotes).faults(disk.lost(), crash());
+    const report = voterScenario.run({ seeds: 20 });
     expect(report.faults.wipe).toBeGreaterThan(5);
     expect(report.violations.filter(({ rule }) => rule === 'Memory')).toEqual([]);
   });
 
-  it('gets the same verdict in a run that resumes from a save', () => {
-    const { spec } = voters('votes early', remembersVotes);
-    const seed = findMemoryViolations(voters('votes early', remembersVotes), 10)[0]?.seed ?? 0;
-    const uninterrupted = new Run(spec, seed).play();
-    expect(uninterrupted.violation?.rule).toBe('Memory');
+  it('a run that resumes from a checkpoint reports the same violation', () => {
+    const { spec } = createVoterScenario('votes early', remembersVotes);
+    const seed = findMemoryViolations(createVoterScenario('votes early', remembersVotes), 10)[0]?.seed ?? 0;
+    const uninterruptedRun = new Run(spec, seed).play();
+    expect(uninterruptedRun.violation?.rule).toBe('Memory');
     const [first, second] = [new Run(spec, seed), new Run(spec, seed)];
-    while (first.simulation.events < uninterrupted.events - 50) first.step();
+    while (first.simulation.events < uninterruptedRun.events - 50) first.step();
     second.load(first.save());
-    expect(second.play().violation).toEqual(uninterrupted.violation);
+    expect(second.play().violation).toEqual(uninterruptedRun.violation);
   });
 });

@@ -1,6 +1,6 @@
 /**
  * Checks durability: after a crash, a member's state must still be consistent with the messages and responses that it
- * sent. See `remembers`.
+ * sent. See `ParticipantsOptions.remembers`.
  */
 import { type Archive, Archived } from '../../../consensus/codecs.ts';
 import { requireBoolean } from '../errors.ts';
@@ -19,9 +19,9 @@ export class DurabilityChecker<M extends Message, State> extends Archived {
   /** Operations without a response, by ID. */
   #pending = new Map<number, Intent>();
   /** Members that have read their disk since their last crash. */
-  #started: number[] = [];
+  #startedMembers: number[] = [];
   /** Members with a damaged disk, which are allowed to forget. */
-  #damaged: number[] = [];
+  #damagedMembers: number[] = [];
 
   constructor(options: ParticipantsOptions<M, State>, context: RunContext) {
     super();
@@ -62,9 +62,9 @@ export class DurabilityChecker<M extends Message, State> extends Archived {
     const onOperation = participant.onOperation.bind(participant);
     // The wrappers forward return values, so that asynchronous callbacks are still detected.
     participant.onStart = (stored) => {
-      const returned = onStart(stored);
+      const returnValue = onStart(stored);
       this.#onStarted(member, participant.state as State);
-      return returned;
+      return returnValue;
     };
     participant.onOperation = (id, operation) => {
       this.#pending.set(id, operation);
@@ -78,8 +78,8 @@ export class DurabilityChecker<M extends Message, State> extends Archived {
    * Drops obligations that later events have superseded: a member need not recover what it no longer knew at the crash.
    */
   onCrashed(member: number): void {
-    if (!this.#started.includes(member)) return;
-    this.#started = this.#started.filter((each) => each !== member);
+    if (!this.#startedMembers.includes(member)) return;
+    this.#startedMembers = this.#startedMembers.filter((each) => each !== member);
     const state = this.#incarnations.get(member)?.state as State;
     const obligations = this.#obligations.get(member) ?? [];
     this.#obligations.set(
@@ -89,14 +89,14 @@ export class DurabilityChecker<M extends Message, State> extends Archived {
   }
 
   onDamaged(member: number): void {
-    if (!this.#damaged.includes(member)) this.#damaged.push(member);
+    if (!this.#damagedMembers.includes(member)) this.#damagedMembers.push(member);
   }
 
   archive(field: Archive): void {
     this.#obligations = field(jsonMap(), this.#obligations);
     this.#pending = field(jsonMap(), this.#pending);
-    this.#started = field(json(), this.#started);
-    this.#damaged = field(json(), this.#damaged);
+    this.#startedMembers = field(json(), this.#startedMembers);
+    this.#damagedMembers = field(json(), this.#damagedMembers);
   }
 
   #onOutput(member: number, output: Told<M>, initialState: State): void {
@@ -108,11 +108,11 @@ export class DurabilityChecker<M extends Message, State> extends Archived {
   }
 
   #onStarted(member: number, state: State): void {
-    this.#started.push(member);
-    if (this.#damaged.includes(member)) return;
-    const forgotten = this.#obligations.get(member)?.find((output) => !this.#remembers(state, output));
-    if (forgotten === undefined) return;
-    this.#context.violated('Memory', `member ${member} ${describe(forgotten)}, crashed, and has forgotten it`);
+    this.#startedMembers.push(member);
+    if (this.#damagedMembers.includes(member)) return;
+    const forgottenOutput = this.#obligations.get(member)?.find((output) => !this.#remembers(state, output));
+    if (forgottenOutput === undefined) return;
+    this.#context.violated('Memory', `member ${member} ${describe(forgottenOutput)}, crashed, and has forgotten it`);
   }
 
   #remembers(state: State, output: Told<M>): boolean {

@@ -34,7 +34,7 @@ export interface ParticipantTypes {
   readonly status: ParticipantStatus;
 }
 
-/** Creates a protocol from participants, for `scenario`. */
+/** Creates a protocol for `scenario` from participants: user-written members that exchange JSON messages. */
 export function participants<M extends Message, State = unknown>(
   options: ParticipantsOptions<M, State>,
 ): Protocol<ParticipantTypes> {

@@ -1,6 +1,6 @@
 /**
- * Stores a participant's values in a file of records: length, CRC-32C, name and value. The last record of each name
- * wins.
+ * Stores the durable values of a simulated member in a file of records: length, CRC-32C, name and value. The last
+ * record of each name wins.
  */
 
 import { assert } from '../../../base/assert.ts';
@@ -33,10 +33,10 @@ export interface StorageHooks {
 export class Storage extends Archived {
   readonly #hooks: StorageHooks;
   #phase: Phase = 'listing';
-  #recovered: [string, Json][] = [];
+  #recoveredValues: [string, Json][] = [];
   #fileExists = false;
   /** For each disk operation in progress, the name of the value that becomes durable when it completes, or null. */
-  #inProgress: (string | null)[] = [];
+  #pendingOperations: (string | null)[] = [];
 
   constructor(hooks: StorageHooks) {
     super();
@@ -61,7 +61,7 @@ export class Storage extends Archived {
 
   /** Throws `DiskError` if the operation failed. Nothing is retried. */
   onDisk(result: DiskResult): void {
-    const stored = this.#inProgress.shift();
+    const stored = this.#pendingOperations.shift();
     if (result.type === 'error') throw new PolderError('DiskError', `${result.message}: the member stops`);
     if (this.#phase !== 'open') return this.#onOpening(result);
     if (stored !== null && stored !== undefined) this.#hooks.onStored(stored);
@@ -69,8 +69,8 @@ export class Storage extends Archived {
 
   archive(field: Archive): void {
     this.#phase = field(json(), this.#phase);
-    this.#recovered = field(json(), this.#recovered);
-    this.#inProgress = field(json(), this.#inProgress);
+    this.#recoveredValues = field(json(), this.#recoveredValues);
+    this.#pendingOperations = field(json(), this.#pendingOperations);
     this.#fileExists = field(bool, this.#fileExists);
   }
 
@@ -83,25 +83,25 @@ export class Storage extends Archived {
     }
     if (result.type === 'bytes') {
       const { values, end } = decodeRecords(result.bytes);
-      this.#recovered = values;
+      this.#recoveredValues = values;
       if (end === result.bytes.length) return this.#finishOpening();
       this.#phase = 'cutting';
       // The tail of the file is torn. This record was never acknowledged as stored.
       this.#submit({ type: 'truncate', file: FILE, length: end }, null);
       return this.#submit({ type: 'sync', file: FILE }, null);
     }
-    if (this.#inProgress.length === 0) this.#finishOpening();
+    if (this.#pendingOperations.length === 0) this.#finishOpening();
   }
 
   #finishOpening(): void {
     this.#phase = 'open';
-    const stored = Object.fromEntries(this.#recovered);
-    this.#recovered = [];
+    const stored = Object.fromEntries(this.#recoveredValues);
+    this.#recoveredValues = [];
     this.#hooks.onOpen(stored);
   }
 
   #submit(operation: DiskOperation, name: string | null): void {
-    this.#inProgress.push(name);
+    this.#pendingOperations.push(name);
     this.#hooks.submit(operation);
   }
 }

@@ -1,6 +1,7 @@
 /**
  * Injected bugs in PBFT. Each disables one rule in every correct member, while the maximum tolerated number of other
- * members is Byzantine.
+ * members is Byzantine. In each definition, `breaks` describes the bug, `change` injects it, and `needs` names the
+ * special scenario required to expose it.
  */
 
 import { skipDiskOperations } from '../../zoo/broken-parts.ts';

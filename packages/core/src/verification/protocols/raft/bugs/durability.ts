@@ -1,4 +1,8 @@
-/** Injected bugs in disk handling, recovery, deduplication and outcomes. */
+/**
+ * Injected bugs in disk handling, recovery, deduplication and outcomes. In each definition, `breaks` describes the bug,
+ * `change` injects it, and `needs` names the special scenario required to expose it. Rules such as R29 are listed in
+ * zoo/README.md.
+ */
 
 import { events, ignoreDiskErrors, RewrittenStateMachine, skipDiskOperations } from '../../zoo/broken-parts.ts';
 import { defineRaftBugs } from './in-raft.ts';

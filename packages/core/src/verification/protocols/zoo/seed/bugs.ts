@@ -1,6 +1,6 @@
 /**
- * The bugs of a naive store and a naive Raft (the "seed" systems). Each entry injects one bug, and the last entry of
- * each system injects them all.
+ * The bugs of a naive store and a naive Raft. These are called the "seed" systems, which is unrelated to random seeds.
+ * Each entry injects one bug, and the last entry of each system injects them all.
  */
 import type { ParticipantTypes } from '../../../simulation/participants/index.ts';
 import type { Scenario } from '../../../simulation/search/scenario.ts';

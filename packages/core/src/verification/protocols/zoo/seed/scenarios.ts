@@ -23,11 +23,11 @@ const LEVELS = ['strong', 'strong', 'eventual', 'weak'] as const;
 
 /**
  * The naive store under faults. Each consistency level has different guarantees and therefore its own keys. Only
- * `strong` keys are checked for linearizability.
+ * `strongKeysCheck` keys are checked for linearizability.
  */
 export function seedStore(bugs: Partial<SeedBugSwitches> = {}): Scenario<ParticipantTypes> {
   const switches = { ...NO_BUGS, ...bugs };
-  const strong = check('Linearizability', (history) => {
+  const strongKeysCheck = check('Linearizability', (history) => {
     const { result, violation, reason } = checkLinearizable(history.filter(({ key }) => key.startsWith('strong')));
     return { result, sentence: violation?.sentence ?? reason ?? '' };
   });
@@ -51,7 +51,7 @@ export function seedStore(bugs: Partial<SeedBugSwitches> = {}): Scenario<Partici
     .faults(swarm(partition(), network.any(), pause(), clock.jump(1_000)))
     .sometimes('an outcome is unknown', ({ operations }) => operations.info > 0)
     .eventually('whatever spreads is the same everywhere', { withinUs: seconds(2) })
-    .check(strong);
+    .check(strongKeysCheck);
 }
 
 /** The naive Raft under faults. */

@@ -7,7 +7,7 @@ import { seedRaft, seedStore } from './scenarios.ts';
 import { NO_BUGS } from './switches.ts';
 
 const SEEDS = 25;
-const SAFETY = ['Election Safety', 'State Machine Safety', 'Linearizability'];
+const SAFETY_RULES = ['Election Safety', 'State Machine Safety', 'Linearizability'];
 
 /** Returns the invariant that the bug violates, or '' if none of 300 seeds finds a violation. */
 function findViolatedRule(id: string): string {
@@ -17,83 +17,83 @@ function findViolatedRule(id: string): string {
 }
 
 describe('the naive store and the naive Raft', () => {
-  it.each([seedStore(), seedRaft()])('keep their guarantees without injected bugs: $name', (search) => {
-    const report = search.run({ seeds: SEEDS });
+  it.each([seedStore(), seedRaft()])('$name keeps its guarantees without injected bugs', (scenario) => {
+    const report = scenario.run({ seeds: SEEDS });
     expect(report.violations).toEqual([]);
     expect(report.undecided).toBe(0);
     expect(unseen(report)).toEqual([]);
   });
 
-  it('break if a majority is counted over the reachable members (S1)', () => {
+  it('a violation is found if a majority is counted over the reachable members (S1)', () => {
     expect(['Linearizability']).toContain(findViolatedRule('s1-seed-counts-only-the-reachable'));
   });
 
-  it('break if healing exchanges no data (S2)', () => {
+  it('a violation is found if healing exchanges no data (S2)', () => {
     expect(['Liveness']).toContain(findViolatedRule('s2-seed-heals-without-exchange'));
   });
 
-  it('break if a failed write is undone by deleting its key (S3)', () => {
+  it('a violation is found if a failed write is undone by deleting its key (S3)', () => {
     expect(['Linearizability', 'Liveness']).toContain(findViolatedRule('s3-seed-rolls-back-by-deleting'));
   });
 
-  it('break if wall clocks order the writes (S4)', () => {
+  it('a violation is found if wall clocks order the writes (S4)', () => {
     expect(['Linearizability']).toContain(findViolatedRule('s4-seed-orders-by-wall-clock'));
   });
 
-  it('break if reads count only holders of the key and write nothing back (S5)', () => {
+  it('a violation is found if reads count only holders of the key and write nothing back (S5)', () => {
     expect(['Linearizability']).toContain(findViolatedRule('s5-seed-reads-count-only-holders'));
   });
 
-  it('break if a lock is held while waiting (S6)', () => {
+  it('a violation is found if a lock is held while waiting (S6)', () => {
     expect(['Liveness']).toContain(findViolatedRule('s6-seed-locks-while-waiting'));
   });
 
-  it('break if writes are sent only once (S7)', () => {
+  it('a violation is found if writes are sent only once (S7)', () => {
     expect(['Liveness']).toContain(findViolatedRule('s7-seed-sends-once'));
   });
 
-  it('break if term, vote and log are kept only in memory (S8)', () => {
-    expect([...SAFETY, 'Liveness']).toContain(findViolatedRule('s8-seed-keeps-nothing'));
+  it('a violation is found if term, vote and log are kept only in memory (S8)', () => {
+    expect([...SAFETY_RULES, 'Liveness']).toContain(findViolatedRule('s8-seed-keeps-nothing'));
   });
 
-  it('break if votes are random (S8)', () => {
-    expect([...SAFETY, 'Liveness']).toContain(findViolatedRule('s8-seed-votes-by-chance'));
+  it('a violation is found if votes are random (S8)', () => {
+    expect([...SAFETY_RULES, 'Liveness']).toContain(findViolatedRule('s8-seed-votes-by-chance'));
   });
 
-  it('break if a candidate raises its term in a loop (S8)', () => {
+  it('a violation is found if a candidate raises its term in a loop (S8)', () => {
     expect(['Terms take time']).toContain(findViolatedRule('s8-seed-races-through-terms'));
   });
 
-  it('break if a leader never steps down (S9)', () => {
+  it('a violation is found if a leader never steps down (S9)', () => {
     expect(['Liveness']).toContain(findViolatedRule('s9-seed-never-steps-down'));
   });
 
-  it('break if followers receive no entries (S9)', () => {
-    expect([...SAFETY, 'Liveness']).toContain(findViolatedRule('s9-seed-sends-no-entries'));
+  it('a violation is found if followers receive no entries (S9)', () => {
+    expect([...SAFETY_RULES, 'Liveness']).toContain(findViolatedRule('s9-seed-sends-no-entries'));
   });
 
-  it('break if the first entry is never applied (S9)', () => {
+  it('a violation is found if the first entry is never applied (S9)', () => {
     expect(['Linearizability']).toContain(findViolatedRule('s9-seed-skips-the-first-entry'));
   });
 
-  it('break with all bugs together', () => {
+  it('a violation is found with all bugs together', () => {
     for (const id of ['s1-seed-store-as-written', 's8-seed-raft-as-written']) {
       expect(findViolatedRule(id)).not.toBe('');
     }
   });
 
-  it('have one zoo entry per bug, plus one per system for all bugs together', () => {
+  it('the bug catalog has one entry per bug, plus one per system for all bugs together', () => {
     expect(SEED_BUGS).toHaveLength(Object.keys(NO_BUGS).length + 2);
   });
 
-  it('break only under faults: the same seeds pass without them (S14)', () => {
-    for (const broken of [seedStore({ countsOnlyReachable: true }), seedRaft({ keepsNothing: true })]) {
-      expect(broken.run({ seeds: 10 }).violations).not.toEqual([]);
-      expect(broken.faults().run({ seeds: 10 }).violations).toEqual([]);
+  it('the bugs show only under faults: the same seeds pass without them (S14)', () => {
+    for (const buggyScenario of [seedStore({ countsOnlyReachable: true }), seedRaft({ keepsNothing: true })]) {
+      expect(buggyScenario.run({ seeds: 10 }).violations).not.toEqual([]);
+      expect(buggyScenario.faults().run({ seeds: 10 }).violations).toEqual([]);
     }
   });
 
-  it('restart a crashed member, which then has the same log as the others (S14)', () => {
+  it('a crashed member restarts and then has the same log as the others (S14)', () => {
     let crashes = 0;
     for (let seed = 1; seed <= 10; seed++) {
       const run = new Run(seedRaft().spec, seed);
@@ -105,12 +105,12 @@ describe('the naive store and the naive Raft', () => {
     expect(crashes).toBeGreaterThan(0);
   });
 
-  it('reproduce a run from the same seed, event by event (S14)', () => {
-    for (const search of [seedStore(), seedRaft()]) {
-      const [once, again] = [runOnce(search.spec, 7), runOnce(search.spec, 7)];
-      expect(again.hash).toBe(once.hash);
-      expect(again.history).toEqual(once.history);
-      expect(runOnce(search.spec, 8).hash).not.toBe(once.hash);
+  it('the same seed reproduces a run, event by event (S14)', () => {
+    for (const scenario of [seedStore(), seedRaft()]) {
+      const [firstRun, secondRun] = [runOnce(scenario.spec, 7), runOnce(scenario.spec, 7)];
+      expect(secondRun.hash).toBe(firstRun.hash);
+      expect(secondRun.history).toEqual(firstRun.history);
+      expect(runOnce(scenario.spec, 8).hash).not.toBe(firstRun.hash);
     }
   });
 });
