@@ -13,8 +13,8 @@ const MACHINE = process.arch === 'arm64' ? 'aarch64' : 'x86_64';
 const cpus = () => [{ model: 'simulated', speed: 0, times: { user: 0, nice: 0, sys: 0, idle: 0, irq: 0 } }];
 
 /** Returns a copy of the object with all numeric fields set to 0. */
-function zeroNumbers(real: object): object {
-  return Object.fromEntries(Object.entries(real).map(([name, value]) => [name, typeof value === 'number' ? 0 : value]));
+function zeroNumbers(realObject: object): object {
+  return Object.fromEntries(Object.entries(realObject).map(([name, value]) => [name, typeof value === 'number' ? 0 : value]));
 }
 
 export function createOsFunctions(clock: Clock): Exports {

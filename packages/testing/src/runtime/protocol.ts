@@ -6,9 +6,9 @@ import { MessageKinds } from './message-kinds.ts';
 
 const { checkArgument, FUNCTION, openFields, POSITIVE } = argumentChecks;
 
-/** Throws `InvalidArgument` unless the options have a positive `members` and a function under the key `code`. */
-export function checkProtocolOptions(options: unknown, code: string, usage: string): void {
-  checkArgument(openFields({ members: POSITIVE, [code]: FUNCTION }, 'members', code), options, 'options', usage);
+/** Throws `InvalidArgument` unless the options have a positive `members` and a function under the key `codeOption`. */
+export function checkProtocolOptions(options: unknown, codeOption: string, usage: string): void {
+  checkArgument(openFields({ members: POSITIVE, [codeOption]: FUNCTION }, 'members', codeOption), options, 'options', usage);
 }
 
 /** The types of requests, outcomes and status of asynchronous members. */

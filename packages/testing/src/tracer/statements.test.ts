@@ -39,11 +39,11 @@ beforeAll(async () => {
     direct('adding', 'none', ({ fresh }) => ({ f: 'add', key: '', value: fresh() })),
   );
   getStory = async (operations = () => []) => {
-    const fewOperations = check('Few', (history) => {
-      const done = history.filter(({ type }) => type === 'ok');
-      return { result: done.length > 10 ? 'invalid' : 'valid', sentence: '', operations: operations(done) ?? [] };
+    const operationLimitCheck = check('Few', (history) => {
+      const completions = history.filter(({ type }) => type === 'ok');
+      return { result: completions.length > 10 ? 'invalid' : 'valid', sentence: '', operations: operations(completions) ?? [] };
     });
-    return (await tellRun(busyScenario.check(fewOperations), 1)).story;
+    return (await tellRun(busyScenario.check(operationLimitCheck), 1)).story;
   };
 }, 120_000);
 
@@ -76,7 +76,7 @@ it('omits schema setup and requests that failed during startup, but keeps rows w
 });
 
 it('shows only the operations that the check blames', async () => {
-  const story = await getStory((done) => done.filter((_, i) => i === 3 || i === 7));
+  const story = await getStory((completions) => completions.filter((_, i) => i === 3 || i === 7));
   expect(story.filter(({ event }) => event.type === 'asked')).toHaveLength(2);
   expect(extractStatements(story).filter(({ value }) => value !== null)).toHaveLength(4);
 });

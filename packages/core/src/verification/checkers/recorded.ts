@@ -46,8 +46,8 @@ export function buildVerdict<Violation>(
 /**
  * Returns a `Map` key that is equal exactly for equal JSON values. Primitives, the most common case, are their own key.
  */
-export function toMapKey(given: unknown): unknown {
-  const value = toStoredValue(given);
+export function toMapKey(input: unknown): unknown {
+  const value = toStoredValue(input);
   return typeof value === 'object' && value !== null ? `\u0000${stringifyCanonical(value)}` : (value ?? null);
 }
 
@@ -66,8 +66,8 @@ export function describeOperation(operation: RecordedOperation): string {
   return `process ${clientOf(operation)}'s ${f} of ${formatValue(value)} at ${quoteKey(key)} (event ${invokedAt})`;
 }
 
-export function malformedOperation(operation: RecordedOperation, what: string): PolderError {
-  return new PolderError('MalformedHistory', `the operation invoked at event ${operation.invokedAt} ${what}`);
+export function malformedOperation(operation: RecordedOperation, problem: string): PolderError {
+  return new PolderError('MalformedHistory', `the operation invoked at event ${operation.invokedAt} ${problem}`);
 }
 
 /** Returns the operations in the order of their invocation. */
@@ -85,8 +85,8 @@ export function inInvocationOrder(operations: readonly RecordedOperation[]): rea
 export function checkRegisterOperation(operation: RecordedOperation): void {
   const { f, key, value } = operation;
   if (f === 'read' || f === 'write' || (f === 'cas' && Array.isArray(value) && value.length === 2)) return;
-  const what = `has the function ${JSON.stringify(f)} at ${quoteKey(key)}`;
-  throw malformedOperation(operation, `${what}: use read, write or cas with [old, new]`);
+  const problem = `has the function ${JSON.stringify(f)} at ${quoteKey(key)}`;
+  throw malformedOperation(operation, `${problem}: use read, write or cas with [old, new]`);
 }
 
 /** Returns the value that a write or a cas stores. */
@@ -105,19 +105,19 @@ export function whyAmbiguous(operations: readonly RecordedOperation[]): string |
     const name = canonical([operation.key, value]);
     const other = writers.get(name);
     if (other !== undefined) {
-      const both = `${describeOperation(other)} and ${describeOperation(operation)}`;
-      return `${both} write the same: write each value of a key once, so that a read identifies its writer`;
+      const bothWrites = `${describeOperation(other)} and ${describeOperation(operation)}`;
+      return `${bothWrites} write the same: write each value of a key once, so that a read identifies its writer`;
     }
     writers.set(name, operation);
   }
   return null;
 }
 
-/** Returns why a history proves nothing about its writes, or null if it does. */
+/** Returns why a history proves nothing about its writes, or null if the history is conclusive. */
 export function whyInconclusive(operations: readonly RecordedOperation[]): string | null {
-  const ok = operations.filter(({ outcome }) => outcome === 'ok');
-  if (ok.length === 0) return 'no operation succeeded: run for longer';
-  if (ok.every(({ f }) => f === 'write')) return 'no read succeeded, so nothing shows what the writes did: add reads';
+  const successful = operations.filter(({ outcome }) => outcome === 'ok');
+  if (successful.length === 0) return 'no operation succeeded: run for longer';
+  if (successful.every(({ f }) => f === 'write')) return 'no read succeeded, so nothing shows what the writes did: add reads';
   return null;
 }
 

@@ -13,8 +13,8 @@ export interface SourceLine {
 }
 
 /**
- * An action as a process reports it. The actions of a run have sequential IDs, in `number`. In fields that refer to an
- * action, -1 means none.
+ * An action (`deed`) as a process reports it. The actions of a run have sequential IDs, in `number`. In fields that
+ * refer to an action, -1 means none.
  */
 export interface ActionReport {
   /** The member's display name in stories, such as `member 4 (redis)`. */

@@ -30,33 +30,33 @@ const SCHEMA_TO_DUMP = String.raw`
   alter database shop set work_mem = '7MB'`;
 
 describe.skipIf(!hasRealServer)('matches the real server (apt-get install postgresql)', () => {
-  let real: RealServer;
+  let realServer: RealServer;
   let runSimulated: Awaited<ReturnType<typeof createConversationRunner>>;
 
   beforeAll(async () => {
-    real = await startRealServer();
+    realServer = await startRealServer();
     runSimulated = await createConversationRunner(postgres());
   });
-  afterAll(() => real?.stop());
+  afterAll(() => realServer?.stop());
 
   async function runOnRealServer(title: string, env: object = {}): Promise<string> {
-    const options = { env: { ...real.env, CONVERSATION: title, ...env }, timeout: 60_000 };
+    const options = { env: { ...realServer.env, CONVERSATION: title, ...env }, timeout: 60_000 };
     const { stdout } = await promisify(execFile)(process.execPath, [fileURLToPath(CONVERSATIONS)], options);
     expect(stdout).toMatch(/\["done"\]\n$/);
     return stdout.trimEnd();
   }
 
   it.each(Object.keys(compared))('%s', async (title) => {
-    await real.client('psql', '-Xc', RESET_SCHEMA);
+    await realServer.client('psql', '-Xc', RESET_SCHEMA);
     expect((await runSimulated(title)).join('\n')).toBe(await runOnRealServer(title));
   });
 
   it('loads its schema from the output of pg_dump', async () => {
-    await real.client('psql', '-X', '-c', 'create role "Shop owner"; create role reader', '-c', 'create database shop');
-    await real.client('psql', '-Xc', SCHEMA_TO_DUMP, 'shop');
+    await realServer.client('psql', '-X', '-c', 'create role "Shop owner"; create role reader', '-c', 'create database shop');
+    await realServer.client('psql', '-Xc', SCHEMA_TO_DUMP, 'shop');
     const dumps = [
-      await real.client('pg_dump', '--create', 'shop'),
-      await real.client('pg_dump', '--clean', '--if-exists', '--inserts', '--use-set-session-authorization', 'shop'),
+      await realServer.client('pg_dump', '--create', 'shop'),
+      await realServer.client('pg_dump', '--clean', '--if-exists', '--inserts', '--use-set-session-authorization', 'shop'),
     ];
     const sql = [
       `insert into notes (body) values ('new') returning id, body, sign_of(-id)`,
@@ -66,8 +66,8 @@ describe.skipIf(!hasRealServer)('matches the real server (apt-get install postgr
     ].join('\n');
     const expected = await runOnRealServer('statements', { SQL: sql, PGDATABASE: 'shop' });
     for (const schema of dumps) {
-      const restored = await createConversationRunner(postgres({ schema }));
-      expect((await restored('statements', { sql })).join('\n')).toBe(expected);
+      const runOnRestoredSchema = await createConversationRunner(postgres({ schema }));
+      expect((await runOnRestoredSchema('statements', { sql })).join('\n')).toBe(expected);
     }
   });
 });

@@ -1,4 +1,7 @@
-/** Implements the functions that `functions.ts` has replaced, for the running statement. */
+/**
+ * Implements the PostgreSQL functions that `functions.ts` redirects to the simulator, such as advisory locks and
+ * `pg_sleep`. A result is a string: `t` or `f`, a value, `!` followed by an error, or `?` followed by a warning.
+ */
 import { findAdvisoryHolders, CANCELLED, parseTimeoutMs, STATEMENT_TIMEOUT } from './locks.ts';
 import { quoteLiteral } from './messages.ts';
 import type { Lock, Session } from './session.ts';
@@ -8,7 +11,7 @@ import type { Tape, Transaction } from './transaction.ts';
 export interface Execution {
   readonly transaction: Transaction;
   readonly tape: Tape;
-  /** See `Step.effects`. */
+  /** SQL statements that reproduce the side effects when the transaction is replayed (see `Step.effects`). */
   readonly effects: string[];
   /** The advisory lock that the statement could not get, with its `statement_timeout` and `lock_timeout`. */
   blocked: { readonly lock: Lock; readonly timeouts: readonly string[] } | null;
@@ -19,7 +22,7 @@ export interface Backends {
   readonly sessions: ReadonlySet<Session>;
   readonly customNames: Set<string>;
   /** Cancels another connection's statement, or terminates that connection. */
-  signal(target: Session, onlyCancels: boolean): void;
+  signal(target: Session, isCancelOnly: boolean): void;
 }
 
 export function handleHostCall(words: readonly (string | null)[], execution: Execution, backends: Backends): string {
@@ -40,11 +43,11 @@ export function handleHostCall(words: readonly (string | null)[], execution: Exe
       return `!${CANCELLED}`;
     }
     case 'unlock': {
-      const at = session.locks.findIndex(
+      const index = session.locks.findIndex(
         ({ key, mode, scope }) => key === first && mode === second && scope === 'session',
       );
-      if (at < 0) return `?you don't own a lock of type ${second}`;
-      session.locks = session.locks.toSpliced(at, 1);
+      if (index < 0) return `?you don't own a lock of type ${second}`;
+      session.locks = session.locks.toSpliced(index, 1);
       return 't';
     }
     case 'unlock all':
@@ -74,20 +77,20 @@ function quote(value: string | null): string {
   return value === null ? 'null' : quoteLiteral(value);
 }
 
-function signal(transaction: Transaction, onlyCancels: boolean, pid: number, backends: Backends): string {
+function signal(transaction: Transaction, isCancelOnly: boolean, pid: number, backends: Backends): string {
   const target = [...backends.sessions].find((session) => session.pid === pid);
   if (target === undefined) return `?PID ${pid} is not a PostgreSQL backend process`;
   if (target === transaction.session) {
-    transaction.terminatesItself = !onlyCancels;
+    transaction.terminatesItself = !isCancelOnly;
     return `!${CANCELLED}`;
   }
-  backends.signal(target, onlyCancels);
+  backends.signal(target, isCancelOnly);
   return 't';
 }
 
 /** Implements `pg_sleep` without blocking: advances the statement's clock and delays its response instead. */
-function sleep(transaction: Transaction, forUs: number, limitUs: number): string {
-  const untilUs = transaction.sleptUs + Math.min(Math.ceil(Math.max(0, forUs || 0)), 2 ** 48);
+function sleep(transaction: Transaction, durationUs: number, limitUs: number): string {
+  const untilUs = transaction.sleptUs + Math.min(Math.ceil(Math.max(0, durationUs || 0)), 2 ** 48);
   const isTooLong = limitUs > 0 && untilUs > limitUs;
   transaction.sleptUs = isTooLong ? limitUs : untilUs;
   return isTooLong ? `!${STATEMENT_TIMEOUT}` : 't';

@@ -1,7 +1,7 @@
 /**
- * Cancels a statement when it starts waiting for a lock. The engine runs synchronously, so nothing could release the
- * lock and the wait would spin forever. PostgreSQL reads the clock before each lock wait (`ProcSleep`); on each clock
- * read, `check` inspects the backend's `PGPROC` in the engine's memory.
+ * Cancels a statement when it starts waiting for a lock. The engine (PGlite) runs synchronously, so nothing could
+ * release the lock and the wait would spin forever. PostgreSQL reads the clock before each lock wait (`ProcSleep`); on
+ * each clock read, `check` inspects the backend's `PGPROC` in the engine's memory.
  */
 import { assert } from '@polder/core/base';
 
@@ -28,8 +28,8 @@ export class LockProbe {
   /** The address of `MyProc->waitProcLock`, or zero before calibration. The next field is `waitLockMode`. */
   #address = 0;
   /** The contents of `MyProc`, as 32-bit words, before the wait that `calibrate` provokes. */
-  #before: number[] | null = null;
-  #awaited: AwaitedLock | null = null;
+  #wordsBeforeWait: number[] | null = null;
+  #awaitedLock: AwaitedLock | null = null;
 
   constructor(memory: () => ArrayBuffer, globals: Globals) {
     this.#memory = memory;
@@ -39,7 +39,7 @@ export class LockProbe {
   /** Locates the wait fields of `PGPROC` by provoking a lock wait, because the layout differs between versions. */
   calibrate(run: (sql: string) => void): void {
     run(`begin; select pg_advisory_xact_lock(0); prepare transaction 'probe'`);
-    this.#before = this.#readProcWords();
+    this.#wordsBeforeWait = this.#readProcWords();
     run('select pg_advisory_xact_lock(0)');
     run(`rollback prepared 'probe'`);
     assert(this.#address !== 0, 'PGlite shows its waits for locks');
@@ -47,12 +47,12 @@ export class LockProbe {
 
   /** Called when PostgreSQL sets a timer. During calibration, that is the `deadlock_timeout` of the provoked wait. */
   onTimer(): void {
-    const before = this.#before;
-    if (before === null) return;
+    const wordsBeforeWait = this.#wordsBeforeWait;
+    if (wordsBeforeWait === null) return;
     const words = this.#readProcWords();
-    const at = words.findIndex((word, at) => word === EXCLUSIVE_LOCK && before[at - 1] === 0 && words[at - 1] !== 0);
-    if (at > 0) this.#address = this.#readWord(this.#globals.MyProc.value) + 4 * (at - 1);
-    this.#before = null;
+    const offset = words.findIndex((word, offset) => word === EXCLUSIVE_LOCK && wordsBeforeWait[offset - 1] === 0 && words[offset - 1] !== 0);
+    if (offset > 0) this.#address = this.#readWord(this.#globals.MyProc.value) + 4 * (offset - 1);
+    this.#wordsBeforeWait = null;
     this.#setCancelPending(1);
   }
 
@@ -62,25 +62,25 @@ export class LockProbe {
     // A PROCLOCK starts with a pointer to its LOCK, and a LOCK starts with its LOCKTAG.
     const tag = this.#readWord(procLock);
     const type = (this.#readWord(tag + 12) >>> 16) & 0xff;
-    if (type === LOCKTAG.transaction) this.#awaited = { type: 'transaction', xid: this.#readWord(tag) };
-    else if (type !== LOCKTAG.relation) this.#awaited = { type: 'other' };
-    else this.#awaited = { type: 'relation', oid: this.#readWord(tag + 4), mode: this.#readWord(this.#address + 4) };
+    if (type === LOCKTAG.transaction) this.#awaitedLock = { type: 'transaction', xid: this.#readWord(tag) };
+    else if (type !== LOCKTAG.relation) this.#awaitedLock = { type: 'other' };
+    else this.#awaitedLock = { type: 'relation', oid: this.#readWord(tag + 4), mode: this.#readWord(this.#address + 4) };
     this.#setCancelPending(1);
   }
 
   /** Returns and clears the lock wait that cancelled a statement since the last call, if any. */
   take(): AwaitedLock | null {
-    const awaited = this.#awaited;
-    this.#awaited = null;
-    if (awaited !== null) this.#setCancelPending(0);
-    return awaited;
+    const awaitedLock = this.#awaitedLock;
+    this.#awaitedLock = null;
+    if (awaitedLock !== null) this.#setCancelPending(0);
+    return awaitedLock;
   }
 
   #setCancelPending(value: number): void {
     const { InterruptPending, QueryCancelPending, MyLatch } = this.#globals;
     const view = new DataView(this.#memory());
-    for (const at of [InterruptPending.value, QueryCancelPending.value, this.#readWord(MyLatch.value)]) {
-      view.setInt32(at, value, true);
+    for (const offset of [InterruptPending.value, QueryCancelPending.value, this.#readWord(MyLatch.value)]) {
+      view.setInt32(offset, value, true);
     }
   }
 

@@ -9,7 +9,7 @@ import { FUNCTIONS } from './functions.ts';
 import { quoteLiteral } from './messages.ts';
 import { findCreatedExtensions, readScripts, runScript, type SchemaSource } from './schema.ts';
 import { type CommitMoment, type Database, Server } from './server.ts';
-import { reportedSettings, queryRows } from './settings.ts';
+import { readReportedSettings, queryRows } from './settings.ts';
 import { findCustomSettingNames, hidesSet, Routines } from './sql-text.ts';
 
 /** Options of `postgres`. */
@@ -124,7 +124,7 @@ async function prepareDatabase(
   const setsInRoutines = scripts.some(({ statements }) => statements.some(({ text }) => hidesSet(text)));
   const routines = new Routines();
   routines.learn(sql);
-  const reported = reportedSettings(engine);
+  const reported = readReportedSettings(engine);
   engine.checkpoint();
   return () => {
     engine.reset();

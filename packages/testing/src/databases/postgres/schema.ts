@@ -22,7 +22,7 @@ const CREATE_EXTENSION = /^create\s+extension\s+(?:if\s+not\s+exists\s+)?"?([\w-
 /**
  * Statements to skip: the server already has its one database and its superuser, and meta-commands are only for `psql`.
  */
-const SKIPPED =
+const SKIPPED_STATEMENT =
   /^(?:\\(?:restrict|unrestrict|connect|c|echo)\b|(?:create|drop)\s+database\b|create\s+role\s+postgres$)/i;
 const DATABASE_NAME = new RegExp(
   String.raw`^((?:alter|(?:comment|grant|revoke|alter)\b[^']*?\s[io]n)\s+database\s+)${NAME}`,
@@ -53,7 +53,7 @@ export function findCreatedExtensions(scripts: readonly Script[]): string[] {
 /** Runs a script in a fresh session. Throws `InvalidArgument` with the line number if a statement fails. */
 export function runScript(engine: Engine, script: Script): void {
   if (!tryAsOneTransaction(engine, script)) {
-    for (const statement of script.statements.filter(({ text }) => !SKIPPED.test(text))) {
+    for (const statement of script.statements.filter(({ text }) => !SKIPPED_STATEMENT.test(text))) {
       try {
         runStatement(engine, statement);
       } catch (cause) {
@@ -95,8 +95,7 @@ function runStatement(engine: Engine, statement: ScriptStatement): void {
   } catch (error) {
     const [, role] = (error instanceof SqlError && /^role "(.*)" does not exist$/.exec(error.message)) || [];
     if (role === undefined) throw error;
-    // An owner may also create tables and extensions. Do not make it a superuser, which would bypass row-level
-    // security.
+    // Let an owner create tables and extensions, but do not make it a superuser, which would bypass row-level security.
     const isOwner = /\bowner\s+to\b|\bauthorization\b/i.test(text);
     try {
       const user = queryRows(engine, 'select session_user')[0]?.[0] as string;

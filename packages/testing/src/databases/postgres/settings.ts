@@ -1,4 +1,7 @@
-/** Gives each connection its own settings. The engine has one set, which is swapped between transactions. */
+/**
+ * Gives each connection its own settings. All connections share one engine (PGlite) with a single set of settings,
+ * which is swapped between transactions.
+ */
 import type { Engine } from './engine.ts';
 import { parseErrorFields, quoteLiteral, type Message, message, parseValues } from './messages.ts';
 
@@ -31,7 +34,7 @@ export function queryRows(engine: Engine, sql: string): (string | null)[][] {
   return rows.map(({ body }) => parseValues(body).map((value) => value?.toString() ?? null));
 }
 
-export function reportedSettings(engine: Engine): ReadonlyMap<string, string> {
+export function readReportedSettings(engine: Engine): ReadonlyMap<string, string> {
   const names = `unnest(string_to_array('${REPORTED_PARAMETERS.replace(/\s+/g, ' ')}', ' '))`;
   return new Map(queryRows(engine, `select name, current_setting(name) from ${names} name`) as [string, string][]);
 }
@@ -41,7 +44,7 @@ export class Settings {
   readonly #user: string;
   readonly #startupValues = new Map<string, string>();
   /** The connection's initial values, which `RESET` restores. Null before its first transaction. */
-  #initial: ReadonlyMap<string, string> | null = null;
+  #initialValues: ReadonlyMap<string, string> | null = null;
   #values: ReadonlyMap<string, string> = new Map();
   #sql = '';
 
@@ -60,32 +63,32 @@ export class Settings {
   }
 
   get(name: string): string | undefined {
-    return (this.#initial === null ? this.#startupValues : this.#values).get(name);
+    return (this.#initialValues === null ? this.#startupValues : this.#values).get(name);
   }
 
   /**
-   * Applies these settings to the engine. `present` is the result of the previous call, or null if the engine's
+   * Applies these settings to the engine. `appliedSql` is the result of the previous call, or null if the engine's
    * settings have changed since. Throws `SqlError` if the startup message had an invalid setting.
    */
-  apply(present: string | null): string {
-    if (this.#initial === null) {
-      this.#initial = new Map([...this.#readUserDefaults(), ...this.#startupValues]);
-      this.#setValues(this.#initial);
+  apply(appliedSql: string | null): string {
+    if (this.#initialValues === null) {
+      this.#initialValues = new Map([...this.#readUserDefaults(), ...this.#startupValues]);
+      this.#setValues(this.#initialValues);
     }
-    if (present !== this.#sql) queryRows(this.#engine, this.#sql);
+    if (appliedSql !== this.#sql) queryRows(this.#engine, this.#sql);
     return this.#sql;
   }
 
   /** Reads back from the engine the settings that a transaction has changed. */
   read(customNames: ReadonlySet<string>): void {
-    const others = [...customNames, ...this.#values.keys()].filter((name) => name.includes('.'));
-    const names = `unnest(array[${[...others, ...ROLES].map(quoteLiteral).join(', ')}])`;
+    const customSettings = [...customNames, ...this.#values.keys()].filter((name) => name.includes('.'));
+    const names = `unnest(array[${[...customSettings, ...ROLES].map(quoteLiteral).join(', ')}])`;
     const rows = queryRows(
       this.#engine,
       `select lower(name), setting from pg_settings where source = 'session' and name !~ '^transaction_[idr]';
        select lower(name), current_setting(name, true) from ${names} name where current_setting(name, true) <> ''`,
     );
-    this.#setValues(new Map([...(this.#initial ?? []), ...(rows as [string, string][])]));
+    this.#setValues(new Map([...(this.#initialValues ?? []), ...(rows as [string, string][])]));
   }
 
   /**

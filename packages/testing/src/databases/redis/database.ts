@@ -42,7 +42,7 @@ export type Value = { [K in Kind]: { readonly kind: K; readonly value: Values[K]
 /** `serial` grows with each new key, and is the cursor of `SCAN`. */
 export type Entry = Value & { expiresMs: number | null; readonly serial: number };
 
-const EMPTY: { readonly [K in Kind]: () => Values[K] } = {
+const EMPTY_VALUE_FACTORIES: { readonly [K in Kind]: () => Values[K] } = {
   string: () => '',
   list: () => [],
   hash: () => new Map(),
@@ -64,7 +64,7 @@ export class Database {
   readonly number: number;
   readonly #owner: DatabaseOwner;
   readonly #entries = new Map<string, Entry>();
-  #serial = 0;
+  #lastSerial = 0;
 
   constructor(number: number, owner: DatabaseOwner) {
     this.number = number;
@@ -93,15 +93,15 @@ export class Database {
 
   /** Returns the value, or an empty one that is not stored. A command that changes it must call `store`. */
   read<K extends Kind>(key: string, kind: K): Values[K] {
-    return this.get(key, kind) ?? EMPTY[kind]();
+    return this.get(key, kind) ?? EMPTY_VALUE_FACTORIES[kind]();
   }
 
   /** Stores a value, and keeps the key's expiry. An empty list, hash or set removes the key. */
   store<K extends Kind>(key: string, kind: K, value: Values[K]): void {
-    const stored = { kind, value } as Value;
-    if (isEmpty(stored)) return void this.remove(key);
-    const { expiresMs = null, serial = ++this.#serial } = this.find(key) ?? {};
-    this.#entries.set(key, { ...stored, expiresMs, serial });
+    const typedValue = { kind, value } as Value;
+    if (isEmpty(typedValue)) return void this.remove(key);
+    const { expiresMs = null, serial = ++this.#lastSerial } = this.find(key) ?? {};
+    this.#entries.set(key, { ...typedValue, expiresMs, serial });
     this.#owner.onChange(this, key);
   }
 

@@ -91,8 +91,8 @@ export async function startRealRedis(): Promise<TestServer> {
  * immediately.
  */
 export async function startSimulatedRedis(overrides: Partial<ServerEnvironment> = {}, persistedChanges: readonly Change[] = []): Promise<TestServer> {
-  const setTimer: ServerEnvironment['setTimer'] = (_afterUs, expired) => {
-    const immediate = setImmediate(expired);
+  const setTimer: ServerEnvironment['setTimer'] = (_afterUs, onExpired) => {
+    const immediate = setImmediate(onExpired);
     return () => clearImmediate(immediate);
   };
   const noop = (): void => {};

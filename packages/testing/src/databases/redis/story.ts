@@ -25,7 +25,7 @@ interface Endpoint {
 
 /** Decodes RESP for stories. It must see each socket action of a run, in order. */
 export class RespDecoder {
-  readonly #ends = new Map<string, Endpoint>();
+  readonly #endpoints = new Map<string, Endpoint>();
 
   /** Returns the action unchanged unless its connection speaks RESP. Returns null if it has nothing worth showing. */
   decode(socketAction: SocketAction): SocketAction | null {
@@ -33,28 +33,28 @@ export class RespDecoder {
     if (route === undefined || data === undefined || action === 'close') return socketAction;
     const name = action === 'send' ? route : route.split(' ').reverse().join(' ');
     const bytes = Buffer.from(data).toString('latin1');
-    if (!this.#ends.has(name) && /^\*\d+\r\n\$\d+\r\n[a-z]+\r\n/i.test(bytes)) {
-      this.#ends.set(name, { isGreeting: true, greetings: 0, commands: action, rest: { send: '', receive: '' } });
+    if (!this.#endpoints.has(name) && /^\*\d+\r\n\$\d+\r\n[a-z]+\r\n/i.test(bytes)) {
+      this.#endpoints.set(name, { isGreeting: true, greetings: 0, commands: action, rest: { send: '', receive: '' } });
     }
-    const end = this.#ends.get(name);
-    if (end === undefined) return socketAction;
-    const texts: string[] = [];
-    end.rest[action] += bytes;
-    for (let message = decode(end.rest[action], 0); message !== 'short'; message = decode(end.rest[action], 0)) {
-      end.rest[action] = message === 'wrong' ? '' : end.rest[action].slice(message.end);
+    const endpoint = this.#endpoints.get(name);
+    if (endpoint === undefined) return socketAction;
+    const descriptions: string[] = [];
+    endpoint.rest[action] += bytes;
+    for (let message = decode(endpoint.rest[action], 0); message !== 'short'; message = decode(endpoint.rest[action], 0)) {
+      endpoint.rest[action] = message === 'wrong' ? '' : endpoint.rest[action].slice(message.end);
       if (message === 'wrong') return socketAction;
-      const words = action === end.commands ? parseCommand(message) : null;
-      if (words !== null) end.isGreeting &&= HANDSHAKE.test(words[0] ?? '');
-      if (words !== null && end.isGreeting) end.greetings++;
-      else if (words === null && end.greetings > 0) end.greetings--;
-      else texts.push(words === null ? formatReply(message) : formatCommand(words));
+      const words = action === endpoint.commands ? parseCommand(message) : null;
+      if (words !== null) endpoint.isGreeting &&= HANDSHAKE.test(words[0] ?? '');
+      if (words !== null && endpoint.isGreeting) endpoint.greetings++;
+      else if (words === null && endpoint.greetings > 0) endpoint.greetings--;
+      else descriptions.push(words === null ? formatReply(message) : formatCommand(words));
     }
-    return texts.length === 0 ? null : { ...socketAction, data: texts.join('; ') };
+    return descriptions.length === 0 ? null : { ...socketAction, data: descriptions.join('; ') };
   }
 }
 
-function formatCommand([given = '', ...args]: readonly string[]): string {
-  const name = given.toUpperCase();
+function formatCommand([rawName = '', ...args]: readonly string[]): string {
+  const name = rawName.toUpperCase();
   const words = args.map(formatArgument);
   const [first = ''] = args;
   if (name === 'EVALSHA') words[0] = `${formatArgument(first.slice(0, SHORT_SHA_CHARACTERS))}…`;

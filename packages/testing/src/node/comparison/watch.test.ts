@@ -8,7 +8,7 @@ const prelude = `
   import { setTimeout as sleep } from 'node:timers/promises';
   const inTurn = async (...acts) => { for (const act of acts) { act(); await sleep(30); } };`;
 
-describe.runIf(process.platform === 'linux')('as on Linux,', () => {
+describe.runIf(process.platform === 'linux')('file watching and globbing on Linux', () => {
   compare(
     {
       'watch reports the entries of a directory': `

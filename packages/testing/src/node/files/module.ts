@@ -14,7 +14,7 @@ import { createWatchFunctions } from './watch.ts';
 type FsFunction = (...args: unknown[]) => unknown;
 
 /** The calls whose callback also gets the buffer, with the property names that `promisify` gives to the two results. */
-const TRANSFERS: Readonly<Record<string, readonly [string, string]>> = {
+const BUFFER_RESULT_NAMES: Readonly<Record<string, readonly [string, string]>> = {
   read: ['bytesRead', 'buffer'],
   readv: ['bytesRead', 'buffers'],
   write: ['bytesWritten', 'buffer'],
@@ -73,25 +73,25 @@ function requireCallback(value: unknown): FsFunction {
 }
 
 function withCallback(files: Files, name: string): FsFunction {
-  const results = TRANSFERS[name];
-  const call = (...given: unknown[]): void => {
-    const at = given.findLastIndex((argument) => typeof argument === 'function');
-    const [first, ...rest] = at < 0 ? given : given.slice(0, at);
+  const resultNames = BUFFER_RESULT_NAMES[name];
+  const call = (...rawArguments: unknown[]): void => {
+    const callbackIndex = rawArguments.findLastIndex((argument) => typeof argument === 'function');
+    const [first, ...rest] = callbackIndex < 0 ? rawArguments : rawArguments.slice(0, callbackIndex);
     const args = [first, ...(name === 'read' ? withBuffer(rest) : rest)];
     // Node validates the other arguments before the callback. `close` needs no callback.
-    if (at < 0) CALLS[name]?.(files, ...args);
-    const done = at < 0 && name === 'close' && given[1] === undefined ? rethrow : requireCallback(given[at]);
+    if (callbackIndex < 0) CALLS[name]?.(files, ...args);
+    const done = callbackIndex < 0 && name === 'close' && rawArguments[1] === undefined ? rethrow : requireCallback(rawArguments[callbackIndex]);
     // Use `nextTick`, so that a throwing callback causes an uncaught exception and not an unhandled rejection.
     files.later(name, args).then(
-      (value) => process.nextTick(done, null, ...(value === undefined ? [] : [value]), ...(results ? [args[1]] : [])),
-      (error) => process.nextTick(done, error, ...(results ? [0, args[1]] : [])),
+      (value) => process.nextTick(done, null, ...(value === undefined ? [] : [value]), ...(resultNames ? [args[1]] : [])),
+      (error) => process.nextTick(done, error, ...(resultNames ? [0, args[1]] : [])),
     );
   };
-  if (results === undefined) return call;
+  if (resultNames === undefined) return call;
   const callAsPromise = (...args: unknown[]) =>
     new Promise((resolve, reject) => {
       call(...args, (error: unknown, count: number, buffer: unknown) =>
-        error ? reject(error) : resolve({ [results[0]]: count, [results[1]]: buffer }),
+        error ? reject(error) : resolve({ [resultNames[0]]: count, [resultNames[1]]: buffer }),
       );
     });
   return Object.assign(call, { [promisify.custom]: callAsPromise });
@@ -103,20 +103,20 @@ function rethrow(error: unknown): void {
 
 /** Returns a subclass of Node's stream class that uses the simulated `fs`. Some packages call it without `new`. */
 function createStreamClass(name: 'ReadStream' | 'WriteStream', fs: Exports): FsFunction {
-  const Real = real[name];
-  function Stream(this: unknown, path: unknown, given: unknown): unknown {
-    if (!(this instanceof Stream)) return Reflect.construct(Stream, [path, given]);
-    const options = parseOptions(given);
+  const RealStream = real[name];
+  function Stream(this: unknown, path: unknown, rawArguments: unknown): unknown {
+    if (!(this instanceof Stream)) return Reflect.construct(Stream, [path, rawArguments]);
+    const options = parseOptions(rawArguments);
     const { fd } = options;
     if (fd instanceof FileHandle && options['fs']) {
       throw nodeError('ERR_METHOD_NOT_IMPLEMENTED', 'The FileHandle with fs method is not implemented');
     }
     if (fd instanceof FileHandle) return fd[`create${name}`](options);
-    return Reflect.apply(Real, this, [
+    return Reflect.apply(RealStream, this, [
       path,
       Object.create(options, { fs: { value: options['fs'] || fs, enumerable: true } }),
     ]);
   }
-  Object.setPrototypeOf(Stream.prototype, Real.prototype);
-  return Object.defineProperty(Object.setPrototypeOf(Stream, Real), 'name', { value: name });
+  Object.setPrototypeOf(Stream.prototype, RealStream.prototype);
+  return Object.defineProperty(Object.setPrototypeOf(Stream, RealStream), 'name', { value: name });
 }

@@ -11,15 +11,15 @@ export interface OwnFile {
 
 /**
  * A program's read-only view of the real disk: some folders, and the directories that lead to them. Each result is
- * cached, so all runs of a search see the same files.
+ * cached, so all seeds see the same files.
  */
 export class OwnFiles {
   /** The working directory in which the program starts. */
   readonly start: string;
   readonly #roots: readonly string[];
-  readonly #found = new Map<string, OwnFile | null>();
-  readonly #bytes = new Map<string, Uint8Array>();
-  readonly #listed = new Map<string, readonly string[]>();
+  readonly #entryCache = new Map<string, OwnFile | null>();
+  readonly #contentCache = new Map<string, Uint8Array>();
+  readonly #listingCache = new Map<string, readonly string[]>();
 
   constructor(start: string, roots: readonly string[]) {
     this.start = start;
@@ -27,7 +27,7 @@ export class OwnFiles {
   }
 
   find(path: string): OwnFile | null {
-    return memoize(this.#found, path, () => {
+    return memoize(this.#entryCache, path, () => {
       const inode = hashToInode(path.startsWith(this.start) ? path.slice(this.start.length) : path);
       if (path === '/' || this.#childrenTowardsRoots(path).length > 0 || this.#alwaysPresentDirectories().includes(path)) {
         return { isDirectory: true, size: 0, inode };
@@ -41,11 +41,11 @@ export class OwnFiles {
   }
 
   read(path: string): Uint8Array {
-    return memoize(this.#bytes, path, () => readFileSync(path));
+    return memoize(this.#contentCache, path, () => readFileSync(path));
   }
 
   list(path: string): readonly string[] {
-    return memoize(this.#listed, path, () => [
+    return memoize(this.#listingCache, path, () => [
       ...this.#childrenTowardsRoots(path),
       ...(this.#isVisible(path) && existsSync(path) ? readdirSync(path) : []),
     ]);
@@ -62,8 +62,8 @@ export class OwnFiles {
   /** Returns the children of this directory that are ancestors of a visible root, or are such a root. */
   #childrenTowardsRoots(path: string): string[] {
     const prefix = path === '/' ? path : `${path}/`;
-    const below = [...this.#alwaysPresentDirectories(), ...this.#roots].filter((root) => root.startsWith(prefix) && root !== '/');
-    return below.map((root) => root.slice(prefix.length).split('/')[0] ?? '');
+    const descendants = [...this.#alwaysPresentDirectories(), ...this.#roots].filter((root) => root.startsWith(prefix) && root !== '/');
+    return descendants.map((root) => root.slice(prefix.length).split('/')[0] ?? '');
   }
 }
 
@@ -88,6 +88,6 @@ function memoize<T>(cache: Map<string, T>, path: string, compute: () => T): T {
 /** Hashes a path to an inode number that is above the range used by the simulated disk. */
 function hashToInode(path: string): number {
   let hash = 0;
-  for (let at = 0; at < path.length; at++) hash = (hash * 131 + path.charCodeAt(at)) % 2 ** 44;
+  for (let index = 0; index < path.length; index++) hash = (hash * 131 + path.charCodeAt(index)) % 2 ** 44;
   return 2 ** 44 + hash;
 }

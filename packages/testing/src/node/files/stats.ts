@@ -8,7 +8,7 @@ const { S_IFDIR, S_IFREG } = constants;
 const KINDS = { file: 1, directory: 2 };
 const TIMES = ['atime', 'mtime', 'ctime', 'birthtime'] as const;
 
-const MISSING: Status = {
+const MISSING_FILE_STATUS: Status = {
   isDirectory: false,
   nlink: 0,
   uid: 0,
@@ -23,10 +23,10 @@ const MISSING: Status = {
 };
 
 /** `watchFile` passes null for a file that does not exist. */
-export function createStats(found: Status | null, bigint: boolean): Stats {
-  const status = found ?? MISSING;
+export function createStats(fileStatus: Status | null, bigint: boolean): Stats {
+  const status = fileStatus ?? MISSING_FILE_STATUS;
   const { isDirectory, nlink, uid, gid, ino, size } = status;
-  const mode = found === null ? 0 : status.mode | (isDirectory ? S_IFDIR : S_IFREG);
+  const mode = fileStatus === null ? 0 : status.mode | (isDirectory ? S_IFDIR : S_IFREG);
   const blocks = 8 * Math.ceil(size / 4_096);
   const numbers: Record<string, number> = { dev: 1, mode, nlink, uid, gid, rdev: 0, blksize: 4_096, ino, size, blocks };
   for (const time of TIMES) numbers[`${time}Ms`] = status[`${time}Ms`];
@@ -37,7 +37,8 @@ export function createStats(found: Status | null, bigint: boolean): Stats {
     stats[`${time}Ns`] = BigInt(Math.round(status[`${time}Ms`] * 1_000)) * 1_000n;
     Object.defineProperty(stats, time, { value: new Date(status[`${time}Ms`]) });
   }
-  // Node's `isFile` and similar methods call this one, whose original would mix bigint and number.
+  // Node's `isFile` and similar methods call `_checkModeProperty`, whose original implementation would mix bigint and
+  // number.
   return Object.defineProperty(stats, '_checkModeProperty', { value: (kind: number) => (mode & 0o170000) === kind });
 }
 
@@ -50,20 +51,20 @@ type Callback = (error: unknown, value?: unknown) => void;
 /** An open directory, with a snapshot of its entries from when it was opened. */
 export class Dir {
   readonly path: string;
-  #remaining: Dirent[] | null;
+  #remainingEntries: Dirent[] | null;
 
   constructor(path: string, entries: Dirent[]) {
     this.path = path;
-    this.#remaining = entries;
+    this.#remainingEntries = entries;
   }
 
   readSync(): Dirent | null {
-    return this.#entries().shift() ?? null;
+    return this.#requireOpenEntries().shift() ?? null;
   }
 
   closeSync(): void {
-    this.#entries();
-    this.#remaining = null;
+    this.#requireOpenEntries();
+    this.#remainingEntries = null;
   }
 
   read(callback?: Callback): Promise<Dirent | null> | undefined {
@@ -78,27 +79,27 @@ export class Dir {
     try {
       for (let entry = this.readSync(); entry !== null; entry = this.readSync()) yield entry;
     } finally {
-      this.#remaining = null;
+      this.#remainingEntries = null;
     }
   }
 
   [Symbol.dispose](): void {
-    this.#remaining = null;
+    this.#remainingEntries = null;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#remaining = null;
+    this.#remainingEntries = null;
   }
 
-  #entries(): Dirent[] {
-    if (this.#remaining === null) throw nodeError('ERR_DIR_CLOSED', 'Directory handle was closed');
-    return this.#remaining;
+  #requireOpenEntries(): Dirent[] {
+    if (this.#remainingEntries === null) throw nodeError('ERR_DIR_CLOSED', 'Directory handle was closed');
+    return this.#remainingEntries;
   }
 }
 
-function promiseOrCallback<T>(act: () => Promise<T>, callback: Callback | undefined): Promise<T> | undefined {
-  if (callback === undefined) return act();
-  act().then(
+function promiseOrCallback<T>(action: () => Promise<T>, callback: Callback | undefined): Promise<T> | undefined {
+  if (callback === undefined) return action();
+  action().then(
     (value) => process.nextTick(callback, null, value),
     (error) => process.nextTick(callback, error),
   );

@@ -33,21 +33,21 @@ export function getName(node: SyntaxNode | null): string {
 
 /** Visits each node before its children. */
 export function walk(root: SyntaxNode, visit: (node: SyntaxNode, isInFunction: boolean) => void): void {
-  const [outside, inside]: [unknown[], unknown[]] = [[root], []];
-  for (const stack of [outside, inside]) {
+  const [topLevelStack, functionStack]: [unknown[], unknown[]] = [[root], []];
+  for (const stack of [topLevelStack, functionStack]) {
     while (stack.length > 0) {
       const value = stack.pop();
       if (typeof value !== 'object' || value === null) continue;
       const { type = '' } = value as Partial<SyntaxNode>;
-      if (type !== '') visit(value as SyntaxNode, stack === inside);
-      const target = type.includes('Function') ? inside : stack;
+      if (type !== '') visit(value as SyntaxNode, stack === functionStack);
+      const target = type.includes('Function') ? functionStack : stack;
       for (const field of Object.values(value)) if (typeof field === 'object') target.push(field);
     }
   }
 }
 
-export function insert(at: number, text: string): Edit {
-  return { start: at, end: at, text };
+export function insert(position: number, text: string): Edit {
+  return { start: position, end: position, text };
 }
 
 /** Overwrites a range with `text` and spaces, and keeps its line breaks. */

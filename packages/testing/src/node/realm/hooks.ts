@@ -16,9 +16,9 @@ export function createDiagnosticsChannelModule(realm: Realm): Exports {
   const channel = (name: Name) => {
     if (typeof name !== 'string' && typeof name !== 'symbol')
       throw invalidTypeError('channel', 'of type string or symbol', name);
-    const found = channelsByName.get(name) ?? createChannel(realm, name);
-    channelsByName.set(name, found);
-    return found;
+    const existingOrNew = channelsByName.get(name) ?? createChannel(realm, name);
+    channelsByName.set(name, existingOrNew);
+    return existingOrNew;
   };
   const getTracingChannels = (name: string) =>
     Object.fromEntries(TRACE_EVENTS.map((event) => [event, channel(`tracing:${name}:${event}`)]));
@@ -28,8 +28,8 @@ export function createDiagnosticsChannelModule(realm: Realm): Exports {
     hasSubscribers: (name: Name) => channelsByName.get(name)?.hasSubscribers ?? false,
     subscribe: (name: Name, subscriber: Subscriber) => channel(name).subscribe(subscriber),
     unsubscribe: (name: Name, subscriber: Subscriber) => channel(name).unsubscribe(subscriber),
-    tracingChannel: (given: unknown) =>
-      channels.tracingChannel((typeof given === 'string' ? getTracingChannels(given) : given) as never),
+    tracingChannel: (nameOrChannels: unknown) =>
+      channels.tracingChannel((typeof nameOrChannels === 'string' ? getTracingChannels(nameOrChannels) : nameOrChannels) as never),
   };
 }
 
@@ -47,10 +47,10 @@ function createChannel(realm: Realm, name: Name) {
       }
     }
   };
-  // Node's own HTTP publishes on the real channel.
+  // Node's built-in HTTP module publishes on the real channel, so forward those messages.
   const forward = (message: unknown): void => void (currentRealm() === realm && publish(message));
   const disconnect = (): void => void channels.unsubscribe(name, forward);
-  const simulated = {
+  const simulatedChannel = {
     name,
     publish,
     get hasSubscribers() {
@@ -64,16 +64,16 @@ function createChannel(realm: Realm, name: Name) {
       realm.onEnd(disconnect);
     },
     unsubscribe: (subscriber: Subscriber): boolean => {
-      const at = subscribers.indexOf(subscriber);
-      if (at >= 0) subscribers = subscribers.toSpliced(at, 1);
-      return at >= 0;
+      const index = subscribers.indexOf(subscriber);
+      if (index >= 0) subscribers = subscribers.toSpliced(index, 1);
+      return index >= 0;
     },
     bindStore: (store: Store, transform = (message: unknown) => message) => void stores.set(store, transform),
     unbindStore: (store: Store) => stores.delete(store),
-    runStores: (message: unknown, act: () => unknown, self?: unknown, ...args: unknown[]): unknown => {
+    runStores: (message: unknown, callback: () => unknown, self?: unknown, ...args: unknown[]): unknown => {
       const innermost = (): unknown => {
         publish(message);
-        return Reflect.apply(act, self, args);
+        return Reflect.apply(callback, self, args);
       };
       return [...stores].reduce(
         (next, [store, transform]) =>
@@ -83,17 +83,17 @@ function createChannel(realm: Realm, name: Name) {
       )();
     },
   };
-  return Object.setPrototypeOf(simulated, channels.Channel.prototype) as typeof simulated;
+  return Object.setPrototypeOf(simulatedChannel, channels.Channel.prototype) as typeof simulatedChannel;
 }
 
 export function createAsyncHooksModule(realm: Realm): Exports {
   const createHook = (callbacks: Readonly<Record<string, unknown>>): asyncHooks.AsyncHook => {
-    const filtered = ['init', 'before', 'after', 'destroy', 'promiseResolve'].map((name) => {
+    const filteredCallbacks = ['init', 'before', 'after', 'destroy', 'promiseResolve'].map((name) => {
       const callback = callbacks[name];
       if (typeof callback !== 'function') return [name, callback];
       return [name, (...args: unknown[]) => currentRealm() === realm && Reflect.apply(callback, hook, args)];
     });
-    const hook = asyncHooks.createHook(Object.fromEntries(filtered));
+    const hook = asyncHooks.createHook(Object.fromEntries(filteredCallbacks));
     realm.onEnd(() => hook.disable());
     return hook;
   };

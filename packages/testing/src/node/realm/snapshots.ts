@@ -1,4 +1,4 @@
-/** Finds what has changed in the built-in objects that all simulated processes share with the real one. */
+/** Finds what has changed in the built-in objects that all simulated processes share with the real process. */
 import { types } from 'node:util';
 
 interface Snapshot {
@@ -15,14 +15,14 @@ interface Snapshot {
 }
 
 /** Called for each property that differs from the snapshot, with its descriptor in the snapshot. */
-type OnDifference = (object: object, key: PropertyKey, before: PropertyDescriptor | undefined) => void;
+type OnDifference = (object: object, key: PropertyKey, snapshotDescriptor: PropertyDescriptor | undefined) => void;
 
 // Captured at load time, because programs may replace them.
 const { getOwnPropertyDescriptor, getPrototypeOf, ownKeys } = Reflect;
 const { getOwnPropertySymbols, hasOwn, is, isFrozen, keys: enumerableKeys } = Object;
 
 /** The references are weak because some classes of a simulated module belong to the first process that loaded it. */
-const watched = new Set<WeakRef<object>>();
+const watchedObjects = new Set<WeakRef<object>>();
 const snapshots = new WeakMap<object, Snapshot>();
 
 /** Whether the object is watched, or is a per-process proxy for a watched class. */
@@ -34,29 +34,29 @@ export function isWatched(object: unknown): boolean {
 /** Watches an object and its prototype chain. For a class, it also watches the chain of its instances. */
 export function watch(object: unknown): void {
   if (Object(object) !== object || snapshots.has(object as object) || isFrozen(object)) return;
-  watched.add(new WeakRef(object as object));
+  watchedObjects.add(new WeakRef(object as object));
   takeSnapshot(object as object);
   watch(getPrototypeOf(object as object));
   if (typeof object === 'function') watch(object.prototype);
 }
 
-/** Watches the classes among the members of a namespace, and the objects that it shares with `real`. */
-export function watchMembers(namespace: object, real: object = namespace): void {
+/** Watches the classes among the members of a namespace, and the objects that it shares with `realNamespace`. */
+export function watchMembers(namespace: object, realNamespace: object = namespace): void {
   for (const key of Object.getOwnPropertyNames(namespace)) {
     const isClassName = /^[A-Z]/.test(key);
     const { value } = isClassName
       ? { value: Reflect.get(namespace, key) }
       : (getOwnPropertyDescriptor(namespace, key) ?? {});
-    if (typeof value === 'function' ? isClassName : typeof value === 'object' && value === Reflect.get(real, key))
+    if (typeof value === 'function' ? isClassName : typeof value === 'object' && value === Reflect.get(realNamespace, key))
       watch(value);
   }
 }
 
 /** Reports the properties that were added, assigned or deleted since the last call. */
 export function findDifferences(onDifference: OnDifference): void {
-  for (const reference of watched) {
+  for (const reference of watchedObjects) {
     const object = reference.deref() as Record<PropertyKey, unknown> | undefined;
-    if (object === undefined) watched.delete(reference);
+    if (object === undefined) watchedObjects.delete(reference);
     else if (mayDiffer(object, snapshots.get(object) as Snapshot)) reportDifferences(object, onDifference);
   }
 }
@@ -64,7 +64,7 @@ export function findDifferences(onDifference: OnDifference): void {
 /** A quick check for changes. It is a hot path that dominates a process's startup time. */
 function mayDiffer(object: Record<PropertyKey, unknown>, { writable, values, accessors, count }: Snapshot): boolean {
   if (countKeys(object) !== count) return true;
-  for (let at = 0; at < writable.length; at++) if (!is(object[writable[at] as PropertyKey], values[at])) return true;
+  for (let index = 0; index < writable.length; index++) if (!is(object[writable[index] as PropertyKey], values[index])) return true;
   for (const key of accessors) if (!hasOwn(object, key)) return true;
   return false;
 }
@@ -77,8 +77,8 @@ function countKeys(object: object): number {
 function reportDifferences(object: object, onDifference: OnDifference): void {
   const { descriptors } = snapshots.get(object) as Snapshot;
   for (const key of new Set([...descriptors.keys(), ...ownKeys(object)])) {
-    const [before, now] = [descriptors.get(key), getOwnPropertyDescriptor(object, key)];
-    if (!before || !now || (before.writable && !is(before.value, now.value))) onDifference(object, key, before);
+    const [snapshotDescriptor, currentDescriptor] = [descriptors.get(key), getOwnPropertyDescriptor(object, key)];
+    if (!snapshotDescriptor || !currentDescriptor || (snapshotDescriptor.writable && !is(snapshotDescriptor.value, currentDescriptor.value))) onDifference(object, key, snapshotDescriptor);
   }
   takeSnapshot(object);
 }

@@ -20,7 +20,7 @@ export interface Access {
 /**
  * The accesses of a history, partitioned into totally ordered chains, one per process. An indeterminate write that was
  * read gets a separate chain: it follows its process's earlier accesses, but precedes none of the later ones, because
- * it may have taken effect at any later time (rule D6 of the bug zoo). An indeterminate write that was never read is
+ * it may have taken effect at any later time (rule D6 in zoo/README.md). An indeterminate write that was never read is
  * omitted.
  */
 export class CausalHistory {
@@ -42,11 +42,11 @@ export class CausalHistory {
 
   constructor(operations: readonly RecordedOperation[]) {
     for (const operation of operations) checkRegisterOperation(operation);
-    const observed = findObservedWrites(operations);
+    const observedWrites = findObservedWrites(operations);
     const chainByProcess = new Map<number, number>();
     for (const operation of operations) {
       const { process, outcome } = operation;
-      if (outcome === 'fail' || (outcome === 'info' && !observed.has(operation))) continue;
+      if (outcome === 'fail' || (outcome === 'info' && !observedWrites.has(operation))) continue;
       const processChain = chainByProcess.get(process);
       const chain = outcome === 'info' || processChain === undefined ? this.chains.push([]) - 1 : processChain;
       if (outcome === 'ok') chainByProcess.set(process, chain);
@@ -82,7 +82,7 @@ export class CausalHistory {
   causalGraph(): DigraphBuilder {
     const builder = new DigraphBuilder(this.accesses.length);
     for (const chain of this.chains) {
-      for (const [at, id] of chain.entries()) if (at > 0) builder.addEdge(chain[at - 1] ?? id, id, ORDER.program);
+      for (const [index, id] of chain.entries()) if (index > 0) builder.addEdge(chain[index - 1] ?? id, id, ORDER.program);
     }
     for (const [from, chain] of this.#branches) builder.addEdge(from, this.chains[chain]?.[0] ?? from, ORDER.program);
     for (const [read, source] of this.#sources) if (source) builder.addEdge(source.id, read, ORDER.readsFrom);
@@ -91,9 +91,9 @@ export class CausalHistory {
 
   #add(operation: RecordedOperation, chain: number): void {
     const { f, key, value } = operation;
-    const add = (type: Access['type'], accessed: unknown): void => {
+    const add = (type: Access['type'], accessedValue: unknown): void => {
       const ids = defined(this.chains[chain], 'the chain was made');
-      const access = { id: this.accesses.length, operation, type, key, value: accessed, chain, position: ids.length };
+      const access = { id: this.accesses.length, operation, type, key, value: accessedValue, chain, position: ids.length };
       ids.push(access.id);
       this.accesses.push(access);
       if (type === 'write') this.#addWrite(access);
@@ -132,12 +132,12 @@ function findObservedWrites(operations: readonly RecordedOperation[]): ReadonlyS
     if (outcome !== 'info' || f === 'read') continue;
     writers.set(toLookupKey(key, getWrittenValue(operation)), operation);
   }
-  const found = new Set<RecordedOperation>();
-  const markObserved = (key: string, seen: unknown): void => {
-    for (let value = seen; ; ) {
+  const observedWrites = new Set<RecordedOperation>();
+  const markObserved = (key: string, observedValue: unknown): void => {
+    for (let value = observedValue; ; ) {
       const writer = writers.get(toLookupKey(key, value));
-      if (writer === undefined || found.has(writer)) return;
-      found.add(writer);
+      if (writer === undefined || observedWrites.has(writer)) return;
+      observedWrites.add(writer);
       if (writer.f !== 'cas') return;
       value = (writer.value as unknown[])[0];
     }
@@ -145,7 +145,7 @@ function findObservedWrites(operations: readonly RecordedOperation[]): ReadonlyS
   for (const { f, key, value, outcome } of operations) {
     if (outcome === 'ok' && f !== 'write') markObserved(key, f === 'cas' ? (value as unknown[])[0] : value);
   }
-  return found;
+  return observedWrites;
 }
 
 function toLookupKey(key: string, value: unknown): string {

@@ -3,7 +3,7 @@ import type { Digraph } from '../graph/digraph.ts';
 import { Clocks } from './clocks.ts';
 import type { Access, CausalHistory } from './history.ts';
 import { CAUSAL_EDGES, type CausalViolation, ORDER } from './model.ts';
-import { describeInitialRead, findCycleViolation, violation } from './patterns.ts';
+import { describeInitialRead, findCycleViolation, createViolation } from './patterns.ts';
 
 export type MemoryResult =
   | { readonly type: 'done'; readonly violations: readonly CausalViolation[] }
@@ -72,7 +72,7 @@ function findInitialRead(
       const write = clocks.latest(read, writes);
       if (write === null) continue;
       const graph = buildGraphWith(history, edges.values());
-      return violation('WriteHBInitRead', [write, read], describeInitialRead(history, graph, write, read));
+      return createViolation('WriteHBInitRead', [write, read], describeInitialRead(history, graph, write, read));
     }
   }
   return null;

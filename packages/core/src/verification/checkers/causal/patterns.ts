@@ -20,20 +20,23 @@ export function findThinAirReads(
 ): readonly CausalViolation[] {
   const thinAirReads = history.reads().filter((read) => history.source(read) === undefined);
   return thinAirReads.slice(0, MAX_PER_PATTERN).map((read): CausalViolation => {
-    const failed = operations.find((operation) => {
+    const failedWrite = operations.find((operation) => {
       const { f, key, outcome } = operation;
       const isSame = key === read.key && toMapKey(getWrittenValue(operation)) === toMapKey(read.value);
       return outcome === 'fail' && f !== 'read' && isSame;
     });
-    const why = failed === undefined ? 'nobody wrote that' : 'the only operation to write that had failed';
-    return violation('ThinAirRead', [read], `${describeAccess(read)} came out of thin air: ${why}.`);
+    const reason = failedWrite === undefined ? 'nobody wrote that' : 'the only operation to write that had failed';
+    return createViolation('ThinAirRead', [read], `${describeAccess(read)} came out of thin air: ${reason}.`);
   });
 }
 
-/** Finds the other CC patterns, using the causal order's clocks. `clocks` is null if that order has a cycle. */
+/**
+ * Finds the remaining bad patterns of causal consistency (see `CausalPattern`), using the causal order's vector clocks.
+ * `clocks` is null if that order has a cycle.
+ */
 export function findCausalPatterns(history: CausalHistory, graph: Digraph, clocks: Clocks | null): CausalViolation[] {
   if (clocks === null) return [findCycleViolation('CyclicCO', history, graph, ORDER.readsFrom, CAUSAL_EDGES)];
-  const found: CausalViolation[] = [];
+  const violations: CausalViolation[] = [];
   const counts = { WriteCOInitRead: 0, WriteCORead: 0 };
   for (const read of history.reads()) {
     const source = history.source(read);
@@ -43,11 +46,11 @@ export function findCausalPatterns(history: CausalHistory, graph: Digraph, clock
       if (write === null || write === source || (source !== null && !clocks.includes(write, source))) continue;
       const pattern = source === null ? 'WriteCOInitRead' : 'WriteCORead';
       if (counts[pattern]++ < MAX_PER_PATTERN)
-        found.push(staleReadViolation(pattern, history, graph, source, write, read));
+        violations.push(staleReadViolation(pattern, history, graph, source, write, read));
       break;
     }
   }
-  return found;
+  return violations;
 }
 
 function findFirstPrecedingWrite(clocks: Clocks, read: Access, writes: readonly Access[]): Access | null {
@@ -66,11 +69,11 @@ function staleReadViolation(
   const path = describePath(history, findShortestPath(graph, write.id, read.id, CAUSAL_EDGES));
   const readAfterWrite = `the read comes causally after ${describeAccess(write)}: ${path}`;
   if (source === null) {
-    return violation(pattern, [write, read], `${describeAccess(read)} saw the initial value, yet ${readAfterWrite}.`);
+    return createViolation(pattern, [write, read], `${describeAccess(read)} saw the initial value, yet ${readAfterWrite}.`);
   }
   const overwritePath = describePath(history, findShortestPath(graph, source.id, write.id, CAUSAL_EDGES));
   const writeAfterSource = `that write itself comes causally after ${describeAccess(source)}: ${overwritePath}`;
-  return violation(pattern, [source, write, read], `${describeAccess(read)} is stale: ${readAfterWrite}. And ${writeAfterSource}.`);
+  return createViolation(pattern, [source, write, read], `${describeAccess(read)} is stale: ${readAfterWrite}. And ${writeAfterSource}.`);
 }
 
 /** Checks causal convergence: the conflict order that reads imply between concurrent writes must be acyclic. */
@@ -107,7 +110,7 @@ export function findCycleViolation(
   assert(firstAccess !== undefined, 'a cycle has edges');
   const meaning = describePattern(pattern, history, cycle[0]?.evidence[0] ?? -1);
   const sentence = `${meaning}: begin with ${describeAccess(firstAccess)}; ${describePath(history, cycle)}.`;
-  return violation(pattern, accesses, sentence);
+  return createViolation(pattern, accesses, sentence);
 }
 
 function describePattern(pattern: CausalPattern, history: CausalHistory, reader: number): string {
@@ -116,13 +119,13 @@ function describePattern(pattern: CausalPattern, history: CausalHistory, reader:
   return `no order explains all that process ${clientOf(history.access(reader).operation)} read`;
 }
 
-export function violation(pattern: CausalPattern, accesses: readonly Access[], sentence: string): CausalViolation {
+export function createViolation(pattern: CausalPattern, accesses: readonly Access[], sentence: string): CausalViolation {
   const text = `${sentence.slice(0, 1).toUpperCase()}${sentence.slice(1)}`;
   return { pattern, operations: accesses.map(({ operation }) => operation), sentence: text };
 }
 
 export function describeInitialRead(history: CausalHistory, graph: Digraph, write: Access, read: Access): string {
   const path = describePath(history, findShortestPath(graph, write.id, read.id, CAUSAL_EDGES | ORDER.happenedBefore));
-  const who = `process ${clientOf(read.operation)}`;
-  return `${describeAccess(read)} saw the initial value, yet in all that ${who} read ${describeAccess(write)} came before it: ${path}.`;
+  const reader = `process ${clientOf(read.operation)}`;
+  return `${describeAccess(read)} saw the initial value, yet in all that ${reader} read ${describeAccess(write)} came before it: ${path}.`;
 }

@@ -49,10 +49,10 @@ export function checkConvergence(
 ): ConvergenceVerdict {
   checkOperations(operations, USAGE);
   checkArgument(OPTIONS, options, 'options', USAGE);
-  const ordered = inInvocationOrder(operations);
-  const quietFrom = options.quietFrom ?? endOfWrites(ordered);
+  const orderedOperations = inInvocationOrder(operations);
+  const quietFrom = options.quietFrom ?? findEndOfWrites(orderedOperations);
   const finalReads = new Map<string, Map<number, RecordedOperation>>();
-  for (const operation of ordered) {
+  for (const operation of orderedOperations) {
     const { process, f, key, outcome, invokedAt } = operation;
     if (f !== 'read' || outcome !== 'ok' || invokedAt < quietFrom) continue;
     finalReads.set(key, (finalReads.get(key) ?? new Map<number, RecordedOperation>()).set(process, operation));
@@ -71,7 +71,7 @@ export function checkConvergence(
     }));
     const difference = findDifference(key, observations);
     if (difference === null) continue;
-    const late = options.settled === true ? [] : ordered.filter((each) => each.key === key && isIndeterminateWrite(each));
+    const late = options.settled === true ? [] : orderedOperations.filter((each) => each.key === key && isIndeterminateWrite(each));
     if (mayExplain(late, difference)) inconclusiveKeys.push(key);
     else violations.push(difference);
   }
@@ -92,12 +92,12 @@ export function checkReplicaStates(replicas: readonly ReplicaState[]): Convergen
     if (difference !== null) violations.push(difference);
   }
   const tooFewReason = replicas.length < 2 ? 'fewer than two replicas were given: pass the states of all of them' : null;
-  const empty = keys.size === 0 ? 'all replicas are empty, so their equality proves nothing: write first' : null;
-  return { ...buildVerdict(violations, tooFewReason ?? empty), keys: keys.size };
+  const emptyReason = keys.size === 0 ? 'all replicas are empty, so their equality proves nothing: write first' : null;
+  return { ...buildVerdict(violations, tooFewReason ?? emptyReason), keys: keys.size };
 }
 
 /** Returns the position at which the last write ended. An indeterminate write counts as ending at its invocation. */
-function endOfWrites(operations: readonly RecordedOperation[]): number {
+function findEndOfWrites(operations: readonly RecordedOperation[]): number {
   let end = 0;
   for (const { f, outcome, invokedAt, completedAt } of operations) {
     if (f !== 'read') end = Math.max(end, outcome === 'info' ? invokedAt : completedAt);
@@ -110,7 +110,8 @@ function isIndeterminateWrite({ f, outcome }: RecordedOperation): boolean {
 }
 
 /**
- * Whether indeterminate writes could explain a difference, that is, whether at most one value remains without theirs.
+ * Whether indeterminate writes could explain a difference, that is, whether at most one value remains after removing
+ * the values they wrote.
  */
 function mayExplain(late: readonly RecordedOperation[], { groups }: ConvergenceViolation): boolean {
   if (late.length === 0) return false;
@@ -124,7 +125,7 @@ function getUnknownReason(keys: number, hasNonEmptyRead: boolean, inconclusiveKe
   if (!hasNonEmptyRead) return 'all final reads were empty, so their equality proves nothing: write first';
   const [first, ...others] = inconclusiveKeys;
   if (first === undefined) return null;
-  const more = others.length === 0 ? '' : ` and ${others.length} more`;
+  const moreKeysSuffix = others.length === 0 ? '' : ` and ${others.length} more`;
   const late = 'a write of unknown outcome may have landed between the last reads';
-  return `at ${quoteKey(first)}${more} ${late}: read again later, or set the option settled`;
+  return `at ${quoteKey(first)}${moreKeysSuffix} ${late}: read again later, or set the option settled`;
 }

@@ -37,7 +37,7 @@ describe('final reads', () => {
     'the verdict matches a pairwise comparison of the last reads',
     () => {
       const step = fc.tuple(fc.nat(2), fc.boolean(), fc.nat(2), fc.nat(1));
-      const seen = { valid: 0, invalid: 0, unknown: 0 };
+      const verdictCounts = { valid: 0, invalid: 0, unknown: 0 };
       fc.assert(
         fc.property(fc.array(step, { minLength: 1, maxLength: 10 }), (steps) => {
           const history = sequentialHistory(
@@ -52,20 +52,20 @@ describe('final reads', () => {
           );
           const lastWrite = history.findLastIndex(({ f }) => f === 'write');
           const reads = history.slice(lastWrite + 1);
-          const final = reads.filter((read, at) => {
-            return !reads.slice(at + 1).some(({ key, process }) => key === read.key && process === read.process);
+          const finalReads = reads.filter((read, index) => {
+            return !reads.slice(index + 1).some(({ key, process }) => key === read.key && process === read.process);
           });
-          const pairs = final.flatMap((one) =>
-            final.filter((two) => two.key === one.key && two !== one).map((two) => [one, two]),
+          const pairs = finalReads.flatMap((one) =>
+            finalReads.filter((two) => two.key === one.key && two !== one).map((two) => [one, two]),
           );
           const expected =
             pairs.length === 0 ? 'unknown' : pairs.every(([a, b]) => a?.value === b?.value) ? 'valid' : 'invalid';
-          seen[expected]++;
+          verdictCounts[expected]++;
           expect(checkConvergence(history).result).toBe(expected);
         }),
         propertyOptions(2_000),
       );
-      expect(Math.min(...Object.values(seen))).toBeGreaterThan(50);
+      expect(Math.min(...Object.values(verdictCounts))).toBeGreaterThan(50);
     },
     TIMEOUT_MS,
   );
@@ -74,14 +74,14 @@ describe('final reads', () => {
     const history = sequentialHistory([0, 'write', 1], [1, 'write', 2, 'x', 'info'], [0, 'read', 1], [1, 'read', 2]);
     expect(checkConvergence(history)).toMatchObject({ result: 'unknown', violations: [] });
     expect(checkConvergence(history, { settled: true }).result).toBe('invalid');
-    const both = sequentialHistory(
+    const unexplainedHistory = sequentialHistory(
       [0, 'write', 1],
       [0, 'write', 3],
       [1, 'write', 2, 'x', 'info'],
       [0, 'read', 1],
       [1, 'read', 3],
     );
-    expect(checkConvergence(both).result).toBe('invalid');
+    expect(checkConvergence(unexplainedHistory).result).toBe('invalid');
   });
 
   test('without two readers after the last write, the result is unknown (D5)', () => {
@@ -93,13 +93,13 @@ describe('final reads', () => {
       expect(checkConvergence(history)).toMatchObject({ result: 'unknown', keys: 0 });
     }
     expect(checkConvergence(sequentialHistory([0, 'read', null], [1, 'read', null]))).toMatchObject({ result: 'unknown' });
-    const early = sequentialHistory([0, 'read', 1], [1, 'read', 2], [0, 'write', 2]);
-    expect(checkConvergence(early, { quietFrom: 0 }).result).toBe('invalid');
+    const earlyReadsHistory = sequentialHistory([0, 'read', 1], [1, 'read', 2], [0, 'write', 2]);
+    expect(checkConvergence(earlyReadsHistory, { quietFrom: 0 }).result).toBe('invalid');
   });
 });
 
 describe('replica states', () => {
-  test('are compared key by key, and the message names the differing elements', () => {
+  test('replicas are compared key by key, and the message names the differing elements', () => {
     const { result, violations } = checkReplicaStates([
       {
         name: 'a',

@@ -25,7 +25,7 @@ const ESCAPES: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t', b
  */
 export class EdnReader {
   readonly #text: string;
-  #at = 0;
+  #position = 0;
   #line = 1;
   /** The position up to which lines were counted. */
   #countedUpTo = 0;
@@ -36,81 +36,81 @@ export class EdnReader {
 
   /** The current line: that of the last form read, or of the next form once whitespace has been skipped. */
   get line(): number {
-    for (let at = this.#text.indexOf('\n', this.#countedUpTo); at >= 0 && at < this.#at; ) {
+    for (let newlineIndex = this.#text.indexOf('\n', this.#countedUpTo); newlineIndex >= 0 && newlineIndex < this.#position; ) {
       this.#line++;
-      this.#countedUpTo = at + 1;
-      at = this.#text.indexOf('\n', this.#countedUpTo);
+      this.#countedUpTo = newlineIndex + 1;
+      newlineIndex = this.#text.indexOf('\n', this.#countedUpTo);
     }
     return this.#line;
   }
 
   /** Whether only whitespace, comments and discarded forms follow. */
   get ended(): boolean {
-    this.#skip(0);
-    return this.#at >= this.#text.length;
+    this.#skipIgnored(0);
+    return this.#position >= this.#text.length;
   }
 
   /** Whether the last form read is followed by whitespace or the end of the input. */
   get endsColumn(): boolean {
-    return /^(?:\s|$)/.test(this.#text.slice(this.#at, this.#at + 1));
+    return /^(?:\s|$)/.test(this.#text.slice(this.#position, this.#position + 1));
   }
 
   /** Skips this character if it comes next. Returns whether it did. */
   take(character: string): boolean {
-    this.#skip(0);
-    if (this.#text[this.#at] !== character) return false;
-    this.#at++;
+    this.#skipIgnored(0);
+    if (this.#text[this.#position] !== character) return false;
+    this.#position++;
     return true;
   }
 
   /** Skips the tag of a record, such as `#jepsen.history.Op` before a map. */
   skipTag(): void {
-    this.#skip(0);
-    if (/^#[^\s"#{(]/.test(this.#text.slice(this.#at, this.#at + 2))) this.#match(TOKEN);
+    this.#skipIgnored(0);
+    if (/^#[^\s"#{(]/.test(this.#text.slice(this.#position, this.#position + 2))) this.#match(TOKEN);
   }
 
   next(depth = 0): unknown {
-    if (depth > MAX_DEPTH) throw this.#error(`is nested more than ${MAX_DEPTH} deep`);
-    this.#skip(depth);
-    const character = this.#text[this.#at];
+    if (depth > MAX_DEPTH) throw this.#createError(`is nested more than ${MAX_DEPTH} deep`);
+    this.#skipIgnored(depth);
+    const character = this.#text[this.#position];
     switch (character) {
       case undefined:
-        throw this.#error('ends in the middle: something is not closed');
+        throw this.#createError('ends in the middle: something is not closed');
       case '(':
       case '[':
-        return this.#items(CLOSING[character] as string, depth);
+        return this.#readItems(CLOSING[character] as string, depth);
       case '{':
-        return this.#map(depth, '');
+        return this.#readMap(depth, '');
       case '"':
-        return stringOf(this.#string());
+        return stringOf(this.#readString());
       case '\\': {
-        const start = this.#at;
+        const start = this.#position;
         // The character itself may be one that would end a symbol.
-        this.#at += 2;
+        this.#position += 2;
         this.#match(TOKEN);
-        return characterOf(this.#text.slice(start + 1, this.#at));
+        return characterOf(this.#text.slice(start + 1, this.#position));
       }
       case '#':
-        return this.#dispatch(depth);
+        return this.#readDispatchForm(depth);
       case ')':
       case ']':
       case '}':
-        throw this.#error(`has a "${character}" that closes nothing`);
+        throw this.#createError(`has a "${character}" that closes nothing`);
       default:
         return atomOf(this.#match(TOKEN));
     }
   }
 
   /** Skips space, commas, comments and discarded forms. */
-  #skip(depth: number): void {
+  #skipIgnored(depth: number): void {
     for (;;) {
       this.#match(SPACE);
-      const character = this.#text[this.#at];
+      const character = this.#text[this.#position];
       if (character === ';') {
-        const end = this.#text.indexOf('\n', this.#at);
-        this.#at = end < 0 ? this.#text.length : end;
-      } else if (character === '#' && this.#text[this.#at + 1] === '_') {
-        this.#at += 2;
+        const end = this.#text.indexOf('\n', this.#position);
+        this.#position = end < 0 ? this.#text.length : end;
+      } else if (character === '#' && this.#text[this.#position + 1] === '_') {
+        this.#position += 2;
         this.next(depth + 1);
       } else {
         return;
@@ -118,13 +118,13 @@ export class EdnReader {
     }
   }
 
-  #items(closing: string, depth: number): unknown[] {
-    this.#at++;
+  #readItems(closing: string, depth: number): unknown[] {
+    this.#position++;
     const items: unknown[] = [];
     for (;;) {
-      this.#skip(depth);
-      if (this.#text[this.#at] === closing) {
-        this.#at++;
+      this.#skipIgnored(depth);
+      if (this.#text[this.#position] === closing) {
+        this.#position++;
         return items;
       }
       items.push(this.next(depth + 1));
@@ -132,9 +132,9 @@ export class EdnReader {
   }
 
   /** `namespace` applies to keywords without one, as in `#:person{:name "Ann"}`. */
-  #map(depth: number, namespace: string): unknown {
+  #readMap(depth: number, namespace: string): unknown {
     const { line } = this;
-    const items = this.#items('}', depth);
+    const items = this.#readItems('}', depth);
     if (items.length % 2 !== 0) throw new EdnError(line, 'has a map with a key and no value');
     const entries = new Map<string, unknown>();
     for (let i = 0; i < items.length; i += 2) {
@@ -145,52 +145,52 @@ export class EdnReader {
     return Object.fromEntries(entries);
   }
 
-  #dispatch(depth: number): unknown {
-    this.#at++;
-    switch (this.#text[this.#at]) {
+  #readDispatchForm(depth: number): unknown {
+    this.#position++;
+    switch (this.#text[this.#position]) {
       case '{':
-        return setOf(this.#items('}', depth));
+        return setOf(this.#readItems('}', depth));
       case '#':
         return atomOf(`#${this.#match(TOKEN)}`);
       case ':': {
         const namespace = this.#match(TOKEN).slice(1);
-        if (this.#text[this.#at] !== '{') throw this.#error('has a namespace without a map after it');
-        return this.#map(depth, namespace);
+        if (this.#text[this.#position] !== '{') throw this.#createError('has a namespace without a map after it');
+        return this.#readMap(depth, namespace);
       }
       case '"':
         // A regular expression, as Clojure prints it.
-        return { '#regex': this.#string() };
+        return { '#regex': this.#readString() };
       default: {
         const tag = this.#match(TOKEN);
-        if (tag === '') throw this.#error('has a "#" with nothing to read after it');
+        if (tag === '') throw this.#createError('has a "#" with nothing to read after it');
         return taggedOf(tag, this.next(depth + 1));
       }
     }
   }
 
-  #string(): string {
+  #readString(): string {
     const string = this.#match(STRING);
-    if (string === '') throw this.#error('has a string that is not closed');
+    if (string === '') throw this.#createError('has a string that is not closed');
     const inner = string.slice(1, -1);
     if (!inner.includes('\\')) return inner;
     return inner.replace(ESCAPE, (escape, code: string) => {
       if (code.length === 5) return String.fromCharCode(Number.parseInt(code.slice(1), 16));
       if (/^[0-7]/.test(code)) return String.fromCharCode(Number.parseInt(code, 8));
       const replacement = ESCAPES[code];
-      if (replacement === undefined) throw this.#error(`has a string with the unknown escape "${escape}"`);
+      if (replacement === undefined) throw this.#createError(`has a string with the unknown escape "${escape}"`);
       return replacement;
     });
   }
 
   /** Returns what the pattern matches here, and skips it. */
   #match(pattern: RegExp): string {
-    pattern.lastIndex = this.#at;
-    const start = this.#at;
-    if (pattern.test(this.#text)) this.#at = pattern.lastIndex;
-    return this.#text.slice(start, this.#at);
+    pattern.lastIndex = this.#position;
+    const start = this.#position;
+    if (pattern.test(this.#text)) this.#position = pattern.lastIndex;
+    return this.#text.slice(start, this.#position);
   }
 
-  #error(what: string): EdnError {
-    return new EdnError(this.line, what);
+  #createError(problem: string): EdnError {
+    return new EdnError(this.line, problem);
   }
 }

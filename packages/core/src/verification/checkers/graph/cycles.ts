@@ -17,7 +17,7 @@ export interface CycleShape {
  */
 export class CycleSearch {
   readonly #graph: Digraph;
-  readonly #seen: Int32Array;
+  readonly #visitedInSearch: Int32Array;
   readonly #parentStates: Int32Array;
   readonly #parentEdges: Int32Array;
   #searchId = 0;
@@ -28,7 +28,7 @@ export class CycleSearch {
     this.#graph = graph;
     this.#budget = maxVisits;
     // A search state is a node plus a flag for whether the last edge had a label in `apart`.
-    this.#seen = new Int32Array(2 * graph.nodes);
+    this.#visitedInSearch = new Int32Array(2 * graph.nodes);
     this.#parentStates = new Int32Array(2 * graph.nodes);
     this.#parentEdges = new Int32Array(2 * graph.nodes);
   }
@@ -39,8 +39,8 @@ export class CycleSearch {
   }
 
   /**
-   * Returns the levels that `shortest` uses for a shape, or null. They help if `rest` excludes the edges of `start`,
-   * because the graph is then mostly acyclic.
+   * Returns the topological levels (see `computeLevels`) that prune the search for a shape, or null. They help only if
+   * `rest` excludes the edges of `start`, because the graph is then mostly acyclic.
    */
   levels(shape: CycleShape): Int32Array | null {
     return (shape.rest & shape.start) === 0 ? computeLevels(this.#graph, shape.rest) : null;
@@ -82,47 +82,47 @@ export class CycleSearch {
       return originLevel >= 0 && (level < 0 || level >= originLevel);
     };
     const search = ++this.#searchId;
-    const enter = (node: number, flag: number, from: number, by: number): number => {
+    const enter = (node: number, flag: number, from: number, viaEdge: number): number => {
       const state = 2 * node + flag;
-      if (this.#seen[state] === search || componentOf[node] !== componentOf[origin] || cannotReachOrigin(node)) return -1;
-      this.#seen[state] = search;
+      if (this.#visitedInSearch[state] === search || componentOf[node] !== componentOf[origin] || cannotReachOrigin(node)) return -1;
+      this.#visitedInSearch[state] = search;
       this.#parentStates[state] = from;
-      this.#parentEdges[state] = by;
+      this.#parentEdges[state] = viaEdge;
       return state;
     };
     const startFlag = (graph.label(edge) & apart) === 0 ? 0 : 1;
     const first = enter(graph.target(edge), startFlag, -1, edge);
-    /** Adds the successor states to `into`. Returns the edge that closes the cycle at `origin`, or -1. */
-    const expand = (state: number, into: number[]): number => {
+    /** Adds the successor states to `successors`. Returns the edge that closes the cycle at `origin`, or -1. */
+    const expand = (state: number, successors: number[]): number => {
       const [node, flag] = [state >> 1, state & 1];
       const junction = graph.isJunction(node);
       this.#budget--;
-      for (let out = graph.firstEdge(node); out < graph.firstEdge(node + 1); out++) {
-        const label = graph.label(out);
+      for (let outgoingEdge = graph.firstEdge(node); outgoingEdge < graph.firstEdge(node + 1); outgoingEdge++) {
+        const label = graph.label(outgoingEdge);
         const apartFlag = (label & apart) === 0 ? 0 : 1;
         // Edges that leave the junction at the start of the cycle still belong to its first edge.
         if ((label & rest) === 0 && !(junction && state === first && label === graph.label(edge))) continue;
         if (apartFlag === 1 && flag === 1 && !junction) continue;
-        const target = graph.target(out);
-        if (target === origin && (apartFlag === 0 || startFlag === 0)) return out;
-        const entered = enter(target, junction ? flag : apartFlag, state, out);
-        if (entered >= 0) into.push(entered);
+        const target = graph.target(outgoingEdge);
+        if (target === origin && (apartFlag === 0 || startFlag === 0)) return outgoingEdge;
+        const enteredState = enter(target, junction ? flag : apartFlag, state, outgoingEdge);
+        if (enteredState >= 0) successors.push(enteredState);
       }
       return -1;
     };
     let layer = first < 0 ? [] : [first];
     for (let length = 1; length <= limit && layer.length > 0; length++) {
       // Junctions are handled first and within the same layer, because they do not add to the length.
-      for (let at = 0; at < layer.length; at++) {
-        const state = layer[at] ?? 0;
-        const last = graph.isJunction(state >> 1) ? expand(state, layer) : -1;
-        if (last >= 0) return this.#path(origin, edge, state, last);
+      for (let cursor = 0; cursor < layer.length; cursor++) {
+        const state = layer[cursor] ?? 0;
+        const closingEdge = graph.isJunction(state >> 1) ? expand(state, layer) : -1;
+        if (closingEdge >= 0) return this.#buildCycle(origin, edge, state, closingEdge);
       }
       if (length === limit) break;
       const next: number[] = [];
       for (const state of layer) {
-        const last = graph.isJunction(state >> 1) ? -1 : expand(state, next);
-        if (last >= 0) return this.#path(origin, edge, state, last);
+        const closingEdge = graph.isJunction(state >> 1) ? -1 : expand(state, next);
+        if (closingEdge >= 0) return this.#buildCycle(origin, edge, state, closingEdge);
       }
       layer = next;
     }
@@ -130,25 +130,26 @@ export class CycleSearch {
   }
 
   /**
-   * Rebuilds the cycle from `origin` via `edge` to `state`, and back via `last`. Edges through a junction are merged.
+   * Rebuilds the cycle from `origin` via `edge` to `state`, and back via `closingEdge`. Edges through a junction are
+   * merged.
    */
-  #path(origin: number, edge: number, state: number, last: number): Edge[] {
+  #buildCycle(origin: number, edge: number, state: number, closingEdge: number): Edge[] {
     const graph = this.#graph;
-    const edges: number[] = [last];
-    for (let at = state; at >= 0; at = this.#parentStates[at] ?? -1) edges.push(this.#parentEdges[at] ?? edge);
+    const edges: number[] = [closingEdge];
+    for (let cursor = state; cursor >= 0; cursor = this.#parentStates[cursor] ?? -1) edges.push(this.#parentEdges[cursor] ?? edge);
     edges.reverse();
     const path: Edge[] = [];
-    let [from, through] = [origin, -1];
+    let [from, junctionEntryEdge] = [origin, -1];
     for (const each of edges) {
       const to = graph.target(each);
       if (graph.isJunction(to)) {
-        if (through < 0) through = each;
+        if (junctionEntryEdge < 0) junctionEntryEdge = each;
         continue;
       }
       const [first, second] = graph.evidence(each);
-      const evidence: readonly [number, number] = through < 0 ? [first, second] : [graph.evidence(through)[0], second];
+      const evidence: readonly [number, number] = junctionEntryEdge < 0 ? [first, second] : [graph.evidence(junctionEntryEdge)[0], second];
       path.push({ from, to, label: graph.label(each), evidence });
-      [from, through] = [to, -1];
+      [from, junctionEntryEdge] = [to, -1];
     }
     return path;
   }

@@ -6,13 +6,13 @@ import { CycleSearch, type CycleShape } from './cycles.ts';
 import { type Digraph, DigraphBuilder, type Edge } from './digraph.ts';
 
 const [SOLID, DASHED, DOTTED] = [1, 2, 4];
-type Arrow = readonly [from: number, to: number, label: number];
+type EdgeTuple = readonly [from: number, to: number, label: number];
 
 const PLAIN_NODES = 5;
 const JUNCTIONS = 2;
 
 /** A junction's incoming and outgoing edges share one label, as in all real uses of junctions. */
-function buildGraph(arrows: readonly Arrow[], junctions: readonly (readonly [number[], number[], number])[]): Digraph {
+function buildGraph(arrows: readonly EdgeTuple[], junctions: readonly (readonly [number[], number[], number])[]): Digraph {
   const builder = new DigraphBuilder(PLAIN_NODES);
   for (const [from, to, label] of arrows) builder.addEdge(from, to, label);
   for (const [before, after, label] of junctions) {
@@ -33,15 +33,15 @@ const graphs = fc
     }),
   })
   .map(({ arrows, junctions }) => {
-    const through = junctions.flatMap(([before, after, edgeLabel]) =>
-      before.flatMap((from) => after.filter((to) => !before.includes(to)).map((to): Arrow => [from, to, edgeLabel])),
+    const edgesViaJunctions = junctions.flatMap(([before, after, edgeLabel]) =>
+      before.flatMap((from) => after.filter((to) => !before.includes(to)).map((to): EdgeTuple => [from, to, edgeLabel])),
     );
-    const all = [...arrows, ...through].filter(([from, to]) => from !== to);
+    const all = [...arrows, ...edgesViaJunctions].filter(([from, to]) => from !== to);
     return { graph: buildGraph(arrows, junctions), arrows: all };
   });
 
 /** Returns the length of the shortest closed walk of this shape, by brute force. */
-function bruteForceShortest(arrows: readonly Arrow[], { start, rest, apart = 0 }: CycleShape): number | null {
+function bruteForceShortest(arrows: readonly EdgeTuple[], { start, rest, apart = 0 }: CycleShape): number | null {
   for (let length = 2; length <= 2 * PLAIN_NODES; length++) {
     for (const first of arrows) {
       if ((first[2] & start) === 0) continue;
@@ -95,11 +95,11 @@ describe('cycles', () => {
   );
 
   test(
-    'components are the nodes that reach each other',
+    'two nodes share a component exactly if they can reach each other',
     () => {
       fc.assert(
         fc.property(graphs, ({ graph, arrows }) => {
-          const reach = (from: number): Set<number> => {
+          const findReachable = (from: number): Set<number> => {
             const seen = new Set<number>();
             for (const stack = [from]; stack.length > 0; ) {
               const at = stack.pop() as number;
@@ -110,8 +110,8 @@ describe('cycles', () => {
           const { cyclic } = findComponents(graph, SOLID | DASHED | DOTTED);
           for (let a = 0; a < PLAIN_NODES; a++) {
             for (let b = 0; b < a; b++) {
-              const together = cyclic.some((members) => members.includes(a) && members.includes(b));
-              expect(together).toBe(reach(a).has(b) && reach(b).has(a));
+              const shareComponent = cyclic.some((members) => members.includes(a) && members.includes(b));
+              expect(shareComponent).toBe(findReachable(a).has(b) && findReachable(b).has(a));
             }
           }
         }),

@@ -3,17 +3,17 @@ import type { Model } from '../models/model.ts';
 import { initialRegisterValue, isRegister } from '../models/registers.ts';
 
 /**
- * Explains why an operation cannot be linearized. `keyOperations` are the operations on the same object, and `first` is
- * its initial value.
+ * Explains why an operation cannot be linearized. `keyOperations` are the operations on the same object, and
+ * `initialValue` is that object's initial value.
  */
 export function explainViolation(
   operation: Operation,
   keyOperations: readonly Operation[],
   model: Model,
-  first: unknown,
+  initialValue: unknown,
 ): string {
   if (isRegister(model)) return explainRegisterViolation(operation, keyOperations, canonical(initialRegisterValue(model)));
-  const missing = describeMissingElement(operation, keyOperations, first);
+  const missing = describeMissingElement(operation, keyOperations, initialValue);
   return missing === null ? explainGenerically(operation) : `${describeWithEvents(operation)}, but ${missing}.`;
 }
 
@@ -29,27 +29,27 @@ const ADVICE = 'use more keys or fewer concurrent clients';
  * or is null if memory ran out.
  */
 export function whyUnknown(
-  unfinished: readonly string[],
+  undecidedKeys: readonly string[],
   limit: string | null,
-  ok: number,
+  okCount: number,
   minimumOk: number,
 ): string | null {
-  if (unfinished.length > 0) {
-    const keys = formatKeys(unfinished);
+  if (undecidedKeys.length > 0) {
+    const keys = formatKeys(undecidedKeys);
     if (limit === null) return `${keys}: so many orders are possible that they do not fit into memory; ${ADVICE}`;
     return `${keys}: no answer within ${limit}; raise maxStates, or ${ADVICE}`;
   }
-  if (ok >= minimumOk) return null;
-  return `only ${ok} operations succeeded, but at least ${minimumOk} are required: run for longer`;
+  if (okCount >= minimumOk) return null;
+  return `only ${okCount} operations succeeded, but at least ${minimumOk} are required: run for longer`;
 }
 
 /**
- * Explains why an earlier violation may exist, or returns null. `unproven` lists the keys not checked up to the
+ * Explains why an earlier violation may exist, or returns null. `uncheckedKeys` lists the keys not checked up to the
  * violation.
  */
-export function whyMaybeEarlier(unproven: readonly string[]): string | null {
-  if (unproven.length === 0) return null;
-  return `the search of ${formatKeys(unproven)} was cut short, so there may be an earlier violation`;
+export function whyMaybeEarlier(uncheckedKeys: readonly string[]): string | null {
+  if (uncheckedKeys.length === 0) return null;
+  return `the search of ${formatKeys(uncheckedKeys)} was cut short, so there may be an earlier violation`;
 }
 
 function formatKeys(keys: readonly string[]): string {
@@ -67,39 +67,39 @@ export function explainFailedOperation(operation: Operation): string {
   return `${subject}${formatKeySuffix(operation.key)}, but the answers before that can be explained only if it happened.`;
 }
 
-function explainRegisterViolation(operation: Operation, keyOperations: readonly Operation[], first: string): string {
+function explainRegisterViolation(operation: Operation, keyOperations: readonly Operation[], initialValue: string): string {
   const { key, invokeIndex, completeIndex } = operation;
   const observed = canonical(operation.f === 'cas' ? (operation.value as unknown[])[0] : operation.value);
-  const who = `Process ${clientOf(operation)} ${operation.f === 'cas' ? 'swapped' : 'read'} ${formatValue(observed)}`;
-  const start = `${who}${formatKeySuffix(key)} (events ${invokeIndex} to ${completeIndex})`;
+  const subject = `Process ${clientOf(operation)} ${operation.f === 'cas' ? 'swapped' : 'read'} ${formatValue(observed)}`;
+  const start = `${subject}${formatKeySuffix(key)} (events ${invokeIndex} to ${completeIndex})`;
   const writers = keyOperations.filter(
     (other) => other !== operation && other.f !== 'read' && writtenValue(other) === observed,
   );
   const possibleWriters = writers.filter((other) => other.invokedAt < operation.completedAt && other.outcome !== 'fail');
-  if (possibleWriters.length === 0 && observed !== first) {
+  if (possibleWriters.length === 0 && observed !== initialValue) {
     const failed = writers.some((other) => other.invokedAt < operation.completedAt);
     return `${start}, but ${failed ? 'the only operation to write that had failed' : 'nobody had written that by then'}.`;
   }
-  const before = keyOperations.filter((other) => other.f !== 'read' && other.completedAt < operation.invokedAt);
-  const latest = before.filter((other) => other.outcome === 'ok').sort((a, b) => b.completedAt - a.completedAt)[0];
-  if (latest !== undefined && writtenValue(latest) !== observed) {
-    const describeOutcome = `process ${clientOf(latest)}'s ${latest.f} of ${formatValue(writtenValue(latest))}`;
-    const acknowledged = `was acknowledged at event ${latest.completeIndex}, before that began`;
+  const earlierWrites = keyOperations.filter((other) => other.f !== 'read' && other.completedAt < operation.invokedAt);
+  const latestWrite = earlierWrites.filter((other) => other.outcome === 'ok').sort((a, b) => b.completedAt - a.completedAt)[0];
+  if (latestWrite !== undefined && writtenValue(latestWrite) !== observed) {
+    const describeOutcome = `process ${clientOf(latestWrite)}'s ${latestWrite.f} of ${formatValue(writtenValue(latestWrite))}`;
+    const acknowledged = `was acknowledged at event ${latestWrite.completeIndex}, before that began`;
     return `${start}, but ${describeOutcome} ${acknowledged}, and no order of the operations brings ${formatValue(observed)} back.`;
   }
   return `${start}, but no order of the operations so far explains both that and the answers before it.`;
 }
 
 /** Describes an element of the result that no operation can have added, or returns null. */
-function describeMissingElement(operation: Operation, keyOperations: readonly Operation[], first: unknown): string | null {
-  const seen = operation.f === 'dequeue' ? [operation.value] : Array.isArray(operation.value) ? operation.value : [];
+function describeMissingElement(operation: Operation, keyOperations: readonly Operation[], initialValue: unknown): string | null {
+  const observedValues = operation.f === 'dequeue' ? [operation.value] : Array.isArray(operation.value) ? operation.value : [];
   if (operation.f !== 'dequeue' && operation.f !== 'read') return null;
-  const given = new Set(Array.isArray(first) ? first.map(canonical) : []);
+  const addedValues = new Set(Array.isArray(initialValue) ? initialValue.map(canonical) : []);
   for (const other of keyOperations) {
     if (other.outcome === 'fail' || other.invokedAt > operation.completedAt) continue;
-    if (other.f !== 'read' && other.f !== 'dequeue') given.add(canonical(other.value));
+    if (other.f !== 'read' && other.f !== 'dequeue') addedValues.add(canonical(other.value));
   }
-  const missing = seen.find((value) => value !== null && !given.has(canonical(value)));
+  const missing = observedValues.find((value) => value !== null && !addedValues.has(canonical(value)));
   return missing === undefined ? null : `nobody had put ${canonical(missing)} there by then`;
 }
 
@@ -107,20 +107,20 @@ function describeOutcome(operation: Operation): string {
   const { f, key, value } = operation;
   const process = clientOf(operation);
   const what = value === null ? '' : ` ${canonical(value)}`;
-  const at = formatKeySuffix(key);
+  const keySuffix = formatKeySuffix(key);
   switch (f) {
     case 'read':
-      return `Process ${process} read ${formatValue(canonical(value))}${at}`;
+      return `Process ${process} read ${formatValue(canonical(value))}${keySuffix}`;
     case 'dequeue':
       return value === null
-        ? `Process ${process} found nothing to dequeue${at}`
-        : `Process ${process} dequeued${what}${at}`;
+        ? `Process ${process} found nothing to dequeue${keySuffix}`
+        : `Process ${process} dequeued${what}${keySuffix}`;
     case 'acquire':
-      return `Process ${process} acquired the lock${at}`;
+      return `Process ${process} acquired the lock${keySuffix}`;
     case 'release':
-      return `Process ${process} released the lock${at}`;
+      return `Process ${process} released the lock${keySuffix}`;
     default:
-      return `Process ${process} was told that its ${f}${what === '' ? '' : ` of${what}`}${at} had happened`;
+      return `Process ${process} was told that its ${f}${what === '' ? '' : ` of${what}`}${keySuffix} had happened`;
   }
 }
 

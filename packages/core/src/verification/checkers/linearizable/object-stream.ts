@@ -2,11 +2,14 @@ import type { Call } from '../models/model.ts';
 import type { Configurations } from './configurations.ts';
 import { type FrontierSearch, type Pending, STEPS_PER_STATE } from './frontier-search.ts';
 
-/** An operation's completion. It is kept for replay as long as a pending response may still require a rewind. */
-interface Moment {
+/**
+ * An operation's completion: it succeeded (`complete`), failed (`refuse`) or has an unknown outcome (`leaveOpen`). It
+ * is kept for replay as long as a pending response may still require a rewind.
+ */
+interface CompletionRecord {
   readonly type: 'complete' | 'refuse' | 'leaveOpen';
   readonly pending: Pending;
-  /** The pending operations and the frontier just before this moment. */
+  /** The pending operations just before this completion. `before` is the search frontier at that time. */
   readonly inProgress: readonly (Pending | null)[];
   before: Configurations;
 }
@@ -16,19 +19,21 @@ export type StreamState = 'possible' | 'impossible' | 'gaveUp';
 /**
  * Checks one object online. A response, such as the value read, constrains what its operation may have seen at any time
  * since its invocation. So when the response arrives, the search rewinds to the invocation and replays the completions
- * ("moments") since then. It retains all moments since the invocation of the oldest operation that awaits a response.
+ * since then. It retains all completions since the invocation of the oldest operation that awaits a response.
  */
 export class ObjectStream {
   readonly #search: FrontierSearch;
   readonly #maxStates: number;
-  readonly #maxMoments: number;
-  #moments: Moment[] = [];
-  /** Index of the first retained moment. */
-  #first = 0;
-  /** Operations that await a response, oldest first, each with the index of the first moment after its invocation. */
-  readonly #awaited = new Map<Pending, number>();
+  readonly #maxCompletions: number;
+  #completions: CompletionRecord[] = [];
+  /** Index of the first retained completion. */
+  #firstIndex = 0;
+  /**
+   * Operations that await a response, oldest first, each with the index of the first completion after its invocation.
+   */
+  readonly #awaitingResponse = new Map<Pending, number>();
   /** Operations that were open for so long that their responses will be ignored. */
-  readonly #ignored = new Set<Pending>();
+  readonly #ignoredOperations = new Set<Pending>();
   #sawEverything = true;
   #gaveUp = false;
   /**
@@ -38,10 +43,10 @@ export class ObjectStream {
    */
   #stepLimit: number;
 
-  constructor(search: FrontierSearch, maxStates: number, maxMoments: number) {
+  constructor(search: FrontierSearch, maxStates: number, maxCompletions: number) {
     this.#search = search;
     this.#maxStates = maxStates;
-    this.#maxMoments = maxMoments;
+    this.#maxCompletions = maxCompletions;
     this.#stepLimit = maxStates * STEPS_PER_STATE;
   }
 
@@ -61,27 +66,27 @@ export class ObjectStream {
 
   /** Number of configurations that are kept, as a measure of memory. */
   get kept(): number {
-    return this.#moments.reduce((sum, moment) => sum + moment.before.count, this.#search.frontier.count);
+    return this.#completions.reduce((sum, completion) => sum + completion.before.count, this.#search.frontier.count);
   }
 
-  /** Starts an operation. `answers` means that its response reveals what it did, `reads` that it is read-only. */
-  invoke(call: Call, answers: boolean, reads: boolean): Pending {
+  /** Starts an operation. `hasResult` means that its response reveals what it did. */
+  invoke(call: Call, hasResult: boolean, isReadOnly: boolean): Pending {
     if (this.#gaveUp) return { call, action: 0, slot: 0, operation: 0 };
     this.#stepLimit = Math.min(this.#stepLimit + this.#maxStates, this.#search.steps + this.#maxStates * STEPS_PER_STATE);
-    const pending = this.#search.open(call, 0, answers && reads);
-    if (answers) this.#awaited.set(pending, this.#first + this.#moments.length);
+    const pending = this.#search.open(call, 0, hasResult && isReadOnly);
+    if (hasResult) this.#awaitingResponse.set(pending, this.#firstIndex + this.#completions.length);
     return pending;
   }
 
   /** Handles the return of an operation. `completedCall` is its call including the result. */
   complete(pending: Pending, completedCall: Call): void {
-    if (this.#ignored.delete(pending)) return;
-    const since = this.#awaited.get(pending);
-    this.#awaited.delete(pending);
-    if (since !== undefined && !this.#gaveUp) {
+    if (this.#ignoredOperations.delete(pending)) return;
+    const startIndex = this.#awaitingResponse.get(pending);
+    this.#awaitingResponse.delete(pending);
+    if (startIndex !== undefined && !this.#gaveUp) {
       this.#search.answer(pending, completedCall);
-      const canSkipReplay = !this.#isAwaitingLater(since) && this.#search.changesNothing(pending);
-      if (!canSkipReplay && !this.#replay(since - this.#first)) {
+      const canSkipReplay = !this.#isAwaitingLater(startIndex) && this.#search.changesNothing(pending);
+      if (!canSkipReplay && !this.#replay(startIndex - this.#firstIndex)) {
         this.#gaveUp = true;
         return;
       }
@@ -90,22 +95,22 @@ export class ObjectStream {
   }
 
   refuse(pending: Pending): void {
-    if (this.#ignored.delete(pending)) return;
-    this.#awaited.delete(pending);
+    if (this.#ignoredOperations.delete(pending)) return;
+    this.#awaitingResponse.delete(pending);
     this.#handleCompletion('refuse', pending);
   }
 
   leaveOpen(pending: Pending): void {
-    if (this.#ignored.delete(pending)) return;
-    this.#awaited.delete(pending);
+    if (this.#ignoredOperations.delete(pending)) return;
+    this.#awaitingResponse.delete(pending);
     this.#handleCompletion('leaveOpen', pending);
   }
 
-  #handleCompletion(type: Moment['type'], pending: Pending): void {
+  #handleCompletion(type: CompletionRecord['type'], pending: Pending): void {
     if (this.state !== 'possible') return;
-    if (this.#awaited.size > 0) {
+    if (this.#awaitingResponse.size > 0) {
       const { frontier, pending: inProgress } = this.#search;
-      this.#moments.push({ type, pending, inProgress: [...inProgress], before: frontier.copy() });
+      this.#completions.push({ type, pending, inProgress: [...inProgress], before: frontier.copy() });
     }
     if (!this.#apply(type, pending)) this.#gaveUp = true;
     if (this.state !== 'possible') return;
@@ -113,7 +118,7 @@ export class ObjectStream {
     this.#collectGarbage();
   }
 
-  #apply(type: Moment['type'], pending: Pending): boolean {
+  #apply(type: CompletionRecord['type'], pending: Pending): boolean {
     if (this.#search.steps > this.#stepLimit) return false;
     switch (type) {
       case 'complete':
@@ -128,23 +133,23 @@ export class ObjectStream {
   }
 
   /**
-   * Whether an operation invoked later awaits its response. That response will rewind to a moment at which the search
+   * Whether an operation invoked later awaits its response. That response will rewind to a point at which the search
    * must know what the earlier operation may have seen.
    */
-  #isAwaitingLater(since: number): boolean {
-    for (const invokedAt of this.#awaited.values()) if (invokedAt > since) return true;
+  #isAwaitingLater(startIndex: number): boolean {
+    for (const invokedAt of this.#awaitingResponse.values()) if (invokedAt > startIndex) return true;
     return false;
   }
 
-  /** Replays the moments from index `from`, with the new response. */
+  /** Replays the completions from index `from`, with the new response. */
   #replay(from: number): boolean {
     const { pending } = this.#search;
-    const toReplay = this.#moments.slice(from);
-    for (const moment of toReplay) if (moment.type === 'leaveOpen') this.#search.recall(moment.pending);
-    for (const [i, moment] of toReplay.entries()) {
-      this.#search.travel(moment.inProgress, i === 0 ? moment.before : null);
-      if (i > 0) moment.before = this.#search.frontier.copy();
-      if (!this.#apply(moment.type, moment.pending)) return false;
+    const toReplay = this.#completions.slice(from);
+    for (const completion of toReplay) if (completion.type === 'leaveOpen') this.#search.recall(completion.pending);
+    for (const [i, completion] of toReplay.entries()) {
+      this.#search.travel(completion.inProgress, i === 0 ? completion.before : null);
+      if (i > 0) completion.before = this.#search.frontier.copy();
+      if (!this.#apply(completion.type, completion.pending)) return false;
       if (this.#search.impossible) return true;
     }
     this.#search.travel(pending, null);
@@ -152,26 +157,26 @@ export class ObjectStream {
   }
 
   #collectGarbage(): void {
-    const oldest = this.#awaited.values().next().value ?? this.#first + this.#moments.length;
-    const settled = oldest - this.#first;
+    const oldest = this.#awaitingResponse.values().next().value ?? this.#firstIndex + this.#completions.length;
+    const discardableCount = oldest - this.#firstIndex;
     // Removing the prefix copies the rest, so it is done only when the prefix is at least half of the array.
-    if (settled > 0 && settled * 2 >= this.#moments.length) {
-      this.#moments = this.#moments.slice(settled);
-      this.#first = oldest;
+    if (discardableCount > 0 && discardableCount * 2 >= this.#completions.length) {
+      this.#completions = this.#completions.slice(discardableCount);
+      this.#firstIndex = oldest;
     }
     if (this.#search.crowded) {
-      const sets = this.#moments.map((moment) => moment.before);
+      const sets = this.#completions.map((completion) => completion.before);
       this.#search.forget(sets, this.#livePending());
     }
-    const [tooOld] = this.#first + this.#moments.length - oldest > this.#maxMoments ? this.#awaited.keys() : [];
-    if (tooOld === undefined) return;
-    this.leaveOpen(tooOld);
-    this.#ignored.add(tooOld);
+    const [expiredOperation] = this.#firstIndex + this.#completions.length - oldest > this.#maxCompletions ? this.#awaitingResponse.keys() : [];
+    if (expiredOperation === undefined) return;
+    this.leaveOpen(expiredOperation);
+    this.#ignoredOperations.add(expiredOperation);
     this.#sawEverything = false;
   }
 
   *#livePending(): Iterable<Pending> {
-    for (const { pending, inProgress } of this.#moments) {
+    for (const { pending, inProgress } of this.#completions) {
       yield pending;
       for (const each of inProgress) if (each !== null) yield each;
     }

@@ -8,13 +8,14 @@ const NONE = -1;
 
 /**
  * Checks a register whose values are each written once, in time linear in the number of operations (Gibbons and Korach,
- * "Testing shared memories", 1997, section 4). The write of a value and its reads form a cluster, which must happen
- * together. Its zone lies between the first return and the last invocation of the cluster. If the first return is
- * earlier, the zone is forward, and the register held the value for all of it. The history is linearizable if no two
- * forward zones overlap, no backward zone lies within a forward one, and no read returns before its write begins.
+ * "Testing shared memories", 1997, section 4). The write of a value and its reads form a *cluster*, and must be
+ * adjacent in the linearization. A cluster's *zone* is the interval between its first return and its last invocation.
+ * If the first return is earlier, the zone is *forward*, and the register held the value throughout it; otherwise it is
+ * *backward*. The history is linearizable if no two forward zones overlap, no backward zone lies within a forward one,
+ * and no read returns before its write begins.
  *
- * A write of unknown outcome that nobody read counts as never happened. One that was read did happen, and never
- * returns.
+ * An indeterminate write that nobody read is treated as if it never happened. If it was read, it is treated as a write
+ * that never returns.
  */
 export class Zones {
   readonly #columns: Columns;
@@ -22,18 +23,18 @@ export class Zones {
   /** For each operation, twice its cluster index, plus one for the write. Cluster 0 is the initial value. */
   readonly #clusterOf: Int32Array;
   /** The following arrays are indexed by cluster. */
-  readonly #written: Uint8Array;
+  readonly #isWritten: Uint8Array;
   readonly #firstReturn: Int32Array;
-  readonly #lastInvoked: Int32Array;
+  readonly #lastInvocation: Int32Array;
   readonly #byFirstReturn: Int32Array;
 
   private constructor(columns: Columns, events: Int32Array, clusterOf: Int32Array, clusters: number) {
     this.#columns = columns;
     this.#events = events;
     this.#clusterOf = clusterOf;
-    this.#written = new Uint8Array(clusters);
+    this.#isWritten = new Uint8Array(clusters);
     this.#firstReturn = new Int32Array(clusters);
-    this.#lastInvoked = new Int32Array(clusters);
+    this.#lastInvocation = new Int32Array(clusters);
     this.#byFirstReturn = new Int32Array(clusters);
   }
 
@@ -51,15 +52,15 @@ export class Zones {
     const { invokedAt, completedAt, outcome } = columns;
     const values = new ValueTable();
     values.id(first);
-    const written = new Uint8Array(events.length + 1);
-    written[0] = 1;
+    const isWritten = new Uint8Array(events.length + 1);
+    isWritten[0] = 1;
     for (const operation of events) {
       if (operation < 0 || outcome[operation] === FAIL) continue;
       const invoke = history[invokedAt[operation] as number] as HistoryEvent;
       if (invoke.f === 'write') {
         const cluster = values.id(invoke.value);
-        if (written[cluster] === 1) return null;
-        written[cluster] = 1;
+        if (isWritten[cluster] === 1) return null;
+        isWritten[cluster] = 1;
         clusterOf[operation] = 2 * cluster + 1;
       } else if (invoke.f !== 'read') {
         return null;
@@ -78,46 +79,46 @@ export class Zones {
     const { length } = this.#events;
     if (this.#isLegalPrefix(length)) return -1;
     // If a prefix is not linearizable, no longer prefix is, so binary search finds the first violation.
-    let [legal, illegal] = [0, length];
-    while (illegal - legal > 1) {
-      const middle = Math.floor((legal + illegal) / 2);
-      if (this.#isLegalPrefix(middle)) legal = middle;
-      else illegal = middle;
+    let [legalLength, illegalLength] = [0, length];
+    while (illegalLength - legalLength > 1) {
+      const middle = Math.floor((legalLength + illegalLength) / 2);
+      if (this.#isLegalPrefix(middle)) legalLength = middle;
+      else illegalLength = middle;
     }
-    return ~(this.#events[illegal - 1] as number);
+    return ~(this.#events[illegalLength - 1] as number);
   }
 
   /** Whether the first `length` events are linearizable. */
   #isLegalPrefix(length: number): boolean {
     const { invokedAt, completedAt, outcome } = this.#columns;
-    const [written, firstReturn, lastInvoked] = [this.#written, this.#firstReturn, this.#lastInvoked];
-    written.fill(0);
+    const [isWritten, firstReturn, lastInvocation] = [this.#isWritten, this.#firstReturn, this.#lastInvocation];
+    isWritten.fill(0);
     firstReturn.fill(NEVER);
-    lastInvoked.fill(-1);
-    [written[0], firstReturn[0]] = [1, -1];
-    let returned = 1;
+    lastInvocation.fill(-1);
+    [isWritten[0], firstReturn[0]] = [1, -1];
+    let returnedCount = 1;
     const end = length === this.#events.length ? NEVER : this.#position(length);
     for (let i = 0; i < length; i++) {
       const event = this.#events[i] as number;
       const operation = event < 0 ? ~event : event;
-      const ended = outcome[operation] as number;
-      const role = this.#clusterOf[operation] as number;
-      if (ended === FAIL || role === NONE) continue;
-      const cluster = role >>> 1;
+      const outcomeCode = outcome[operation] as number;
+      const clusterEntry = this.#clusterOf[operation] as number;
+      if (outcomeCode === FAIL || clusterEntry === NONE) continue;
+      const cluster = clusterEntry >>> 1;
       if (event < 0) {
-        if (ended !== OK) continue;
-        if (written[cluster] === 0) return false;
+        if (outcomeCode !== OK) continue;
+        if (isWritten[cluster] === 0) return false;
         if (firstReturn[cluster] !== NEVER) continue;
         firstReturn[cluster] = completedAt[operation] as number;
-        this.#byFirstReturn[returned++] = cluster;
-      } else if ((role & 1) === 1) {
-        written[cluster] = 1;
-        lastInvoked[cluster] = Math.max(lastInvoked[cluster] as number, invokedAt[operation] as number);
+        this.#byFirstReturn[returnedCount++] = cluster;
+      } else if ((clusterEntry & 1) === 1) {
+        isWritten[cluster] = 1;
+        lastInvocation[cluster] = Math.max(lastInvocation[cluster] as number, invokedAt[operation] as number);
       } else if ((completedAt[operation] as number) < end) {
-        lastInvoked[cluster] = invokedAt[operation] as number;
+        lastInvocation[cluster] = invokedAt[operation] as number;
       }
     }
-    return this.#areZonesDisjoint(returned);
+    return this.#areZonesDisjoint(returnedCount);
   }
 
   #position(i: number): number {
@@ -132,7 +133,7 @@ export class Zones {
     for (let i = 0; i < clusters; i++) {
       const cluster = this.#byFirstReturn[i] as number;
       const first = this.#firstReturn[cluster] as number;
-      const last = this.#lastInvoked[cluster] as number;
+      const last = this.#lastInvocation[cluster] as number;
       if (first < last) {
         if (first < forwardEnd) return false;
         [forwardStart, forwardEnd] = [first, last];

@@ -32,28 +32,28 @@ export function getInitialValue(key: string, { firstValue, firstValues }: FirstV
  */
 export function firstValuesSeen(history: readonly HistoryEvent[]): ReadonlyMap<string, unknown> {
   checkEvents(history, 'firstValuesSeen(events)');
-  const found = new Map<string, unknown>();
+  const initialValues = new Map<string, unknown>();
   const byKey = new Map<string, Operation[]>();
   for (const operation of pairOperations(history)) {
     if (operation.outcome !== 'fail') addTo(byKey, operation.key, operation);
   }
   for (const [key, operations] of byKey) {
-    const changes = operations.filter(({ f }) => !READS.has(f));
-    const observations = operations.filter(({ f, outcome }) => outcome === 'ok' && (READS.has(f) || f === 'cas'));
+    const changes = operations.filter(({ f }) => !READ_FUNCTIONS.has(f));
+    const observations = operations.filter(({ f, outcome }) => outcome === 'ok' && (READ_FUNCTIONS.has(f) || f === 'cas'));
     // A cas of unknown outcome can have written only if the key held its expected value, which another response would
     // reveal.
     const certainChanges = changes.filter(({ f, outcome }) => f !== 'cas' || outcome === 'ok');
     const first =
       observations.find((each) => revealsInitialValue(each, changes)) ??
       observations.find((each) => revealsInitialValue(each, certainChanges));
-    if (first !== undefined) found.set(key, observedValue(first));
+    if (first !== undefined) initialValues.set(key, observedValue(first));
   }
-  return found;
+  return initialValues;
 }
 
-const READS: ReadonlySet<string> = new Set(['read', 'get']);
+const READ_FUNCTIONS: ReadonlySet<string> = new Set(['read', 'get']);
 /** Functions that replace a value completely. The result of others, such as append, depends on the previous value. */
-const REPLACES: ReadonlySet<string> = new Set(['write', 'put', 'cas']);
+const OVERWRITING_FUNCTIONS: ReadonlySet<string> = new Set(['write', 'put', 'cas']);
 
 /**
  * Whether the operation observed the initial value, because no change can explain its result. `changes` must be in
@@ -64,7 +64,7 @@ function revealsInitialValue(observation: Operation, changes: readonly Operation
     if (change.invokedAt > observation.completedAt) return true;
     if (change === observation) continue;
     const { f, value, completedAt } = change;
-    if (!REPLACES.has(f) || completedAt < observation.invokedAt) return false;
+    if (!OVERWRITING_FUNCTIONS.has(f) || completedAt < observation.invokedAt) return false;
     if (canonical(f === 'cas' ? casValues(value)[1] : value) === canonical(observedValue(observation))) return false;
   }
   return true;
@@ -104,13 +104,13 @@ export function describeAssumption(
 ): string | null {
   const emptyDescription = EMPTY_DESCRIPTIONS.get(model.name);
   if (emptyDescription === undefined || firstValue !== undefined || firstValues?.has(key) === true) return null;
-  const isSettled = keyOperations.some(({ f, value, outcome, completedAt }) => {
+  const isInitialValueIrrelevant = keyOperations.some(({ f, value, outcome, completedAt }) => {
     if (outcome !== 'ok' || completedAt > invokedAt) return false;
     const call = { f, key, argument: value, result: undefined };
     // Operations that can be postponed, such as an append, are possible in any state and so reveal nothing.
     return model.functions[f]?.answers === true || model.overwrites?.(call) === true || model.canWait?.(call) !== true;
   });
-  if (isSettled) return null;
+  if (isInitialValueIrrelevant) return null;
   return `${key === '' ? `the ${model.name}` : `key ${JSON.stringify(key)}`} ${emptyDescription} at first`;
 }
 
@@ -125,6 +125,6 @@ function withInitialValue(model: Model, value: unknown): Model {
   return { ...model, initial: () => model.holding?.(value) };
 }
 
-function invalidFirstValueError(what: string): PolderError {
-  return new PolderError('InvalidFirstValue', what);
+function invalidFirstValueError(message: string): PolderError {
+  return new PolderError('InvalidFirstValue', message);
 }

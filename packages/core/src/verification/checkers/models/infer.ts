@@ -22,8 +22,8 @@ const FUNCTION_ALIASES: ReadonlyMap<string, string> = new Map([
 
 /** Returns the model with this name. Throws `UnknownModel`. */
 export function modelNamed(name: string): Model {
-  const found = MODELS.find((model) => model.name === name);
-  if (found !== undefined) return found;
+  const match = MODELS.find((model) => model.name === name);
+  if (match !== undefined) return match;
   throw new PolderError('UnknownModel', `there is no model "${name}": use one of ${MODELS.map(getName).join(', ')}`);
 }
 
@@ -93,13 +93,13 @@ export class ModelInference {
     if (typeof value === 'number') this.#readsIntegers = true;
   }
 
-  #narrow(f: string, recorded: string, position: number, where: Where): void {
-    const possible = this.#candidates.filter((model) => model !== TEXT || !this.#writesNonStrings);
-    const remaining = possible.filter((model) => Object.hasOwn(model.functions, f));
+  #narrow(f: string, recordedName: string, position: number, where: Where): void {
+    const possibleModels = this.#candidates.filter((model) => model !== TEXT || !this.#writesNonStrings);
+    const remaining = possibleModels.filter((model) => Object.hasOwn(model.functions, f));
     if (remaining.length === 0) {
-      const known = new Set(possible.flatMap((model) => Object.keys(model.functions)));
-      const what = `has the unknown f ${JSON.stringify(recorded)}: use one of ${[...known].join(', ')}`;
-      throw malformed(where(position), what);
+      const known = new Set(possibleModels.flatMap((model) => Object.keys(model.functions)));
+      const problem = `has the unknown f ${JSON.stringify(recordedName)}: use one of ${[...known].join(', ')}`;
+      throw malformed(where(position), problem);
     }
     this.#candidates = remaining;
     this.#functions.add(f);

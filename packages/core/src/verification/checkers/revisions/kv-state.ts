@@ -30,18 +30,18 @@ export class KvState {
   readonly #keys: Keys;
   readonly #previous: KvState | null;
 
-  constructor(revision: number, keys: Keys = new Map(), before: KvState | null = null) {
+  constructor(revision: number, keys: Keys = new Map(), previous: KvState | null = null) {
     this.revision = revision;
     this.#keys = keys;
-    this.#previous = before;
+    this.#previous = previous;
   }
 
   /** Returns the response to a request and the state after it. The revision grows by one if anything changed. */
   apply(request: KvAsked): { state: KvState; answer: KvAnswered; changed: boolean } {
     const keys = new Map(this.#keys);
-    const run = new Execution(keys, this.#keys, this.revision + 1, (revision) => this.#keysAt(revision));
-    const answer = run.execute(request);
-    if (!run.changed) return { state: this, answer: { ...answer, revision: this.revision }, changed: false };
+    const execution = new Execution(keys, this.#keys, this.revision + 1, (revision) => this.#keysAt(revision));
+    const answer = execution.execute(request);
+    if (!execution.changed) return { state: this, answer: { ...answer, revision: this.revision }, changed: false };
     const state = new KvState(this.revision + 1, keys, this);
     return { state, answer: { ...answer, revision: state.revision }, changed: true };
   }
@@ -53,10 +53,10 @@ export class KvState {
 
   #keysAt(revision: number): Keys {
     if (this.revision <= revision) return this.#keys;
-    let before = this.#previous;
-    while (before !== null && before.revision > revision) before = before.#previous;
+    let previous = this.#previous;
+    while (previous !== null && previous.revision > revision) previous = previous.#previous;
     // Revisions from before the history began are treated as empty.
-    return before === null ? new Map() : before.#keys;
+    return previous === null ? new Map() : previous.#keys;
   }
 
   /** A string that is the same for equal states. */
@@ -73,11 +73,11 @@ class Execution {
   readonly #revision: number;
   readonly #keysAtRevision: (revision: number) => Keys;
 
-  constructor(keys: Map<string, Version>, before: Keys, revision: number, at: (revision: number) => Keys) {
+  constructor(keys: Map<string, Version>, previous: Keys, revision: number, keysAtRevision: (revision: number) => Keys) {
     this.#keys = keys;
-    this.#previous = before;
+    this.#previous = previous;
     this.#revision = revision;
-    this.#keysAtRevision = at;
+    this.#keysAtRevision = keysAtRevision;
   }
 
   execute(request: KvAsked): KvAnswered {
@@ -94,27 +94,27 @@ class Execution {
   }
 
   #put({ key, value }: PutRequest): KvAnswered {
-    const before = this.#keys.get(key);
-    const createRevision = before?.createRevision ?? this.#revision;
-    const version = (before?.version ?? 0) + 1;
+    const previous = this.#keys.get(key);
+    const createRevision = previous?.createRevision ?? this.#revision;
+    const version = (previous?.version ?? 0) + 1;
     this.#keys.set(key, { key, value, createRevision, modRevision: this.#revision, version });
     this.changed = true;
     return {};
   }
 
   #range({ key, end, revision, limit, countOnly, keysOnly }: RangeRequest): KvAnswered {
-    const now = revision === undefined || revision <= 0 || revision >= this.#revision;
-    const found = versionsInRange(now ? this.#keys : this.#keysAtRevision(revision), key, end);
-    if (countOnly === true) return { kvs: [], count: found.length };
-    const limited = limit === undefined || limit <= 0 ? found : found.slice(0, limit);
-    return { kvs: keysOnly === true ? limited.map(withoutValue) : limited, count: found.length };
+    const readsCurrent = revision === undefined || revision <= 0 || revision >= this.#revision;
+    const matchingVersions = versionsInRange(readsCurrent ? this.#keys : this.#keysAtRevision(revision), key, end);
+    if (countOnly === true) return { kvs: [], count: matchingVersions.length };
+    const limitedVersions = limit === undefined || limit <= 0 ? matchingVersions : matchingVersions.slice(0, limit);
+    return { kvs: keysOnly === true ? limitedVersions.map(withoutValue) : limitedVersions, count: matchingVersions.length };
   }
 
   #deleteRange({ key, end }: DeleteRangeRequest): KvAnswered {
-    const found = versionsInRange(this.#keys, key, end);
-    for (const each of found) this.#keys.delete(each.key);
-    if (found.length > 0) this.changed = true;
-    return { deleted: found.length };
+    const matchingVersions = versionsInRange(this.#keys, key, end);
+    for (const each of matchingVersions) this.#keys.delete(each.key);
+    if (matchingVersions.length > 0) this.changed = true;
+    return { deleted: matchingVersions.length };
   }
 
   #txn({ compare, success, failure }: TxnRequest): KvAnswered {
@@ -130,13 +130,13 @@ function withoutValue({ key, createRevision, modRevision, version }: Version): K
 
 function versionsInRange(keys: Keys, key: string, end: string | undefined): readonly Version[] {
   if (end === undefined) {
-    const only = keys.get(key);
-    return only === undefined ? [] : [only];
+    const singleVersion = keys.get(key);
+    return singleVersion === undefined ? [] : [singleVersion];
   }
-  const inside = [...keys.values()].filter((each) => {
+  const versions = [...keys.values()].filter((each) => {
     return compareKeys(each.key, key) >= 0 && (end === NO_END || compareKeys(each.key, end) < 0);
   });
-  return inside.sort((a, b) => compareKeys(a.key, b.key));
+  return versions.sort((a, b) => compareKeys(a.key, b.key));
 }
 
 function evaluateCompare({ target, result, operand }: CompareAsked, current: Version | undefined): boolean {

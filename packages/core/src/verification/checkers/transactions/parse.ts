@@ -7,7 +7,7 @@ export const NOBODY = -1;
 /** The value of a key before the first write. */
 export const INITIAL = -1;
 
-/** Assigns integer ids to keys and to the elements written to them. */
+/** Assigns integer ids to keys and to the values written to them. A value written to a key is called an *element*. */
 export class Interned {
   readonly keyNames: string[] = [];
   /**
@@ -29,8 +29,8 @@ export class Interned {
 
   key(name: unknown): number {
     const identity = toMapKey(name);
-    const known = this.#keys.get(identity);
-    if (known !== undefined) return known;
+    const existingId = this.#keys.get(identity);
+    if (existingId !== undefined) return existingId;
     const key = this.keyNames.length;
     this.#keys.set(identity, key);
     this.keyNames.push(canonical(name));
@@ -41,8 +41,8 @@ export class Interned {
   element(key: number, value: unknown): number {
     const elements = this.#elements[key];
     const identity = toMapKey(value);
-    const known = elements?.get(identity);
-    if (known !== undefined) return known;
+    const existingId = elements?.get(identity);
+    if (existingId !== undefined) return existingId;
     const element = this.valueOf.length;
     elements?.set(identity, element);
     this.keyOf.push(key);
@@ -78,7 +78,7 @@ export function parseTransactions(operations: readonly RecordedOperation[]): Tra
   const writeType = type === 'list-append' ? 'append' : 'write';
   const steps = txnOperations.map((operation, id) => {
     const parsed: Step[] = [];
-    const last = new Map<number, number>();
+    const lastElementByKey = new Map<number, number>();
     for (const [f, name, value] of microOperations(operation)) {
       const key = interned.key(name);
       if (f === 'r') {
@@ -86,12 +86,12 @@ export function parseTransactions(operations: readonly RecordedOperation[]): Tra
         continue;
       }
       const element = interned.written(key, value, id);
-      const before = last.get(key);
-      interned.ordinalOf[element] = before === undefined ? 0 : (interned.ordinalOf[before] ?? 0) + 1;
-      last.set(key, element);
+      const previousElement = lastElementByKey.get(key);
+      interned.ordinalOf[element] = previousElement === undefined ? 0 : (interned.ordinalOf[previousElement] ?? 0) + 1;
+      lastElementByKey.set(key, element);
       parsed.push({ type: writeType, key, element });
     }
-    for (const element of last.values()) interned.isFinal[element] = true;
+    for (const element of lastElementByKey.values()) interned.isFinal[element] = true;
     return parsed;
   });
   const transactions = txnOperations.map((operation, id): Transaction => {
@@ -162,9 +162,9 @@ function parseRead(
   value: unknown,
   interned: Interned,
 ): Step {
-  const absent = value === null || value === undefined;
-  if (type === 'register') return { type: 'read', key, element: absent ? INITIAL : interned.element(key, value) };
-  if (absent) return { type: 'list', key, elements: [] };
+  const isAbsent = value === null || value === undefined;
+  if (type === 'register') return { type: 'read', key, element: isAbsent ? INITIAL : interned.element(key, value) };
+  if (isAbsent) return { type: 'list', key, elements: [] };
   if (Array.isArray(value)) return { type: 'list', key, elements: value.map((each) => interned.element(key, each)) };
   throw malformedOperation(operation, `reads ${canonical(value)} where a list was expected: write the list, or null`);
 }

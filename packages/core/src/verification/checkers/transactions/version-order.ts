@@ -71,25 +71,25 @@ type AddOrder = (version: Version, later: Version) => void;
 function addCausalOrder(keyVersions: readonly Version[], sources: readonly ReadonlySet<Transaction>[], addOrder: AddOrder): void {
   const versionByWriter = new Map(keyVersions.map((version) => [version.writer, version]));
   for (const later of keyVersions) {
-    const found = new Set([later.writer]);
-    for (const transaction of found) {
+    const ancestors = new Set([later.writer]);
+    for (const transaction of ancestors) {
       const version = versionByWriter.get(transaction);
       if (version !== undefined && version !== later) {
         addOrder(version, later);
         continue;
       }
-      for (const source of sources[transaction.id] ?? []) if (found.size < MAX_ANCESTORS) found.add(source);
+      for (const source of sources[transaction.id] ?? []) if (ancestors.size < MAX_ANCESTORS) ancestors.add(source);
     }
   }
 }
 
 function addByProcess(keyVersions: readonly Version[], addOrder: AddOrder): void {
-  const last = new Map<number, Version>();
+  const lastVersionByProcess = new Map<number, Version>();
   for (const version of keyVersions) {
     const { process } = version.writer.operation;
-    const before = last.get(process);
-    if (before?.writer.outcome === 'ok') addOrder(before, version);
-    last.set(process, version);
+    const previous = lastVersionByProcess.get(process);
+    if (previous?.writer.outcome === 'ok') addOrder(previous, version);
+    lastVersionByProcess.set(process, version);
   }
 }
 
@@ -98,15 +98,15 @@ function addByProcess(keyVersions: readonly Version[], addOrder: AddOrder): void
  * edges.
  */
 function addByTime(keyVersions: readonly Version[], addOrder: AddOrder, addReadOrder: AddOrder): void {
-  const ended = keyVersions.filter(({ writer }) => writer.outcome === 'ok');
-  ended.sort((a, b) => a.writer.operation.completedAt - b.writer.operation.completedAt);
+  const completedVersions = keyVersions.filter(({ writer }) => writer.outcome === 'ok');
+  completedVersions.sort((a, b) => a.writer.operation.completedAt - b.writer.operation.completedAt);
   let next = 0;
-  for (const version of ended) {
+  for (const version of completedVersions) {
     const { completedAt } = version.writer.operation;
     while (next < keyVersions.length && getStartTime(keyVersions[next]) <= completedAt) next++;
     let firstEnd = Number.POSITIVE_INFINITY;
-    for (let at = next; at < keyVersions.length && getStartTime(keyVersions[at]) <= firstEnd; at++) {
-      const later = keyVersions[at] as Version;
+    for (let index = next; index < keyVersions.length && getStartTime(keyVersions[index]) <= firstEnd; index++) {
+      const later = keyVersions[index] as Version;
       firstEnd = Math.min(firstEnd, later.writer.operation.completedAt);
       addOrder(version, later);
     }
@@ -116,8 +116,8 @@ function addByTime(keyVersions: readonly Version[], addOrder: AddOrder, addReadO
     // Walks back through the writers that completed before the last read, until one precedes an already visited writer
     // in real time.
     let latestStart = Number.NEGATIVE_INFINITY;
-    for (let at = countEndedBefore(ended, lastRead) - 1; at >= 0; at--) {
-      const version = ended[at] as Version;
+    for (let index = countEndedBefore(completedVersions, lastRead) - 1; index >= 0; index--) {
+      const version = completedVersions[index] as Version;
       if (version.writer.operation.completedAt < latestStart) break;
       latestStart = Math.max(latestStart, version.writer.operation.invokedAt);
       if (version !== later) addReadOrder(version, later);
@@ -129,12 +129,14 @@ function getStartTime(version: Version | undefined): number {
   return version?.writer.operation.invokedAt ?? Number.POSITIVE_INFINITY;
 }
 
-/** Returns how many of the versions were completed before `time`. `ended` must be in order of completion. */
-function countEndedBefore(ended: readonly Version[], time: number): number {
-  let [low, high] = [0, ended.length];
+/**
+ * Returns how many of the versions were completed before `time`. `completedVersions` must be in order of completion.
+ */
+function countEndedBefore(completedVersions: readonly Version[], time: number): number {
+  let [low, high] = [0, completedVersions.length];
   while (low < high) {
     const middle = (low + high) >>> 1;
-    if ((ended[middle] as Version).writer.operation.completedAt < time) low = middle + 1;
+    if ((completedVersions[middle] as Version).writer.operation.completedAt < time) low = middle + 1;
     else high = middle;
   }
   return low;

@@ -20,6 +20,7 @@ export interface Latencies {
   readonly p99Us: number;
 }
 
+/** The faults for which the length of the outage is measured. */
 export const TROUBLES = ['the leader stops', 'one member is slow', 'a link is cut in one direction'] as const;
 export type Trouble = (typeof TROUBLES)[number];
 
@@ -38,28 +39,28 @@ export function measureCommit(contestant: Contestant, members: number): CommitCo
   const meter = new Meter();
   const latency: Latency = { type: 'uniform', minUs: DELAY_US, maxUs: DELAY_US };
   const { simulation, writers, leader } = startCluster(contestant, members, { latency, meter, diskUs: 1 });
-  const before = meter.traffic;
+  const initialTraffic = meter.traffic;
   const sinceUs = simulation.nowUs;
   writers.begin([leader]);
   simulation.runUntil(() => writers.done.length >= WRITES, OBSERVED_US);
   writers.end();
   const busyUs = simulation.nowUs - sinceUs;
   const count = writers.done.length;
-  const busy = meter.traffic;
+  const trafficAfterWrites = meter.traffic;
   simulation.run(busyUs);
-  const idle = meter.traffic;
+  const trafficAfterIdle = meter.traffic;
   const perWrite = (metric: keyof Traffic): number =>
-    (busy[metric] - before[metric] - (idle[metric] - busy[metric])) / count;
+    (trafficAfterWrites[metric] - initialTraffic[metric] - (trafficAfterIdle[metric] - trafficAfterWrites[metric])) / count;
   const delays = quantile(writers.done.map(latencyUs), 0.5) / DELAY_US;
   return { messages: perWrite('messages'), bytes: perWrite('bytes'), syncs: perWrite('syncs'), delays };
 }
 
-export function measureLatency(contestant: Contestant, members: number, where: 'LAN' | 'regions'): Latencies {
+export function measureLatency(contestant: Contestant, members: number, topology: 'LAN' | 'regions'): Latencies {
   const regions = Array.from({ length: members }, (_, i) => REGIONS[i % REGIONS.length] as Region);
-  const latency: Latency = where === 'LAN' ? LOCAL_LATENCY : { type: 'regions', regions, jitterPercent: 10 };
+  const latency: Latency = topology === 'LAN' ? LOCAL_LATENCY : { type: 'regions', regions, jitterPercent: 10 };
   const { simulation, writers, leader } = startCluster(contestant, members, {
     latency,
-    isAtFirst: where === 'regions',
+    isAtFirst: topology === 'regions',
   });
   writers.begin([leader]);
   simulation.runUntil(() => writers.done.length >= 10 * WRITES, 100 * OBSERVED_US);
@@ -83,8 +84,8 @@ export function measureOutage(contestant: Contestant, members: number, fault: Tr
   else simulation.blockOneWay(leader, victim);
   simulation.run(OBSERVED_US);
   const times = [sinceUs, ...writers.done.map(({ answeredUs }) => answeredUs), simulation.nowUs];
-  const after = times.filter((atUs) => atUs >= sinceUs).toSorted((a, b) => a - b);
-  return after.reduce((longest, atUs, i) => Math.max(longest, atUs - (after[i - 1] ?? atUs)), 0);
+  const timesAfterFault = times.filter((atUs) => atUs >= sinceUs).toSorted((a, b) => a - b);
+  return timesAfterFault.reduce((longest, atUs, i) => Math.max(longest, atUs - (timesAfterFault[i - 1] ?? atUs)), 0);
 }
 
 /** Adds latency to all links to and from the member. */

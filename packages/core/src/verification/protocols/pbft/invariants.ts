@@ -13,7 +13,7 @@ type ExecutedBatch = Parameters<NonNullable<PbftHostOptions['onExecuted']>>[0];
 const COUNTERS = ['executed', 'views', 'checkpoints', 'transfers', 'lies', 'answers', 'malformedFrames'] as const;
 type CounterName = (typeof COUNTERS)[number];
 /** The counters that reset when a member restarts. */
-const PER_INCARNATION = [
+const PER_INCARNATION_COUNTERS = [
   'views',
   'checkpoints',
   'transfers',
@@ -21,12 +21,12 @@ const PER_INCARNATION = [
   'lies',
 ] as const satisfies readonly CounterName[];
 /** The type bytes of the frames that contain votes. */
-const VOTES: ReadonlySet<number> = new Set(
+const VOTE_FRAME_TYPES: ReadonlySet<number> = new Set(
   (['proposal', 'prepare', 'commit', 'newView'] as const).map((type) => PBFT_MESSAGE_TYPES.indexOf(type)),
 );
 
 export class PbftInvariants extends Archived {
-  readonly #violated: RunContext['violated'];
+  readonly #reportViolation: RunContext['violated'];
   readonly #window: number;
   #counts = new Map<CounterName, number>(COUNTERS.map((name) => [name, 0]));
   /** The digest of the batch that correct members executed at each sequence number. */
@@ -36,7 +36,7 @@ export class PbftInvariants extends Archived {
   /** The digest that each member has signed, by member, kind, view and sequence number. */
   #signedDigests = new Map<string, string>();
   /** Members that are Byzantine or whose disk is damaged. */
-  #faulty: Set<number>;
+  #faultyMembers: Set<number>;
   /** The frame that was checked last. Most frames are broadcast, and need to be checked only once. */
   #lastCheckedFrame: Uint8Array | null = null;
   /** What each member's current incarnation has counted. */
@@ -44,17 +44,17 @@ export class PbftInvariants extends Archived {
 
   constructor(violated: RunContext['violated'], byzantine: readonly number[], window: number) {
     super();
-    this.#violated = violated;
-    this.#faulty = new Set(byzantine);
+    this.#reportViolation = violated;
+    this.#faultyMembers = new Set(byzantine);
     this.#window = window;
   }
 
   isCorrect(member: number): boolean {
-    return !this.#faulty.has(member);
+    return !this.#faultyMembers.has(member);
   }
 
   onDamaged(member: number): void {
-    this.#faulty.add(member);
+    this.#faultyMembers.add(member);
   }
 
   counts(): Record<CounterName, number> {
@@ -64,10 +64,10 @@ export class PbftInvariants extends Archived {
   onExecuted(member: number, { sequence, digest, requests }: ExecutedBatch): void {
     if (!this.isCorrect(member)) return;
     this.#count('executed', requests.length);
-    const before = this.#batches.get(sequence);
+    const previous = this.#batches.get(sequence);
     this.#batches.set(sequence, digest);
-    if (before !== undefined && before !== digest)
-      this.#violated('Agreement', `member ${member} executes another batch at ${sequence} than a correct member did`, {
+    if (previous !== undefined && previous !== digest)
+      this.#reportViolation('Agreement', `member ${member} executes another batch at ${sequence} than a correct member did`, {
         members: [member],
         index: sequence,
       });
@@ -75,7 +75,7 @@ export class PbftInvariants extends Archived {
       const name = `${client}:${timestamp}`;
       const execution = this.#requests.get(name);
       if (execution !== undefined && execution.sequence !== sequence)
-        this.#violated(
+        this.#reportViolation(
           'Once',
           `member ${member} executes a request at ${sequence} that was executed at ${execution.sequence}`,
         );
@@ -88,20 +88,20 @@ export class PbftInvariants extends Archived {
     this.#count('answers', 1);
     const execution = this.#requests.get(`${client}:${timestamp}`);
     if (execution?.result !== text(result))
-      this.#violated('Honest answers', `a client believes ${text(result)}, which no correct member has given it`);
+      this.#reportViolation('Honest answers', `a client believes ${text(result)}, which no correct member has given it`);
   }
 
   /** Called when a frame leaves a member. */
   onSaid(member: number, frame: Uint8Array): void {
-    if (frame === this.#lastCheckedFrame || !this.isCorrect(member) || !VOTES.has(frame[0] as number)) return;
+    if (frame === this.#lastCheckedFrame || !this.isCorrect(member) || !VOTE_FRAME_TYPES.has(frame[0] as number)) return;
     this.#lastCheckedFrame = frame;
     for (const vote of extractVotes(decodeFrame(frame))) {
       if (vote.member !== member) continue;
       const name = `${member}:${vote.type}:${vote.view}:${vote.sequence}`;
-      const before = this.#signedDigests.get(name);
+      const previous = this.#signedDigests.get(name);
       this.#signedDigests.set(name, vote.digest);
-      if (before !== undefined && before !== vote.digest)
-        this.#violated(
+      if (previous !== undefined && previous !== vote.digest)
+        this.#reportViolation(
           'One word',
           `member ${member}, which is correct, signs two things: ${vote.type} in view ${vote.view} at ${vote.sequence}`,
         );
@@ -111,20 +111,20 @@ export class PbftInvariants extends Archived {
   /** Called after each step of a member, so it must be cheap when nothing has changed. */
   onStatus(member: number, status: PbftHostStatus, lies: number): void {
     const { view, stable, transfers, malformedFrames, highest, executed } = status;
-    const before = this.#incarnationCounts.get(member) ?? {};
-    const isSame =
-      view === before.views &&
-      stable === before.checkpoints &&
-      transfers === before.transfers &&
-      malformedFrames === before.malformedFrames &&
-      lies === before.lies;
-    if (!isSame) {
-      const counted = { views: view, checkpoints: stable, transfers, malformedFrames, lies };
-      for (const name of PER_INCARNATION) this.#count(name, counted[name] - (before[name] ?? 0));
-      this.#incarnationCounts.set(member, counted);
+    const previous = this.#incarnationCounts.get(member) ?? {};
+    const isUnchanged =
+      view === previous.views &&
+      stable === previous.checkpoints &&
+      transfers === previous.transfers &&
+      malformedFrames === previous.malformedFrames &&
+      lies === previous.lies;
+    if (!isUnchanged) {
+      const currentCounts = { views: view, checkpoints: stable, transfers, malformedFrames, lies };
+      for (const name of PER_INCARNATION_COUNTERS) this.#count(name, currentCounts[name] - (previous[name] ?? 0));
+      this.#incarnationCounts.set(member, currentCounts);
     }
     if (this.isCorrect(member) && highest > Math.max(stable, executed) + this.#window)
-      this.#violated('Window', `member ${member} keeps number ${highest}, where ${stable} is stable`);
+      this.#reportViolation('Window', `member ${member} keeps number ${highest}, where ${stable} is stable`);
   }
 
   onDied(member: number): void {
@@ -141,7 +141,7 @@ export class PbftInvariants extends Archived {
     this.#requests = field(jsonMap(), this.#requests);
     this.#signedDigests = field(jsonMap(), this.#signedDigests);
     this.#incarnationCounts = field(jsonMap(), this.#incarnationCounts);
-    this.#faulty = field(jsonSet(), this.#faulty);
+    this.#faultyMembers = field(jsonSet(), this.#faultyMembers);
   }
 }
 

@@ -23,9 +23,9 @@ import { decodeOperation, encodeOperation } from './register-store.ts';
 import { type PbftSimulationOptions, type PbftStatusOfMember, type PbftTypes, SMALL_PBFT } from './types.ts';
 
 /** Returns PBFT as a protocol for `scenario`. */
-export function pbft(members: number, given: PbftSimulationOptions = {}): Protocol<PbftTypes> {
-  checkProtocolArguments('pbft', members, given);
-  const options = resolveAliases(given);
+export function pbft(members: number, rawOptions: PbftSimulationOptions = {}): Protocol<PbftTypes> {
+  checkProtocolArguments('pbft', members, rawOptions);
+  const options = resolveAliases(rawOptions);
   const faults = PBFT_RULES.faults(members);
   const { byzantine = Array.from({ length: faults }, (_, i) => members - i) } = options;
   return {
@@ -97,8 +97,9 @@ export class PbftRun<Types extends ProtocolTypes & { readonly status: PbftStatus
     return false;
   }
 
-  suffices(running: readonly PbftStatusOfMember[]): string | null {
-    const correct = running.filter((status) => status.correct).length;
+  /** Returns null if enough correct members run to form a quorum, or else the reason why not. */
+  suffices(runningMembers: readonly PbftStatusOfMember[]): string | null {
+    const correct = runningMembers.filter((status) => status.correct).length;
     return correct >= this.#quorum ? null : `only ${correct} correct members run, of ${this.#quorum} that are needed`;
   }
 
@@ -114,12 +115,13 @@ export class PbftRun<Types extends ProtocolTypes & { readonly status: PbftStatus
     return { ...this.#invariants.counts(), ...this.#parts.counts?.() };
   }
 
-  settled(running: readonly PbftStatusOfMember[], stateOf: (id: number) => Uint8Array | null): string | null {
-    const correct = running.filter((status) => status.correct);
+  /** Returns null if all correct members are idle and have equal states, or else a description of what is missing. */
+  settled(runningMembers: readonly PbftStatusOfMember[], stateOf: (id: number) => Uint8Array | null): string | null {
+    const correct = runningMembers.filter((status) => status.correct);
     const [first, ...others] = correct;
     if (first === undefined) return 'no correct member runs';
-    const busy = correct.find(({ waiting }) => waiting > 0);
-    if (busy !== undefined) return `member ${busy.member} knows a request that is not executed`;
+    const busyMember = correct.find(({ waiting }) => waiting > 0);
+    if (busyMember !== undefined) return `member ${busyMember.member} knows a request that is not executed`;
     const state = stateOf(first.member);
     for (const { member, executed } of others) {
       if (executed !== first.executed)

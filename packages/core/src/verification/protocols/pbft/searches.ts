@@ -1,6 +1,6 @@
 /**
- * The general campaign of PBFT, which uses all fault types and Byzantine members. Every injected bug is tested with the
- * same campaign.
+ * PBFT scenarios. The default scenario uses all fault types and Byzantine members, and is the same for every injected
+ * bug.
  */
 
 import { PBFT_RULES } from '../../../consensus/pbft/index.ts';
@@ -21,24 +21,24 @@ import type { PbftSimulationOptions, PbftTypes } from './types.ts';
  * Only one in this many seeds has seven members, because four-member runs catch five times as many bugs per unit of
  * work.
  */
-const SEVEN_MEMBERS_SEEDS = 16;
+const SEVEN_MEMBERS_ONE_IN = 16;
 /**
  * One in this many seeds is a long run. Short runs catch as many bugs per unit of work, except bugs that need several
- * view changes. The number is coprime with `SEVEN_MEMBERS_SEEDS`, so some long runs have seven members.
+ * view changes. The number is coprime with `SEVEN_MEMBERS_ONE_IN`, so some long runs have seven members.
  */
-const LONG_SEEDS = 31;
+const LONG_RUN_ONE_IN = 31;
 
-/** Returns PBFT's general campaign, which `polder hunt` runs. */
+/** Returns the default PBFT scenario, which the bug-finding command `polder hunt` runs. */
 export function generalPbft(
   options: PbftSimulationOptions = {},
   settings: Partial<ScenarioOptions<PbftTypes>> = {},
 ): Scenario<PbftTypes> {
   return scenario<PbftTypes>({
     name: 'pbft',
-    replicas: (seed, members = seed % SEVEN_MEMBERS_SEEDS === 3 ? 7 : 4) =>
+    replicas: (seed, members = seed % SEVEN_MEMBERS_ONE_IN === 3 ? 7 : 4) =>
       pbft(members, { ...chooseByzantine(seed, members), ...resolveAliases(options) }),
     clients: 4,
-    faultPhaseUs: (seed) => (seed % LONG_SEEDS === 0 ? seconds(3) : milliseconds(500)),
+    faultPhaseUs: (seed) => (seed % LONG_RUN_ONE_IN === 0 ? seconds(3) : milliseconds(500)),
     ...resolveAliases(settings),
   })
     .workload(registers())
@@ -52,8 +52,8 @@ export function generalPbft(
 }
 
 /**
- * Returns the general campaign with long runs only. Every fourth run has seven members. The browser lab refers to
- * specific seeds of this campaign.
+ * Returns the default scenario with long runs only. Every fourth run has seven members. The interactive browser lab
+ * refers to specific seeds of this scenario.
  */
 export function longPbft(): Scenario<PbftTypes> {
   return generalPbft(
@@ -66,7 +66,7 @@ export function longPbft(): Scenario<PbftTypes> {
 }
 
 /**
- * Returns a campaign without faults in which the network is so slow that a request takes longer than the first timeout.
+ * Returns a scenario without faults in which the network is so slow that a request takes longer than the first timeout.
  * Members make progress only if their timeout grows from view to view.
  */
 export function pbftFarApart(options: PbftSimulationOptions = {}): Scenario<PbftTypes> {
@@ -85,7 +85,7 @@ export function pbftFarApart(options: PbftSimulationOptions = {}): Scenario<Pbft
 }
 
 /** Returns all faults for PBFT, except Byzantine ones. */
-function allFaults(...more: readonly FaultSource[]): Swarm {
+function allFaults(...extraFaults: readonly FaultSource[]): Swarm {
   return swarm(
     partition(),
     network.any(),
@@ -99,7 +99,7 @@ function allFaults(...more: readonly FaultSource[]): Swarm {
     disk.full(),
     disk.slow(),
     disk.lost(),
-    ...more,
+    ...extraFaults,
   );
 }
 
@@ -140,7 +140,7 @@ function chooseByzantine(seed: number, members: number): PbftSimulationOptions {
   return { byzantine, collusionSeed: seed };
 }
 
-/** Returns the campaign that `polder hunt --protocol pbft-store` runs. */
+/** Returns the scenario that `polder hunt --protocol pbft-store` runs. */
 export function generalPbftStore(options: PbftSimulationOptions = {}): Scenario<PbftStoreTypes> {
   return scenario<PbftStoreTypes>({
     name: 'pbft-store',

@@ -39,28 +39,28 @@ describe('the closed-form probability of reading one of the last k versions', ()
   });
 
   it('matches the paper: with N = 3, R = W = 1, reads are within 1, 2, 10 versions in 1/3, 5/9, 98.3 %', () => {
-    const three: QuorumSizes = { n: 3, r: 1, w: 1 };
-    expect(withinVersions(three, 1)).toBeCloseTo(1 / 3, 12);
-    expect(withinVersions(three, 2)).toBeCloseTo(5 / 9, 12);
-    expect(withinVersions(three, 10)).toBeCloseTo(0.983, 3);
+    const threeReplicas: QuorumSizes = { n: 3, r: 1, w: 1 };
+    expect(withinVersions(threeReplicas, 1)).toBeCloseTo(1 / 3, 12);
+    expect(withinVersions(threeReplicas, 2)).toBeCloseTo(5 / 9, 12);
+    expect(withinVersions(threeReplicas, 10)).toBeCloseTo(0.983, 3);
   });
 
   it('has a miss probability of zero exactly if R + W > N', () => {
     fc.assert(
-      fc.property(sizes, (each) => {
-        expect(missProbability(each) === 0).toBe(each.r + each.w > each.n);
-        expect(missProbability(each)).toBeLessThan(1);
+      fc.property(sizes, (quorumSizes) => {
+        expect(missProbability(quorumSizes) === 0).toBe(quorumSizes.r + quorumSizes.w > quorumSizes.n);
+        expect(missProbability(quorumSizes)).toBeLessThan(1);
       }),
     );
   });
 
   it('grows with R, with W and with k', () => {
     fc.assert(
-      fc.property(sizes, fc.integer({ min: 1, max: 8 }), (each, k) => {
-        const probability = withinVersions(each, k);
-        expect(withinVersions(each, k + 1)).toBeGreaterThanOrEqual(probability);
-        if (each.r < each.n) expect(withinVersions({ ...each, r: each.r + 1 }, k)).toBeGreaterThanOrEqual(probability);
-        if (each.w < each.n) expect(withinVersions({ ...each, w: each.w + 1 }, k)).toBeGreaterThanOrEqual(probability);
+      fc.property(sizes, fc.integer({ min: 1, max: 8 }), (quorumSizes, k) => {
+        const probability = withinVersions(quorumSizes, k);
+        expect(withinVersions(quorumSizes, k + 1)).toBeGreaterThanOrEqual(probability);
+        if (quorumSizes.r < quorumSizes.n) expect(withinVersions({ ...quorumSizes, r: quorumSizes.r + 1 }, k)).toBeGreaterThanOrEqual(probability);
+        if (quorumSizes.w < quorumSizes.n) expect(withinVersions({ ...quorumSizes, w: quorumSizes.w + 1 }, k)).toBeGreaterThanOrEqual(probability);
       }),
     );
   });
@@ -68,8 +68,8 @@ describe('the closed-form probability of reading one of the last k versions', ()
 
 describe('the Monte Carlo simulation of the WARS latency model', () => {
   const exponential = (meanUs: number): Latency => ({ type: 'exponential', minUs: 0, meanUs });
-  const identicalReplicas = (n: number, w: Latency, ars: Latency): WarsReplica[] =>
-    Array.from({ length: n }, () => ({ w: [w], a: [ars], r: [ars], s: [ars] }));
+  const identicalReplicas = (n: number, w: Latency, otherDelays: Latency): WarsReplica[] =>
+    Array.from({ length: n }, () => ({ w: [w], a: [otherDelays], r: [otherDelays], s: [otherDelays] }));
   const trials = new WarsTrials({
     replicas: identicalReplicas(3, exponential(5_000), exponential(1_000)),
     trials: 20_000,
@@ -91,9 +91,9 @@ describe('the Monte Carlo simulation of the WARS latency model', () => {
   it('makes more writes visible with more time and with larger quorums, which increase the latency', () => {
     const quorum = fc.integer({ min: 1, max: 2 });
     fc.assert(
-      fc.property(quorum, quorum, fc.nat(50_000), fc.nat(50_000), (r, w, us, more) => {
+      fc.property(quorum, quorum, fc.nat(50_000), fc.nat(50_000), (r, w, us, extraUs) => {
         const seen = trials.visibleWithin(r, w, us);
-        expect(trials.visibleWithin(r, w, us + more)).toBeGreaterThanOrEqual(seen);
+        expect(trials.visibleWithin(r, w, us + extraUs)).toBeGreaterThanOrEqual(seen);
         expect(trials.visibleWithin(r + 1, w, us)).toBeGreaterThanOrEqual(seen);
         expect(trials.visibleWithin(r, w + 1, us)).toBeGreaterThanOrEqual(seen);
         for (const fraction of [0.5, 0.999]) {
@@ -111,14 +111,14 @@ describe('the Monte Carlo simulation of the WARS latency model', () => {
   });
 
   it("matches the paper's Yammer data (N = 3, R = W = 1): 89 % visible immediately, 99.9 % after 1.4 s", () => {
-    const mixed = (share: number, minUs: number, alpha: number, meanUs: number): Latency => ({
+    const paretoMixture = (paretoPerMillion: number, minUs: number, alpha: number, meanUs: number): Latency => ({
       type: 'mixture',
       parts: [
-        { perMillion: share, latency: { type: 'pareto', minUs, alphaThousandths: alpha } },
-        { perMillion: 1_000_000 - share, latency: exponential(meanUs) },
+        { perMillion: paretoPerMillion, latency: { type: 'pareto', minUs, alphaThousandths: alpha } },
+        { perMillion: 1_000_000 - paretoPerMillion, latency: exponential(meanUs) },
       ],
     });
-    const replicas = identicalReplicas(3, mixed(939_000, 3_000, 3_350, 357_143), mixed(982_000, 1_500, 3_800, 46_083));
+    const replicas = identicalReplicas(3, paretoMixture(939_000, 3_000, 3_350, 357_143), paretoMixture(982_000, 1_500, 3_800, 46_083));
     const yammer = new WarsTrials({ replicas, trials: 60_000, seed: 1 });
     expect(Math.abs(yammer.visibleWithin(1, 1, 0) - 0.893)).toBeLessThan(0.01);
     expect(Math.abs(yammer.visibleUs(1, 1, 0.999) / 1_364_000 - 1)).toBeLessThan(0.2);

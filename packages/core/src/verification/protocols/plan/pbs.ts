@@ -1,7 +1,7 @@
 /**
  * Probabilistically Bounded Staleness (Bailis, Venkataraman, Franklin, Hellerstein and Stoica, VLDB 2012). It predicts
- * the staleness of a Dynamo-style store with N replicas, write quorum W and read quorum R, as a cross-check of a plan.
- * It reproduces the paper's table (`npm run bench -- pbs`).
+ * the staleness of a Dynamo-style store with N replicas, write quorum W and read quorum R, to cross-check the
+ * simulation in `Plan`. It reproduces the paper's table (`npm run bench -- pbs`).
  */
 import { assert, defined } from '../../../base/assert.ts';
 import { draw } from '../../../base/random.ts';
@@ -35,7 +35,10 @@ export function withinVersions(sizes: QuorumSizes, k: number): number {
   return 1 - missesAll;
 }
 
-/** The delays of one replica. The latencies within each list are summed. */
+/**
+ * The four delays of one replica in the paper's WARS model: write, acknowledgement, read and response. The latencies
+ * within each list are summed.
+ */
 export interface WarsReplica {
   /** The delay of a write, from the client to the replica. */
   readonly w: readonly Latency[];

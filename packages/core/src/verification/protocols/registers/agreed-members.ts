@@ -42,7 +42,7 @@ export class AgreedMembers extends Archived {
    * A cache of the random delays, which members query on every tick. They derive from the seed, so they are not saved.
    */
   readonly #delaysUs: number[][] = [];
-  readonly #pacesUs: number[] = [];
+  readonly #changeIntervalsUs: number[] = [];
 
   constructor(options: AgreedMembersOptions) {
     super();
@@ -51,20 +51,20 @@ export class AgreedMembers extends Archived {
   }
 
   get latest(): Membership {
-    return this.#last.membership;
+    return this.#lastDecision.membership;
   }
 
-  get #last(): Decision {
+  get #lastDecision(): Decision {
     return this.#decisions.at(-1) as Decision;
   }
 
   /** Returns the newest membership that this member knows and belongs to, or null if there is none. */
   knownTo(member: number): Membership | null {
     const nowUs = this.#options.nowUs();
-    const known = this.#decisions.findLast(({ atUs, membership: { epoch, members } }) => {
+    const decision = this.#decisions.findLast(({ atUs, membership: { epoch, members } }) => {
       return members.includes(member) && atUs + this.#delayUs(member, epoch) <= nowUs;
     });
-    return known?.membership ?? null;
+    return decision?.membership ?? null;
   }
 
   /** Whether a member was removed and knows it. */
@@ -90,8 +90,8 @@ export class AgreedMembers extends Archived {
   get isDue(): boolean {
     const nowUs = this.#options.nowUs();
     const { epoch } = this.latest;
-    this.#pacesUs[epoch] ??= CHANGE_INTERVAL_US / 2 + this.#draw(`pace ${epoch}`, CHANGE_INTERVAL_US);
-    const isTime = nowUs >= this.#last.atUs + this.#pacesUs[epoch];
+    this.#changeIntervalsUs[epoch] ??= CHANGE_INTERVAL_US / 2 + this.#draw(`pace ${epoch}`, CHANGE_INTERVAL_US);
+    const isTime = nowUs >= this.#lastDecision.atUs + this.#changeIntervalsUs[epoch];
     return this.#options.spares > 0 && isTime && nowUs < LAST_CHANGE_US;
   }
 
@@ -99,33 +99,33 @@ export class AgreedMembers extends Archived {
   change(voting: readonly number[]): void {
     const { epoch, first, members, voters } = this.latest;
     const learners = members.filter((id) => !voters.includes(id));
-    const used = new Set(this.#decisions.flatMap(({ membership }) => membership.members));
-    const spare = firstIds(this.#options.first + this.#options.spares).find((id) => !used.has(id));
+    const usedIds = new Set(this.#decisions.flatMap(({ membership }) => membership.members));
+    const spare = firstIds(this.#options.first + this.#options.spares).find((id) => !usedIds.has(id));
     const [voter, learner] = [this.#pick('voter', voters), this.#pick('learner', learners)];
     const others = voters.filter((id) => id !== voter);
-    const next: (readonly [readonly number[], readonly number[]])[] = [];
-    if (spare !== undefined) next.push([voters, [...learners, spare]], [[...others, spare], learners]);
+    const candidateChanges: (readonly [readonly number[], readonly number[]])[] = [];
+    if (spare !== undefined) candidateChanges.push([voters, [...learners, spare]], [[...others, spare], learners]);
     if (learner !== undefined) {
       const rest = learners.filter((id) => id !== learner);
-      next.push([[...voters, learner], rest], [[...others, learner], rest], [[...others, learner], rest]);
+      candidateChanges.push([[...voters, learner], rest], [[...others, learner], rest], [[...others, learner], rest]);
     }
-    if (others.length >= VOTERS_MIN) next.push([others, learners], [others, [...learners, voter as number]]);
-    const possible = next.filter(([votes, follows]) =>
+    if (others.length >= VOTERS_MIN) candidateChanges.push([others, learners], [others, [...learners, voter as number]]);
+    const allowedChanges = candidateChanges.filter(([votes, follows]) =>
       mayAdvanceEpoch(this.latest, voting, { members: [...votes, ...follows], voters: votes }),
     );
-    const chosen = this.#pick('change', possible);
+    const chosen = this.#pick('change', allowedChanges);
     if (chosen === undefined) return;
     const [votes, follows] = [sorted(chosen[0]), sorted([...chosen[0], ...chosen[1]])];
     const membership = { epoch: epoch + 1, first, members: follows, voters: votes, before: voters };
     this.#decisions.push({ atUs: this.#options.nowUs(), membership });
   }
 
-  #pick<T>(what: string, list: readonly T[]): T | undefined {
-    return list[this.#draw(`${what} ${this.latest.epoch}`, Math.max(1, list.length))];
+  #pick<T>(label: string, list: readonly T[]): T | undefined {
+    return list[this.#draw(`${label} ${this.latest.epoch}`, Math.max(1, list.length))];
   }
 
-  #draw(what: string, bound: number): number {
-    return crc32c(utf8(`${this.#options.seed} ${what}`)) % bound;
+  #draw(label: string, bound: number): number {
+    return crc32c(utf8(`${this.#options.seed} ${label}`)) % bound;
   }
 
   archive(field: Archive): void {

@@ -46,7 +46,7 @@ export class RegistersProcess extends HostedProcess implements Process<Registers
   /** Pending client requests, by the host's request ID. */
   #pending = new Map<number, PendingRequest>();
   #lastId = 0;
-  #started = false;
+  #isStarted = false;
   /** Whether the host has been started. A spare process waits until it is added to the membership. */
   #isMember = false;
 
@@ -54,7 +54,7 @@ export class RegistersProcess extends HostedProcess implements Process<Registers
     environment: Environment<RegisterOutcome>,
     options: RegistersSimulationOptions,
     invariants: RegistersInvariants,
-    agreed: AgreedMembers,
+    agreedMembers: AgreedMembers,
     onDue: (voting: readonly number[]) => void,
   ) {
     super();
@@ -62,11 +62,11 @@ export class RegistersProcess extends HostedProcess implements Process<Registers
     const { timing = QUICK_REGISTERS, rules, limits, buckets, initial, checkpoint = SMALL_CHECKPOINTS } = options;
     this.#environment = environment;
     this.#invariants = invariants;
-    this.#agreedMembers = agreed;
+    this.#agreedMembers = agreedMembers;
     this.#onChangeDue = onDue;
     this.host = new RegistersHost({
       member,
-      members: agreed.latest.first,
+      members: agreedMembers.latest.first,
       directory,
       world,
       timing,
@@ -85,14 +85,14 @@ export class RegistersProcess extends HostedProcess implements Process<Registers
 
   /** Starts the host once this process is a member, and passes it membership changes. */
   #syncMembership(): void {
-    const known = this.#agreedMembers.knownTo(this.#environment.member);
-    if (known === null) {
+    const knownMembership = this.#agreedMembers.knownTo(this.#environment.member);
+    if (knownMembership === null) {
       const { clock } = this.#environment.world;
       return clock.wakeAt(clock.monotonicUs() + POLL_US);
     }
     if (!this.#isMember) this.host.start();
     this.#isMember = true;
-    if (known.epoch > this.host.epoch) this.host.move(known);
+    if (knownMembership.epoch > this.host.epoch) this.host.move(knownMembership);
   }
 
   get #hasLeft(): boolean {
@@ -120,8 +120,8 @@ export class RegistersProcess extends HostedProcess implements Process<Registers
     // A response may have triggered a retry, which must be handled at the same simulated time.
     if (this.host.waiting) this.host.turn();
     this.#changeMembers();
-    if (this.#started || !this.host.running) return;
-    this.#started = true;
+    if (this.#isStarted || !this.host.running) return;
+    this.#isStarted = true;
     this.#invariants.onStarted(this.#environment.member, this.host.memory());
   }
 
@@ -140,7 +140,7 @@ export class RegistersProcess extends HostedProcess implements Process<Registers
   override archive(field: Archive): void {
     super.archive(field);
     this.#lastId = field(varint, this.#lastId);
-    this.#started = field(bool, this.#started);
+    this.#isStarted = field(bool, this.#isStarted);
     this.#isMember = field(bool, this.#isMember);
     this.#pending = field(map(varint, PENDING_REQUEST), this.#pending);
   }

@@ -8,7 +8,7 @@ import { type Choice, done, type Intent, type Workload } from '../../simulation/
 import { fromHex } from './hexadecimal.ts';
 import type { AskedOfRegisters } from './types.ts';
 
-/** A client's request, as recorded in the value of the invocation. */
+/** A client's request, as recorded in the value of the invocation. `v` is the value to write, or null. */
 export interface InvocationValue {
   readonly level: Level;
   readonly v: Json;
@@ -36,7 +36,7 @@ export interface LevelsOptions {
   readonly timeoutUs?: number;
 }
 
-const MIXED: Readonly<Record<Level, number>> = { strong: 45, causal: 30, eventual: 17, weak: 8 };
+const DEFAULT_WEIGHTS: Readonly<Record<Level, number>> = { strong: 45, causal: 30, eventual: 17, weak: 8 };
 
 /** Prefix of keys that clients also delete. */
 export const DELETED_PREFIX = 'deleted/';
@@ -57,7 +57,7 @@ const RANGES_ONE_IN = 8;
 
 /** Returns a workload for `registers` in which clients mix consistency levels. */
 export function levels({
-  weights = MIXED,
+  weights = DEFAULT_WEIGHTS,
   keys = 2,
   siblings = false,
   ranges = false,
@@ -67,8 +67,8 @@ export function levels({
     name: 'levels',
     model: 'levels',
     begin: (choice) => {
-      if (siblings && choice.draw(SIBLINGS_ONE_IN) === 0) return beginSibling(choice);
-      if (ranges && choice.draw(RANGES_ONE_IN) === 0) return beginRange(choice);
+      if (siblings && choice.draw(SIBLINGS_ONE_IN) === 0) return chooseSiblingOperation(choice);
+      if (ranges && choice.draw(RANGES_ONE_IN) === 0) return chooseRangeOperation(choice);
       return begin(choice, weights, keys);
     },
     next: (intent, answers) => {
@@ -79,20 +79,20 @@ export function levels({
 }
 
 function begin({ draw, fresh, last }: Choice, weights: Readonly<Record<Level, number>>, keys: number): Intent {
-  const at = draw(keys + 1);
-  const key = at < keys ? `k${at}` : draw(4) === 0 ? DELETE_ONLY_KEY : `${DELETED_PREFIX}x`;
+  const keyIndex = draw(keys + 1);
+  const key = keyIndex < keys ? `k${keyIndex}` : draw(4) === 0 ? DELETE_ONLY_KEY : `${DELETED_PREFIX}x`;
   const level = pickLevel(draw(weights.strong + weights.causal + weights.eventual + weights.weak), weights);
-  const write = draw(2) === 0;
-  const deletes = key === DELETE_ONLY_KEY || (at === keys && draw(3) === 0);
-  const value = write && !deletes ? fresh() : null;
+  const isWrite = draw(2) === 0;
+  const isDelete = key === DELETE_ONLY_KEY || (keyIndex === keys && draw(3) === 0);
+  const value = isWrite && !isDelete ? fresh() : null;
   const session = level === 'causal' || draw(3) === 0;
   const degradeTo = level === 'strong' && draw(8) === 0 ? (draw(2) === 0 ? 'eventual' : 'causal') : null;
   const token = getToken(last()?.value ?? null);
-  const asked = { level, v: value, token, session, degradeTo };
-  return { f: write ? 'write' : 'read', key, value: asked };
+  const invocation = { level, v: value, token, session, degradeTo };
+  return { f: isWrite ? 'write' : 'read', key, value: invocation };
 }
 
-function beginRange({ draw, last }: Choice): Intent {
+function chooseRangeOperation({ draw, last }: Choice): Intent {
   const key = draw(2) === 0 ? 'k' : DELETED_PREFIX;
   const level = draw(4) === 0 ? 'eventual' : 'strong';
   const degradeTo = level === 'strong' && draw(8) === 0 ? 'eventual' : null;
@@ -101,26 +101,26 @@ function beginRange({ draw, last }: Choice): Intent {
 }
 
 /**
- * Starts an operation on a key with siblings. A client that has read the key usually replaces the values that it saw,
- * but sometimes writes blindly.
+ * Chooses an operation on a key with siblings (concurrent values). A client that has read the key usually replaces the
+ * values that it saw, but sometimes writes blindly.
  */
-function beginSibling({ draw, fresh, last, known }: Choice): Intent {
+function chooseSiblingOperation({ draw, fresh, last, known }: Choice): Intent {
   const key = `${SIBLINGS}${draw(2)}`;
-  const write = draw(5) < 3;
-  const v = write && draw(4) > 0 ? fresh() : null;
+  const isWrite = draw(5) < 3;
+  const v = isWrite && draw(4) > 0 ? fresh() : null;
   const level = draw(2) === 0 ? 'causal' : 'eventual';
-  const before = known(key);
-  const usesContext = before?.f === 'read' && draw(4) > 0;
-  const context = usesContext ? (before.value as unknown as { context: string }).context : '';
+  const lastOperation = known(key);
+  const usesContext = lastOperation?.f === 'read' && draw(4) > 0;
+  const context = usesContext ? (lastOperation.value as unknown as { context: string }).context : '';
   const session = level === 'causal' || draw(3) === 0;
-  const asked = { level, v, token: getToken(last()?.value ?? null), session, degradeTo: null, context };
-  return { f: write ? 'write' : 'read', key, value: asked };
+  const invocation = { level, v, token: getToken(last()?.value ?? null), session, degradeTo: null, context };
+  return { f: isWrite ? 'write' : 'read', key, value: invocation };
 }
 
-function pickLevel(drawn: number, weights: Readonly<Record<Level, number>>): Level {
-  if (drawn < weights.strong) return 'strong';
-  if (drawn < weights.strong + weights.causal) return 'causal';
-  return drawn < weights.strong + weights.causal + weights.eventual ? 'eventual' : 'weak';
+function pickLevel(randomWeight: number, weights: Readonly<Record<Level, number>>): Level {
+  if (randomWeight < weights.strong) return 'strong';
+  if (randomWeight < weights.strong + weights.causal) return 'causal';
+  return randomWeight < weights.strong + weights.causal + weights.eventual ? 'eventual' : 'weak';
 }
 
 /** Returns the session token in a response. An empty token starts a new session. */
@@ -131,8 +131,8 @@ function getToken(answer: Json): string {
 
 function withSessionToken({ value }: Intent, answer: Json): Json {
   const { token } = value as unknown as InvocationValue;
-  const answered = answer as { readonly token: string | null };
-  return { ...answered, token: answered.token ?? token };
+  const response = answer as { readonly token: string | null };
+  return { ...response, token: response.token ?? token };
 }
 
 function buildRequest({ f, key, value }: Intent, timeoutUs: number): AskedOfRegisters {

@@ -121,7 +121,7 @@ function encodeRecord(name: string, value: Json): Uint8Array {
 
 /** Returns the last value of each name, and where the intact records end. */
 function decodeRecords(bytes: Uint8Array): { values: [string, Json][]; end: number } {
-  const found = new Map<string, Uint8Array>();
+  const latestValues = new Map<string, Uint8Array>();
   let end = 0;
   while (bytes.length - end >= HEADER_BYTES) {
     const header = new ByteReader(bytes.subarray(end, end + HEADER_BYTES));
@@ -129,8 +129,8 @@ function decodeRecords(bytes: Uint8Array): { values: [string, Json][]; end: numb
     const payload = bytes.subarray(end + HEADER_BYTES, end + HEADER_BYTES + length);
     if (payload.length < length || length === 0 || crc32c(payload) !== checksum) break;
     const body = new ByteReader(payload, 'shared');
-    found.set(body.string(), body.bytes());
+    latestValues.set(body.string(), body.bytes());
     end += HEADER_BYTES + length;
   }
-  return { values: [...found].map(([name, json]) => [name, JSON.parse(text(json))]), end };
+  return { values: [...latestValues].map(([name, json]) => [name, JSON.parse(text(json))]), end };
 }

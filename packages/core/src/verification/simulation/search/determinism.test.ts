@@ -9,13 +9,13 @@ import { formatTrace, parseTrace } from './trace.ts';
 const { spec } = generalRaft();
 
 describe('a simulated run', () => {
-  it('is the same if its seed runs twice in one process, with another seed in between (D2)', () => {
+  it('the same seed gives the same run twice in one process, with another seed in between (D2)', () => {
     const first = generalRaft().record(7);
     generalRaft().record(8);
     expect(generalRaft().record(7)).toEqual(first);
   });
 
-  it('differs between seeds', () => {
+  it('different seeds give different runs', () => {
     expect(generalRaft().record(8).hash).not.toBe(generalRaft().record(10).hash);
   });
 
@@ -23,19 +23,19 @@ describe('a simulated run', () => {
     'continues with the same hash after it was saved and loaded at random steps (seed %i)',
     (seed) => {
       const uninterrupted = new Run(spec, seed);
-      let current = new Run(spec, seed);
+      let reloadedRun = new Run(spec, seed);
       const savePoints = new RandomStreams(seed);
       for (let round = 0; round < 4; round++) {
         const steps = 100 + savePoints.below(CONCERN.plan, 0, 4_000);
-        for (const run of [uninterrupted, current]) for (let i = 0; i < steps; i++) run.step();
-        const bytes = current.save();
-        current = new Run(spec, seed);
-        current.load(bytes);
-        expect(current.save()).toEqual(bytes);
+        for (const run of [uninterrupted, reloadedRun]) for (let i = 0; i < steps; i++) run.step();
+        const bytes = reloadedRun.save();
+        reloadedRun = new Run(spec, seed);
+        reloadedRun.load(bytes);
+        expect(reloadedRun.save()).toEqual(bytes);
       }
-      expect(current.simulation.steps).toBe(uninterrupted.simulation.steps);
-      expect(current.simulation.hash).toBe(uninterrupted.simulation.hash);
-      expect(current.clients?.history).toEqual(uninterrupted.clients?.history);
+      expect(reloadedRun.simulation.steps).toBe(uninterrupted.simulation.steps);
+      expect(reloadedRun.simulation.hash).toBe(uninterrupted.simulation.hash);
+      expect(reloadedRun.clients?.history).toEqual(uninterrupted.clients?.history);
     },
   );
 
@@ -52,19 +52,19 @@ describe('a simulated run', () => {
   });
 
   it('keeps the other random streams unchanged when an extra value is drawn from one (D1)', () => {
-    const events = (extra: boolean): string[] => {
+    const traceEvents = (drawsExtra: boolean): string[] => {
       const cluster = new SimulatedCluster({ seed: 5, members: 3 });
       const seen: string[] = [];
       cluster.trace = ({ timeUs, sequence, event }) => seen.push(`${timeUs} ${sequence} ${event.member} ${event.type}`);
       cluster.run(300_000);
-      if (extra) cluster.member(2).world.random.below(999, 10);
-      if (extra) cluster.random.below(CONCERN.nemesis, 0, 10);
+      if (drawsExtra) cluster.member(2).world.random.below(999, 10);
+      if (drawsExtra) cluster.random.below(CONCERN.nemesis, 0, 10);
       cluster.run(700_000);
       return seen;
     };
-    const plain = events(false);
-    expect(plain.length).toBeGreaterThan(100);
-    expect(events(true)).toEqual(plain);
+    const baselineEvents = traceEvents(false);
+    expect(baselineEvents.length).toBeGreaterThan(100);
+    expect(traceEvents(true)).toEqual(baselineEvents);
   });
 });
 
@@ -77,13 +77,13 @@ describe('the event queue', () => {
       if (random.below(2, 0, 2) === 0) queue.push(timeUs, { type: 'timer', member: 0, owner: 0, token: i });
       else queue.push(timeUs, { type: 'turn', member: 1, epoch: i });
     }
-    let last = { timeUs: -1, timer: true, sequence: 0 };
+    let previous = { timeUs: -1, timer: true, sequence: 0 };
     for (let queued = queue.pop(); queued !== null; queued = queue.pop()) {
-      const now = { timeUs: queued.timeUs, timer: queued.event.type === 'timer', sequence: queued.sequence };
-      const sameLane = now.timer === last.timer;
-      const ordered = sameLane ? now.sequence > last.sequence : last.timer;
-      expect(now.timeUs > last.timeUs || (now.timeUs === last.timeUs && ordered)).toBe(true);
-      last = now;
+      const currentEvent = { timeUs: queued.timeUs, timer: queued.event.type === 'timer', sequence: queued.sequence };
+      const isSameCategory = currentEvent.timer === previous.timer;
+      const isOrdered = isSameCategory ? currentEvent.sequence > previous.sequence : previous.timer;
+      expect(currentEvent.timeUs > previous.timeUs || (currentEvent.timeUs === previous.timeUs && isOrdered)).toBe(true);
+      previous = currentEvent;
     }
     expect(queue.size).toBe(0);
   });

@@ -21,26 +21,27 @@ const replicas = participants({
   create: (self) => ({ state: {}, onStart: () => {}, onMessage: () => {}, onOperation: (id) => self.ok(id, 1) }),
 });
 const workload = direct('asks', 'none', () => ({ f: 'ask', key: '', value: null }));
-const echo = scenario({ replicas, faultPhaseUs: 1_000_000, thinkUs: 200_000 }).workload(workload);
+const echoScenario = scenario({ replicas, faultPhaseUs: 1_000_000, thinkUs: 200_000 }).workload(workload);
 const acceptAll = check('Anything', () => ({ result: 'valid', sentence: '' }));
 const rejectAll = check('Never', () => ({ result: 'invalid', sentence: 'it is wrong' }));
 
-test('a campaign lists the fault sources that never injected a fault, not counting repairs', () => {
-  const faulty = echo.faults(crash(), partition(), leaderChurn(), leaderReturns()).check(acceptAll);
-  const report = faulty.run({ seeds: 12 });
+test('a multi-seed report lists the fault sources that never injected a fault, not counting repairs', () => {
+  const faultyScenario = echoScenario.faults(crash(), partition(), leaderChurn(), leaderReturns()).check(acceptAll);
+  const report = faultyScenario.run({ seeds: 12 });
   expect(idleFaults(report)).toEqual(['partition', 'leader churn', 'leader returns']);
-  expect(addReports(faulty.run({ seeds: 5 }), faulty.run({ from: 6, seeds: 7 })).struck).toEqual(report.struck);
+  expect(addReports(faultyScenario.run({ seeds: 5 }), faultyScenario.run({ from: 6, seeds: 7 })).struck).toEqual(report.struck);
+  // `struck` counts the faults injected by each source. Reports from older versions lack it.
   const { struck: _, ...legacyReport } = report;
   expect(idleFaults(addReports(report, legacyReport))).toEqual([]);
 });
 
 test('a slow network counts as a fault, although it loses nothing', () => {
-  const slow = echo.faults(network.slow()).check(acceptAll);
-  expect(idleFaults(slow.run({ seeds: 2 }))).toEqual([]);
+  const slowScenario = echoScenario.faults(network.slow()).check(acceptAll);
+  expect(idleFaults(slowScenario.run({ seeds: 2 }))).toEqual([]);
 });
 
 test('a fault that waits for a crash point is attributed to its source', () => {
-  const report = echo
+  const report = echoScenario
     .faults(crash({ aimed: true }))
     .check(acceptAll)
     .run({
@@ -52,21 +53,21 @@ test('a fault that waits for a crash point is attributed to its source', () => {
   expect(report.struck?.['crash']).toBeGreaterThan(0);
 });
 
-test('a campaign reports the reason for its first undecided seed', () => {
-  const unsure = echo.check(check('Unsure', () => ({ result: 'unknown', sentence: 'too hard' })));
-  const report = addReports(unsure.run({ from: 5, seeds: 1 }), unsure.run({ from: 3, seeds: 2 }));
+test('a multi-seed report gives the reason for its first undecided seed', () => {
+  const undecidedScenario = echoScenario.check(check('Unsure', () => ({ result: 'unknown', sentence: 'too hard' })));
+  const report = addReports(undecidedScenario.run({ from: 5, seeds: 1 }), undecidedScenario.run({ from: 3, seeds: 2 }));
   expect(report).toMatchObject({ undecided: 3, firstUndecided: { seed: 3, reason: 'Unsure: too hard' } });
 });
 
 test('if a seed throws, the error includes the violations of earlier seeds', () => {
-  const failing = echo.check(rejectAll).always({
+  const failingScenario = echoScenario.check(rejectAll).always({
     name: 'Throws',
     holds: ({ simulation }) => {
       if (simulation.seed === 3) throw new RangeError('a mistake of the scenario');
       return true;
     },
   });
-  expect(() => failing.run({ seeds: 5 })).toThrow(
+  expect(() => failingScenario.run({ seeds: 5 })).toThrow(
     expect.objectContaining({
       name: 'RangeError',
       message: 'a mistake of the scenario\nBefore that: Seed 1 violates the invariant "Never": it is wrong',
@@ -76,20 +77,20 @@ test('if a seed throws, the error includes the violations of earlier seeds', () 
 });
 
 test('shrinking stops when `isOver` returns true, even if no candidate has failed yet', () => {
-  const failing = echo.check(rejectAll);
+  const failingScenario = echoScenario.check(rejectAll);
   let calls = 0;
-  const shrunk = failing.shrink(failing.record(1).trace as Trace, { isOver: () => ++calls > 2 });
-  expect(shrunk).toMatchObject({ runs: 2, minimal: false, report: { violation: { rule: 'Never' } } });
+  const shrinkResult = failingScenario.shrink(failingScenario.record(1).trace as Trace, { isOver: () => ++calls > 2 });
+  expect(shrinkResult).toMatchObject({ runs: 2, minimal: false, report: { violation: { rule: 'Never' } } });
 });
 
 test('with `onError`, shrinking skips candidates that make the scenario throw', () => {
-  const throwing = echo.check(
+  const throwingScenario = echoScenario.check(
     check('Never', (history) => {
       if (history.length < 4) throw new Error('too short');
       return { result: 'invalid', sentence: 'it is wrong' };
     }),
   );
-  const trace = throwing.record(1).trace as Trace;
-  expect(() => throwing.shrink(trace)).toThrow('too short');
-  expect(throwing.shrink(trace, { onError: () => {} }).report.operations.ok).toBe(2);
+  const trace = throwingScenario.record(1).trace as Trace;
+  expect(() => throwingScenario.shrink(trace)).toThrow('too short');
+  expect(throwingScenario.shrink(trace, { onError: () => {} }).report.operations.ok).toBe(2);
 });

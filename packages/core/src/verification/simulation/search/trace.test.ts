@@ -67,15 +67,15 @@ const trace: fc.Arbitrary<Trace> = fc.record({
 describe('a trace', () => {
   it('survives a round trip through its text format', () => {
     fc.assert(
-      fc.property(trace, (each) => {
-        expect(parseTrace(formatTrace(each))).toEqual(each);
+      fc.property(trace, (generatedTrace) => {
+        expect(parseTrace(formatTrace(generatedTrace))).toEqual(generatedTrace);
       }),
     );
   });
 
   it('is JSON with a line for each step and frame, so that people can read and edit it', () => {
-    const lost = { from: 1, to: 2, kind: 'ping', nth: 3, delaysUs: [] };
-    const lines = formatTrace({ ...TRACE, frames: [lost, { ...lost, nth: 4 }] }).split('\n');
+    const lostFrame = { from: 1, to: 2, kind: 'ping', nth: 3, delaysUs: [] };
+    const lines = formatTrace({ ...TRACE, frames: [lostFrame, { ...lostFrame, nth: 4 }] }).split('\n');
     expect(lines).toContain('    {"atUs":5,"do":"fault","fault":{"type":"heal"}}');
     expect(lines).toContain('    {"from":1,"to":2,"kind":"ping","nth":3,"delaysUs":[]},');
   });

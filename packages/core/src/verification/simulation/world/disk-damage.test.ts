@@ -3,7 +3,7 @@ import { ByteReader, ByteWriter } from '../../../base/bytes.ts';
 import { append, createDiskWithFile, seeded } from './disk.test-support.ts';
 import { SimulatedDisk } from './disk.ts';
 
-const contents = (disk: SimulatedDisk, file: string): string | null => {
+const readContents = (disk: SimulatedDisk, file: string): string | null => {
   const bytes = disk.contents(file);
   return bytes === null ? null : String.fromCharCode(...bytes);
 };
@@ -14,7 +14,7 @@ describe('a full disk', () => {
     disk.setFull(true);
     expect(append(disk, 'a', 'def')).toMatchObject({ type: 'error', code: 'ENOSPC' });
     expect(append(disk, 'b', 'x')).toMatchObject({ type: 'error', code: 'ENOSPC' });
-    expect(contents(disk, 'a')).toBe('abc');
+    expect(readContents(disk, 'a')).toBe('abc');
     expect(disk.execute({ type: 'list' })).toEqual({ type: 'names', names: ['a'] });
     expect(disk.execute({ type: 'sync', file: 'a' })).toEqual({ type: 'done' });
     expect(disk.execute({ type: 'remove', file: 'a' })).toEqual({ type: 'done' });
@@ -27,7 +27,7 @@ describe('a full disk', () => {
     expect(append(disk, 'a', 'x')).toMatchObject({ code: 'ENOSPC' });
     disk.setFull(false);
     expect(append(disk, 'a', 'x')).toEqual({ type: 'done' });
-    expect(contents(disk, 'a')).toBe('abcx');
+    expect(readContents(disk, 'a')).toBe('abcx');
   });
 });
 
@@ -36,7 +36,7 @@ describe('a failing append', () => {
     const disk = createDiskWithFile('abc');
     disk.failNext('append', 'EIO');
     expect(append(disk, 'a', 'wxyz')).toMatchObject({ type: 'error', code: 'EIO' });
-    expect(contents(disk, 'a')).toBe('abcwx');
+    expect(readContents(disk, 'a')).toBe('abcwx');
     expect(append(disk, 'a', '!')).toEqual({ type: 'done' });
   });
 });
@@ -46,9 +46,9 @@ describe('a misdirected write', () => {
     const disk = createDiskWithFile('abcdef');
     disk.misdirectNext('a', 1);
     expect(append(disk, 'a', 'XY')).toEqual({ type: 'done' });
-    expect(contents(disk, 'a')).toBe('aXYdef\0\0');
+    expect(readContents(disk, 'a')).toBe('aXYdef\0\0');
     append(disk, 'a', 'g');
-    expect(contents(disk, 'a')).toBe('aXYdef\0\0g');
+    expect(readContents(disk, 'a')).toBe('aXYdef\0\0g');
   });
 
   it('a crash may lose a misdirected write before it is synced, but not after', () => {
@@ -58,7 +58,7 @@ describe('a misdirected write', () => {
       disk.misdirectNext('a', 0);
       append(disk, 'a', 'XY');
       disk.crash(seeded(seed, 3));
-      outcomes.add(contents(disk, 'a'));
+      outcomes.add(readContents(disk, 'a'));
     }
     expect(outcomes).toContain('abcdef');
     const disk = createDiskWithFile('abcdef');
@@ -66,7 +66,7 @@ describe('a misdirected write', () => {
     append(disk, 'a', 'XY');
     disk.execute({ type: 'sync', file: 'a' });
     disk.crash(seeded(1, 3));
-    expect(contents(disk, 'a')).toBe('XYcdef\0\0');
+    expect(readContents(disk, 'a')).toBe('XYcdef\0\0');
   });
 });
 
@@ -98,10 +98,10 @@ describe('a disk with planned failures', () => {
     disk.setFull(true);
     return disk;
   };
-  const exercise = (disk: SimulatedDisk): unknown[] => {
+  const runOperations = (disk: SimulatedDisk): unknown[] => {
     const results: unknown[] = [append(disk, 'a', 'XY'), disk.execute({ type: 'sync', file: 'a' })];
     disk.setFull(false);
-    return [...results, append(disk, 'a', 'XY'), contents(disk, 'a')];
+    return [...results, append(disk, 'a', 'XY'), readContents(disk, 'a')];
   };
 
   it('planned failures survive a save and load', () => {
@@ -110,18 +110,18 @@ describe('a disk with planned failures', () => {
     disk.save(writer);
     const copy = new SimulatedDisk();
     copy.load(new ByteReader(writer.finish()));
-    const seen = exercise(disk);
-    expect(seen.slice(0, 2)).toEqual([
+    const originalResults = runOperations(disk);
+    expect(originalResults.slice(0, 2)).toEqual([
       expect.objectContaining({ code: 'ENOSPC' }),
       expect.objectContaining({ code: 'EIO' }),
     ]);
-    expect(seen.at(-1)).toBe('aXYdef\0\0');
-    expect(exercise(copy)).toEqual(seen);
+    expect(originalResults.at(-1)).toBe('aXYdef\0\0');
+    expect(runOperations(copy)).toEqual(originalResults);
   });
 
   it('planned failures are cancelled when the faults end', () => {
     const disk = createFaultyDisk();
     disk.calm();
-    expect(exercise(disk)).toEqual([{ type: 'done' }, { type: 'done' }, { type: 'done' }, 'abcdefXYXY']);
+    expect(runOperations(disk)).toEqual([{ type: 'done' }, { type: 'done' }, { type: 'done' }, 'abcdefXYXY']);
   });
 });

@@ -22,7 +22,7 @@ describe('a simulated disk', () => {
 
   it('keeps synced bytes through every crash, and some of the unsynced ones', () => {
     const lengths = new Set<number>();
-    let garbled = 0;
+    let garbledCount = 0;
     for (let seed = 0; seed < 200; seed++) {
       const disk = createDiskWithFile('synced');
       append(disk, 'a', '+'.repeat(700));
@@ -30,12 +30,12 @@ describe('a simulated disk', () => {
       const bytes = disk.contents('a') ?? new Uint8Array(0);
       expect(bytes.subarray(0, 6), `seed ${seed}`).toEqual(utf8('synced'));
       lengths.add(bytes.length);
-      if (bytes.subarray(6).some((byte) => byte !== 43)) garbled++;
+      if (bytes.subarray(6).some((byte) => byte !== 43)) garbledCount++;
     }
     expect(Math.min(...lengths)).toBe(6);
     expect(Math.max(...lengths)).toBe(706);
     expect(lengths.size).toBeGreaterThan(20);
-    expect(garbled).toBeGreaterThan(20);
+    expect(garbledCount).toBeGreaterThan(20);
   });
 
   it("may lose a synced file if its directory was not synced", () => {

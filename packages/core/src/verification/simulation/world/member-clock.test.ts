@@ -6,15 +6,15 @@ import { MAX_DRIFT_PPM, MemberClock } from './member-clock.ts';
 const SECOND_US = 1_000_000;
 const EPOCH_MS = Date.UTC(2024, 0, 1);
 
-const ppm = fc.integer({ min: -MAX_DRIFT_PPM, max: MAX_DRIFT_PPM });
+const driftArbitrary = fc.integer({ min: -MAX_DRIFT_PPM, max: MAX_DRIFT_PPM });
 /** Changes of drift, each `afterUs` after the previous one. */
-const changes = fc.array(fc.record({ afterUs: fc.nat(10 * SECOND_US), driftPpm: ppm }), { maxLength: 6 });
+const changesArbitrary = fc.array(fc.record({ afterUs: fc.nat(10 * SECOND_US), driftPpm: driftArbitrary }), { maxLength: 6 });
 type Changes = readonly { readonly afterUs: number; readonly driftPpm: number }[];
 
-function applyChanges(list: Changes): { clock: MemberClock; nowUs: number } {
+function applyChanges(driftChanges: Changes): { clock: MemberClock; nowUs: number } {
   const clock = new MemberClock();
   let nowUs = 0;
-  for (const { afterUs, driftPpm } of list) {
+  for (const { afterUs, driftPpm } of driftChanges) {
     nowUs += afterUs;
     clock.setDrift(nowUs, driftPpm);
   }
@@ -26,10 +26,10 @@ describe("a member's clock", () => {
     [500, 1_000_500],
     [-500, 999_500],
     [0, 1_000_000],
-  ])('a clock that drifts by %i ppm shows %i µs after a second', (driftPpm, shownUs) => {
+  ])('a clock that drifts by %i ppm shows %i µs after a second', (driftPpm, clockUs) => {
     const clock = new MemberClock();
     clock.setDrift(0, driftPpm);
-    expect(clock.monotonicUs(SECOND_US)).toBe(shownUs);
+    expect(clock.monotonicUs(SECOND_US)).toBe(clockUs);
   });
 
   it('does not jump when its drift changes', () => {
@@ -42,15 +42,15 @@ describe("a member's clock", () => {
 
   it('never runs backward, however its drift changes', () => {
     fc.assert(
-      fc.property(changes, fc.nat(SECOND_US), (list, laterUs) => {
+      fc.property(changesArbitrary, fc.nat(SECOND_US), (driftChanges, laterUs) => {
         const clock = new MemberClock();
-        let [nowUs, shownUs] = [0, 0];
-        for (const { afterUs, driftPpm } of [...list, { afterUs: laterUs, driftPpm: 0 }]) {
+        let [nowUs, clockUs] = [0, 0];
+        for (const { afterUs, driftPpm } of [...driftChanges, { afterUs: laterUs, driftPpm: 0 }]) {
           nowUs += afterUs;
-          expect(clock.monotonicUs(nowUs)).toBeGreaterThanOrEqual(shownUs);
-          shownUs = clock.monotonicUs(nowUs);
+          expect(clock.monotonicUs(nowUs)).toBeGreaterThanOrEqual(clockUs);
+          clockUs = clock.monotonicUs(nowUs);
           clock.setDrift(nowUs, driftPpm);
-          expect(clock.monotonicUs(nowUs)).toBe(shownUs);
+          expect(clock.monotonicUs(nowUs)).toBe(clockUs);
         }
       }),
     );
@@ -58,8 +58,8 @@ describe("a member's clock", () => {
 
   it('computes the earliest time at which it will show a given value', () => {
     fc.assert(
-      fc.property(changes, fc.nat(100 * SECOND_US), (list, aheadUs) => {
-        const { clock, nowUs } = applyChanges(list);
+      fc.property(changesArbitrary, fc.nat(100 * SECOND_US), (driftChanges, aheadUs) => {
+        const { clock, nowUs } = applyChanges(driftChanges);
         const localUs = clock.monotonicUs(nowUs) + aheadUs;
         const atUs = clock.whenUs(localUs);
         expect(atUs).toBeGreaterThanOrEqual(nowUs);
@@ -81,8 +81,8 @@ describe("a member's clock", () => {
 
   it('is restored from its saved bytes', () => {
     fc.assert(
-      fc.property(changes, fc.integer({ min: -100_000, max: 100_000 }), fc.nat(SECOND_US), (list, stepMs, laterUs) => {
-        const { clock, nowUs } = applyChanges(list);
+      fc.property(changesArbitrary, fc.integer({ min: -100_000, max: 100_000 }), fc.nat(SECOND_US), (driftChanges, stepMs, laterUs) => {
+        const { clock, nowUs } = applyChanges(driftChanges);
         clock.step(stepMs);
         const writer = new ByteWriter();
         clock.save(writer);

@@ -1,4 +1,7 @@
-/** Injected bugs in leader election (Raft paper §5.2, §5.4.1; dissertation §4.2.3, §6.4, §9.6). */
+/**
+ * Injected bugs in leader election (Raft paper §5.2, §5.4.1; dissertation §4.2.3, §6.4, §9.6). In each definition,
+ * `breaks` describes the bug, `change` injects it, and `needs` names the special scenario required to expose it.
+ */
 import { RAFT_RULES } from '../../../../consensus/raft/index.ts';
 import { events, halfIsEnough, type Rewrite, received, withoutMark } from '../../zoo/broken-parts.ts';
 import { defineRaftBugs } from './in-raft.ts';
@@ -108,8 +111,8 @@ export const ELECTION_BUGS = defineRaftBugs({
     change: {
       rules: { checksQuorum: () => false },
       replica: events(() => (event, status) => {
-        const higher = event.type === 'receive' && 'term' in event.message && event.message.term > status.term;
-        return status.role === 'leader' && higher ? [] : [event];
+        const hasHigherTerm = event.type === 'receive' && 'term' in event.message && event.message.term > status.term;
+        return status.role === 'leader' && hasHigherTerm ? [] : [event];
       }),
     },
   },

@@ -1,4 +1,7 @@
-/** Injected bugs in the expiry of etcd's leases. */
+/**
+ * Injected bugs in the expiry of etcd-style leases. In each definition, `breaks` describes the bug, `change` injects
+ * it, and `needs` names the special scenario required to expose it.
+ */
 
 import { utf8 } from '../../../../base/bytes.ts';
 import { type QuorumPurpose, RAFT_RULES } from '../../../../consensus/raft/index.ts';
@@ -72,10 +75,10 @@ function unconfirmedReads(members: number, purpose: QuorumPurpose): number {
   return purpose === 'read' ? 1 : RAFT_RULES.majority(members, purpose);
 }
 
-const LEASE = 2n ** 62n;
+const LEASE_ID = 2n ** 62n;
 const TTL_US = 1_000_000;
 /** The minimum election timeout; see `QUICK`. */
-const ELECTION_US = 100_000;
+const ELECTION_TIMEOUT_US = 100_000;
 
 interface LeasedCluster {
   readonly cluster: SimulatedCluster;
@@ -89,10 +92,10 @@ function createLeasedCluster(sabotage: RaftSabotage, seed: number, recording?: R
   const cluster = withRecording(new SimulatedCluster({ seed, members: 3, sabotage }), recording);
   cluster.runUntil(() => cluster.leader() !== 0, 3 * TTL_US);
   const old = cluster.leader();
-  cluster.run(ELECTION_US);
-  cluster.propose(old, { type: 'leaseGrant', id: LEASE, ttlSeconds: 1 });
-  const put = cluster.propose(old, { type: 'put', key: utf8('k'), lease: LEASE });
-  cluster.runUntil(() => cluster.outcome(put).type === 'applied', ELECTION_US);
+  cluster.run(ELECTION_TIMEOUT_US);
+  cluster.propose(old, { type: 'leaseGrant', id: LEASE_ID, ttlSeconds: 1 });
+  const put = cluster.propose(old, { type: 'put', key: utf8('k'), lease: LEASE_ID });
+  cluster.runUntil(() => cluster.outcome(put).type === 'applied', ELECTION_TIMEOUT_US);
   return { cluster, old, others: cluster.ids.filter((id) => id !== old) };
 }
 
@@ -102,11 +105,11 @@ function createLeasedCluster(sabotage: RaftSabotage, seed: number, recording?: R
  */
 export const lateRevocation: Schedule = (sabotage, seed, recording) => {
   const { cluster, old, others } = createLeasedCluster(sabotage, seed, recording);
-  cluster.run(TTL_US - ELECTION_US);
+  cluster.run(TTL_US - ELECTION_TIMEOUT_US);
   cluster.partition([old], others);
   cluster.runUntil(() => others.includes(cluster.leader()), TTL_US);
-  cluster.read(cluster.leader(), { type: 'leaseGet', id: LEASE });
-  cluster.run(ELECTION_US / 10);
+  cluster.read(cluster.leader(), { type: 'leaseGet', id: LEASE_ID });
+  cluster.run(ELECTION_TIMEOUT_US / 10);
   cluster.heal();
   cluster.run(TTL_US / 2);
 };
@@ -120,11 +123,11 @@ export const keepAliveAtDeposedLeader: Schedule = (sabotage, seed, recording) =>
   const [next = 0] = others;
   cluster.filter = (_, to, message) => (message.type === 'requestVote' && to === old ? 'drop' : 'deliver');
   cluster.transferLeadership(old, next);
-  cluster.runUntil(() => cluster.member(next).status()?.role === 'candidate', ELECTION_US);
+  cluster.runUntil(() => cluster.member(next).status()?.role === 'candidate', ELECTION_TIMEOUT_US);
   cluster.partition([old], others);
-  cluster.runUntil(() => cluster.member(next).status()?.role === 'leader', ELECTION_US);
-  cluster.run(ELECTION_US / 4);
-  cluster.read(old, { type: 'leaseGet', id: LEASE });
+  cluster.runUntil(() => cluster.member(next).status()?.role === 'leader', ELECTION_TIMEOUT_US);
+  cluster.run(ELECTION_TIMEOUT_US / 4);
+  cluster.read(old, { type: 'leaseGet', id: LEASE_ID });
   cluster.run(2 * TTL_US);
 };
 
