@@ -52,7 +52,7 @@ export function createProcess(clock: Clock, files: Files, { file, args, env, pri
     return Object.assign(new Writable({ write }), { fd });
   };
   const { kernel } = files;
-  const simulated = Object.assign(new StubProcess(), createCommonProperties(clock), {
+  const simulatedProcess = Object.assign(new StubProcess(), createCommonProperties(clock), {
     argv: [EXECUTABLE, file, ...args],
     env: createEnv(env),
     exitCode: undefined as number | string | undefined,
@@ -62,23 +62,23 @@ export function createProcess(clock: Clock, files: Files, { file, args, env, pri
     cwd: () => kernel.cwd(),
     chdir: (path: unknown) => kernel.chdir(parsePath(path, 'directory')),
     umask: (mask?: unknown) => {
-      const before = kernel.umask;
-      kernel.umask = parseMode(mask, before);
-      return before;
+      const previousMask = kernel.umask;
+      kernel.umask = parseMode(mask, previousMask);
+      return previousMask;
     },
     loadEnvFile: (path: unknown = '.env') => {
-      const found = util.parseEnv(files.now('readFile', path, 'utf8') as string);
-      for (const [name, value] of Object.entries(found)) simulated.env[name] ??= String(value);
+      const variables = util.parseEnv(files.now('readFile', path, 'utf8') as string);
+      for (const [name, value] of Object.entries(variables)) simulatedProcess.env[name] ??= String(value);
     },
-    emitWarning: (...given: unknown[]) => {
-      const warning = createWarning(given);
+    emitWarning: (...input: unknown[]) => {
+      const warning = createWarning(input);
       process.nextTick(() => {
-        simulated.stderr.write(String(warning));
-        simulated.emit('warning', warning);
+        simulatedProcess.stderr.write(String(warning));
+        simulatedProcess.emit('warning', warning);
       });
     },
   });
-  return Object.assign(simulated, { report: createProcessReport(clock, simulated) });
+  return Object.assign(simulatedProcess, { report: createProcessReport(clock, simulatedProcess) });
 }
 
 /** Returns the constant properties of `process`, and its time functions. */
@@ -100,7 +100,7 @@ function createCommonProperties(clock: Clock) {
 }
 
 /** Creates `process.env`, which converts assigned values to strings as in Node. */
-function createEnv(given: StartOptions['env']): Record<string, string> {
+function createEnv(input: StartOptions['env']): Record<string, string> {
   const set = (values: Record<string, string>, name: string, value: string): boolean => {
     if (name === 'TZ' && canonicalTimeZone(value) !== canonicalTimeZone()) {
       throw new NotSimulated(
@@ -110,7 +110,7 @@ function createEnv(given: StartOptions['env']): Record<string, string> {
     }
     return Reflect.set(values, `${name}`, `${value}`);
   };
-  return new Proxy({ ...given }, { set });
+  return new Proxy({ ...input }, { set });
 }
 
 /** Returns the canonical name of a time zone, by default the current one. */
@@ -131,15 +131,15 @@ function createWarning([warning, kind, code]: readonly unknown[]): Error {
 
 export function createConsole(clock: Clock, { stdout }: Process): Console {
   const console = new Console({ stdout, colorMode: false });
-  const started = new Map<string, number>();
+  const timerStartsMs = new Map<string, number>();
   const timeLog = (label = 'default', ...data: unknown[]): void => {
-    const startMs = started.get(label);
+    const startMs = timerStartsMs.get(label);
     if (startMs !== undefined) console.log('%s: %sms', label, Number((clock.now() - startMs).toFixed(3)), ...data);
   };
-  const time = (label = 'default'): void => void started.set(label, started.get(label) ?? clock.now());
+  const time = (label = 'default'): void => void timerStartsMs.set(label, timerStartsMs.get(label) ?? clock.now());
   const timeEnd = (label = 'default'): void => {
     timeLog(label);
-    started.delete(label);
+    timerStartsMs.delete(label);
   };
   return Object.assign(console, { Console, time, timeEnd, timeLog });
 }

@@ -23,22 +23,22 @@ interface Engine extends Transform {
 function useSimulatedPool(pool: ThreadPool, engine: Engine): Engine {
   const handle = engine._handle;
   if (handle === null) return engine;
-  const work = (flush: unknown, chunk: Uint8Array): void => {
+  const processChunk = (flush: unknown, chunk: Uint8Array): void => {
     let [availableOut, availableIn] = [0, chunk.length];
     while (availableOut === 0 && !engine.destroyed) {
       const output = Buffer.allocUnsafe(CHUNK_BYTES);
-      const before = availableIn;
+      const inputBefore = availableIn;
       handle.writeSync(flush, chunk, chunk.length - availableIn, availableIn, output, 0, CHUNK_BYTES);
       if (engine.destroyed) break;
       [availableOut = 0, availableIn = 0] = engine._writeState;
-      engine.bytesWritten += before - availableIn;
+      engine.bytesWritten += inputBefore - availableIn;
       if (availableOut < CHUNK_BYTES) engine.push(output.subarray(0, CHUNK_BYTES - availableOut));
     }
     // Bytes after the end of the compressed data are ignored.
     if (availableIn > 0 && !engine.destroyed) engine.push(null);
     handle.cb();
   };
-  handle.write = (flush, chunk) => pool.submit(() => work(flush, chunk as Uint8Array));
+  handle.write = (flush, chunk) => pool.submit(() => processChunk(flush, chunk as Uint8Array));
   return engine;
 }
 
@@ -58,11 +58,11 @@ function withCallback(pool: ThreadPool, compute: AnyFunction): AnyFunction {
 
 /** Returns `node:zlib`. */
 export function createZlibModule(pool: ThreadPool): Exports {
-  const real: Exports = { ...zlib };
+  const realApi: Exports = { ...zlib };
   const overrides: Record<string, unknown> = {};
-  for (const [name, value] of Object.entries(real)) {
-    if (`${name}Sync` in real) overrides[name] = withCallback(pool, real[`${name}Sync`] as AnyFunction);
-    if (!(`create${name}` in real)) continue;
+  for (const [name, value] of Object.entries(realApi)) {
+    if (`${name}Sync` in realApi) overrides[name] = withCallback(pool, realApi[`${name}Sync`] as AnyFunction);
+    if (!(`create${name}` in realApi)) continue;
     overrides[`create${name}`] = (options: unknown) => useSimulatedPool(pool, Reflect.construct(value as AnyFunction, [options]));
     overrides[name] = new Proxy(value as AnyFunction, {
       construct: (kind, args, target) => useSimulatedPool(pool, Reflect.construct(kind, args, target)),
@@ -70,8 +70,8 @@ export function createZlibModule(pool: ThreadPool): Exports {
     });
   }
   // Old constants such as `Z_FINISH` are not enumerable.
-  const all = Object.getOwnPropertyNames(zlib).map((name) => [name, overrides[name] ?? Reflect.get(zlib, name)]);
-  return Object.fromEntries(all);
+  const entries = Object.getOwnPropertyNames(zlib).map((name) => [name, overrides[name] ?? Reflect.get(zlib, name)]);
+  return Object.fromEntries(entries);
 }
 
 /** Creates a web stream class. `engines` maps each format to Node's function that creates its zlib stream. */
@@ -107,15 +107,15 @@ export function createCompressionStreams(pool: ThreadPool): Exports {
 
 /** Returns the global `WebAssembly`. */
 export function createWebAssembly(pool: ThreadPool): Exports {
-  const real = Reflect.get(globalThis, 'WebAssembly');
-  const compile = (bytes: unknown): Promise<unknown> => pool.run(() => new real.Module(bytes));
+  const realApi = Reflect.get(globalThis, 'WebAssembly');
+  const compile = (bytes: unknown): Promise<unknown> => pool.run(() => new realApi.Module(bytes));
   const instantiate = async (source: unknown, imports?: unknown): Promise<unknown> => {
-    if (source instanceof real.Module) return new real.Instance(source, imports);
+    if (source instanceof realApi.Module) return new realApi.Instance(source, imports);
     const module = await compile(source);
-    return { module, instance: new real.Instance(module, imports) };
+    return { module, instance: new realApi.Instance(module, imports) };
   };
   const readBody = async (response: Promise<Response>): Promise<ArrayBuffer> => (await response).arrayBuffer();
-  return Object.assign(Object.create(real), {
+  return Object.assign(Object.create(realApi), {
     compile,
     instantiate,
     compileStreaming: async (response: Promise<Response>) => compile(await readBody(response)),

@@ -20,15 +20,15 @@ const buggyShop = theatre(seats(true));
 const correctShop = theatre(seats(false));
 
 describe('asynchronous members', () => {
-  test('keep their invariant in many seeds, unless they have a check-then-act race across an await', async () => {
-    const good = await run(correctShop, { seeds: 20 });
-    expect(good.violations).toEqual([]);
-    expect(good.operations.ok).toBeGreaterThan(500);
-    const bad = await run(buggyShop, { seeds: 20, onSeed: ({ violation }) => violation === null });
-    expect(bad.violations).toMatchObject([{ rule: 'Once' }]);
+  test('the invariant holds in many seeds, unless there is a check-then-act race across an await', async () => {
+    const correctReport = await run(correctShop, { seeds: 20 });
+    expect(correctReport.violations).toEqual([]);
+    expect(correctReport.operations.ok).toBeGreaterThan(500);
+    const buggyReport = await run(buggyShop, { seeds: 20, onSeed: ({ violation }) => violation === null });
+    expect(buggyReport.violations).toMatchObject([{ rule: 'Once' }]);
   });
 
-  test('behave identically for a seed, in the same process and in a new one', async () => {
+  test('a seed gives the same run, in the same process and in a new one', async () => {
     const hashes = [(await record(correctShop, 7)).hash, (await record(correctShop, 7)).hash];
     const module = (name: string): string => JSON.stringify(fileURLToPath(new URL(name, import.meta.url)));
     const program = `
@@ -42,7 +42,7 @@ describe('asynchronous members', () => {
     expect([...hashes, child.stdout]).toEqual(Array(3).fill(hashes[0]));
   });
 
-  test('can replay a recorded run, and its shrunk trace', async () => {
+  test('a recorded run and its shrunk trace can be replayed', async () => {
     const { trace, hash, violation } = await record(buggyShop, 1);
     if (trace === null) throw new Error('a recorded run has a trace');
     expect(await replay(buggyShop, trace)).toMatchObject({ hash, violation });
@@ -52,7 +52,7 @@ describe('asynchronous members', () => {
     expect((await replay(correctShop, shrunk.trace)).violation).toBeNull();
   });
 
-  test('are reported as nondeterministic if runs share a variable', async () => {
+  test('nondeterminism is reported if runs share a variable', async () => {
     let sold = 0;
     const sharedStateShop = theatre((node) => {
       node.on('book', async () => {
@@ -64,7 +64,7 @@ describe('asynchronous members', () => {
     expect(violations.find(({ ofScenario }) => ofScenario)).toMatchObject({ rule: 'Determinism', seed: 1 });
   });
 
-  test('expose no state, so the story of a violation contains every earlier event of the member', async () => {
+  test('without exposed state, the failure report contains every earlier event of the member', async () => {
     const counter: NodeProgram = (node) => {
       let notes = 0;
       node.on('note', () => ({ value: ++notes }));
@@ -75,10 +75,10 @@ describe('asynchronous members', () => {
       node.on('read', () => ({ value: notes }));
     };
     const fewNotes = check('Few', (history) => {
-      const found = history.some(({ f, type, value }) => f === 'read' && type === 'ok' && Number(value) >= 4);
-      return found ? { result: 'invalid', sentence: 'there are four notes' } : { result: 'valid', sentence: '' };
+      const hasFourNotes = history.some(({ f, type, value }) => f === 'read' && type === 'ok' && Number(value) >= 4);
+      return hasFourNotes ? { result: 'invalid', sentence: 'there are four notes' } : { result: 'valid', sentence: '' };
     });
-    const counting = scenario({
+    const countingScenario = scenario({
       replicas: nodes({ name: 'notes', members: 2, program: counter }),
       faultPhaseUs: 100_000,
     })
@@ -86,21 +86,21 @@ describe('asynchronous members', () => {
       .check(fewNotes);
     let recorder: StoryRecorder<ProtocolTypes> | null = null;
     const onBegin = (startedRun: unknown): void => void (recorder = new StoryRecorder(startedRun as Run<ProtocolTypes>));
-    expect((await play(counting, 1, { onBegin })).violation?.rule).toBe('Few');
+    expect((await play(countingScenario, 1, { onBegin })).violation?.rule).toBe('Few');
     const storyRecorder = recorder as unknown as StoryRecorder<ProtocolTypes>;
     storyRecorder.observe();
     const kinds = causalSlice(storyRecorder.steps).flatMap(({ event }) => (event.type === 'received' ? event.message.kind : []));
     expect(kinds.filter((kind) => kind === 'note').length).toBeGreaterThan(1);
   });
 
-  test('run one after the other, if several runs start concurrently', async () => {
-    const [a, b, alone] = [record(correctShop, 3), record(correctShop, 4), record(correctShop, 3)];
-    expect((await a).hash).toBe((await alone).hash);
+  test('runs that start concurrently execute sequentially', async () => {
+    const [a, b, repeatOfA] = [record(correctShop, 3), record(correctShop, 4), record(correctShop, 3)];
+    expect((await a).hash).toBe((await repeatOfA).hash);
     expect((await b).hash).not.toBe((await a).hash);
   });
 
   test.each(['run', 'record', 'timeline', 'explore'] as const)(
-    'are rejected by the synchronous method %s, whose error names the alternative',
+    'the synchronous method %s rejects them, and its error names the alternative',
     (method) => {
       const arguments_ = { run: { seeds: 1 }, record: 1, timeline: 1, explore: {} };
       const call = (): unknown => (correctShop[method] as (argument: unknown) => unknown)(arguments_[method]);

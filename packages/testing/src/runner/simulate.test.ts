@@ -10,7 +10,7 @@ import { seats, theatre } from './ticket-shop.test-support.ts';
 
 const buggyShop = theatre(seats(true));
 const correctShop = theatre(seats(false));
-const IN_VITEST = { task: { name: "one's seat (1)", file: { filepath: resolve('seats.test.ts') } } };
+const VITEST_CONTEXT = { task: { name: "one's seat (1)", file: { filepath: resolve('seats.test.ts') } } };
 
 let out: string;
 let errorSpy: MockInstance;
@@ -25,8 +25,8 @@ afterEach(() => {
   vi.unstubAllEnvs();
 });
 
-function getFailureMessage(tested: Promise<void>): Promise<string> {
-  return tested.then(
+function getFailureMessage(testResult: Promise<void>): Promise<string> {
+  return testResult.then(
     () => 'passed',
     ({ code, message }) => `${code}: ${message}`,
   );
@@ -37,38 +37,38 @@ test(
   simulate({ scenario: correctShop, seeds: 2 }),
 );
 
-test('fails with the seed, the story and the command of the runner, and prints the violation before it shrinks', async () => {
-  const message = await getFailureMessage(simulate({ scenario: buggyShop, out })(IN_VITEST));
+test('fails with the seed, the report and a rerun command, and prints the violation before shrinking', async () => {
+  const message = await getFailureMessage(simulate({ scenario: buggyShop, out })(VITEST_CONTEXT));
   const [, seed] = /^RuleBroken: Seed (\d+) violates the invariant "Once": /.exec(message) ?? [];
   expect(message).toContain('This violates the invariant "Once".');
   expect(message).toContain(`POLDER_SEED=${seed} npx vitest run seats.test.ts -t 'one'\\''s seat \\(1\\)$'`);
   expect(readdirSync(out)).toEqual([`seats-one-s-seat-1-${seed}.trace.json`]);
   expect(errorSpy).toHaveBeenCalledWith(expect.stringContaining(`Seed ${seed} violates the invariant "Once"`));
-  const inNode = simulate({ scenario: buggyShop, out, shrinkForMs: 0 })({ name: 'once', filePath: resolve('a b.mjs') });
-  expect(await getFailureMessage(inNode)).toMatch(/POLDER_SEED=\d+ node .*--test-name-pattern='\^once\$' 'a b.mjs'/);
+  const nodeTestResult = simulate({ scenario: buggyShop, out, shrinkForMs: 0 })({ name: 'once', filePath: resolve('a b.mjs') });
+  expect(await getFailureMessage(nodeTestResult)).toMatch(/POLDER_SEED=\d+ node .*--test-name-pattern='\^once\$' 'a b.mjs'/);
 });
 
 test('POLDER_SEED reproduces the failure with and without its trace, and passes once the bug is fixed', async () => {
-  const failing = simulate({ scenario: buggyShop, out, shrinkForMs: Number.POSITIVE_INFINITY });
-  const first = await getFailureMessage(failing(IN_VITEST));
+  const failingTest = simulate({ scenario: buggyShop, out, shrinkForMs: Number.POSITIVE_INFINITY });
+  const first = await getFailureMessage(failingTest(VITEST_CONTEXT));
   vi.stubEnv('POLDER_SEED', /Seed (\d+)/.exec(first)?.[1]);
-  expect(await getFailureMessage(failing(IN_VITEST))).toBe(first);
+  expect(await getFailureMessage(failingTest(VITEST_CONTEXT))).toBe(first);
   rmSync(out, { recursive: true });
-  expect(await getFailureMessage(failing(IN_VITEST))).toBe(first);
-  await simulate({ scenario: correctShop, out })(IN_VITEST);
+  expect(await getFailureMessage(failingTest(VITEST_CONTEXT))).toBe(first);
+  await simulate({ scenario: correctShop, out })(VITEST_CONTEXT);
 });
 
-test('a rerun with POLDER_SEED stops in the debugger before the last step of the story, or at POLDER_STOP', async () => {
+test('a rerun with POLDER_SEED stops in the debugger before the last reported step, or at POLDER_STOP', async () => {
   let nowUs = 0;
-  const watched = buggyShop.always({
+  const observedShop = buggyShop.always({
     name: 'Clock',
     holds: ({ simulation }) => {
       nowUs = simulation.nowUs;
       return true;
     },
   });
-  const failing = simulate({ scenario: watched, out });
-  const message = await getFailureMessage(failing(IN_VITEST));
+  const failingTest = simulate({ scenario: observedShop, out });
+  const message = await getFailureMessage(failingTest(VITEST_CONTEXT));
   const times = [...message.matchAll(/^ *([\d.]+) ms {2}(?:Member|Client)/gm)].map(([, ms]) => Number(ms));
   vi.stubEnv('POLDER_SEED', /Seed (\d+)/.exec(message)?.[1]);
   const stops: { stepMs: number; isBefore: boolean }[] = [];
@@ -82,9 +82,9 @@ test('a rerun with POLDER_SEED stops in the debugger before the last step of the
   });
   session.post('Debugger.enable');
   try {
-    await getFailureMessage(failing(IN_VITEST));
+    await getFailureMessage(failingTest(VITEST_CONTEXT));
     vi.stubEnv('POLDER_STOP', String(times.at(-2)));
-    await getFailureMessage(failing(IN_VITEST));
+    await getFailureMessage(failingTest(VITEST_CONTEXT));
   } finally {
     session.disconnect();
   }
@@ -92,10 +92,10 @@ test('a rerun with POLDER_SEED stops in the debugger before the last step of the
 });
 
 test('fails if the test times out, or if every seed is inconclusive', async () => {
-  const late = simulate({ scenario: correctShop })({ signal: AbortSignal.abort() });
-  expect(await getFailureMessage(late)).toMatch(/^OutOfTime: .* after 1 of 10 seeds.*timeout: \d+/);
-  const unsure = correctShop.check(check('Unsure', () => ({ result: 'unknown', sentence: 'too hard' })));
-  expect(await getFailureMessage(simulate({ scenario: unsure, seeds: 1 })())).toMatch(/^NothingShown: .*Unsure: too hard/);
+  const timedOutResult = simulate({ scenario: correctShop })({ signal: AbortSignal.abort() });
+  expect(await getFailureMessage(timedOutResult)).toMatch(/^OutOfTime: .* after 1 of 10 seeds.*timeout: \d+/);
+  const undecidedScenario = correctShop.check(check('Unsure', () => ({ result: 'unknown', sentence: 'too hard' })));
+  expect(await getFailureMessage(simulate({ scenario: undecidedScenario, seeds: 1 })())).toMatch(/^NothingShown: .*Unsure: too hard/);
 });
 
 test('warns of faults that never happened', async () => {
@@ -113,21 +113,21 @@ test('rejects invalid options and names them', async () => {
 });
 
 test('`run` names an earlier violation if a later seed cannot run', async () => {
-  const failing = buggyShop.always({
+  const failingTest = buggyShop.always({
     name: 'Throws',
     holds: ({ simulation }) => {
       if (simulation.seed === 4) throw new Error('a mistake of the scenario');
       return true;
     },
   });
-  await expect(run(failing, { seeds: 5 })).rejects.toThrow(
+  await expect(run(failingTest, { seeds: 5 })).rejects.toThrow(
     /scenario\nBefore that: Seed \d violates the invariant "Once": /,
   );
 });
 
-test("reports a violation first, although Vitest's limit ended the test before its story was ready", async () => {
+test("lists the violation first, even if Vitest timed out before the failure report was ready", async () => {
   const onTestFailed = vi.fn();
-  const outcome = getFailureMessage(simulate({ scenario: buggyShop, out })({ ...IN_VITEST, onTestFailed }));
+  const outcome = getFailureMessage(simulate({ scenario: buggyShop, out })({ ...VITEST_CONTEXT, onTestFailed }));
   const result = { errors: [{ message: 'Test timed out in 5000ms.' }] };
   const [hook] = onTestFailed.mock.lastCall ?? [];
   for (let calls = 0; calls < 2; calls++) await hook({ task: { result } });

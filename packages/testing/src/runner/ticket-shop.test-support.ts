@@ -39,6 +39,7 @@ const soldOnceCheck = check('Once', (history) => {
     : { result: 'invalid', sentence: `${duplicateSeat} was sold twice` };
 });
 
+/** Returns a scenario in which clients book seats at this ticket shop, under random faults. */
 export function theatre(program: (node: Node) => void): Scenario<ProtocolTypes> {
   const booking = direct('seats', 'none', ({ fresh }) => {
     const customer = fresh();

@@ -11,8 +11,11 @@ import type { AsyncRun } from './protocol.ts';
 
 const ADVICE = 'Replace it in the simulator, for example by `node.sleep` or `node.save`, or compute it synchronously.';
 
-/** The global under which `polder hunt` finds the current simulation if a member blocks the thread. */
-export const PRESENT = Symbol.for('polder.simulation');
+/**
+ * The key of the global through which the command `polder hunt` finds the current simulation if a member blocks the
+ * thread.
+ */
+export const CURRENT_SIMULATION = Symbol.for('polder.simulation');
 
 /** What `polder hunt` reads from that global with the debugger. Not for scenarios. */
 export type DrivenSimulation = Pick<Run<ProtocolTypes>['simulation'], 'present'> & {
@@ -25,18 +28,18 @@ type Settle = () => Promise<void>;
 const { setImmediate: realSetImmediate } = globalThis;
 
 /** Waits for one event-loop iteration, which also surfaces unhandled errors. */
-const settleEventLoop: Settle = () => new Promise((settled) => void realSetImmediate(settled));
+const settleEventLoop: Settle = () => new Promise((resolve) => void realSetImmediate(resolve));
 
 /**
  * Waits only for promises to settle, which is five times faster. Unhandled errors surface only after an event-loop
  * iteration, so a run that has one is rerun with `settleEventLoop`.
  */
-const settlePromises: Settle = () => new Promise((settled) => process.nextTick(settled));
+const settlePromises: Settle = () => new Promise((resolve) => process.nextTick(resolve));
 
 /** Runs are serialized, because an unhandled rejection cannot be attributed to one of several concurrent runs. */
 let previousRun: Promise<unknown> = Promise.resolve();
 
-/** The run to play; see core's `Trial`. `begin` is called a second time if the run needs the slow path. */
+/** The run to play; see `Trial` in @polder/core. `begin` is called a second time if the run needs the slow path. */
 interface Plan<Types extends ProtocolTypes> {
   readonly begin: () => Run<Types>;
   readonly events?: number;
@@ -44,13 +47,13 @@ interface Plan<Types extends ProtocolTypes> {
 
 /** Plays a run to its end, or for at most `events` events. */
 export function drive<Types extends ProtocolTypes>({ begin, events }: Plan<Types>): Promise<Run<Types>> {
-  const played = previousRun.then(async () => {
+  const finishedRun = previousRun.then(async () => {
     const run = begin();
     if (!getRunState(run).onlyPromises) return play(run, events);
     return (await tryFastPath(run, events)) ? run : diagnose(begin(), events);
   });
-  previousRun = played.catch(() => {});
-  return played;
+  previousRun = finishedRun.catch(() => {});
+  return finishedRun;
 }
 
 /** The fast path. Returns false if something happened that only the slow path can locate or diagnose. */
@@ -105,7 +108,7 @@ async function runSteps<Types extends ProtocolTypes>(
   events = Number.POSITIVE_INFINITY,
 ): Promise<void> {
   const shared = getRunState(run);
-  Reflect.set(globalThis, PRESENT, run.simulation);
+  Reflect.set(globalThis, CURRENT_SIMULATION, run.simulation);
   try {
     while (shared.stray === null && run.simulation.events < events && run.step()) {
       for (let incarnation = shared.waiting.shift(); incarnation !== undefined; incarnation = shared.waiting.shift()) {
@@ -123,7 +126,7 @@ async function runSteps<Types extends ProtocolTypes>(
     }
   } finally {
     for (const incarnation of shared.incarnations) incarnation?.end();
-    Reflect.deleteProperty(globalThis, PRESENT);
+    Reflect.deleteProperty(globalThis, CURRENT_SIMULATION);
   }
 }
 
@@ -134,12 +137,12 @@ function getRunState<Types extends ProtocolTypes>({ simulation }: Run<Types>): R
 /** Routes unhandled errors to `onError` instead of the process's listeners. Returns a function that restores them. */
 function catchErrors(onError: (error: unknown, event: UncaughtEvent) => void): () => void {
   const events = ['unhandledRejection', 'uncaughtException'] as const;
-  const others = events.map((event) => ({ event, listeners: process.rawListeners(event as 'exit') }));
+  const savedListeners = events.map((event) => ({ event, listeners: process.rawListeners(event as 'exit') }));
   for (const event of events) {
     process.removeAllListeners(event).on(event as 'uncaughtException', (error) => onError(error, event));
   }
   return () => {
-    for (const { event, listeners } of others) {
+    for (const { event, listeners } of savedListeners) {
       process.removeAllListeners(event);
       for (const listener of listeners) process.on(event as 'exit', listener as () => void);
     }

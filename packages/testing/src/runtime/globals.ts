@@ -9,13 +9,13 @@ import { Clock } from '../node/clock.ts';
 import { createCryptoModule } from '../node/crypto/module.ts';
 import { notSimulated } from '../node/not-simulated.ts';
 import { ThreadPool } from '../node/thread-pool.ts';
-import { PRESENT } from './drive.ts';
+import { CURRENT_SIMULATION } from './drive.ts';
 import type { Host } from './host.ts';
 
 type Functions = Readonly<Record<string, unknown>>;
 type Simulated = ReturnType<typeof createSimulatedGlobals> & { readonly fetch: unknown };
 
-const current = new AsyncLocalStorage<Simulated | undefined>();
+const memberGlobals = new AsyncLocalStorage<Simulated | undefined>();
 let isInstalled = false;
 
 /**
@@ -24,16 +24,16 @@ let isInstalled = false;
  */
 export function createGlobalsRunner(host: Host, fetch: unknown = notSimulated('fetch')): (code: () => void) => void {
   routeGlobals();
-  const run = (code: () => void): void => current.run(simulated, code);
+  const run = (code: () => void): void => memberGlobals.run(simulated, code);
   // Timer callbacks are invoked by the simulator, so they must re-enter the member's context.
-  const setTimer: Host['setTimer'] = (afterUs, expired) => host.setTimer(afterUs, () => run(expired));
+  const setTimer: Host['setTimer'] = (afterUs, onExpired) => host.setTimer(afterUs, () => run(onExpired));
   const simulated = { ...createSimulatedGlobals({ ...host, setTimer }), fetch };
   return run;
 }
 
 /** Runs simulator code with the real globals, even if a member called it. */
 export function withRealGlobals<T>(code: () => T): T {
-  return current.run(undefined, code);
+  return memberGlobals.run(undefined, code);
 }
 
 function createSimulatedGlobals(host: Host) {
@@ -107,7 +107,7 @@ export function routeGlobals(): void {
 function streamBlobsInOnePart(): void {
   const { stream: real } = Object.getOwnPropertyDescriptors(Blob.prototype);
   function stream(this: Blob): ReadableStream {
-    if (!(PRESENT in globalThis)) return Reflect.apply(real.value as () => ReadableStream, this, []);
+    if (!(CURRENT_SIMULATION in globalThis)) return Reflect.apply(real.value as () => ReadableStream, this, []);
     const pull = async (controller: ReadableByteStreamController): Promise<void> => {
       if (this.size > 0) controller.enqueue(await this.bytes());
       controller.close();
@@ -133,7 +133,7 @@ function rejectAsyncCalls(module: string): void {
 function route(target: object, name: string, own: (simulated: Simulated) => unknown): void {
   const real = Reflect.get(target, name) as (...args: unknown[]) => unknown;
   function routed(this: unknown, ...args: unknown[]): unknown {
-    const simulated = current.getStore();
+    const simulated = memberGlobals.getStore();
     return Reflect.apply(simulated === undefined ? real : (own(simulated) as typeof real), this, args);
   }
   Object.defineProperties(routed, Object.getOwnPropertyDescriptors(real));

@@ -1,4 +1,4 @@
-/** Runs nodes that speak Maelstrom's messages in the simulator. */
+/** Runs nodes that use the message protocol of Maelstrom (Jepsen's workbench) in the simulator. */
 import { text, utf8 } from '@polder/core/base';
 import { type Intent, type Json, ParticipantStorage } from '@polder/core/simulator';
 import { type Body, isDefinite } from '../maelstrom/message.ts';
@@ -18,9 +18,9 @@ export interface NodesOptions<State>
 type Request = Intent | Body;
 
 /** Creates a protocol whose members run this program, for `scenario`. */
-export function nodes<State = unknown>(given: NodesOptions<State>): AsyncProtocol<ProgramTypes<Request>> {
-  checkProtocolOptions(given, 'program', "nodes({ name: 'echo', members: 3, program: (node) => node.on('echo', …) })");
-  const { program, ...options } = given;
+export function nodes<State = unknown>(nodesOptions: NodesOptions<State>): AsyncProtocol<ProgramTypes<Request>> {
+  checkProtocolOptions(nodesOptions, 'program', "nodes({ name: 'echo', members: 3, program: (node) => node.on('echo', …) })");
+  const { program, ...options } = nodesOptions;
   return programs<Request, State>({
     ...options,
     onlyPromises: true,
@@ -43,7 +43,7 @@ async function start(host: Host, program: NodeProgram): Promise<Program<Request>
       if (dest === CLIENT) respondToClient(host, pendingValues, body);
       else send(host, dest, body, receive);
     },
-    setTimer: (afterMs, expired) => host.setTimer(Math.max(1, Math.round(afterMs * 1_000)), expired),
+    setTimer: (afterMs, onExpired) => host.setTimer(Math.max(1, Math.round(afterMs * 1_000)), onExpired),
     failed: (_type, error) => {
       if (error instanceof Error && PROGRAMMING_ERRORS.has(error.name)) host.fail(error);
     },
@@ -114,11 +114,11 @@ function respondToClient(host: Host, pendingValues: Map<number, Json>, { type, i
 function openStorage(
   host: Host,
 ): Promise<{ stored: Readonly<Record<string, Json>>; save: (name: string, value: Json) => Promise<void> }> {
-  return new Promise((opened) => {
+  return new Promise((resolveOpen) => {
     const pendingSaves: (() => void)[] = [];
     const save = (name: string, value: Json): Promise<void> =>
-      new Promise((saved) => {
-        pendingSaves.push(saved);
+      new Promise((resolveSave) => {
+        pendingSaves.push(resolveSave);
         host.note({ type: 'storing', name, value });
         storage.store(name, value);
       });
@@ -133,7 +133,7 @@ function openStorage(
         }),
       onOpen: (stored) => {
         host.note({ type: 'callback', name: 'onStart', args: [stored] });
-        opened({ stored, save });
+        resolveOpen({ stored, save });
       },
       onStored: (name) => {
         host.note({ type: 'callback', name: 'onStored', args: [name] });

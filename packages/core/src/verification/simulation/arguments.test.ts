@@ -72,13 +72,13 @@ describe('a partition', () => {
     return fiveMembers.hash;
   }
 
-  it('with a single group cuts that group off from all other members', () => {
+  it('a partition with a single group cuts that group off from all other members', () => {
     const hash = hashAfterCut((fiveMembers) => fiveMembers.partition([1, 2]));
     expect(hash).toBe(hashAfterCut((fiveMembers) => fiveMembers.partition([1, 2], [3, 4, 5])));
     expect(hash).not.toBe(hashAfterCut(() => {}));
   });
 
-  it('into three groups leaves no majority', () => {
+  it('a partition into three groups leaves no majority', () => {
     const fiveMembers = cluster(5);
     fiveMembers.run(seconds(1));
     expect(fiveMembers.leader()).not.toBe(0);
@@ -87,7 +87,7 @@ describe('a partition', () => {
     expect(fiveMembers.leader()).toBe(0);
   });
 
-  it.each([1, 2, 3, 4, 5, 6])('that is chosen randomly has two sides, and only the larger has a leader (seed %i)', (seed) => {
+  it.each([1, 2, 3, 4, 5, 6])('a random partition has two sides, and only the larger has a leader (seed %i)', (seed) => {
     const fiveMembers = cluster(5, { seed });
     fiveMembers.run(seconds(1));
     const groups = fiveMembers.partitionRandomly();

@@ -1,4 +1,4 @@
-/** PostgreSQL as a host of `program`. */
+/** A simulated PostgreSQL server, which runs as an additional host beside a simulated program. */
 import type * as net from 'node:net';
 import type * as tls from 'node:tls';
 import { PolderError } from '@polder/core/base';
@@ -53,13 +53,13 @@ const LOST_COMMIT_COMMANDS: Readonly<Record<string, CommitMoment>> = {
  */
 export function postgres(options: PostgresOptions = {}): Postgres {
   const { schema = '', extensions = [], port = 5432, reliable = false, ...others } = options;
-  const [unknown] = Object.keys(others);
-  if (unknown !== undefined) {
-    throwInvalidOptions(`postgres has no option "${unknown}". Its options are schema, extensions, port and reliable.`);
+  const [unknownOption] = Object.keys(others);
+  if (unknownOption !== undefined) {
+    throwInvalidOptions(`postgres has no option "${unknownOption}". Its options are schema, extensions, port and reliable.`);
   }
   if (!Number.isInteger(port) || port < 1 || port > 65_535)
     throwInvalidOptions(`${port} is not a valid port. Use an integer from 1 to 65535.`);
-  let preparing: ReturnType<typeof prepareDatabase> | null = null;
+  let preparation: ReturnType<typeof prepareDatabase> | null = null;
   let resetDatabase: () => Database;
   let member = 0;
   /** The database on the current disk. Each run starts with a new disk, and a wipe replaces the disk. */
@@ -74,8 +74,8 @@ export function postgres(options: PostgresOptions = {}): Postgres {
         );
       }
       member = number;
-      preparing ??= prepareDatabase(schema, extensions);
-      resetDatabase = await preparing;
+      preparation ??= prepareDatabase(schema, extensions);
+      resetDatabase = await preparation;
     },
     start: ({ host, load, onControl }) => {
       const disk = host.disk();
@@ -83,9 +83,9 @@ export function postgres(options: PostgresOptions = {}): Postgres {
       const server = new Server(host, current.database);
       onControl(({ type }) => LOST_COMMIT_COMMANDS[type] && server.cutNextCommit(LOST_COMMIT_COMMANDS[type]));
       const { createServer } = load('node:net') as typeof net;
-      const secure = (plain: net.Socket): tls.TLSSocket => {
+      const secure = (plainSocket: net.Socket): tls.TLSSocket => {
         const { TLSSocket } = load('node:tls') as typeof tls;
-        return new TLSSocket(plain, { isServer: true });
+        return new TLSSocket(plainSocket, { isServer: true });
       };
       createServer({ allowHalfOpen: true }, (socket) => server.accept(socket, secure)).listen(port);
     },

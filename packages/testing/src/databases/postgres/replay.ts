@@ -1,4 +1,7 @@
-/** Replays a transaction's log on the engine, with its original clock and randomness. */
+/**
+ * Replays a transaction's log on the engine (PGlite). Each statement's *tape* supplies its original clock readings and
+ * random bytes.
+ */
 import type { Engine } from './engine.ts';
 import { encodeMessages, parseErrorFields, type Message, message, readCString } from './messages.ts';
 import { getCommandTags } from './session.ts';
@@ -10,15 +13,15 @@ export class Divergence extends Error {
   /** The error of the replayed statement, if it had one. */
   readonly answer: Message | undefined;
 
-  constructor(why: string, answer?: Message) {
-    super(why);
+  constructor(reason: string, answer?: Message) {
+    super(reason);
     this.answer = answer;
   }
 
   static of(sql: string, answer?: Message): Divergence {
-    const what = sql === '' ? 'a statement' : `\`${sql}\``;
+    const subject = sql === '' ? 'a statement' : `\`${sql}\``;
     const result = answer === undefined ? 'has a different result' : `fails (${parseErrorFields(answer)['M']})`;
-    return new Divergence(`${what} ${result} when the simulator replays the transaction`, answer);
+    return new Divergence(`${subject} ${result} when the simulator replays the transaction`, answer);
   }
 }
 
@@ -33,8 +36,8 @@ const NO_ROWS = /^(?:SELECT|UPDATE|DELETE|INSERT 0) 0$/;
 /** Reads that must return the same result on replay, because they expose the transaction ID or change settings. */
 const MUST_MATCH_ON_REPLAY = /\b(?:txid_current|pg_current_xact_id|xmin|set_config)\b/i;
 const NO_PARAMETERS = Buffer.alloc(2);
-const findError = (answers: readonly Message[]): Message | undefined => answers.find(({ type }) => type === 'E');
-const encodeResult = (answers: readonly Message[]): Buffer => encodeMessages(answers.filter(({ type }) => 'DC'.includes(type)));
+const findError = (responses: readonly Message[]): Message | undefined => responses.find(({ type }) => type === 'E');
+const encodeResult = (responses: readonly Message[]): Buffer => encodeMessages(responses.filter(({ type }) => 'DC'.includes(type)));
 
 export interface ReplayOptions {
   /** The value of `now()`. */
@@ -49,15 +52,16 @@ export interface ReplayOptions {
 }
 
 /**
- * Throws `Divergence`. A plain read may differ on replay, because the client already has its result. Statements rolled back to a savepoint may fail; they run only to advance sequences.
+ * Replays the log entries. Throws `Divergence` if a result differs. A plain read may differ on replay, because the
+ * client already has its result. Statements rolled back to a savepoint may fail; they run only to advance sequences.
  */
 export function replay(engine: Engine, entries: readonly LogEntry[], options: ReplayOptions): void {
-  const undone = undoneEntries(entries);
+  const rolledBackEntries = undoneEntries(entries);
   for (const entry of entries) {
     try {
       replayEntry(engine, entry, options);
     } catch (error) {
-      if (!(error instanceof Divergence && undone.has(entry))) throw error;
+      if (!(error instanceof Divergence && rolledBackEntries.has(entry))) throw error;
     }
   }
 }
@@ -67,14 +71,14 @@ function replayEntry(
   entry: LogEntry,
   { startUs, isMuted: isLockOnly = false, isSkippable }: ReplayOptions,
 ): void {
-  const send = (given: Message, tape = emptyTape()): Message[] =>
-    sendWithTape(engine, given, tape, startUs, isLockOnly);
+  const send = (outgoingMessage: Message, tape = emptyTape()): Message[] =>
+    sendWithTape(engine, outgoingMessage, tape, startUs, isLockOnly);
   const sql = isStep(entry) ? entry.text : entry.sql;
   const statements = isLockOnly ? splitStatements(sql).map(({ text }) => text) : [];
   const rewritten = statements
     .filter((text) => !/^(?:notify|listen|unlisten)\b/i.test(text))
     .map((text) => text.replace(/^((?:begin|start|set)\b.*)\bserializable\b/is, '$1repeatable read'));
-  if (rewritten.some((text, at) => text !== statements[at]) || rewritten.length < statements.length) {
+  if (rewritten.some((text, index) => text !== statements[index]) || rewritten.length < statements.length) {
     if (rewritten.length > 0) send(message('Q', rewritten.join(';')), isStep(entry) ? entry.tape : undefined);
   } else if (!isStep(entry)) {
     const error = findError(send(message('Q', sql)));
@@ -87,24 +91,24 @@ function replayEntry(
   }
 }
 
-function replayStep(step: Step, send: (given: Message, tape?: Tape) => Message[]): void {
+function replayStep(step: Step, send: (outgoingMessage: Message, tape?: Tape) => Message[]): void {
   const { type, body } = step.message;
-  let answers: Message[] = [];
+  let responses: Message[] = [];
   if (type === 'B' && step.definition !== undefined) {
     // The client may have replaced or closed its statement, so parse it again as the engine's unnamed statement, which
     // no connection uses.
     const [portal, rest] = readCString(body);
-    answers = send(message('P', '', step.definition));
-    answers.push(...send(message('B', portal, '', readCString(rest)[1]), step.tape));
+    responses = send(message('P', '', step.definition));
+    responses.push(...send(message('B', portal, '', readCString(rest)[1]), step.tape));
   } else if ('QES'.includes(type) || (type === 'C' && readCString(body)[0].startsWith('P'))) {
-    answers = send(step.message, step.tape);
+    responses = send(step.message, step.tape);
   }
-  const error = findError(answers);
+  const error = findError(responses);
   if (findError(step.answers) !== undefined) {
     if (error === undefined) send(type === 'Q' ? FAILING_QUERY : FAILING_MESSAGE);
   } else if (
     error !== undefined ||
-    ((step.mayWrite || MUST_MATCH_ON_REPLAY.test(step.text)) && !encodeResult(answers).equals(encodeResult(step.answers)))
+    ((step.mayWrite || MUST_MATCH_ON_REPLAY.test(step.text)) && !encodeResult(responses).equals(encodeResult(step.answers)))
   ) {
     throw Divergence.of(step.text, error);
   }
@@ -114,13 +118,13 @@ export function isNotification(request: string): boolean {
   return request.startsWith('["notify"');
 }
 
-function sendWithTape(engine: Engine, given: Message, tape: Tape, startUs: number, isLockOnly: boolean): Message[] {
-  const live = engine.surroundings;
+function sendWithTape(engine: Engine, outgoingMessage: Message, tape: Tape, startUs: number, isLockOnly: boolean): Message[] {
+  const liveEnvironment = engine.surroundings;
   let [clock, random, reply] = [0, 0, 0];
   const notifications: string[] = [];
   engine.surroundings = {
     nowUs: () => tape.clockUs[clock++] ?? tape.clockUs.at(-1) ?? startUs,
-    randomByte: () => tape.randomBytes[random++] ?? live.randomByte(),
+    randomByte: () => tape.randomBytes[random++] ?? liveEnvironment.randomByte(),
     ask: (request) => {
       const recorded = tape.replies[reply++] ?? 't';
       if (isNotification(request)) notifications.push(request);
@@ -128,10 +132,10 @@ function sendWithTape(engine: Engine, given: Message, tape: Tape, startUs: numbe
     },
   };
   try {
-    const answers = engine.exchange([given]);
-    if (tape.notifications.length === 0 || notifications.join() === tape.notifications.join()) return answers;
+    const responses = engine.exchange([outgoingMessage]);
+    if (tape.notifications.length === 0 || notifications.join() === tape.notifications.join()) return responses;
     throw new Divergence('it sends a different notification when the simulator replays it');
   } finally {
-    engine.surroundings = live;
+    engine.surroundings = liveEnvironment;
   }
 }

@@ -40,9 +40,9 @@ export function redis(options: RedisOptions = {}): HostService {
   if (keeps !== undefined && options.persistence !== undefined) {
     reject('redis got both persistence and its deprecated alias keeps. Remove keeps.');
   }
-  const [unknown] = Object.keys(others);
-  if (unknown !== undefined)
-    reject(`redis has no option "${unknown}". Its options are persistence, port and reliable.`);
+  const [unknownOption] = Object.keys(others);
+  if (unknownOption !== undefined)
+    reject(`redis has no option "${unknownOption}". Its options are persistence, port and reliable.`);
   if (!PERSISTENCE.includes(persistence))
     reject(`Invalid persistence "${persistence}". Use one of: ${PERSISTENCE.join(', ')}.`);
   if (!Number.isInteger(port) || port < 1 || port > 65_535)
@@ -56,7 +56,7 @@ export function redis(options: RedisOptions = {}): HostService {
         lua,
         wallMs: () => host.wallMs(),
         draw: (bound) => host.draw(bound),
-        setTimer: (afterUs, expired) => host.setTimer(afterUs, expired),
+        setTimer: (afterUs, onExpired) => host.setTimer(afterUs, onExpired),
         persist: (changes) => aof?.append(changes),
         onExpiry: (key, sinceMs) => {
           const data = Buffer.from(`DEL ${key}`, 'latin1');

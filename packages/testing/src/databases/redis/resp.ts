@@ -50,8 +50,8 @@ export function toResp2(reply: Reply): Reply {
   return reply.type === 'text' ? reply.text : reply;
 }
 
-export function encode(given: Reply, version: Version): string {
-  const reply = version === 2 ? toResp2(given) : given;
+export function encode(rawReply: Reply, version: Version): string {
+  const reply = version === 2 ? toResp2(rawReply) : rawReply;
   const encodeAll = (items: readonly Reply[]): string => items.map((item) => encode(item, version)).join('');
   if (reply === null) return version === 2 ? '$-1\r\n' : '_\r\n';
   if (typeof reply === 'string') return `$${reply.length}\r\n${reply}\r\n`;
@@ -136,8 +136,8 @@ export function formatNumber(value: number, digits: number): string {
   const rounded = isEvenTie ? exact.replace(/50*e/, 'e') : value.toExponential(digits - 1);
   const [, sign, mantissa = '', power] = /^(-?)([\d.]+)e(.+)$/.exec(rounded) ?? [];
   const [digitString, exponent] = [mantissa.replace('.', ''), Number(power)];
-  const insertPoint = (text: string, at: number): string =>
-    `${sign}${text.slice(0, at)}${`.${text.slice(at)}`.replace(/\.?0*$/, '')}`;
+  const insertPoint = (text: string, position: number): string =>
+    `${sign}${text.slice(0, position)}${`.${text.slice(position)}`.replace(/\.?0*$/, '')}`;
   if (exponent < -4 || exponent >= digits) {
     return `${insertPoint(digitString, 1)}e${exponent < 0 ? '-' : '+'}${String(Math.abs(exponent)).padStart(2, '0')}`;
   }

@@ -11,11 +11,11 @@ export const SCRIPTS: Commands<SessionCall> = {
   evalsha: [-3, (call, sha, ...args) => evaluate(call, splitKeysAndArguments(args), sha.toLowerCase())],
   script: [
     -2,
-    (call, given, ...args) => {
-      const action = given.toLowerCase();
+    (call, input, ...args) => {
+      const action = input.toLowerCase();
       if (action === 'load') return args.length === 1 ? load(call, args[0] as string) : failArity('script|load');
       if (action === 'exists') return args.map((sha) => Number(call.scripts.has(sha.toLowerCase())));
-      if (action !== 'flush') throwNotSimulated(`The Redis command SCRIPT ${given.toUpperCase().slice(0, 40)}`);
+      if (action !== 'flush') throwNotSimulated(`The Redis command SCRIPT ${input.toUpperCase().slice(0, 40)}`);
       call.scripts.clear();
       return OK;
     },
@@ -91,8 +91,8 @@ function toCommandArgument(value: LuaValue): string {
   return typeof value === 'string' ? value : fail('Lua redis lib command arguments must be strings or integers');
 }
 
-function toLuaValue(given: Reply): LuaValue {
-  const reply = toResp2(given);
+function toLuaValue(input: Reply): LuaValue {
+  const reply = toResp2(input);
   if (reply === null) return false;
   if (typeof reply !== 'object') return typeof reply === 'string' ? reply : Number(reply);
   if (Array.isArray(reply)) return toLuaTable(reply.map(toLuaValue));
@@ -106,8 +106,8 @@ function toReply(value: LuaValue): Reply {
   const [error, ok] = [value.get('err'), value.get('ok')];
   if (typeof error === 'string') return { type: 'error', text: error };
   if (typeof ok === 'string') return status(ok);
-  const typed = ['double', 'map', 'set', 'big_number', 'verbatim_string'].find((field) => value.has(field));
-  if (typed !== undefined) throwNotSimulated(`A Redis script that returns a table with the field \`${typed}\``);
+  const typedField = ['double', 'map', 'set', 'big_number', 'verbatim_string'].find((field) => value.has(field));
+  if (typedField !== undefined) throwNotSimulated(`A Redis script that returns a table with the field \`${typedField}\``);
   const items: Reply[] = [];
   while (value.has(items.length + 1)) items.push(toReply(value.get(items.length + 1) as LuaValue));
   return items;

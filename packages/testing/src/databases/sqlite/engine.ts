@@ -26,7 +26,7 @@ interface Table {
 }
 
 const Wasm = Reflect.get(globalThis, 'WebAssembly');
-let compiled: unknown;
+let compiledModule: unknown;
 /**
  * For each signature, a module that re-exports an imported function, because a WebAssembly table rejects plain
  * JavaScript functions.
@@ -43,8 +43,8 @@ export class Engine {
   #bytes = Buffer.from(this.#memory.buffer);
 
   constructor() {
-    compiled ??= new Wasm.Module(readWasmBinary());
-    const provided = {
+    compiledModule ??= new Wasm.Module(readWasmBinary());
+    const providedImports = {
       memory: this.#memory,
       emscripten_get_heap_max: () => MEMORY_PAGES.maximum * PAGE_BYTES,
       emscripten_resize_heap: (bytes: number) => this.#grow(bytes >>> 0),
@@ -57,8 +57,8 @@ export class Engine {
       _localtime_js: (seconds: bigint, address: number) => this.#localTime(seconds, address),
     };
     // The remaining imports are used only by SQLite's built-in file systems.
-    const imports = new Proxy(provided, { get: (_, name) => Reflect.get(provided, name) ?? rejectFileSystem });
-    this.#exports = new Wasm.Instance(compiled, { env: imports, wasi_snapshot_preview1: imports }).exports;
+    const imports = new Proxy(providedImports, { get: (_, name) => Reflect.get(providedImports, name) ?? rejectFileSystem });
+    this.#exports = new Wasm.Instance(compiledModule, { env: imports, wasi_snapshot_preview1: imports }).exports;
     Reflect.apply(this.#exports['__wasm_call_ctors'] as never, null, []);
     this.call('initialize');
     this.out = this.allocate(16);
@@ -71,12 +71,12 @@ export class Engine {
 
   /** Calls the function `sqlite3_NAME`. */
   call<Result extends Argument = number>(name: string, ...args: Argument[]): Result {
-    let found = this.#functions.get(name);
-    if (found === undefined) {
-      found = this.#exports[`sqlite3_${name}`] as unknown as (...args: Argument[]) => never;
-      this.#functions.set(name, found);
+    let wasmFunction = this.#functions.get(name);
+    if (wasmFunction === undefined) {
+      wasmFunction = this.#exports[`sqlite3_${name}`] as unknown as (...args: Argument[]) => never;
+      this.#functions.set(name, wasmFunction);
     }
-    return found(...args);
+    return wasmFunction(...args);
   }
 
   /** Allocates `length` zeroed bytes and returns their address. SQLite's `free` frees them. */
@@ -95,11 +95,11 @@ export class Engine {
     return address;
   }
 
-  /** Copies `data` into SQLite's memory, calls `use` with its address, and frees the copy. */
-  lend<Result>(data: string | Uint8Array, use: (address: number) => Result): Result {
+  /** Copies `data` into SQLite's memory, calls `callback` with its address, and frees the copy. */
+  lend<Result>(data: string | Uint8Array, callback: (address: number) => Result): Result {
     const address = this.store(data);
     try {
-      return use(address);
+      return callback(address);
     } finally {
       this.call('free', address);
     }

@@ -29,13 +29,13 @@ const UNSUPPORTED = [
 ];
 
 export function createLibsqlAddon(opener: Opener, pool: ThreadPool): object {
-  const toAsync = (name: keyof typeof SYNCHRONOUS) =>
+  const toAsync = (name: keyof typeof SYNC_FUNCTIONS) =>
     function (this: unknown, ...args: unknown[]): Promise<unknown> {
-      return pool.run(() => Reflect.apply(SYNCHRONOUS[name], this, args));
+      return pool.run(() => Reflect.apply(SYNC_FUNCTIONS[name], this, args));
     };
   return {
     ...Object.fromEntries(UNSUPPORTED.map((name) => [name, () => throwNotSimulated(`\`${name}\``)])),
-    ...SYNCHRONOUS,
+    ...SYNC_FUNCTIONS,
     databaseOpen: (path: string, _token: string, _cipher: string, key = '', timeoutMs = 0): Database => {
       if (/^(?:libsql|https?):\/\//.test(path)) throwNotSimulated('A remote database');
       if (key !== '') throwNotSimulated('Encryption');
@@ -47,7 +47,7 @@ export function createLibsqlAddon(opener: Opener, pool: ThreadPool): object {
   };
 }
 
-const SYNCHRONOUS = {
+const SYNC_FUNCTIONS = {
   databaseInTransaction: ({ connection }: Database): boolean => connection.inTransaction,
   databaseClose(this: Database): void {
     if (this.connection.db !== 0) this.connection.close();
@@ -78,10 +78,10 @@ const SYNCHRONOUS = {
     return getStatement(this).columns;
   },
   statementRun(this: PreparedStatement, bindings: Bindings): object {
-    const before = getOpenConnection(this).totalChanges;
+    const changesBefore = getOpenConnection(this).totalChanges;
     const isUnfinished = bindParameters(this, bindings).rows(1).length > 0;
     const { changes, lastInsertRowid } = this.connection.lastWrite;
-    const hasChanged = !isUnfinished && this.connection.totalChanges !== before;
+    const hasChanged = !isUnfinished && this.connection.totalChanges !== changesBefore;
     return { changes: hasChanged ? Number(changes) : 0, duration: 0, lastInsertRowid: Number(lastInsertRowid) };
   },
   statementGet(this: PreparedStatement, bindings: Bindings): object | undefined {
@@ -131,10 +131,10 @@ function getStatement({ connection, statement }: PreparedStatement): Statement {
 function bindParameters(prepared: PreparedStatement, bindings: Bindings): Statement {
   const statement = getStatement(prepared);
   statement.reset();
-  for (const [at, name] of statement.parameters.entries()) {
-    const value = toSqlValue(Reflect.get(bindings, Array.isArray(bindings) ? at : (name?.slice(1) ?? '')) ?? null);
+  for (const [index, name] of statement.parameters.entries()) {
+    const value = toSqlValue(Reflect.get(bindings, Array.isArray(bindings) ? index : (name?.slice(1) ?? '')) ?? null);
     if (value === undefined) throw new TypeError('SQLite3 can only bind numbers, strings, bigints, buffers, and null');
-    statement.bind(at, value);
+    statement.bind(index, value);
   }
   return statement;
 }

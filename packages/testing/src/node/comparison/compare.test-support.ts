@@ -28,7 +28,7 @@ interface Options {
 }
 
 /** The driver for real Node. It starts each program once the event loop is empty, and prints all output as JSON. */
-const REAL = `
+const REAL_DRIVER = `
   import { mkdtempSync } from 'node:fs';
   import { format } from 'node:util';
   import { programs } from './programs.mjs';
@@ -49,7 +49,7 @@ const REAL = `
   process.on('exit', () => process.stdout.write(JSON.stringify(printed)));
 `;
 
-const SIMULATED = `
+const SIMULATED_DRIVER = `
   import { mkdtempSync } from 'node:fs';
   import { programs } from './programs.mjs';
   process.chdir(mkdtempSync(import.meta.dirname + '/work-'));
@@ -63,18 +63,18 @@ export function compare(programs: Readonly<Record<string, Source>>, options: Opt
     typeof each === 'string' ? { 'main.mjs': `${prelude}\n${each}` } : each,
   );
   let folder = '';
-  let real: Readonly<Record<number, readonly string[]>> = {};
+  let realOutput: Readonly<Record<number, readonly string[]>> = {};
   let simulate: (number: number) => Promise<readonly string[]>;
 
   beforeAll(async () => {
     folder = await realpath(temporaryDirectory());
     await writePrograms(folder, sources);
     simulate = await createSimulatorRunner(folder, virtualSeconds);
-    real = await runInNode(folder, sources.length, processes);
+    realOutput = await runInNode(folder, sources.length, processes);
   });
 
   it.each(Object.keys(programs).map((title, number) => [title, number] as const))('%s', async (_title, number) => {
-    const expected = real[number]?.join('\n') ?? '';
+    const expected = realOutput[number]?.join('\n') ?? '';
     expect(expected, 'what the real Node prints').not.toMatch(/^$|FAILED: /);
     expect((await simulate(number)).join('\n')).toBe(expected);
   });
@@ -84,8 +84,8 @@ async function writePrograms(folder: string, sources: readonly Readonly<Record<s
   const importers = sources.map((files, number) => `() => import('./${number}/${Object.keys(files)[0]}')`);
   const files = [
     ['programs.mjs', `export const programs = [${importers.join(',\n')}];`],
-    ['real.mjs', REAL],
-    ['simulated.mjs', SIMULATED],
+    ['real.mjs', REAL_DRIVER],
+    ['simulated.mjs', SIMULATED_DRIVER],
     ...sources.flatMap((each, number) => Object.entries(each).map(([name, text]) => [`${number}/${name}`, text])),
   ];
   await Promise.all(
@@ -98,28 +98,28 @@ async function writePrograms(folder: string, sources: readonly Readonly<Record<s
 
 async function runInNode(folder: string, count: number, processes: number) {
   const numbers = Array.from({ length: count }, (_, number) => number);
-  const shares = Array.from({ length: processes }, async (_, share) => {
-    const assigned = numbers.filter((number) => number % processes === share).map(String);
+  const workerOutputs = Array.from({ length: processes }, async (_, workerIndex) => {
+    const assigned = numbers.filter((number) => number % processes === workerIndex).map(String);
     const env = { MEMBER: '1', MEMBERS: '1' };
     const { stdout } = await promisify(execFile)(process.execPath, [join(folder, 'real.mjs'), ...assigned], { env });
     return JSON.parse(stdout);
   });
-  return Object.assign({}, ...(await Promise.all(shares))) as Record<number, readonly string[]>;
+  return Object.assign({}, ...(await Promise.all(workerOutputs))) as Record<number, readonly string[]>;
 }
 
 async function createSimulatorRunner(folder: string, virtualSeconds: number) {
   let lines: string[] = [];
-  let chosen = 0;
+  let currentProgram = 0;
   const replicas = await program(join(folder, 'simulated.mjs'), {
     members: 1,
     operation: () => null,
-    env: () => ({ PROGRAM: String(chosen) }),
+    env: () => ({ PROGRAM: String(currentProgram) }),
     print: (line) => void lines.push(line.replace(/^[\d.]+ ms, member 1: /, '')),
   });
   const faultFreeScenario = scenario({ replicas, faultPhaseUs: seconds(virtualSeconds) });
   return async (number: number): Promise<readonly string[]> => {
     lines = [];
-    chosen = number;
+    currentProgram = number;
     const { violation } = await play(faultFreeScenario, 1);
     return violation === null ? lines : [...lines, `${violation.rule}: ${violation.sentence}`];
   };

@@ -18,24 +18,24 @@ interface LookupResult {
 }
 
 function createQueries({ network }: Context): { lookup: Query; records: Record<string, Query> } {
-  const lookup = (hostname: string, given?: number | { family?: number | string; all?: boolean }): LookupResult | LookupResult[] => {
-    const { family = 0, all = false } = typeof given === 'number' ? { family: given } : (given ?? {});
+  const lookup = (hostname: string, lookupOptions?: number | { family?: number | string; all?: boolean }): LookupResult | LookupResult[] => {
+    const { family = 0, all = false } = typeof lookupOptions === 'number' ? { family: lookupOptions } : (lookupOptions ?? {});
     const addresses = network.lookup(hostname, Number(String(family).replace('IPv', '')));
-    const found = addresses.map((address) => ({ address, family: isIP(address) }));
-    if (found[0] === undefined) throw lookupError(hostname);
-    return all ? found : found[0];
+    const results = addresses.map((address) => ({ address, family: isIP(address) }));
+    if (results[0] === undefined) throw lookupError(hostname);
+    return all ? results : results[0];
   };
-  const failure = (syscall: string, code: string, hostname: string): Error =>
+  const createQueryError = (syscall: string, code: string, hostname: string): Error =>
     Object.assign(nodeError(code, `${syscall} ${code} ${hostname}`), { syscall, hostname });
   const query = (record: string, hostname: string, options?: { ttl?: boolean }): unknown[] => {
     const addresses = isIP(hostname) === 0 ? network.lookup(hostname) : [];
-    if (addresses.length === 0) throw failure(`query${record}`, 'ENOTFOUND', hostname);
-    if (record !== 'A') throw failure(`query${record}`, 'ENODATA', hostname);
+    if (addresses.length === 0) throw createQueryError(`query${record}`, 'ENOTFOUND', hostname);
+    if (record !== 'A') throw createQueryError(`query${record}`, 'ENODATA', hostname);
     return options?.ttl === true ? addresses.map((address) => ({ address, ttl: 30 })) : addresses;
   };
   const reverse = (address: string): string[] => {
     const [member] = isIP(address) === 0 ? [] : network.names.membersOf(address);
-    if (member === undefined) throw failure('getHostByAddr', 'ENOTFOUND', address);
+    if (member === undefined) throw createQueryError('getHostByAddr', 'ENOTFOUND', address);
     return [network.names.hostnameOf(member)];
   };
   const resolve = (hostname: string, type = 'A'): unknown =>
@@ -51,11 +51,11 @@ export function createDnsModule(context: Context): Exports {
     (...args: unknown[]): void => {
       const callback = findCallback<Callback>(args);
       if (callback === undefined || typeof args[0] !== 'string') {
-        const what =
+        const problem =
           callback === undefined
             ? '"callback" argument must be of type function'
             : '"hostname" argument must be of type string';
-        throw nodeError('ERR_INVALID_ARG_TYPE', `The ${what}.`, TypeError);
+        throw nodeError('ERR_INVALID_ARG_TYPE', `The ${problem}.`, TypeError);
       }
       let outcome: Parameters<Callback>;
       try {
@@ -91,7 +91,7 @@ export function afterLookupDelay(context: Context, callback: () => void): void {
 
 /** Returns the network-related functions of `node:os`. */
 export function createOsNetworkFunctions({ host, network }: Context): Exports {
-  const entry = (address: string, netmask: string, bits: number, mac: string): object => {
+  const createInterfaceInfo = (address: string, netmask: string, bits: number, mac: string): object => {
     const internal = address !== network.address;
     return { address, netmask, family: `IPv${isIP(address)}`, mac, internal, cidr: `${address}/${bits}` };
   };
@@ -100,11 +100,11 @@ export function createOsNetworkFunctions({ host, network }: Context): Exports {
     hostname: () => network.names.hostnameOf(host.member),
     networkInterfaces: () => ({
       lo: [
-        entry('127.0.0.1', '255.0.0.0', 8, zeroMac),
-        { ...entry('::1', `${'ffff:'.repeat(7)}ffff`, 128, zeroMac), scopeid: 0 },
+        createInterfaceInfo('127.0.0.1', '255.0.0.0', 8, zeroMac),
+        { ...createInterfaceInfo('::1', `${'ffff:'.repeat(7)}ffff`, 128, zeroMac), scopeid: 0 },
       ],
       eth0: [
-        entry(network.address, '255.255.255.0', 24, `02:42:0a:00:00:${host.member.toString(16).padStart(2, '0')}`),
+        createInterfaceInfo(network.address, '255.255.255.0', 24, `02:42:0a:00:00:${host.member.toString(16).padStart(2, '0')}`),
       ],
     }),
   };

@@ -10,17 +10,17 @@ import { connectSecurely, enableTls, TLSSocket, type TlsOptions } from './tls.ts
 export function createHttp2Module(context: Context): Record<string, unknown> {
   const connect = (authority: string | URL, ...args: readonly unknown[]): http2.ClientHttp2Session => {
     const { protocol, hostname, port } = typeof authority === 'string' ? new URL(authority) : authority;
-    const given = findOptions<TlsOptions>(args);
+    const userOptions = findOptions<TlsOptions>(args);
     const target = {
       host: hostname.replace(/^\[|\]$/g, ''),
       port: port || (protocol === 'http:' ? 80 : 443),
-      ...given,
+      ...userOptions,
     };
     const createConnection = (): Socket =>
       protocol === 'http:'
         ? connectSocket(new Socket(context, target), [target])
         : connectSecurely(context, { servername: hostname, ...target, ALPNProtocols: ['h2'] });
-    const options = { createConnection, ...given } as http2.ClientSessionOptions;
+    const options = { createConnection, ...userOptions } as http2.ClientSessionOptions;
     const session = http2.connect(authority, options, findCallback(args));
     const request = session.request.bind(session);
     session.request = (...requestArgs) => withVirtualTimeout(request(...requestArgs), context);
@@ -105,10 +105,10 @@ function withVirtualTimeout<Stream extends http2.Http2Stream>(stream: Stream, co
   stream.setTimeout = (ms, onTimeout) => {
     if (onTimeout !== undefined) stream[ms === 0 ? 'off' : 'once']('timeout', onTimeout);
     for (const name of idleMs === null ? (['push', 'write'] as const) : []) {
-      const real = stream[name];
+      const original = stream[name];
       stream[name] = (...args: readonly unknown[]): boolean => {
         restart();
-        return Reflect.apply(real, stream, args);
+        return Reflect.apply(original, stream, args);
       };
     }
     if (idleMs === null) stream.once('close', restart);
@@ -124,9 +124,9 @@ function addDateHeader(stream: http2.ServerHttp2Stream, context: Context): void 
   const respond = stream.respond.bind(stream);
   stream.respond = (headers = {}, options: http2.ServerStreamResponseOptions & { sendDate?: boolean } = {}) => {
     const isList = Array.isArray(headers);
-    const names = isList ? headers.filter((_, at) => at % 2 === 0) : Object.keys(headers);
+    const names = isList ? headers.filter((_, index) => index % 2 === 0) : Object.keys(headers);
     if (options.sendDate === false || names.some((name) => /^date$/i.test(name))) return respond(headers, options);
-    const dated = isList ? [...headers, 'date', formatHttpDate(context)] : { ...(headers as object), date: formatHttpDate(context) };
-    respond(dated as http2.OutgoingHttpHeaders, options);
+    const headersWithDate = isList ? [...headers, 'date', formatHttpDate(context)] : { ...(headers as object), date: formatHttpDate(context) };
+    respond(headersWithDate as http2.OutgoingHttpHeaders, options);
   };
 }

@@ -69,10 +69,10 @@ class Primary extends EventEmitter {
     this.#running = running;
   }
 
-  // These are fields, because programs import them by name.
-  readonly setupPrimary = (given: Partial<Settings> = {}): void => {
+  // These methods are arrow-function fields, because programs import them by name and call them unbound.
+  readonly setupPrimary = (overrides: Partial<Settings> = {}): void => {
     const { code, args } = this.#running.launch;
-    this.settings = { exec: code.file, args, execArgv: [], ...this.settings, ...given };
+    this.settings = { exec: code.file, args, execArgv: [], ...this.settings, ...overrides };
     process.nextTick(() => this.emit('setup', this.settings));
   };
 
@@ -88,9 +88,9 @@ class Primary extends EventEmitter {
       this.emit(event, worker, ...rest);
     };
     let requestDisconnect = (): void => {};
-    const child = new ChildProcess(running, exec, args, { ...options, env: { ...createChildEnv(running), ...env } }, (inner) => {
-      const self = becomeWorker(inner, id, (report) => running.later(() => report(worker, emitOnBoth)));
-      requestDisconnect = () => inner.later(() => self.disconnect());
+    const child = new ChildProcess(running, exec, args, { ...options, env: { ...createChildEnv(running), ...env } }, (workerProcess) => {
+      const self = becomeWorker(workerProcess, id, (report) => running.later(() => report(worker, emitOnBoth)));
+      requestDisconnect = () => workerProcess.later(() => self.disconnect());
     });
     const worker: Worker = new Worker(id, child, requestDisconnect, (signal) => child.kill(signal));
     worker.on('message', (...message) => this.emit('message', worker, ...message));
@@ -121,14 +121,14 @@ class Primary extends EventEmitter {
 type Report = (worker: Worker, emitOnBoth: (event: string, ...rest: readonly unknown[]) => void) => void;
 
 /** Turns a new process into a worker, and returns its `cluster.worker`. */
-function becomeWorker(running: RunningProcess, id: number, report: (act: Report) => void): Worker {
+function becomeWorker(running: RunningProcess, id: number, report: (callback: Report) => void): Worker {
   const channel = running.process as unknown as Channel;
   const servers = new Set<Server>();
   const requestDisconnect = (): void => {
     report((worker) => (worker.exitedAfterDisconnect = true));
-    const open = [...servers].filter(({ listening }) => listening);
-    const closed = open.map((server) => new Promise((done) => server.close(done)));
-    void Promise.all(closed).then(() => channel.connected && channel.disconnect());
+    const openServers = [...servers].filter(({ listening }) => listening);
+    const closePromises = openServers.map((server) => new Promise((done) => server.close(done)));
+    void Promise.all(closePromises).then(() => channel.connected && channel.disconnect());
   };
   const self: Worker = new Worker(id, channel, requestDisconnect, () => {
     self.exitedAfterDisconnect = true;

@@ -1,4 +1,4 @@
-/** How the processes of a member end, and what their peers see of it. */
+/** Tests how the processes of a member end, and what their peers observe. */
 import { type Fault, type FaultSource, rollingRestart, seconds } from '@polder/core/simulation';
 import { describe, expect, it } from 'vitest';
 import { runProgram } from '../lines.test-support.ts';
@@ -18,13 +18,13 @@ describe('the peer of a member', () => {
       console.log('closed');
       connect(7, 'member-1').on('error', ({ code }) => console.log(code));
     });`;
-  const afterCrash = async (power: boolean, options = ''): Promise<readonly string[]> => {
+  const getOutputAfterCrash = async (power: boolean, options = ''): Promise<readonly string[]> => {
     const faults = [singleFault({ type: 'crash', member: 1, power })];
     return (await runProgram(createPeersProgram(options), { members: 2, faults, faultPhaseUs: seconds(3) })).lines;
   };
 
   it('sees a killed process close its connections and refuse new ones', async () => {
-    expect(await afterCrash(false)).toEqual(['2: closed', '2: ECONNREFUSED']);
+    expect(await getOutputAfterCrash(false)).toEqual(['2: closed', '2: ECONNREFUSED']);
   });
 
   it('sees an exiting process close its connections and refuse new ones', async () => {
@@ -33,11 +33,11 @@ describe('the peer of a member', () => {
   });
 
   it('sees nothing when the machine loses power', async () => {
-    expect(await afterCrash(true)).toEqual([]);
+    expect(await getOutputAfterCrash(true)).toEqual([]);
   });
 
   it('detects a power loss through keep-alive', async () => {
-    expect(await afterCrash(true, 'keepAlive: true, keepAliveInitialDelay: 1000')).toEqual([
+    expect(await getOutputAfterCrash(true, 'keepAlive: true, keepAliveInitialDelay: 1000')).toEqual([
       '2: ECONNRESET',
       '2: closed',
     ]);
@@ -75,8 +75,8 @@ describe('in a rolling restart', () => {
   });
 
   it('a program that a timer keeps alive is killed after the grace period', async () => {
-    const lingers = `setInterval(() => {}, 1000); process.on('SIGTERM', () => server.close());`;
-    expect(await runRollingRestart(lingers)).toEqual({ exits: false, loses: false });
+    const lingeringCode = `setInterval(() => {}, 1000); process.on('SIGTERM', () => server.close());`;
+    expect(await runRollingRestart(lingeringCode)).toEqual({ exits: false, loses: false });
   });
 });
 

@@ -175,8 +175,8 @@ export class CheckedCluster<
     options: ClusterOptions<Message, Rules>,
   ) {
     checkArgument(OPTIONS, options, 'options', 'cluster(5, { seed: 1 }), or new PaxosCluster({ members: 5, seed: 1 })');
-    const { seed, members, diskSpeed, mayStop = false, ...others } = options;
-    const protocol = storeProtocol(definition, members, others);
+    const { seed, members, diskSpeed, mayStop = false, ...storeOptions } = options;
+    const protocol = storeProtocol(definition, members, storeOptions);
     super({ protocol, seed, mayStop, ...omitUndefined({ diskSpeed }) }, definition.protocol.codec);
   }
 

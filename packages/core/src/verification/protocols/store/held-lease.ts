@@ -1,4 +1,4 @@
-/** Lease liveness: a lease that its holder keeps renewing survives as long as a majority is healthy. */
+/** Checks lease liveness: a lease that its holder keeps renewing survives as long as a majority is healthy. */
 import { type Archive, Archived, varint } from '../../../consensus/codecs.ts';
 import { votingSets } from '../../../consensus/configuration.ts';
 import type { Configuration } from '../../../consensus/replica.ts';
@@ -15,11 +15,11 @@ export const HELD_LEASE = 7n;
 const TTL_SECONDS = 1;
 const RENEW_EVERY_US = 200_000;
 /** How long a majority must have been healthy for an expiry to be a violation: the TTL plus one renewal interval. */
-const HEALTHY_US = TTL_SECONDS * 1_000_000 + RENEW_EVERY_US;
+const MIN_HEALTHY_US = TTL_SECONDS * 1_000_000 + RENEW_EVERY_US;
 /** Member ID for faults that affect all members. */
 const ALL_MEMBERS = 0;
 
-type Requests = Pick<Driver<unknown, KvResult, KvRequest, KvResult>, 'read' | 'propose' | 'status'>;
+type DriverApi = Pick<Driver<unknown, KvResult, KvRequest, KvResult>, 'read' | 'propose' | 'status'>;
 
 /**
  * Simulates the client that holds the lease, within one incarnation of a member. Real followers forward renewals to the
@@ -37,14 +37,14 @@ export class LeaseHolder extends Archived {
   }
 
   /** Called before each iteration of the driver. */
-  onTurn(nowUs: number, driver: Requests): void {
+  onTurn(nowUs: number, driver: DriverApi): void {
     if (nowUs < this.#dueUs) return;
     this.#dueUs = nowUs + RENEW_EVERY_US;
     if (driver.status().role === 'leader') this.#renewals.add(driver.read({ type: 'leaseGet', id: HELD_LEASE }));
   }
 
   /** Called with the outcome of every read. Renews the lease, or grants it if it does not exist. */
-  onRead(nowUs: number, id: number, outcome: StoreOutcome, driver: Requests): void {
+  onRead(nowUs: number, id: number, outcome: StoreOutcome, driver: DriverApi): void {
     if (!this.#renewals.delete(id) || outcome.type !== 'answer') return;
     if (outcome.answer.type === 'ok') this.#lessor.renew(nowUs, HELD_LEASE);
     else driver.propose(encodeKvRequest({ type: 'leaseGrant', id: HELD_LEASE, ttlSeconds: TTL_SECONDS }));
@@ -60,11 +60,11 @@ export class LeaseHolder extends Archived {
 export class LeaseLiveness extends Archived {
   readonly #context: RunContext;
   /** For each member, the repair types that would end its ongoing faults. Permanent damage is listed as `never`. */
-  #ongoing = new Map<number, readonly string[]>();
+  #ongoingFaults = new Map<number, readonly string[]>();
   /** When a fault of each member last began or ended. */
   #lastFaultUs = new Map<number, number>();
   /** The log index of the newest grant whose expiry was checked, so that each expiry is checked only once. */
-  #checkedGrant = 0;
+  #lastCheckedGrantIndex = 0;
 
   constructor(context: RunContext) {
     super();
@@ -74,14 +74,14 @@ export class LeaseLiveness extends Archived {
   onFault(fault: Fault): void {
     if (fault.type === 'clock' || (fault.type === 'control' && fault.command.type !== 'changeMembership')) return;
     if (fault.type === 'heal' && fault.all === true) {
-      for (const member of this.#ongoing.keys()) this.#end(member, (repairType) => repairType !== 'never');
+      for (const member of this.#ongoingFaults.keys()) this.#endFaults(member, (repairType) => repairType !== 'never');
       return;
     }
     const member = 'member' in fault && fault.type !== 'control' ? fault.member : ALL_MEMBERS;
-    if (isRepair(fault)) return this.#end(member, (repairType) => repairType === fault.type);
+    if (isRepair(fault)) return this.#endFaults(member, (repairType) => repairType === fault.type);
     const { costs, until } = FAULTS[fault.type];
     const repairType = costs === 'damage' ? 'never' : until;
-    if (repairType !== undefined) this.#ongoing.set(member, [...(this.#ongoing.get(member) ?? []), repairType]);
+    if (repairType !== undefined) this.#ongoingFaults.set(member, [...(this.#ongoingFaults.get(member) ?? []), repairType]);
     this.#lastFaultUs.set(member, this.#context.nowUs());
   }
 
@@ -89,8 +89,8 @@ export class LeaseLiveness extends Archived {
   onApplied(result: KvResult, configuration: Configuration): void {
     if (result.type === 'error' || result.response.type !== 'leaseRevoke') return;
     const { id, grantedAt } = result.response.lease;
-    if (id !== HELD_LEASE || grantedAt <= this.#checkedGrant) return;
-    this.#checkedGrant = grantedAt;
+    if (id !== HELD_LEASE || grantedAt <= this.#lastCheckedGrantIndex) return;
+    this.#lastCheckedGrantIndex = grantedAt;
     const isHealthy = (voter: number): boolean =>
       configuration.members.some((each) => each.id === voter && this.#isHealthy(getAddress(each)));
     const hasMajority = (voters: readonly number[]): boolean => voters.filter(isHealthy).length * 2 > voters.length;
@@ -102,15 +102,15 @@ export class LeaseLiveness extends Archived {
   }
 
   archive(field: Archive): void {
-    this.#ongoing = field(jsonMap(), this.#ongoing);
+    this.#ongoingFaults = field(jsonMap(), this.#ongoingFaults);
     this.#lastFaultUs = field(jsonMap(), this.#lastFaultUs);
-    this.#checkedGrant = field(varint, this.#checkedGrant);
+    this.#lastCheckedGrantIndex = field(varint, this.#lastCheckedGrantIndex);
   }
 
-  #end(member: number, isOver: (repairType: string) => boolean): void {
-    const ongoing = this.#ongoing.get(member) ?? [];
+  #endFaults(member: number, isOver: (repairType: string) => boolean): void {
+    const ongoing = this.#ongoingFaults.get(member) ?? [];
     if (!ongoing.some(isOver)) return;
-    this.#ongoing.set(
+    this.#ongoingFaults.set(
       member,
       ongoing.filter((repairType) => !isOver(repairType)),
     );
@@ -119,6 +119,6 @@ export class LeaseLiveness extends Archived {
 
   #isHealthy(member: number): boolean {
     const healthyForUs = this.#context.nowUs() - (this.#lastFaultUs.get(member) ?? Number.NEGATIVE_INFINITY);
-    return (this.#ongoing.get(member) ?? []).length === 0 && healthyForUs >= HEALTHY_US;
+    return (this.#ongoingFaults.get(member) ?? []).length === 0 && healthyForUs >= MIN_HEALTHY_US;
   }
 }

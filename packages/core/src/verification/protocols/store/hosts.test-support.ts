@@ -27,8 +27,8 @@ interface HostsOptions extends Pick<StoreOptions<never, never>, 'durable' | 'sna
 }
 
 /**
- * Hosts whose members can start with any member list, so that several clusters can form. The simulator's invariants
- * expect a single cluster, so they are disabled here. Tests compare the data instead.
+ * A test harness of hosts whose members can start with any member list, so that several clusters can form. The
+ * simulator's invariants expect a single cluster, so they are disabled here. Tests compare the data instead.
  */
 export class Hosts {
   readonly made: StoreCluster<RaftMessage> | StoreCluster<PaxosMessage>;
@@ -36,12 +36,12 @@ export class Hosts {
   /** The events that each member has reported to its operator: warning codes, or `waits` if it waits to be added. */
   readonly said = new Map<number, string[]>();
   /** The member list for each member's next start. */
-  readonly #lists = new Map<number, readonly number[]>();
-  #writes = 0;
+  readonly #memberLists = new Map<number, readonly number[]>();
+  #writeCount = 0;
 
-  constructor(name: ProtocolName, { seed, hosts = 5, ...others }: HostsOptions) {
-    const startedWith = (member: number): readonly number[] => this.#lists.get(member) ?? [member];
-    const options = { ...others, initial: hosts, trailingEntries: 5, startedWith };
+  constructor(name: ProtocolName, { seed, hosts = 5, ...storeOptions }: HostsOptions) {
+    const startedWith = (member: number): readonly number[] => this.#memberLists.get(member) ?? [member];
+    const options = { ...storeOptions, initial: hosts, trailingEntries: 5, startedWith };
     const clusters = {
       raft: () => this.#createUncheckedCluster(seed, hosts, RAFT_DEFINITION, options),
       paxos: () => this.#createUncheckedCluster(seed, hosts, PAXOS_DEFINITION, options),
@@ -63,12 +63,12 @@ export class Hosts {
       createProcess: (environment) => {
         const { member, directory } = environment;
         directories.set(member, directory);
-        const judges = {
-          invariants: this.#observer<Message>(),
+        const checkers = {
+          invariants: this.#createObserver<Message>(),
           promises: new LeaseSafety(context),
           onResult: () => {},
         };
-        return new StoreProcess(environment, definition.protocol, options, judges, (id) => directories.get(id) ?? 0);
+        return new StoreProcess(environment, definition.protocol, options, checkers, (id) => directories.get(id) ?? 0);
       },
       lost,
       onAnswered: () => {},
@@ -85,7 +85,7 @@ export class Hosts {
     return new StoreCluster({ seed, protocol }, definition.protocol.codec);
   }
 
-  #observer<Message>(): Observer<Message> {
+  #createObserver<Message>(): Observer<Message> {
     const noop = (): void => {};
     return {
       watches: new WatchHistory(noop),
@@ -108,7 +108,7 @@ export class Hosts {
 
   start(members: readonly number[], list: readonly number[]): void {
     for (const member of members) {
-      this.#lists.set(member, list);
+      this.#memberLists.set(member, list);
       this.made.restart(member);
     }
   }
@@ -127,7 +127,7 @@ export class Hosts {
 
   /** Writes another key through this member. Returns the key, or null if the member did not acknowledge it. */
   write(member: number): string | null {
-    const key = `${member} wrote ${++this.#writes}`;
+    const key = `${member} wrote ${++this.#writeCount}`;
     const id = this.made.propose(member, { type: 'put', key: utf8(key), value: utf8('') });
     this.made.runUntil(() => this.made.outcome(id).type !== 'pending', 2 * SECOND_US);
     return this.made.outcome(id).type === 'applied' ? key : null;
@@ -143,9 +143,9 @@ export class Hosts {
     const bytes = this.made.member(member).stateBytes() ?? expect.fail(`member ${member} is down`);
     const machine = new KvStateMachine();
     machine.load(new ByteReader(bytes));
-    const found = machine.query({ type: 'range', key: utf8('\0'), rangeEnd: utf8('\0') });
-    if (found.type === 'error' || found.response.type !== 'range') expect.fail('the keys cannot be read');
-    return found.response.kvs.map(({ key }) => text(key)).sort();
+    const result = machine.query({ type: 'range', key: utf8('\0'), rangeEnd: utf8('\0') });
+    if (result.type === 'error' || result.response.type !== 'range') expect.fail('the keys cannot be read');
+    return result.response.kvs.map(({ key }) => text(key)).sort();
   }
 
   /** Whether the member waits to be added to a cluster. */

@@ -1,4 +1,3 @@
-/** The invariants of every protocol that replicates the store. */
 import { type Archive, Archived, orNull, varint } from '../../../consensus/codecs.ts';
 import { configurationCodec, wasRemoved } from '../../../consensus/configuration.ts';
 import type { Configuration, Effect, Entry, Recovered, ReplicaStatus } from '../../../consensus/replica.ts';
@@ -20,7 +19,7 @@ export abstract class StoreInvariants<Message> extends Archived implements Obser
   protected installed = 0;
   /** The newest committed configuration, or null if there is none yet. */
   protected newest: Configuration | null = null;
-  #onlyVoters = new Set<number>();
+  #soleVoters = new Set<number>();
   #membershipChanges = 0;
   #repairs = 0;
   #acknowledgedIndex = 0;
@@ -61,12 +60,12 @@ export abstract class StoreInvariants<Message> extends Archived implements Obser
 
   /** The members that were once the only voter. */
   get onlyVoters(): ReadonlySet<number> {
-    return this.#onlyVoters;
+    return this.#soleVoters;
   }
 
   /** Records the voter of a single-voter configuration. */
   protected noteVoters(voters: readonly number[]): void {
-    if (voters.length === 1) this.#onlyVoters.add(voters[0] as number);
+    if (voters.length === 1) this.#soleVoters.add(voters[0] as number);
   }
 
   isRemoved(member: number): boolean {
@@ -127,7 +126,7 @@ export abstract class StoreInvariants<Message> extends Archived implements Obser
     this.#acknowledgedIndex = field(varint, this.#acknowledgedIndex);
     this.installed = field(varint, this.installed);
     this.newest = field(orNull(configurationCodec), this.newest);
-    this.#onlyVoters = field(jsonSet(), this.#onlyVoters);
+    this.#soleVoters = field(jsonSet(), this.#soleVoters);
     this.#membershipChanges = field(varint, this.#membershipChanges);
     this.#repairs = field(varint, this.#repairs);
   }
@@ -138,13 +137,13 @@ export abstract class StoreInvariants<Message> extends Archived implements Obser
   protected checkApplied(member: number, entry: Entry): void {
     const { index, term } = entry;
     const fingerprint = hashEntry(entry);
-    const earlier = this.applied[index - 1];
-    if (earlier === undefined) {
+    const earlierEntry = this.applied[index - 1];
+    if (earlierEntry === undefined) {
       this.onFirstApplied(entry, fingerprint);
       this.applied.push({ term, fingerprint });
       this.watches.onApplied(entry);
-    } else if (earlier.fingerprint !== fingerprint) {
-      const terms = `of term ${term}, where another was applied, of term ${earlier.term}`;
+    } else if (earlierEntry.fingerprint !== fingerprint) {
+      const terms = `of term ${term}, where another was applied, of term ${earlierEntry.term}`;
       this.violated('State Machine Safety', `member ${member} applied at index ${index} an entry ${terms}`);
     }
   }

@@ -12,35 +12,35 @@ describe.each(PROTOCOLS)('%s members restarted with a different member list', (n
     [1, 5],
     [2, 5],
     [3, 5],
-  ])('keep their data if the list grows from %i to %i members, and the new ones wait to be added', (before, after) => {
+  ])('members keep their data if the list grows from %i to %i members, and the new ones wait to be added', (oldSize, newSize) => {
     const hosts = new Hosts(name, { seed: 7 });
-    const [old, listed] = [firstIds(before), firstIds(after)];
-    const added = listed.slice(before);
-    hosts.start(old, old);
+    const [oldMembers, allMembers] = [firstIds(oldSize), firstIds(newSize)];
+    const newMembers = allMembers.slice(oldSize);
+    hosts.start(oldMembers, oldMembers);
     hosts.run();
     const keys = hosts.writeAll(1);
-    hosts.stop(old);
+    hosts.stop(oldMembers);
 
-    hosts.start(listed, listed);
+    hosts.start(allMembers, allMembers);
     hosts.run();
-    for (const member of old) expect(hosts.keys(member)).toEqual(keys);
-    for (const member of added) expect([hosts.waits(member), hosts.said.get(member)]).toEqual([true, ['waits']]);
-    const more = [...keys, ...hosts.writeAll(1)].sort();
+    for (const member of oldMembers) expect(hosts.keys(member)).toEqual(keys);
+    for (const member of newMembers) expect([hosts.waits(member), hosts.said.get(member)]).toEqual([true, ['waits']]);
+    const allKeys = [...keys, ...hosts.writeAll(1)].sort();
 
     // The new members remember that a cluster exists, so they do not bootstrap one later either.
-    hosts.stop(listed);
-    hosts.start(added, listed);
+    hosts.stop(allMembers);
+    hosts.start(newMembers, allMembers);
     hosts.run();
-    for (const member of added) expect(hosts.write(member)).toBeNull();
+    for (const member of newMembers) expect(hosts.write(member)).toBeNull();
 
-    hosts.start(old, listed);
+    hosts.start(oldMembers, allMembers);
     hosts.run();
-    for (const member of added) hosts.add(1, member);
+    for (const member of newMembers) hosts.add(1, member);
     hosts.run();
-    for (const member of listed) expect([hosts.made.voters(member), hosts.keys(member)]).toEqual([listed, more]);
+    for (const member of allMembers) expect([hosts.made.voters(member), hosts.keys(member)]).toEqual([allMembers, allKeys]);
   });
 
-  it('keep their data if the new members have bootstrapped another cluster, and both clusters warn', () => {
+  it('members keep their data if the new members have bootstrapped another cluster, and both clusters warn', () => {
     const hosts = new Hosts(name, { seed: 7 });
     hosts.start([1], [1]);
     hosts.run();
@@ -48,7 +48,7 @@ describe.each(PROTOCOLS)('%s members restarted with a different member list', (n
     hosts.stop([1]);
     hosts.start([2, 3, 4, 5], firstIds(5));
     hosts.run();
-    const others = hosts.writeAll(2);
+    const otherClusterKeys = hosts.writeAll(2);
     for (const list of [[1], firstIds(5)]) {
       hosts.start([1], list);
       hosts.run();
@@ -56,12 +56,12 @@ describe.each(PROTOCOLS)('%s members restarted with a different member list', (n
       keys = [...keys, ...hosts.writeAll(1)].sort();
       hosts.stop([1]);
     }
-    for (const member of [2, 3, 4, 5]) expect(hosts.keys(member)).toEqual(others);
+    for (const member of [2, 3, 4, 5]) expect(hosts.keys(member)).toEqual(otherClusterKeys);
     expect(hosts.said.get(1)).toContain('OtherCluster');
     expect([2, 3, 4, 5].flatMap((member) => hosts.said.get(member) ?? [])).toContain('OtherCluster');
   });
 
-  it('keep their data if each first ran as a single-member cluster', () => {
+  it('members keep their data if each first ran as a single-member cluster', () => {
     const hosts = new Hosts(name, { seed: 7 });
     const keys = firstIds(3).map((member) => {
       hosts.start([member], [member]);
@@ -75,7 +75,7 @@ describe.each(PROTOCOLS)('%s members restarted with a different member list', (n
     for (const member of firstIds(3)) expect(hosts.write(member)).not.toBeNull();
   });
 
-  it('keep their data if the list shrinks, and still need a quorum of the original members', () => {
+  it('members keep their data if the list shrinks, and still need a quorum of the original members', () => {
     const hosts = new Hosts(name, { seed: 7 });
     hosts.start(firstIds(3), firstIds(3));
     hosts.run();
@@ -90,7 +90,7 @@ describe.each(PROTOCOLS)('%s members restarted with a different member list', (n
     expect(hosts.write(3)).not.toBeNull();
   });
 
-  it('keep their data if all others are wiped and bootstrap a new cluster with the same list', () => {
+  it('members keep their data if all others are wiped and bootstrap a new cluster with the same list', () => {
     const hosts = new Hosts(name, { seed: 7 });
     hosts.start(firstIds(3), firstIds(3));
     hosts.run();
@@ -103,14 +103,14 @@ describe.each(PROTOCOLS)('%s members restarted with a different member list', (n
     for (const member of firstIds(3)) hosts.made.wipe(member);
     hosts.start(firstIds(3), firstIds(4));
     hosts.run();
-    const others = hosts.writeAll(1);
+    const otherClusterKeys = hosts.writeAll(1);
     hosts.start([4], firstIds(4));
     hosts.run();
     expect(hosts.status(4)).toMatchObject({ lastIndex, cluster });
-    for (const member of firstIds(3)) expect(hosts.keys(member)).toEqual(others);
+    for (const member of firstIds(3)) expect(hosts.keys(member)).toEqual(otherClusterKeys);
   });
 
-  it.each(firstIds(SEEDS))('keep their data under random lists and crashes (seed %i)', (seed) => {
+  it.each(firstIds(SEEDS))('members keep their data under random lists and crashes (seed %i)', (seed) => {
     const hosts = new Hosts(name, { seed, snapshotEntries: seed % 2 === 0 ? 5 : 1_000 });
     const random = new RandomStreams(seed);
     const randomBelow = (bound: number): number => random.below(0, 0, bound);

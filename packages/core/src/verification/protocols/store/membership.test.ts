@@ -31,13 +31,13 @@ function put(cluster: Cluster, value: string): void {
   expect(cluster.outcome(id).type).toBe('applied');
 }
 
-/** Retries the change until `done`, because a learner may have to catch up first. */
-function change(cluster: Cluster, done: () => boolean, ...changes: readonly string[]): void {
-  for (let i = 0; i < 20 && !done(); i++) {
+/** Retries the membership change until `isDone` returns true, because a learner may have to catch up first. */
+function changeUntil(cluster: Cluster, isDone: () => boolean, ...changes: readonly string[]): void {
+  for (let i = 0; i < 20 && !isDone(); i++) {
     cluster.changeMembership(awaitLeader(cluster), ...changes);
-    cluster.runUntil(done, SECOND_US);
+    cluster.runUntil(isDone, SECOND_US);
   }
-  expect(done()).toBe(true);
+  expect(isDone()).toBe(true);
 }
 
 const knowsOwnMembership = (cluster: Cluster, member: number): boolean =>
@@ -46,9 +46,9 @@ const knowsOwnMembership = (cluster: Cluster, member: number): boolean =>
     .status()
     ?.configuration.members.some(({ id }) => id === member) === true;
 
-function grow(cluster: Cluster, id: number): void {
-  change(cluster, () => knowsOwnMembership(cluster, id), `add ${id}`);
-  change(cluster, () => cluster.voters(cluster.leader()).includes(id), `promote ${id}`);
+function addVoter(cluster: Cluster, id: number): void {
+  changeUntil(cluster, () => knowsOwnMembership(cluster, id), `add ${id}`);
+  changeUntil(cluster, () => cluster.voters(cluster.leader()).includes(id), `promote ${id}`);
 }
 
 describe.each(PROTOCOLS)('a $name cluster with membership changes', ({ Cluster, walk, storm }) => {
@@ -64,7 +64,7 @@ describe.each(PROTOCOLS)('a $name cluster with membership changes', ({ Cluster, 
 
   it('is unavailable after growing from one member to two and losing its leader, until that member returns (R15)', () => {
     const cluster = startCluster(1, 2);
-    grow(cluster, 2);
+    addVoter(cluster, 2);
     cluster.crash(1);
     cluster.run(2 * SECOND_US);
     expect(cluster.leader()).toBe(0);
@@ -74,7 +74,7 @@ describe.each(PROTOCOLS)('a $name cluster with membership changes', ({ Cluster, 
 
   it('continues with three of four members if it has just grown from three to four and lost its leader (R15)', () => {
     const cluster = startCluster(3, 4);
-    grow(cluster, 4);
+    addVoter(cluster, 4);
     cluster.crash(awaitLeader(cluster));
     put(cluster, 'after');
   });
@@ -82,7 +82,7 @@ describe.each(PROTOCOLS)('a $name cluster with membership changes', ({ Cluster, 
   it('sends a new member a snapshot with the membership if the log was compacted (R17)', () => {
     const cluster = startCluster(3, 4, { snapshotEntries: 10 });
     for (let i = 0; i < 30; i++) put(cluster, `before ${i}`);
-    grow(cluster, 4);
+    addVoter(cluster, 4);
     expect(cluster.invariants.snapshotsInstalled).toBeGreaterThan(0);
     cluster.crash(4);
     cluster.restart(4);
@@ -98,7 +98,7 @@ describe.each(PROTOCOLS)('a $name cluster with membership changes', ({ Cluster, 
     // Let the first entries replicate: a member with an empty log does not know that it ever was a member.
     cluster.run(SECOND_US / 10);
     cluster.crash(victim);
-    change(cluster, () => cluster.voters(cluster.leader()).length === 2, `remove ${victim}`);
+    changeUntil(cluster, () => cluster.voters(cluster.leader()).length === 2, `remove ${victim}`);
     for (let i = 0; i < 2; i++) {
       cluster.restart(victim);
       expect(cluster.runUntil(() => !cluster.member(victim).alive, 5 * SECOND_US)).toBe(true);
@@ -110,16 +110,16 @@ describe.each(PROTOCOLS)('a $name cluster with membership changes', ({ Cluster, 
   it('gets a new leader without an election timeout when the leader removes itself (R16)', () => {
     const cluster = startCluster(3, 3);
     put(cluster, 'before');
-    const first = awaitLeader(cluster);
-    cluster.changeMembership(first, `remove ${first}`);
+    const firstLeader = awaitLeader(cluster);
+    cluster.changeMembership(firstLeader, `remove ${firstLeader}`);
     // Election timeouts are 100 to 200 ms here.
-    expect(cluster.runUntil(() => cluster.leader() !== 0 && cluster.leader() !== first, 50_000)).toBe(true);
+    expect(cluster.runUntil(() => cluster.leader() !== 0 && cluster.leader() !== firstLeader, 50_000)).toBe(true);
     expect(cluster.voters(cluster.leader())).toHaveLength(2);
   });
 
   it('rejects an added member that lost its disk and uses its old ID (R26)', () => {
     const cluster = startCluster(3, 4, { seed: 3, mayStop: true });
-    grow(cluster, 4);
+    addVoter(cluster, 4);
     cluster.wipe(4);
     cluster.restart(4);
     expect(cluster.runUntil(() => !cluster.member(4).alive, 5 * SECOND_US)).toBe(true);

@@ -8,15 +8,15 @@ import type { WatchHistory } from './watched.ts';
 /** Passes each event of a replica to `step`, which decides what the replica receives. */
 export function intercept<Message>(
   replica: Replica<Message>,
-  step: (event: ReplicaEvent<Message>, pass: (event: ReplicaEvent<Message>) => void) => void,
+  step: (event: ReplicaEvent<Message>, forward: (event: ReplicaEvent<Message>) => void) => void,
 ): Replica<Message> {
   const originalStep = replica.step.bind(replica);
-  // This is a hot path, so a single `pass` closure is reused. It must be called synchronously within `step`.
+  // This is a hot path, so a single `forward` closure is reused. It must be called synchronously within `step`.
   let stepUs = 0;
-  const pass = (event: ReplicaEvent<Message>): void => originalStep(stepUs, event);
+  const forward = (event: ReplicaEvent<Message>): void => originalStep(stepUs, event);
   replica.step = (nowUs, event) => {
     stepUs = nowUs;
-    step(event, pass);
+    step(event, forward);
   };
   return replica;
 }
@@ -88,11 +88,11 @@ export interface Observer<Message> {
 
 /** Wraps a replica so that `observer` sees each event that it receives, and its status after the event. */
 export function observeReplica<Message>(member: number, observer: Observer<Message>, replica: Replica<Message>) {
-  return intercept(replica, (event, pass) => {
+  return intercept(replica, (event, forward) => {
     if (event.type === 'start') observer.onStart(member, event.recovered);
     if (event.type === 'snapshotInstalled') observer.onInstalled(member, event.index, event.term);
     if (event.type === 'needsSnapshot') observer.onRepair(member);
-    pass(event);
+    forward(event);
     const status = replica.status();
     observer.onStatus(member, status);
     // A member that starts without its state does not know the membership until it is repaired.

@@ -36,8 +36,8 @@ export function createWrappers<Message extends { readonly type: string }>() {
     (change: (effect: Effect<Message>) => Effect<Message> | null): Parts['outbox'] =>
     (outbox) => ({
       put: (effect) => {
-        const changed = change(effect);
-        if (changed !== null) outbox.put(changed);
+        const changedEffect = change(effect);
+        if (changedEffect !== null) outbox.put(changedEffect);
       },
     });
 
@@ -54,9 +54,9 @@ export function createWrappers<Message extends { readonly type: string }>() {
   const withoutMark = (type: Message['type']): Parts['outbox'] => sent(type, (_, effect) => ({ ...effect, after: 0 }));
 
   const events =
-    (make: () => Rewriting): Parts['replica'] =>
+    (createRewrite: () => Rewriting): Parts['replica'] =>
     (replica, _, self) => {
-      const rewrite = make();
+      const rewrite = createRewrite();
       return intercept(replica, (event, pass) => rewrite(event, replica.status(), self).forEach(pass));
     };
 
@@ -85,15 +85,15 @@ export type Rewrite = (
 /** Skips some disk operations and reports that they succeeded. */
 export function skipDiskOperations(isSkipped: (operation: DiskOperation) => boolean): RaftSabotage['disk'] {
   return ({ world, onResult }) => {
-    const skipped = new Set<number>();
+    const skippedTokens = new Set<number>();
     return {
       world: withDisk(world, (token, operation) => {
         const shouldSkip = isSkipped(operation);
-        if (shouldSkip) skipped.add(token);
+        if (shouldSkip) skippedTokens.add(token);
         // Submit a `list` instead, which has no effect but takes just as long.
         world.disk.submit(token, shouldSkip ? { type: 'list' } : operation);
       }),
-      onResult: (token, result) => (skipped.delete(token) ? { type: 'done' } : onResult(token, result)),
+      onResult: (token, result) => (skippedTokens.delete(token) ? { type: 'done' } : onResult(token, result)),
     };
   };
 }
@@ -101,15 +101,15 @@ export function skipDiskOperations(isSkipped: (operation: DiskOperation) => bool
 /** Reports success for failed disk operations of these types. */
 export function ignoreDiskErrors(types: readonly DiskOperation['type'][]): RaftSabotage['disk'] {
   return ({ world, onResult }: DiskPath): DiskPath => {
-    const watched = new Set<number>();
+    const watchedTokens = new Set<number>();
     return {
       world: withDisk(world, (token, operation) => {
-        if (types.includes(operation.type)) watched.add(token);
+        if (types.includes(operation.type)) watchedTokens.add(token);
         world.disk.submit(token, operation);
       }),
       onResult: (token, result) => {
-        const ignored = watched.delete(token) && result.type === 'error';
-        return ignored ? { type: 'done' } : onResult(token, result);
+        const isIgnored = watchedTokens.delete(token) && result.type === 'error';
+        return isIgnored ? { type: 'done' } : onResult(token, result);
       },
     };
   };
@@ -135,7 +135,7 @@ export class RewrittenStateMachine extends WrappedStateMachine<KvResult, KvReque
 
 /** Makes a replica treat each write as durable immediately. The outbox wrapper tracks the latest write. */
 export function assumeDurable(): Pick<RaftSabotage, 'outbox' | 'replica'> {
-  const written = new WeakMap<Outbox<RaftMessage>, { mark: number }>();
+  const latestWriteByOutbox = new WeakMap<Outbox<RaftMessage>, { mark: number }>();
   return {
     outbox: (inner) => {
       const latest = { mark: 0 };
@@ -145,14 +145,14 @@ export function assumeDurable(): Pick<RaftSabotage, 'outbox' | 'replica'> {
           inner.put(effect);
         },
       };
-      written.set(outbox, latest);
+      latestWriteByOutbox.set(outbox, latest);
       return outbox;
     },
     replica: (replica, outbox) =>
       intercept(replica, (event, pass) => {
         if (event.type === 'persisted') return;
         pass(event);
-        const mark = written.get(outbox)?.mark ?? 0;
+        const mark = latestWriteByOutbox.get(outbox)?.mark ?? 0;
         if (mark > 0) pass({ type: 'persisted', mark });
       }),
   };

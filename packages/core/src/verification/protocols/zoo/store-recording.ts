@@ -1,4 +1,7 @@
-/** Lets a `StoryRecorder` observe a cluster that a schedule drives through its methods, without a `Run`. */
+/**
+ * Records a hand-written event sequence (a schedule) for a failure report. It lets a `StoryRecorder` observe a cluster
+ * that is driven through its methods, without a `Run`.
+ */
 import { text } from '../../../base/bytes.ts';
 import type { HistoryEvent } from '../../checkers/index.ts';
 import type { Fault } from '../../simulation/faults/index.ts';
@@ -38,8 +41,8 @@ export function withRecording<C extends Cluster>(cluster: C, recording: Recordin
   return cluster;
 }
 
-/** Calls `before` and `after` around each fault that is injected through a method. */
-function interceptFaults(cluster: Cluster, before: (fault: Fault) => void, after: () => void): void {
+/** Calls `beforeFault` and `afterFault` around each fault that is injected through a method. */
+function interceptFaults(cluster: Cluster, beforeFault: (fault: Fault) => void, afterFault: () => void): void {
   function intercept<Name extends string, Target extends Record<Name, (...args: never[]) => void>>(
     target: Target,
     name: Name,
@@ -48,9 +51,9 @@ function interceptFaults(cluster: Cluster, before: (fault: Fault) => void, after
     const method = target[name];
     const intercepted = (...args: Parameters<Target[Name]>): void => {
       const fault = toFault(...args);
-      if (fault !== null) before(fault);
+      if (fault !== null) beforeFault(fault);
       method.apply(target, args);
-      after();
+      afterFault();
     };
     Object.assign(target, { [name]: intercepted });
   }
@@ -97,9 +100,9 @@ class ScheduleClients {
 
   /** `id` is 0 if the member is down. */
   onAsked(id: number, member: number, request: StoreRequest): void {
-    const busy = new Set([...this.#inFlight.values()].map(({ process }) => process));
+    const busyClients = new Set([...this.#inFlight.values()].map(({ process }) => process));
     let process = 0;
-    while (busy.has(process)) process++;
+    while (busyClients.has(process)) process++;
     const intent = toIntent(request);
     this.#members[process] = member;
     this.#add('invoke', process, intent);
@@ -113,8 +116,8 @@ class ScheduleClients {
     this.#inFlight.delete(id);
     const { process, intent } = request;
     const { completion, value } = answerOf(outcome);
-    const isValue = completion === 'ok' && intent.f === 'read';
-    this.#add(completion, process, { ...intent, value: isValue ? ((value as KvAnswer).kvs[0]?.value ?? null) : 'ok' });
+    const isSuccessfulRead = completion === 'ok' && intent.f === 'read';
+    this.#add(completion, process, { ...intent, value: isSuccessfulRead ? ((value as KvAnswer).kvs[0]?.value ?? null) : 'ok' });
   }
 
   #add(type: HistoryEvent['type'], process: number, intent: Intent): void {

@@ -89,11 +89,11 @@ describe('a fault that waits for a crash point', () => {
   });
 
   it('hits rare messages as well as frequent ones', () => {
-    let rare = 0;
+    let rareHitCount = 0;
     for (let seed = 1; seed <= 20; seed++) {
       const run = new Run(busyScenario(crash()).spec, seed, {
         onFault: (atUs, fault) => {
-          if (fault.type === 'crash' && fault.member === 3 && rareAtUs === atUs - 1) rare++;
+          if (fault.type === 'crash' && fault.member === 3 && rareAtUs === atUs - 1) rareHitCount++;
         },
       });
       let rareAtUs = 0;
@@ -103,28 +103,28 @@ describe('a fault that waits for a crash point', () => {
       };
       run.play();
     }
-    expect(rare).toBeGreaterThan(10);
+    expect(rareHitCount).toBeGreaterThan(10);
   });
 });
 
 describe('crashes and blackouts of participants', () => {
-  it('often happen while data is not durable, unless `aimed` is false', () => {
-    const share = (faults: FaultSource): number => {
+  it('crashes often happen while data is not durable, unless `aimed` is false', () => {
+    const getUnsyncedFraction = (faults: FaultSource): number => {
       const crashes = collectCrashes(faults);
       return crashes.filter(({ unsaved }) => unsaved > 0).length / crashes.length;
     };
-    expect(share(crash())).toBeGreaterThan(0.3);
-    expect(share(crash({ aimed: false }))).toBeLessThan(0.15);
-    expect(share(blackout())).toBeGreaterThan(0.2);
+    expect(getUnsyncedFraction(crash())).toBeGreaterThan(0.3);
+    expect(getUnsyncedFraction(crash({ aimed: false }))).toBeLessThan(0.15);
+    expect(getUnsyncedFraction(blackout())).toBeGreaterThan(0.2);
   });
 
-  it('are reproduced by a trace, and by a run that resumes from its saved state', () => {
+  it('crashes are reproduced by a trace, and by a run that resumes from its saved state', () => {
     for (let seed = 1; seed <= 5; seed++) {
-      const underTest = busyScenario(crash(), blackout());
-      const { trace, hashes, hash } = underTest.record(seed);
+      const crashScenario = busyScenario(crash(), blackout());
+      const { trace, hashes, hash } = crashScenario.record(seed);
       if (trace === null) throw new Error('a recorded run has a trace');
-      expect(underTest.replay(trace).hashes, `seed ${seed}`).toEqual(hashes);
-      const [first, second] = [new Run(underTest.spec, seed), new Run(underTest.spec, seed)];
+      expect(crashScenario.replay(trace).hashes, `seed ${seed}`).toEqual(hashes);
+      const [first, second] = [new Run(crashScenario.spec, seed), new Run(crashScenario.spec, seed)];
       for (let i = 0; i < 700 * seed; i++) first.step();
       second.load(first.save());
       expect(second.play().hash, `seed ${seed}`).toBe(hash);

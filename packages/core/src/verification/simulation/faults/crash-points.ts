@@ -33,14 +33,14 @@ export class CrashPoints<Types extends ProtocolTypes> extends Archived {
   #pending: PendingPlan[] = [];
   #snapshots: MemberSnapshot[];
   /** The last receiver of each kind of message that was sent in this turn. */
-  readonly #sent = new Map<number, number>();
+  readonly #receiverByKind = new Map<number, number>();
   #hasResponded = false;
 
-  /** `begin` is called with the steps whose crash point has been reached. */
-  constructor(simulation: Simulation<Types>, begin: (steps: readonly PlannedStep[]) => void) {
+  /** `onReached` is called with the steps whose crash point has been reached. */
+  constructor(simulation: Simulation<Types>, onReached: (steps: readonly PlannedStep[]) => void) {
     super();
     this.#simulation = simulation;
-    this.#onReached = begin;
+    this.#onReached = onReached;
     this.#snapshots = simulation.ids.map((id) => this.#takeSnapshot(id));
   }
 
@@ -83,40 +83,40 @@ export class CrashPoints<Types extends ProtocolTypes> extends Archived {
   #updateHooks(): void {
     const isWaiting = this.#pending.length > 0;
     this.#simulation.onTurn = isWaiting ? (member) => this.#onTurn(member) : null;
-    this.#simulation.network.onKind = isWaiting ? (kind, to) => this.#sent.set(kind, to) : null;
+    this.#simulation.network.onKind = isWaiting ? (kind, to) => this.#receiverByKind.set(kind, to) : null;
   }
 
   #onTurn(member: number): void {
     const before = this.#snapshots[member - 1] as MemberSnapshot;
     const after = this.#takeSnapshot(member);
     this.#snapshots[member - 1] = after;
-    const reached: { readonly [moment in CrashPoint]: boolean } = {
-      sent: after.unsaved > 0 && this.#sent.size > 0,
+    const isReached: { readonly [moment in CrashPoint]: boolean } = {
+      sent: after.unsaved > 0 && this.#receiverByKind.size > 0,
       stored: after.unsaved > 0 && after.unsaved < before.unsaved,
       answered: this.#hasResponded,
       elected: after.leads && !before.leads,
       restarted: after.incarnation !== before.incarnation,
     };
-    const triggered = this.#pending.find(
-      ({ moment, kind }) => reached[moment] && (moment !== 'sent' || this.#sent.has(kind)),
+    const triggeredPlan = this.#pending.find(
+      ({ moment, kind }) => isReached[moment] && (moment !== 'sent' || this.#receiverByKind.has(kind)),
     );
-    const peer = triggered?.moment === 'sent' ? (this.#sent.get(triggered.kind) ?? 0) : 0;
-    this.#sent.clear();
+    const peer = triggeredPlan?.moment === 'sent' ? (this.#receiverByKind.get(triggeredPlan.kind) ?? 0) : 0;
+    this.#receiverByKind.clear();
     this.#hasResponded = false;
-    if (triggered === undefined) return;
-    this.#pending = this.#pending.filter((each) => each !== triggered);
+    if (triggeredPlan === undefined) return;
+    this.#pending = this.#pending.filter((each) => each !== triggeredPlan);
     this.#updateHooks();
-    this.#onReached(triggered.steps.map((step) => ({ ...step, ...this.#resolveStep(step, member, peer) })));
+    this.#onReached(triggeredPlan.steps.map((step) => ({ ...step, ...this.#resolveStep(step, member, peer) })));
   }
 
   #resolveStep({ afterUs, act }: PlannedStep, member: number, peer: number): PlannedStep {
     // Wait at least 1 µs, because a replay injects a fault before all other events of the same microsecond.
-    const later = Math.max(1, afterUs);
-    if ('member' in act && act.member === 0) return { afterUs: later, act: { ...act, member } };
-    if (act.type !== 'isolatePeer') return { afterUs: later, act };
-    if (peer === 0) return { afterUs: later, act: { type: 'isolateLeader' } };
+    const delayUs = Math.max(1, afterUs);
+    if ('member' in act && act.member === 0) return { afterUs: delayUs, act: { ...act, member } };
+    if (act.type !== 'isolatePeer') return { afterUs: delayUs, act };
+    if (peer === 0) return { afterUs: delayUs, act: { type: 'isolateLeader' } };
     const others = this.#simulation.ids.filter((id) => id !== peer);
-    return { afterUs: later, act: { type: 'partition', shape: 'isolate', links: linksBetween([peer], others) } };
+    return { afterUs: delayUs, act: { type: 'partition', shape: 'isolate', links: linksBetween([peer], others) } };
   }
 
   #takeSnapshot(id: number): MemberSnapshot {

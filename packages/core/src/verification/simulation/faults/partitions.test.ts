@@ -29,24 +29,24 @@ function getCutLinks(shape: Shape, members: number, seed: number, leader = 0): S
   expect(links.every(([from, to]) => from !== to && from >= 1 && to >= 1 && from <= members && to <= members)).toBe(
     true,
   );
-  const cut = new Set(links.map(([from, to]) => `${from}>${to}`));
-  expect(cut.size).toBe(links.length);
-  return cut;
+  const cutLinks = new Set(links.map(([from, to]) => `${from}>${to}`));
+  expect(cutLinks.size).toBe(links.length);
+  return cutLinks;
 }
 
 const memberIds = (members: number): number[] => Array.from({ length: members }, (_, i) => i + 1);
-const isCut = (cut: Set<string>, a: number, b: number): boolean => cut.has(`${a}>${b}`) || cut.has(`${b}>${a}`);
+const isCut = (cutLinks: Set<string>, a: number, b: number): boolean => cutLinks.has(`${a}>${b}`) || cutLinks.has(`${b}>${a}`);
 /** Returns the members that `from` still reaches directly in both directions. */
-const getReachable = (cut: Set<string>, members: number, from: number): number[] =>
-  memberIds(members).filter((to) => to !== from && !isCut(cut, from, to));
-const isSymmetric = (cut: Set<string>): boolean =>
-  [...cut].every((link) => cut.has(link.split('>').reverse().join('>')));
+const getReachable = (cutLinks: Set<string>, members: number, from: number): number[] =>
+  memberIds(members).filter((to) => to !== from && !isCut(cutLinks, from, to));
+const isSymmetric = (cutLinks: Set<string>): boolean =>
+  [...cutLinks].every((link) => cutLinks.has(link.split('>').reverse().join('>')));
 
 /** Returns the groups if the members split into fully connected, disjoint groups, else null. */
-function findGroups(cut: Set<string>, ids: readonly number[]): string[] | null {
+function findGroups(cutLinks: Set<string>, ids: readonly number[]): string[] | null {
   const groups = new Set<string>();
   for (const id of ids) {
-    const group = ids.filter((other) => other === id || !isCut(cut, id, other));
+    const group = ids.filter((other) => other === id || !isCut(cutLinks, id, other));
     groups.add(group.join(' '));
   }
   const sizes = [...groups].reduce((sum, group) => sum + group.split(' ').length, 0);
@@ -56,53 +56,53 @@ function findGroups(cut: Set<string>, ids: readonly number[]): string[] | null {
 const seeds = fc.nat(1_000_000);
 
 describe('a partition', () => {
-  it('of shape split leaves two groups that cannot reach each other (S2)', () => {
+  it('the shape "split" leaves two groups that cannot reach each other (S2)', () => {
     fc.assert(
       fc.property(fc.integer({ min: 2, max: 9 }), seeds, (members, seed) => {
-        const cut = getCutLinks('split', members, seed);
-        expect(isSymmetric(cut)).toBe(true);
-        expect(findGroups(cut, memberIds(members))).toHaveLength(2);
+        const cutLinks = getCutLinks('split', members, seed);
+        expect(isSymmetric(cutLinks)).toBe(true);
+        expect(findGroups(cutLinks, memberIds(members))).toHaveLength(2);
       }),
     );
   });
 
-  it('of shape isolate cuts off the leader, or a random member if there is no leader', () => {
+  it('the shape "isolate" cuts off the leader, or a random member if there is no leader', () => {
     fc.assert(
       fc.property(fc.integer({ min: 2, max: 9 }), fc.nat(9), seeds, (members, leaderPick, seed) => {
         const leader = leaderPick % (members + 1);
-        const cut = getCutLinks('isolate', members, seed, leader);
-        const isolated = memberIds(members).filter((id) => getReachable(cut, members, id).length === 0);
-        expect(cut.size).toBe(2 * (members - 1));
-        expect(isSymmetric(cut)).toBe(true);
+        const cutLinks = getCutLinks('isolate', members, seed, leader);
+        const isolated = memberIds(members).filter((id) => getReachable(cutLinks, members, id).length === 0);
+        expect(cutLinks.size).toBe(2 * (members - 1));
+        expect(isSymmetric(cutLinks)).toBe(true);
         if (leader !== 0) expect(isolated).toContain(leader);
         if (members > 2) expect(isolated).toHaveLength(1);
       }),
     );
   });
 
-  it('of shape one-way cuts only a member’s outgoing links, to one peer or to all', () => {
+  it('the shape "one-way" cuts only a member’s outgoing links, to one peer or to all', () => {
     const counts = new Set<number>();
     fc.assert(
       fc.property(seeds, (seed) => {
-        const cut = getCutLinks('one-way', 5, seed);
-        counts.add(cut.size);
-        const senders = new Set([...cut].map((link) => link.split('>')[0]));
+        const cutLinks = getCutLinks('one-way', 5, seed);
+        counts.add(cutLinks.size);
+        const senders = new Set([...cutLinks].map((link) => link.split('>')[0]));
         expect(senders.size).toBe(1);
-        expect([...cut].some((link) => cut.has(link.split('>').reverse().join('>')))).toBe(false);
+        expect([...cutLinks].some((link) => cutLinks.has(link.split('>').reverse().join('>')))).toBe(false);
       }),
     );
     expect([...counts].sort()).toEqual([1, 4]);
   });
 
-  it('of shape bridge leaves two groups and one member that reaches both', () => {
+  it('the shape "bridge" leaves two groups and one member that reaches both', () => {
     fc.assert(
       fc.property(fc.integer({ min: 3, max: 9 }), seeds, (members, seed) => {
-        const cut = getCutLinks('bridge', members, seed);
-        expect(isSymmetric(cut)).toBe(true);
-        const bridges = memberIds(members).filter((id) => getReachable(cut, members, id).length === members - 1);
+        const cutLinks = getCutLinks('bridge', members, seed);
+        expect(isSymmetric(cutLinks)).toBe(true);
+        const bridges = memberIds(members).filter((id) => getReachable(cutLinks, members, id).length === members - 1);
         expect(bridges).toHaveLength(1);
         const others = memberIds(members).filter((id) => id !== bridges[0]);
-        const groups = findGroups(cut, others);
+        const groups = findGroups(cutLinks, others);
         expect(groups).toHaveLength(2);
         const [a, b] = (groups ?? []).map((group) => group.split(' ').length) as [number, number];
         expect(Math.abs(a - b)).toBeLessThanOrEqual(1);
@@ -110,29 +110,29 @@ describe('a partition', () => {
     );
   });
 
-  it('of shape ring leaves each member its two neighbours, in a single cycle', () => {
+  it('the shape "ring" leaves each member its two neighbours, in a single cycle', () => {
     fc.assert(
       fc.property(fc.integer({ min: 4, max: 9 }), seeds, (members, seed) => {
-        const cut = getCutLinks('ring', members, seed);
-        expect(isSymmetric(cut)).toBe(true);
-        const circle = [1];
-        for (let id = 1; circle.length < members; ) {
-          const neighbours = getReachable(cut, members, id);
+        const cutLinks = getCutLinks('ring', members, seed);
+        expect(isSymmetric(cutLinks)).toBe(true);
+        const ring = [1];
+        for (let id = 1; ring.length < members; ) {
+          const neighbours = getReachable(cutLinks, members, id);
           expect(neighbours).toHaveLength(2);
-          id = neighbours.find((next) => !circle.includes(next)) ?? 0;
-          circle.push(id);
+          id = neighbours.find((next) => !ring.includes(next)) ?? 0;
+          ring.push(id);
         }
-        expect(circle.toSorted((a, b) => a - b)).toEqual(memberIds(members));
+        expect(ring.toSorted((a, b) => a - b)).toEqual(memberIds(members));
       }),
     );
   });
 
-  it('cuts no links if it is a ring of three members or a bridge of two', () => {
+  it('a ring of three members or a bridge of two cuts no links', () => {
     expect(getCutLinks('ring', 3, 1).size).toBe(0);
     expect(getCutLinks('bridge', 2, 1).size).toBe(0);
   });
 
-  it('that flaps alternates between cut and healed, and ends healed', () => {
+  it('a flapping partition alternates between cut and healed, and ends healed', () => {
     const steps = plan('flapping', 3, 4);
     expect(steps.map(({ act }) => act.type)).toEqual(['partition', 'heal', 'partition', 'heal', 'partition', 'heal']);
     const times = steps.map(({ afterUs }) => afterUs);
@@ -140,7 +140,7 @@ describe('a partition', () => {
     expect(times.at(-1)).toBeLessThanOrEqual(5 * 2 * PACE_US);
   });
 
-  it('cannot happen with a single member', () => {
+  it('no partition is planned for a single member', () => {
     for (const shape of ['split', 'isolate', 'one-way', 'bridge', 'ring', 'flapping'] as const) {
       expect(plan(shape, 1, 1)).toEqual([]);
     }

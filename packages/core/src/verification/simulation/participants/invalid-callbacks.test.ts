@@ -14,9 +14,12 @@ class Counter {
 const cycle: { next: unknown } = { next: null };
 cycle.next = cycle;
 
-/** Returns a scenario whose members call `act` for each operation. Its clients write what `value` returns. */
+/**
+ * Returns a scenario whose members call `handleOperation` for each operation. Its clients write what `getValue`
+ * returns.
+ */
 function scenarioWith(
-  act: (recorder: Recorder, self: Self<Told>, id: number) => unknown,
+  handleOperation: (recorder: Recorder, self: Self<Told>, id: number) => unknown,
   value: () => unknown = () => 1,
 ): Scenario<ParticipantTypes> {
   class ScriptedRecorder extends Recorder {
@@ -29,7 +32,7 @@ function scenarioWith(
 
     override onOperation(id: number): void {
       // A callback may return anything but a promise.
-      return act(this, this.#self, id) as never;
+      return handleOperation(this, this.#self, id) as never;
     }
   }
   const replicas = recorders(2, { create: (self) => new ScriptedRecorder(self) });
@@ -51,7 +54,7 @@ const invalid: readonly (readonly [unknown, string])[] = [
 ];
 
 describe('a participant’s state, messages, stored values and responses', () => {
-  it.each(invalid)('must be plain JSON: %o is rejected with "%s"', (value, problem) => {
+  it.each(invalid)('values must be plain JSON: %o is rejected with "%s"', (value, problem) => {
     const inState = scenarioWith((recorder, self, id) => {
       Object.assign(recorder.state, { value });
       self.ok(id, null);
@@ -70,18 +73,18 @@ describe('a participant’s state, messages, stored values and responses', () =>
     expect(() => inRequest.run({ seeds: 1 })).toThrow(`value${problem}`);
   });
 
-  it('must not contain cycles', () => {
+  it('values must not contain cycles', () => {
     const inState = scenarioWith((recorder) => Object.assign(recorder.state, cycle));
     expect(() => inState.run({ seeds: 1 })).toThrow(/^state\.next\.next.*: a cycle\. Member \d keeps it/);
   });
 
-  it('may have no prototype, or one from another realm', () => {
-    const foreign = Object.assign(Object.create(Object.create(null)), { a: [1, 'b', null, { c: true }] });
-    const plain = scenarioWith((recorder, self, id) => {
-      Object.assign(recorder.state, { foreign, bare: Object.assign(Object.create(null), { a: 1 }) });
-      self.ok(id, foreign);
+  it('objects may have no prototype, or one from another realm', () => {
+    const foreignObject = Object.assign(Object.create(Object.create(null)), { a: [1, 'b', null, { c: true }] });
+    const validScenario = scenarioWith((recorder, self, id) => {
+      Object.assign(recorder.state, { foreign: foreignObject, bare: Object.assign(Object.create(null), { a: 1 }) });
+      self.ok(id, foreignObject);
     });
-    expect(plain.run({ seeds: 1 }).violations).toEqual([]);
+    expect(validScenario.run({ seeds: 1 }).violations).toEqual([]);
   });
 });
 
@@ -127,15 +130,15 @@ describe('a callback that returns a promise', () => {
       { f: 'timer', key: '', value: ['a', 100] },
       { f: 'store', key: '', value: ['a', 1] },
     ];
-    const underTest = scenario({ replicas: recorders(2, { create }) }).workload(
+    const asyncScenario = scenario({ replicas: recorders(2, { create }) }).workload(
       direct('all', 'none', ({ draw }) => operations[draw(3)] ?? { f: 'time', key: '', value: null }),
     );
     const expectedError = { code: 'AsyncCallback', message: expect.stringContaining('@polder/testing') };
-    expect(() => underTest.run({ seeds: 1 })).toThrow(expect.objectContaining(expectedError));
-    expect(() => underTest.run({ seeds: 1 })).toThrow(new RegExp(`^${callback} of member \\d returned a promise`));
+    expect(() => asyncScenario.run({ seeds: 1 })).toThrow(expect.objectContaining(expectedError));
+    expect(() => asyncScenario.run({ seeds: 1 })).toThrow(new RegExp(`^${callback} of member \\d returned a promise`));
   });
 
-  it('is also rejected if it is `create`', () => {
+  it('an asynchronous `create` is also rejected', () => {
     const create = (): never => Promise.resolve({}) as never;
     expect(() => scenario({ replicas: recorders(1, { create }) }).run({ seeds: 1 })).toThrow(
       '`create` returned a promise: it cannot be asynchronous',

@@ -1,6 +1,6 @@
 /**
- * Feeds a run's history to its checks. This module imports no checker, so that a run without checks, as in the browser
- * lab, does not load one.
+ * Feeds a run's history to its checks. This module imports no checker, so that bundles without checks, such as the
+ * browser lab, do not load one.
  */
 import { draw, scaled } from '../../../base/random.ts';
 import type { HistoryEvent } from '../../checkers/index.ts';
@@ -22,7 +22,7 @@ export class HistoryChecks {
   readonly #nowUs: () => number;
   #checkers: readonly Judge[] = [];
   /** Number of events that the checks have received. */
-  #received = 0;
+  #receivedCount = 0;
   #violation: Violation | null = null;
 
   constructor(checks: readonly Check[], model: string, nowUs: () => number) {
@@ -41,7 +41,7 @@ export class HistoryChecks {
   restart(unknown: string | null): void {
     this.unknown = unknown;
     this.#checkers = this.#checks.map((check) => check.begin(this.#model));
-    this.#received = 0;
+    this.#receivedCount = 0;
     this.culprits = [];
     this.#violation = null;
   }
@@ -52,9 +52,9 @@ export class HistoryChecks {
    */
   update(history: readonly HistoryEvent[]): void {
     if (this.#violation !== null) throw this.#violation;
-    for (; this.#received < history.length; this.#received++) {
+    for (; this.#receivedCount < history.length; this.#receivedCount++) {
       for (const checker of this.#checkers) {
-        const message = checker.add(history[this.#received] as HistoryEvent);
+        const message = checker.add(history[this.#receivedCount] as HistoryEvent);
         if (message === null) continue;
         if (typeof message !== 'string') requireStringOrNull(`\`add\` of the check "${checker.name}"`, message);
         this.#violation = new Violation(checker.name, message, this.#nowUs());
@@ -129,8 +129,8 @@ function mutateResponse(
   const useImpossibleValue = JSON.stringify(response.value) === JSON.stringify(other.value) || attempt % 2 === 0;
   const value = useImpossibleValue ? IMPOSSIBLE_VALUE : other.value;
   // Some checks only compare responses with invocations, so every fourth attempt also mutates the invocation.
-  const invoked = attempt % 4 === 0 ? history.findLast((event) => isInvocationOf(event, response)) : undefined;
-  return history.map((event) => (event === response || event === invoked ? { ...event, value } : event));
+  const invocation = attempt % 4 === 0 ? history.findLast((event) => isInvocationOf(event, response)) : undefined;
+  return history.map((event) => (event === response || event === invocation ? { ...event, value } : event));
 }
 
 function isInvocationOf({ type, process, index }: HistoryEvent, response: HistoryEvent): boolean {

@@ -43,22 +43,22 @@ describe('shrinking', () => {
     const broken = withInvariant('Nobody is paused', (view) => hasFault(view, 'pause'));
     const trace = findFailingTrace(broken);
     expect(trace.script.length).toBeGreaterThan(10);
-    const shrunk = broken.shrink(trace);
-    expect(shrunk.minimal).toBe(true);
-    expect(listStepKinds(shrunk.trace)).toEqual(['pause']);
-    expect(shrunk.trace.frames).toEqual([]);
-    expect(shrunk.trace.troubleUs).toBeLessThan(trace.troubleUs);
-    const [step] = shrunk.trace.script;
-    const paused = step?.do === 'fault' && step.fault.type === 'pause' ? step.fault.member : 0;
+    const shrinkResult = broken.shrink(trace);
+    expect(shrinkResult.minimal).toBe(true);
+    expect(listStepKinds(shrinkResult.trace)).toEqual(['pause']);
+    expect(shrinkResult.trace.frames).toEqual([]);
+    expect(shrinkResult.trace.troubleUs).toBeLessThan(trace.troubleUs);
+    const [step] = shrinkResult.trace.script;
+    const pausedMember = step?.do === 'fault' && step.fault.type === 'pause' ? step.fault.member : 0;
     // Members are removed from the highest ID down, until the paused one is reached.
-    expect(shrunk.trace.members).toBe(paused);
-    expect(broken.replay(shrunk.trace).violation).toEqual(shrunk.trace.violation);
-    expect(shrunk.report.violation?.rule).toBe('Nobody is paused');
+    expect(shrinkResult.trace.members).toBe(pausedMember);
+    expect(broken.replay(shrinkResult.trace).violation).toEqual(shrinkResult.trace.violation);
+    expect(shrinkResult.report.violation?.rule).toBe('Nobody is paused');
   });
 
   it('keeps two faults if both are needed, and an operation if it is needed', () => {
-    const both = withInvariant('Not both', (view) => hasFault(view, 'pause') && hasFault(view, 'crash'));
-    expect(listStepKinds(both.shrink(findFailingTrace(both)).trace)).toEqual(['crash', 'pause']);
+    const twoFaultScenario = withInvariant('Not both', (view) => hasFault(view, 'pause') && hasFault(view, 'crash'));
+    expect(listStepKinds(twoFaultScenario.shrink(findFailingTrace(twoFaultScenario)).trace)).toEqual(['crash', 'pause']);
     // A client whose member is paused or dies never learns the outcome.
     const asked = withInvariant('No doubt', ({ operations }) => operations.info > 0);
     const { trace } = asked.shrink(findFailingTrace(asked));
@@ -71,9 +71,9 @@ describe('shrinking', () => {
       'Paused or lossy',
       (view) => hasFault(view, 'pause') && view.simulation.network.counts.lost > 0,
     );
-    const lossy = broken.faults(network.lossy(), pause());
-    const whole = findFailingTrace(lossy, ({ frames }) => frames.length > 3);
-    const { trace } = lossy.shrink(whole);
+    const lossyScenario = broken.faults(network.lossy(), pause());
+    const fullTrace = findFailingTrace(lossyScenario, ({ frames }) => frames.length > 3);
+    const { trace } = lossyScenario.shrink(fullTrace);
     expect(trace.frames).toEqual([expect.objectContaining({ kind: 'told', delaysUs: [] })]);
     expect(listStepKinds(trace)).toEqual(['pause', 'tell']);
   });
@@ -103,22 +103,22 @@ describe('shrinking', () => {
       holds: (view) => !hasFault(view, 'pause') || hasFault(view, 'crash') || 'paused alone',
     });
     const trace = findFailingTrace(broken, ({ violation }) => violation?.rule === 'Not both');
-    const shrunk = broken.shrink(trace);
-    expect(shrunk.trace.violation?.rule).toBe('Not both');
-    expect(listStepKinds(shrunk.trace)).toEqual(['crash', 'pause']);
+    const shrinkResult = broken.shrink(trace);
+    expect(shrinkResult.trace.violation?.rule).toBe('Not both');
+    expect(listStepKinds(shrinkResult.trace)).toEqual(['crash', 'pause']);
   });
 
   it('reports its progress, and says that the result is not minimal if it was stopped early', () => {
     const broken = withInvariant('Nobody is paused', (view) => hasFault(view, 'pause'));
     const sizes: number[] = [];
-    const shrunk = broken.shrink(findFailingTrace(broken), {
+    const shrinkResult = broken.shrink(findFailingTrace(broken), {
       maxRuns: 4,
       onProgress: ({ operations, faults, frames }) => {
         sizes.push(operations + faults + frames);
         return undefined;
       },
     });
-    expect(shrunk).toMatchObject({ runs: 4, minimal: false });
+    expect(shrinkResult).toMatchObject({ runs: 4, minimal: false });
     expect(sizes.length).toBeGreaterThan(0);
     expect(sizes).toEqual(sizes.toSorted((a, b) => b - a));
   });

@@ -1,4 +1,4 @@
-/** The parts of a scenario. */
+/** The types that make up a scenario: its options, invariants, coverage conditions and liveness properties. */
 import { checkArgument, NON_NEGATIVE, STRING } from '../../../base/argument-checks.ts';
 import type { FaultBudget, FaultSource, FaultType } from '../faults/index.ts';
 import { resolveAliases } from '../option-aliases.ts';
@@ -76,7 +76,7 @@ export interface Always<Types extends ProtocolTypes> {
   readonly holds: (view: View<Types>) => true | string;
 }
 
-/** A coverage condition that at least one seed of a campaign must reach. */
+/** A coverage condition that at least one seed must reach. */
 export interface Sometimes<Types extends ProtocolTypes> {
   readonly name: string;
   readonly seen: (view: View<Types>) => boolean;

@@ -15,8 +15,8 @@ function shortScenario(
   options: Parameters<typeof recorders>[1] = {},
   workload: TestScenario['spec']['workload'] = broadcasts,
 ): TestScenario {
-  const bare = scenario({ ...settings, replicas: recorders(3, options) });
-  return workload === null ? bare : bare.workload(workload);
+  const withoutWorkload = scenario({ ...settings, replicas: recorders(3, options) });
+  return workload === null ? withoutWorkload : withoutWorkload.workload(workload);
 }
 
 /**
@@ -64,8 +64,8 @@ const leads = (view: { readonly simulation: { status(): unknown } }): boolean =>
 
 describe('a user-supplied function of a scenario', () => {
   it.each(cases)('is named in the error when it returns an invalid value: %s', (name, build, validValues) => {
-    for (const wrong of [undefined, 0, Promise.resolve(true), () => true, { result: 'violated' }]) {
-      expect(() => build(wrong as never).run({ seeds: 1 })).toThrow(
+    for (const invalidValue of [undefined, 0, Promise.resolve(true), () => true, { result: 'violated' }]) {
+      expect(() => build(invalidValue as never).run({ seeds: 1 })).toThrow(
         expect.objectContaining({ code: 'NotAnAnswer', message: expect.stringContaining(`${name} returned `) }),
       );
     }
@@ -89,34 +89,34 @@ describe('a user-supplied function of a scenario', () => {
 });
 
 describe('what a workload returns', () => {
-  it('is copied, so that the history does not change with it', () => {
-    const all: number[] = [];
-    const growing: Workload<ParticipantTypes['request']> = direct('growing', 'none', ({ fresh, known }) => {
-      all.push(fresh());
+  it('operation values are copied, so that later mutations do not change the history', () => {
+    const sharedList: number[] = [];
+    const growingWorkload: Workload<ParticipantTypes['request']> = direct('growing', 'none', ({ fresh, known }) => {
+      sharedList.push(fresh());
       (known('')?.value as number[] | undefined)?.push(-1);
-      return { f: 'tell', key: '', value: all };
+      return { f: 'tell', key: '', value: sharedList };
     });
-    const { history } = shortScenario({}, growing).record(1);
-    const asked = history.filter(({ type }) => type === 'invoke').map(({ value }) => (value as number[]).length);
-    expect(asked.slice(0, 3)).toEqual([1, 2, 3]);
+    const { history } = shortScenario({}, growingWorkload).record(1);
+    const invokedLengths = history.filter(({ type }) => type === 'invoke').map(({ value }) => (value as number[]).length);
+    expect(invokedLengths.slice(0, 3)).toEqual([1, 2, 3]);
     expect(JSON.stringify(history)).not.toContain('-1');
   });
 });
 
 describe('a check', () => {
   it('sees the final states of the members, null for those that are down', () => {
-    const seen: unknown[] = [];
+    const stateCounts: unknown[] = [];
     const durability = check<RecorderState>('Nothing is lost', (history, _, states) => {
-      seen.push(states.length);
-      const told = history.filter(({ type }) => type === 'ok').map(({ value }) => JSON.stringify(value));
-      const lost = told.find((value) => !states.some((state) => state?.heard.includes(value)));
+      stateCounts.push(states.length);
+      const acknowledgedValues = history.filter(({ type }) => type === 'ok').map(({ value }) => JSON.stringify(value));
+      const lost = acknowledgedValues.find((value) => !states.some((state) => state?.heard.includes(value)));
       return lost === undefined ? VALID : { result: 'invalid', sentence: `${lost} is nowhere` };
     });
-    const createScenario = (keeps: boolean): TestScenario => {
+    const createScenario = (keepsValues: boolean): TestScenario => {
       const create = (self: Self<Told>): Recorder => {
         const recorder = new Recorder(self);
         const onOperation = (id: number, { value }: Intent): void => {
-          if (keeps) recorder.state.heard.push(JSON.stringify(value));
+          if (keepsValues) recorder.state.heard.push(JSON.stringify(value));
           self.ok(id, value);
         };
         return Object.assign(recorder, { onOperation });
@@ -124,7 +124,7 @@ describe('a check', () => {
       return shortScenario({ create }).check(durability);
     };
     expect(createScenario(true).run({ seeds: 2 }).violations).toEqual([]);
-    expect([...new Set(seen)]).toEqual([3]);
+    expect([...new Set(stateCounts)]).toEqual([3]);
     expect(createScenario(false).run({ seeds: 1 }).violations[0]?.sentence).toBe('1 is nowhere');
   });
 

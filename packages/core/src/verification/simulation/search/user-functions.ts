@@ -12,33 +12,33 @@ import type { Trace } from './trace.ts';
 const RESULTS: readonly unknown[] = ['valid', 'invalid', 'unknown'] satisfies Judgement['result'][];
 const COMPLETIONS: readonly unknown[] = ['ok', 'fail', 'info'];
 
-export function requireVerdict(checker: Judge, returned: unknown): Judgement {
-  const { result, sentence = 'the check does not say what is wrong', operations = [] } = asRecord(returned);
+export function requireVerdict(checker: Judge, returnValue: unknown): Judgement {
+  const { result, sentence = 'the check does not say what is wrong', operations = [] } = asRecord(returnValue);
   const isEvent = (each: unknown): boolean => Number.isInteger(asRecord(each)['index']);
   if (result === 'invalid' && !(Array.isArray(operations) && operations.every(isEvent))) {
-    rejectReturnValue(`The check "${checker.name}"`, returned, '`operations` that are a list of events of the history');
+    rejectReturnValue(`The check "${checker.name}"`, returnValue, '`operations` that are a list of events of the history');
   }
   if (RESULTS.includes(result) && typeof sentence === 'string') return { result, sentence, operations } as Judgement;
-  const wanted = `{ result: 'valid' | 'invalid' | 'unknown', sentence: '…' }`;
-  return rejectReturnValue(`The check "${checker.name}"`, returned, wanted);
+  const expectedShape = `{ result: 'valid' | 'invalid' | 'unknown', sentence: '…' }`;
+  return rejectReturnValue(`The check "${checker.name}"`, returnValue, expectedShape);
 }
 
 /** Validates the result of an invariant. Returns the description of the violation, or null if the invariant holds. */
-export function requireInvariantResult(name: string, returned: unknown): string | null {
-  if (returned === true) return null;
-  if (typeof returned === 'string') return returned;
-  return rejectReturnValue(`\`holds\` of "${name}"`, returned, 'true, or a sentence that describes the violation');
+export function requireInvariantResult(name: string, returnValue: unknown): string | null {
+  if (returnValue === true) return null;
+  if (typeof returnValue === 'string') return returnValue;
+  return rejectReturnValue(`\`holds\` of "${name}"`, returnValue, 'true, or a sentence that describes the violation');
 }
 
 /** Validates that a function returned a string or null, and returns that value. */
-export function requireStringOrNull(name: string, returned: unknown): string | null {
-  if (returned === null || typeof returned === 'string') return returned;
-  return rejectReturnValue(name, returned, 'null, or a sentence that says what is wrong');
+export function requireStringOrNull(name: string, returnValue: unknown): string | null {
+  if (returnValue === null || typeof returnValue === 'string') return returnValue;
+  return rejectReturnValue(name, returnValue, 'null, or a sentence that says what is wrong');
 }
 
-export function requireProtocol<Types extends ProtocolTypes>(returned: Protocol<Types>): Protocol<Types> {
-  if (typeof asRecord(returned)['begin'] === 'function') return returned;
-  return rejectReturnValue('`replicas`', returned, 'a protocol, for example one made with `participants`');
+export function requireProtocol<Types extends ProtocolTypes>(returnValue: Protocol<Types>): Protocol<Types> {
+  if (typeof asRecord(returnValue)['begin'] === 'function') return returnValue;
+  return rejectReturnValue('`replicas`', returnValue, 'a protocol, for example one made with `participants`');
 }
 
 /**
@@ -58,12 +58,12 @@ export function checkedWorkload<Request>(workload: Workload<Request>): Workload<
         known: (key: string) => copyWithValue(known(key)),
         last: () => copyWithValue(last()),
       };
-      const returned = workload.begin(choice);
-      const { f, key, value } = asRecord(returned);
+      const returnValue = workload.begin(choice);
+      const { f, key, value } = asRecord(returnValue);
       if (typeof f !== 'string' || typeof key !== 'string') {
         rejectReturnValue(
           `The workload "${name}"`,
-          returned,
+          returnValue,
           `an operation such as { f: 'read', key: 'x', value: null }`,
         );
       }

@@ -1,4 +1,7 @@
-/** Turns a story into a space-time diagram for `drawSpaceTimeText` and `drawSpaceTimeSvg`. */
+/**
+ * Formats a story (the report of a failed run) as text, and turns it into a space-time diagram for `drawSpaceTimeText`
+ * and `drawSpaceTimeSvg`.
+ */
 
 import { formatMilliseconds, printable, wrap } from '../../checkers/drawing/describe.ts';
 import {
@@ -16,12 +19,12 @@ import type { StoryStep } from './step.ts';
 
 /** Draws these steps with one lane for each member, from 1 to `members`. */
 export function drawingOf(steps: readonly StoryStep[], members: number): SpaceTimeDrawing {
-  const received = new Map<number, number[]>();
+  const arrivalTimes = new Map<number, number[]>();
   for (const { atUs, event, causes } of steps) {
     const [sent] = causes;
-    if (event.type === 'received' && sent !== undefined) received.set(sent, [...(received.get(sent) ?? []), atUs]);
+    if (event.type === 'received' && sent !== undefined) arrivalTimes.set(sent, [...(arrivalTimes.get(sent) ?? []), atUs]);
   }
-  const missed = new Set(steps.flatMap(({ event, causes }) => (event.type === 'missed' ? causes : [])));
+  const missedSendIds = new Set(steps.flatMap(({ event, causes }) => (event.type === 'missed' ? causes : [])));
   const lanes = new Map<number, MemberState>();
   const changes: MemberChange[] = [];
   for (const step of steps) {
@@ -34,19 +37,19 @@ export function drawingOf(steps: readonly StoryStep[], members: number): SpaceTi
   }
   return {
     members: Array.from({ length: members }, (_, i) => i + 1),
-    messages: steps.flatMap((step) => toDrawnMessages(step, received.get(step.id) ?? [], missed.has(step.id))),
+    messages: steps.flatMap((step) => toDrawnMessages(step, arrivalTimes.get(step.id) ?? [], missedSendIds.has(step.id))),
     changes,
   };
 }
 
 function toDrawnMessages(
   { atUs, member, event }: StoryStep,
-  received: readonly number[],
+  arrivalTimes: readonly number[],
   isMissed: boolean,
 ): DrawnMessage[] {
   if (event.type !== 'sent') return [];
   const message = { from: member, to: event.to, sentUs: atUs, label: formatMessage(event.message) };
-  const arrivals = isMissed ? [] : received.length > 0 ? received : event.arrivesUs;
+  const arrivals = isMissed ? [] : arrivalTimes.length > 0 ? arrivalTimes : event.arrivesUs;
   return arrivals.length === 0
     ? [{ ...message, receivedUs: null }]
     : arrivals.map((receivedUs) => ({ ...message, receivedUs }));
@@ -57,16 +60,16 @@ function getLanes({ member, event }: StoryStep): readonly number[] {
   if (member !== 0) return [member];
   if (event.type !== 'fault' || event.fault.type !== 'partition') return [];
   const { links } = event.fault;
-  const cut = (from: number): number => links.filter((link) => link[0] === from).length;
+  const countCutLinks = (from: number): number => links.filter((link) => link[0] === from).length;
   const senders = [...new Set(links.map(([from]) => from))];
-  const maxCut = Math.max(...senders.map(cut));
-  return senders.filter((from) => cut(from) === maxCut).slice(0, 1);
+  const maxCut = Math.max(...senders.map(countCutLinks));
+  return senders.filter((from) => countCutLinks(from) === maxCut).slice(0, 1);
 }
 
-function nextState({ event }: StoryStep, before: MemberState): MemberState {
+function nextState({ event }: StoryStep, previousState: MemberState): MemberState {
   if (event.type === 'leads') return event.leads ? 'leader' : 'follower';
   if (event.type === 'stopped') return 'down';
-  if (event.type !== 'fault') return before;
+  if (event.type !== 'fault') return previousState;
   switch (event.fault.type) {
     case 'crash':
     case 'wipe':
@@ -77,7 +80,7 @@ function nextState({ event }: StoryStep, before: MemberState): MemberState {
     case 'resume':
       return 'follower';
     default:
-      return before;
+      return previousState;
   }
 }
 

@@ -1,4 +1,7 @@
-/** Turns the actions that programs report into story events, and determines what a crash does to files. */
+/**
+ * Turns the actions that programs report into the events of a story (the report of a failed run), and determines what a
+ * crash does to files.
+ */
 import type { ProgramAction, SourceLine } from '../program-action.ts';
 import type { Intent } from '../workloads/index.ts';
 import type { StoryEvent } from './step.ts';
@@ -29,8 +32,8 @@ export class ProgramActionLog {
   /** The keys and values of the latest operations, newest first. */
   #recentWords: readonly (readonly string[])[] = [];
   /** The most recent data for each member and file or request, used to find the first difference. */
-  readonly #latest = new Map<string, string>();
-  readonly #changed = new Map<number, Map<string, ChangedFile>>();
+  readonly #latestData = new Map<string, string>();
+  readonly #changedFiles = new Map<number, Map<string, ChangedFile>>();
   /** What the changed files of a member contained just before its crash. */
   readonly #contentsBeforeCrash = new Map<number, ReadonlyMap<string, Uint8Array | null>>();
 
@@ -43,27 +46,27 @@ export class ProgramActionLog {
   add(member: number, action: ProgramAction<Data>, lines: readonly SourceLine[]): ProgramAction {
     if (action.type === 'file' && action.error === undefined) this.#onFile(member, action, lines);
     if (!('data' in action) || action.data === undefined) return action as ProgramAction;
-    const whole = action.type === 'file' ? decodeText(action.data) : toReadable(action.data);
+    const fullText = action.type === 'file' ? decodeText(action.data) : toReadable(action.data);
     const subject = `${member} ${action.type} ${'path' in action ? action.path : 'line' in action ? action.line : ''}`;
-    const data = this.#shorten(whole, this.#latest.get(subject));
-    this.#latest.set(subject, whole);
+    const data = this.#shorten(fullText, this.#latestData.get(subject));
+    this.#latestData.set(subject, fullText);
     return { ...action, data };
   }
 
   /** Call this just before a member crashes, and `lossesOf` afterwards. */
   beforeCrash(member: number, contents: Contents): void {
-    const paths = [...(this.#changed.get(member)?.keys() ?? [])];
+    const paths = [...(this.#changedFiles.get(member)?.keys() ?? [])];
     this.#contentsBeforeCrash.set(member, new Map(paths.map((path) => [path, contents(path)])));
   }
 
   /** Returns an event for each file that the crash has changed. */
   lossesOf(member: number, contents: Contents): StoryEvent[] {
     const losses: StoryEvent[] = [];
-    for (const [path, { lines, sync, isInternal }] of this.#changed.get(member) ?? []) {
+    for (const [path, { lines, sync, isInternal }] of this.#changedFiles.get(member) ?? []) {
       const [old, now] = [this.#contentsBeforeCrash.get(member)?.get(path) ?? null, contents(path)];
       if (!this.#contentsBeforeCrash.has(member) || isSame(old, now)) continue;
-      const shown = (bytes: Uint8Array): string => (isInternal ? `[${bytes.length} bytes]` : decodeText(bytes));
-      const [oldText, newText] = [old, now].map((bytes) => (bytes === null ? undefined : shown(bytes)));
+      const formatBytes = (bytes: Uint8Array): string => (isInternal ? `[${bytes.length} bytes]` : decodeText(bytes));
+      const [oldText, newText] = [old, now].map((bytes) => (bytes === null ? undefined : formatBytes(bytes)));
       const before = oldText === undefined ? null : this.#shorten(oldText, newText);
       const after = newText === undefined ? null : this.#shorten(newText, oldText);
       losses.push({ type: 'lost', path, before, after, sync, lines });
@@ -73,14 +76,14 @@ export class ProgramActionLog {
   }
 
   #onFile(member: number, { action, path, to, isInternal = false }: FileAction, lines: readonly SourceLine[]): void {
-    const files = this.#changed.get(member) ?? new Map<string, ChangedFile>();
-    this.#changed.set(member, files);
-    const known = files.get(path);
+    const files = this.#changedFiles.get(member) ?? new Map<string, ChangedFile>();
+    this.#changedFiles.set(member, files);
+    const changedFile = files.get(path);
     if (action === 'read') return;
     if (action === 'sync' || action === 'begin to sync') {
-      if (known !== undefined && known.sync !== 'done') known.sync = action === 'sync' ? 'done' : 'begun';
+      if (changedFile !== undefined && changedFile.sync !== 'done') changedFile.sync = action === 'sync' ? 'done' : 'begun';
     } else if (action === 'rename' && to !== undefined) {
-      files.set(to, known === undefined || known.sync === 'done' ? { lines, isInternal, sync: 'done' } : known);
+      files.set(to, changedFile === undefined || changedFile.sync === 'done' ? { lines, isInternal, sync: 'done' } : changedFile);
       files.delete(path);
     } else {
       files.set(path, { lines, isInternal, sync: action === 'remove' ? 'done' : 'none' });
@@ -94,15 +97,15 @@ export class ProgramActionLog {
     if (text.length <= MAX_WHOLE_CHARACTERS) return text;
     let commonLength = 0;
     while (other !== undefined && commonLength < text.length && text[commonLength] === other[commonLength]) commonLength++;
-    const found = this.#recentWords.flat().map((word) => text.search(new RegExp(`(?<!\\w)${word}(?!\\w)`, 'u')));
-    const positions = [...new Set([commonLength, ...found])].filter((at) => at > 0 && at < text.length).slice(0, MAX_EXCERPTS);
-    let [kept, end] = ['', 0];
-    for (const at of [0, ...positions.sort((a, b) => a - b), text.length]) {
-      const start = Math.max(end, at - CONTEXT_CHARACTERS);
-      kept += (start > end ? '…' : '') + text.slice(start, at + CONTEXT_CHARACTERS);
-      end = at + CONTEXT_CHARACTERS;
+    const wordPositions = this.#recentWords.flat().map((word) => text.search(new RegExp(`(?<!\\w)${word}(?!\\w)`, 'u')));
+    const positions = [...new Set([commonLength, ...wordPositions])].filter((position) => position > 0 && position < text.length).slice(0, MAX_EXCERPTS);
+    let [excerpt, end] = ['', 0];
+    for (const position of [0, ...positions.sort((a, b) => a - b), text.length]) {
+      const start = Math.max(end, position - CONTEXT_CHARACTERS);
+      excerpt += (start > end ? '…' : '') + text.slice(start, position + CONTEXT_CHARACTERS);
+      end = position + CONTEXT_CHARACTERS;
     }
-    return kept;
+    return excerpt;
   }
 }
 

@@ -1,10 +1,14 @@
-/** Computes the causal slice of a program's story, which consists of actions instead of frames. */
+/**
+ * Computes the causal slice of a program's story (the report of a failed run): the steps that may have led to the
+ * violation. In a step, `asked` is the ID of the client invocation that caused it, and a `did` event holds a program
+ * action in `deed`.
+ */
 import { withoutStartUp } from './start-up.ts';
 import type { StoryEvent, StoryStep } from './step.ts';
 
 type ActionEvent = Extract<StoryEvent, { type: 'did' }>;
 
-const FRAMES: readonly string[] = ['sent', 'received', 'missed'] satisfies StoryEvent['type'][];
+const FRAME_EVENTS: readonly string[] = ['sent', 'received', 'missed'] satisfies StoryEvent['type'][];
 
 /** Whether these steps contain actions of a program. */
 export function hasProgramActions(steps: readonly StoryStep[]): boolean {
@@ -25,9 +29,9 @@ export function programSlice(
   const moments = new Set([...past].map((id) => momentKey(steps[id] as StoryStep)));
   const irrelevant = findIrrelevantOperations(steps, violation);
   let partitions = 0;
-  const kept = steps.filter((step) => {
+  const keptSteps = steps.filter((step) => {
     const { id, asked, event } = step;
-    if (FRAMES.includes(event.type) || ignored.has(asked) || irrelevant.has(asked) || isNoise(event)) return false;
+    if (FRAME_EVENTS.includes(event.type) || ignored.has(asked) || irrelevant.has(asked) || isNoise(event)) return false;
     if (event.type === 'healed' || event.type === 'lost' || event.type === 'stopped') return true;
     if (event.type === 'did' && event.deed.type === 'exit') return true;
     if (event.type !== 'fault') return past.has(id) || operations.has(asked) || moments.has(momentKey(step));
@@ -35,7 +39,7 @@ export function programSlice(
     // Without a partition, a heal repairs nothing.
     return event.fault.type !== 'heal' || partitions > 0;
   });
-  return withoutIdleHeal(withoutIdleTimers(withoutStartUp(kept)));
+  return withoutIdleHeal(withoutIdleTimers(withoutStartUp(keptSteps)));
 }
 
 /**
@@ -83,19 +87,19 @@ function momentKey({ member, atUs }: StoryStep): string {
  * everything that its member did before.
  */
 function causalPast(steps: readonly StoryStep[], violation: StoryStep): ReadonlySet<number> {
-  const wanted = new Set(violation.causes);
+  const causeIds = new Set(violation.causes);
   const members = new Set(isHistoryViolation(steps, violation) ? [] : steps.map(({ member }) => member));
   const operations = new Set<number>();
   const past = new Set([violation.id]);
   for (let id = violation.id - 1; id >= 0; id--) {
     const { member, causes, asked, event } = steps[id] as StoryStep;
-    const isOwn = event.type === 'changed' || event.type === 'leads' || (event.type === 'did' && !event.byClient);
-    const isPast = wanted.has(id) || operations.has(asked) || (isOwn && members.has(member));
-    if (!isPast || FRAMES.includes(event.type)) continue;
+    const isProgramStep = event.type === 'changed' || event.type === 'leads' || (event.type === 'did' && !event.byClient);
+    const isPast = causeIds.has(id) || operations.has(asked) || (isProgramStep && members.has(member));
+    if (!isPast || FRAME_EVENTS.includes(event.type)) continue;
     past.add(id);
-    if (isOwn) members.add(member);
+    if (isProgramStep) members.add(member);
     if (asked >= 0) operations.add(asked);
-    for (const cause of causes) wanted.add(cause);
+    for (const cause of causes) causeIds.add(cause);
   }
   return past;
 }
@@ -107,19 +111,19 @@ function causalPast(steps: readonly StoryStep[], violation: StoryStep): Readonly
 function withoutIdleTimers(steps: readonly StoryStep[]): readonly StoryStep[] {
   const getTimerKey = (member: number, { lines: [line] }: ActionEvent): string => `${member} ${line?.file}:${line?.line}`;
   const incarnations = new Map<number, number>();
-  const waiting = new Map<string, number[]>();
+  const pendingTimers = new Map<string, number[]>();
   const overlapping = new Set<string>();
   for (const { id, member, event } of steps) {
     if (event.type === 'fault' && event.fault.type === 'restart') incarnations.set(member, id);
     if (event.type !== 'did' || event.deed.type !== 'timer') continue;
     const key = `${incarnations.get(member)} ${getTimerKey(member, event)}`;
-    const set = waiting.get(key) ?? [];
-    waiting.set(key, set);
+    const set = pendingTimers.get(key) ?? [];
+    pendingTimers.set(key, set);
     if (event.deed.action === 'expire' && set.length > 1) overlapping.add(getTimerKey(member, event));
     if (event.deed.action === 'set') set.push(id);
     else set.shift();
   }
-  const pending = new Set([...waiting.values()].flat());
+  const pending = new Set([...pendingTimers.values()].flat());
   return steps.filter(({ id, member, event }) => {
     if (event.type !== 'did' || event.deed.type !== 'timer') return true;
     return event.deed.action === 'expire' || pending.has(id) || overlapping.has(getTimerKey(member, event));
@@ -128,8 +132,8 @@ function withoutIdleTimers(steps: readonly StoryStep[]): readonly StoryStep[] {
 
 /** Drops the end of the fault phase, unless it repairs something or the violation is about liveness. */
 function withoutIdleHeal(steps: readonly StoryStep[]): readonly StoryStep[] {
-  const at = steps.findIndex(({ event }) => event.type === 'healed');
+  const healIndex = steps.findIndex(({ event }) => event.type === 'healed');
   const last = steps.at(-1)?.event;
-  const matters = steps[at + 1]?.event.type === 'fault' || (last?.type === 'violation' && last.rule === 'Liveness');
-  return matters ? steps : steps.filter(({ event }) => event.type !== 'healed');
+  const isHealRelevant = steps[healIndex + 1]?.event.type === 'fault' || (last?.type === 'violation' && last.rule === 'Liveness');
+  return isHealRelevant ? steps : steps.filter(({ event }) => event.type !== 'healed');
 }

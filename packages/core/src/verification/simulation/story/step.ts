@@ -1,4 +1,4 @@
-/** The data of a story: what happened in a run, in order. */
+/** The data of a story, the report of a failed run: what happened, in order. */
 
 import type { Fault } from '../faults/index.ts';
 import type { ProgramAction, SourceLine } from '../program-action.ts';

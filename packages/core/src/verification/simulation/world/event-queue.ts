@@ -4,7 +4,7 @@ import { type Codec } from '../../../consensus/replica.ts';
 
 /**
  * Something that can happen in the simulated world. Events are plain records, not closures, so that the queue can be
- * saved.
+ * saved. `epoch` identifies the member's incarnation, so that events from before a crash are ignored.
  */
 export type WorldEvent =
   /** A frame arrives. */
@@ -23,7 +23,7 @@ export type WorldEvent =
       readonly id: number;
       readonly request: Uint8Array;
     }
-  /** A timer of an actor outside the members, such as a client or a nemesis. `member` is always 0. */
+  /** A timer of an actor outside the members, such as a client or the fault injector. `member` is always 0. */
   | { readonly type: 'timer'; readonly member: 0; readonly owner: number; readonly token: number };
 
 /** An event with its time and order. */
@@ -61,7 +61,7 @@ export const eventCodec = messages<WorldEvent>(
   },
   EVENT_KINDS.frame,
 );
-const QUEUED = record<QueuedEvent>({ timeUs: varint, sequence: varint, event: eventCodec });
+const queuedEventCodec = record<QueuedEvent>({ timeUs: varint, sequence: varint, event: eventCodec });
 
 /**
  * A binary heap of events, ordered by time. Ties go to timers, then to the lower sequence number. Timers have a
@@ -114,9 +114,9 @@ export class EventQueue extends Archived {
     this.reschedule(({ timeUs }) => timeUs);
   }
 
-  /** Moves every event to the time that `timeOf` returns for it. */
-  reschedule(timeOf: (queued: QueuedEvent) => number): void {
-    this.#heap = this.#heap.map((queued) => ({ ...queued, timeUs: timeOf(queued) }));
+  /** Moves every event to the time that `getTime` returns for it. */
+  reschedule(getTime: (queued: QueuedEvent) => number): void {
+    this.#heap = this.#heap.map((queued) => ({ ...queued, timeUs: getTime(queued) }));
     // A sorted array is a valid heap.
     this.#heap.sort((a, b) => (isBefore(a, b) ? -1 : 1));
   }
@@ -126,7 +126,7 @@ export class EventQueue extends Archived {
     this.#timerSequence = field(varint, this.#timerSequence);
     // Sorted, so that equal queues give equal bytes whatever the shape of their heaps. A sorted array is a valid heap.
     this.#heap = field(
-      list(QUEUED),
+      list(queuedEventCodec),
       [...this.#heap].sort((a, b) => (isBefore(a, b) ? -1 : 1)),
     );
   }
@@ -137,9 +137,9 @@ export class EventQueue extends Archived {
     let i = start;
     while (i > 0) {
       const parent = (i - 1) >> 1;
-      const above = heap[parent] as QueuedEvent;
-      if (!isBefore(item, above)) break;
-      heap[i] = above;
+      const parentItem = heap[parent] as QueuedEvent;
+      if (!isBefore(item, parentItem)) break;
+      heap[i] = parentItem;
       i = parent;
     }
     heap[i] = item;

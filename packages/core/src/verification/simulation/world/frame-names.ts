@@ -1,6 +1,6 @@
 /**
- * A trace identifies a frame by its link, its kind, and an index counted from a time shortly before it was sent. This
- * name stays valid when a change adds or removes earlier frames.
+ * A trace identifies a frame by its *name*: its link, its kind, and an index counted from a time shortly before it was
+ * sent. This name stays valid when a change adds or removes earlier frames.
  */
 import { type Archive, Archived } from '../../../consensus/codecs.ts';
 import { json, jsonMap } from '../json-codecs.ts';
@@ -38,10 +38,10 @@ export class FrameNames extends Archived {
 
   /** Names the frame that is sent now. Call it for every frame. */
   next(stream: number, nowUs: number): FrameName {
-    const before = this.#latest.get(stream);
-    const sameMoment = before?.atUs === nowUs;
-    const sinceUs = sameMoment ? before.sinceUs : this.#pickSinceUs(before?.atUs ?? -1, nowUs);
-    const name = { sinceUs, nth: sameMoment ? before.nth + 1 : 0 };
+    const previous = this.#latest.get(stream);
+    const isSameTime = previous?.atUs === nowUs;
+    const sinceUs = isSameTime ? previous.sinceUs : this.#pickSinceUs(previous?.atUs ?? -1, nowUs);
+    const name = { sinceUs, nth: isSameTime ? previous.nth + 1 : 0 };
     this.#latest.set(stream, { ...name, atUs: nowUs });
     return name;
   }
@@ -84,14 +84,14 @@ interface PlannedStream {
 /** Matches the frames listed in a trace to the frames sent during its replay. */
 export class PlannedFrames extends Archived {
   readonly #overrides: readonly FrameOverride[];
-  readonly #streamOf: (override: FrameOverride) => number;
+  readonly #getStream: (override: FrameOverride) => number;
   #frames: readonly PlannedFrame[];
   #streams: ReadonlyMap<number, PlannedStream>;
 
-  constructor(overrides: readonly FrameOverride[], streamOf: (override: FrameOverride) => number) {
+  constructor(overrides: readonly FrameOverride[], getStream: (override: FrameOverride) => number) {
     super();
     this.#overrides = overrides;
-    this.#streamOf = streamOf;
+    this.#getStream = getStream;
     this.#frames = overrides.map(({ sinceUs = 0, nth, delaysUs }) => {
       return { sinceUs, nth, delaysUs, number: null, fate: 'missing' };
     });
@@ -111,9 +111,9 @@ export class PlannedFrames extends Archived {
     const planned = this.#streams.get(stream);
     if (planned === undefined) return null;
     for (; (planned.frames[planned.counting]?.sinceUs ?? Infinity) <= nowUs; planned.counting++) {
-      const reached = planned.frames[planned.counting] as PlannedFrame;
-      reached.number = number + reached.nth;
-      planned.byNumber.set(reached.number, reached);
+      const dueFrame = planned.frames[planned.counting] as PlannedFrame;
+      dueFrame.number = number + dueFrame.nth;
+      planned.byNumber.set(dueFrame.number, dueFrame);
     }
     const frame = planned.byNumber.get(number);
     if (frame === undefined) return null;
@@ -131,7 +131,7 @@ export class PlannedFrames extends Archived {
   #groupByStream(): Map<number, PlannedStream> {
     const byStream = new Map<number, PlannedFrame[]>();
     for (const [i, frame] of this.#frames.entries()) {
-      const stream = this.#streamOf(this.#overrides[i] as FrameOverride);
+      const stream = this.#getStream(this.#overrides[i] as FrameOverride);
       const others = byStream.get(stream);
       if (others === undefined) byStream.set(stream, [frame]);
       else others.push(frame);
@@ -139,9 +139,9 @@ export class PlannedFrames extends Archived {
     return new Map(
       [...byStream].map(([stream, unsorted]) => {
         const frames = unsorted.sort((a, b) => a.sinceUs - b.sinceUs);
-        const counted = frames.filter(({ number }) => number !== null);
-        const byNumber = new Map(counted.map((frame) => [frame.number as number, frame]));
-        return [stream, { frames, counting: counted.length, byNumber }];
+        const numberedFrames = frames.filter(({ number }) => number !== null);
+        const byNumber = new Map(numberedFrames.map((frame) => [frame.number as number, frame]));
+        return [stream, { frames, counting: numberedFrames.length, byNumber }];
       }),
     );
   }

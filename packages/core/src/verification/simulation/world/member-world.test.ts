@@ -53,28 +53,28 @@ describe("a member's wake-up", () => {
   it("a wake-up fires once, as soon as the clock reaches its time, even if the drift changes", () => {
     const changes = fc.array(fc.record({ afterUs: fc.nat(300_000), driftPpm: ppm }), { maxLength: 5 });
     fc.assert(
-      fc.property(changes, fc.integer({ min: 1, max: 1_000_000 }), (list, wakeAtUs) => {
+      fc.property(changes, fc.integer({ min: 1, max: 1_000_000 }), (driftChanges, wakeAtUs) => {
         const harness = new Harness();
         const { clock } = harness.world;
         clock.wakeAt(wakeAtUs);
         // The clock's readings just before and at each wake-up, with the drift at that time.
-        const shown: (readonly [number, number])[] = [];
+        const readings: (readonly [number, number])[] = [];
         const recordReadings = (): void => {
-          for (const atUs of harness.wokenAtUs.slice(shown.length)) {
-            shown.push([harness.world.time.monotonicUs(atUs - 1), harness.world.time.monotonicUs(atUs)]);
+          for (const atUs of harness.wokenAtUs.slice(readings.length)) {
+            readings.push([harness.world.time.monotonicUs(atUs - 1), harness.world.time.monotonicUs(atUs)]);
           }
         };
-        for (const { afterUs, driftPpm } of list) {
+        for (const { afterUs, driftPpm } of driftChanges) {
           harness.run(harness.nowUs + afterUs);
           recordReadings();
           harness.world.setDrift(driftPpm);
         }
         harness.run(harness.nowUs + 2_000_000);
         recordReadings();
-        expect(shown).toHaveLength(1);
-        const [[before, at]] = shown as [readonly [number, number]];
-        expect(at).toBeGreaterThanOrEqual(wakeAtUs);
-        expect(before).toBeLessThan(wakeAtUs);
+        expect(readings).toHaveLength(1);
+        const [[readingBeforeWake, readingAtWake]] = readings as [readonly [number, number]];
+        expect(readingAtWake).toBeGreaterThanOrEqual(wakeAtUs);
+        expect(readingBeforeWake).toBeLessThan(wakeAtUs);
       }),
     );
   });
@@ -114,9 +114,9 @@ describe("a member's disk", () => {
     expect(tokens(harness)).toEqual([1, 2, 3, 4]);
     let lastUs = 0;
     for (const { atUs, token } of harness.completed) {
-      const times = token === 4 ? 1 : 100;
-      expect(atUs - lastUs).toBeGreaterThanOrEqual(10 * times);
-      expect(atUs - lastUs).toBeLessThanOrEqual(90 * times);
+      const slowdown = token === 4 ? 1 : 100;
+      expect(atUs - lastUs).toBeGreaterThanOrEqual(10 * slowdown);
+      expect(atUs - lastUs).toBeLessThanOrEqual(90 * slowdown);
       lastUs = atUs;
     }
   });
@@ -145,9 +145,9 @@ describe("a member's disk", () => {
     const bytes = writer.finish();
     const copy = new Harness();
     copy.world.load(new ByteReader(bytes));
-    const again = new ByteWriter();
-    copy.world.save(again);
-    expect(again.finish()).toEqual(bytes);
+    const secondWriter = new ByteWriter();
+    copy.world.save(secondWriter);
+    expect(secondWriter.finish()).toEqual(bytes);
     expect(copy.world.takeWake(1_053)).toBe(false);
     copy.nowUs = 1_053;
     expect(copy.world.takeWake(1_053)).toBe(true);
