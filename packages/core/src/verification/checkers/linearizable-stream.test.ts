@@ -16,7 +16,7 @@ function history(...events: EventTuple[]): HistoryEvent[] {
   }));
 }
 
-function stream(events: readonly HistoryEvent[], checker = new LinearizabilityChecker()): LinearizabilityChecker {
+function feedEvents(events: readonly HistoryEvent[], checker = new LinearizabilityChecker()): LinearizabilityChecker {
   for (const event of events) checker.add(event);
   return checker;
 }
@@ -43,16 +43,16 @@ test('an operation that fails after its effect was seen is itself the violation 
     [2, 'ok', 'read', 1],
     [1, 'fail', 'write', 1],
   );
-  const { violation } = stream(events).verdict();
+  const { violation } = feedEvents(events).verdict();
   expect(violation).toMatchObject({ prefixLength: 4, operation: { process: 1, outcome: 'fail' } });
   expect(violation?.sentence).toContain('was told at event 3 that its write of 1 had failed');
 });
 
 test('a late response is checked against every state since its invocation (L6)', () => {
-  const slow: EventTuple[] = [[9, 'invoke', 'read']];
-  for (let i = 1; i <= 200; i++) slow.push([1, 'invoke', 'write', i], [1, 'ok', 'write', i]);
-  expect(stream(history(...slow, [9, 'ok', 'read', 57])).verdict().result).toBe('valid');
-  expect(stream(history(...slow, [9, 'ok', 'read', 201])).verdict().result).toBe('invalid');
+  const slowReadEvents: EventTuple[] = [[9, 'invoke', 'read']];
+  for (let i = 1; i <= 200; i++) slowReadEvents.push([1, 'invoke', 'write', i], [1, 'ok', 'write', i]);
+  expect(feedEvents(history(...slowReadEvents, [9, 'ok', 'read', 57])).verdict().result).toBe('valid');
+  expect(feedEvents(history(...slowReadEvents, [9, 'ok', 'read', 201])).verdict().result).toBe('invalid');
 });
 
 test('a read that matches the current state is linearized earlier if a later response requires it (L6)', () => {
@@ -74,7 +74,7 @@ test('a read that matches the current state is linearized earlier if a later res
   const historyEndingWith = (value: number): HistoryEvent[] => history(...steps, [6, 'ok', 'read', value]);
   for (const value of [-1, 0, 1, 2]) {
     const expected = checkLinearizable(historyEndingWith(value), { model: 'counter' }).result;
-    expect(stream(historyEndingWith(value), new LinearizabilityChecker('counter')).verdict().result, `${value}`).toBe(expected);
+    expect(feedEvents(historyEndingWith(value), new LinearizabilityChecker('counter')).verdict().result, `${value}`).toBe(expected);
   }
   expect(checkLinearizable(historyEndingWith(1), { model: 'counter' }).result).toBe('valid');
 });
@@ -84,36 +84,36 @@ test('an operation that is open for too long makes the verdict unknown, but hide
   for (let i = 1; i <= 50; i++) events.push([1, 'invoke', 'write', i], [1, 'ok', 'write', i]);
   events.push([9, 'ok', 'read', 0], [2, 'invoke', 'read'], [2, 'ok', 'read', 50]);
   const options = { maxOpenReturns: 10 };
-  expect(stream(history(...events), new LinearizabilityChecker('register', options)).verdict().result).toBe('unknown');
+  expect(feedEvents(history(...events), new LinearizabilityChecker('register', options)).verdict().result).toBe('unknown');
   events.push([2, 'invoke', 'read'], [2, 'ok', 'read', 49]);
-  expect(stream(history(...events), new LinearizabilityChecker('register', options)).verdict().result).toBe('invalid');
+  expect(feedEvents(history(...events), new LinearizabilityChecker('register', options)).verdict().result).toBe('invalid');
 });
 
 test('the memory does not grow with the length of the history (L6)', () => {
   const pick = createPicker(5);
   const checker = new LinearizabilityChecker('register');
   const peaks: number[] = [];
-  const open: { process: number; f: string; value: number | null }[] = [];
-  let [current, index, kept] = [null as number | null, 0, 0];
+  const pendingOperations: { process: number; f: string; value: number | null }[] = [];
+  let [currentValue, index, peakRetained] = [null as number | null, 0, 0];
   const add = (process: number, type: HistoryEvent['type'], f: string, value: unknown): void => {
     expect(checker.add({ index, process, type, f, key: '', value, time: index })).toBeNull();
     index++;
-    kept = Math.max(kept, checker.kept);
+    peakRetained = Math.max(peakRetained, checker.kept);
   };
   // Five clients. Every write has a unique value, so that there are always new states to discard.
   for (let invoked = 0; invoked < 40_000; invoked++) {
     const f = pick(2) === 0 ? 'read' : 'write';
     const process = invoked % 5;
-    const openIndex = open.findIndex((each) => each.process === process);
-    const [ended] = openIndex < 0 ? [] : open.splice(openIndex, 1);
-    if (ended !== undefined) add(process, 'ok', ended.f, ended.value);
-    const value = f === 'read' ? current : invoked;
+    const openIndex = pendingOperations.findIndex((each) => each.process === process);
+    const [completedOperation] = openIndex < 0 ? [] : pendingOperations.splice(openIndex, 1);
+    if (completedOperation !== undefined) add(process, 'ok', completedOperation.f, completedOperation.value);
+    const value = f === 'read' ? currentValue : invoked;
     add(process, 'invoke', f, f === 'read' ? null : value);
-    open.push({ process, f, value });
-    current = value;
+    pendingOperations.push({ process, f, value });
+    currentValue = value;
     if (invoked % 10_000 === 9999) {
-      peaks.push(kept);
-      kept = 0;
+      peaks.push(peakRetained);
+      peakRetained = 0;
     }
   }
   expect(checker.verdict().result).toBe('valid');
@@ -123,18 +123,18 @@ test('the memory does not grow with the length of the history (L6)', () => {
 
 test('a stream without events, or without successes, is not valid (D5)', () => {
   expect(new LinearizabilityChecker().verdict()).toMatchObject({ result: 'unknown', keys: 0 });
-  expect(stream(history([1, 'invoke', 'write', 1])).verdict()).toMatchObject({
+  expect(feedEvents(history([1, 'invoke', 'write', 1])).verdict()).toMatchObject({
     result: 'unknown',
     operations: { write: { ok: 0, fail: 0, info: 1 } },
   });
 });
 
 test('the model is inferred from the operations, and errors name the event', () => {
-  const counter = history([1, 'invoke', 'add', 2], [1, 'ok', 'add', 2], [1, 'invoke', 'read'], [1, 'ok', 'read', 3]);
-  expect(stream(counter).verdict()).toMatchObject({ result: 'invalid', model: 'counter' });
-  const elements = history([1, 'invoke', 'add', 2], [1, 'ok', 'add', 2], [1, 'invoke', 'read'], [1, 'ok', 'read', [2]]);
-  expect(stream(elements).verdict()).toMatchObject({ result: 'valid', model: 'set' });
-  expect(() => stream(history([1, 'invoke', 'append', 2], [2, 'invoke', 'write', 1]))).toThrow(
+  const counterHistory = history([1, 'invoke', 'add', 2], [1, 'ok', 'add', 2], [1, 'invoke', 'read'], [1, 'ok', 'read', 3]);
+  expect(feedEvents(counterHistory).verdict()).toMatchObject({ result: 'invalid', model: 'counter' });
+  const setHistory = history([1, 'invoke', 'add', 2], [1, 'ok', 'add', 2], [1, 'invoke', 'read'], [1, 'ok', 'read', [2]]);
+  expect(feedEvents(setHistory).verdict()).toMatchObject({ result: 'valid', model: 'set' });
+  expect(() => feedEvents(history([1, 'invoke', 'append', 2], [2, 'invoke', 'write', 1]))).toThrow(
     /^the event at position 1 has the unknown f "write"/,
   );
 });
@@ -160,5 +160,5 @@ test('a custom model works like the others, and is checked as a whole if its key
   expect(checkLinearizable(historyEndingWith([7, 3]), { model: accounts }).result).toBe('valid');
   expect(checkLinearizable(historyEndingWith([10, 0]), { model: accounts }).result).toBe('valid');
   expect(checkLinearizable(historyEndingWith([7, 0]), { model: accounts }).result).toBe('invalid');
-  expect(stream(historyEndingWith([7, 0]), new LinearizabilityChecker(accounts)).verdict().result).toBe('invalid');
+  expect(feedEvents(historyEndingWith([7, 0]), new LinearizabilityChecker(accounts)).verdict().result).toBe('invalid');
 });

@@ -23,7 +23,7 @@ export interface CheckOptions extends FirstValues {
   /** The model of the object, or its name (see `MODELS`). By default, it is inferred from the operations. */
   readonly model?: Model | string;
   /**
-   * Maximum number of configurations to search for one key before the result is `unknown`. Default: one million, or 10
+   * Maximum number of search states to explore for one key before the result is `unknown`. Default: one million, or 10
    * for each event of the key, whichever is greater.
    */
   readonly maxStates?: number;
@@ -46,7 +46,7 @@ export interface Verdict {
   /** Number of operations, by function and outcome. An operation that never completed counts as `info`. */
   readonly operations: Readonly<Record<string, Readonly<Record<Outcome, number>>>>;
   readonly keys: number;
-  /** Number of configurations explored. */
+  /** Number of search states explored. */
   readonly states: number;
   readonly violation?: Violation;
   /**
@@ -86,17 +86,17 @@ const DEFAULT_STATES_PER_EVENT = 10;
  * invocation and its return, must explain every response. Keys are checked separately if the model says that they are
  * independent (section 3.3). Throws `MalformedHistory` and `UnknownModel`.
  */
-export function checkLinearizable(recorded: readonly HistoryEvent[], options: CheckOptions = {}): Verdict {
-  checkEvents(recorded, USAGE);
+export function checkLinearizable(rawHistory: readonly HistoryEvent[], options: CheckOptions = {}): Verdict {
+  checkEvents(rawHistory, USAGE);
   checkArgument(OPTIONS, options, 'options', USAGE);
   const { minimumOk = 1, where = byPosition } = options;
-  const model = resolveModel(recorded, options, where);
-  const history = recorded.some(({ f }) => isAlias(f, model))
-    ? recorded.map((event) => resolveAlias(model, event))
-    : recorded;
+  const model = resolveModel(rawHistory, options, where);
+  const history = rawHistory.some(({ f }) => isAlias(f, model))
+    ? rawHistory.map((event) => resolveAlias(model, event))
+    : rawHistory;
   const columns = toColumns(history, model, where);
-  const modelOfKey = modelByKey(model, options);
-  const search = new AllKeysSearch(history, columns, modelOfKey);
+  const getModel = modelByKey(model, options);
+  const search = new AllKeysSearch(history, columns, getModel);
   search.run((events) => resolveMaxStates(events, options.maxStates));
   const { states, undecided, violation: first } = search;
   const operations = Object.fromEntries(
@@ -108,7 +108,7 @@ export function checkLinearizable(recorded: readonly HistoryEvent[], options: Ch
       result: 'invalid',
       reason: whyMaybeEarlier(search.unprovenKeys().map((key) => columns.keys[key] as string)),
       ...summary,
-      ...buildViolation(history, columns, first, modelOfKey, options),
+      ...buildViolation(history, columns, first, getModel, options),
     };
   }
   const ok = Object.values(operations).reduce((sum, each) => sum + each.ok, 0);
@@ -117,8 +117,8 @@ export function checkLinearizable(recorded: readonly HistoryEvent[], options: Ch
     firstUndecided?.lacks === 'states'
       ? `${resolveMaxStates(columns.events[firstUndecided.key] as Int32Array, options.maxStates)} states`
       : null;
-  const unfinished = undecided.map(({ key }) => columns.keys[key] as string);
-  const reason = whyUnknown(unfinished, limit, ok, minimumOk);
+  const undecidedKeys = undecided.map(({ key }) => columns.keys[key] as string);
+  const reason = whyUnknown(undecidedKeys, limit, ok, minimumOk);
   return { result: reason === null ? 'valid' : 'unknown', reason, ...summary };
 }
 
@@ -141,11 +141,11 @@ function buildViolation(
   history: readonly HistoryEvent[],
   columns: Columns,
   { key, operation }: NonNullable<AllKeysSearch['violation']>,
-  modelOfKey: (key: string) => Model,
+  getModel: (key: string) => Model,
   options: CheckOptions,
 ): Pick<Verdict, 'violation' | 'assumed'> {
   const name = columns.keys[key] as string;
-  const model = modelOfKey(name);
+  const model = getModel(name);
   const events = columns.events[key] as Int32Array;
   const operationAt = (each: number): Operation => {
     const [invokedAt, completedAt] = [columns.invokedAt[each] as number, columns.completedAt[each] as number];

@@ -18,7 +18,7 @@ export interface MemberOptions<Types extends ProtocolTypes> {
   readonly onAnswered: (id: number, outcome: Types['outcome']) => void;
   readonly onStopped: (error: Error) => void;
   readonly onActivity: (activity: Activity | null) => void;
-  /** Whether a story of this run is being recorded. Default: no. */
+  /** Whether this run is being recorded for a failure report. Default: no. */
   readonly isTold?: () => boolean;
 }
 
@@ -28,8 +28,8 @@ export class SimulatedMember<Types extends ProtocolTypes> extends Archived {
   readonly #options: MemberOptions<Types>;
   #process: Process<Types['status']> | null = null;
   #directory: number;
-  #paused = false;
-  #turnQueued = false;
+  #isPaused = false;
+  #isTurnQueued = false;
   /**
    * Events queued for the next turn. A turn is one iteration of the process's event loop, which handles them as a
    * batch.
@@ -54,7 +54,7 @@ export class SimulatedMember<Types extends ProtocolTypes> extends Archived {
   }
 
   get paused(): boolean {
-    return this.#paused;
+    return this.#isPaused;
   }
 
   /**
@@ -78,8 +78,8 @@ export class SimulatedMember<Types extends ProtocolTypes> extends Archived {
 
   crash(power: boolean): void {
     this.#process = null;
-    this.#turnQueued = false;
-    this.#paused = false;
+    this.#isTurnQueued = false;
+    this.#isPaused = false;
     this.#backlog = [];
     this.#inbox = [];
     this.world.crash(power);
@@ -100,12 +100,12 @@ export class SimulatedMember<Types extends ProtocolTypes> extends Archived {
   }
 
   pause(): void {
-    this.#paused = true;
+    this.#isPaused = true;
   }
 
   /** Resumes the member, and delivers the events that arrived during the pause, in order. */
   resume(): void {
-    this.#paused = false;
+    this.#isPaused = false;
     const backlog = this.#backlog;
     this.#backlog = [];
     const { queue } = this.#options.shared;
@@ -126,11 +126,11 @@ export class SimulatedMember<Types extends ProtocolTypes> extends Archived {
       if (event.type === 'frame') this.#options.run.onUnreceived?.(this.id, event.from, event.frame);
       return false;
     }
-    if (event.type === 'wake' && !this.#paused && !this.world.takeWake(event.atUs)) return false;
-    if (this.#paused) {
+    if (event.type === 'wake' && !this.#isPaused && !this.world.takeWake(event.atUs)) return false;
+    if (this.#isPaused) {
       this.#backlog.push(event);
     } else if (event.type === 'turn') {
-      this.#turnQueued = false;
+      this.#isTurnQueued = false;
       this.#runTurn(this.#process);
     } else {
       this.#inbox.push(event);
@@ -142,8 +142,8 @@ export class SimulatedMember<Types extends ProtocolTypes> extends Archived {
   archive(field: Archive): void {
     this.world.archive(field);
     this.#directory = field(varint, this.#directory);
-    this.#paused = field(bool, this.#paused);
-    this.#turnQueued = field(bool, this.#turnQueued);
+    this.#isPaused = field(bool, this.#isPaused);
+    this.#isTurnQueued = field(bool, this.#isTurnQueued);
     this.#inbox = field(list(eventCodec), this.#inbox) as ProcessEvent[];
     this.#backlog = field(list(eventCodec), this.#backlog) as (ProcessEvent | TurnEvent)[];
     this.#process = field(orNull(part(() => this.#newProcess())), this.#process);
@@ -154,9 +154,9 @@ export class SimulatedMember<Types extends ProtocolTypes> extends Archived {
    * events.
    */
   #runTurn(process: Process<Types['status']>): void {
-    const arrived = this.#inbox;
+    const batch = this.#inbox;
     this.#inbox = [];
-    for (const event of arrived) this.#dispatch(process, event);
+    for (const event of batch) this.#dispatch(process, event);
     process.turn();
   }
 
@@ -183,8 +183,8 @@ export class SimulatedMember<Types extends ProtocolTypes> extends Archived {
    * loop.
    */
   #scheduleTurn(): void {
-    if (this.#turnQueued || this.#process === null) return;
-    this.#turnQueued = true;
+    if (this.#isTurnQueued || this.#process === null) return;
+    this.#isTurnQueued = true;
     const { shared } = this.#options;
     const delayUs = shared.random.below(CONCERN.turnDelay, this.id, 20);
     shared.queue.push(shared.nowUs() + delayUs, { type: 'turn', member: this.id, epoch: this.world.epoch });

@@ -6,7 +6,7 @@ import type { Engine } from './engine.ts';
 import { encodeMessages, parseErrorFields, type Message, message, readCString } from './messages.ts';
 import { getCommandTags } from './session.ts';
 import { splitStatements } from './sql-script.ts';
-import { emptyTape, isStep, type LogEntry, type Step, type Tape, undoneEntries } from './transaction.ts';
+import { emptyTape, isStep, type LogEntry, type Step, type Tape, findUndoneEntries } from './transaction.ts';
 
 /** A replayed statement had a different result than the one that the client received. */
 export class Divergence extends Error {
@@ -56,7 +56,7 @@ export interface ReplayOptions {
  * client already has its result. Statements rolled back to a savepoint may fail; they run only to advance sequences.
  */
 export function replay(engine: Engine, entries: readonly LogEntry[], options: ReplayOptions): void {
-  const rolledBackEntries = undoneEntries(entries);
+  const rolledBackEntries = findUndoneEntries(entries);
   for (const entry of entries) {
     try {
       replayEntry(engine, entry, options);

@@ -16,7 +16,7 @@ import { type Received, Session, type Statement, getCommandTags, toStoryAction }
 import { queryRows, Settings, SqlError } from './settings.ts';
 import {
   beginsTransaction,
-  channelsAfter,
+  applyListenStatements,
   willCommit,
   findCustomSettingNames,
   parseTransactionEnd,
@@ -410,7 +410,7 @@ export class Server {
       for (const name of findCustomSettingNames(text)) database.customNames.add(name);
     }
     this.#mayHaveLeftovers ||= /\b(?:temp|temporary|pg_temp|hold)\b/i.test(text);
-    if (tags.some((tag) => tag.endsWith('LISTEN'))) transaction.channels = channelsAfter(transaction.channels, text);
+    if (tags.some((tag) => tag.endsWith('LISTEN'))) transaction.channels = applyListenStatements(transaction.channels, text);
   }
 
   #end(transaction: Transaction): void {

@@ -1,4 +1,6 @@
-/** Facts that the server must parse from SQL text, because the engine's responses reveal them too late. */
+/**
+ * Facts that the server must parse from SQL text, because the responses of the engine (PGlite) reveal them too late.
+ */
 import { splitStatements } from './sql-script.ts';
 
 const COMMENTS = /--.*|\/\*[\s\S]*?\*\//g;
@@ -19,19 +21,19 @@ const UNSUPPORTED: Readonly<Record<string, RegExp>> = {
 
 /** Returns the name of the unsupported feature that these statements use, if any. */
 export function findUnsupported(sql: string, hasGuards: boolean): string | undefined {
-  const bare = sql.replace(COMMENTS, ' ');
+  const withoutComments = sql.replace(COMMENTS, ' ');
   // A DEFERRABLE transaction would wait for a safe snapshot, and the simulator detects only lock waits.
-  if (hasGuards && /^\s*(?:begin|start|set)\b[^;]*(?<!not\s+)\bdeferrable\b/i.test(bare)) {
+  if (hasGuards && /^\s*(?:begin|start|set)\b[^;]*(?<!not\s+)\bdeferrable\b/i.test(withoutComments)) {
     return 'A `DEFERRABLE` transaction beside one that stays open';
   }
-  return Object.entries(UNSUPPORTED).find(([, pattern]) => pattern.test(bare))?.[0];
+  return Object.entries(UNSUPPORTED).find(([, pattern]) => pattern.test(withoutComments))?.[0];
 }
 
 /** Whether the statements end with a commit, or write outside a transaction. */
 export function willCommit(sql: string, isInTransaction: boolean): boolean {
-  const bare = sql.replace(COMMENTS, ' ');
-  const isWrite = /^\s*(?:insert|update|delete|merge|call|with\b.*\b(?:insert|update|delete))\b/is.test(bare);
-  return /(?:^|;)\s*(?:commit|end)(?:\s+\w+)?[\s;]*$/i.test(bare) || (isWrite && !isInTransaction);
+  const withoutComments = sql.replace(COMMENTS, ' ');
+  const isWrite = /^\s*(?:insert|update|delete|merge|call|with\b.*\b(?:insert|update|delete))\b/is.test(withoutComments);
+  return /(?:^|;)\s*(?:commit|end)(?:\s+\w+)?[\s;]*$/i.test(withoutComments) || (isWrite && !isInTransaction);
 }
 
 /** Whether the SQL defines or runs a routine or block containing a non-local `SET`, which no response would reveal. */
@@ -49,12 +51,12 @@ export function findCustomSettingNames(sql: string): string[] {
 }
 
 /** Returns the channels of a connection after the `LISTEN` and `UNLISTEN` in these statements. */
-export function channelsAfter(before: ReadonlySet<string>, sql: string): ReadonlySet<string> {
+export function applyListenStatements(before: ReadonlySet<string>, sql: string): ReadonlySet<string> {
   const channels = new Set(before);
-  for (const [, stops, quoted, plain = ''] of sql.replace(COMMENTS, ' ').matchAll(LISTEN)) {
-    const channel = (quoted?.replaceAll('""', '"') ?? plain.toLowerCase()).slice(0, 63);
-    if (stops === undefined) channels.add(channel);
-    else if (plain === '*') channels.clear();
+  for (const [, unlistenPrefix, quoted, unquoted = ''] of sql.replace(COMMENTS, ' ').matchAll(LISTEN)) {
+    const channel = (quoted?.replaceAll('""', '"') ?? unquoted.toLowerCase()).slice(0, 63);
+    if (unlistenPrefix === undefined) channels.add(channel);
+    else if (unquoted === '*') channels.clear();
     else channels.delete(channel);
   }
   return channels;
@@ -90,9 +92,9 @@ export function parseTransactionEnd(sql: string): 'commit' | 'rollback' | null {
 
 /** Parses a `SAVEPOINT`, `RELEASE` or `ROLLBACK TO` statement. Returns null for any other statement. */
 export function parseSavepointCommand(sql: string): { readonly verb: string; readonly name: string } | null {
-  const [, verb, quoted, plain = ''] =
+  const [, verb, quoted, unquoted = ''] =
     /^(savepoint|release|rollback(?=.*\sto\s))\b.*?(?:"([^"]+)"|([^\s"]+))$/is.exec(sql) ?? [];
-  return verb === undefined ? null : { verb: verb.toLowerCase(), name: quoted ?? plain.toLowerCase() };
+  return verb === undefined ? null : { verb: verb.toLowerCase(), name: quoted ?? unquoted.toLowerCase() };
 }
 
 /** The functions and procedures that the schema and the program have created. A `SELECT` that calls one may write. */
@@ -136,9 +138,9 @@ export class Routines {
 
   /** Returns the definitions of the routines that the statements call, directly or not. */
   #findReachableRoutines(sql: string): string[] {
-    const reached = new Set(this.#findCalledRoutines(sql));
-    for (const definition of reached) for (const next of this.#findCalledRoutines(definition)) reached.add(next);
-    return [...reached];
+    const reachable = new Set(this.#findCalledRoutines(sql));
+    for (const definition of reachable) for (const next of this.#findCalledRoutines(definition)) reachable.add(next);
+    return [...reachable];
   }
 
   #findCalledRoutines(sql: string): string[] {

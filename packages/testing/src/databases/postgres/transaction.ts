@@ -1,4 +1,7 @@
-/** A transaction, or a statement outside one, with the log from which it is replayed after a suspension. */
+/**
+ * A transaction, or a statement outside one, with its log. Connections share one engine, so a transaction may be
+ * suspended and later replayed from that log.
+ */
 import type { Message } from './messages.ts';
 import { type Lock, type Session, getCommandTags } from './session.ts';
 import { splitStatements } from './sql-script.ts';
@@ -126,8 +129,8 @@ export class Transaction {
   }
 
   #releaseToSavepoint(): void {
-    const kept = this.#savepoints.at(-1)?.locks ?? [];
-    this.session.locks = this.session.locks.filter((lock) => lock.scope === 'session' || kept.includes(lock));
+    const retained = this.#savepoints.at(-1)?.locks ?? [];
+    this.session.locks = this.session.locks.filter((lock) => lock.scope === 'session' || retained.includes(lock));
     this.session.releases++;
   }
 
@@ -137,6 +140,7 @@ export class Transaction {
   }
 }
 
+/** Returns the `ReadyForQuery` status that ended the step, if there was one. */
 export function statusAfter({ answers }: Step): string | undefined {
   const last = answers.at(-1);
   return last?.type === 'Z' ? last.body.toString() : undefined;
@@ -154,23 +158,23 @@ export function pruneQueries(entries: readonly LogEntry[]): Directive[] {
     if (!isStep(entry)) return entry.kind === 'control' ? [entry] : [];
     const tags = getCommandTags(entry.answers);
     const statements = tags.some((tag) => CONTROL_TAG.test(tag)) ? splitStatements(entry.text) : [];
-    const kept = statements.filter((_, at) => CONTROL_TAG.test(tags[at] ?? '')).map(({ text }) => text);
-    return [...kept, ...(tags.length > 0 ? entry.effects : [])].map((sql) => ({ sql, kind: 'control' }));
+    const retained = statements.filter((_, at) => CONTROL_TAG.test(tags[at] ?? '')).map(({ text }) => text);
+    return [...retained, ...(tags.length > 0 ? entry.effects : [])].map((sql) => ({ sql, kind: 'control' }));
   });
 }
 
 /** Returns the entries whose effects a later `ROLLBACK TO` has undone. */
-export function undoneEntries(entries: readonly LogEntry[]): Set<LogEntry> {
+export function findUndoneEntries(entries: readonly LogEntry[]): Set<LogEntry> {
   const undone = new Set<LogEntry>();
-  const open: { readonly name: string; readonly at: number }[] = [];
+  const openSavepoints: { readonly name: string; readonly at: number }[] = [];
   for (const [at, entry] of entries.entries()) {
     for (const { verb, name } of pruneQueries([entry]).flatMap(({ sql }) => parseSavepointCommand(sql) ?? [])) {
-      const index = open.findLastIndex((savepoint) => savepoint.name === name);
-      if (verb === 'savepoint') open.push({ name, at });
-      else if (verb === 'release') open.splice(index);
+      const index = openSavepoints.findLastIndex((savepoint) => savepoint.name === name);
+      if (verb === 'savepoint') openSavepoints.push({ name, at });
+      else if (verb === 'release') openSavepoints.splice(index);
       else {
-        open.splice(index + 1);
-        for (const each of entries.slice((open[index]?.at ?? at) + 1, at)) undone.add(each);
+        openSavepoints.splice(index + 1);
+        for (const each of entries.slice((openSavepoints[index]?.at ?? at) + 1, at)) undone.add(each);
       }
     }
   }

@@ -53,7 +53,10 @@ export function failArity(name: string): never {
   return fail(`wrong number of arguments for '${name}' command`);
 }
 
-/** Fails the run. The program could catch an error reply, and the search would then pass without testing anything. */
+/**
+ * Fails the whole run instead of sending an error reply, which the program could catch. The test would then pass
+ * without testing anything.
+ */
 export function throwNotSimulated(what: string): never {
   throw new NotSimulated(what, 'the simulated Redis has only what src/databases/README.md of @polder/testing lists');
 }
@@ -103,9 +106,9 @@ export function addFloats(a: string, b: string): string {
   if (!Number.isFinite(parseDouble(a) + parseDouble(b))) fail('increment would produce NaN or Infinity');
   const sum = roundToMantissa(parseFixedPoint(a) + parseFixedPoint(b));
   const decimals = shiftAndRound((sum < 0n ? -sum : sum) * 10n ** 17n, FRACTION_BITS);
-  const figures = String(decimals).padStart(18, '0');
+  const digits = String(decimals).padStart(18, '0');
   const sign = sum < 0n && decimals > 0n ? '-' : '';
-  return `${sign}${figures.slice(0, -17)}${`.${figures.slice(-17)}`.replace(/\.?0*$/, '')}`;
+  return `${sign}${digits.slice(0, -17)}${`.${digits.slice(-17)}`.replace(/\.?0*$/, '')}`;
 }
 
 function parseFixedPoint(text: string): bigint {
@@ -134,7 +137,7 @@ export function toSliceBounds(first: number, last: number, length: number): [num
 }
 
 export function toPairs<Item>(items: readonly Item[]): [Item, Item][] {
-  return Array.from({ length: items.length >> 1 }, (_, at) => [items[2 * at] as Item, items[2 * at + 1] as Item]);
+  return Array.from({ length: items.length >> 1 }, (_, index) => [items[2 * index] as Item, items[2 * index + 1] as Item]);
 }
 
 /** Compiles a glob pattern with `*`, `?`, `[a-z]` and `\` into a predicate. */
@@ -144,12 +147,12 @@ export function compileGlob(pattern: string): (text: string) => boolean {
       .charCodeAt(part.length - 1)
       .toString(16)
       .padStart(2, '0')}`;
-  const source = pattern.replace(/\*+|\[(\^?)((?:\\.|[^\]])*)\]?|\\?./gs, (part, not: string, inner?: string) => {
+  const source = pattern.replace(/\*+|\[(\^?)((?:\\.|[^\]])*)\]?|\\?./gs, (part, negation: string, inner?: string) => {
     if (part === '?') return '.';
     if (inner === undefined) return part.startsWith('*') ? '.*' : toHexEscape(part);
     const range = (each: string): string =>
       each.length === 3 ? [each.charAt(0), each.charAt(2)].sort().map(toHexEscape).join('-') : toHexEscape(each);
-    return `[${not}${inner.replace(/\\.|.-.|./gs, range)}]`;
+    return `[${negation}${inner.replace(/\\.|.-.|./gs, range)}]`;
   });
   const expression = new RegExp(`^${source}$`, 's');
   return (text) => expression.test(text);

@@ -84,9 +84,9 @@ test.each([
   ["pcall(struct.pack, 'i', 1)", '`struct.pack` in a Redis script'],
   ['local t = {} t[1] = t return t', 'A table with more than 100 levels'],
   ['while true do pcall(function() while true do end end) end', 'A run of more than 100000000 instructions'],
-])('the script `%s` is rejected, and the next one runs', async (script, what) => {
+])('the script `%s` is rejected, and the next one runs', async (script, feature) => {
   const server = await startSimulatedRedis();
-  expect(() => server.connect().send(['EVAL', script, '0'])).toThrow(what);
+  expect(() => server.connect().send(['EVAL', script, '0'])).toThrow(feature);
   expect(await server.connect().ask('EVAL', 'return 1', '0')).toBe(':1');
 });
 
@@ -105,7 +105,7 @@ test.each(['cjson.null = 1', 'redis.call = nil', "rawset(_G, 'a', 1)", 'table.in
 
 test('a scan returns each key once, even if keys are deleted during the scan', async () => {
   const connection = (await startSimulatedRedis()).connect();
-  const keys = Array.from({ length: 25 }, (_, at) => `k${at}`);
+  const keys = Array.from({ length: 25 }, (_, index) => `k${index}`);
   for (const key of keys) await connection.ask('SET', key, '1');
   const pages: string[][] = [];
   for (let cursor = '$0'; pages.length === 0 || cursor !== '$0'; ) {
@@ -121,7 +121,7 @@ test.each([{ persistence: 'all' }, { keep: 'always' }, { port: 0 }])('rejects th
   expect(() => redis(options as RedisOptions)).toThrow(expect.objectContaining({ code: 'InvalidOptions' }));
 });
 
-test('a story quotes commands and replies, without the handshake, and leaves other protocols alone', () => {
+test('failure reports quote commands and replies, omit the handshake, and leave other protocols alone', () => {
   const decoder = new RespDecoder();
   const decodeAction = (action: 'send' | 'receive', route: string, data: string): unknown =>
     decoder.decode({ type: 'socket', action, peer: '', route, data: Buffer.from(data, 'latin1') })?.data;
@@ -132,9 +132,9 @@ test('a story quotes commands and replies, without the handshake, and leaves oth
   expect(String(decodeAction('send', '1:7 2:8', '+OK\r\n'))).toBe('+OK\r\n');
 });
 
-test('keeps is a deprecated alias of persistence', () => {
+test('the option `keeps` is a deprecated alias of `persistence`', () => {
   expect(() => redis({ keeps: 'always' })).not.toThrow();
   expect(() => redis({ keeps: 'all' as never })).toThrow('Invalid persistence "all"');
-  const both = expect.objectContaining({ code: 'InvalidOptions', message: expect.stringContaining('both') });
-  expect(() => redis({ keeps: 'always', persistence: 'always' })).toThrow(both);
+  const conflictError = expect.objectContaining({ code: 'InvalidOptions', message: expect.stringContaining('both') });
+  expect(() => redis({ keeps: 'always', persistence: 'always' })).toThrow(conflictError);
 });

@@ -120,8 +120,8 @@ function add(call: Call, key: string, ...args: string[]): Reply {
 
 function parseBound(text: string, isStart: boolean): bigint {
   if (text === '-' || text === '+') return text === '-' ? 0n : MAX_ID;
-  const isOpen = text.startsWith('(');
-  const id = parseId(text.slice(Number(isOpen)), isStart ? 0n : MAX_ID_PART) + (isOpen ? (isStart ? 1n : -1n) : 0n);
+  const isExclusive = text.startsWith('(');
+  const id = parseId(text.slice(Number(isExclusive)), isStart ? 0n : MAX_ID_PART) + (isExclusive ? (isStart ? 1n : -1n) : 0n);
   return id >= 0n && id <= MAX_ID ? id : fail(`invalid ${isStart ? 'start' : 'end'} ID for the interval`);
 }
 
@@ -148,16 +148,16 @@ function read({ db }: Call, ...args: string[]): Reply | Blocked {
   if (args.length % 2 === 1)
     fail("Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified.");
   const keys = args.splice(0, args.length / 2);
-  const wanted = keys.map((key, at) => {
+  const streamReads = keys.map((key, index) => {
     const { entries, lastId } = db.read(key, 'stream');
-    const after = args[at] === '$' ? lastId : parseId(args[at] as string);
+    const after = args[index] === '$' ? lastId : parseId(args[index] as string);
     return { key, after, found: entries.filter(({ id }) => id > after).slice(0, count || Infinity) };
   });
-  const pairs = wanted.flatMap(({ key, found }): [Reply, Reply][] => (found.length > 0 ? [[key, toReply(found)]] : []));
+  const pairs = streamReads.flatMap(({ key, found }): [Reply, Reply][] => (found.length > 0 ? [[key, toReply(found)]] : []));
   if (pairs.length > 0) return { type: 'streams', pairs };
   if (timeoutMs === null) return NONE;
   const retry = (key: string): string[] => {
-    const after = formatId(wanted[keys.indexOf(key)]?.after ?? 0n);
+    const after = formatId(streamReads[keys.indexOf(key)]?.after ?? 0n);
     return ['xread', 'count', String(count), 'block', '0', 'streams', key, after];
   };
   return new Blocked({ kind: 'stream', keys, timeoutMs, retry, immediateReply: NONE });

@@ -3,8 +3,8 @@ import { crash, type FaultSource, seconds } from '@polder/core/simulation';
 import { describe, expect, it } from 'vitest';
 import { runProgram } from '../../node/lines.test-support.ts';
 
-const NODE = `import { DatabaseSync as Database } from 'node:sqlite';`;
-const BETTER = `import Database from ${JSON.stringify(createRequire(import.meta.url).resolve('better-sqlite3'))};`;
+const NODE_SQLITE_IMPORT = `import { DatabaseSync as Database } from 'node:sqlite';`;
+const BETTER_SQLITE_IMPORT = `import Database from ${JSON.stringify(createRequire(import.meta.url).resolve('better-sqlite3'))};`;
 
 /** Returns a program that transfers money in a loop. It prints the balances at startup, and after each transfer. */
 function createBankProgram(header: string, pragmas: string): string {
@@ -51,9 +51,9 @@ async function surplusAfterCrashes(source: string, faults: FaultSource): Promise
 
 describe('a crash inside a call keeps transactions atomic', () => {
   it.each([
-    ['node:sqlite with WAL', NODE, 'pragma journal_mode = wal', 6],
-    ['a journal and EXTRA', NODE, 'pragma synchronous = extra', 24],
-    ['better-sqlite3 with WAL and FULL', BETTER, 'pragma journal_mode = wal; pragma synchronous = full', 6],
+    ['node:sqlite with WAL', NODE_SQLITE_IMPORT, 'pragma journal_mode = wal', 6],
+    ['a rollback journal with synchronous = extra', NODE_SQLITE_IMPORT, 'pragma synchronous = extra', 24],
+    ['better-sqlite3 with WAL and synchronous = full', BETTER_SQLITE_IMPORT, 'pragma journal_mode = wal; pragma synchronous = full', 6],
   ])('%s keeps all acknowledged commits and some in-flight ones', async (_name, header, pragmas, steps) => {
     const surplus = await surplusAfterCrashes(createBankProgram(header, pragmas), crashAtEveryStep(true, steps));
     expect(surplus.length).toBeGreaterThan(15);
@@ -61,15 +61,15 @@ describe('a crash inside a call keeps transactions atomic', () => {
   });
 
   it.each([
-    ['a journal whose removal is not synced', NODE, 'pragma journal_mode = delete', 24],
-    ['better-sqlite3 with WAL', BETTER, 'pragma journal_mode = wal', 5],
+    ['a journal whose removal is not synced', NODE_SQLITE_IMPORT, 'pragma journal_mode = delete', 24],
+    ['better-sqlite3 with WAL', BETTER_SQLITE_IMPORT, 'pragma journal_mode = wal', 5],
   ])('%s loses commits on power loss, but not on a process crash', async (_name, header, pragmas, steps) => {
     expect(Math.min(...(await surplusAfterCrashes(createBankProgram(header, pragmas), crashAtEveryStep(true, steps))))).toBeLessThan(0);
     expect(Math.min(...(await surplusAfterCrashes(createBankProgram(header, pragmas), crashAtEveryStep(false, steps))))).toBe(0);
   });
 
   it('without an on-disk journal, a crash can leave half a transaction', async () => {
-    const { lines } = await runProgram(createBankProgram(NODE, 'pragma journal_mode = memory'), {
+    const { lines } = await runProgram(createBankProgram(NODE_SQLITE_IMPORT, 'pragma journal_mode = memory'), {
       faults: [crashAtEveryStep(false, 4)],
       faultPhaseUs: seconds(5),
     });
@@ -79,34 +79,34 @@ describe('a crash inside a call keeps transactions atomic', () => {
 
 it('`crash` interrupts synchronous calls only in programs that use SQLite', async () => {
   const options = { faults: [crash()], faultPhaseUs: seconds(5) };
-  expect((await runProgram(createBankProgram(NODE, ''), options)).report.faults).toHaveProperty('crashInCall');
+  expect((await runProgram(createBankProgram(NODE_SQLITE_IMPORT, ''), options)).report.faults).toHaveProperty('crashInCall');
   expect((await runProgram('setInterval(() => {}, 100)', options)).report.faults).not.toHaveProperty('crashInCall');
 });
 
 it('takes time and random numbers from the simulation', async () => {
-  const source = `${NODE}
+  const source = `${NODE_SQLITE_IMPORT}
     const db = new Database(':memory:');
     setTimeout(() => {
       const { now, random } = db.prepare("select strftime('%FT%H:%M:%fZ') now, hex(randomblob(8)) || random() random").get();
       console.log(now === new Date().toISOString(), random);
     }, 500);`;
-  const [first, again, other] = await Promise.all(
+  const [first, sameSeed, otherSeed] = await Promise.all(
     [1, 1, 2].map(async (seed) => (await runProgram(source, { seed })).lines),
   );
   expect(first).toEqual([expect.stringMatching(/^1: true \w{16}/)]);
-  expect(again).toEqual(first);
-  expect(other).not.toEqual(first);
+  expect(sameSeed).toEqual(first);
+  expect(otherSeed).not.toEqual(first);
 });
 
 it('reports a full disk as SQLite does', async () => {
   const act = { type: 'diskFull', member: 1, full: true } as const;
   const full: FaultSource = { name: 'full', weight: 1, plan: () => [{ afterUs: 0, act }] };
-  const { lines } = await runProgram(createBankProgram(NODE, ''), { members: 3, faults: [full], faultPhaseUs: seconds(3) });
+  const { lines } = await runProgram(createBankProgram(NODE_SQLITE_IMPORT, ''), { members: 3, faults: [full], faultPhaseUs: seconds(3) });
   expect(lines).toContain('1: catches database or disk is full');
 });
 
 describe('processes of one member', () => {
-  const source = (timeout: number): string => `${NODE}
+  const source = (timeout: number): string => `${NODE_SQLITE_IMPORT}
     import cluster from 'node:cluster';
     const db = new Database('a.db', { timeout: ${timeout} });
     const write = () => {
@@ -126,26 +126,26 @@ describe('processes of one member', () => {
       process.send('holds');
     }`;
 
-  it('share a database, and a killed process releases its locks', async () => {
+  it('processes share a database, and a killed process releases its locks', async () => {
     expect((await runProgram(source(0))).lines).toEqual(['1: database is locked', '1: 11']);
   });
 
-  it('cannot wait for each other’s locks', async () => {
+  it('processes cannot wait for each other’s locks', async () => {
     expect((await runProgram(source(100))).lines[0]).toMatch(/Waiting for a lock of SQLite .* is not simulated/);
   });
 });
 
 it.each([
-  [NODE, ['createSession()', 'setAuthorizer(null)', 'loadExtension("a")', 'limits', 'exec("pragma encoding = utf16")']],
+  [NODE_SQLITE_IMPORT, ['createSession()', 'setAuthorizer(null)', 'loadExtension("a")', 'limits', 'exec("pragma encoding = utf16")']],
   [
-    BETTER,
+    BETTER_SQLITE_IMPORT,
     ['table("a", () => {})', 'loadExtension("a")', 'exec("delete from t limit 1")', 'exec("select soundex(1)")'],
   ],
-  [NODE, ['exec("create virtual table f using fts4(a)")', `exec("attach 'file:b?vfs=unix' as b")`]],
+  [NODE_SQLITE_IMPORT, ['exec("create virtual table f using fts4(a)")', `exec("attach 'file:b?vfs=unix' as b")`]],
 ])('throws an error that names the unsupported feature (%#)', async (header, calls) => {
-  const tries = calls.map((call) => `try { db.${call}; } catch (error) { console.log(error.code, error.message); }`);
+  const attempts = calls.map((call) => `try { db.${call}; } catch (error) { console.log(error.code, error.message); }`);
   const { lines } = await runProgram(
-    `${header} const db = new Database('a.db'); db.exec('create table t (a)'); ${tries.join('\n')}`,
+    `${header} const db = new Database('a.db'); db.exec('create table t (a)'); ${attempts.join('\n')}`,
   );
   expect(lines).toEqual(calls.map(() => expect.stringMatching(/^1: NotSimulated .+ of \S*sqlite3? is not simulated/i)));
 });

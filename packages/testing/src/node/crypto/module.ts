@@ -13,7 +13,7 @@ import { createSubtle } from './subtle.ts';
 type Compute = (...args: never[]) => unknown;
 
 /** Synchronous functions and classes whose results depend only on their arguments. */
-const PURE = [
+const PURE_EXPORTS = [
   ...['Certificate', 'Cipheriv', 'Decipheriv', 'Hash', 'Hmac', 'KeyObject', 'Verify', 'X509Certificate'],
   ...['createCipheriv', 'createDecipheriv', 'createHash', 'createHmac', 'createVerify', 'hash', 'timingSafeEqual'],
   ...['createPrivateKey', 'createPublicKey', 'createSecretKey', 'privateDecrypt', 'privateEncrypt', 'publicDecrypt'],
@@ -22,7 +22,7 @@ const PURE = [
 ];
 
 /** Functions that Node runs on its thread pool, with their synchronous forms. */
-const POOLED = [
+const POOLED_FUNCTIONS = [
   ['argon2', 'argon2Sync', 'passwordHash'],
   ['checkPrime', 'checkPrimeSync', 'brief'],
   ['diffieHellman', 'diffieHellman', 'brief'],
@@ -54,13 +54,13 @@ export function createWebCrypto(host: Host, pool: ThreadPool) {
 
 export function createCryptoModule(host: Host, pool: ThreadPool, webcrypto = createWebCrypto(host, pool)): Exports {
   const exports = real as unknown as Record<string, Compute>;
-  const pure = PURE.filter((name) => name in real).map((name) => [name, exports[name]]);
-  const pooled = POOLED.filter(([name]) => name in real).map(([name, sync, kind]) => [
+  const pureExports = PURE_EXPORTS.filter((name) => name in real).map((name) => [name, exports[name]]);
+  const pooledExports = POOLED_FUNCTIONS.filter(([name]) => name in real).map(([name, sync, kind]) => [
     name,
     withCallback(pool, exports[sync] as Compute, kind),
   ]);
   return withStubs('node:crypto', {
-    ...Object.fromEntries([...pure, ...pooled]),
+    ...Object.fromEntries([...pureExports, ...pooledExports]),
     ...createRandomFunctions(host, pool),
     ...createKeyFunctions(host, pool),
     ...webcrypto,

@@ -32,14 +32,14 @@ export function createFsPromises(context: Context, files: Files): Exports {
 }
 
 /** Writes a string or bytes, or each chunk of a stream or iterable. */
-async function writeAll(files: Files, name: string, file: unknown, data: unknown, given: unknown): Promise<void> {
+async function writeAll(files: Files, name: string, file: unknown, data: unknown, rawOptions: unknown): Promise<void> {
   const target = file instanceof FileHandle ? getOpenDescriptor(file, name) : file;
   const isStream =
     typeof data === 'object' &&
     !ArrayBuffer.isView(data) &&
     (Symbol.asyncIterator in Object(data) || Symbol.iterator in Object(data));
-  if (!isStream) return void (await files.later(name, [target, data, given]));
-  const options = parseOptions(given);
+  if (!isStream) return void (await files.later(name, [target, data, rawOptions]));
+  const options = parseOptions(rawOptions);
   const { flag = name === 'writeFile' ? 'w' : 'a', mode, flush } = options;
   const reportAction = files.host.here();
   checkSignal(options);
@@ -65,7 +65,7 @@ export class FileHandle extends EventEmitter {
   fd: number;
   readonly #files: Files;
   readonly #inFlight = new Set<Promise<unknown>>();
-  #closed: Promise<unknown> | null = null;
+  #closePromise: Promise<unknown> | null = null;
 
   constructor(files: Files, fd: number) {
     super();
@@ -88,13 +88,13 @@ export class FileHandle extends EventEmitter {
 
   /** Closes the file after its in-flight calls have finished. */
   close = async (): Promise<void> => {
-    if (this.#closed === null) {
+    if (this.#closePromise === null) {
       const { fd } = this;
       this.fd = -1;
-      this.#closed = Promise.allSettled(this.#inFlight).then(() => this.#files.later('close', [fd]));
+      this.#closePromise = Promise.allSettled(this.#inFlight).then(() => this.#files.later('close', [fd]));
       this.emit('close');
     }
-    await this.#closed;
+    await this.#closePromise;
   };
 
   async read(...args: unknown[]) {
@@ -134,9 +134,9 @@ export class FileHandle extends EventEmitter {
     await this.close();
   }
 
-  #stream<T extends ReadStream | WriteStream>(Kind: { readonly prototype: T }, options: unknown): T {
+  #stream<T extends ReadStream | WriteStream>(StreamClass: { readonly prototype: T }, options: unknown): T {
     // Programs may patch a handle's methods, so the stream must go through them.
-    const transfer =
+    const toCallbackApi =
       (name: 'read' | 'write' | 'writev' | 'sync') =>
       (_fd: number, ...args: unknown[]): void => {
         const done = args.pop() as Callback;
@@ -146,12 +146,12 @@ export class FileHandle extends EventEmitter {
     const close = (_fd: number, done: Callback): void => void this.close().then(() => done(null), done);
     const fs = {
       close,
-      fsync: transfer('sync'),
-      read: transfer('read'),
-      write: transfer('write'),
-      writev: transfer('writev'),
+      fsync: toCallbackApi('sync'),
+      read: toCallbackApi('read'),
+      write: toCallbackApi('write'),
+      writev: toCallbackApi('writev'),
     };
-    const stream: T = Reflect.construct(Kind as never, [undefined, { ...parseOptions(options), fd: this.fd, fs }]);
+    const stream: T = Reflect.construct(StreamClass as never, [undefined, { ...parseOptions(options), fd: this.fd, fs }]);
     this.once('close', () => stream.close());
     return stream;
   }

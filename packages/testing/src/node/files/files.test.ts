@@ -20,8 +20,8 @@ const POWER_CUT: Fault = { type: 'crash', member: 1, power: true };
 const KILL: Fault = { ...POWER_CUT, power: false };
 
 /**
- * Returns the distinct outputs over many seeds. `before` runs before the fault, and `after` is printed after the
- * restart.
+ * Returns the distinct outputs over many seeds. The code in `before` runs before the fault, and the expression in
+ * `after` is printed after the restart.
  */
 async function collectOutcomes(before: string, after: string, fault: Fault = POWER_CUT): Promise<string[]> {
   await writeFile(
@@ -32,13 +32,13 @@ async function collectOutcomes(before: string, after: string, fault: Fault = POW
      const sync = (file) => fs.fsyncSync(fs.openSync(file));
      if (process.env.LIFE === '1') { ${before} } else console.log(${after});`,
   );
-  const seen = new Set<string>();
+  const outcomes = new Set<string>();
   let incarnation = 0;
   const replicas = await program(join(folder, 'program.mjs'), {
     members: 1,
     operation: () => null,
     env: () => ({ LIFE: String(++incarnation) }),
-    print: (line) => void seen.add(line.replace(/^.*? member 1: /, '')),
+    print: (line) => void outcomes.add(line.replace(/^.*? member 1: /, '')),
   });
   const crashScenario = scenario({ replicas });
   const script = [
@@ -51,10 +51,10 @@ async function collectOutcomes(before: string, after: string, fault: Fault = POW
     const report = await play(crashScenario, seed, { trace: { ...trace, seed, frames: [], violation: null, hashes: [] } });
     expect(report.violation, `seed ${seed}`).toBeNull();
   }
-  return [...seen].sort();
+  return [...outcomes].sort();
 }
 
-const DURABLE = `fs.writeFileSync('a', 'old'); sync('a'); sync('.');`;
+const WRITE_DURABLE_FILE = `fs.writeFileSync('a', 'old'); sync('a'); sync('.');`;
 
 describe('a power loss', () => {
   it.each([
@@ -65,12 +65,12 @@ describe('a power loss', () => {
     [`fs.writeSync(fs.openSync('a', fs.constants.O_WRONLY | fs.constants.O_DSYNC), '+', 3)`],
     [`fs.createWriteStream('a', { flags: 'a', flush: true }).end('+')`],
   ])('keeps what is written by %s', async (write) => {
-    expect(await collectOutcomes(DURABLE + write, `text('a')`)).toEqual(['old+']);
+    expect(await collectOutcomes(WRITE_DURABLE_FILE + write, `text('a')`)).toEqual(['old+']);
   });
 
   it('may leave an overwritten file with its old content, no content or its new content', async () => {
-    const seen = await collectOutcomes(`${DURABLE} fs.writeFileSync('a', 'new');`, `'<' + text('a') + '>'`);
-    expect(seen).toEqual(expect.arrayContaining(['<old>', '<>', '<new>']));
+    const outcomes = await collectOutcomes(`${WRITE_DURABLE_FILE} fs.writeFileSync('a', 'new');`, `'<' + text('a') + '>'`);
+    expect(outcomes).toEqual(expect.arrayContaining(['<old>', '<>', '<new>']));
   });
 
   it('keeps or loses each sector that was written inside a file, in any order', async () => {
@@ -80,8 +80,8 @@ describe('a power loss', () => {
       const fd = fs.openSync('a', 'r+');
       fs.writeSync(fd, 'n'.repeat(512), 0);
       fs.writeSync(fd, 'n'.repeat(512), 512);`;
-    const seen = await collectOutcomes(before, `text('a').replace(/(.)\\1{511}/g, '$1')`);
-    expect(seen).toEqual(['nno', 'noo', 'ono', 'ooo']);
+    const outcomes = await collectOutcomes(before, `text('a').replace(/(.)\\1{511}/g, '$1')`);
+    expect(outcomes).toEqual(['nno', 'noo', 'ono', 'ooo']);
   });
 
   it('leaves a renamed directory intact, under its old or its new name', async () => {
@@ -101,8 +101,8 @@ describe('a power loss', () => {
 
   it('leaves no file without its directory', async () => {
     const before = `fs.mkdirSync('d'); fs.writeFileSync('d/a', '');`;
-    const seen = await collectOutcomes(before, `fs.existsSync('d'), fs.existsSync('d/a')`);
-    expect(seen).toEqual(['false false', 'true false', 'true true']);
+    const outcomes = await collectOutcomes(before, `fs.existsSync('d'), fs.existsSync('d/a')`);
+    expect(outcomes).toEqual(['false false', 'true false', 'true true']);
   });
 });
 
@@ -116,12 +116,12 @@ it('lets concurrent writes to one file interleave, as in Node', async () => {
 });
 
 describe('the files that ship with a program', () => {
-  it('are readable, unlike the rest of the real disk', async () => {
+  it('program files are readable, unlike the rest of the real disk', async () => {
     const after = `text('config'), text(import.meta.dirname + '/views/page'), fs.readdirSync('.').join(), text('/etc/passwd')`;
     expect(await collectOutcomes('', after)).toEqual(['own own page config,program.mjs,views missing']);
   });
 
-  it('are modified only on the simulated disk, not on the real one', async () => {
+  it('program files are modified only on the simulated disk, not on the real one', async () => {
     const before = `
       fs.appendFileSync('config', '+');
       fs.renameSync('views', 'pages');
@@ -150,8 +150,8 @@ it('a full disk rejects appends, but allows overwrites', async () => {
       fs.writeFileSync('a', 'n', { flag: 'r+' });
       fs.appendFile('a', '+', (error) => console.log(error.message, text('a')));
     }, 150);`;
-  const seen = await collectOutcomes(before, '', { type: 'diskFull', member: 1, full: true });
-  expect(seen).toEqual(['ENOSPC: no space left on device, write nld']);
+  const outcomes = await collectOutcomes(before, '', { type: 'diskFull', member: 1, full: true });
+  expect(outcomes).toEqual(['ENOSPC: no space left on device, write nld']);
 });
 
 it.each([

@@ -44,10 +44,10 @@ class Watcher extends EventEmitter {
     return this;
   }
 
-  protected schedule(afterUs: number, act: () => void): void {
+  protected schedule(afterUs: number, callback: () => void): void {
     this.#cancel = this.#context.host.setTimer(
       afterUs,
-      () => this.#resource.runInAsyncScope(act),
+      () => this.#resource.runInAsyncScope(callback),
       () => false,
     );
   }
@@ -64,20 +64,20 @@ class FSWatcher extends Watcher {
   readonly #pending: (readonly [type: string, name: string])[] = [];
   readonly #encode: (name: string) => string | Buffer;
 
-  constructor(context: Context, kernel: Kernel, file: unknown, given: unknown) {
-    const [name, options] = [parsePath(file, 'filename'), parseOptions(given)];
+  constructor(context: Context, kernel: Kernel, file: unknown, rawOptions: unknown) {
+    const [name, options] = [parsePath(file, 'filename'), parseOptions(rawOptions)];
     const entry = kernel.find(name);
     if (entry === null) throw Object.assign(fileError('ENOENT', 'watch', name), { filename: name });
     const { path, isDirectory } = entry;
-    const onChange: ChangeListener = (change, changed) => {
+    const onChange: ChangeListener = (change, changedPath) => {
       const type = change === 'modify' ? 'change' : 'rename';
-      if (changed === path) {
+      if (changedPath === path) {
         // inotify follows the inode: it reports the lost link, the deletion, and the end of the watch.
         const types = change === 'remove' ? [...(isDirectory ? [] : ['change']), type, type] : [type];
         if (change !== 'modify') unsubscribe();
         this.#enqueue(types, posix.basename(path));
-      } else if (options['recursive'] ? isInside(changed, path) : posix.dirname(changed) === path) {
-        this.#enqueue([type], posix.relative(path, changed));
+      } else if (options['recursive'] ? isInside(changedPath, path) : posix.dirname(changedPath) === path) {
+        this.#enqueue([type], posix.relative(path, changedPath));
       }
     };
     const unsubscribe = kernel.watch(onChange);
@@ -109,15 +109,15 @@ class FSWatcher extends Watcher {
 }
 
 class StatWatcher extends Watcher {
-  constructor(context: Context, kernel: Kernel, path: string, given: unknown) {
-    const { bigint = false, interval = DEFAULT_POLL_MS, persistent } = Object(given);
+  constructor(context: Context, kernel: Kernel, path: string, rawOptions: unknown) {
+    const { bigint = false, interval = DEFAULT_POLL_MS, persistent } = Object(rawOptions);
     super(context, persistent);
     const readStats = (): Stats | null => (kernel.find(path) === null ? null : createStats(kernel.status(path, 'stat'), bigint));
     const fingerprint = (stats: Stats | null): string =>
       stats === null ? '' : [stats.ino, stats.size, stats.mode, stats.mtimeMs, stats.ctimeMs].join();
-    const missing = createStats(null, bigint);
+    const missingFileStats = createStats(null, bigint);
     const first = readStats();
-    let previous = first ?? missing;
+    let previous = first ?? missingFileStats;
     // The first poll reports a file that does not exist.
     let version = first === null ? null : fingerprint(first);
     const poll = (): void => {
@@ -126,7 +126,7 @@ class StatWatcher extends Watcher {
       if (fingerprint(current) === version) return;
       version = fingerprint(current);
       previous = current ?? previous;
-      this.emit('change', current ?? missing, before);
+      this.emit('change', current ?? missingFileStats, before);
     };
     this.schedule(NOTIFY_US, poll);
   }
@@ -138,7 +138,7 @@ class StatWatcher extends Watcher {
 
 /** Creates `watch`, `watchFile` and `unwatchFile` for `node:fs`. */
 export function createWatchFunctions(context: Context, kernel: Kernel): Exports {
-  const polled = new Map<string, StatWatcher>();
+  const statWatchers = new Map<string, StatWatcher>();
   return {
     watch: (file: unknown, options?: unknown, last?: Listener) => {
       const listener = typeof options === 'function' ? (options as Listener) : last;
@@ -148,18 +148,18 @@ export function createWatchFunctions(context: Context, kernel: Kernel): Exports 
     watchFile: (file: unknown, options: unknown, last?: unknown) => {
       const [path, listener] = [kernel.resolve(parsePath(file)), typeof options === 'object' ? last : options];
       if (typeof listener !== 'function') throw invalidTypeError('listener', 'of type function', listener);
-      const watcher = polled.get(path) ?? new StatWatcher(context, kernel, path, options);
-      polled.set(path, watcher);
+      const watcher = statWatchers.get(path) ?? new StatWatcher(context, kernel, path, options);
+      statWatchers.set(path, watcher);
       return watcher.on('change', listener as Listener);
     },
     unwatchFile: (file: unknown, listener?: Listener) => {
       const path = kernel.resolve(parsePath(file));
-      const watcher = polled.get(path);
+      const watcher = statWatchers.get(path);
       if (listener === undefined) watcher?.removeAllListeners('change');
       else watcher?.off('change', listener);
       if (watcher?.listenerCount('change') !== 0) return;
       watcher.stop();
-      polled.delete(path);
+      statWatchers.delete(path);
     },
   };
 }
@@ -169,11 +169,11 @@ export async function* watchEvents(
   context: Context,
   kernel: Kernel,
   file: unknown,
-  given: unknown,
+  rawOptions: unknown,
 ): AsyncGenerator<object> {
-  const options = parseOptions(given);
+  const options = parseOptions(rawOptions);
   checkSignal(options);
-  const watcher = new FSWatcher(context, kernel, file, given);
+  const watcher = new FSWatcher(context, kernel, file, rawOptions);
   try {
     for await (const [eventType, filename] of on(watcher, 'change', { signal: options['signal'] as AbortSignal })) {
       yield Object.assign(Object.create(null), { eventType, filename });

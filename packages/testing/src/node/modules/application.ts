@@ -66,13 +66,13 @@ export async function loadApplication(
   const preloaded = preload.map((each) => resolvePreload(each, file, sources));
   const files = compileAhead([...preloaded, file, ...starts.map((each) => requireExistingPath(each, 'The file'))], options);
   const own = createOwnFiles(file, cwd === undefined ? findPackageRoot(file) : toRealPath(cwd), files);
-  const createCode = (entry: string, before: readonly string[], wrap: Harness['around']): Code => ({
+  const createCode = (entry: string, preloadedFiles: readonly string[], wrap: Harness['around']): Code => ({
     file: entry,
     own,
     run: (system, host) => {
       const loader = new Loader(options, system, entry);
       const load = async (): Promise<void> => {
-        for (const each of [...before, entry]) await loader.run(each);
+        for (const each of [...preloadedFiles, entry]) await loader.run(each);
       };
       return wrap(load, loader, host);
     },
@@ -87,7 +87,8 @@ export async function loadApplication(
 
 /**
  * Compiles all files that are statically reachable from the entry points, and returns their paths. This reports a
- * missing package or a syntax error before the search, and speeds up the first run. Other files are compiled on demand.
+ * missing package or a syntax error before the simulation starts, and speeds up the first run. Other files are compiled
+ * on demand.
  */
 function compileAhead(entries: readonly string[], { sources, resolver, mimeTable }: LoaderOptions): Set<string> {
   const [required, optionalFiles, missing] = [new Set(entries), new Set<string>(), new Set<string>()];
@@ -97,15 +98,15 @@ function compileAhead(entries: readonly string[], { sources, resolver, mimeTable
     for (const file of files) {
       const { record, optional } = (files === required ? sources.compile(file) : tryCompile(sources, file)) ?? {};
       const requests = (record?.requests ?? []).map((specifier) => [specifier, 'import', files] as const);
-      for (const [specifier, kind, into = optionalFiles] of [...requests, ...(optional ?? [])]) {
+      for (const [specifier, kind, targetSet = optionalFiles] of [...requests, ...(optional ?? [])]) {
         const target = resolver.resolve(file, specifier, kind);
-        if (target === null && into === required) {
+        if (target === null && targetSet === required) {
           missing.add(specifier);
           importers.add(file);
         }
         if (typeof target !== 'string' || isBuiltin(target) || target.endsWith('.node')) continue;
         mimeTable.onImport(file, target);
-        if (!required.has(target)) into.add(target);
+        if (!required.has(target)) targetSet.add(target);
       }
     }
   }
@@ -124,25 +125,25 @@ function tryCompile(sources: Sources, file: string): ReturnType<Sources['compile
 }
 
 /** Returns the absolute path with symbolic links resolved, as Node does. */
-function toRealPath(given: string | URL): string {
-  const path = resolve(given instanceof URL || given.startsWith('file:') ? fileURLToPath(given) : given);
+function toRealPath(location: string | URL): string {
+  const path = resolve(location instanceof URL || location.startsWith('file:') ? fileURLToPath(location) : location);
   return existsSync(path) ? realpathSync(path) : path;
 }
 
-function requireExistingPath(given: string | URL, what: string): string {
+function requireExistingPath(location: string | URL, description: string): string {
   const usage = "await program(new URL('server.js', import.meta.url), options)";
-  if (typeof given !== 'string' && !(given instanceof URL)) {
-    throw argumentChecks.invalidArgument(`${what} must be a path or a URL, but has the type ${typeof given}`, usage);
+  if (typeof location !== 'string' && !(location instanceof URL)) {
+    throw argumentChecks.invalidArgument(`${description} must be a path or a URL, but has the type ${typeof location}`, usage);
   }
-  const path = toRealPath(given);
+  const path = toRealPath(location);
   if (existsSync(path)) return path;
-  throw argumentChecks.invalidArgument(`${what} ${path} does not exist`, usage);
+  throw argumentChecks.invalidArgument(`${description} ${path} does not exist`, usage);
 }
 
 /** Resolves a preloaded module. As with `node --import`, it may be a package such as `dotenv/config`. */
-function resolvePreload(given: string | URL, program: string, sources: Sources): string {
-  const isPackage = typeof given === 'string' && !existsSync(toRealPath(given));
-  return (isPackage ? sources.resolve(program, given, 'import') : null) ?? requireExistingPath(given, 'The preloaded module');
+function resolvePreload(location: string | URL, program: string, sources: Sources): string {
+  const isPackage = typeof location === 'string' && !existsSync(toRealPath(location));
+  return (isPackage ? sources.resolve(program, location, 'import') : null) ?? requireExistingPath(location, 'The preloaded module');
 }
 
 function toReplacementKey(specifier: string): string {
@@ -154,11 +155,11 @@ function toReplacementKey(specifier: string): string {
  * Returns the real files that a program can see: its working directory, its modules' packages, and all `node_modules`
  * above it.
  */
-function createOwnFiles(file: string, cwd: string, used: ReadonlySet<string>): OwnFiles {
-  const installed: string[] = [];
+function createOwnFiles(file: string, cwd: string, loadedFiles: ReadonlySet<string>): OwnFiles {
+  const nodeModulesFolders: string[] = [];
   for (let folder = file; folder !== dirname(folder); folder = dirname(folder)) {
-    installed.push(join(dirname(folder), 'node_modules'));
+    nodeModulesFolders.push(join(dirname(folder), 'node_modules'));
   }
-  const linked = [...used].filter((each) => !installed.some((folder) => each.startsWith(folder)));
-  return new OwnFiles(cwd, [cwd, ...installed.filter(existsSync), ...linked.map(findPackageRoot)]);
+  const linkedFiles = [...loadedFiles].filter((each) => !nodeModulesFolders.some((folder) => each.startsWith(folder)));
+  return new OwnFiles(cwd, [cwd, ...nodeModulesFolders.filter(existsSync), ...linkedFiles.map(findPackageRoot)]);
 }

@@ -99,7 +99,7 @@ interface Head {
 export function createDatedResponseClass(Base: new (...args: never[]) => object, context: Context): unknown {
   function storeHeader(this: Head, firstLine: string, headers: object | null): void {
     const { sendDate } = this;
-    const names = Array.isArray(headers) ? headers.flat().filter((_, at) => at % 2 === 0) : Object.keys(headers ?? {});
+    const names = Array.isArray(headers) ? headers.flat().filter((_, index) => index % 2 === 0) : Object.keys(headers ?? {});
     (Base.prototype as Head)._storeHeader.call(this, firstLine, headers);
     if (!sendDate || names.some((name) => /^date$/i.test(name))) return;
     this._header = this._header.replace(/\r\nDate: [^\r]*/, `\r\nDate: ${formatHttpDate(context)}`);
@@ -127,19 +127,19 @@ export function getInternalField<Value>(owner: object, suffix: string): Value | 
  */
 export function enforceTimeouts(netServer: NetServer, { host }: Context): void {
   const server = netServer as http.Server & { readonly connectionsCheckingInterval?: number };
-  let seen = new Map<Socket, { readonly sinceUs: number; readonly written: number }>();
+  let requestStarts = new Map<Socket, { readonly sinceUs: number; readonly written: number }>();
   let cancel = (): void => {};
   const check = (): void => {
     cancel = host.setTimer(1_000 * (server.connectionsCheckingInterval ?? 30_000), check, () => false);
-    const before = seen;
-    seen = new Map();
+    const previousStarts = requestStarts;
+    requestStarts = new Map();
     for (const { socket, incoming } of getInternalField<{ active(): Parser[] }>(server, '.connections')?.active() ?? []) {
-      const earlier = before.get(socket);
+      const previousStart = previousStarts.get(socket);
       const hasHeaders = incoming?.complete === false;
       // If the socket has written a response since the last check, this may be a new request.
-      const isSameRequest = earlier !== undefined && earlier.written === socket.bytesWritten;
-      const sinceUs = isSameRequest ? earlier.sinceUs : host.nowUs();
-      seen.set(socket, { sinceUs, written: socket.bytesWritten });
+      const isSameRequest = previousStart !== undefined && previousStart.written === socket.bytesWritten;
+      const sinceUs = isSameRequest ? previousStart.sinceUs : host.nowUs();
+      requestStarts.set(socket, { sinceUs, written: socket.bytesWritten });
       const limitMs = (!hasHeaders && server.headersTimeout) || server.requestTimeout;
       if (limitMs > 0 && host.nowUs() - sinceUs >= 1_000 * limitMs) {
         socket.emit('error', nodeError('ERR_HTTP_REQUEST_TIMEOUT', 'Request timeout'));

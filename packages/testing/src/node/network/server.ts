@@ -36,7 +36,7 @@ type Server = net.Server &
     readonly highWaterMark: number;
   };
 
-type ServerClass<Kind> = new (...args: readonly unknown[]) => Kind;
+type ServerClass<ServerType> = new (...args: readonly unknown[]) => ServerType;
 
 /** Returns the `listen` of simulated servers. */
 export function createListen(context: Context): (this: net.Server, ...args: readonly unknown[]) => net.Server {
@@ -72,25 +72,25 @@ export function createListen(context: Context): (this: net.Server, ...args: read
   };
 }
 
-function open(server: Server, context: Context, wanted: Endpoint, options: ListenOptions): void {
+function open(server: Server, context: Context, endpoint: Endpoint, options: ListenOptions): void {
   const { network, handles, onListening } = context;
   const dispatch = createDispatcher(context);
   const isClusterShared = onListening !== undefined && options.exclusive !== true;
   const listener = network.listen({
-    ...wanted,
+    ...endpoint,
     isShared: isClusterShared || options.reusePort === true,
-    group: isClusterShared ? `${wanted.address} ${wanted.port}` : undefined,
+    group: isClusterShared ? `${endpoint.address} ${endpoint.port}` : undefined,
     accept: (connection) => dispatch(() => accept(server, context, connection)),
   });
   const handle: Handle = { keepsAlive: () => !server._unref, release: () => network.unbind(listener) };
   handles.add(handle);
-  if (wanted.port === NO_PORT) server._pipeName = wanted.address;
+  if (endpoint.port === NO_PORT) server._pipeName = endpoint.address;
   const getsockname = (out: object): number => {
     Object.assign(out, toAddressInfo(listener));
     return 0;
   };
   server._handle = {
-    ...(wanted.port !== NO_PORT && { getsockname }),
+    ...(endpoint.port !== NO_PORT && { getsockname }),
     close: () => {
       handle.release();
       handles.delete(handle);
@@ -134,21 +134,21 @@ function accept(server: Server, context: Context, connection: Connection): void 
  * Creates a subclass of one of Node's server classes. Like the original, it supports calls without `new` and
  * `Server.call(this)`. `prepare` initializes each new server from the constructor's arguments.
  */
-export function createServerClass<Kind extends net.Server>(
-  Real: new () => Kind,
+export function createServerClass<ServerType extends net.Server>(
+  RealServer: new () => ServerType,
   context: Context,
-  prepare = (server: Kind, args: readonly unknown[]): void => void Reflect.apply(Real, server, args),
-): ServerClass<Kind> {
-  function Server(this: Kind | undefined, ...args: readonly unknown[]): Kind {
-    const server = Object.prototype.isPrototypeOf.call(Server.prototype, this as Kind)
-      ? (this as Kind)
+  prepare = (server: ServerType, args: readonly unknown[]): void => void Reflect.apply(RealServer, server, args),
+): ServerClass<ServerType> {
+  function Server(this: ServerType | undefined, ...args: readonly unknown[]): ServerType {
+    const server = Object.prototype.isPrototypeOf.call(Server.prototype, this as ServerType)
+      ? (this as ServerType)
       : Object.create(Server.prototype);
     prepare(server, args);
     return server;
   }
-  Object.setPrototypeOf(Server.prototype, Real.prototype);
+  Object.setPrototypeOf(Server.prototype, RealServer.prototype);
   Server.prototype.listen = createListen(context);
-  return Server as unknown as ServerClass<Kind>;
+  return Server as unknown as ServerClass<ServerType>;
 }
 
 /** Makes `instanceof Class` true for all instances of `Base`. Subclasses of `Class` are not affected. */

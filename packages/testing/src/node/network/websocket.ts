@@ -23,14 +23,14 @@ class Client extends EventTarget {
   readonly #context: Context;
   readonly #request: http.ClientRequest;
   #socket: Duplex | null = null;
-  #unread: Buffer = Buffer.alloc(0);
+  #buffered: Buffer = Buffer.alloc(0);
   /** The fragments of the message that is being received. */
   #fragments: Buffer[] = [];
   #isText = false;
   /** The contents of the server's close frame. */
-  #closing: { readonly code: number; readonly reason: string } | null = null;
+  #closeFrame: { readonly code: number; readonly reason: string } | null = null;
   /** Serializes sends, because a `Blob` is read asynchronously and later messages must not overtake it. */
-  #sending: Promise<void> = Promise.resolve();
+  #sendQueue: Promise<void> = Promise.resolve();
 
   constructor(context: Context, address: string | URL, init: Init = []) {
     super();
@@ -90,7 +90,7 @@ class Client extends EventTarget {
   }
 
   #send(opcode: number, content: Uint8Array | Promise<Uint8Array>): void {
-    this.#sending = this.#sending.then(async () => {
+    this.#sendQueue = this.#sendQueue.then(async () => {
       const payload = await content;
       const { length } = payload;
       const [lengthCode, bytes] = length < 126 ? [length, 0] : length < 65_536 ? [126, 2] : [127, 8];
@@ -104,16 +104,16 @@ class Client extends EventTarget {
   }
 
   #onData(bytes: Buffer): void {
-    this.#unread = Buffer.concat([this.#unread, bytes]);
-    while (this.#unread.length >= 2 && this.#closing === null) {
-      const unread = this.#unread;
-      const [first = 0, lengthCode = 0] = unread;
+    this.#buffered = Buffer.concat([this.#buffered, bytes]);
+    while (this.#buffered.length >= 2 && this.#closeFrame === null) {
+      const buffered = this.#buffered;
+      const [first = 0, lengthCode = 0] = buffered;
       const start = lengthCode < 126 ? 2 : lengthCode === 126 ? 4 : 10;
-      if (unread.length < start) return;
-      const end = start + (lengthCode < 126 ? lengthCode : lengthCode === 126 ? unread.readUInt16BE(2) : unread.readUIntBE(4, 6));
-      if (unread.length < end) return;
-      this.#unread = unread.subarray(end);
-      this.#onFrame(first & 15, first >= 128, unread.subarray(start, end));
+      if (buffered.length < start) return;
+      const end = start + (lengthCode < 126 ? lengthCode : lengthCode === 126 ? buffered.readUInt16BE(2) : buffered.readUIntBE(4, 6));
+      if (buffered.length < end) return;
+      this.#buffered = buffered.subarray(end);
+      this.#onFrame(first & 15, first >= 128, buffered.subarray(start, end));
     }
   }
 
@@ -121,7 +121,7 @@ class Client extends EventTarget {
     if (opcode === OPCODES.pong) return;
     if (opcode === OPCODES.ping) return this.#send(OPCODES.pong, payload);
     if (opcode === OPCODES.close) {
-      this.#closing = {
+      this.#closeFrame = {
         code: payload.length < 2 ? CODES.none : payload.readUInt16BE(0),
         reason: payload.toString('utf8', 2),
       };
@@ -142,9 +142,9 @@ class Client extends EventTarget {
   #onClosed(): void {
     if (this.readyState === STATES.CLOSED) return;
     this.readyState = STATES.CLOSED;
-    const wasClean = this.#closing !== null;
+    const wasClean = this.#closeFrame !== null;
     if (!wasClean) this.#fire(Object.assign(new Event('error'), { message: '', error: new TypeError('') }));
-    this.#fire(Object.assign(new Event('close'), { wasClean, code: CODES.abnormal, reason: '', ...this.#closing }));
+    this.#fire(Object.assign(new Event('close'), { wasClean, code: CODES.abnormal, reason: '', ...this.#closeFrame }));
   }
 
   #fire(event: Event): void {

@@ -1,7 +1,7 @@
 /**
- * Replacements for the native addons of bcrypt and argon2. A real hash takes 50 ms or more, which is too slow for a
- * search. Salts generated in the simulator therefore begin with a marker, and get a cheap digest of the same length.
- * Any other salt, such as one from a fixture, gets the real algorithm.
+ * Replacements for the native addons of bcrypt and argon2. A real hash takes 50 ms or more, which is too slow for
+ * thousands of runs. Salts generated in the simulator therefore begin with a marker, and get a cheap digest of the same
+ * length. Any other salt, such as one from a fixture, gets the real algorithm.
  */
 import crypto, { createHash } from 'node:crypto';
 import { createRequire } from 'node:module';
@@ -108,10 +108,10 @@ export function createArgon2Addon(pool: ThreadPool): object {
 
 /** Creates the `node:crypto` that the argon2 package sees. Its `randomBytes` puts the marker into generated salts. */
 export function createArgon2Crypto(system: System): object {
-  const simulated = system.load('crypto') as typeof crypto;
+  const simulatedCrypto = system.load('crypto') as typeof crypto;
   const randomBytes = (size: number, done: Callback<Buffer>): void =>
-    simulated.randomBytes(size, (error, bytes) => done(error, bytes.fill(MARKER, 0, Math.min(size, MARKER.length))));
-  return Object.create(simulated, { randomBytes: { value: randomBytes } });
+    simulatedCrypto.randomBytes(size, (error, bytes) => done(error, bytes.fill(MARKER, 0, Math.min(size, MARKER.length))));
+  return Object.create(simulatedCrypto, { randomBytes: { value: randomBytes } });
 }
 
 function argon2({ password, salt, secret, data, hashLength, m, t, p, type, version }: Argon2Input): Buffer {
@@ -124,8 +124,8 @@ function argon2({ password, salt, secret, data, hashLength, m, t, p, type, versi
   if (salt.toString('latin1').startsWith(MARKER)) return digest;
   const algorithm = ARGON2_TYPES[type];
   if (algorithm === undefined || version !== ARGON2_VERSION || !('argon2Sync' in crypto)) {
-    const why = 'that needs version 19 of Argon2, and Node 24.7 or later';
-    throw new NotSimulated('An Argon2 hash from outside of the simulator', why, 'Create the user in the simulator');
+    const reason = 'that needs version 19 of Argon2, and Node 24.7 or later';
+    throw new NotSimulated('An Argon2 hash from outside of the simulator', reason, 'Create the user in the simulator');
   }
   const costs = { memory: m, passes: t, parallelism: p, tagLength: hashLength };
   const compute = (): Buffer =>

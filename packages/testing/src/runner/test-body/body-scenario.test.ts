@@ -40,11 +40,11 @@ describe('a body under Vitest', () => {
         vi.spyOn(globalThis, 'fetch').mockResolvedValue(new Response('mocked'));
         expect(await (await fetch('http://localhost')).text()).toBe('mocked');
         expect(() => expect.poll(() => 1)).toThrow('expect.poll is not simulated');
-        const woken = vi.fn();
-        await new Promise((done) => setTimeout(done, 3_600_000)).then(woken);
+        const onWake = vi.fn();
+        await new Promise((done) => setTimeout(done, 3_600_000)).then(onWake);
         await expect(readFile('left-over')).rejects.toThrow('ENOENT');
         await writeFile('left-over', '');
-        expect(woken).toHaveBeenCalledOnce();
+        expect(onWake).toHaveBeenCalledOnce();
         expect([calls, process.env['ROLE']]).toEqual([['hook'], 'test']);
         expect(() => vi.useFakeTimers()).toThrow('vi.useFakeTimers is not simulated');
       },

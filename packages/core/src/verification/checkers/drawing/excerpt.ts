@@ -23,8 +23,8 @@ const MAX_SPANS = 16;
  * Limits for a truncated drawing: how many older operations that wrote the violation's observed value are kept, and how
  * many operations after the violation.
  */
-const MAX_MENTIONS = 4;
-const MAX_AFTER = 3;
+const MAX_OLDER_WRITES = 4;
+const MAX_AFTER_VIOLATION = 3;
 
 export function selectExcerpt(drawing: HistoryDrawing, maxOperations: number): Excerpt {
   const operations = drawing.operations.toSorted((a, b) => a.invokedAt - b.invokedAt);
@@ -32,17 +32,17 @@ export function selectExcerpt(drawing: HistoryDrawing, maxOperations: number): E
   const shown = select(operations, violation, maxOperations);
   const candidates = shown.otherKeys === 0 ? operations : operations.filter(({ key }) => key === violation?.key);
   const rows: Row[] = [];
-  let skipped = 0;
+  let skippedCount = 0;
   for (const operation of candidates) {
     if (!shown.kept.has(operation.invokedAt)) {
-      skipped++;
+      skippedCount++;
       continue;
     }
-    if (skipped > 0) rows.push({ type: 'gap', count: skipped });
-    skipped = 0;
+    if (skippedCount > 0) rows.push({ type: 'gap', count: skippedCount });
+    skippedCount = 0;
     rows.push({ type: 'operation', operation, isViolation: operation.invokedAt === violation?.invokedAt });
   }
-  if (skipped > 0) rows.push({ type: 'gap', count: skipped });
+  if (skippedCount > 0) rows.push({ type: 'gap', count: skippedCount });
   const kept = operations.filter((operation) => shown.kept.has(operation.invokedAt));
   return { rows, otherKeys: shown.otherKeys, ...selectSpansAndAxis(drawing, kept, kept.length === operations.length) };
 }
@@ -56,25 +56,25 @@ function select(
   if (operations.length <= limit) return { kept: new Set(invocations(operations)), otherKeys: 0 };
   if (violation === undefined) {
     const tail = Math.floor(limit / 2);
-    const ends = [...operations.slice(0, limit - tail), ...operations.slice(operations.length - tail)];
-    return { kept: new Set(invocations(ends)), otherKeys: 0 };
+    const firstAndLast = [...operations.slice(0, limit - tail), ...operations.slice(operations.length - tail)];
+    return { kept: new Set(invocations(firstAndLast)), otherKeys: 0 };
   }
   // Keys are independent, so operations on other keys are irrelevant to the violation.
   const sameKey = operations.filter(({ key }) => key === violation.key);
   const otherKeys = operations.length - sameKey.length;
   if (sameKey.length <= limit) return { kept: new Set(invocations(sameKey)), otherKeys };
   const upToViolation = sameKey.filter(({ invokedAt }) => invokedAt < violation.completedAt);
-  const after = sameKey.slice(upToViolation.length, upToViolation.length + Math.min(MAX_AFTER, Math.floor(limit / 4)));
-  const remaining = limit - after.length;
+  const operationsAfter = sameKey.slice(upToViolation.length, upToViolation.length + Math.min(MAX_AFTER_VIOLATION, Math.floor(limit / 4)));
+  const remaining = limit - operationsAfter.length;
   const observedValue = canonical(violation.f === 'cas' ? (violation.value as unknown[])[0] : violation.value);
-  const old = upToViolation.slice(0, Math.max(0, upToViolation.length - remaining)).filter((each) => mentions(each, observedValue));
-  const mentioned = old.slice(-Math.min(MAX_MENTIONS, Math.floor(remaining / 2)));
-  const nearby = upToViolation.slice(Math.max(0, upToViolation.length - (remaining - mentioned.length)));
+  const olderWrites = upToViolation.slice(0, Math.max(0, upToViolation.length - remaining)).filter((each) => writesValue(each, observedValue));
+  const writesOfValue = olderWrites.slice(-Math.min(MAX_OLDER_WRITES, Math.floor(remaining / 2)));
+  const nearby = upToViolation.slice(Math.max(0, upToViolation.length - (remaining - writesOfValue.length)));
   const violating = sameKey.filter(({ invokedAt }) => invokedAt === violation.invokedAt);
-  return { kept: new Set(invocations([...mentioned, ...nearby, ...violating, ...after])), otherKeys };
+  return { kept: new Set(invocations([...writesOfValue, ...nearby, ...violating, ...operationsAfter])), otherKeys };
 }
 
-function mentions({ f, value }: DrawnOperation, observedValue: string): boolean {
+function writesValue({ f, value }: DrawnOperation, observedValue: string): boolean {
   if (f === 'read') return false;
   return (Array.isArray(value) ? value : [value]).some((each) => canonical(each) === observedValue);
 }
@@ -89,14 +89,14 @@ function selectSpansAndAxis(
     positions.add(invokedAt);
     if (Number.isFinite(completedAt)) positions.add(completedAt);
   }
-  const ordered = [...positions].sort((a, b) => a - b);
+  const sortedPositions = [...positions].sort((a, b) => a - b);
   const { timesUs, faults = [], leaders = [] } = drawing;
   assert(timesUs !== undefined || faults.length + leaders.length === 0, 'faults are placed by the times of the events');
   if (timesUs === undefined) {
-    const moments = ordered.map((position) => ({ position, timeUs: null }));
+    const moments = sortedPositions.map((position) => ({ position, timeUs: null }));
     return { axis: new Axis(moments), faults: [], leaders: [], faultsLeftOut: 0 };
   }
-  const events = ordered.map((position) => ({
+  const events = sortedPositions.map((position) => ({
     position,
     timeUs: defined(timesUs[position], 'every event of the history has a time'),
   }));
@@ -110,12 +110,12 @@ function selectSpansAndAxis(
   const boundaries = [...nearby, ...leaderSpans].flatMap((span) =>
     span.toUs === null ? [span.fromUs] : [span.fromUs, span.toUs],
   );
-  const inside = boundaries.filter((timeUs) => timeUs >= fromUs && timeUs <= toUs);
+  const visibleBoundaries = boundaries.filter((timeUs) => timeUs >= fromUs && timeUs <= toUs);
   return {
     axis: new Axis(
       merge(
         events,
-        [...new Set(inside)].sort((a, b) => a - b),
+        [...new Set(visibleBoundaries)].sort((a, b) => a - b),
       ),
     ),
     faults: nearby,
@@ -134,8 +134,8 @@ function merge(events: readonly { position: number; timeUs: number }[], boundari
   const moments: Moment[] = [];
   let next = 0;
   for (const event of events) {
-    for (let at = boundaries[next]; at !== undefined && at <= event.timeUs; at = boundaries[++next]) {
-      moments.push({ position: null, timeUs: at });
+    for (let boundaryUs = boundaries[next]; boundaryUs !== undefined && boundaryUs <= event.timeUs; boundaryUs = boundaries[++next]) {
+      moments.push({ position: null, timeUs: boundaryUs });
     }
     moments.push(event);
   }

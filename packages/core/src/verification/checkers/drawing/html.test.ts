@@ -20,7 +20,7 @@ const DRAWING: HistoryDrawing = {
 const count = (text: string, part: string): number => text.split(part).length - 1;
 
 /** Returns the element and attribute names in a page. Malicious input must not add any. */
-function markupNames(html: string): { elements: string[]; attributes: string[] } {
+function collectMarkupNames(html: string): { elements: string[]; attributes: string[] } {
   const elements = new Set<string>();
   const attributes = new Set<string>();
   for (const [, name, rest] of html.matchAll(/<([a-z!][a-z0-9]*)((?:\s+[a-zA-Z-]+(?:="[^"]*")?)*)\s*\/?>/gi)) {
@@ -90,16 +90,16 @@ describe('drawHtml', () => {
   });
 
   it('shows malicious keys, values, labels and sentences as text', () => {
-    const hostile = `</title><script>alert(1)</script>"'><img src=x onerror='alert(2)'>&amp;`;
-    const operations = ['__proto__', 'constructor', hostile].map((key, i) =>
-      operation(i, i === 0 ? hostile : 'write', hostile, 2 * i, 2 * i + 1, { key }),
+    const maliciousText = `</title><script>alert(1)</script>"'><img src=x onerror='alert(2)'>&amp;`;
+    const operations = ['__proto__', 'constructor', maliciousText].map((key, i) =>
+      operation(i, i === 0 ? maliciousText : 'write', maliciousText, 2 * i, 2 * i + 1, { key }),
     );
     const html = drawHtml({
       operations,
       timesUs: [0, 1, 2, 3, 4, 5],
-      faults: [{ label: hostile, fromUs: 1, toUs: null, members: [1], kind: 'other' }],
-      violation: { operation: operations[0] ?? staleRead, sentence: hostile, longestOrder: operations },
-      notes: [hostile],
+      faults: [{ label: maliciousText, fromUs: 1, toUs: null, members: [1], kind: 'other' }],
+      violation: { operation: operations[0] ?? staleRead, sentence: maliciousText, longestOrder: operations },
+      notes: [maliciousText],
     });
     expect(html).not.toContain('<img');
     expect(html).not.toContain('<script');
@@ -107,13 +107,13 @@ describe('drawHtml', () => {
     expect(html).toContain('__proto__');
     const inAttribute = operation(0, 'write', 1, 0, 1, { key: `" onfocus="alert(3)` });
     expect(drawHtml({ operations: [inAttribute] })).not.toContain('" onfocus=');
-    const { elements, attributes } = markupNames(html);
-    expect(elements.filter((name) => !markupNames(drawHtml(DRAWING)).elements.includes(name))).toEqual([]);
-    expect(attributes.filter((name) => !markupNames(drawHtml(DRAWING)).attributes.includes(name))).toEqual([]);
+    const { elements, attributes } = collectMarkupNames(html);
+    expect(elements.filter((name) => !collectMarkupNames(drawHtml(DRAWING)).elements.includes(name))).toEqual([]);
+    expect(attributes.filter((name) => !collectMarkupNames(drawHtml(DRAWING)).attributes.includes(name))).toEqual([]);
   });
 
   it('stays well formed whatever the keys and values are', () => {
-    const known = markupNames(drawHtml({ ...DRAWING, notes: ['a note'] }));
+    const allowedMarkup = collectMarkupNames(drawHtml({ ...DRAWING, notes: ['a note'] }));
     const specialCharacters = fc.string({
       unit: fc.constantFrom('<', '>', '"', "'", '&', '/', ' ', 'g', '=', '\u202e', '`', '\n'),
     });
@@ -121,9 +121,9 @@ describe('drawHtml', () => {
       fc.property(fc.array(fc.tuple(specialCharacters, specialCharacters), { minLength: 1, maxLength: 6 }), (pairs) => {
         const operations = sequence(pairs.length, (i) => ({ key: pairs[i]?.[0] ?? '', value: pairs[i]?.[1] }));
         const html = drawHtml({ operations, notes: [pairs[0]?.[0] ?? ''] });
-        const { elements, attributes } = markupNames(html);
-        for (const name of elements) expect(known.elements).toContain(name);
-        for (const name of attributes) expect(known.attributes).toContain(name);
+        const { elements, attributes } = collectMarkupNames(html);
+        for (const name of elements) expect(allowedMarkup.elements).toContain(name);
+        for (const name of attributes) expect(allowedMarkup.attributes).toContain(name);
         for (const name of ['g', 'title', 'text', 'svg', 'p', 'span']) {
           expect(count(html, `</${name}>`), name).toBe((html.match(new RegExp(`<${name}[ >]`, 'g')) ?? []).length);
         }

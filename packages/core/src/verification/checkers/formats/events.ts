@@ -43,13 +43,13 @@ export function unquoteNumber(value: unknown): unknown {
 export class EventCollector {
   readonly events: HistoryEvent[] = [];
   readonly #lines: number[] = [];
-  readonly #leftOut = new Map<string, { count: number; firstLine: number }>();
+  readonly #skippedLines = new Map<string, { count: number; firstLine: number }>();
   readonly #keys = new Map<string, unknown>();
   /** The provisional process number of each named client: -1, -2 and so on. */
   readonly #provisionalNumbers = new Map<string, number>();
   /** The first line in which the nemesis invokes each function. */
   readonly #nemesisCalls = new Map<unknown, number>();
-  #doubt: string | null = null;
+  #uncertaintyReason: string | null = null;
   #lastIndex = -1;
 
   /**
@@ -67,10 +67,10 @@ export class EventCollector {
    * gets a provisional number until `finish` knows which ones are free. Throws `MalformedHistory`.
    */
   processOf(client: unknown, line: number): number {
-    const plain = unquoteNumber(client);
-    if (Number.isSafeInteger(plain) && (plain as number) >= 0) return plain as number;
-    const isNumber = typeof plain === 'number' || JSON.isRawJSON(plain);
-    const name = isNumber ? canonical(plain) : plain;
+    const unquoted = unquoteNumber(client);
+    if (Number.isSafeInteger(unquoted) && (unquoted as number) >= 0) return unquoted as number;
+    const isNumber = typeof unquoted === 'number' || JSON.isRawJSON(unquoted);
+    const name = isNumber ? canonical(unquoted) : unquoted;
     if (typeof name !== 'string' || name.trim() === '') {
       const found = client === undefined || client === null ? '' : `, but ${canonical(client)}`;
       throw malformed(`line ${line}`, `has no process${found}: give each client a number or a name`);
@@ -91,14 +91,14 @@ export class EventCollector {
 
   /** Counts an ignored line. `what` is a description such as "events of the nemesis". */
   leaveOut(what: string, line: number): void {
-    const known = this.#leftOut.get(what);
-    if (known === undefined) this.#leftOut.set(what, { count: 1, firstLine: line });
-    else known.count++;
+    const existing = this.#skippedLines.get(what);
+    if (existing === undefined) this.#skippedLines.set(what, { count: 1, firstLine: line });
+    else existing.count++;
   }
 
   /** Records that a skipped line may have been an event, which makes any verdict uncertain. */
-  doubt(why: string): void {
-    this.#doubt ??= why;
+  doubt(reason: string): void {
+    this.#uncertaintyReason ??= reason;
   }
 
   /**
@@ -143,27 +143,27 @@ export class EventCollector {
       if (!this.events.some((event) => event.f === f)) continue;
       this.doubt(`line ${line} is a ${canonical(f)} of "nemesis", which is left out: if that is a client, rename it`);
     }
-    const named = this.#assignProcessNumbers();
-    const translated = translate === undefined ? named : named.map(translate);
-    const events = setsAsLists(separateKeys(translated, where, (key) => this.keyText(key)));
+    const numberedEvents = this.#assignProcessNumbers();
+    const translated = translate === undefined ? numberedEvents : numberedEvents.map(translate);
+    const events = convertSetsToLists(separateKeys(translated, where, (key) => this.keyText(key)));
     try {
       pairOperations(events, where);
     } catch (error) {
       // The missing event was probably in a line that could not be read.
-      throw this.#doubt === null ? error : malformed('the events do not fit together:', this.#doubt, error);
+      throw this.#uncertaintyReason === null ? error : malformed('the events do not fit together:', this.#uncertaintyReason, error);
     }
-    const leftOut = [...this.#leftOut].map(([what, found]): LeftOut => ({ what, ...found }));
-    return { events, where, leftOut, doubt: this.#doubt };
+    const leftOut = [...this.#skippedLines].map(([what, found]): LeftOut => ({ what, ...found }));
+    return { events, where, leftOut, doubt: this.#uncertaintyReason };
   }
 
   /** Gives the named clients the lowest numbers that no other client has. */
   #assignProcessNumbers(): HistoryEvent[] {
     if (this.#provisionalNumbers.size === 0) return this.events;
-    const taken = new Set(this.events.map(({ process }) => process));
+    const usedNumbers = new Set(this.events.map(({ process }) => process));
     const clients = new Map<number, Pick<HistoryEvent, 'process' | 'processName'>>();
     let process = 0;
     for (const [processName, provisional] of this.#provisionalNumbers) {
-      while (taken.has(process)) process++;
+      while (usedNumbers.has(process)) process++;
       clients.set(provisional, { process: process++, processName });
     }
     return this.events.map((event) => ({ ...event, ...clients.get(event.process) }));
@@ -174,7 +174,7 @@ export class EventCollector {
  * Converts sets in results to lists, which the models expect. If sets are also written as values, they stay distinct
  * from lists.
  */
-function setsAsLists(events: HistoryEvent[]): HistoryEvent[] {
+function convertSetsToLists(events: HistoryEvent[]): HistoryEvent[] {
   const isSet = ({ value }: HistoryEvent): boolean => getSetElements(value) !== undefined;
   if (!events.some(isSet) || events.some((event) => event.type === 'invoke' && event.f !== 'add' && isSet(event))) {
     return events;

@@ -3,8 +3,8 @@ import { type Configurations, PLACED, SUPERSEDED } from './configurations.ts';
 import type { FrontierSearch, Pending, Round } from './frontier-search.ts';
 
 /**
- * `lost` means that no path was found, but evicted rounds may have held one. `full` means that the memory limit was
- * reached.
+ * `lost` means that no path was found, but rounds that were evicted from memory may have held one. `full` means that
+ * the memory limit was reached.
  */
 export type BestFirstResult = 'possible' | 'impossible' | 'lost' | 'full' | 'interrupted';
 
@@ -31,36 +31,36 @@ interface TrackedRound {
 
 /**
  * A best-first search, for histories that allow many orders at each return. It follows the most promising path first:
- * one that has explained many returns and has placed few operations early. Most histories are linearizable, so one path
- * to the end is usually enough. No configuration is expanded twice.
+ * one that has explained many returns and has linearized few operations early. Most histories are linearizable, so one
+ * path to the end is usually enough. No configuration is expanded twice.
  *
- * A long history has more rounds than fit in memory, so the oldest are evicted. A path to the end is still a proof, but
- * a search that finds none may have missed one.
+ * The search for one operation's return is a *round*. A long history has more rounds than fit in memory, so the oldest
+ * are evicted. A path to the end is still a proof, but a search that finds none may have missed one.
  */
 export class BestFirst {
   readonly #search: FrontierSearch;
   /** Memory limit for the rounds and tables, in records. */
-  readonly #memory: number;
-  readonly #next: () => Pending | null;
+  readonly #memoryLimit: number;
+  readonly #nextReturn: () => Pending | null;
   /** The retained rounds, and the index of the first of them. */
   #rounds: TrackedRound[] = [];
   #firstRoundIndex = 0;
   /** The memory that these rounds take, in records. */
-  #records = 0;
+  #recordCount = 0;
   /**
    * A bucket queue indexed by priority. Each bucket holds pairs of a round index and a record index, which is bitwise
    * negated for a record of `results`.
    */
   #queue: number[][] = [];
 
-  /** `next` returns the operation that returns next, or null after the last one. */
-  constructor(search: FrontierSearch, memory: number, first: Pending, next: () => Pending | null) {
+  /** `nextReturn` returns the operation that returns next, or null after the last one. */
+  constructor(search: FrontierSearch, memoryLimit: number, first: Pending, next: () => Pending | null) {
     this.#search = search;
-    this.#memory = memory;
-    this.#next = next;
+    this.#memoryLimit = memoryLimit;
+    this.#nextReturn = next;
     const { frontier } = search;
-    this.#begin(first, frontier);
-    for (let i = 0; i < frontier.count; i++) this.#enter(0, i);
+    this.#startRound(first, frontier);
+    for (let i = 0; i < frontier.count; i++) this.#seedRound(0, i);
   }
 
   /** The possible configurations after the last return that could be explained. */
@@ -71,12 +71,12 @@ export class BestFirst {
   /** Runs until the search's total effort reaches `maxEffort`. */
   run(maxEffort: number): BestFirstResult {
     while (this.#search.effort < maxEffort) {
-      if (this.#used > this.#memory && !this.#freeMemory()) return 'full';
+      if (this.#usedMemory > this.#memoryLimit && !this.#freeMemory()) return 'full';
       if (this.#search.full) return 'full';
       while (this.#queue.at(-1)?.length === 0) this.#queue.pop();
-      const best = this.#queue.at(-1);
-      if (best === undefined) return this.#firstRoundIndex === 0 ? 'impossible' : 'lost';
-      const [record, roundIndex] = [best.pop(), best.pop()];
+      const bestBucket = this.#queue.at(-1);
+      if (bestBucket === undefined) return this.#firstRoundIndex === 0 ? 'impossible' : 'lost';
+      const [record, roundIndex] = [bestBucket.pop(), bestBucket.pop()];
       assert(record !== undefined && roundIndex !== undefined, 'what waits is a pair');
       if (record >= 0) {
         this.#search.expand(this.#roundAt(roundIndex).round, record);
@@ -84,11 +84,11 @@ export class BestFirst {
         continue;
       }
       if (roundIndex + 1 === this.#firstRoundIndex + this.#rounds.length) {
-        const next = this.#next();
+        const next = this.#nextReturn();
         if (next === null) return 'possible';
-        this.#begin(next, this.#roundAt(roundIndex).round.results);
+        this.#startRound(next, this.#roundAt(roundIndex).round.results);
       }
-      this.#enter(roundIndex + 1, ~record);
+      this.#seedRound(roundIndex + 1, ~record);
     }
     return 'interrupted';
   }
@@ -97,13 +97,13 @@ export class BestFirst {
     return defined(this.#rounds[roundIndex - this.#firstRoundIndex], 'a round was begun before it is searched');
   }
 
-  #begin(target: Pending, entries: Configurations): void {
+  #startRound(target: Pending, entries: Configurations): void {
     this.#rounds.push({ round: this.#search.begin(target, entries), seen: 0, results: 0 });
-    this.#records += RECORDS_PER_ROUND;
+    this.#recordCount += RECORDS_PER_ROUND;
     this.#search.release(target);
   }
 
-  #enter(roundIndex: number, record: number): void {
+  #seedRound(roundIndex: number, record: number): void {
     this.#search.enter(this.#roundAt(roundIndex).round, record);
     this.#enqueueNew(roundIndex);
   }
@@ -112,7 +112,7 @@ export class BestFirst {
   #enqueueNew(roundIndex: number): void {
     const tracked = this.#roundAt(roundIndex);
     const { seen, results } = tracked.round;
-    this.#records += seen.count - tracked.seen + results.count - tracked.results;
+    this.#recordCount += seen.count - tracked.seen + results.count - tracked.results;
     for (; tracked.seen < seen.count; tracked.seen++) this.#enqueue(roundIndex, seen, tracked.seen, tracked.seen);
     for (; tracked.results < results.count; tracked.results++)
       this.#enqueue(roundIndex, results, tracked.results, ~tracked.results);
@@ -125,25 +125,25 @@ export class BestFirst {
     this.#queue[priority]?.push(roundIndex, record);
   }
 
-  get #used(): number {
-    return this.#records + this.#search.weight;
+  get #usedMemory(): number {
+    return this.#recordCount + this.#search.weight;
   }
 
   /** Evicts rounds until half of the memory is free. Returns false if the newest round alone needs more. */
   #freeMemory(): boolean {
     while (this.#rounds.length > 1) {
       this.#evict();
-      if (this.#used < this.#memory / 2) return true;
+      if (this.#usedMemory < this.#memoryLimit / 2) return true;
     }
     return false;
   }
 
   /** Keeps only the newest rounds, which hold about a quarter of the records. */
   #evict(): void {
-    const targetRecords = this.#records / 4;
+    const targetRecords = this.#recordCount / 4;
     let from = this.#rounds.length - 1;
-    this.#records = countRecords(this.#rounds[from] as TrackedRound);
-    while (from > 1 && this.#records < targetRecords) this.#records += countRecords(this.#rounds[--from] as TrackedRound);
+    this.#recordCount = countRecords(this.#rounds[from] as TrackedRound);
+    while (from > 1 && this.#recordCount < targetRecords) this.#recordCount += countRecords(this.#rounds[--from] as TrackedRound);
     this.#rounds = this.#rounds.slice(from);
     this.#firstRoundIndex += from;
     this.#search.forgetAllBut(this.#rounds.map(({ round }) => round));

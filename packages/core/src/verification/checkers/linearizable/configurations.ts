@@ -22,8 +22,8 @@ const EMPTY = new Int32Array(0);
  * *covered* (they could have been linearized earlier without changing anything), and the indeterminate operations that
  * were used.
  *
- * Dominated configurations are dropped. Of two with the same state and the same placed operations, one dominates if it
- * has used no more and covers no less than the other.
+ * Dominated configurations are dropped. Given two configurations with the same state and the same placed operations, A
+ * dominates B if A has used a subset of B's indeterminate operations and covers a superset of B's covered ones.
  */
 export class Configurations {
   readonly words: number;
@@ -31,7 +31,7 @@ export class Configurations {
   data: Int32Array;
   /** Number of records, including superseded ones. */
   count = 0;
-  #superseded = 0;
+  #supersededCount = 0;
   /** The mask of slots whose operations are never covered, or an empty array if there are none. */
   #neverCovered: Int32Array = EMPTY;
   /**
@@ -50,12 +50,12 @@ export class Configurations {
 
   /** Number of records without the superseded ones. */
   get size(): number {
-    return this.count - this.#superseded;
+    return this.count - this.#supersededCount;
   }
 
   clear(): void {
     this.count = 0;
-    this.#superseded = 0;
+    this.#supersededCount = 0;
     this.#buckets = 0;
     this.#neverCovered = EMPTY;
   }
@@ -69,10 +69,10 @@ export class Configurations {
     if (this.#buckets > 0) this.#rebuildIndex(this.#buckets);
   }
 
-  #getBucket(data: Int32Array, at: number): number {
-    let hash = data[at + STATE] as number;
+  #getBucket(data: Int32Array, offset: number): number {
+    let hash = data[offset + STATE] as number;
     for (let word = 0; word < this.#neverCovered.length; word++) {
-      const placed = (data[at + PLACED + word] as number) & (this.#neverCovered[word] as number);
+      const placed = (data[offset + PLACED + word] as number) & (this.#neverCovered[word] as number);
       hash = Math.imul(hash ^ placed, 0x9e3779b1);
       hash ^= hash >>> 15;
     }
@@ -84,39 +84,39 @@ export class Configurations {
     const copy = new Configurations(this.words, 0);
     copy.data = this.data.slice(0, this.count * this.stride);
     copy.count = this.count;
-    copy.#superseded = this.#superseded;
+    copy.#supersededCount = this.#supersededCount;
     return copy;
   }
 
   /** Renumbers states and used sets. Both mappings must be injective. */
   rewrite(state: (old: number) => number, used: (old: number) => number): void {
-    for (let at = 0; at < this.count * this.stride; at += this.stride) {
-      if (this.data[at] === SUPERSEDED) continue;
-      this.data[at + STATE] = state(this.data[at + STATE] as number);
-      this.data[at + USED] = used(this.data[at + USED] as number);
+    for (let offset = 0; offset < this.count * this.stride; offset += this.stride) {
+      if (this.data[offset] === SUPERSEDED) continue;
+      this.data[offset + STATE] = state(this.data[offset + STATE] as number);
+      this.data[offset + USED] = used(this.data[offset + USED] as number);
     }
     if (this.#buckets > 0) this.#rebuildIndex(this.#buckets);
   }
 
   /** Collects the used sets of all records. */
-  usedSets(into: Set<number>): void {
-    for (let at = 0; at < this.count * this.stride; at += this.stride) {
-      if (this.data[at] !== SUPERSEDED) into.add(this.data[at + USED] as number);
+  usedSets(target: Set<number>): void {
+    for (let offset = 0; offset < this.count * this.stride; offset += this.stride) {
+      if (this.data[offset] !== SUPERSEDED) target.add(this.data[offset + USED] as number);
     }
   }
 
   /** Copies a record into `record`, whose bitmasks may be wider. Returns false if the record is superseded. */
   read(index: number, record: Int32Array, words: number): boolean {
-    const at = index * this.stride;
+    const offset = index * this.stride;
     const { data } = this;
-    if (data[at] === SUPERSEDED) return false;
-    record[STATE] = data[at] as number;
-    record[USED] = data[at + USED] as number;
-    record[TRACE] = data[at + TRACE] as number;
+    if (data[offset] === SUPERSEDED) return false;
+    record[STATE] = data[offset] as number;
+    record[USED] = data[offset + USED] as number;
+    record[TRACE] = data[offset + TRACE] as number;
     for (let word = 0; word < words; word++) {
       const hasWord = word < this.words;
-      record[PLACED + word] = hasWord ? (data[at + PLACED + word] as number) : 0;
-      record[PLACED + words + word] = hasWord ? (data[at + PLACED + this.words + word] as number) : 0;
+      record[PLACED + word] = hasWord ? (data[offset + PLACED + word] as number) : 0;
+      record[PLACED + words + word] = hasWord ? (data[offset + PLACED + this.words + word] as number) : 0;
     }
     return true;
   }
@@ -152,37 +152,37 @@ export class Configurations {
    */
   #checkDominance(i: number, record: Int32Array, used: UsedSets): boolean {
     const { data, words } = this;
-    const at = i * this.stride;
+    const offset = i * this.stride;
     used.steps += this.stride;
-    if (data[at] !== record[STATE]) return true;
-    let theirsDominates = true;
-    let oursDominates = true;
+    if (data[offset] !== record[STATE]) return true;
+    let existingDominates = true;
+    let incomingDominates = true;
     for (let word = PLACED; word < PLACED + words; word++) {
-      const differs = (data[at + word] as number) ^ (record[word] as number);
-      const theirs = data[at + words + word] as number;
-      const ours = record[words + word] as number;
-      if (((differs | ours) & ~theirs) !== 0) theirsDominates = false;
-      if (((differs | theirs) & ~ours) !== 0) oursDominates = false;
+      const placedDifference = (data[offset + word] as number) ^ (record[word] as number);
+      const existing = data[offset + words + word] as number;
+      const incoming = record[words + word] as number;
+      if (((placedDifference | incoming) & ~existing) !== 0) existingDominates = false;
+      if (((placedDifference | existing) & ~incoming) !== 0) incomingDominates = false;
     }
-    if (!theirsDominates && !oursDominates) return true;
-    const theirs = data[at + USED] as number;
-    const ours = record[USED] as number;
-    if (theirsDominates && used.within(theirs, ours)) return false;
-    if (oursDominates && used.within(ours, theirs)) {
-      data[at] = SUPERSEDED;
-      this.#superseded++;
+    if (!existingDominates && !incomingDominates) return true;
+    const existing = data[offset + USED] as number;
+    const incoming = record[USED] as number;
+    if (existingDominates && used.within(existing, incoming)) return false;
+    if (incomingDominates && used.within(incoming, existing)) {
+      data[offset] = SUPERSEDED;
+      this.#supersededCount++;
     }
     return true;
   }
 
   #append(record: Int32Array): void {
-    const at = this.count * this.stride;
-    if (at + this.stride > this.data.length) {
+    const offset = this.count * this.stride;
+    if (offset + this.stride > this.data.length) {
       const larger = new Int32Array(this.data.length * 2);
       larger.set(this.data);
       this.data = larger;
     }
-    for (let i = 0; i < this.stride; i++) this.data[at + i] = record[i] as number;
+    for (let i = 0; i < this.stride; i++) this.data[offset + i] = record[i] as number;
     this.count++;
   }
 
@@ -191,8 +191,8 @@ export class Configurations {
     if (this.#heads.length < buckets) this.#heads = new Int32Array(buckets);
     this.#heads.fill(-1, 0, buckets);
     for (let i = 0; i < this.count; i++) {
-      const at = i * this.stride;
-      if (this.data[at] !== SUPERSEDED) this.#link(i, this.#getBucket(this.data, at));
+      const offset = i * this.stride;
+      if (this.data[offset] !== SUPERSEDED) this.#link(i, this.#getBucket(this.data, offset));
     }
   }
 

@@ -86,8 +86,8 @@ export function checkKv(history: readonly HistoryEvent[], options: KvOptions = {
     const { reason, violation } = findShortestViolation(calls, history.length, replayPrefix);
     return { result: 'invalid', reason, ...summary, violation };
   }
-  const ok = operations.filter((operation) => operation.outcome === 'ok').length;
-  const reason = whyUnknown(result, maxStates, ok, minimumOk);
+  const okCount = operations.filter((operation) => operation.outcome === 'ok').length;
+  const reason = whyUnknown(result, maxStates, okCount, minimumOk);
   return { result: reason === null ? 'valid' : 'unknown', reason, ...summary };
 }
 
@@ -108,21 +108,21 @@ function findShortestViolation(
   length: number,
   replayPrefix: (end: number) => ReplayResult,
 ): { reason: string | null; violation: KvViolation } {
-  let [legal, illegal] = [0, length];
-  let isProven = true;
-  while (illegal - legal > 1) {
-    const middle = Math.floor((legal + illegal) / 2);
+  let [legalLength, illegalLength] = [0, length];
+  let isShortestProven = true;
+  while (illegalLength - legalLength > 1) {
+    const middle = Math.floor((legalLength + illegalLength) / 2);
     const { type } = replayPrefix(middle);
-    if (type === 'invalid') illegal = middle;
-    else [legal, isProven] = [middle, type !== 'unknown'];
+    if (type === 'invalid') illegalLength = middle;
+    else [legalLength, isShortestProven] = [middle, type !== 'unknown'];
   }
-  const last = calls.find((call) => call.operation.completedAt === illegal - 1);
-  const result = replayPrefix(illegal);
+  const last = calls.find((call) => call.operation.completedAt === illegalLength - 1);
+  const result = replayPrefix(illegalLength);
   assert(last !== undefined && result.type === 'invalid', 'only a return can make a history impossible');
   return {
-    reason: isProven ? null : 'the search of a shorter prefix was cut short, so there may be an earlier violation',
+    reason: isShortestProven ? null : 'the search of a shorter prefix was cut short, so there may be an earlier violation',
     violation: {
-      prefixLength: illegal,
+      prefixLength: illegalLength,
       operation: last.operation,
       sentence: explainViolation(last.operation, result.why),
     },
@@ -155,15 +155,15 @@ function countOperations(operations: readonly Operation[]): Record<string, Recor
   return counts;
 }
 
-function whyUnknown(result: ReplayResult, maxStates: number, ok: number, minimumOk: number): string | null {
+function whyUnknown(result: ReplayResult, maxStates: number, okCount: number, minimumOk: number): string | null {
   if (result.type === 'unknown') {
     return `too many ways to fill revision ${result.revision} with writes of unknown outcome (${maxStates} states): raise maxStates, or read more often`;
   }
-  if (ok >= minimumOk) return null;
-  return `only ${ok} operations succeeded, but at least ${minimumOk} are required: run for longer`;
+  if (okCount >= minimumOk) return null;
+  return `only ${okCount} operations succeeded, but at least ${minimumOk} are required: run for longer`;
 }
 
-function explainViolation(operation: Operation, why: string): string {
+function explainViolation(operation: Operation, reason: string): string {
   const { f, value, invokeIndex, completeIndex } = operation;
-  return `Process ${clientOf(operation)}'s ${f} (events ${invokeIndex} to ${completeIndex}) answered ${canonical(value)}, but ${why}.`;
+  return `Process ${clientOf(operation)}'s ${f} (events ${invokeIndex} to ${completeIndex}) answered ${canonical(value)}, but ${reason}.`;
 }

@@ -110,10 +110,10 @@ function validateEffect(f: string, request: unknown, value: unknown): string | n
   const branch = getList(request, value['succeeded'] ? 'success' : 'failure');
   const responses = getList(value, 'responses');
   for (const [i, operation] of branch.entries()) {
-    const inner = isRecord(operation) ? operation['f'] : undefined;
-    if (inner !== 'deleteRange' && inner !== 'txn') continue;
+    const nestedFunction = isRecord(operation) ? operation['f'] : undefined;
+    if (nestedFunction !== 'deleteRange' && nestedFunction !== 'txn') continue;
     if (responses.length !== branch.length) return 'answers a txn without a response for each operation of its branch';
-    const problem = validateEffect(inner, operation, responses[i]);
+    const problem = validateEffect(nestedFunction, operation, responses[i]);
     if (problem !== null) return problem;
   }
   return null;
@@ -124,9 +124,9 @@ const TARGETS: readonly unknown[] = ['value', 'version', 'create', 'mod'];
 const RESULTS: readonly unknown[] = ['equal', 'notEqual', 'greater', 'less'];
 
 function validateRange(value: Record<string, unknown>): string | null {
-  const numbers =
+  const numberProblem =
     checkOptional(value, 'revision', 'number', 'range') ?? checkOptional(value, 'limit', 'number', 'range');
-  if (numbers !== null) return numbers;
+  if (numberProblem !== null) return numberProblem;
   for (const flag of ['serializable', 'countOnly', 'keysOnly']) {
     const problem = checkOptional(value, flag, 'boolean', 'range');
     if (problem !== null) return problem;

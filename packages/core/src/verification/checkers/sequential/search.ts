@@ -43,13 +43,13 @@ export class SequentialSearch {
   readonly #program: Program;
   readonly #maxStates: number;
   readonly #positions: number[];
-  readonly #used: boolean[];
+  readonly #isOptionalUsed: boolean[];
   readonly #values: number[];
   readonly #observers: number[];
   readonly #writers: number[];
   readonly #moves: Move[] = [];
-  readonly #seen = new Set<string>();
-  readonly #steps: number;
+  readonly #visitedStates = new Set<string>();
+  readonly #stepCount: number;
   #remaining: number;
   #best: Extract<SequentialResult, { type: 'invalid' }> = { type: 'invalid', order: [], stuck: [] };
   #bestRemaining: number;
@@ -58,32 +58,32 @@ export class SequentialSearch {
     this.#program = program;
     this.#maxStates = maxStates;
     this.#positions = program.processes.map(() => 0);
-    this.#used = program.optional.map(() => false);
+    this.#isOptionalUsed = program.optional.map(() => false);
     this.#values = [...program.initial];
     this.#observers = [...program.observers];
     this.#writers = [...program.writers];
-    this.#steps = program.processes.reduce((sum, steps) => sum + steps.length, 0);
-    this.#remaining = this.#steps;
-    this.#bestRemaining = this.#steps + 1;
+    this.#stepCount = program.processes.reduce((sum, steps) => sum + steps.length, 0);
+    this.#remaining = this.#stepCount;
+    this.#bestRemaining = this.#stepCount + 1;
   }
 
   get states(): number {
-    return this.#seen.size;
+    return this.#visitedStates.size;
   }
 
   run(): SequentialResult {
     const stack: Frame[] = [];
-    const open = (moves: number): void => {
+    const pushFrame = (moves: number): void => {
       this.#placeReads();
       const name = this.#stateKey();
-      const known = this.#seen.has(name);
-      if (!known) this.#seen.add(name);
-      stack.push({ moves, choices: known ? [] : this.#choices(), next: 0 });
+      const isVisited = this.#visitedStates.has(name);
+      if (!isVisited) this.#visitedStates.add(name);
+      stack.push({ moves, choices: isVisited ? [] : this.#enabledMoves(), next: 0 });
     };
-    open(0);
+    pushFrame(0);
     for (let frame = stack.at(-1); frame !== undefined; frame = stack.at(-1)) {
       if (this.#remaining === 0) return { type: 'valid', order: this.#order() };
-      if (this.#seen.size > this.#maxStates) return { type: 'unknown' };
+      if (this.#visitedStates.size > this.#maxStates) return { type: 'unknown' };
       const choice = frame.choices[frame.next++];
       if (choice === undefined) {
         stack.pop();
@@ -93,31 +93,31 @@ export class SequentialSearch {
       }
       const moves = this.#moves.length;
       this.#place(choice);
-      open(moves);
+      pushFrame(moves);
     }
     return this.#best;
   }
 
-  #head(process: number): Step | undefined {
+  #nextStep(process: number): Step | undefined {
     return this.#program.processes[process]?.[this.#positions[process] ?? 0];
   }
 
   /** Returns the enabled moves. Reads are not included, because the possible ones have already been placed. */
-  #choices(): number[] {
+  #enabledMoves(): number[] {
     const heads: { mover: number; at: number }[] = [];
-    const wanted = new Set<number>();
+    const awaitedValues = new Set<number>();
     for (let process = 0; process < this.#positions.length; process++) {
-      const step = this.#head(process);
+      const step = this.#nextStep(process);
       if (step === undefined) continue;
-      if (step.sees !== null) wanted.add(step.sees);
+      if (step.sees !== null) awaitedValues.add(step.sees);
       if (step.leaves !== null && this.#canPlace(step)) heads.push({ mover: process, at: step.operation.invokedAt });
     }
     for (const [at, { step }] of this.#program.optional.entries()) {
-      if (step.sees !== null && this.#isAvailable(at)) wanted.add(step.sees);
+      if (step.sees !== null && this.#isAvailable(at)) awaitedValues.add(step.sees);
     }
     for (const [at, { step }] of this.#program.optional.entries()) {
-      const useful = step.leaves !== null && wanted.has(step.leaves) && step.leaves !== this.#values[step.key];
-      if (useful && this.#isAvailable(at) && this.#canPlace(step)) {
+      const isUseful = step.leaves !== null && awaitedValues.has(step.leaves) && step.leaves !== this.#values[step.key];
+      if (isUseful && this.#isAvailable(at) && this.#canPlace(step)) {
         heads.push({ mover: this.#positions.length + at, at: step.operation.invokedAt });
       }
     }
@@ -126,7 +126,7 @@ export class SequentialSearch {
 
   #isAvailable(optional: number): boolean {
     const { process, after } = this.#program.optional[optional] as OptionalStep;
-    return this.#used[optional] === false && (this.#positions[process] ?? 0) >= after;
+    return this.#isOptionalUsed[optional] === false && (this.#positions[process] ?? 0) >= after;
   }
 
   #canPlace({ key, sees, leaves }: Step): boolean {
@@ -138,13 +138,13 @@ export class SequentialSearch {
   }
 
   #placeReads(): void {
-    for (let moved = true; moved; ) {
-      moved = false;
+    for (let hasMoved = true; hasMoved; ) {
+      hasMoved = false;
       for (let process = 0; process < this.#positions.length; process++) {
-        for (let step = this.#head(process); step !== undefined; step = this.#head(process)) {
+        for (let step = this.#nextStep(process); step !== undefined; step = this.#nextStep(process)) {
           if (step.leaves !== null || step.sees !== this.#values[step.key]) break;
           this.#place(process);
-          moved = true;
+          hasMoved = true;
         }
       }
     }
@@ -152,7 +152,7 @@ export class SequentialSearch {
 
   #place(mover: number): void {
     const optional = this.#program.optional[mover - this.#positions.length];
-    const step = optional?.step ?? this.#head(mover);
+    const step = optional?.step ?? this.#nextStep(mover);
     if (step === undefined) return;
     this.#moves.push({ mover, step, met: this.#values[step.key] ?? 0 });
     this.#updateCounters(mover, step, 1);
@@ -168,16 +168,16 @@ export class SequentialSearch {
     }
   }
 
-  #updateCounters(mover: number, { sees, leaves }: Step, by: 1 | -1): void {
+  #updateCounters(mover: number, { sees, leaves }: Step, delta: 1 | -1): void {
     const optional = mover - this.#positions.length;
-    if (leaves !== null) this.#writers[leaves] = (this.#writers[leaves] ?? 0) - by;
+    if (leaves !== null) this.#writers[leaves] = (this.#writers[leaves] ?? 0) - delta;
     if (optional >= 0) {
-      this.#used[optional] = by === 1;
+      this.#isOptionalUsed[optional] = delta === 1;
       return;
     }
-    if (sees !== null) this.#observers[sees] = (this.#observers[sees] ?? 0) - by;
-    this.#positions[mover] = (this.#positions[mover] ?? 0) + by;
-    this.#remaining -= by;
+    if (sees !== null) this.#observers[sees] = (this.#observers[sees] ?? 0) - delta;
+    this.#positions[mover] = (this.#positions[mover] ?? 0) + delta;
+    this.#remaining -= delta;
   }
 
   /**
@@ -186,7 +186,7 @@ export class SequentialSearch {
   #saveBest(): void {
     if (this.#remaining >= this.#bestRemaining) return;
     this.#bestRemaining = this.#remaining;
-    const heads = this.#positions.map((_, process) => this.#head(process)).filter((step) => step !== undefined);
+    const heads = this.#positions.map((_, process) => this.#nextStep(process)).filter((step) => step !== undefined);
     const stuck = heads.map((step) => ({ step, met: this.#values[step.key] ?? 0 }));
     this.#best = { type: 'invalid', order: this.#order(), stuck };
   }
@@ -196,7 +196,7 @@ export class SequentialSearch {
   }
 
   #stateKey(): string {
-    const used = this.#used.map((each) => (each ? 1 : 0));
+    const used = this.#isOptionalUsed.map((each) => (each ? 1 : 0));
     return `${this.#positions.join()} ${used.join('')} ${this.#values.join()}`;
   }
 }

@@ -54,9 +54,9 @@ export function checkTransactions(
   const history = parseTransactions(inInvocationOrder(operations));
   const transactions = { ok: 0, fail: 0, info: 0 };
   for (const { outcome } of history.transactions) transactions[outcome]++;
-  const ambiguous = whyDuplicateWrite(history) ?? whyNullWrite(history);
-  if (ambiguous !== null) {
-    return { result: 'unknown', reason: ambiguous, violations: [], model, anomalies: {}, tolerated: [], transactions };
+  const ambiguityReason = whyDuplicateWrite(history) ?? whyNullWrite(history);
+  if (ambiguityReason !== null) {
+    return { result: 'unknown', reason: ambiguityReason, violations: [], model, anomalies: {}, tolerated: [], transactions };
   }
   const findings = new Findings(maxOfEach);
   const dependencies = new Dependencies(history.transactions, history.interned);
@@ -67,10 +67,10 @@ export function checkTransactions(
   if (history.type === 'register') addVersionOrder(history, dependencies, timeOrder);
   if (timeOrder === 'realtime') addRealtimeOrder(dependencies.builder, history.transactions);
   if (timeOrder === 'process') addProcessOrder(dependencies.builder, history.transactions);
-  const exhaustive = findCycles(dependencies.builder.build(), history, timeOrder, findings, maxVisits);
+  const isExhaustive = findCycles(dependencies.builder.build(), history, timeOrder, findings, maxVisits);
   const forbidden = findings.violations.filter(({ anomaly }) => FORBIDDEN[model].has(anomaly));
   const tolerated = findings.violations.filter(({ anomaly }) => !FORBIDDEN[model].has(anomaly));
-  const reason = whyUnknown(history, tolerated.length > 0 && !exhaustive, maxVisits);
+  const reason = whyUnknown(history, tolerated.length > 0 && !isExhaustive, maxVisits);
   const verdict = { ...buildVerdict(forbidden, reason), model, anomalies: findings.counts, tolerated, transactions };
   const caveat = verdict.result === 'valid' ? blindWriteCaveat(history) : null;
   return caveat === null ? verdict : { ...verdict, caveat };
@@ -96,8 +96,8 @@ function blindWriteCaveat({ type, transactions, interned }: TransactionHistory):
   }
   const key = [...blindKeys].find((each) => rewrittenKeys.has(each));
   if (key === undefined) return null;
-  const why = `${formatKey(interned, key)} has blind writes, whose order is partly unknown`;
-  return `${why}, so an anomaly can have gone unnoticed: append to lists, or read each key before writing it`;
+  const problem = `${formatKey(interned, key)} has blind writes, whose order is partly unknown`;
+  return `${problem}, so an anomaly can have gone unnoticed: append to lists, or read each key before writing it`;
 }
 
 function whyDuplicateWrite({ transactions, interned }: TransactionHistory): string | null {
@@ -107,9 +107,9 @@ function whyDuplicateWrite({ transactions, interned }: TransactionHistory): stri
   const writers = transactions.filter(({ steps }) => {
     return steps.some((step) => (step.type === 'append' || step.type === 'write') && step.element === element);
   });
-  const who = writers.slice(0, 2).map(describeTransaction).join(' and ');
-  const what = `${formatValue(interned.valueOf[element])} at ${formatKey(interned, key)}`;
-  return `${what} is written more than once (${who}): write each value of a key once, so that a read shows its writer`;
+  const writerDescriptions = writers.slice(0, 2).map(describeTransaction).join(' and ');
+  const valueDescription = `${formatValue(interned.valueOf[element])} at ${formatKey(interned, key)}`;
+  return `${valueDescription} is written more than once (${writerDescriptions}): write each value of a key once, so that a read shows its writer`;
 }
 
 /**
@@ -119,14 +119,14 @@ function whyDuplicateWrite({ transactions, interned }: TransactionHistory): stri
 function whyNullWrite({ type, transactions, interned }: TransactionHistory): string | null {
   if (type === 'list-append') return null;
   const steps = transactions.flatMap((transaction) => transaction.steps.map((step) => ({ transaction, step })));
-  const absent = new Set(
+  const keysReadAsNull = new Set(
     steps.filter(({ step }) => step.type === 'read' && step.element === INITIAL).map(({ step }) => step.key),
   );
-  const found = steps.find(({ transaction: { outcome }, step }) => {
-    return step.type === 'write' && outcome !== 'fail' && absent.has(step.key) && isNull(interned, step.element);
+  const nullWrite = steps.find(({ transaction: { outcome }, step }) => {
+    return step.type === 'write' && outcome !== 'fail' && keysReadAsNull.has(step.key) && isNull(interned, step.element);
   });
-  if (found === undefined) return null;
-  const { transaction, step } = found;
+  if (nullWrite === undefined) return null;
+  const { transaction, step } = nullWrite;
   const advice = 'write a value, also to delete';
   return `${describeTransaction(transaction)} wrote null to ${formatKey(interned, step.key)}, which looks like the initial value: ${advice}`;
 }
@@ -135,10 +135,10 @@ function isNull({ valueOf }: TransactionHistory['interned'], element: number): b
   return (valueOf[element] ?? null) === null;
 }
 
-function whyUnknown({ transactions }: TransactionHistory, cutShort: boolean, maxVisits: number): string | null {
+function whyUnknown({ transactions }: TransactionHistory, wasCutShort: boolean, maxVisits: number): string | null {
   if (!transactions.some(({ outcome }) => outcome === 'ok')) return 'no transaction succeeded: run for longer';
   const seen = transactions.some(({ steps }) => steps.some(({ type }) => type === 'list' || type === 'read'));
   if (!seen) return 'no transaction that succeeded read anything, so nothing shows what the writes did: add reads';
-  if (!cutShort) return null;
+  if (!wasCutShort) return null;
   return `cycles were found that the model allows, and no more serious one within ${maxVisits} visits: raise maxVisits`;
 }

@@ -27,9 +27,9 @@ interface RegisterKey {
 /**
  * Infers dependencies from registers. Unlike a list, a register does not reveal its history, so only two rules order
  * its versions: the initial value precedes every write, and the version that a transaction read precedes the version
- * that it wrote. The second rule holds from PL-2 upwards, because otherwise the transaction would both follow and
- * precede the writer of the version it read (G1c). `version-order.ts` adds what the order of transactions implies. With
- * blind writes, anomalies may be missed, but there are no false positives.
+ * that it wrote. The second rule holds from read committed (Adya's PL-2) upwards, because otherwise the transaction
+ * would both follow and precede the writer of the version it read (G1c). `version-order.ts` adds what the order of
+ * transactions implies. With blind writes, anomalies may be missed, but there are no false positives.
  */
 export class RegisterAnalysis {
   readonly #transactions: readonly Transaction[];
@@ -56,33 +56,33 @@ export class RegisterAnalysis {
 
   #indexSteps(transaction: Transaction, updates: Update[]): void {
     /** For each key, the value that a read must return, and the value from before the transaction wrote the key. */
-    const local = new Map<number, { due: number; replaced: number | null; isOwn: boolean }>();
+    const localStates = new Map<number, { due: number; replaced: number | null; isOwn: boolean }>();
     const ownWrites = new Set<number>();
     for (const step of transaction.steps) {
       const { key } = step;
       const register = this.#keys[key];
       if (register === undefined) continue;
-      const state = local.get(key);
+      const state = localStates.get(key);
       if (step.type === 'write') {
         ownWrites.add(step.element);
         const replaced = state === undefined ? null : state.isOwn ? state.replaced : state.due;
         if (state?.isOwn === false) updates.push({ transaction, key, version: state.due });
         if (this.#interned.isFinal[step.element]) addWrite(register, step.element, replaced);
-        local.set(key, { due: step.element, replaced, isOwn: true });
+        localStates.set(key, { due: step.element, replaced, isOwn: true });
       } else if (step.type === 'read') {
         const { element } = step;
         if (!ownWrites.has(element) && this.#findWriter(element) === transaction) this.#reportFutureRead(transaction, key, element);
         else if (state !== undefined && state.due !== element) {
           this.#findings.add('internal', () => {
             const readText = describeRead(this.#interned, transaction, key, formatElement(this.#interned, element));
-            const what = formatElement(this.#interned, state.due);
-            return acyclicAnomaly([transaction], `${readText}, but after its own steps it should have read ${what}.`);
+            const expectedText = formatElement(this.#interned, state.due);
+            return acyclicAnomaly([transaction], `${readText}, but after its own steps it should have read ${expectedText}.`);
           });
         }
         if (state?.due === element) continue;
         addTo(register.readers, element, transaction);
         this.#checkWriter(transaction, key, element);
-        local.set(key, { due: element, replaced: state?.replaced ?? null, isOwn: state?.isOwn ?? false });
+        localStates.set(key, { due: element, replaced: state?.replaced ?? null, isOwn: state?.isOwn ?? false });
       }
     }
   }
@@ -114,21 +114,21 @@ export class RegisterAnalysis {
 
   #addOrder({ key, readers, replacements, blind }: RegisterKey, allowsDirtyReads: boolean): void {
     const dependencies = this.#dependencies;
-    const first: number[] = [];
+    const firstVersions: number[] = [];
     const isCommitted = (element: number): boolean => dependencies.hasHappened(dependencies.writer(element));
-    for (const element of blind) if (isCommitted(element)) first.push(element);
+    for (const element of blind) if (isCommitted(element)) firstVersions.push(element);
     for (const [version, elements] of replacements) {
       if (!dependencies.isLive(version)) {
-        for (const element of elements) if (isCommitted(element)) first.push(element);
+        for (const element of elements) if (isCommitted(element)) firstVersions.push(element);
         this.#checkDirtyUpdate(key, version, elements);
         continue;
       }
-      // Below PL-2, a transaction may read a version that is installed after its own.
+      // Below read committed, a transaction may read a version that is installed after its own.
       for (const element of elements)
         if (isCommitted(element) && !allowsDirtyReads) dependencies.follows(version, element);
       dependencies.overwritten(readers.get(version) ?? [], version, elements.filter(isCommitted));
     }
-    dependencies.overwritten(readers.get(INITIAL) ?? [], INITIAL, first);
+    dependencies.overwritten(readers.get(INITIAL) ?? [], INITIAL, firstVersions);
     for (const [version, transactions] of readers) {
       if (!dependencies.isLive(version)) continue;
       for (const transaction of transactions) dependencies.observed(version, transaction);
@@ -142,9 +142,9 @@ export class RegisterAnalysis {
       const writer = this.#findWriter(element);
       if (writer === null || writer.outcome === 'fail') continue;
       this.#findings.add('dirty-update', () => {
-        const lost = describeWrite(this.#interned, abortedWriter, version);
-        const kept = `${describeTransaction(writer)} read that at ${formatKey(this.#interned, key)} and replaced it`;
-        return acyclicAnomaly([abortedWriter, writer], `${lost} and failed, yet ${kept}.`);
+        const abortedWrite = describeWrite(this.#interned, abortedWriter, version);
+        const overwrite = `${describeTransaction(writer)} read that at ${formatKey(this.#interned, key)} and replaced it`;
+        return acyclicAnomaly([abortedWriter, writer], `${abortedWrite} and failed, yet ${overwrite}.`);
       });
     }
   }

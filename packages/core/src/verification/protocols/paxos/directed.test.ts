@@ -90,11 +90,11 @@ describe('when the leader dies', () => {
       cluster.run(1_000);
       cluster.crash(leader);
       cluster.filter = null;
-      const found = read(cluster);
-      expect(['before', 'perhaps']).toContain(found);
+      const firstRead = read(cluster);
+      expect(['before', 'perhaps']).toContain(firstRead);
       cluster.restart(leader);
       cluster.crash(acceptor);
-      expect(read(cluster), `seed ${seed}`).toBe(found);
+      expect(read(cluster), `seed ${seed}`).toBe(firstRead);
     }
   });
 
@@ -102,15 +102,15 @@ describe('when the leader dies', () => {
     for (const seed of SEEDS) {
       const cluster = startCluster({ seed, members: 3, ...SMALL });
       const leader = cluster.leader();
-      const [behind = 0, other = 0] = cluster.ids.filter((id) => id !== leader);
-      cluster.partition([behind], [leader, other]);
+      const [laggingMember = 0, other = 0] = cluster.ids.filter((id) => id !== leader);
+      cluster.partition([laggingMember], [leader, other]);
       for (let i = 0; i < 90; i++) expect(write(cluster, `${i}`)).toBe(true);
       cluster.heal();
       cluster.crash(leader);
       expect(read(cluster), `seed ${seed}`).toBe('89');
       expect(
         cluster.runUntil(
-          () => cluster.member(behind).status()?.appliedIndex === cluster.invariants.appliedIndex,
+          () => cluster.member(laggingMember).status()?.appliedIndex === cluster.invariants.appliedIndex,
           3_000_000,
         ),
       ).toBe(true);
@@ -119,39 +119,39 @@ describe('when the leader dies', () => {
 });
 
 describe('leadership', () => {
-  it('is not disturbed by a member that returns after a long absence (M7, R12)', () => {
+  it('the leader is not disturbed by a member that returns after a long absence (M7, R12)', () => {
     for (const seed of SEEDS) {
       const cluster = startCluster({ seed, members: 5 });
       cluster.run(500_000);
       const leader = cluster.leader();
       const ballot = cluster.member(leader).status()?.term;
-      const absent = cluster.ids.find((id) => id !== leader) ?? 0;
+      const absentMember = cluster.ids.find((id) => id !== leader) ?? 0;
       cluster.partition(
-        [absent],
-        cluster.ids.filter((id) => id !== absent),
+        [absentMember],
+        cluster.ids.filter((id) => id !== absentMember),
       );
       cluster.run(2_000_000);
       cluster.heal();
       cluster.run(500_000);
-      expect(cluster.member(absent).status(), `seed ${seed}`).toMatchObject({ role: 'follower', leader, term: ballot });
+      expect(cluster.member(absentMember).status(), `seed ${seed}`).toMatchObject({ role: 'follower', leader, term: ballot });
     }
   });
 
-  it('moves away from a member that can send but not receive (M8, R11)', () => {
+  it('leadership moves away from a member that can send but not receive (M8, R11)', () => {
     for (const seed of SEEDS) {
       const cluster = startCluster({ seed, members: 5 });
       cluster.run(500_000);
-      const deaf = cluster.leader();
-      for (const id of cluster.ids) if (id !== deaf) cluster.blockOneWay(id, deaf);
+      const deafLeader = cluster.leader();
+      for (const id of cluster.ids) if (id !== deafLeader) cluster.blockOneWay(id, deafLeader);
       expect(
-        cluster.runUntil(() => ![0, deaf].includes(cluster.leader()), 3_000_000),
+        cluster.runUntil(() => ![0, deafLeader].includes(cluster.leader()), 3_000_000),
         `seed ${seed}`,
       ).toBe(true);
       expect(write(cluster, 'through'), `seed ${seed}`).toBe(true);
     }
   });
 
-  it('is transferred immediately, while writes continue (R22)', () => {
+  it('leadership is transferred immediately, while writes continue (R22)', () => {
     for (const seed of SEEDS) {
       const cluster = startCluster({ seed, members: 3, timing: { electionTimeoutUs: 1_000_000 } });
       cluster.run(500_000);
@@ -173,19 +173,19 @@ describe('leadership', () => {
     }
   });
 
-  it('is regained with a higher ballot after a member promised a candidate that then crashed (M7)', () => {
+  it('leadership is regained with a higher ballot after a member promised a candidate that then crashed (M7)', () => {
     const cluster = startCluster({ seed: 5, members: 3 });
     expect(write(cluster, 'before')).toBe(true);
     const leader = cluster.leader();
-    const [gone = 0, other = 0] = cluster.ids.filter((id) => id !== leader);
+    const [crashedCandidate = 0, other = 0] = cluster.ids.filter((id) => id !== leader);
     // Two members briefly lose their leader, and one of them promises the other's ballot.
     cluster.filter = (from, to, message) => {
-      if (message.type === 'prepare') return from === gone && to === other ? 'deliver' : 'drop';
+      if (message.type === 'prepare') return from === crashedCandidate && to === other ? 'deliver' : 'drop';
       return from === leader || message.type === 'promise' ? 'drop' : 'deliver';
     };
-    const before = cluster.member(leader).status()?.term ?? 0;
-    expect(cluster.runUntil(() => (cluster.member(other).status()?.term ?? 0) > before, 1_000_000)).toBe(true);
-    cluster.crash(gone);
+    const previousBallot = cluster.member(leader).status()?.term ?? 0;
+    expect(cluster.runUntil(() => (cluster.member(other).status()?.term ?? 0) > previousBallot, 1_000_000)).toBe(true);
+    cluster.crash(crashedCandidate);
     cluster.filter = null;
     expect(write(cluster, 'after')).toBe(true);
     expect(read(cluster)).toBe('after');

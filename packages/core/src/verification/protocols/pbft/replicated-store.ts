@@ -35,9 +35,9 @@ export interface PbftStoreTypes {
 }
 
 /** Returns PBFT with the key-value store, as a protocol for `scenario`. */
-export function pbftStore(members: number, given: PbftSimulationOptions = {}): Protocol<PbftStoreTypes> {
-  checkProtocolArguments('pbftStore', members, given);
-  const options = resolveAliases(given);
+export function pbftStore(members: number, rawOptions: PbftSimulationOptions = {}): Protocol<PbftStoreTypes> {
+  checkProtocolArguments('pbftStore', members, rawOptions);
+  const options = resolveAliases(rawOptions);
   const faults = PBFT_RULES.faults(members);
   const { byzantine = [] } = options;
   return {
@@ -138,8 +138,8 @@ export class PbftStoreProcess extends Archived implements Process<PbftStatusOfMe
     const reader = new ByteReader(request);
     const isRead = reader.bool();
     const bytes = reader.bytes();
-    const decoded = decodeKvRequest(bytes);
-    this.#requests.ask(id, decoded, () => (isRead ? this.#driver.read(decoded) : this.#driver.propose(bytes)));
+    const kvRequest = decodeKvRequest(bytes);
+    this.#requests.ask(id, kvRequest, () => (isRead ? this.#driver.read(kvRequest) : this.#driver.propose(bytes)));
   }
 
   onControl({ type, peer }: Control): void {

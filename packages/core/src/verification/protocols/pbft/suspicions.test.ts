@@ -8,11 +8,11 @@ import { type PbftStoreTypes, pbftStore } from './replicated-store.ts';
 import { closedConnections } from './searches.ts';
 
 /**
- * A quarter of the view timeout. It is longer than the primary may stay silent after a hint (a report that its
- * connection closed).
+ * A quarter of the view timeout. This is longer than the primary may stay silent after a *hint*, which is a report that
+ * its connection has closed.
  */
-const SHORT_US = 100 * MS;
-const LONG_US = 2_000 * MS;
+const SHORT_WAIT_US = 100 * MS;
+const LONG_WAIT_US = 2_000 * MS;
 
 function getViews(cluster: PbftCluster, ids: readonly number[]): (number | 'waits')[] {
   return ids.map((id) => (cluster.status(id).active ? cluster.status(id).view : 'waits'));
@@ -27,7 +27,7 @@ function receivedSuspicions(cluster: PbftCluster): Suspicion[] {
 }
 
 /** Disconnects these members from the running primary for a while. */
-function cutOff(cluster: PbftCluster, ids: readonly number[], us = SHORT_US): void {
+function cutOff(cluster: PbftCluster, ids: readonly number[], us = SHORT_WAIT_US): void {
   cluster.cut = (from, to) => from === 1 && ids.includes(to);
   cluster.close(1, ids);
   cluster.run(us);
@@ -48,7 +48,7 @@ describe('PBFT, a connection to the primary closes', () => {
       cluster.crash(1);
       cluster.close(1, backups);
       cluster.cut = (_, __, message) => message.type === 'commit' && message.view === 0;
-      cluster.run(SHORT_US);
+      cluster.run(SHORT_WAIT_US);
       expect(getViews(cluster, backups)).toEqual(backups.map(() => 1));
       expect(cluster.answers(CLIENT, 1)).toEqual(new Map([['1', size - 1]]));
     },
@@ -60,24 +60,24 @@ describe('PBFT, a connection to the primary closes', () => {
     cluster.close(1, [2, 3, 4]);
     cluster.run(10 * MS);
     cluster.tell({ type: 'status', view: 0, active: true, executed: 0, stable: 0, missing: [] }, [2, 3, 4], 1);
-    cluster.run(SHORT_US);
+    cluster.run(SHORT_WAIT_US);
     expect(getViews(cluster, [2, 3, 4])).toEqual([1, 1, 1]);
   });
 
   it('no member suspects a primary that it hears from after the hint, even if it pauses later (PB28)', () => {
     const cluster = new PbftCluster(4, { byzantine: [4] });
     cluster.close(1, [2, 3]);
-    cluster.run(2 * SHORT_US);
+    cluster.run(2 * SHORT_WAIT_US);
     cluster.cut = (from) => from === 1;
-    cluster.run(LONG_US);
+    cluster.run(LONG_WAIT_US);
     expect(receivedSuspicions(cluster)).toEqual([]);
   });
 
   it('members that were paused after a hint wait for messages before they suspect the primary (PB28)', () => {
     const cluster = new PbftCluster(4, { byzantine: [4] });
     cluster.close(1, [2, 3]);
-    cluster.nowUs += LONG_US;
-    cluster.run(SHORT_US);
+    cluster.nowUs += LONG_WAIT_US;
+    cluster.run(SHORT_WAIT_US);
     expect(receivedSuspicions(cluster)).toEqual([]);
   });
 
@@ -85,41 +85,41 @@ describe('PBFT, a connection to the primary closes', () => {
     const cluster = new PbftCluster(4, { byzantine: [4] });
     cluster.cut = (from) => from === 1;
     cluster.close(4, [1, 2, 3]);
-    cluster.run(LONG_US);
+    cluster.run(LONG_WAIT_US);
     expect(receivedSuspicions(cluster)).toEqual([]);
   });
 
   it('a single member that is cut off from the primary stays in the view despite Byzantine messages (PB28)', () => {
     const cluster = new PbftCluster(4, { byzantine: [4] });
     cutOff(cluster, [2]);
-    const [honest] = receivedSuspicions(cluster) as [Suspicion];
-    const own = signSuspicion(cluster, 4);
-    const forged = { ...own, member: 3 };
-    for (const message of [own, forged]) cluster.tell(message, cluster.ids, 3);
-    for (const proof of [[], [honest, own], [honest, own, own], [honest, own, forged]])
+    const [honestSuspicion] = receivedSuspicions(cluster) as [Suspicion];
+    const byzantineSuspicion = signSuspicion(cluster, 4);
+    const forgedSuspicion = { ...byzantineSuspicion, member: 3 };
+    for (const message of [byzantineSuspicion, forgedSuspicion]) cluster.tell(message, cluster.ids, 3);
+    for (const proof of [[], [honestSuspicion, byzantineSuspicion], [honestSuspicion, byzantineSuspicion, byzantineSuspicion], [honestSuspicion, byzantineSuspicion, forgedSuspicion]])
       cluster.tell({ type: 'suspected', proof });
-    cluster.run(LONG_US);
-    expect([honest.member, ...getViews(cluster, [1, 2, 3])]).toEqual([2, 0, 0, 0]);
+    cluster.run(LONG_WAIT_US);
+    expect([honestSuspicion.member, ...getViews(cluster, [1, 2, 3])]).toEqual([2, 0, 0, 0]);
   });
 
   it('a Byzantine member cannot combine old suspicions to depose a working primary (PB28)', () => {
     const cluster = new PbftCluster(4, { byzantine: [4] });
     cutOff(cluster, [2]);
     cluster.tell(cluster.request(CLIENT, 1, 'x', 1), [1]);
-    cluster.run(SHORT_US);
+    cluster.run(SHORT_WAIT_US);
     cutOff(cluster, [3]);
-    const collected = [...new Map(receivedSuspicions(cluster).map((each) => [each.member, each])).values()];
-    expect(collected.map(({ member }) => member)).toEqual([2, 3]);
-    for (const own of [signSuspicion(cluster, 4, 0), signSuspicion(cluster, 4, 1)]) {
-      cluster.tell(own);
-      cluster.tell({ type: 'suspected', proof: [...collected, own] });
+    const oldSuspicions = [...new Map(receivedSuspicions(cluster).map((each) => [each.member, each])).values()];
+    expect(oldSuspicions.map(({ member }) => member)).toEqual([2, 3]);
+    for (const byzantineSuspicion of [signSuspicion(cluster, 4, 0), signSuspicion(cluster, 4, 1)]) {
+      cluster.tell(byzantineSuspicion);
+      cluster.tell({ type: 'suspected', proof: [...oldSuspicions, byzantineSuspicion] });
     }
-    cluster.run(LONG_US);
+    cluster.run(LONG_WAIT_US);
     expect(getViews(cluster, [1, 2, 3])).toEqual([0, 0, 0]);
   });
 
   it.each([
-    ['at once', false],
+    ['immediately', false],
     ['later, if the proof is lost', true],
   ])('if a Byzantine member completes the quorum for only one member, the others follow %s (PB29)', (_, isLost) => {
     const cluster = new PbftCluster(4, { byzantine: [4] });
@@ -129,7 +129,7 @@ describe('PBFT, a connection to the primary closes', () => {
     cluster.deliver();
     expect(getViews(cluster, [1, 2, 3])).toEqual(isLost ? [0, 0, 'waits'] : [1, 1, 1]);
     cluster.cut = () => false;
-    cluster.run(SHORT_US);
+    cluster.run(SHORT_WAIT_US);
     expect(getViews(cluster, [1, 2, 3])).toEqual([1, 1, 1]);
   });
 
@@ -138,7 +138,7 @@ describe('PBFT, a connection to the primary closes', () => {
     const proof = [2, 3, 4].map((id) => signSuspicion(cluster, id));
     for (let i = 0; i < 2; i++) {
       for (const message of [...proof, { type: 'suspected', proof } as const]) cluster.tell(message);
-      cluster.run(SHORT_US);
+      cluster.run(SHORT_WAIT_US);
     }
     expect(getViews(cluster, cluster.ids)).toEqual([1, 1, 1, 1]);
   });
@@ -150,7 +150,7 @@ describe('PBFT, a connection to the primary closes', () => {
       cluster.crash(1);
       cluster.close(1, cluster.ids.slice(2));
       cluster.tell(cluster.request(CLIENT, 1, 'x', 1));
-      return [SHORT_US, LONG_US].map((us) => {
+      return [SHORT_WAIT_US, LONG_WAIT_US].map((us) => {
         cluster.run(us);
         return [...new Set(getViews(cluster, cluster.ids.slice(1)))];
       });

@@ -11,9 +11,9 @@ import { type PlanSpec, placesOf } from './spec.ts';
  * The delays between a write's acknowledgement and the reads that probe for it, in microseconds: zero, then from half a
  * millisecond to ten seconds.
  */
-export const PROBED_US: readonly number[] = probedTimes();
+export const PROBED_US: readonly number[] = computeProbeDelays();
 
-function probedTimes(): number[] {
+function computeProbeDelays(): number[] {
   const times = [0, 500, 700];
   for (const powerUs of [1_000, 10_000, 100_000, 1_000_000]) {
     for (const tenths of [10, 15, 20, 30, 50, 70]) times.push((tenths * powerUs) / 10);
@@ -69,8 +69,8 @@ export interface PlannedVisibility {
 export class Visibility extends Agent<Probe> {
   readonly #spec: PlanSpec;
   readonly #random: PlanRandom;
-  readonly #readers: WeightedChoice;
-  readonly #members: readonly (readonly number[])[];
+  readonly #readerRegionChoice: WeightedChoice;
+  readonly #membersByRegion: readonly (readonly number[])[];
   readonly #pairs: readonly LevelPair[];
   readonly #pending = new Map<number, Probe>();
 
@@ -79,9 +79,9 @@ export class Visibility extends Agent<Probe> {
     this.#spec = spec;
     this.#random = random;
     const { regions, writeLevels, readLevels } = spec;
-    this.#readers = new WeightedChoice(regions.map(({ load }) => load));
+    this.#readerRegionChoice = new WeightedChoice(regions.map(({ load }) => load));
     const memberRegions = placesOf(spec);
-    this.#members = regions.map((_, region) => simulation.ids.filter((id) => memberRegions[id - 1] === region));
+    this.#membersByRegion = regions.map((_, region) => simulation.ids.filter((id) => memberRegions[id - 1] === region));
     const size = regions.length * regions.length * PROBED_US.length;
     this.#pairs = LEVELS.filter((level) => writeLevels[level] > 0).flatMap((written) =>
       LEVELS.filter((level) => readLevels[level] > 0).map((read) => ({
@@ -99,14 +99,14 @@ export class Visibility extends Agent<Probe> {
   }
 
   onWritten(key: string, tag: Tag, level: Level, writer: number): void {
-    const waiting = this.#pairs.filter(({ written, begun }) => written === level && begun < this.#spec.probes);
-    const [first] = waiting;
+    const unfinishedPairs = this.#pairs.filter(({ written, begun }) => written === level && begun < this.#spec.probes);
+    const [first] = unfinishedPairs;
     if (first === undefined) return;
-    const pair = waiting.reduce((min, each) => (each.begun < min.begun ? each : min), first);
-    const reader = this.#readers.draw(this.#random);
-    const alive = (this.#members[reader] ?? []).filter((id) => this.simulation.member(id).alive);
-    if (alive.length === 0) return;
-    const member = defined(alive[this.#random.below(alive.length)], 'one of those that are up');
+    const pair = unfinishedPairs.reduce((min, each) => (each.begun < min.begun ? each : min), first);
+    const reader = this.#readerRegionChoice.draw(this.#random);
+    const aliveMembers = (this.#membersByRegion[reader] ?? []).filter((id) => this.simulation.member(id).alive);
+    if (aliveMembers.length === 0) return;
+    const member = defined(aliveMembers[this.#random.below(aliveMembers.length)], 'one of those that are up');
     pair.begun++;
     const landmarks = pair.read === 'strong' ? LANDMARKS_US.length : 1;
     const atUs = defined(LANDMARKS_US[this.#random.below(landmarks)], 'a landmark is drawn');
@@ -133,12 +133,12 @@ export class Visibility extends Agent<Probe> {
   }
 
   report(): PlannedVisibility[] {
-    const all = this.#spec.regions.map((_, region) => region);
+    const allRegions = this.#spec.regions.map((_, region) => region);
     return this.#pairs.flatMap((pair) => [
-      this.#summarize(pair, all, all, null, null),
-      ...(all.length === 1
+      this.#summarize(pair, allRegions, allRegions, null, null),
+      ...(allRegions.length === 1
         ? []
-        : all.flatMap((writer) => all.map((reader) => this.#summarizeLink(pair, writer, reader)))),
+        : allRegions.flatMap((writer) => allRegions.map((reader) => this.#summarizeLink(pair, writer, reader)))),
     ]);
   }
 

@@ -20,8 +20,8 @@ function write(cluster: SimulatedCluster, value: string): boolean {
 }
 
 function listStoreFiles(cluster: SimulatedCluster, id: number): string[] {
-  const listed = cluster.member(id).world.files.execute({ type: 'list' });
-  return listed.type === 'names' ? listed.names.filter((name) => !name.endsWith('.wal')) : [];
+  const listing = cluster.member(id).world.files.execute({ type: 'list' });
+  return listing.type === 'names' ? listing.names.filter((name) => !name.endsWith('.wal')) : [];
 }
 
 function readValue(cluster: SimulatedCluster): string {
@@ -33,14 +33,14 @@ function readValue(cluster: SimulatedCluster): string {
 }
 
 describe('members with a durable store', () => {
-  it('satisfy all invariants under random faults, and make progress afterwards (R29)', () => {
+  it('all invariants hold under random faults, and members make progress afterwards (R29)', () => {
     const report = generalRaft({ durable: true }).run({ seeds: 15, from: 5_000 });
     expect(report.violations).toEqual([]);
     expect(unseen(report)).toEqual([]);
     expect(report.counts['snapshotsInstalled']).toBeGreaterThan(10);
   });
 
-  it.each([1, 3])('lose no acknowledged write if all %i members lose power at any moment (R29)', (members) => {
+  it.each([1, 3])('no acknowledged write is lost if all %i members lose power at any moment (R29)', (members) => {
     for (let seed = 1; seed <= 8; seed++) {
       const cluster = new SimulatedCluster({ seed, members, ...DURABLE });
       let last = 'nothing';
@@ -58,7 +58,7 @@ describe('members with a durable store', () => {
     }
   });
 
-  it('start from their store, without a snapshot file and with a compacted log (R29)', () => {
+  it('a member restarts from its store, without a snapshot file and with a compacted log (R29)', () => {
     const cluster = new SimulatedCluster({ seed: 1, members: 1, ...DURABLE });
     for (let i = 0; i < 50; i++) expect(write(cluster, `${i}`)).toBe(true);
     cluster.run(500_000);
@@ -70,7 +70,7 @@ describe('members with a durable store', () => {
     expect(readValue(cluster)).toBe('49');
   });
 
-  it('detect a transaction that the disk wrote over the previous one (R29)', () => {
+  it('a member detects a transaction that the disk wrote over the previous one (R29)', () => {
     const cluster = new SimulatedCluster({ seed: 1, members: 3, ...DURABLE, mayStop: true });
     expect(write(cluster, 'first')).toBe(true);
     const victim = cluster.ids.find((id) => id !== cluster.leader()) as number;
@@ -93,26 +93,26 @@ describe('members with a durable store', () => {
     expect(cluster.stopped.get(victim)?.message ?? '').not.toContain('a change knows');
   });
 
-  it('install a new store and remove the old one if they lag behind the leader’s log (R17, R29)', () => {
+  it('a member installs a new store and removes the old one if it lags behind the leader’s log (R17, R29)', () => {
     const cluster = new SimulatedCluster({ seed: 1, members: 3, ...DURABLE });
     expect(write(cluster, 'first')).toBe(true);
-    const behind = cluster.ids.find((id) => id !== cluster.leader()) ?? 0;
-    cluster.crash(behind);
+    const laggingMember = cluster.ids.find((id) => id !== cluster.leader()) ?? 0;
+    cluster.crash(laggingMember);
     for (let i = 0; i < 60; i++) expect(write(cluster, `${i}`)).toBe(true);
     cluster.run(500_000);
-    cluster.restart(behind);
+    cluster.restart(laggingMember);
     expect(write(cluster, 'last')).toBe(true);
-    const applied = (): number => cluster.member(behind).status()?.appliedIndex ?? 0;
+    const applied = (): number => cluster.member(laggingMember).status()?.appliedIndex ?? 0;
     expect(cluster.runUntil(() => applied() >= 60, 5_000_000)).toBe(true);
     cluster.run(500_000);
-    expect(listStoreFiles(cluster, behind)).toEqual([expect.stringMatching(/^store-[1-9]/)]);
-    cluster.crash(behind);
-    cluster.restart(behind);
+    expect(listStoreFiles(cluster, laggingMember)).toEqual([expect.stringMatching(/^store-[1-9]/)]);
+    cluster.crash(laggingMember);
+    cluster.restart(laggingMember);
     cluster.run(500_000);
     expect(applied()).toBeGreaterThanOrEqual(60);
   });
 
-  it('report Unknown for writes that were waiting for disk space when a snapshot was installed (R23, R29)', () => {
+  it('writes that were waiting for disk space when a snapshot was installed end as Unknown (R23, R29)', () => {
     const cluster = new SimulatedCluster({ seed: 1, members: 3, maxOverlayBytes: 2_000, ...DURABLE });
     expect(write(cluster, 'first')).toBe(true);
     const fullMember = cluster.ids.find((id) => id !== cluster.leader()) ?? 0;
@@ -123,8 +123,8 @@ describe('members with a durable store', () => {
     cluster.member(fullMember).world.files.failNext('append', 'ENOSPC');
     expect(cluster.runUntil(() => status()?.storeIsFull === true, 500_000)).toBe(true);
     const writeIds = ['a', 'b'].map((key) => cluster.propose(fullMember, { ...put('x'.repeat(2_000)), key: utf8(key) }));
-    const committed = () => (status()?.commitIndex ?? 0) > (status()?.appliedIndex ?? 0);
-    expect(cluster.runUntil(committed, 500_000)).toBe(true);
+    const hasUnappliedCommits = () => (status()?.commitIndex ?? 0) > (status()?.appliedIndex ?? 0);
+    expect(cluster.runUntil(hasUnappliedCommits, 500_000)).toBe(true);
     cluster.partition([fullMember], others);
     for (let i = 0; i < 40; i++) expect(write(cluster, `${i}`)).toBe(true);
     cluster.heal();
@@ -132,7 +132,7 @@ describe('members with a durable store', () => {
     expect(writeIds.map((id) => cluster.outcome(id))).toMatchObject([{ type: 'applied' }, { reason: 'Unknown' }]);
   });
 
-  it('stop with StoreBehindLog if the store lost data that the log no longer has (R29)', () => {
+  it('a member stops with StoreBehindLog if its store lost data that the log no longer has (R29)', () => {
     const cluster = new SimulatedCluster({ seed: 1, members: 1, mayStop: true, ...DURABLE });
     for (let i = 0; i < 50; i++) expect(write(cluster, `${i}`)).toBe(true);
     cluster.run(500_000);

@@ -176,9 +176,9 @@ function planRemove(ids: readonly number[], pick: number): MembershipChange[] {
 function planWalk(configuration: Configuration, spares: Spares): MembershipChange[] {
   const ids = voters(configuration);
   const first = ids.filter((id) => id <= WALK_VOTERS);
-  const grows = first.length > 0 && configuration.nextMember <= WALK_VOTERS;
+  const isGrowing = first.length > 0 && configuration.nextMember <= WALK_VOTERS;
   const [learner] = learners(configuration);
-  if (grows || (first.length === ids.length && ids.length < WALK_VOTERS)) return planGrow(configuration, spares);
+  if (isGrowing || (first.length === ids.length && ids.length < WALK_VOTERS)) return planGrow(configuration, spares);
   if (first.length > 0) {
     if (learner === undefined) return planAdd(configuration, spares);
     return [{ type: 'promote', id: learner }, ...planRemove(first, 0)];

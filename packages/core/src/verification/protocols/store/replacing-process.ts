@@ -16,10 +16,10 @@ import type { StoreOutcome, StoreStatus } from './types.ts';
 /** Member IDs stay below this limit, because the Paxos invariants use one bit per member. */
 export const MAX_MEMBER = 30;
 /**
- * Minimum interval between two replacements of a member, instead of the real one hour. At this rate, a run is too short
+ * Minimum interval between two replacements of a member. In production it is one hour. At this rate, a run is too short
  * to reach `MAX_MEMBER`.
  */
-const INTERVAL_US = 500_000;
+const REPLACEMENT_INTERVAL_US = 500_000;
 const CHECK_EVERY_US = 25_000;
 
 /**
@@ -64,7 +64,7 @@ export class ReplacingProcess implements Process<StoreStatus> {
     this.#environment = environment;
     this.#identities = identities;
     this.#identity = identities.onStart(environment.member, environment.directory);
-    this.#replacements = new Replacements({ intervalUs: INTERVAL_US, rules });
+    this.#replacements = new Replacements({ intervalUs: REPLACEMENT_INTERVAL_US, rules });
     this.#create = create;
     this.#member = this.#newMember();
   }
@@ -92,8 +92,8 @@ export class ReplacingProcess implements Process<StoreStatus> {
   }
 
   onControl(command: Control): void {
-    const named = ['to', 'peer'].filter((field) => field in command);
-    const members = named.map((field) => [field, this.#identities.of(Number(command[field])).member]);
+    const memberFields = ['to', 'peer'].filter((field) => field in command);
+    const members = memberFields.map((field) => [field, this.#identities.of(Number(command[field])).member]);
     this.#member.onControl({ ...command, ...Object.fromEntries(members) });
   }
 
@@ -143,7 +143,8 @@ export class ReplacingProcess implements Process<StoreStatus> {
       const host = this.#isApplicant ? 0 : this.#identities.hostOf(member);
       if (host !== 0 && host !== this.#environment.member) network.send(host, frame);
     };
-    // An applicant receives no frames, so only its own timer makes it poll for a notice.
+    // An applicant (a member that waits for a new ID) receives no frames, so only its own timer makes it poll for a
+    // notice.
     const wakeAt = (atUs: number): void => clock.wakeAt(this.#isApplicant ? Math.min(atUs, this.#nextCheckUs) : atUs);
     return { clock: { ...clock, wakeAt }, disk, network: { send }, random };
   }
@@ -163,14 +164,14 @@ export class ReplacingProcess implements Process<StoreStatus> {
    */
   #checkAsLeader(nowUs: number, status: StoreStatus): void {
     let changes = this.#replacements.nextSteps(nowUs, status).slice(0, 1);
-    for (const former of status.configuration.members) {
-      const host = getAddress(former);
-      const notice = this.#replacements.noticeFor(status, former.id);
-      if (notice === null || former.id === status.member) continue;
+    for (const formerMember of status.configuration.members) {
+      const host = getAddress(formerMember);
+      const notice = this.#replacements.noticeFor(status, formerMember.id);
+      if (notice === null || formerMember.id === status.member) continue;
       this.#identities.post(host, notice);
       const { role, directory } = this.#identities.of(host);
       if (role !== 'applicant') continue;
-      const applicant = { former: former.id, directory, context: Uint8Array.of(host), isSameVersion: true };
+      const applicant = { former: formerMember.id, directory, context: Uint8Array.of(host), isSameVersion: true };
       const admission = this.#replacements.admit(nowUs, status, applicant);
       if (typeof admission !== 'string') changes = admission;
     }

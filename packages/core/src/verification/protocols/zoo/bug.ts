@@ -23,7 +23,7 @@ export interface Bug {
   readonly breaks: string;
   /** Where the rule or the bug is described, if possible in the protocol's paper. */
   readonly source: string;
-  /** How the bug is caught. `general` means by the protocol's general campaign of random faults. */
+  /** How the bug is caught. `general` means by the protocol's default scenario of random faults. */
   readonly caughtBy:
     | {
         readonly type: 'general';
@@ -40,7 +40,7 @@ export interface Bug {
         readonly raft?: Partial<RaftSabotage>;
       }
     /**
-     * The bug is in a separate, naive system (`zoo/seed/`) rather than in the production code, so the general campaign
+     * The bug is in a separate, naive system (`zoo/seed/`) rather than in the production code, so the default scenario
      * cannot find it.
      */
     | { readonly type: 'seed'; readonly seeds: SeedRunner };
@@ -58,15 +58,18 @@ export type Reproduction =
 export type SeedRunner = (seed: number) => TracedViolation | null;
 
 /** How the bugs of a protocol are injected and searched for. */
-export interface BugInjector<Change, Broken, Types extends ProtocolTypes> {
+export interface BugInjector<Change, BuggyConfig, Types extends ProtocolTypes> {
   /** Returns the complete configuration of a member with this change applied. */
-  readonly breakWith: (change: Change) => Broken;
-  /** Returns the general campaign for such members. Its faults are the same for all bugs. */
-  readonly search: (broken: Broken) => Scenario<Types>;
+  readonly breakWith: (change: Change) => BuggyConfig;
+  /**
+   * Returns the default random-fault scenario for members with this configuration. Its faults are the same for all
+   * bugs.
+   */
+  readonly search: (buggyConfig: BuggyConfig) => Scenario<Types>;
 }
 
 /** The definition of an injected bug. Its ID begins with the rule that it violates, and `also` lists further rules. */
-export interface BugDefinition<Change, Broken, Types extends ProtocolTypes> extends Pick<Bug, 'breaks' | 'source'> {
+export interface BugDefinition<Change, BuggyConfig, Types extends ProtocolTypes> extends Pick<Bug, 'breaks' | 'source'> {
   readonly also?: readonly string[];
   /** What the bug changes in every member. */
   readonly change: Change;
@@ -75,22 +78,22 @@ export interface BugDefinition<Change, Broken, Types extends ProtocolTypes> exte
    * `Violation`.
    */
   readonly needs?: { readonly why: string } & (
-    | { readonly schedule: (broken: Broken, seed: number, recording?: Recording) => void }
-    | { readonly search: (broken: Broken) => Scenario<Types> }
+    | { readonly schedule: (buggyConfig: BuggyConfig, seed: number, recording?: Recording) => void }
+    | { readonly search: (buggyConfig: BuggyConfig) => Scenario<Types> }
   );
 }
 
 /** Turns a table of definitions into injected bugs. */
-export function defineBugs<Change, Broken, Types extends ProtocolTypes>(
-  { breakWith, search }: BugInjector<Change, Broken, Types>,
-  table: Readonly<Record<string, BugDefinition<Change, Broken, Types>>>,
+export function defineBugs<Change, BuggyConfig, Types extends ProtocolTypes>(
+  { breakWith, search }: BugInjector<Change, BuggyConfig, Types>,
+  table: Readonly<Record<string, BugDefinition<Change, BuggyConfig, Types>>>,
 ): readonly (Bug & { readonly change: Change })[] {
   return Object.entries(table).map(([id, { also = [], breaks, source, change, needs }]) => {
-    const broken = breakWith(change);
+    const buggyConfig = breakWith(change);
     const { seeds, reproduction } =
       needs !== undefined && 'schedule' in needs
-        ? scheduleRunner((seed, recording) => needs.schedule(broken, seed, recording))
-        : searchRunner((needs?.search ?? search)(broken));
+        ? scheduleRunner((seed, recording) => needs.schedule(buggyConfig, seed, recording))
+        : searchRunner((needs?.search ?? search)(buggyConfig));
     const caughtBy: Bug['caughtBy'] =
       needs === undefined ? { type: 'general', seeds } : { type: 'directed', why: needs.why, seeds };
     return { id, pitfalls: parseRuleIds(id, also), breaks, source, change, caughtBy, reproduction };
@@ -133,12 +136,12 @@ function scheduleRunner(play: (seed: number, recording?: Recording) => void): Ru
 }
 
 /** Turns a schedule that returns a description of a violation, or null, into one that throws. */
-export function throwingSchedule<Broken>(
+export function throwingSchedule<BuggyConfig>(
   rule: string,
-  schedule: (broken: Broken, recording?: Recording) => string | null,
-): (broken: Broken, seed: number, recording?: Recording) => void {
-  return (broken, _, recording) => {
-    const sentence = schedule(broken, recording);
+  schedule: (buggyConfig: BuggyConfig, recording?: Recording) => string | null,
+): (buggyConfig: BuggyConfig, seed: number, recording?: Recording) => void {
+  return (buggyConfig, _, recording) => {
+    const sentence = schedule(buggyConfig, recording);
     if (sentence !== null) throw new Violation(rule, sentence, 0);
   };
 }

@@ -13,7 +13,7 @@ const OVERLAP_ONE_IN = 16;
 
 /** Fault sources that damage, fill or slow down disks. */
 export const disk = {
-  /** A disk operation fails. The member must stop, and may be restarted (zoo rule R24). */
+  /** A disk operation fails. The member must stop, and may be restarted (rule R24 in zoo/README.md). */
   error(): FaultSource {
     const kinds: readonly [DiskOperation['type'], string][] = [
       ['sync', 'EIO'],
@@ -42,10 +42,10 @@ export const disk = {
   /** One disk, or every disk, is up to 200 times slower for a while, so that writes stay in flight for a long time. */
   slow(): FaultSource {
     return source('disk slow', 1, (scene, draw) => {
-      const slow = draw(2) === 0 ? [pickRandom(scene.ids, draw)] : scene.ids;
+      const slowMembers = draw(2) === 0 ? [pickRandom(scene.ids, draw)] : scene.ids;
       const times = 2 + draw(200);
       const untilUs = scene.paceUs + draw(scene.paceUs * 15);
-      return slow.flatMap((member) => [
+      return slowMembers.flatMap((member) => [
         { afterUs: 0, act: { type: 'diskSlow', member, times } },
         { afterUs: untilUs, act: { type: 'diskSlow', member, times: 1 } },
       ]);
@@ -80,8 +80,8 @@ export const disk = {
   },
 
   /**
-   * A member loses its disk and restarts with an empty one, under its old ID (zoo rule R26). This happens only while
-   * all members are ready, because a cluster that is still forming tolerates fewer losses.
+   * A member loses its disk and restarts with an empty one, under its old ID (rule R26 in zoo/README.md). This happens
+   * only while all members are ready, because a cluster that is still forming tolerates fewer losses.
    */
   lost(): FaultSource {
     return source('disk lost', 1, (scene, draw) => {
@@ -112,9 +112,9 @@ export const disk = {
       const leader = scene.leader();
       const member = scene.ids.includes(leader) && draw(2) === 0 ? leader : pickRandom(scene.ids, draw);
       const segments = [...scene.durableSizes(member)].filter(([file]) => segmentNumber(file) !== null);
-      const newest = segments.sort(([a], [b]) => (segmentNumber(a) ?? 0) - (segmentNumber(b) ?? 0)).at(-1);
-      if (newest === undefined) return [];
-      const [file, size] = newest;
+      const newestSegment = segments.sort(([a], [b]) => (segmentNumber(a) ?? 0) - (segmentNumber(b) ?? 0)).at(-1);
+      if (newestSegment === undefined) return [];
+      const [file, size] = newestSegment;
       // The first segment begins with the peers' directory IDs. A member that loses them ignores all peers and must be
       // replaced.
       const maxBytes = segmentNumber(file) === 1 ? Math.max(1, size >> 1) : size;
@@ -139,8 +139,8 @@ function hasStore(scene: Scene, member: number): boolean {
 function pickDurableByte(scene: Scene, draw: Draw): { member: number; file: string; offset: number } | null {
   const member = pickRandom(scene.ids, draw);
   const files = [...scene.durableSizes(member)].filter(([, bytes]) => bytes >= ROT_MIN_BYTES);
-  const found = files[draw(Math.max(1, files.length))];
-  return found === undefined ? null : { member, file: found[0], offset: draw(found[1] >> 2) };
+  const chosenFile = files[draw(Math.max(1, files.length))];
+  return chosenFile === undefined ? null : { member, file: chosenFile[0], offset: draw(chosenFile[1] >> 2) };
 }
 
 /** Fault sources that disturb the members' clocks. */

@@ -15,8 +15,8 @@ const MS = 1_000;
 const PACE_US = 50 * MS;
 
 /**
- * Bit rot and misdirected writes have no effect here, because these members' files are too small. The general campaign
- * covers them.
+ * Bit rot and misdirected writes have no effect here, because these members' files are too small. The protocols'
+ * default scenarios cover them.
  */
 const ALL_SOURCES: readonly FaultSource[] = [
   ...[partition(), partition('flapping'), network.any(), network.slow(), network.narrow(), network.reordering()],
@@ -61,21 +61,21 @@ describe('the fault budget', () => {
     expect(budgetFor(3).driftPpm).toBe(500);
   });
 
-  it('is used but never exceeded, whatever the seed', () => {
-    let used = 0;
+  it('the budget is used but never exceeded, whatever the seed', () => {
+    let maxDamaged = 0;
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 7 }), fc.nat(100_000), (members, seed) => {
         const { simulation, broken: injected } = createNemesis({ members, seed, swarm: false });
         simulation.run(3_000 * MS);
         const damaged = getDamagedMembers(injected).size;
-        used = Math.max(used, damaged);
+        maxDamaged = Math.max(maxDamaged, damaged);
         expect(damaged).toBeLessThanOrEqual(Math.floor((members - 1) / 2));
         for (const { fault } of injected)
           if (fault.type === 'clock') expect(Math.abs(fault.driftPpm)).toBeLessThan(501);
       }),
       { numRuns: 50 },
     );
-    expect(used).toBeGreaterThan(1);
+    expect(maxDamaged).toBeGreaterThan(1);
   });
 
   it('can be overridden by the scenario: to zero, or to more than is safe', () => {
@@ -108,9 +108,9 @@ describe('the fault budget, early in a run', () => {
   });
 });
 
-describe('the nemesis', () => {
+describe('the nemesis (fault injector)', () => {
   it('resumes from a save in the middle of a plan, and remembers which disks it has damaged', () => {
-    let inMidPlan = 0;
+    let midPlanSaves = 0;
     for (let seed = 1; seed <= 12; seed++) {
       const sources = [pause(), partition('flapping'), disk.slow(), disk.full(), disk.lost(), blackout()];
       const original = createNemesis({ members: 5, seed, sources, swarm: false });
@@ -119,30 +119,30 @@ describe('the nemesis', () => {
       const copy = createNemesis({ members: 5, seed, sources, swarm: false });
       copy.simulation.load(bytes);
       expect(copy.simulation.save()).toEqual(bytes);
-      const before = original.broken.length;
+      const countBefore = original.broken.length;
       for (const each of [original, copy]) each.simulation.run(2_300 * MS);
-      expect(copy.broken).toEqual(original.broken.slice(before));
+      expect(copy.broken).toEqual(original.broken.slice(countBefore));
       expect(copy.simulation.hash).toBe(original.simulation.hash);
-      const paused = original.broken.slice(0, before).findLast(({ fault }) => fault.type === 'pause');
-      const next = original.broken.slice(before).find(({ fault }) => fault.type === 'resume');
-      if (paused !== undefined && next !== undefined) inMidPlan++;
+      const lastPause = original.broken.slice(0, countBefore).findLast(({ fault }) => fault.type === 'pause');
+      const nextResume = original.broken.slice(countBefore).find(({ fault }) => fault.type === 'resume');
+      if (lastPause !== undefined && nextResume !== undefined) midPlanSaves++;
     }
-    expect(inMidPlan).toBeGreaterThan(3);
+    expect(midPlanSaves).toBeGreaterThan(3);
   });
 
-  it('picks a non-empty subset of the fault sources for each seed of a swarm', () => {
-    const chosen = new Map<string, number>();
+  it('picks a non-empty subset of the fault sources for each seed in swarm testing', () => {
+    const timesChosen = new Map<string, number>();
     for (let seed = 1; seed <= 100; seed++) {
       const { sources } = createNemesis({ members: 3, seed }).nemesis;
       expect(sources.length).toBeGreaterThan(0);
       expect(sources.length).toBeLessThan(ALL_SOURCES.length);
-      for (const name of sources) chosen.set(name, (chosen.get(name) ?? 0) + 1);
+      for (const name of sources) timesChosen.set(name, (timesChosen.get(name) ?? 0) + 1);
     }
-    expect(chosen.size).toBe(ALL_SOURCES.length);
-    for (const [name, count] of chosen) expect(Math.abs(count - 50), name).toBeLessThan(20);
+    expect(timesChosen.size).toBe(ALL_SOURCES.length);
+    for (const [name, count] of timesChosen) expect(Math.abs(count - 50), name).toBeLessThan(20);
   });
 
-  it('uses all fault sources without a swarm, and always uses a sole source', () => {
+  it('uses all fault sources without swarm testing, and never disables the only source', () => {
     expect(createNemesis({ members: 3, seed: 1, swarm: false }).nemesis.sources).toHaveLength(ALL_SOURCES.length);
     expect(createNemesis({ members: 3, seed: 1, sources: [pause()] }).nemesis.sources).toEqual(['pause']);
   });
@@ -150,11 +150,11 @@ describe('the nemesis', () => {
   it('injects nothing after it was stopped, not even the rest of a plan (D7)', () => {
     const { simulation, nemesis, broken: injected } = createNemesis({ members: 3, seed: 2, swarm: false });
     simulation.run(1_000 * MS);
-    const before = injected.length;
-    expect(before).toBeGreaterThan(3);
+    const countBefore = injected.length;
+    expect(countBefore).toBeGreaterThan(3);
     nemesis.stop();
     simulation.run(3_000 * MS);
-    expect(injected).toHaveLength(before);
+    expect(injected).toHaveLength(countBefore);
   });
 
   it('starts no incident after the fault phase', () => {

@@ -14,7 +14,7 @@ export class Script<Types extends ProtocolTypes> implements Actor<Types['outcome
   readonly #simulation: Simulation<Types>;
   readonly #trace: Trace;
   readonly #perform: (step: ScriptStep) => void;
-  readonly #owner: number;
+  readonly #actorId: number;
   readonly #frames: Pick<PlannedFrames, 'fates'>;
   #missedFaults: readonly string[] = [];
 
@@ -25,7 +25,7 @@ export class Script<Types extends ProtocolTypes> implements Actor<Types['outcome
     const kinds = simulation.protocol.frameKinds;
     const frames = trace.frames.map(({ kind, ...frame }) => ({ ...frame, kind: kinds.indexOf(kind) }));
     this.#frames = simulation.network.playBack(frames.filter(({ kind }) => kind >= 0));
-    this.#owner = simulation.attach(this);
+    this.#actorId = simulation.attach(this);
     this.#scheduleStep(0);
   }
 
@@ -57,14 +57,14 @@ export class Script<Types extends ProtocolTypes> implements Actor<Types['outcome
   }
 
   #play(step: ScriptStep): void {
-    const missed = step.do === 'fault' ? explainNoEffect(this.#simulation, step.fault) : null;
-    if (missed !== null) this.#missedFaults = [...this.#missedFaults, missed];
+    const noEffectReason = step.do === 'fault' ? explainNoEffect(this.#simulation, step.fault) : null;
+    if (noEffectReason !== null) this.#missedFaults = [...this.#missedFaults, noEffectReason];
     this.#perform(step);
   }
 
   #scheduleStep(token: number): void {
     const step = this.#trace.script[token];
-    if (step !== undefined) this.#simulation.timer(this.#owner, step.atUs, token);
+    if (step !== undefined) this.#simulation.timer(this.#actorId, step.atUs, token);
   }
 }
 
@@ -79,8 +79,8 @@ export function checkTraceFits(
     const isUnknownMember = 'member' in target && (target.member < 1 || target.member > available.members);
     const isUnknownClient = step.do === 'operation' && step.operation.client >= available.clients;
     if (!isUnknownMember && !isUnknownClient) continue;
-    const who = isUnknownMember ? `member ${target.member}` : 'a client';
-    const message = `the trace names ${who} that scenario "${scenario}" does not have`;
+    const subject = isUnknownMember ? `member ${target.member}` : 'a client';
+    const message = `the trace names ${subject} that scenario "${scenario}" does not have`;
     throw new PolderError('TraceDoesNotFit', `${message}: replay it with the scenario that it was made with`);
   }
 }
@@ -109,16 +109,16 @@ export function describeMissingFrames(
   kinds: readonly string[],
   fates: readonly FrameFate[],
 ): string[] {
-  const unknown = new Set(frames.map(({ kind }) => kind).filter((kind) => !kinds.includes(kind)));
+  const unknownKinds = new Set(frames.map(({ kind }) => kind).filter((kind) => !kinds.includes(kind)));
   const missing = frames
-    .filter(({ kind }) => !unknown.has(kind))
+    .filter(({ kind }) => !unknownKinds.has(kind))
     .flatMap(({ from, to, kind, nth, sinceUs = 0 }, i) => {
       const frame = `"${kind}" number ${nth + 1}${sinceUs === 0 ? '' : ` after ${sinceUs / 1_000} ms`}`;
       if (fates[i] === 'cut') return [`The link from member ${from} to ${to} was cut when ${frame} was sent.`];
       return fates[i] === 'missing' ? [`Member ${from} did not send ${frame} to member ${to}.`] : [];
     });
   return [
-    ...[...unknown].map((kind) => `The protocol has no message "${kind}". It has ${quoteList(kinds)}.`),
+    ...[...unknownKinds].map((kind) => `The protocol has no message "${kind}". It has ${quoteList(kinds)}.`),
     ...missing,
   ];
 }
@@ -139,13 +139,13 @@ export function describeUnknownOperations<Request>({ script }: Trace, workload: 
  * Samples the operations of one client that always succeeds, until all wanted names have occurred. Returns the names
  * that occurred, or null if the workload cannot be sampled like this.
  */
-function sampleOperationNames<Request>(workload: Workload<Request>, wanted: ReadonlySet<string>): Set<string> | null {
+function sampleOperationNames<Request>(workload: Workload<Request>, wantedNames: ReadonlySet<string>): Set<string> | null {
   const random = new RandomStreams(1);
   const known = new Map<string, Intent>();
   const names = new Set<string>();
   let last: Intent | null = null;
   let fresh = 0;
-  for (let i = 0; i < MAX_SAMPLES && [...wanted].some((name) => !names.has(name)); i++) {
+  for (let i = 0; i < MAX_SAMPLES && [...wantedNames].some((name) => !names.has(name)); i++) {
     try {
       last = workload.begin({
         draw: (bound) => random.below(CONCERN.client, 0, bound),

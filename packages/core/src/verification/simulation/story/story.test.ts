@@ -93,7 +93,7 @@ function recordStory<Types extends ProtocolTypes>({ spec }: Scenario<Types>, opt
 
 const format = (steps: readonly StoryStep[]): string => formatStory(steps, { members: 2 });
 
-describe('a story', () => {
+describe('a story (the report of a failed run)', () => {
   it('traces a request through messages, state changes and writes to its response', () => {
     const { steps } = recordStory(register, { trace: createTrace([operation(5_000, 0, 2, 'write', 7)]) });
     const asked = steps.findIndex(({ event }) => event.type === 'asked');
@@ -125,12 +125,12 @@ describe('a story', () => {
     const script = [operation(5_000, 0, 1, 'write', 7), crash, operation(6_000, 1, 2, 'read', null)];
     const { steps } = recordStory(register, { trace: createTrace(script) });
     expect(steps.find(({ event }) => event.type === 'missed')).toMatchObject({ member: 1, event: { from: 2 } });
-    const restarted = steps.findLast(({ member, event }) => member === 1 && event.type === 'started');
-    expect(restarted?.event).toEqual({ type: 'started', stored: {}, lost: { value: 7 } });
+    const restartStep = steps.findLast(({ member, event }) => member === 1 && event.type === 'started');
+    expect(restartStep?.event).toEqual({ type: 'started', stored: {}, lost: { value: 7 } });
   });
 
   it('a causal slice keeps only the steps that led to the violation, and explains it', () => {
-    const twice = { from: 2, to: 1, kind: 'ask', nth: 0, delaysUs: [300, 20_000] };
+    const duplicatedFrame = { from: 2, to: 1, kind: 'ask', nth: 0, delaysUs: [300, 20_000] };
     const { steps, report } = recordStory(register, {
       trace: createTrace(
         [
@@ -139,7 +139,7 @@ describe('a story', () => {
           operation(10_000, 1, 1, 'write', 2),
           operation(40_000, 2, 1, 'read', null),
         ],
-        [twice],
+        [duplicatedFrame],
       ),
     });
     expect(checkLinearizable(report.history).result).toBe('invalid');
@@ -165,8 +165,8 @@ describe('a story', () => {
   });
 
   it('wraps long lines, and escapes control characters in user data', () => {
-    const nasty = `\u001b[31m${'long '.repeat(100)}\u202e`;
-    const { steps } = recordStory(register, { trace: createTrace([operation(5_000, 0, 2, 'write', nasty)]) });
+    const maliciousValue = `\u001b[31m${'long '.repeat(100)}\u202e`;
+    const { steps } = recordStory(register, { trace: createTrace([operation(5_000, 0, 2, 'write', maliciousValue)]) });
     const text = format(steps);
     expect(text).toContain('\\u{1b}[31m');
     expect(text).not.toContain('\u001b');
@@ -187,11 +187,11 @@ describe.each<[string, Scenario<ProtocolTypes>, string]>([
   ['PBFT', generalPbft() as never, 'executed'],
   ['registers', generalRegisters() as never, 'seen'],
 ])('the story of %s', (_, { spec }, field) => {
-  const short = { spec: { ...spec, options: { ...spec.options, faultPhaseUs: 300_000 } } } as Scenario<ProtocolTypes>;
+  const shortScenario = { spec: { ...spec, options: { ...spec.options, faultPhaseUs: 300_000 } } } as Scenario<ProtocolTypes>;
 
   it('shows the content of messages and the members’ states, and changes nothing in the run', () => {
-    const { steps, report } = recordStory(short, {}, 4);
-    expect(report.hash).toBe(new Run(short.spec, 4).play().hash);
+    const { steps, report } = recordStory(shortScenario, {}, 4);
+    expect(report.hash).toBe(new Run(shortScenario.spec, 4).play().hash);
     const messages = steps.flatMap(({ event }) => (event.type === 'received' ? [event.message] : []));
     expect(messages.filter(({ content }) => content !== null).length).toBeGreaterThan(messages.length / 4);
     const fields = steps.flatMap(({ event }) => (event.type === 'changed' ? event.changes : []));

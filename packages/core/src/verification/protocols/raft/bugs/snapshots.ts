@@ -1,4 +1,7 @@
-/** Injected bugs in writing, sending and installing chunked snapshots (Raft paper §7). */
+/**
+ * Injected bugs in writing, sending and installing chunked snapshots (Raft paper §7). In each definition, `breaks`
+ * describes the bug, `change` injects it, and `needs` names the special scenario required to expose it.
+ */
 
 import { utf8 } from '../../../../base/bytes.ts';
 import { Violation } from '../../../simulation/errors.ts';
@@ -68,23 +71,23 @@ export const snapshotOverLossyNetwork: Schedule = (sabotage, seed, recording) =>
     spikePerMillion: 100_000,
     spikeUs: 5_000,
   });
-  const sizes = new Set<number>();
+  const snapshotSizes = new Set<number>();
   let isComplete = false;
   let rejectedIndex = 0;
-  let chunks = 0;
-  let chunksMax = 6;
+  let chunkCount = 0;
+  let maxChunks = 6;
   cluster.filter = (from, to, message) => {
     if (message.type === 'snapshotChunk' && to === 3) {
-      if (chunks++ >= chunksMax) return 'drop';
-      if (message.done) sizes.add(message.offset + message.data.length);
+      if (chunkCount++ >= maxChunks) return 'drop';
+      if (message.done) snapshotSizes.add(message.offset + message.data.length);
     }
     if (message.type === 'snapshotReply' && from === 3 && !message.installed) {
       if (isComplete && message.nextOffset === 0) rejectedIndex = message.index;
-      isComplete = sizes.has(message.nextOffset);
+      isComplete = snapshotSizes.has(message.nextOffset);
     }
     return 'deliver';
   };
-  cluster.runUntil(() => chunks >= chunksMax, 3_000_000);
+  cluster.runUntil(() => chunkCount >= maxChunks, 3_000_000);
   const leader = cluster.leader();
   if (leader === 1 || leader === 2) {
     // Write more, so that the next leader has a different snapshot.
@@ -94,7 +97,7 @@ export const snapshotOverLossyNetwork: Schedule = (sabotage, seed, recording) =>
     cluster.run(1_000);
     cluster.restart(leader);
   }
-  chunksMax = Number.POSITIVE_INFINITY;
+  maxChunks = Number.POSITIVE_INFINITY;
   cluster.runUntil(() => rejectedIndex > 0 || !isBehind(cluster), 10_000_000);
   if (rejectedIndex === 0) return;
   const sentence = `member 3 received the snapshot at index ${rejectedIndex} completely, on a healthy disk, but it failed verification`;
@@ -112,8 +115,8 @@ export const snapshotsUnderLoad: Schedule = (sabotage, seed, recording) => {
     const leader = cluster.leader();
     if (leader !== 0) for (let i = 0; i < 2; i++) cluster.propose(leader, put(i, 20));
     cluster.run(10_000);
-    const behind = cluster.invariants.appliedIndex - (cluster.member(3).status()?.appliedIndex ?? 0);
-    if (cluster.invariants.snapshotsInstalled > 0 && behind < 10) return;
+    const lag = cluster.invariants.appliedIndex - (cluster.member(3).status()?.appliedIndex ?? 0);
+    if (cluster.invariants.snapshotsInstalled > 0 && lag < 10) return;
   }
   const sentence = `member 3 installed ${cluster.invariants.snapshotsInstalled} snapshots in a row, each too old to go on from`;
   throw new Violation('Liveness', sentence, cluster.nowUs);
