@@ -49,12 +49,12 @@ test('fails with the seed, the report and a rerun command, and prints the violat
 });
 
 test('POLDER_SEED reproduces the failure with and without its trace, and passes once the bug is fixed', async () => {
-  const failingTest = simulate({ scenario: buggyShop, out, shrinkForMs: Number.POSITIVE_INFINITY });
-  const first = await getFailureMessage(failingTest(VITEST_CONTEXT));
+  const failing = simulate({ scenario: buggyShop, out, shrinkForMs: Number.POSITIVE_INFINITY });
+  const first = await getFailureMessage(failing(VITEST_CONTEXT));
   vi.stubEnv('POLDER_SEED', /Seed (\d+)/.exec(first)?.[1]);
-  expect(await getFailureMessage(failingTest(VITEST_CONTEXT))).toBe(first);
+  expect(await getFailureMessage(failing(VITEST_CONTEXT))).toBe(first);
   rmSync(out, { recursive: true });
-  expect(await getFailureMessage(failingTest(VITEST_CONTEXT))).toBe(first);
+  expect(await getFailureMessage(failing(VITEST_CONTEXT))).toBe(first);
   await simulate({ scenario: correctShop, out })(VITEST_CONTEXT);
 });
 
@@ -67,8 +67,8 @@ test('a rerun with POLDER_SEED stops in the debugger before the last reported st
       return true;
     },
   });
-  const failingTest = simulate({ scenario: observedShop, out });
-  const message = await getFailureMessage(failingTest(VITEST_CONTEXT));
+  const failing = simulate({ scenario: observedShop, out });
+  const message = await getFailureMessage(failing(VITEST_CONTEXT));
   const times = [...message.matchAll(/^ *([\d.]+) ms {2}(?:Member|Client)/gm)].map(([, ms]) => Number(ms));
   vi.stubEnv('POLDER_SEED', /Seed (\d+)/.exec(message)?.[1]);
   const stops: { stepMs: number; isBefore: boolean }[] = [];
@@ -82,9 +82,9 @@ test('a rerun with POLDER_SEED stops in the debugger before the last reported st
   });
   session.post('Debugger.enable');
   try {
-    await getFailureMessage(failingTest(VITEST_CONTEXT));
+    await getFailureMessage(failing(VITEST_CONTEXT));
     vi.stubEnv('POLDER_STOP', String(times.at(-2)));
-    await getFailureMessage(failingTest(VITEST_CONTEXT));
+    await getFailureMessage(failing(VITEST_CONTEXT));
   } finally {
     session.disconnect();
   }
@@ -113,14 +113,14 @@ test('rejects invalid options and names them', async () => {
 });
 
 test('`run` names an earlier violation if a later seed cannot run', async () => {
-  const failingTest = buggyShop.always({
+  const failing = buggyShop.always({
     name: 'Throws',
     holds: ({ simulation }) => {
       if (simulation.seed === 4) throw new Error('a mistake of the scenario');
       return true;
     },
   });
-  await expect(run(failingTest, { seeds: 5 })).rejects.toThrow(
+  await expect(run(failing, { seeds: 5 })).rejects.toThrow(
     /scenario\nBefore that: Seed \d violates the invariant "Once": /,
   );
 });

@@ -15,7 +15,7 @@ const cycle: { next: unknown } = { next: null };
 cycle.next = cycle;
 
 /**
- * Returns a scenario whose members call `handleOperation` for each operation. Its clients write what `getValue`
+ * Returns a scenario whose members call `handleOperation` for each operation. Its clients write what `value`
  * returns.
  */
 function scenarioWith(
@@ -79,10 +79,10 @@ describe('a participant’s state, messages, stored values and responses', () =>
   });
 
   it('objects may have no prototype, or one from another realm', () => {
-    const foreignObject = Object.assign(Object.create(Object.create(null)), { a: [1, 'b', null, { c: true }] });
+    const foreign = Object.assign(Object.create(Object.create(null)), { a: [1, 'b', null, { c: true }] });
     const validScenario = scenarioWith((recorder, self, id) => {
-      Object.assign(recorder.state, { foreign: foreignObject, bare: Object.assign(Object.create(null), { a: 1 }) });
-      self.ok(id, foreignObject);
+      Object.assign(recorder.state, { foreign, bare: Object.assign(Object.create(null), { a: 1 }) });
+      self.ok(id, foreign);
     });
     expect(validScenario.run({ seeds: 1 }).violations).toEqual([]);
   });
