@@ -61,7 +61,7 @@ describe('a crash of the server', () => {
       faultPhaseUs: seconds(5),
     });
     expect(report.violation).toBeNull();
-    return lines.map((connection) => connection.slice('1: '.length));
+    return lines.map((line) => line.slice('1: '.length));
   }
 
   test('loses only the writes that `persistence` allows it to lose', async () => {

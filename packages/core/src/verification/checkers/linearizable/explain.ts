@@ -83,9 +83,9 @@ function explainRegisterViolation(operation: Operation, keyOperations: readonly 
   const earlierWrites = keyOperations.filter((other) => other.f !== 'read' && other.completedAt < operation.invokedAt);
   const latestWrite = earlierWrites.filter((other) => other.outcome === 'ok').sort((a, b) => b.completedAt - a.completedAt)[0];
   if (latestWrite !== undefined && writtenValue(latestWrite) !== observed) {
-    const describeOutcome = `process ${clientOf(latestWrite)}'s ${latestWrite.f} of ${formatValue(writtenValue(latestWrite))}`;
+    const writeDescription = `process ${clientOf(latestWrite)}'s ${latestWrite.f} of ${formatValue(writtenValue(latestWrite))}`;
     const acknowledged = `was acknowledged at event ${latestWrite.completeIndex}, before that began`;
-    return `${start}, but ${describeOutcome} ${acknowledged}, and no order of the operations brings ${formatValue(observed)} back.`;
+    return `${start}, but ${writeDescription} ${acknowledged}, and no order of the operations brings ${formatValue(observed)} back.`;
   }
   return `${start}, but no order of the operations so far explains both that and the answers before it.`;
 }

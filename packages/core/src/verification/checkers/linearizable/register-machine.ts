@@ -81,7 +81,7 @@ export class RegisterMachine implements Machine {
 
   carry(state: number, other: Machine): number {
     assert(other instanceof RegisterMachine, 'a state stays within its model');
-    return other.#value(this.#values[state]);
+    return other.#valueId(this.#values[state]);
   }
 
   #valueId(value: unknown): number {

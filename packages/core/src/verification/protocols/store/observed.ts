@@ -161,9 +161,9 @@ export class ObservedDurableKv extends DurableKvStateMachine {
 
   /** The applied index changes here only when a store is opened. */
   override settle(outcome: 'done' | 'error'): void {
-    const originalStep = this.appliedIndex();
+    const previousIndex = this.appliedIndex();
     super.settle(outcome);
-    if (this.appliedIndex() !== originalStep) this.#observer.onLoaded(this.#member, this.appliedIndex());
+    if (this.appliedIndex() !== previousIndex) this.#observer.onLoaded(this.#member, this.appliedIndex());
   }
 
   override adopt(): void {

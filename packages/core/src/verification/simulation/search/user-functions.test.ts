@@ -82,9 +82,9 @@ describe('a user-supplied function of a scenario', () => {
   });
 
   it('may omit `sentence` from a check result', () => {
-    const returnValue = (result: string): TestScenario => shortScenario().check(check('Mine', () => ({ result }) as never));
-    expect(returnValue('valid').run({ seeds: 1 }).violations).toEqual([]);
-    expect(returnValue('invalid').run({ seeds: 1 }).violations).toMatchObject([{ rule: 'Mine' }]);
+    const buildScenario = (result: string): TestScenario => shortScenario().check(check('Mine', () => ({ result }) as never));
+    expect(buildScenario('valid').run({ seeds: 1 }).violations).toEqual([]);
+    expect(buildScenario('invalid').run({ seeds: 1 }).violations).toMatchObject([{ rule: 'Mine' }]);
   });
 });
 
