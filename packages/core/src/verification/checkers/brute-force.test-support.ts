@@ -83,20 +83,20 @@ export const REFERENCE_MODELS: Readonly<Record<string, ReferenceModel>> = {
 };
 
 /**
- * Returns the spans of the first `length` events. An operation still open at that point is optional, but must agree
- * with its eventual outcome.
+ * Returns the operations invoked in the first `length` events, each with the event range it spans. An operation still
+ * open at that point is optional, but must agree with its eventual outcome.
  */
 export function toSpans(events: readonly HistoryEvent[], length = events.length): Span[] {
   const spans: Span[] = [];
   for (const [from, event] of events.slice(0, length).entries()) {
     if (event.type !== 'invoke') continue;
-    const after = events.findIndex((other, at) => at > from && other.process === event.process);
-    const end = after < 0 ? undefined : events[after];
+    const completionIndex = events.findIndex((other, position) => position > from && other.process === event.process);
+    const end = completionIndex < 0 ? undefined : events[completionIndex];
     if (end?.type === 'fail') continue;
-    const must = end?.type === 'ok' && after < length;
+    const must = end?.type === 'ok' && completionIndex < length;
     const hasResult = event.f === 'read' || event.f === 'dequeue';
     const result = end?.type === 'ok' && hasResult ? end.value : undefined;
-    const to = must ? after : Number.POSITIVE_INFINITY;
+    const to = must ? completionIndex : Number.POSITIVE_INFINITY;
     spans.push({ f: event.f, argument: event.value, result, from, to, must });
   }
   return spans;
@@ -116,7 +116,7 @@ export function isLinearizable(events: readonly HistoryEvent[], model: Reference
 }
 
 /** A template for an operation: its invocation and its outcome. */
-export interface Kind {
+export interface OperationTemplate {
   readonly f: string;
   readonly argument: unknown;
   readonly outcome: 'ok' | 'fail' | 'info';
@@ -125,13 +125,13 @@ export interface Kind {
 }
 
 /**
- * Builds a history from an interleaving. In `shape`, each operation's number appears twice: for its invocation, and
- * then for its completion. Each operation has its own process.
+ * Builds a history from an interleaving, in which each operation's number appears twice: for its invocation, and then
+ * for its completion. Each operation has its own process.
  */
-export function buildHistory(shape: readonly number[], kinds: readonly Kind[]): HistoryEvent[] {
+export function buildHistory(interleaving: readonly number[], kinds: readonly OperationTemplate[]): HistoryEvent[] {
   const invokedProcesses = new Set<number>();
-  return shape.map((process, index) => {
-    const { f, argument, outcome, result } = kinds[process] as Kind;
+  return interleaving.map((process, index) => {
+    const { f, argument, outcome, result } = kinds[process] as OperationTemplate;
     const type = invokedProcesses.has(process) ? outcome : 'invoke';
     invokedProcesses.add(process);
     const value = type === 'ok' ? (result === undefined ? argument : result) : argument;
@@ -141,64 +141,64 @@ export function buildHistory(shape: readonly number[], kinds: readonly Kind[]): 
 
 /** Returns every interleaving of the invocations and completions of this many operations. */
 export function allInterleavings(operations: number): number[][] {
-  const all: number[][] = [];
-  const extend = (shape: readonly number[], invoked: number, open: readonly number[]): void => {
-    if (shape.length === 2 * operations) return void all.push([...shape]);
-    if (invoked < operations) extend([...shape, invoked], invoked + 1, [...open, invoked]);
-    for (const one of open) {
-      const left = open.filter((other) => other !== one);
-      extend([...shape, one], invoked, left);
+  const interleavings: number[][] = [];
+  const extend = (interleaving: readonly number[], invokedCount: number, open: readonly number[]): void => {
+    if (interleaving.length === 2 * operations) return void interleavings.push([...interleaving]);
+    if (invokedCount < operations) extend([...interleaving, invokedCount], invokedCount + 1, [...open, invokedCount]);
+    for (const completing of open) {
+      const stillOpen = open.filter((other) => other !== completing);
+      extend([...interleaving, completing], invokedCount, stillOpen);
     }
   };
   extend([], 0, []);
-  return all;
+  return interleavings;
 }
 
-function kind(f: string, argument: unknown, outcome: Kind['outcome'], result?: unknown): Kind {
+function createTemplate(f: string, argument: unknown, outcome: OperationTemplate['outcome'], result?: unknown): OperationTemplate {
   return result === undefined ? { f, argument, outcome } : { f, argument, outcome, result };
 }
 
-function mutationKinds(f: string, ...arguments_: unknown[]): Kind[] {
-  return arguments_.flatMap((argument) => [kind(f, argument, 'ok'), kind(f, argument, 'info')]);
+function createMutationTemplates(f: string, ...arguments_: unknown[]): OperationTemplate[] {
+  return arguments_.flatMap((argument) => [createTemplate(f, argument, 'ok'), createTemplate(f, argument, 'info')]);
 }
 
-function queryKinds(f: string, ...results: unknown[]): Kind[] {
-  return [...results.map((result) => kind(f, null, 'ok', result)), kind(f, null, 'info')];
+function createQueryTemplates(f: string, ...results: unknown[]): OperationTemplate[] {
+  return [...results.map((result) => createTemplate(f, null, 'ok', result)), createTemplate(f, null, 'info')];
 }
 
 /** The operations to sample for each model. They use few values, so that they conflict often. */
-export const KINDS: Readonly<Record<string, readonly Kind[]>> = {
-  register: [...queryKinds('read', null, 1, 2, 3), ...mutationKinds('write', 1, 2), kind('write', 3, 'fail')],
+export const KINDS: Readonly<Record<string, readonly OperationTemplate[]>> = {
+  register: [...createQueryTemplates('read', null, 1, 2, 3), ...createMutationTemplates('write', 1, 2), createTemplate('write', 3, 'fail')],
   'cas-register': [
-    ...queryKinds('read', null, 1, 2),
-    ...mutationKinds('write', 1, 2),
-    ...mutationKinds('cas', [1, 2], [null, 1], [2, 2]),
-    kind('cas', [1, 2], 'fail'),
+    ...createQueryTemplates('read', null, 1, 2),
+    ...createMutationTemplates('write', 1, 2),
+    ...createMutationTemplates('cas', [1, 2], [null, 1], [2, 2]),
+    createTemplate('cas', [1, 2], 'fail'),
   ],
   'append-log': [
-    ...queryKinds('read', [], [1], [1, 2], [2, 1], [2], [1, 1]),
-    ...mutationKinds('append', 1, 2),
-    kind('append', 1, 'fail'),
+    ...createQueryTemplates('read', [], [1], [1, 2], [2, 1], [2], [1, 1]),
+    ...createMutationTemplates('append', 1, 2),
+    createTemplate('append', 1, 'fail'),
   ],
-  queue: [...queryKinds('dequeue', null, 1, 2), ...mutationKinds('enqueue', 1, 2), kind('enqueue', 1, 'fail')],
-  set: [...queryKinds('read', [], [1], [2, 1]), ...mutationKinds('add', 1, 2), kind('add', 2, 'fail')],
+  queue: [...createQueryTemplates('dequeue', null, 1, 2), ...createMutationTemplates('enqueue', 1, 2), createTemplate('enqueue', 1, 'fail')],
+  set: [...createQueryTemplates('read', [], [1], [2, 1]), ...createMutationTemplates('add', 1, 2), createTemplate('add', 2, 'fail')],
   lock: [
-    ...mutationKinds('acquire', null, 'a'),
-    ...mutationKinds('release', null, 'a'),
-    kind('acquire', null, 'fail'),
-    kind('release', 'a', 'fail'),
+    ...createMutationTemplates('acquire', null, 'a'),
+    ...createMutationTemplates('release', null, 'a'),
+    createTemplate('acquire', null, 'fail'),
+    createTemplate('release', 'a', 'fail'),
   ],
   text: [
-    ...queryKinds('read', '', null, 'a', 'ab', 'b'),
-    ...mutationKinds('write', 'a', 'b'),
-    ...mutationKinds('append', 'a', 'b'),
-    kind('append', 'b', 'fail'),
+    ...createQueryTemplates('read', '', null, 'a', 'ab', 'b'),
+    ...createMutationTemplates('write', 'a', 'b'),
+    ...createMutationTemplates('append', 'a', 'b'),
+    createTemplate('append', 'b', 'fail'),
   ],
   counter: [
-    ...queryKinds('read', 0, 1, 2, 3, -1),
-    ...mutationKinds('add', 1, 2),
-    ...mutationKinds('decrement', null),
-    kind('increment', null, 'info'),
-    kind('increment', null, 'fail'),
+    ...createQueryTemplates('read', 0, 1, 2, 3, -1),
+    ...createMutationTemplates('add', 1, 2),
+    ...createMutationTemplates('decrement', null),
+    createTemplate('increment', null, 'info'),
+    createTemplate('increment', null, 'fail'),
   ],
 };

@@ -1,5 +1,5 @@
 import { draw, scaled } from '../../base/random.ts';
-import { type Kind, type ReferenceModel } from './brute-force.test-support.ts';
+import { type OperationTemplate, type ReferenceModel } from './brute-force.test-support.ts';
 import type { HistoryEvent } from './index.ts';
 
 export type RandomInt = (bound: number) => number;
@@ -11,7 +11,7 @@ export function createPicker(seed: number): RandomInt {
 
 interface InFlightOperation {
   readonly process: number;
-  readonly kind: Kind;
+  readonly kind: OperationTemplate;
   state: 'asked' | 'happened' | 'refused';
   answer: unknown;
 }
@@ -34,7 +34,7 @@ const UNIQUE_ARGUMENT_FUNCTIONS: readonly string[] = ['enqueue', 'append'];
  */
 export function generateHistory(
   model: ReferenceModel,
-  kinds: readonly Kind[],
+  kinds: readonly OperationTemplate[],
   randomInt: RandomInt,
   operations: number,
   clients: number,
@@ -60,7 +60,7 @@ export function generateHistory(
     const timedOutOperation = timedOut[randomInt(3 * clients)];
     if (timedOutOperation?.state === 'asked') takeEffect(timedOutOperation);
     if (invokedCount < operations && running.length < clients && randomInt(2) === 0) {
-      const template = kinds[randomInt(kinds.length)] as Kind;
+      const template = kinds[randomInt(kinds.length)] as OperationTemplate;
       const uniqueArgument = typeof template.argument === 'string' ? `${invokedCount};` : invokedCount;
       const kind = UNIQUE_ARGUMENT_FUNCTIONS.includes(template.f) ? { ...template, argument: uniqueArgument } : template;
       const operation: InFlightOperation = { process: invokedCount++, kind, state: 'asked', answer: null };

@@ -4,7 +4,7 @@ import {
   buildHistory,
   isLinearizable,
   KINDS,
-  type Kind,
+  type OperationTemplate,
   REFERENCE_MODELS,
   type ReferenceModel,
   allInterleavings,
@@ -123,9 +123,9 @@ function expectStreamingAgreement(model: string, events: readonly HistoryEvent[]
   expect(checker.verdict().result).not.toBe('invalid');
 }
 
-function pickKinds(model: string, codes: readonly number[]): Kind[] {
-  const kinds = KINDS[model] as readonly Kind[];
-  return codes.map((code) => kinds[code % kinds.length] as Kind);
+function pickKinds(model: string, codes: readonly number[]): OperationTemplate[] {
+  const kinds = KINDS[model] as readonly OperationTemplate[];
+  return codes.map((code) => kinds[code % kinds.length] as OperationTemplate);
 }
 
 /** Builds an interleaving from random choices: each either invokes the next operation or completes an open one. */
@@ -172,7 +172,7 @@ const randomHistory = (model: string, maxCount: number): fc.Arbitrary<HistoryEve
 describe.each(MODELS)('%s (L1)', (model) => {
   test('the verdict, its prefix and its order are right on every history of up to three operations (D6)', () => {
     const seen = { valid: 0, invalid: 0, unknown: 0 };
-    const kinds = (KINDS[model] as readonly Kind[]).length;
+    const kinds = (KINDS[model] as readonly OperationTemplate[]).length;
     for (const count of [1, 2, 3]) {
       for (const shape of allInterleavings(count)) {
         for (let code = 0; code < kinds ** count; code++) {
@@ -247,7 +247,7 @@ describe.each(MODELS)('%s (L1)', (model) => {
     const seen = { valid: 0, invalid: 0, unknown: 0 };
     for (let seed = 0; seed < CLIENT_RUNS; seed++) {
       const pick = createPicker(seed);
-      const kinds = KINDS[model] as readonly Kind[];
+      const kinds = KINDS[model] as readonly OperationTemplate[];
       const isCorrect = generateHistory(getReferenceModel(model), kinds, pick, 100, model === 'queue' ? 2 : 4);
       for (const events of [isCorrect, withAlteredResult(isCorrect, pick)]) {
         const columns = toColumns(events, plain, String);
@@ -279,7 +279,7 @@ describe.each(MODELS)('%s (L1)', (model) => {
     for (let seed = 0; seed < CLIENT_RUNS; seed++) {
       const events = generateHistory(
         getReferenceModel(model),
-        KINDS[model] as readonly Kind[],
+        KINDS[model] as readonly OperationTemplate[],
         createPicker(seed),
         model === 'queue' ? 25 : 60,
         clients,
@@ -303,7 +303,7 @@ describe.each(MODELS)('%s (L1)', (model) => {
       const pick = createPicker(seed);
       const events = generateHistory(
         getReferenceModel(model),
-        KINDS[model] as readonly Kind[],
+        KINDS[model] as readonly OperationTemplate[],
         pick,
         40,
         model === 'queue' ? 2 : 4,

@@ -33,19 +33,20 @@ export function describeViolation(rule: string, seed?: number): string {
 }
 
 /**
- * Thrown if a function of the scenario misbehaves. This is not a bug in the protocol, so it ends the whole campaign.
+ * Thrown if a user-supplied function of the scenario misbehaves. This is not a bug in the protocol, so the remaining
+ * seeds are not run.
  */
 export class ScenarioError extends PolderError {}
 
-/** Throws because a function of the scenario returned an invalid value. `wanted` describes a valid one. */
-export function rejectReturnValue(name: string, returned: unknown, wanted: string): never {
-  const must = isPromise(returned) ? 'it cannot be asynchronous, and must return' : 'it must return';
-  throw new ScenarioError('NotAnAnswer', `${name} returned ${describeValue(returned)}: ${must} ${wanted}`);
+/** Throws because a user-supplied function returned an invalid value. `expected` describes a valid value. */
+export function rejectReturnValue(name: string, returnValue: unknown, expected: string): never {
+  const requirement = isPromise(returnValue) ? 'it cannot be asynchronous, and must return' : 'it must return';
+  throw new ScenarioError('NotAnAnswer', `${name} returned ${describeValue(returnValue)}: ${requirement} ${expected}`);
 }
 
 /** Returns the result of a scenario's predicate. Throws unless it is a boolean. */
-export function requireBoolean(name: string, returned: unknown): boolean {
-  return typeof returned === 'boolean' ? returned : rejectReturnValue(name, returned, 'true or false');
+export function requireBoolean(name: string, returnValue: unknown): boolean {
+  return typeof returnValue === 'boolean' ? returnValue : rejectReturnValue(name, returnValue, 'true or false');
 }
 
 export function isPromise(value: unknown): boolean {
@@ -57,11 +58,11 @@ export function isPromise(value: unknown): boolean {
  * the value, such as "Member 1 sends".
  */
 export function requirePlainJson(value: unknown, name: string, usage: string): void {
-  const found = findNonJson(value);
-  if (found === null) return;
-  const path = name + found.path.slice(0, PATH_MAX).join('') + (found.path.length > PATH_MAX ? ' …' : '');
+  const invalidPart = findNonJson(value);
+  if (invalidPart === null) return;
+  const path = name + invalidPart.path.slice(0, PATH_MAX).join('') + (invalidPart.path.length > PATH_MAX ? ' …' : '');
   const why = `${usage} it, but it would not survive JSON serialization`;
-  throw new ScenarioError('NotPlainJson', `${path}: ${found.what}. ${why}: use ${found.instead}`);
+  throw new ScenarioError('NotPlainJson', `${path}: ${invalidPart.what}. ${why}: use ${invalidPart.instead}`);
 }
 
 function describeValue(value: unknown): string {
@@ -89,23 +90,23 @@ function findNonJson(value: unknown, depth = 0): NonJsonPart | null {
     case 'boolean':
       return null;
     case 'number':
-      if (Object.is(value, -0)) return nonJson('-0', '0');
-      return Number.isFinite(value) ? null : nonJson(String(value), 'null or a finite number');
+      if (Object.is(value, -0)) return createNonJsonPart('-0', '0');
+      return Number.isFinite(value) ? null : createNonJsonPart(String(value), 'null or a finite number');
     case 'object':
       return value === null ? null : findNonJsonInObject(value, depth);
     case 'undefined':
-      return nonJson('undefined', 'null, or leave the field out');
+      return createNonJsonPart('undefined', 'null, or leave the field out');
     default:
-      return nonJson(`a ${typeof value}`, 'a number or a string that represents it');
+      return createNonJsonPart(`a ${typeof value}`, 'a number or a string that represents it');
   }
 }
 
 function findNonJsonInObject(value: object, depth: number): NonJsonPart | null {
-  if (depth > DEPTH_MAX) return nonJson('a cycle', 'a name or a number that refers to the object');
+  if (depth > DEPTH_MAX) return createNonJsonPart('a cycle', 'a name or a number that refers to the object');
   if (Array.isArray(value)) {
     for (let i = 0; i < value.length; i++) {
-      const found = findNonJson(value[i], depth + 1);
-      if (found !== null) return prependPath(`[${i}]`, found);
+      const invalidPart = findNonJson(value[i], depth + 1);
+      if (invalidPart !== null) return prependPath(`[${i}]`, invalidPart);
     }
     return null;
   }
@@ -113,11 +114,11 @@ function findNonJsonInObject(value: object, depth: number): NonJsonPart | null {
   // Avoid comparing with `Object.prototype`, because test runners use several realms.
   if (prototype !== null && Object.getPrototypeOf(prototype) !== null) {
     const name = value.constructor?.name || 'class instance';
-    return nonJson(/^[AEIOU]/.test(name) ? `an ${name}` : `a ${name}`, REPLACEMENTS[name] ?? 'a plain object');
+    return createNonJsonPart(/^[AEIOU]/.test(name) ? `an ${name}` : `a ${name}`, REPLACEMENTS[name] ?? 'a plain object');
   }
   for (const name of Object.keys(value)) {
-    const found = findNonJson((value as Readonly<Record<string, unknown>>)[name], depth + 1);
-    if (found !== null) return prependPath(`.${name}`, found);
+    const invalidPart = findNonJson((value as Readonly<Record<string, unknown>>)[name], depth + 1);
+    if (invalidPart !== null) return prependPath(`.${name}`, invalidPart);
   }
   return null;
 }
@@ -128,13 +129,13 @@ const REPLACEMENTS: Readonly<Record<string, string>> = {
   Date: 'its number of milliseconds',
 };
 
-function nonJson(what: string, instead: string): NonJsonPart {
+function createNonJsonPart(what: string, instead: string): NonJsonPart {
   return { path: [], what, instead };
 }
 
-function prependPath(name: string, found: NonJsonPart): NonJsonPart {
-  found.path.unshift(name);
-  return found;
+function prependPath(name: string, invalidPart: NonJsonPart): NonJsonPart {
+  invalidPart.path.unshift(name);
+  return invalidPart;
 }
 
 /** The longest argument of a callback that a report shows in full. */
@@ -146,17 +147,17 @@ const MAX_ARGUMENT_LENGTH = 200;
 export function describeCrash(error: unknown, callback: string): string {
   const what = error instanceof Error ? `${error.name}: ${error.message}` : String(error);
   const location = error instanceof Error ? findUserLocation(error.stack ?? '', new Error('here').stack ?? '') : null;
-  const running = callback === '' ? '' : `, in ${callback}`;
-  return `${what}${location === null ? '' : ` at ${location}`}${running}`;
+  const callbackSuffix = callback === '' ? '' : `, in ${callback}`;
+  return `${what}${location === null ? '' : ` at ${location}`}${callbackSuffix}`;
 }
 
 /** Returns a call as it would be written in code: `onMessage(3, {"type":"ask"})`. */
 export function describeCallback({ name, args }: Extract<Activity, { type: 'callback' }>): string {
-  const shown = args.map((each) => {
+  const formattedArgs = args.map((each) => {
     const text = JSON.stringify(each) ?? 'undefined';
     return text.length <= MAX_ARGUMENT_LENGTH ? text : `${text.slice(0, MAX_ARGUMENT_LENGTH)}…`;
   });
-  return `${name}(${shown.join(', ')})`;
+  return `${name}(${formattedArgs.join(', ')})`;
 }
 
 /**
@@ -166,8 +167,8 @@ export function describeCallback({ name, args }: Extract<Activity, { type: 'call
  */
 function findUserLocation(stack: string, ownStack: string): string | null {
   const locations = parseStack(stack);
-  const here = parseStack(ownStack)[0]?.file ?? '';
-  const root = here.slice(0, Math.max(0, here.lastIndexOf('/verification/simulation/')));
+  const thisFile = parseStack(ownStack)[0]?.file ?? '';
+  const root = thisFile.slice(0, Math.max(0, thisFile.lastIndexOf('/verification/simulation/')));
   const userFrame = locations.find(
     ({ file }) => !file.startsWith('node:') && (root === '' || !file.startsWith(`${root}/`)),
   );

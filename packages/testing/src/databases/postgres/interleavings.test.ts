@@ -40,7 +40,7 @@ const SCHEMA = `
   create table names (name int unique, account int references accounts);
   create table events (id serial, tx text, key uuid default gen_random_uuid(), at timestamptz default now());
   create function add_to(int) returns int language sql as 'update accounts set n = n + 1 where id = $1 returning n'`;
-const BEGINS = [
+const BEGIN_STATEMENTS = [
   ...['begin', 'begin', 'begin', 'start transaction', 'begin read only', `begin; set local lock_timeout = '150ms'`],
   ...['begin isolation level repeatable read', 'begin; set transaction isolation level repeatable read'],
 ];
@@ -73,7 +73,7 @@ function generatePlan(seed: number): Statement[][] {
     if (randomInt(4) === 0) return [query(`${tx} alone`)];
     const body = Array.from({ length: 1 + randomInt(4) }, () => query(tx));
     if (randomInt(3) === 0) body.splice(randomInt(body.length), 0, 'savepoint s', query(tx), 'rollback to s');
-    return [pick(BEGINS), ...body, pick(['commit', 'commit', 'commit', 'rollback'])];
+    return [pick(BEGIN_STATEMENTS), ...body, pick(['commit', 'commit', 'commit', 'rollback'])];
   };
   const pausesMs = pick([
     [0, 1, 2],
@@ -82,10 +82,10 @@ function generatePlan(seed: number): Statement[][] {
   ]);
   return Array.from({ length: SESSIONS }, (_, session) =>
     [1, 2, 3, 4]
-      .flatMap((at) => transaction(`${session}-${at}`))
-      .map((sql, at) => ({
-        id: `${session}.${at}`,
-        text: `/* ${session}.${at} */ ${sql}`,
+      .flatMap((index) => transaction(`${session}-${index}`))
+      .map((sql, index) => ({
+        id: `${session}.${index}`,
+        text: `/* ${session}.${index} */ ${sql}`,
         isExtended: !sql.includes(';') && randomInt(2) === 0,
         afterMs: pick(pausesMs),
       })),
@@ -119,24 +119,24 @@ async function createSimulator() {
 }
 
 describe.skipIf(!hasRealServer)('concurrent transactions (apt-get install postgresql)', () => {
-  let real: RealServer;
+  let realServer: RealServer;
   let clients: Client[] = [];
 
   beforeAll(async () => {
-    real = await startRealServer();
-    const options = { host: real.env.PGHOST, port: real.env.PGPORT, user: 'postgres', lock_timeout: 5 };
+    realServer = await startRealServer();
+    const options = { host: realServer.env.PGHOST, port: realServer.env.PGPORT, user: 'postgres', lock_timeout: 5 };
     clients = await Promise.all(Array.from({ length: SESSIONS }, () => connect(options)));
   });
   afterAll(async () => {
     await Promise.all(clients.map((client) => client.end()));
-    await real?.stop();
+    await realServer?.stop();
   });
 
   it('the simulator and the real server give the same results for the same interleaving', {
     timeout: 120_000 + 5_000 * SEEDS,
   }, async () => {
     const simulate = await createSimulator();
-    const seen = new Set<string>();
+    const seenOutcomes = new Set<string>();
     let [rejected, waits] = [0, 0];
     for (const seed of new Set([...RARE_SEEDS, ...Array.from({ length: SEEDS }, (_, i) => i + 1)])) {
       const plan = generatePlan(seed);
@@ -160,7 +160,7 @@ describe.skipIf(!hasRealServer)('concurrent transactions (apt-get install postgr
         }
         const outcome = await outcomeOf(client, statement);
         if (!outcomes.has(id)) continue;
-        seen.add(outcomes.get(id) as string);
+        seenOutcomes.add(outcomes.get(id) as string);
         // A sequential replay cannot deadlock, so on the real server a deadlock victim gets a lock timeout instead.
         simulated.push(`${statement.text}: ${outcomes.get(id)?.replace('40P01', '55P03')}`);
         expected.push(`${statement.text}: ${outcome}`);
@@ -168,7 +168,7 @@ describe.skipIf(!hasRealServer)('concurrent transactions (apt-get install postgr
       expect(simulated, `seed ${seed}`).toEqual(expected);
     }
     expect(rejected).toBeLessThan(SEEDS / 10);
-    expect([...seen]).toEqual(expect.arrayContaining(['23505', '25P02', '40001']));
+    expect([...seenOutcomes]).toEqual(expect.arrayContaining(['23505', '25P02', '40001']));
     expect(waits).toBeGreaterThan(0);
   });
 });

@@ -1,9 +1,12 @@
 /**
- * Decides which connection gets the engine. A transaction that has only read under READ COMMITTED yields between any
- * two statements. Any other transaction keeps the engine while its client keeps sending, because a replay after
- * concurrent writes may have a different result. However, that client may itself be waiting for another connection, and
- * clients have timeouts, so every wait for the engine is bounded. In half of the runs, short transactions of plain
- * statements (see `plain-statements.ts`) also yield.
+ * Decides which connection may use the database engine, which runs one transaction at a time. A pre-empted transaction
+ * is resumed later by replaying its log of statements.
+ *
+ * A transaction that has only read under READ COMMITTED yields between any two statements. Any other transaction keeps
+ * the engine while its client keeps sending, because a replay after concurrent writes may have a different result.
+ * However, that client may itself be waiting for another connection, and clients have timeouts, so every wait for the
+ * engine is bounded. In half of the runs, short transactions also yield if they are "plain", meaning that a replay is
+ * sure to reproduce their statements (see `plain-statements.ts`).
  */
 import type { Host } from '../../runtime/host.ts';
 import { hasShortTimeout } from './locks.ts';
@@ -22,12 +25,15 @@ const MAX_WRITE_WAIT_US = 100_000;
  */
 const FRAGILE_STALL_US = 400_000;
 const FRAGILE_MAX_WAIT_US = 1_000_000;
-/** A longer log is expensive to replay, so requests wait for its transaction even if it has been pre-empted before. */
-const LONG_LOG = 200;
+/**
+ * A log with more entries is expensive to replay, so requests wait for its transaction even if it has been pre-empted
+ * before.
+ */
+const LONG_LOG_ENTRIES = 200;
 /** A stalled transaction that continues this soon after another connection's statement was probably waiting for it. */
-const REACTION_US = 3_000;
+const REACTION_WINDOW_US = 3_000;
 
-/** The next messages of a connection. */
+/** A connection's pending messages, which are waiting for the engine. */
 interface Request {
   readonly sinceUs: number;
   readonly mayWrite: boolean;
@@ -75,7 +81,7 @@ export class Scheduler {
     const transaction = this.#transactions.get(session);
     if (transaction?.isPinned === true && session.wait === null && !this.#queue.has(session)) {
       const hasStalled = this.#lastAdmissionUs >= transaction.lastActiveUs + STALL_US;
-      if (hasStalled && this.#host.nowUs() < this.#lastAdmissionUs + REACTION_US)
+      if (hasStalled && this.#host.nowUs() < this.#lastAdmissionUs + REACTION_WINDOW_US)
         this.#stallPoints.add(getStallPoint(transaction));
     }
     const { texts } = session.upcoming();
@@ -100,14 +106,14 @@ export class Scheduler {
     const engineHolder = running === null || this.#multiplexer.canYield(running) ? null : running;
     if (engineHolder !== null) this.#classify(engineHolder);
     const obstacles = [...this.#transactions.values()].filter(
-      (it) => it === engineHolder || (it !== running && this.#isObstacle(it)),
+      (transaction) => transaction === engineHolder || (transaction !== running && this.#isObstacle(transaction)),
     );
     let delayUs = Number.POSITIVE_INFINITY;
     for (const [session, request] of this.#queue) {
       const others = obstacles.filter(
-        (it) => it.session !== session && (request.mayWrite || it === engineHolder) && !this.#yieldsTo(it, request),
+        (transaction) => transaction.session !== session && (request.mayWrite || transaction === engineHolder) && !this.#yieldsTo(transaction, request),
       );
-      const dueUs = Math.max(0, ...others.map((it) => this.#overtakableAtUs(it, request, it === running)));
+      const dueUs = Math.max(0, ...others.map((transaction) => this.#overtakableAtUs(transaction, request, transaction === running)));
       if (dueUs <= this.#host.nowUs()) return session;
       delayUs = Math.min(delayUs, dueUs - this.#host.nowUs());
     }
@@ -129,7 +135,7 @@ export class Scheduler {
   #classify(running: Transaction): void {
     const entry = running.log.at(-1);
     if (this.#doPlainTransactionsYield === false || this.#classifications.get(running)?.entry === entry) return;
-    const isPlain = running.log.length <= LONG_LOG && this.#multiplexer.isPlain(running);
+    const isPlain = running.log.length <= LONG_LOG_ENTRIES && this.#multiplexer.isPlain(running);
     if (isPlain) this.#doPlainTransactionsYield ??= this.#host.draw(2) === 0;
     this.#classifications.set(running, { entry, isPlain });
   }
@@ -160,7 +166,7 @@ export class Scheduler {
     }
     const urgentAtUs = Math.min(lastActiveUs, sinceUs) + STALL_US;
     if (overtakenBy === 'all' || (overtakenBy === 'urgent' && isUrgent)) {
-      return isRunning && log.length > LONG_LOG ? urgentAtUs : 0;
+      return isRunning && log.length > LONG_LOG_ENTRIES ? urgentAtUs : 0;
     }
     if (this.#stallPoints.size > 0 && this.#stallPoints.has(getStallPoint(transaction))) return 0;
     return isUrgent ? urgentAtUs : sinceUs + MAX_WRITE_WAIT_US;

@@ -44,7 +44,7 @@ function getArrayLength(table: Table): number | null {
 }
 
 function toArray(table: Table, length: number): LuaValue[] {
-  return Array.from({ length }, (_, at) => table.get(at + 1) ?? null);
+  return Array.from({ length }, (_, index) => table.get(index + 1) ?? null);
 }
 
 // ── JSON ──────────────────────────────────────────────────────────────────────────────────────────────────────────
@@ -106,9 +106,9 @@ function packNumber(value: number): string {
 }
 
 function packValue(value: LuaValue): string {
-  const packHeader = (size: number, short: number, shortMax: number, long: number): string => {
-    if (size <= shortMax) return String.fromCharCode(short + size);
-    return size < 2 ** 16 ? packWithCode(long, size, 2) : packWithCode(long + 1, size, 4);
+  const packHeader = (size: number, shortCode: number, maxShortSize: number, longCode: number): string => {
+    if (size <= maxShortSize) return String.fromCharCode(shortCode + size);
+    return size < 2 ** 16 ? packWithCode(longCode, size, 2) : packWithCode(longCode + 1, size, 4);
   };
   if (typeof value === 'boolean') return value ? '\xc3' : '\xc2';
   if (typeof value === 'number') return packNumber(value);
@@ -124,7 +124,7 @@ function packValue(value: LuaValue): string {
 
 class Unpacker {
   readonly #bytes: Buffer;
-  #at = 0;
+  #offset = 0;
 
   constructor(bytes: string) {
     this.#bytes = Buffer.from(bytes, 'latin1');
@@ -132,14 +132,14 @@ class Unpacker {
 
   all(): LuaValue[] {
     const values: LuaValue[] = [];
-    while (this.#at < this.#bytes.length) values.push(this.#readValue());
+    while (this.#offset < this.#bytes.length) values.push(this.#readValue());
     return values;
   }
 
   #readBytes(length: number): Buffer {
-    if (this.#at + length > this.#bytes.length) raise('Missing bytes in input.');
-    this.#at += length;
-    return this.#bytes.subarray(this.#at - length, this.#at);
+    if (this.#offset + length > this.#bytes.length) raise('Missing bytes in input.');
+    this.#offset += length;
+    return this.#bytes.subarray(this.#offset - length, this.#offset);
   }
 
   #readInteger(length: number, isSigned = false): number {

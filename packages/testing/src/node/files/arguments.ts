@@ -7,8 +7,8 @@ import { NotSimulated } from '../not-simulated.ts';
 
 const { O_APPEND, O_CREAT, O_EXCL, O_RDWR, O_SYNC, O_TRUNC, O_WRONLY } = constants;
 const INT32_MAX = 2 ** 31 - 1;
-const VIEW = 'an instance of Buffer, TypedArray, or DataView';
-const FLAGS = /^(?:r|rs|sr|w|wx|xw|a|ax|xa|as|sa)\+?$/;
+const EXPECTED_VIEW_TYPE = 'an instance of Buffer, TypedArray, or DataView';
+const FLAGS_PATTERN = /^(?:r|rs|sr|w|wx|xw|a|ax|xa|as|sa)\+?$/;
 
 export interface Options {
   readonly encoding?: BufferEncoding | 'buffer' | null;
@@ -64,7 +64,7 @@ export function parseMode(value: unknown, fallback?: number): number {
 export function parseFlags(flags: unknown): number {
   if (flags === undefined || flags === null) return 0;
   if (typeof flags === 'number') return parseInteger(flags, 'flags', -INT32_MAX - 1, INT32_MAX);
-  if (typeof flags !== 'string' || !FLAGS.test(flags)) throw invalidValueError('flags', flags);
+  if (typeof flags !== 'string' || !FLAGS_PATTERN.test(flags)) throw invalidValueError('flags', flags);
   const bitsIf = (letter: string, bits: number): number => (flags.includes(letter) ? bits : 0);
   const access = bitsIf('+', O_RDWR) || (flags.includes('r') ? 0 : O_WRONLY);
   return access | bitsIf('w', O_CREAT | O_TRUNC) | bitsIf('a', O_CREAT | O_APPEND) | bitsIf('x', O_EXCL) | bitsIf('s', O_SYNC);
@@ -98,7 +98,7 @@ export function encodeName(name: string, { encoding }: Options): string | Buffer
 
 export function toBytes(data: unknown, encoding?: unknown, name = 'data'): Uint8Array {
   if (typeof data === 'string') return Buffer.from(data, (encoding || 'utf8') as BufferEncoding);
-  if (!ArrayBuffer.isView(data)) throw invalidTypeError(name, `of type string or ${VIEW}`, data);
+  if (!ArrayBuffer.isView(data)) throw invalidTypeError(name, `of type string or ${EXPECTED_VIEW_TYPE}`, data);
   return new Uint8Array(data.buffer, data.byteOffset, data.byteLength);
 }
 
@@ -122,7 +122,7 @@ export function parseTime(value: unknown, name: string, nowMs: number): number {
  * Parses the arguments of `read` after the descriptor: a buffer, then its range as an options object or three numbers.
  */
 export function parseReadArguments(buffer: unknown, rest: readonly unknown[]): Transfer {
-  if (!ArrayBuffer.isView(buffer)) throw invalidTypeError('buffer', VIEW, buffer);
+  if (!ArrayBuffer.isView(buffer)) throw invalidTypeError('buffer', EXPECTED_VIEW_TYPE, buffer);
   const [first] = rest;
   if (rest.length === 1 && first !== undefined && (typeof first !== 'object' || Array.isArray(first))) {
     throw invalidTypeError('options', 'of type object', first);
@@ -148,10 +148,10 @@ export function parseReadArguments(buffer: unknown, rest: readonly unknown[]): T
  */
 export function parseWriteArguments(data: unknown, rest: readonly unknown[]): Transfer {
   if (typeof data === 'string') return { bytes: toBytes(data, rest[1]), position: parsePosition(rest[0]) };
-  const all = toBytes(data, null, 'buffer');
+  const wholeBuffer = toBytes(data, null, 'buffer');
   const { offset, length, position } = parseRange(rest);
   return {
-    bytes: sliceBytes(all, offset, typeof length === 'number' ? length : undefined),
+    bytes: sliceBytes(wholeBuffer, offset, typeof length === 'number' ? length : undefined),
     position: parsePosition(position),
   };
 }
@@ -165,12 +165,12 @@ function parseRange([offset, length, position]: readonly unknown[]): Readonly<Re
   return typeof offset === 'object' && offset !== null ? (offset as Options) : { offset, length, position };
 }
 
-function sliceBytes(all: Uint8Array, offset: unknown, length: number | undefined): Uint8Array {
+function sliceBytes(wholeBuffer: Uint8Array, offset: unknown, length: number | undefined): Uint8Array {
   const start = parseInteger(offset ?? 0, 'offset');
-  if (length === 0) return all.subarray(0, 0);
-  if (start > all.length) throw outOfRangeError('offset', `<= ${all.length}`, start);
-  const maxLength = all.length - start;
-  if (length === undefined) return all.subarray(start);
+  if (length === 0) return wholeBuffer.subarray(0, 0);
+  if (start > wholeBuffer.length) throw outOfRangeError('offset', `<= ${wholeBuffer.length}`, start);
+  const maxLength = wholeBuffer.length - start;
+  if (length === undefined) return wholeBuffer.subarray(start);
   if (length < 0 || length > maxLength) throw outOfRangeError('length', length < 0 ? '>= 0' : `<= ${maxLength}`, length);
-  return all.subarray(start, start + length);
+  return wholeBuffer.subarray(start, start + length);
 }

@@ -32,29 +32,29 @@ const EMPTY = new Uint8Array();
 
 const attributes = new WeakMap<DiskFile, Attributes>();
 /** Files that have been hard-linked. */
-const linked = new WeakSet<DiskFile>();
+const hardLinkedFiles = new WeakSet<DiskFile>();
 const lastInodes = new WeakMap<SimulatedDisk, number>();
 
 /**
- * A member's directory tree, as an overlay file system: the simulated disk on top of the files that ship with the
- * program (its "own" files). Such a file is copied up to the disk before it is modified. Paths are absolute, and the
+ * A member's directory tree, as an overlay file system: the simulated disk on top of the program files (the files that
+ * ship with the program). A program file is copied up to the disk before it is modified. Paths are absolute, and the
  * caller has checked that each change is allowed.
  */
 export class Tree {
   readonly #host: Host;
-  readonly #own: OwnFiles;
-  #isRepaired = false;
+  readonly #programFiles: OwnFiles;
+  #hasRestoredDirectories = false;
 
   constructor(host: Host, own: OwnFiles) {
     this.#host = host;
-    this.#own = own;
+    this.#programFiles = own;
   }
 
   /**
    * Converts a path to its name on the simulated disk, by removing the start directory, which differs between machines.
    */
   nameOf(path: string): string {
-    const { start } = this.#own;
+    const { start } = this.#programFiles;
     return path.startsWith(`${start}/`) ? path.slice(start.length + 1) : path;
   }
 
@@ -65,18 +65,18 @@ export class Tree {
     if (file !== undefined) return { path, isDirectory: false, file };
     const directory = disk.find(`${name}/`);
     if (directory !== undefined) return { path, isDirectory: true, file: directory };
-    const own = this.#own.find(path);
+    const own = this.#programFiles.find(path);
     return own === null || this.#isHidden(path) ? null : { path, isDirectory: own.isDirectory, file: null };
   }
 
   /** Returns the names in a directory, sorted. */
   list(path: string): string[] {
     const prefix = path === '/' ? path : `${path}/`;
-    const stored = [...this.#disk().names()]
+    const diskPaths = [...this.#disk().names()]
       .map((name) => this.#toPath(name))
       .filter((each) => each.startsWith(prefix));
-    const names = stored.map((each) => each.slice(prefix.length).split('/')[0] ?? '');
-    const own = this.#own.find(path)?.isDirectory ? this.#own.list(path) : [];
+    const names = diskPaths.map((each) => each.slice(prefix.length).split('/')[0] ?? '');
+    const own = this.#programFiles.find(path)?.isDirectory ? this.#programFiles.list(path) : [];
     const all = [...new Set([...names, ...own])].filter((name) => name !== '' && !name.endsWith(WHITEOUT));
     return all.filter((name) => this.find(prefix + name) !== null).sort();
   }
@@ -86,12 +86,12 @@ export class Tree {
    * outside the start directory and /tmp.
    */
   isProvided(path: string): boolean {
-    return !isInside(path, this.#own.start) && !isInside(path, '/tmp');
+    return !isInside(path, this.#programFiles.start) && !isInside(path, '/tmp');
   }
 
   /** Whether this is the start directory or an ancestor of it. Like mount points, these cannot be moved or removed. */
   isFixed(path: string): boolean {
-    return isInside(this.#own.start, path);
+    return isInside(this.#programFiles.start, path);
   }
 
   /** Creates an entry and the directories above it that are missing. */
@@ -105,14 +105,14 @@ export class Tree {
 
   link(entry: Entry, path: string): void {
     this.#ensureDirectory(posix.dirname(path));
-    linked.add(this.#disk().link(this.nameOf(path), this.stored(entry)));
+    hardLinkedFiles.add(this.#disk().link(this.nameOf(path), this.stored(entry)));
     this.#touchParent(path);
   }
 
   /** Removes an entry, or renames it if `to` is given. Returns the disk's error code, or null. */
   unlink(entry: Entry, to: string | null): string | null {
-    const end = entry.isDirectory ? '/' : '';
-    const file = this.nameOf(entry.path) + end;
+    const suffix = entry.isDirectory ? '/' : '';
+    const file = this.nameOf(entry.path) + suffix;
     this.#copyUpTree(entry);
     if (to !== null) {
       const replaced = this.find(to);
@@ -123,20 +123,20 @@ export class Tree {
     this.#touchParent(entry.path);
     const disk = this.#disk();
     const result = disk.execute(
-      to === null ? { type: 'remove', file } : { type: 'rename', file, to: this.nameOf(to) + end },
+      to === null ? { type: 'remove', file } : { type: 'rename', file, to: this.nameOf(to) + suffix },
     );
     return result.type === 'error' ? result.code : null;
   }
 
-  /** Returns the entry's file on the disk. An own file is copied up first. */
+  /** Returns the entry's file on the simulated disk. A program file is copied up first. */
   stored(entry: Entry): DiskFile {
     const { path, isDirectory } = entry;
-    const known = entry.file ?? this.find(path)?.file;
-    if (known) return known;
+    const existing = entry.file ?? this.find(path)?.file;
+    if (existing) return existing;
     const disk = this.#disk();
     const file = disk.install(
       this.nameOf(path) + (isDirectory ? '/' : ''),
-      isDirectory ? EMPTY : this.#own.read(path),
+      isDirectory ? EMPTY : this.#programFiles.read(path),
     );
     attributes.set(file, this.attributesOf(entry));
     if (!isDirectory) disk.install(this.nameOf(path) + WHITEOUT, EMPTY);
@@ -144,32 +144,32 @@ export class Tree {
   }
 
   ownBytes({ path }: Entry): Uint8Array {
-    return this.#own.read(path);
+    return this.#programFiles.read(path);
   }
 
   sizeOf({ path, isDirectory, file }: Entry): number {
     if (isDirectory) return 4_096;
-    return file?.visible.length ?? this.#own.find(path)?.size ?? 0;
+    return file?.visible.length ?? this.#programFiles.find(path)?.size ?? 0;
   }
 
   linksOf({ path, isDirectory, file }: Entry): number {
     if (isDirectory || file === null) return isDirectory ? 2 : 1;
     const disk = this.#disk();
-    if (!linked.has(file) && disk.find(this.nameOf(path)) === file) return 1;
+    if (!hardLinkedFiles.has(file) && disk.find(this.nameOf(path)) === file) return 1;
     return [...disk.names()].filter((name) => disk.find(name) === file).length;
   }
 
   /** Returns the entry's attributes. Mutating the result has an effect only if the entry is on the simulated disk. */
   attributesOf({ path, isDirectory, file }: Entry): Attributes {
-    const known = file === null ? undefined : attributes.get(file);
-    return known ?? newAttributes(this.#own.find(path)?.inode ?? 0, isDirectory ? 0o755 : 0o644, INSTALLED_MS);
+    const existing = file === null ? undefined : attributes.get(file);
+    return existing ?? newAttributes(this.#programFiles.find(path)?.inode ?? 0, isDirectory ? 0o755 : 0o644, INSTALLED_MS);
   }
 
   /** Sets the entry's modification time to now. */
   touch(entry: Entry): void {
-    const changed = this.attributesOf(entry);
-    changed.mtimeMs = Math.floor(this.#host.wallMs());
-    changed.ctimeMs = changed.mtimeMs;
+    const entryAttributes = this.attributesOf(entry);
+    entryAttributes.mtimeMs = Math.floor(this.#host.wallMs());
+    entryAttributes.ctimeMs = entryAttributes.mtimeMs;
   }
 
   #touchParent(path: string): void {
@@ -180,7 +180,7 @@ export class Tree {
   #copyUpTree(entry: Entry): void {
     const { path, isDirectory } = entry;
     this.stored(entry);
-    if (!isDirectory || this.#own.find(path) === null || this.#isHidden(path)) return;
+    if (!isDirectory || this.#programFiles.find(path) === null || this.#isHidden(path)) return;
     for (const name of this.list(path)) this.#copyUpTree(this.find(`${path}/${name}`) as Entry);
     this.#disk().install(this.nameOf(path) + WHITEOUT, EMPTY);
   }
@@ -195,7 +195,7 @@ export class Tree {
   }
 
   #toPath(name: string): string {
-    return name.startsWith('/') ? name : `${this.#own.start}/${name}`;
+    return name.startsWith('/') ? name : `${this.#programFiles.start}/${name}`;
   }
 
   #nextInode(): number {
@@ -211,8 +211,8 @@ export class Tree {
    */
   #disk(): SimulatedDisk {
     const disk = this.#host.disk();
-    if (this.#isRepaired) return disk;
-    this.#isRepaired = true;
+    if (this.#hasRestoredDirectories) return disk;
+    this.#hasRestoredDirectories = true;
     for (const name of [...disk.names()].filter((each) => !each.endsWith(WHITEOUT))) {
       this.#ensureDirectory(posix.dirname(this.#toPath(name)));
     }

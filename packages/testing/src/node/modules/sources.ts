@@ -44,8 +44,8 @@ export interface Compiled {
 
 export class Sources {
   readonly #toolchain: Toolchain;
-  readonly #compiled = new Map<string, Compiled>();
-  readonly #resolved = new Map<string, Map<string, string | null>>();
+  readonly #compiledFiles = new Map<string, Compiled>();
+  readonly #resolutionCache = new Map<string, Map<string, string | null>>();
   readonly #isInModulePackage = new Map<string, boolean>();
 
   constructor(toolchain: Toolchain) {
@@ -54,22 +54,22 @@ export class Sources {
 
   /** Returns the file's compiled form, or undefined if it has not been compiled. */
   find(file: string): Compiled | undefined {
-    return this.#compiled.get(file);
+    return this.#compiledFiles.get(file);
   }
 
   compile(file: string): Compiled {
-    const compiled = this.#compiled.get(file) ?? this.#compile(file);
-    this.#compiled.set(file, compiled);
+    const compiled = this.#compiledFiles.get(file) ?? this.#compile(file);
+    this.#compiledFiles.set(file, compiled);
     return compiled;
   }
 
   /** Resolves a specifier relative to the file `from`. Returns null if there is no such file. */
   resolve(from: string, specifier: string, kind: ResolveKind): string | null {
-    const known = this.#resolved.get(from) ?? new Map<string, string | null>();
-    this.#resolved.set(from, known);
+    const resolutions = this.#resolutionCache.get(from) ?? new Map<string, string | null>();
+    this.#resolutionCache.set(from, resolutions);
     const key = kind === 'require' ? specifier : `\0${specifier}`;
-    if (!known.has(key)) known.set(key, this.#resolve(from, specifier, kind));
-    return known.get(key) ?? null;
+    if (!resolutions.has(key)) resolutions.set(key, this.#resolve(from, specifier, kind));
+    return resolutions.get(key) ?? null;
   }
 
   /** Whether the file is TypeScript that a compiler would turn into CommonJS. */
@@ -117,13 +117,13 @@ export class Sources {
   }
 
   #compileCommonJs(file: string, code: string, map?: object): Compiled {
-    const dynamic = new DynamicImports(code);
+    const importScanner = new DynamicImports(code);
     if (/\bimport\s*\(/.test(code.replace(COMMENT_LINES, ''))) {
-      walk(this.#toolchain.parse(file, code, 'commonjs'), (node) => dynamic.visit(node));
+      walk(this.#toolchain.parse(file, code, 'commonjs'), (node) => importScanner.visit(node));
     }
     const head = `function (${IMPORT}, __es, ${COMMONJS_NAMES}) {`;
-    const bind = compileFunction(file, head, `${applyEdits(code, dynamic.edits)}\n}`, map);
-    return { bind, record: null, optional: optionalSpecifiers(code, dynamic.specifiers), map };
+    const bind = compileFunction(file, head, `${applyEdits(code, importScanner.edits)}\n}`, map);
+    return { bind, record: null, optional: findOptionalSpecifiers(code, importScanner.specifiers), map };
   }
 
   #compileModule(file: string, code: string, map?: object): Compiled {
@@ -131,7 +131,7 @@ export class Sources {
     // TypeScript sources also get `require` and friends, because they are often written to be compiled to CommonJS.
     const names = `${IMPORT}, __es${map === undefined ? '' : `, ${COMMONJS_NAMES}`}`;
     const bind = compileFunction(pathToFileURL(file).href, `(${names}) => ${head}`, `${body}\n}`, map);
-    return { bind, record, optional: optionalSpecifiers(code, dynamicImports), map };
+    return { bind, record, optional: findOptionalSpecifiers(code, dynamicImports), map };
   }
 
   #isDeclaredModule(file: string): boolean {
@@ -159,16 +159,16 @@ function compileFunction(filename: string, head: string, body: string, map?: obj
     return new Script(code, { filename, lineOffset: -1 }).runInThisContext();
   }
   // Inline the source map so that TypeScript breakpoints work. Shift it by one line, because a debugger counts `head`.
-  const inline = Buffer.from(JSON.stringify({ ...map, mappings: `;${Object(map).mappings}` })).toString('base64');
-  const mapped = `${code}\n//# sourceMappingURL=data:application/json;base64,${inline}`;
-  return new Script(mapped, { filename, lineOffset: -1 }).runInThisContext();
+  const encodedMap = Buffer.from(JSON.stringify({ ...map, mappings: `;${Object(map).mappings}` })).toString('base64');
+  const codeWithMap = `${code}\n//# sourceMappingURL=data:application/json;base64,${encodedMap}`;
+  return new Script(codeWithMap, { filename, lineOffset: -1 }).runInThisContext();
 }
 
-function optionalSpecifiers(code: string, imported: readonly string[]): Compiled['optional'] {
-  const required = [...code.replace(COMMENT_LINES, '').matchAll(REQUIRE)];
+function findOptionalSpecifiers(code: string, importSpecifiers: readonly string[]): Compiled['optional'] {
+  const requireCalls = [...code.replace(COMMENT_LINES, '').matchAll(REQUIRE)];
   return [
-    ...required.map(([, , specifier = '']) => [specifier, 'require'] as const),
-    ...imported.map((specifier) => [specifier, 'import'] as const),
+    ...requireCalls.map(([, , specifier = '']) => [specifier, 'require'] as const),
+    ...importSpecifiers.map((specifier) => [specifier, 'import'] as const),
   ];
 }
 

@@ -45,16 +45,17 @@ export class KeySearch {
   readonly #trace: Trace | null;
   #search: FrontierSearch;
   #maxBreadth: number;
-  readonly #memory: number;
-  readonly #open = new Map<number, Pending>();
+  readonly #maxRecords: number;
+  readonly #openOperations = new Map<number, Pending>();
   readonly #consumedTopics: ReadonlySet<unknown> | null;
   readonly #call: (operation: number) => Call | null;
   #bestFirst: BestFirst | null = null;
-  /** Number of events that were read, and the operation that returned last. */
-  #at = 0;
-  #returned = -1;
+  /** The number of events read so far. */
+  #eventsRead = 0;
+  /** The operation that returned most recently. */
+  #lastReturnedOperation = -1;
   /** Only operations that returned before this position of the history count. */
-  #before = Number.POSITIVE_INFINITY;
+  #endPosition = Number.POSITIVE_INFINITY;
 
   constructor(
     history: readonly HistoryEvent[],
@@ -64,7 +65,7 @@ export class KeySearch {
     { call, trace = null, widest = MAX_BREADTH, memory = MAXIMUM_WEIGHT }: SearchOptions = {},
   ) {
     this.#maxBreadth = widest;
-    this.#memory = memory;
+    this.#maxRecords = memory;
     this.#history = history;
     this.#columns = columns;
     this.#events = events;
@@ -85,7 +86,7 @@ export class KeySearch {
    * return at `before` or later are ignored.
    */
   run(maxEffort: number, before = Number.POSITIVE_INFINITY): KeySearchResult | null {
-    this.#before = before;
+    this.#endPosition = before;
     if (this.hasExplained(before)) return { type: 'valid' };
     const search = this.#search;
     while (this.#bestFirst === null) {
@@ -94,9 +95,9 @@ export class KeySearch {
       if (pending === null) return { type: 'valid' };
       if (!search.complete(pending, this.#maxBreadth, STEPS_PER_STATE * Math.min(this.#maxBreadth, maxEffort))) {
         search.reserve(this.#maxConcurrency());
-        this.#bestFirst = new BestFirst(search, this.#memory, pending, () => this.#next());
+        this.#bestFirst = new BestFirst(search, this.#maxRecords, pending, () => this.#next());
       } else if (search.impossible) {
-        return { type: 'invalid', operation: this.#returned };
+        return { type: 'invalid', operation: this.#lastReturnedOperation };
       } else {
         search.release(pending);
         if (search.crowded) search.forget();
@@ -106,7 +107,7 @@ export class KeySearch {
       case 'possible':
         return { type: 'valid' };
       case 'impossible':
-        return { type: 'invalid', operation: this.#returned };
+        return { type: 'invalid', operation: this.#lastReturnedOperation };
       case 'lost':
         this.#restart();
         return this.run(maxEffort, before);
@@ -119,7 +120,7 @@ export class KeySearch {
 
   /** Whether the search has already explained all returns before this position. */
   hasExplained(before: number): boolean {
-    return this.#returned >= 0 && (this.#columns.completedAt[this.#returned] as number) >= before;
+    return this.#lastReturnedOperation >= 0 && (this.#columns.completedAt[this.#lastReturnedOperation] as number) >= before;
   }
 
   /** Restarts with a higher breadth-first limit, so that fewer unfinished rounds have to be evicted. */
@@ -128,40 +129,40 @@ export class KeySearch {
     this.#search = new FrontierSearch(createMachine(this.#model), this.#trace);
     this.#search.succeed(earlier);
     this.#maxBreadth = Math.max(this.#maxBreadth, 1) * BREADTH_GROWTH;
-    this.#open.clear();
-    this.#at = 0;
-    this.#returned = -1;
+    this.#openOperations.clear();
+    this.#eventsRead = 0;
+    this.#lastReturnedOperation = -1;
     this.#bestFirst = null;
   }
 
-  /** Reads events up to the next successful return before `#before`. Returns null if there is none. */
+  /** Reads events up to the next successful return before `#endPosition`. Returns null if there is none. */
   #next(): Pending | null {
     const { outcome } = this.#columns;
-    for (; this.#at < this.#events.length; this.#at++) {
-      const event = this.#events[this.#at] as number;
+    for (; this.#eventsRead < this.#events.length; this.#eventsRead++) {
+      const event = this.#events[this.#eventsRead] as number;
       const operation = event < 0 ? ~event : event;
       const ended = outcome[operation] as number;
       if (event >= 0 && ended !== FAIL) this.#invoke(operation, ended);
       if (event >= 0 || ended !== OK) continue;
       if (this.#isPastEnd(operation)) return null;
-      this.#at++;
-      this.#returned = operation;
-      const pending = this.#open.get(operation) as Pending;
-      this.#open.delete(operation);
+      this.#eventsRead++;
+      this.#lastReturnedOperation = operation;
+      const pending = this.#openOperations.get(operation) as Pending;
+      this.#openOperations.delete(operation);
       return pending;
     }
     return null;
   }
 
   #isPastEnd(operation: number): boolean {
-    return (this.#columns.completedAt[operation] as number) >= this.#before;
+    return (this.#columns.completedAt[operation] as number) >= this.#endPosition;
   }
 
   #invoke(operation: number, ended: number): void {
     const call = this.#call(operation);
     if (call === null) return;
     if (ended === OK) {
-      this.#open.set(operation, this.#search.open(call, operation));
+      this.#openOperations.set(operation, this.#search.open(call, operation));
     } else if (this.#model.functions[call.f]?.reads !== true) {
       const produced = this.#model.gives?.(call);
       const consumed = this.#consumedTopics;

@@ -10,20 +10,20 @@ import { checkSequential } from './index.ts';
 function isSequential(history: readonly RecordedOperation[]): boolean {
   const required = history.filter(({ outcome }) => outcome === 'ok');
   const optional = history.filter(({ outcome, f }) => outcome === 'info' && f !== 'read');
-  return subsets(optional).some((happened) => canOrder([...required, ...happened], new Map()));
+  return subsets(optional).some((appliedOperations) => canOrder([...required, ...appliedOperations], new Map()));
 }
 
 function canOrder(rest: readonly RecordedOperation[], state: ReadonlyMap<string, unknown>): boolean {
   if (rest.length === 0) return true;
   return rest.some((next) => {
-    const before = (other: RecordedOperation): boolean =>
+    const mustPrecedeNext = (other: RecordedOperation): boolean =>
       other.process === next.process && other.invokedAt < next.invokedAt && other.outcome === 'ok';
-    if (rest.some(before)) return false;
+    if (rest.some(mustPrecedeNext)) return false;
     const value = state.get(next.key) ?? null;
     const others = rest.filter((other) => other !== next);
     if (next.f === 'read') return value === next.value && canOrder(others, state);
-    const [old, left] = next.f === 'cas' ? (next.value as unknown[]) : [value, next.value];
-    return old === value && canOrder(others, new Map(state).set(next.key, left));
+    const [old, newValue] = next.f === 'cas' ? (next.value as unknown[]) : [value, next.value];
+    return old === value && canOrder(others, new Map(state).set(next.key, newValue));
   });
 }
 
@@ -161,14 +161,14 @@ describe('sequential consistency', () => {
     expect(checkSequential([])).toMatchObject({ result: 'unknown', violations: [] });
     expect(checkSequential(sequentialHistory([0, 'write', 1, 'x', 'info']))).toMatchObject({ result: 'unknown' });
     expect(checkSequential(sequentialHistory([0, 'write', 1]))).toMatchObject({ result: 'unknown' });
-    const wide = sequentialHistory(
+    const concurrentHistory = sequentialHistory(
       ...[0, 1, 2, 3].flatMap((process): OperationTuple[] => [
         [process, 'write', 1],
         [process, 'read', 2],
         [process, 'write', 2],
       ]),
     );
-    const verdict = checkSequential(wide, { maxStates: 2 });
+    const verdict = checkSequential(concurrentHistory, { maxStates: 2 });
     expect(verdict).toMatchObject({ result: 'unknown' });
     expect(verdict.reason).toContain('raise maxStates');
   });

@@ -15,7 +15,7 @@ function startWorld(seed = 1, members = 1): RecorderWorld {
 }
 
 describe('participants that amplify messages', () => {
-  it('abort the otherwise endless run with an error', () => {
+  it('an endless message storm aborts the run with an error', () => {
     const protocol = participants<{ readonly type: 'echo' }>({
       name: 'echoes',
       members: 31,
@@ -33,7 +33,7 @@ describe('participants that amplify messages', () => {
 });
 
 describe("a participant's timers", () => {
-  it('expire once, in the order of their times', () => {
+  it('timers expire once, in deadline order', () => {
     const world = startWorld();
     for (const [name, afterMs] of [
       ['late', 9],
@@ -46,7 +46,7 @@ describe("a participant's timers", () => {
     expect(world.heard(1)).toEqual(['timer early', 'timer middle', 'timer late']);
   });
 
-  it('replace earlier ones of the same name', () => {
+  it('a timer replaces an earlier timer of the same name', () => {
     const world = startWorld();
     world.ask(1, 'timer', ['a', 5 * MS]);
     world.simulation.run(MS);
@@ -57,7 +57,7 @@ describe("a participant's timers", () => {
     expect(world.heard(1)).toEqual(['timer a']);
   });
 
-  it('never expire if they are cancelled', () => {
+  it('a cancelled timer never expires', () => {
     const world = startWorld();
     world.ask(1, 'timer', ['a', 5 * MS]);
     world.ask(1, 'cancel', 'a');
@@ -65,7 +65,7 @@ describe("a participant's timers", () => {
     expect(world.heard(1)).toEqual([]);
   });
 
-  it('expire in order when overdue, and each may cancel later ones', () => {
+  it('overdue timers expire in order, and each may cancel later timers', () => {
     const world = startWorld();
     world.ask(1, 'timer', ['second', 5 * MS + 1]);
     world.ask(1, 'timer', ['first', 5 * MS]);
@@ -78,7 +78,7 @@ describe("a participant's timers", () => {
     expect(world.heard(1)).toEqual(['timer first']);
   });
 
-  it('are discarded when the member restarts', () => {
+  it('timers are discarded when the member restarts', () => {
     const world = startWorld();
     world.ask(1, 'timer', ['a', 5 * MS]);
     world.simulation.run(MS);
@@ -88,7 +88,7 @@ describe("a participant's timers", () => {
     expect(world.heard(1)).toEqual([]);
   });
 
-  it("follow the member's own clock", () => {
+  it("timers follow the member's local clock", () => {
     const world = startWorld(1, 2);
     applyFault(world.simulation, { type: 'clock', member: 1, driftPpm: -100_000, stepMs: 0 });
     for (const member of [1, 2]) world.ask(member, 'timer', ['a', 100 * MS]);
@@ -107,7 +107,7 @@ describe("a participant's stored values", () => {
     return world.state(1).found ?? {};
   };
 
-  it('survive a power loss once onStored was called; the last value of each name wins', () => {
+  it('values survive a power loss once onStored was called; the last value of each name wins', () => {
     for (let seed = 1; seed <= 20; seed++) {
       const world = startWorld(seed);
       for (const [name, value] of [
@@ -123,7 +123,7 @@ describe("a participant's stored values", () => {
     }
   });
 
-  it('survive as a prefix of whole values if unsynced; a torn tail is truncated so later writes survive', () => {
+  it('a prefix of the unsynced values survives, and a torn tail is truncated so later writes survive', () => {
     const extraCounts = new Set<number>();
     for (let seed = 1; seed <= 150; seed++) {
       const world = startWorld(seed);
@@ -145,7 +145,7 @@ describe("a participant's stored values", () => {
     expect(extraCounts.size).toBeGreaterThan(2);
   });
 
-  it('are lost with the disk', () => {
+  it('stored values are lost when the disk is wiped', () => {
     const world = startWorld();
     world.ask(1, 'store', ['a', 1]);
     world.simulation.run(20 * MS);
@@ -168,7 +168,7 @@ describe('a participant', () => {
     expect(world.state(1)).toEqual({ heard: [], found: null });
   });
 
-  it('receives requests only while it runs, and their outcome is unknown if it dies', () => {
+  it('a participant receives requests only while alive, and a crash leaves their outcome unknown', () => {
     const world = startWorld();
     const open = world.ask(1, 'stay');
     world.simulation.run(MS);
@@ -178,7 +178,7 @@ describe('a participant', () => {
     expect(world.ask(1, 'time')).toBe(0);
   });
 
-  it('stops when its disk fails, and retries nothing', () => {
+  it('a participant stops without retrying when its disk fails', () => {
     const world = new RecorderWorld(1, 1, { mayStop: true });
     world.simulation.run(10 * MS);
     applyFault(world.simulation, { type: 'diskError', member: 1, operation: 'sync', code: 'EIO' });
@@ -197,7 +197,7 @@ describe('a participant', () => {
     expect(() => simulation.network.send(0, 1, 1, new Uint8Array([0]))).toThrow('does not send to itself');
   });
 
-  it('resumes from a save with its pending writes and timers', () => {
+  it('a participant restored from a snapshot keeps its pending writes and timers', () => {
     const world = startWorld(3, 2);
     world.ask(1, 'timer', ['a', 5 * MS]);
     world.ask(1, 'store', ['x', 1]);

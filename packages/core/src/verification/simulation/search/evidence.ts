@@ -1,6 +1,6 @@
 /**
- * Measures how much confidence a passing campaign gives. It gives none if nothing was checked, or if the checks accept
- * anything.
+ * Measures how much confidence a passing campaign (one scenario run with many seeds) gives. It gives none if nothing
+ * was checked, or if the checks accept anything.
  */
 
 import { checkArgument, OBJECT } from '../../../base/argument-checks.ts';
@@ -21,7 +21,10 @@ export interface Evidence {
   readonly judged: readonly string[];
   /** Notes on what the simulation cannot find. Absent if there are none. */
   readonly blindSpots?: readonly string[];
-  /** How many valid histories were mutated to test the checks, and how many mutations were detected. */
+  /**
+   * How many valid histories were mutated to test the checks (`tried`), and how many mutations were detected
+   * (`noticed`).
+   */
   readonly alterations: MutationCounts;
   /** The lowest and the highest seed. */
   readonly seeds: readonly [first: number, last: number];
@@ -78,8 +81,8 @@ export interface Novelty {
 export function noveltyOf({ evidence }: CampaignReport): Novelty | null {
   if (evidence === undefined || evidence.orders.length === 0 || evidence.seeds[0] === evidence.seeds[1]) return null;
   const { orders, seeds } = evidence;
-  const late = orders.filter(([, seed]) => seed > (seeds[0] + seeds[1]) / 2);
-  return { orders: countOrders(orders), newInLastHalf: late.length / orders.length };
+  const lateOrders = orders.filter(([, seed]) => seed > (seeds[0] + seeds[1]) / 2);
+  return { orders: countOrders(orders), newInLastHalf: lateOrders.length / orders.length };
 }
 
 /** The prefix of the counters for calls that the simulator rejected. */
@@ -121,17 +124,17 @@ const HASH_RANGE = 0x1_0000_0000;
 /** Offset for the kinds of non-frame events, so that they do not collide with frame kinds. */
 const NON_FRAME_KIND_OFFSET = 64;
 
-/** The hash of an order of events, and the first seed that showed it. */
+/** The hash of an event order, and the first seed that produced it. */
 export type SeenOrder = readonly [hash: number, seed: number];
 
-/** Collects the orders of one run. */
+/** Samples the event orders of one run. */
 export class EventOrderSketch {
   readonly #kindOf: (frame: Uint8Array) => number;
   /** The kinds of the last four events at each member, packed into one byte each. */
-  readonly #last: number[];
+  readonly #recentKinds: number[];
   readonly #hashes = new Set<number>();
   /** Hashes at or above this limit are not in the sample. */
-  #limit: number;
+  #hashLimit: number;
 
   /** `campaignSample` is the campaign's sample so far. Orders that would not enter that sample are ignored. */
   constructor(
@@ -139,21 +142,21 @@ export class EventOrderSketch {
     campaignSample: readonly SeenOrder[],
   ) {
     this.#kindOf = kindOf;
-    this.#last = Array.from({ length: members + 1 }, () => 0);
-    this.#limit = campaignSample.length < SAMPLE_SIZE ? HASH_RANGE : lastHash(campaignSample) + 1;
+    this.#recentKinds = Array.from({ length: members + 1 }, () => 0);
+    this.#hashLimit = campaignSample.length < SAMPLE_SIZE ? HASH_RANGE : lastHash(campaignSample) + 1;
   }
 
   note({ event }: QueuedEvent): void {
     if (event.type === 'timer' || event.type === 'turn') return;
     const kind = event.type === 'frame' ? this.#kindOf(event.frame) : NON_FRAME_KIND_OFFSET + EVENT_KINDS[event.type];
-    const last = (((this.#last[event.member] ?? 0) << 8) | kind) >>> 0;
-    this.#last[event.member] = last;
-    const hash = mix(0, last);
-    if (hash >= this.#limit || this.#hashes.has(hash)) return;
+    const recentKinds = (((this.#recentKinds[event.member] ?? 0) << 8) | kind) >>> 0;
+    this.#recentKinds[event.member] = recentKinds;
+    const hash = mix(0, recentKinds);
+    if (hash >= this.#hashLimit || this.#hashes.has(hash)) return;
     this.#hashes.add(hash);
     if (this.#hashes.size <= SAMPLE_SIZE) return;
-    this.#limit = Math.max(...this.#hashes);
-    this.#hashes.delete(this.#limit);
+    this.#hashLimit = Math.max(...this.#hashes);
+    this.#hashes.delete(this.#hashLimit);
   }
 
   /** Returns this run's sample, attributed to `seed`. */

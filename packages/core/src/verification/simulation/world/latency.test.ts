@@ -4,9 +4,9 @@ import { draw } from '../../../base/random.ts';
 import { generalRaft } from '../../protocols/raft/searches.ts';
 import { checkLatency, exponential, type Latency, negativeLog, REGIONS, sampleUs } from './latency.ts';
 
-const WORDS = Array.from({ length: 20_000 }, (_, n) => draw(11, 1, 0, n));
+const RANDOM_VALUES = Array.from({ length: 20_000 }, (_, n) => draw(11, 1, 0, n));
 const sortedSamples = (latency: Latency, from = 1, to = 2): number[] =>
-  WORDS.map((word) => sampleUs(latency, from, to, word)).sort((a, b) => a - b);
+  RANDOM_VALUES.map((word) => sampleUs(latency, from, to, word)).sort((a, b) => a - b);
 const mean = (samples: readonly number[]): number => samples.reduce((sum, us) => sum + us, 0) / samples.length;
 const fractionAbove = (samples: readonly number[], us: number): number =>
   samples.filter((sample) => sample > us).length / samples.length;
@@ -105,9 +105,9 @@ describe('latencies', () => {
     expect(samples[0]).toBeGreaterThanOrEqual(1_000);
     expect((samples[samples.length >> 1] ?? 0) / (1_000 * 2 ** (1 / alpha))).toBeCloseTo(1, 1.5);
     expect(mean(samples) / ((alpha * 1_000) / (alpha - 1))).toBeCloseTo(1, 1.5);
-    for (const times of [2, 4, 10]) {
-      const theory = times ** -alpha;
-      expect(Math.abs(fractionAbove(samples, times * 1_000) / theory - 1)).toBeLessThan(times < 10 ? 0.1 : 0.3);
+    for (const multiple of [2, 4, 10]) {
+      const expectedFraction = multiple ** -alpha;
+      expect(Math.abs(fractionAbove(samples, multiple * 1_000) / expectedFraction - 1)).toBeLessThan(multiple < 10 ? 0.1 : 0.3);
     }
   });
 
@@ -126,9 +126,9 @@ describe('latencies', () => {
     expect(sortedSamples(latency, 1, 3)[0]).toBe(500);
     for (const a of REGIONS) {
       for (const b of REGIONS) {
-        const there = sampleUs({ type: 'regions', regions: [a, b], jitterPercent: 0 }, 1, 2, 7);
-        expect(sampleUs({ type: 'regions', regions: [a, b], jitterPercent: 0 }, 2, 1, 7)).toBe(there);
-        expect(there === 500).toBe(a === b);
+        const outboundUs = sampleUs({ type: 'regions', regions: [a, b], jitterPercent: 0 }, 1, 2, 7);
+        expect(sampleUs({ type: 'regions', regions: [a, b], jitterPercent: 0 }, 2, 1, 7)).toBe(outboundUs);
+        expect(outboundUs === 500).toBe(a === b);
       }
     }
   });
@@ -165,8 +165,8 @@ describe('latencies', () => {
 describe('a whole run', () => {
   it('uses no Math function whose results differ between engines (D3)', () => {
     const { hash } = generalRaft().record(3);
-    const differing = ['log', 'log2', 'log10', 'log1p', 'exp', 'expm1', 'pow', 'sin', 'cos', 'tan', 'cbrt'] as const;
-    for (const name of [...differing, 'random' as const]) {
+    const engineDependentFunctions = ['log', 'log2', 'log10', 'log1p', 'exp', 'expm1', 'pow', 'sin', 'cos', 'tan', 'cbrt'] as const;
+    for (const name of [...engineDependentFunctions, 'random' as const]) {
       vi.spyOn(Math, name).mockImplementation(() => {
         throw new Error(`Math.${name} is used`);
       });
@@ -176,13 +176,13 @@ describe('a whole run', () => {
 
   it('is synchronous: no promise resolves while it runs (D4)', async () => {
     let resolved = false;
-    const waiting = Promise.resolve().then(() => {
+    const microtask = Promise.resolve().then(() => {
       resolved = true;
     });
     const report = generalRaft().record(4);
     expect(report.violation).toBeNull();
     expect(report.operations.ok).toBeGreaterThan(0);
     expect(resolved).toBe(false);
-    await waiting;
+    await microtask;
   });
 });
