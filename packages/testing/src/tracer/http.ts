@@ -127,13 +127,13 @@ function takeMatchingRequest(
   { incarnation }: CallSite,
 ): Exchange | undefined {
   const isLocal = /^(?:::ffff:)?127\.|^::1$/.test(socket.remoteAddress ?? '');
-  const at = inFlight.findLastIndex(({ line, from, callSite }) => {
+  const index = inFlight.findLastIndex(({ line, from, callSite }) => {
     const isSameSource = isLocal
       ? callSite.incarnation === incarnation
       : socket.remoteAddress?.endsWith(String(from?.address));
     return line === `${method} ${url}` && from?.port === socket.remotePort && isSameSource === true;
   });
-  return at < 0 ? undefined : inFlight.splice(at, 1)[0];
+  return index < 0 ? undefined : inFlight.splice(index, 1)[0];
 }
 
 /** Calls `report` once: when the whole message has arrived, or before the task does anything else. */
@@ -158,8 +158,8 @@ function onArrival(message: IncomingMessage, task: Task, report: (body: Uint8Arr
 /** Collects the body of a message, and reports the message when it ends. */
 function trackOutgoing(message: OutgoingMessage, report: (body: Uint8Array) => number): Message {
   const chunks: Uint8Array[] = [];
-  let number: number | null = null;
-  const tracked: Message = { body: () => Buffer.concat(chunks), report: () => (number ??= report(tracked.body())) };
+  let actionNumber: number | null = null;
+  const tracked: Message = { body: () => Buffer.concat(chunks), report: () => (actionNumber ??= report(tracked.body())) };
   const collect = (chunk: unknown, encoding: unknown): void => {
     const validEncoding = Buffer.isEncoding(String(encoding)) ? (encoding as BufferEncoding) : 'utf8';
     if (chunk instanceof Uint8Array) chunks.push(Uint8Array.from(chunk));

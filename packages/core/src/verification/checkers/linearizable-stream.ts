@@ -62,7 +62,7 @@ export class LinearizabilityChecker {
   #model: Model | null;
   #modelOfKey: ((key: string) => Model) | null = null;
   /** Events buffered until the model is known. */
-  #buffered: HistoryEvent[] = [];
+  #bufferedEvents: HistoryEvent[] = [];
   #position = 0;
   #violation: Violation | null = null;
 
@@ -84,11 +84,11 @@ export class LinearizabilityChecker {
    * Adds an event. Returns the violation once there is one; later events are only counted. Throws `MalformedHistory`.
    */
   add(event: HistoryEvent): Violation | null {
-    const position = this.#position + this.#buffered.length;
+    const position = this.#position + this.#bufferedEvents.length;
     const invocation = this.#pairs.add(event, position);
     if (this.#model === null) {
       this.#inference.add(event, position, this.#where);
-      this.#buffered.push(event);
+      this.#bufferedEvents.push(event);
       const { certain } = this.#inference;
       if (certain !== null) this.#setModel(certain);
     } else {
@@ -105,18 +105,18 @@ export class LinearizabilityChecker {
     for (const f of Object.keys(model.functions)) operations[f] = { ...this.#getCounts(f) };
     for (const { event } of this.#openOperations.values()) (operations[event.f] as Record<Outcome, number>).info++;
     let states = 0;
-    const unfinished: string[] = [];
+    const undecidedKeys: string[] = [];
     for (const [key, object] of this.#objects) {
       states += object.states;
-      if (object.state === 'gaveUp' || !object.sawEverything) unfinished.push(key);
+      if (object.state === 'gaveUp' || !object.sawEverything) undecidedKeys.push(key);
     }
     const summary = { model: model.name, operations, keys: this.#objects.size, states };
     if (this.#violation !== null) {
-      return { result: 'invalid', reason: whyMaybeEarlier(unfinished), ...summary, violation: this.#violation };
+      return { result: 'invalid', reason: whyMaybeEarlier(undecidedKeys), ...summary, violation: this.#violation };
     }
-    const ok = Object.values(operations).reduce((sum, each) => sum + each.ok, 0);
+    const okCount = Object.values(operations).reduce((sum, each) => sum + each.ok, 0);
     const limit = `${this.#maxStates} states for one return and ${this.#maxOpenReturns} returns for one open operation`;
-    const reason = whyUnknown(unfinished, limit, ok, this.#minimumOk);
+    const reason = whyUnknown(undecidedKeys, limit, okCount, this.#minimumOk);
     return { result: reason === null ? 'valid' : 'unknown', reason, ...summary };
   }
 
@@ -129,8 +129,8 @@ export class LinearizabilityChecker {
 
   #setModel(model: Model): Model {
     this.#model = model;
-    const buffered = this.#buffered;
-    this.#buffered = [];
+    const buffered = this.#bufferedEvents;
+    this.#bufferedEvents = [];
     for (const event of buffered) this.#consume(event, model);
     return model;
   }

@@ -118,14 +118,14 @@ export class Session {
     const end = this.inbox.findIndex(({ type }) => type === 'Q' || type === 'S');
     const messages = end < 0 ? this.inbox : this.inbox.slice(0, end + 1);
     // A `Bind` or `Execute` may refer to a pending `Parse`, whose statement `statementOf` does not know yet.
-    const parsed = new Set<string>();
-    const texts = messages.flatMap((each, at) => {
+    const parsedNames = new Set<string>();
+    const texts = messages.flatMap((each, index) => {
       const [name, rest] = readCString(each.body);
-      if (each.type === 'P') parsed.add(name);
+      if (each.type === 'P') parsedNames.add(name);
       const isKnown =
         each.type === 'B'
-          ? parsed.has(readCString(rest)[0])
-          : each.type === 'E' && messages.slice(0, at).some(({ type }) => type === 'B');
+          ? parsedNames.has(readCString(rest)[0])
+          : each.type === 'E' && messages.slice(0, index).some(({ type }) => type === 'B');
       return isKnown ? [] : (this.statementOf(each)?.text ?? []);
     });
     return { texts, isSynced: end >= 0 };
@@ -155,19 +155,19 @@ export class Session {
   perform(given: Message, send: (messages: readonly Message[]) => Message[]): Message[] {
     const { type, body } = given;
     const [first, rest] = readCString(body);
-    let answers: Message[];
+    let responses: Message[];
     if (type === 'P') {
       if (first === '') send([this.#createCloseMessage('')]);
-      answers = send([message(type, this.#getEngineName(first), rest)]);
-      if (answers.some((answer) => answer.type === '1')) this.#definitions.set(first, rest);
+      responses = send([message(type, this.#getEngineName(first), rest)]);
+      if (responses.some((answer) => answer.type === '1')) this.#definitions.set(first, rest);
     } else if (type === 'B') {
       const [name, values] = readCString(rest);
       this.#portals.set(first, this.statementOf(given) as Statement);
-      answers = send([message(type, first, this.#getEngineName(name), values)]);
+      responses = send([message(type, first, this.#getEngineName(name), values)]);
     } else if ((type === 'D' || type === 'C') && first.startsWith('S')) {
-      answers = send([message(type, `S${this.#getEngineName(first.slice(1))}`)]);
-    } else answers = send([given]);
-    return answers.map((answer) => (answer.type === 'E' ? this.#restoreClientNames(answer) : answer));
+      responses = send([message(type, `S${this.#getEngineName(first.slice(1))}`)]);
+    } else responses = send([given]);
+    return responses.map((answer) => (answer.type === 'E' ? this.#restoreClientNames(answer) : answer));
   }
 
   /** Returns the messages that close this session's prepared statements. */
@@ -185,28 +185,28 @@ export class Session {
   }
 
   #restoreClientNames({ type, body }: Message): Message {
-    const own = body.toString().replace(/"polder_\d+_(\d+)"/g, (_, at) => `"${this.#names[Number(at)]}"`);
-    return { type, body: Buffer.from(own) };
+    const restoredText = body.toString().replace(/"polder_\d+_(\d+)"/g, (_, index) => `"${this.#names[Number(index)]}"`);
+    return { type, body: Buffer.from(restoredText) };
   }
 }
 
 /** Returns a statement and its outcome as a story action. */
-export function toStoryAction({ text, values }: Statement, answers: readonly Message[]) {
+export function toStoryAction({ text, values }: Statement, responses: readonly Message[]) {
   const valueText = (value: Buffer | null): string => value?.toString() ?? 'null';
-  const given = values.map((value, at) => `$${at + 1} = ${valueText(value)}`).join(', ');
+  const given = values.map((value, index) => `$${index + 1} = ${valueText(value)}`).join(', ');
   const data = `${text.replace(/\s+/g, ' ').trim()}${given === '' ? '' : ` with ${given}`}`;
   const action = { type: 'command', target: 'PostgreSQL', data } as const;
-  const error = answers.find(({ type }) => type === 'E');
+  const error = responses.find(({ type }) => type === 'E');
   if (error !== undefined) return { ...action, error: `${parseErrorFields(error)['C']} ${parseErrorFields(error)['M']}` };
-  const rows = answers.filter(({ type }) => type === 'D');
-  const shown = rows.slice(0, MAX_STORY_ROWS).map(({ body }) => `(${parseValues(body).map(valueText).join(', ')})`);
-  if (rows.length > MAX_STORY_ROWS) shown.push(`and ${rows.length - MAX_STORY_ROWS} more rows`);
-  const tag = getCommandTags(answers).at(-1) ?? '';
-  if (rows.length > 0) return { ...action, result: shown.join(' ') };
+  const rows = responses.filter(({ type }) => type === 'D');
+  const rowTexts = rows.slice(0, MAX_STORY_ROWS).map(({ body }) => `(${parseValues(body).map(valueText).join(', ')})`);
+  if (rows.length > MAX_STORY_ROWS) rowTexts.push(`and ${rows.length - MAX_STORY_ROWS} more rows`);
+  const tag = getCommandTags(responses).at(-1) ?? '';
+  if (rows.length > 0) return { ...action, result: rowTexts.join(' ') };
   return tag === data.toUpperCase() ? action : { ...action, result: tag === 'SELECT 0' ? 'no rows' : tag };
 }
 
 /** Returns the command tags of the completed statements, such as `INSERT 0 1`. */
-export function getCommandTags(answers: readonly Message[]): string[] {
-  return answers.filter(({ type }) => type === 'C').map(({ body }) => readCString(body)[0]);
+export function getCommandTags(responses: readonly Message[]): string[] {
+  return responses.filter(({ type }) => type === 'C').map(({ body }) => readCString(body)[0]);
 }

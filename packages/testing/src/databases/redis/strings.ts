@@ -17,7 +17,7 @@ import type { Entry } from './database.ts';
 import { fail, OK, type Reply, status } from './resp.ts';
 
 /** The expiry options: in seconds or milliseconds, and relative or as Unix time. */
-const UNITS = ['ex', 'px', 'exat', 'pxat'];
+const EXPIRY_OPTIONS = ['ex', 'px', 'exat', 'pxat'];
 
 export const STRINGS: Commands = {
   get: [2, ({ db }, key) => db.get(key, 'string') ?? null],
@@ -43,7 +43,7 @@ export const STRINGS: Commands = {
   incrby: [3, (call, key, step) => add(call, key, parseInt64(step))],
   decrby: [3, (call, key, step) => add(call, key, -parseInt64(step))],
   incrbyfloat: [3, (call, key, step) => update(call, key, addFloats(call.db.get(key, 'string') ?? '0', step))],
-  append: [3, (call, key, more) => update(call, key, call.db.read(key, 'string') + more).length],
+  append: [3, (call, key, suffix) => update(call, key, call.db.read(key, 'string') + suffix).length],
   strlen: [2, ({ db }, key) => db.read(key, 'string').length],
   getrange: [
     4,
@@ -114,28 +114,28 @@ function parseOptions(words: string[], ...groups: (readonly string[])[]): Map<st
     const name = (words.shift() as string).toLowerCase();
     const group = groups.find((each) => each.includes(name)) ?? failSyntax();
     if (group.some((other) => other !== name && options.has(other))) failSyntax();
-    options.set(name, UNITS.includes(name) ? (words.shift() ?? failSyntax()) : '');
+    options.set(name, EXPIRY_OPTIONS.includes(name) ? (words.shift() ?? failSyntax()) : '');
   }
   return options;
 }
 
 function getExpiryOption(call: Call, options: ReadonlyMap<string, string>, command: string): number | null {
-  const unit = UNITS.find((each) => options.has(each));
+  const unit = EXPIRY_OPTIONS.find((each) => options.has(each));
   return unit === undefined ? null : parsePositiveExpiry(call, unit, options.get(unit) as string, command);
 }
 
 function set(call: Call, key: string, value: string, ...words: string[]): Reply {
-  const options = parseOptions(words, ['nx', 'xx'], ['get'], [...UNITS, 'keepttl']);
+  const options = parseOptions(words, ['nx', 'xx'], ['get'], [...EXPIRY_OPTIONS, 'keepttl']);
   const expiresMs = getExpiryOption(call, options, 'set');
-  const before = options.has('get') ? (call.db.get(key, 'string') ?? null) : undefined;
+  const oldValue = options.has('get') ? (call.db.get(key, 'string') ?? null) : undefined;
   const entry = call.db.find(key);
-  if (options.has(entry === undefined ? 'xx' : 'nx')) return before ?? null;
+  if (options.has(entry === undefined ? 'xx' : 'nx')) return oldValue ?? null;
   replace(call, key, value, options.has('keepttl') ? (entry?.expiresMs ?? null) : expiresMs);
-  return before === undefined ? OK : before;
+  return oldValue === undefined ? OK : oldValue;
 }
 
 function getAndExpire(call: Call, key: string, ...words: string[]): Reply {
-  const options = parseOptions(words, [...UNITS, 'persist']);
+  const options = parseOptions(words, [...EXPIRY_OPTIONS, 'persist']);
   const value = call.db.get(key, 'string');
   if (value === undefined) return null;
   const expiresMs = getExpiryOption(call, options, 'getex');
@@ -176,8 +176,8 @@ function rename({ db }: Call, from: string, to: string, canReplace: boolean): bo
 
 function createExpireHandler(command: string, unit: string): Commands[string][1] {
   return (call, key, time, ...words) => {
-    const unknown = words.find((word) => !/^(?:nx|xx|gt|lt)$/i.test(word));
-    if (unknown !== undefined) fail(`Unsupported option ${unknown}`);
+    const unknownOption = words.find((word) => !/^(?:nx|xx|gt|lt)$/i.test(word));
+    if (unknownOption !== undefined) fail(`Unsupported option ${unknownOption}`);
     const [nx, xx, gt, lt] = ['nx', 'xx', 'gt', 'lt'].map((name) => words.some((word) => word.toLowerCase() === name));
     if (nx && (xx || gt || lt)) fail('NX and XX, GT or LT options at the same time are not compatible');
     if (gt && lt) fail('GT and LT options at the same time are not compatible');

@@ -44,8 +44,8 @@ export function createIntrinsics(host: Host, realm: Realm, scope: () => Exports)
 }
 
 /** Returns a namespace such as `Intl` with some members replaced. Assignments to it do not reach the real one. */
-export function createOverlay(namespace: object, replaced: Exports): object {
-  return Object.assign(Object.create(namespace), replaced);
+export function createOverlay(namespace: object, overrides: Exports): object {
+  return Object.assign(Object.create(namespace), overrides);
 }
 
 /** Copies `Math` instead of inheriting from it, because expression evaluators enumerate its own properties. */
@@ -180,10 +180,10 @@ export function interceptBuiltins(): void {
     const [time, realm] = [Reflect.apply(real, self, []), currentRealm()];
     return realm === null ? time : stamp(self, realm.clock.now());
   });
-  const sinceMs = Math.floor(performance.timeOrigin);
+  const processStartMs = Math.floor(performance.timeOrigin);
   replace(File.prototype, 'lastModified', (real, self) => {
     const [time, realm] = [Reflect.apply(real, self, []), currentRealm()];
-    const isReal = time >= sinceMs && time <= Reflect.apply(real, new File([], ''), []);
+    const isReal = time >= processStartMs && time <= Reflect.apply(real, new File([], ''), []);
     return realm === null || !isReal ? time : stamp(self, realm.clock.wallMs());
   });
 }

@@ -124,7 +124,7 @@ class TextPicture {
     const [first, last] = [axis.timeUs(0), axis.timeUs(axis.length - 1)];
     const start = first === null ? 'time ' : `${this.#sanitize(formatDuration(first))} `;
     const end = last === null ? '' : ` ${this.#sanitize(formatDuration(last))}`;
-    const stroke = bar(0, this.#barColumns - start.length - end.length - 1, this.#strokes.axis);
+    const stroke = drawBar(0, this.#barColumns - start.length - end.length - 1, this.#strokes.axis);
     return [`${' '.repeat(this.#widthColumns - this.#barColumns)}${start}${stroke}${end}`];
   }
 
@@ -166,15 +166,15 @@ class TextPicture {
 
   #formatLabel(operation: DrawnOperation): string {
     const { action, ending } = labelOperation(operation);
-    const after = ending === '' ? '' : ` ${ending}`;
-    return pad(truncate(this.#sanitize(action), this.#labelColumns - after.length) + after, this.#labelColumns);
+    const suffix = ending === '' ? '' : ` ${ending}`;
+    return pad(truncate(this.#sanitize(action), this.#labelColumns - suffix.length) + suffix, this.#labelColumns);
   }
 
   #renderBar(operation: DrawnOperation, isViolation: boolean): string {
     const { axis } = this.#excerpt;
     const from = this.#column(axis.ofEvent(operation.invokedAt));
     const to = operation.outcome === 'info' ? this.#barColumns - 1 : this.#column(axis.ofEvent(operation.completedAt));
-    return bar(from, to, isViolation ? this.#strokes.violation : this.#strokes[operation.outcome]);
+    return drawBar(from, to, isViolation ? this.#strokes.violation : this.#strokes[operation.outcome]);
   }
 
   #renderSpan(label: string, span: FaultSpan | LeaderSpan): string {
@@ -186,7 +186,7 @@ class TextPicture {
     const stroke = span.toUs === null ? this.#strokes.open : this.#strokes.fault;
     const name = pad(truncate(this.#sanitize(label), columns), columns);
     // A span shorter than a column must not look instantaneous.
-    return `  ${name}  ${bar(from, isInstantaneous ? from : Math.max(to, Math.min(from + 1, this.#barColumns - 1)), stroke)}`;
+    return `  ${name}  ${drawBar(from, isInstantaneous ? from : Math.max(to, Math.min(from + 1, this.#barColumns - 1)), stroke)}`;
   }
 
   #column(rank: number): number {
@@ -204,7 +204,7 @@ class TextPicture {
   }
 }
 
-function bar(from: number, to: number, [first, middle, last, single]: Stroke): string {
+function drawBar(from: number, to: number, [first, middle, last, single]: Stroke): string {
   const before = ' '.repeat(from);
   return from >= to ? before + single : before + first + middle.repeat(to - from - 1) + last;
 }

@@ -29,7 +29,7 @@ import { kv } from './workloads/kv.ts';
 import { withLeases } from './workloads/leases.ts';
 
 /** Number of spare members, which wait to be added. */
-const SPARES = 6;
+const SPARE_MEMBERS = 6;
 
 /**
  * Version ("edition") of the general campaign. Edition 2 added the newest rules, large values, compactions, a
@@ -45,7 +45,7 @@ type SeededOptions = Pick<
 >;
 
 /** Options that match the newest release. */
-const NEWEST: SeededOptions = { supportedRules: () => KV_RULES, largeValues: true, repairs: true };
+const NEWEST_RELEASE_OPTIONS: SeededOptions = { supportedRules: () => KV_RULES, largeValues: true, repairs: true };
 
 /** Creates the protocol for a cluster of the given size. */
 export type ProtocolFactory = (members: number, seededOptions: SeededOptions) => Protocol<StoreTypes>;
@@ -60,7 +60,7 @@ export function generalSearch(
   const workload = withLeases(kv.registers({ keys: 3 }));
   return scenario<StoreTypes>({
     name,
-    replicas: (seed, members, recorded = edition) => clusterForSeed(create, seed, members, recorded),
+    replicas: (seed, members, recordedEdition = edition) => clusterForSeed(create, seed, members, recordedEdition),
     clients: 5,
     ...settings,
     edition,
@@ -98,11 +98,11 @@ function clusterForSeed(
     leaseReads: (seed >> 2) % 3 === 0,
     durable: Math.floor(seed / 3) % 2 === 1,
     holdsLease: edition > 1,
-    ...(isNewest ? NEWEST : {}),
+    ...(isNewest ? NEWEST_RELEASE_OPTIONS : {}),
   };
   if (kind < 2) return create(members ?? (kind === 0 ? 3 : 5), { ...seededOptions, autoReplace: isNewest });
   const initial = 1 + ((seed >> 2) % 5);
-  const size = members ?? initial + SPARES;
+  const size = members ?? initial + SPARE_MEMBERS;
   return create(size, { initial: Math.min(initial, size), ...seededOptions });
 }
 
@@ -157,7 +157,7 @@ export function restarts(name: string, create: ProtocolFactory): Scenario<StoreT
  */
 export function badDisks(name: string, create: ProtocolFactory): Scenario<StoreTypes> {
   const replicas = (seed: number, members = seed % 3 === 0 ? 5 : 3): Protocol<StoreTypes> =>
-    create(members, { ...NEWEST, durable: seed % 8 !== 0, holdsLease: true, autoReplace: true });
+    create(members, { ...NEWEST_RELEASE_OPTIONS, durable: seed % 8 !== 0, holdsLease: true, autoReplace: true });
   const disks = [disk.stall(), disk.storeRot(), disk.lost(), disk.rot()].map((each) => ({ ...each, weight: 4 }));
   return scenario<StoreTypes>({ name, replicas, clients: 3 })
     .workload(withCompactions(withLeases(kv.registers({ keys: 3 }))))

@@ -69,8 +69,8 @@ function crashInCall(member: number, power: boolean, scene: Scene, draw: Draw): 
   // also had; otherwise the crash might never happen.
   const interrupt = (): Act => ({ type: 'crashInCall', member, step: 1 + draw(draw(4) === 0 ? most : latest), power });
   const afterUs = 1 + draw(scene.paceUs);
-  const later: Act[] = [{ type: 'restart', member }, ...(draw(4) === 0 ? [interrupt()] : [])];
-  return [...now(interrupt()), ...later.map((act) => ({ afterUs, act }))];
+  const laterActs: Act[] = [{ type: 'restart', member }, ...(draw(4) === 0 ? [interrupt()] : [])];
+  return [...now(interrupt()), ...laterActs.map((act) => ({ afterUs, act }))];
 }
 
 /** All members lose power at almost the same time, and come back soon. */
@@ -103,15 +103,15 @@ export function restartAll(): FaultSource {
  */
 export function rollingRestart(options: { readonly graceMs?: number } = {}): FaultSource {
   checkArgument(fields({ graceMs: ANYTHING }), options, 'options', 'rollingRestart({ graceMs: 1000 })');
-  const given = options.graceMs;
-  if (given !== undefined && FAULTS.terminate.fields.graceMs.read(given) === undefined) {
-    const wanted = FAULTS.terminate.fields.graceMs.text;
-    throw new PolderError('InvalidArgument', `\`graceMs\` of \`rollingRestart\` is ${given}: give ${wanted}`);
+  const configuredGraceMs = options.graceMs;
+  if (configuredGraceMs !== undefined && FAULTS.terminate.fields.graceMs.read(configuredGraceMs) === undefined) {
+    const expected = FAULTS.terminate.fields.graceMs.text;
+    throw new PolderError('InvalidArgument', `\`graceMs\` of \`rollingRestart\` is ${configuredGraceMs}: give ${expected}`);
   }
   return source('rolling restart', 2, (scene, draw) => {
     // A deployment waits until all members are back.
     if (!scene.ids.every((id) => scene.isReady(id))) return [];
-    const graceMs = given ?? Math.ceil(scene.paceUs / 100);
+    const graceMs = configuredGraceMs ?? Math.ceil(scene.paceUs / 100);
     return now({ type: 'terminate', member: pickRandom(scene.ids, draw), graceMs });
   });
 }

@@ -79,8 +79,8 @@ export class ParticipantProcess<M extends Message, State> extends Archived imple
 
   onWake(): void {
     const nowUs = this.#environment.world.clock.monotonicUs();
-    const due = [...this.#timers].filter(([, atUs]) => atUs <= nowUs).sort(([, a], [, b]) => a - b);
-    for (const [name, atUs] of due) {
+    const dueTimers = [...this.#timers].filter(([, atUs]) => atUs <= nowUs).sort(([, a], [, b]) => a - b);
+    for (const [name, atUs] of dueTimers) {
       // The handler of an earlier timer may have changed or cancelled this one.
       if (this.#timers.get(name) !== atUs) continue;
       this.#timers.delete(name);
@@ -136,9 +136,9 @@ export class ParticipantProcess<M extends Message, State> extends Archived imple
   #call(name: string, args: readonly Json[], callback: () => unknown): void {
     const { member, onActivity } = this.#environment;
     onActivity?.({ type: 'callback', name, args });
-    const returned = callback();
+    const returnValue = callback();
     onActivity?.(null);
-    if (!isPromise(returned)) return;
+    if (!isPromise(returnValue)) return;
     const why = 'the callbacks of a participant must be synchronous';
     const advice = 'Simulate asynchronous code with the package @polder/testing';
     throw new ScenarioError('AsyncCallback', `${name} of member ${member} returned a promise: ${why}. ${advice}`);
@@ -147,8 +147,8 @@ export class ParticipantProcess<M extends Message, State> extends Archived imple
   #createSelf(): Self<M> {
     const { member, members, world } = this.#environment;
     const { clock, network, random } = world;
-    const answer = (id: number, given: Answer): void =>
-      this.#environment.answer(id, { ...given, value: this.#copyResponseValue(given.value) });
+    const answer = (id: number, response: Answer): void =>
+      this.#environment.answer(id, { ...response, value: this.#copyResponseValue(response.value) });
     const send = (to: number, message: M): void => network.send(to, this.#encode(message));
     return {
       member,
@@ -163,12 +163,12 @@ export class ParticipantProcess<M extends Message, State> extends Archived imple
         this.#timers.set(name, clock.monotonicUs() + afterUs);
       },
       cancelTimer: (name) => this.#timers.delete(name),
-      answer: (id, given) => {
-        if (!COMPLETIONS.includes(given.completion)) {
-          const what = `member ${member} gave an answer with the completion ${String(given.completion)}`;
+      answer: (id, response) => {
+        if (!COMPLETIONS.includes(response.completion)) {
+          const what = `member ${member} gave an answer with the completion ${String(response.completion)}`;
           throw new ScenarioError('NotAnAnswer', `${what}: it must be "ok", "fail" or "info"`);
         }
-        answer(id, given);
+        answer(id, response);
       },
       ok: (id, value) => answer(id, { completion: 'ok', value }),
       fail: (id, value, ask = 0) => {
