@@ -5,9 +5,9 @@ import type { Digraph } from '../graph/digraph.ts';
 import { clientOf } from '../history.ts';
 import { toMapKey, type RecordedOperation, getWrittenValue } from '../recorded.ts';
 import { Clocks } from './clocks.ts';
-import { describeAccess, describePath, pathBetween } from './explain.ts';
+import { describeAccess, describePath, findShortestPath } from './explain.ts';
 import type { Access, CausalHistory } from './history.ts';
-import { CAUSAL, type CausalPattern, type CausalViolation, ORDER } from './model.ts';
+import { CAUSAL_EDGES, type CausalPattern, type CausalViolation, ORDER } from './model.ts';
 
 const MAX_VISITS = 5_000_000;
 /** Maximum number of violations of each pattern that are described. */
@@ -20,20 +20,23 @@ export function findThinAirReads(
 ): readonly CausalViolation[] {
   const thinAirReads = history.reads().filter((read) => history.source(read) === undefined);
   return thinAirReads.slice(0, MAX_PER_PATTERN).map((read): CausalViolation => {
-    const failed = operations.find((operation) => {
+    const failedWrite = operations.find((operation) => {
       const { f, key, outcome } = operation;
       const isSame = key === read.key && toMapKey(getWrittenValue(operation)) === toMapKey(read.value);
       return outcome === 'fail' && f !== 'read' && isSame;
     });
-    const why = failed === undefined ? 'nobody wrote that' : 'the only operation to write that had failed';
-    return violation('ThinAirRead', [read], `${describeAccess(read)} came out of thin air: ${why}.`);
+    const reason = failedWrite === undefined ? 'nobody wrote that' : 'the only operation to write that had failed';
+    return createViolation('ThinAirRead', [read], `${describeAccess(read)} came out of thin air: ${reason}.`);
   });
 }
 
-/** Finds the other CC patterns, using the causal order's clocks. `clocks` is null if that order has a cycle. */
+/**
+ * Finds the remaining bad patterns of causal consistency (see `CausalPattern`), using the causal order's vector clocks.
+ * `clocks` is null if that order has a cycle.
+ */
 export function findCausalPatterns(history: CausalHistory, graph: Digraph, clocks: Clocks | null): CausalViolation[] {
-  if (clocks === null) return [findCycleViolation('CyclicCO', history, graph, ORDER.readsFrom, CAUSAL)];
-  const found: CausalViolation[] = [];
+  if (clocks === null) return [findCycleViolation('CyclicCO', history, graph, ORDER.readsFrom, CAUSAL_EDGES)];
+  const violations: CausalViolation[] = [];
   const counts = { WriteCOInitRead: 0, WriteCORead: 0 };
   for (const read of history.reads()) {
     const source = history.source(read);
@@ -43,11 +46,11 @@ export function findCausalPatterns(history: CausalHistory, graph: Digraph, clock
       if (write === null || write === source || (source !== null && !clocks.includes(write, source))) continue;
       const pattern = source === null ? 'WriteCOInitRead' : 'WriteCORead';
       if (counts[pattern]++ < MAX_PER_PATTERN)
-        found.push(staleReadViolation(pattern, history, graph, source, write, read));
+        violations.push(staleReadViolation(pattern, history, graph, source, write, read));
       break;
     }
   }
-  return found;
+  return violations;
 }
 
 function findFirstPrecedingWrite(clocks: Clocks, read: Access, writes: readonly Access[]): Access | null {
@@ -63,14 +66,14 @@ function staleReadViolation(
   write: Access,
   read: Access,
 ): CausalViolation {
-  const path = describePath(history, pathBetween(graph, write.id, read.id, CAUSAL));
+  const path = describePath(history, findShortestPath(graph, write.id, read.id, CAUSAL_EDGES));
   const readAfterWrite = `the read comes causally after ${describeAccess(write)}: ${path}`;
   if (source === null) {
-    return violation(pattern, [write, read], `${describeAccess(read)} saw the initial value, yet ${readAfterWrite}.`);
+    return createViolation(pattern, [write, read], `${describeAccess(read)} saw the initial value, yet ${readAfterWrite}.`);
   }
-  const overwritePath = describePath(history, pathBetween(graph, source.id, write.id, CAUSAL));
+  const overwritePath = describePath(history, findShortestPath(graph, source.id, write.id, CAUSAL_EDGES));
   const writeAfterSource = `that write itself comes causally after ${describeAccess(source)}: ${overwritePath}`;
-  return violation(pattern, [source, write, read], `${describeAccess(read)} is stale: ${readAfterWrite}. And ${writeAfterSource}.`);
+  return createViolation(pattern, [source, write, read], `${describeAccess(read)} is stale: ${readAfterWrite}. And ${writeAfterSource}.`);
 }
 
 /** Checks causal convergence: the conflict order that reads imply between concurrent writes must be acyclic. */
@@ -85,7 +88,7 @@ export function findCyclicConflict(history: CausalHistory, clocks: Clocks): Caus
     }
   }
   const graph = builder.build();
-  const mask = CAUSAL | ORDER.conflict;
+  const mask = CAUSAL_EDGES | ORDER.conflict;
   if (Clocks.of(graph, mask, history) !== null) return [];
   return [findCycleViolation('CyclicCF', history, graph, ORDER.conflict, mask)];
 }
@@ -107,7 +110,7 @@ export function findCycleViolation(
   assert(firstAccess !== undefined, 'a cycle has edges');
   const meaning = describePattern(pattern, history, cycle[0]?.evidence[0] ?? -1);
   const sentence = `${meaning}: begin with ${describeAccess(firstAccess)}; ${describePath(history, cycle)}.`;
-  return violation(pattern, accesses, sentence);
+  return createViolation(pattern, accesses, sentence);
 }
 
 function describePattern(pattern: CausalPattern, history: CausalHistory, reader: number): string {
@@ -116,13 +119,13 @@ function describePattern(pattern: CausalPattern, history: CausalHistory, reader:
   return `no order explains all that process ${clientOf(history.access(reader).operation)} read`;
 }
 
-export function violation(pattern: CausalPattern, accesses: readonly Access[], sentence: string): CausalViolation {
+export function createViolation(pattern: CausalPattern, accesses: readonly Access[], sentence: string): CausalViolation {
   const text = `${sentence.slice(0, 1).toUpperCase()}${sentence.slice(1)}`;
   return { pattern, operations: accesses.map(({ operation }) => operation), sentence: text };
 }
 
 export function describeInitialRead(history: CausalHistory, graph: Digraph, write: Access, read: Access): string {
-  const path = describePath(history, pathBetween(graph, write.id, read.id, CAUSAL | ORDER.happenedBefore));
-  const who = `process ${clientOf(read.operation)}`;
-  return `${describeAccess(read)} saw the initial value, yet in all that ${who} read ${describeAccess(write)} came before it: ${path}.`;
+  const path = describePath(history, findShortestPath(graph, write.id, read.id, CAUSAL_EDGES | ORDER.happenedBefore));
+  const reader = `process ${clientOf(read.operation)}`;
+  return `${describeAccess(read)} saw the initial value, yet in all that ${reader} read ${describeAccess(write)} came before it: ${path}.`;
 }
