@@ -1,4 +1,4 @@
-/** Builds `dist/report.html`: a page in one file, into which the lab and `polder hunt` write a run. */
+/** Builds `dist/report.html`: a self-contained page in which the lab and `polder hunt` embed a recorded run. */
 import { createHash } from 'node:crypto';
 import { defineConfig, type Plugin } from 'vite';
 import page from './vite.config.ts';

@@ -65,6 +65,7 @@ export class Health extends Archived {
     this.rejectsRequests = rejectsRequests;
   }
 
+  /** Saves or restores this object's state: `field` writes the given value, or returns the stored one. */
   archive(field: Archive): void {
     this.#stalls.archive(field);
     this.lag.archive(field);

@@ -4,9 +4,9 @@ import { type ClientOperation, listOperations, formatKeyValue } from '../run/cli
 import { latest, type MemberState, type Recording } from '../run/recording.ts';
 
 /** Two runs with the same clients and faults. The replicas follow a rule in one run, and break it in the other. */
-export interface Worlds<Each> {
-  readonly withRule: Each;
-  readonly withoutRule: Each;
+export interface Worlds<Value> {
+  readonly withRule: Value;
+  readonly withoutRule: Value;
 }
 
 export interface Difference {
@@ -22,13 +22,13 @@ export interface Difference {
 /** A visible event of a run. */
 interface VisibleEvent {
   readonly atUs: number;
-  /** The time at which the picture shows the event best, if that is later than `atUs`. */
+  /** The time at which the event is easiest to see in the picture, if that is later than `atUs`. */
   readonly seenUs?: number;
   /** What the event is about, such as one request. Events are matched across the two runs by subject. */
   readonly subject: string;
   readonly member: number;
   readonly request?: number;
-  /** The subject of the sentence. `does` is its predicate. */
+  /** The grammatical subject of the sentence that describes the event. */
   readonly who: Words;
   readonly does: Words;
   /** Details that may differ between the worlds without counting as a difference. */
@@ -42,27 +42,27 @@ interface VisibleEvent {
  * not count, because a rule shifts many events by an invisible few milliseconds. So both recordings must extend a
  * little beyond `untilUs`.
  */
-export function firstDifference(recordings: Worlds<Recording>, untilUs: number): Difference | null {
+export function findFirstDifference(recordings: Worlds<Recording>, untilUs: number): Difference | null {
   const size = Math.min(recordings.withRule.size, recordings.withoutRule.size);
   const endUs = recordings.withoutRule.ending === null ? Number.POSITIVE_INFINITY : recordings.withoutRule.endUs;
   const [withRule = [], withoutRule = []] = [recordings.withRule, recordings.withoutRule].map((recording) =>
     listVisibleEvents(recording).filter(({ atUs, member }) => atUs <= endUs && member <= size),
   );
   const toleranceUs = initialLatencyUs(recordings.withRule);
-  const near = (one: VisibleEvent, others: readonly VisibleEvent[]): VisibleEvent[] =>
-    others.filter(({ subject, atUs }) => subject === one.subject && Math.abs(atUs - one.atUs) <= toleranceUs);
-  const firstUnmatched = (own: readonly VisibleEvent[], others: readonly VisibleEvent[]): VisibleEvent | undefined =>
-    own.find((one) => !near(one, others).some(({ does }) => does.join() === one.does.join()));
+  const findNearby = (event: VisibleEvent, others: readonly VisibleEvent[]): VisibleEvent[] =>
+    others.filter(({ subject, atUs }) => subject === event.subject && Math.abs(atUs - event.atUs) <= toleranceUs);
+  const firstUnmatched = (events: readonly VisibleEvent[], others: readonly VisibleEvent[]): VisibleEvent | undefined =>
+    events.find((event) => !findNearby(event, others).some(({ does }) => does.join() === event.does.join()));
   const [onlyWith, onlyWithout] = [firstUnmatched(withRule, withoutRule), firstUnmatched(withoutRule, withRule)];
   const isWithRule = (onlyWith?.atUs ?? Number.POSITIVE_INFINITY) < (onlyWithout?.atUs ?? Number.POSITIVE_INFINITY);
   const first = isWithRule ? onlyWith : onlyWithout;
   if (first === undefined || first.atUs > untilUs) return null;
-  const [other] = near(first, isWithRule ? withoutRule : withRule);
+  const [other] = findNearby(first, isWithRule ? withoutRule : withRule);
   const seenUs = Math.max(...[first, other ?? first].map((each) => each.seenUs ?? each.atUs));
-  const instead = other?.does ?? [first.otherwise];
-  const [one, two] = isWithRule ? ['With', 'without'] : ['Without', 'with'];
+  const otherPredicate = other?.does ?? [first.otherwise];
+  const [event, secondPreposition] = isWithRule ? ['With', 'without'] : ['Without', 'with'];
   const does = [...first.who, ' ', ...first.does, first.detail ?? ''];
-  const words = [`${one} the rule, `, ...does, `; ${two} the rule, it `, ...instead, '.'];
+  const words = [`${event} the rule, `, ...does, `; ${secondPreposition} the rule, it `, ...otherPredicate, '.'];
   return { atUs: Math.min(seenUs, untilUs), words, member: first.member, request: first.request ?? null };
 }
 
@@ -90,8 +90,8 @@ function responseEvents({ f, key, value, end }: ClientOperation, request: number
   const text = formatKeyValue(value, key);
   const read = value === null ? `hears that ${key} has no value` : `reads ${text}`;
   const result = end.type === 'ok' ? 'is saved' : 'has failed';
-  const written = end.type === 'info' ? 'gets no answer' : `hears that ${text} ${result}`;
-  const does = f !== 'read' ? written : end.type === 'ok' ? read : 'gets no answer';
+  const writeResult = end.type === 'info' ? 'gets no answer' : `hears that ${text} ${result}`;
+  const does = f !== 'read' ? writeResult : end.type === 'ok' ? read : 'gets no answer';
   // A replica that does not answer a read immediately asks the others, and the picture should show those messages.
   const seenUs = end.atUs + (f === 'read' ? Math.round(messageUs / 2) : 0);
   const answer = { who: ['a client'], does: [does], otherwise: 'still waits' };
@@ -140,8 +140,8 @@ function appendEvents(states: readonly MemberState[], member: number): VisibleEv
       ({ index, text }) => text !== '' && !before.some((entry) => entry.index === index && entry.text === text),
     );
     return added.map(({ index, text }) => {
-      const again = log.some((entry) => entry.text === text && entry.index < index) ? ' a second time' : '';
-      const copy = { who: [member], does: [`puts ${formatWrite(text)} into its log${again}`], otherwise: 'does not' };
+      const repeatSuffix = log.some((entry) => entry.text === text && entry.index < index) ? ' a second time' : '';
+      const copy = { who: [member], does: [`puts ${formatWrite(text)} into its log${repeatSuffix}`], otherwise: 'does not' };
       return { atUs, subject: `copy ${member} ${index}`, member, ...copy };
     });
   });

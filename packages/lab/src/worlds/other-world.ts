@@ -16,7 +16,7 @@ let openedKey = '';
  * re-renders. Only one such run exists at a time, so all views must request the same plan. Its errors are shown as
  * notices of `run`.
  */
-export function otherWorld(run: RunStore, plan: Plan, untilUs: number): Recording | null {
+export function getOtherRecording(run: RunStore, plan: Plan, untilUs: number): Recording | null {
   otherStore ??= createStore(run);
   const store = otherStore;
   const key = JSON.stringify([plan, untilUs]);
@@ -27,8 +27,8 @@ export function otherWorld(run: RunStore, plan: Plan, untilUs: number): Recordin
     queueMicrotask(() => store.open(plan, untilUs, ''));
     return null;
   }
-  const isWanted = JSON.stringify(store.plan) === JSON.stringify(plan);
-  return isWanted && store.scene.value !== null && recording !== null && isRecordedUntil(recording, untilUs)
+  const isSamePlan = JSON.stringify(store.plan) === JSON.stringify(plan);
+  return isSamePlan && store.scene.value !== null && recording !== null && isRecordedUntil(recording, untilUs)
     ? recording
     : null;
 }

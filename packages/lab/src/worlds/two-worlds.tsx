@@ -1,4 +1,7 @@
-/** Two rings on one timeline: one with a rule, and one without it. A sentence names their first difference. */
+/**
+ * Shows two runs ("worlds") side by side, each as a ring of replicas. The replicas follow a protocol rule in one run,
+ * and break it in the other. A caption describes the first difference.
+ */
 import type { JSX } from 'preact';
 import { Sentence, type Words } from '../ring/names.tsx';
 import { Ring } from '../ring/ring.tsx';
@@ -22,13 +25,13 @@ export function TwoWorlds({ scenes, difference, notes, outcome = null }: TwoWorl
   const atUs = scenes?.withRule.atUs ?? 0;
   const hasDiverged = difference !== null && atUs >= difference.atUs;
   const marked = atUs === difference?.atUs ? difference.member : 0;
-  const first = atUs === difference?.atUs ? 'The first difference' : 'Earlier, the first difference';
+  const differenceHeading = atUs === difference?.atUs ? 'The first difference' : 'Earlier, the first difference';
   const words =
     outcome ?? (hasDiverged ? difference.words : ['Both worlds have the same clients and the same crashes.']);
   return (
     <div class="worlds">
       <p class={hasDiverged ? 'difference' : 'difference none'} role="status">
-        <b>{outcome !== null ? 'In the end' : hasDiverged ? first : 'No difference yet'}</b>{' '}
+        <b>{outcome !== null ? 'In the end' : hasDiverged ? differenceHeading : 'No difference yet'}</b>{' '}
         <Sentence words={words.map(preventLineBreaks)} scene={EMPTY_SCENE} />
       </p>
       <World

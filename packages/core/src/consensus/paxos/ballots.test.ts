@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { ballotAbove, FIRST_STABLE_BALLOT, MEMBER_MAX, ownerOf } from './ballots.ts';
+import { ballotAbove, FIRST_FIXED_OWNER_BALLOT, MEMBER_MAX, ownerOf } from './ballots.ts';
 
 describe('ballots', () => {
   it.each([1, 2, 3, 5, 7])(
@@ -14,12 +14,12 @@ describe('ballots', () => {
     },
   );
 
-  it('the owner of a ballot at or above FIRST_STABLE_BALLOT does not depend on the membership (PI1)', () => {
+  it('the owner of a ballot from FIRST_FIXED_OWNER_BALLOT on does not depend on the membership (PI1)', () => {
     for (const ballot of [
-      FIRST_STABLE_BALLOT,
-      FIRST_STABLE_BALLOT + 7,
-      FIRST_STABLE_BALLOT + MEMBER_MAX,
-      FIRST_STABLE_BALLOT + 3 * MEMBER_MAX,
+      FIRST_FIXED_OWNER_BALLOT,
+      FIRST_FIXED_OWNER_BALLOT + 7,
+      FIRST_FIXED_OWNER_BALLOT + MEMBER_MAX,
+      FIRST_FIXED_OWNER_BALLOT + 3 * MEMBER_MAX,
     ]) {
       const members = [1, 2, 5, 8, MEMBER_MAX];
       const next = members.map((member) => ballotAbove(ballot, member, []));

@@ -1,6 +1,6 @@
 /**
  * "Different proposers choose their numbers from disjoint sets of numbers" ("Paxos Made Simple" §2.5). Ballots count
- * from 1; 0 is no ballot. With S = FIRST_STABLE_BALLOT:
+ * from 1; 0 is no ballot. With S = FIRST_FIXED_OWNER_BALLOT:
  *
  *   below S    of n members, the p-th owns p, p + n, p + 2n, … This works only while the membership is fixed.
  *   from S on  member m owns S + m and every PERIOD-th ballot after it, whatever the membership.
@@ -10,17 +10,17 @@
  */
 import { assert, defined } from '../../base/assert.ts';
 
-export const FIRST_STABLE_BALLOT = 2 ** 24;
+export const FIRST_FIXED_OWNER_BALLOT = 2 ** 24;
 const PERIOD = 2 ** 16;
 export const MEMBER_MAX = PERIOD - 1;
 
 /**
  * Returns `member`'s lowest ballot above `ballot`. `members` are the initial members, which divide the ballots below
- * `FIRST_STABLE_BALLOT` among themselves.
+ * `FIRST_FIXED_OWNER_BALLOT` among themselves.
  */
 export function ballotAbove(ballot: number, member: number, members: readonly number[]): number {
-  if (ballot >= FIRST_STABLE_BALLOT)
-    return FIRST_STABLE_BALLOT + nextInSeries(ballot - FIRST_STABLE_BALLOT, member, PERIOD);
+  if (ballot >= FIRST_FIXED_OWNER_BALLOT)
+    return FIRST_FIXED_OWNER_BALLOT + nextInSeries(ballot - FIRST_FIXED_OWNER_BALLOT, member, PERIOD);
   const position = members.indexOf(member) + 1;
   assert(position > 0, 'only members have ballots');
   return nextInSeries(ballot, position, members.length);
@@ -34,7 +34,7 @@ function nextInSeries(ballot: number, position: number, period: number): number 
 /** Returns the member that owns the ballot, or 0 if that depends on a membership that is not known yet. */
 export function ownerOf(ballot: number, members: readonly number[]): number {
   assert(ballot > 0, 'ballot 0 is nobody’s');
-  if (ballot >= FIRST_STABLE_BALLOT) return (ballot - FIRST_STABLE_BALLOT) % PERIOD;
+  if (ballot >= FIRST_FIXED_OWNER_BALLOT) return (ballot - FIRST_FIXED_OWNER_BALLOT) % PERIOD;
   if (members.length === 0) return 0;
   return defined(members[(ballot - 1) % members.length], 'each ballot has an owner');
 }

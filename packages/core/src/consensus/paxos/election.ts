@@ -4,7 +4,7 @@ import { decodeConfiguration, isConfiguration, memberOf } from '../configuration
 import type { Configuration, Mark, Role } from '../replica.ts';
 import type { ReplicaContext } from '../replica-context.ts';
 import { randomElectionTimeoutUs, randomEarlyCampaignDelayUs } from '../timing.ts';
-import { ballotAbove, FIRST_STABLE_BALLOT, ownerOf } from './ballots.ts';
+import { ballotAbove, FIRST_FIXED_OWNER_BALLOT, ownerOf } from './ballots.ts';
 import { Candidacy } from './candidacy.ts';
 import { configurationsIn, type Membership, mayCampaign } from './membership.ts';
 import type { MessageOf, PaxosMessage } from './message.ts';
@@ -233,7 +233,7 @@ export class Election extends Archived {
 
   /** Campaigns again with a stable ballot, which membership changes require (see ballots.ts). */
   takeStableBallot(): void {
-    this.#highestSeenBallot = Math.max(this.#highestSeenBallot, FIRST_STABLE_BALLOT);
+    this.#highestSeenBallot = Math.max(this.#highestSeenBallot, FIRST_FIXED_OWNER_BALLOT);
     this.#campaign(0);
   }
 

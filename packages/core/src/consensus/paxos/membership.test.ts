@@ -8,7 +8,7 @@ import {
   RESERVED_FOR_VOTER,
 } from '../configuration.ts';
 import type { Accepted, Configuration, MembershipChange } from '../replica.ts';
-import { FIRST_STABLE_BALLOT } from './ballots.ts';
+import { FIRST_FIXED_OWNER_BALLOT } from './ballots.ts';
 import { PaxosBench, type PaxosBenchOptions } from './paxos-bench.test-support.ts';
 
 const NONE = new Uint8Array(0);
@@ -24,7 +24,7 @@ const REPLACE_VOTERS: readonly MembershipChange[] = [
 /** Returns a leader in a stable ballot, which allows membership changes. Member 4 is a learner. */
 function stableLeader(options: PaxosBenchOptions = {}): PaxosBench {
   const leader = new PaxosBench({
-    recovered: { term: FIRST_STABLE_BALLOT },
+    recovered: { term: FIRST_FIXED_OWNER_BALLOT },
     configuration: encodeConfiguration(LEARNER_4),
     ...options,
   });
@@ -49,7 +49,7 @@ describe('a membership change', () => {
     const leader = new PaxosBench().leadChosen();
     const effects = leader.step({ type: 'change', id: 50, changes: [ADD_4] });
     expect(effectsOfType(effects, 'rejected')).toEqual([{ type: 'rejected', id: 50, reason: 'ChangeUnderWay' }]);
-    expect(sendEffects(effects, 'prepare', 2)[0]?.message.ballot).toBe(FIRST_STABLE_BALLOT + 1);
+    expect(sendEffects(effects, 'prepare', 2)[0]?.message.ballot).toBe(FIRST_FIXED_OWNER_BALLOT + 1);
   });
 
   it('is rejected if a member ID is too high for stable ballots (PI1)', () => {
@@ -99,7 +99,7 @@ describe('a membership change', () => {
     const reasonOf = (effects: ReturnType<typeof change>) => effectsOfType(effects, 'rejected')[0]?.reason;
     expect(reasonOf(change(leader, [{ type: 'remove', id: 4 }], 51))).toBe('ChangeUnderWay');
     const lagging = new PaxosBench({
-      recovered: { term: FIRST_STABLE_BALLOT },
+      recovered: { term: FIRST_FIXED_OWNER_BALLOT },
       configuration: encodeConfiguration(LEARNER_4),
     });
     expect(reasonOf(change(lagging.leadChosen(), [{ type: 'promote', id: 4 }]))).toBe('LearnerBehind');
@@ -136,16 +136,16 @@ describe('the initial members', () => {
     const directories = new Map([2, 3].map((id) => [id, directoryOf(id)]));
     const restarted = new PaxosBench({
       members: 4,
-      recovered: { term: FIRST_STABLE_BALLOT, directories },
+      recovered: { term: FIRST_FIXED_OWNER_BALLOT, directories },
       configuration: encodeConfiguration(LEARNER_4),
     });
-    expect(sendEffects(restarted.accept(4, FIRST_STABLE_BALLOT + 4, []), 'accepted', 4)).toHaveLength(1);
+    expect(sendEffects(restarted.accept(4, FIRST_FIXED_OWNER_BALLOT + 4, []), 'accepted', 4)).toHaveLength(1);
   });
 });
 
 describe('a candidate that has accepted a change', () => {
   const joint = applyChanges(LEARNER_4, REPLACE_VOTERS);
-  const recovered = { term: FIRST_STABLE_BALLOT + 2, accepted: [configurationAt(1, FIRST_STABLE_BALLOT + 2, joint)] };
+  const recovered = { term: FIRST_FIXED_OWNER_BALLOT + 2, accepted: [configurationAt(1, FIRST_FIXED_OWNER_BALLOT + 2, joint)] };
   const configuration = encodeConfiguration(LEARNER_4);
 
   it('needs the promises of the old voters and of the new ones (R14, PI19)', () => {
@@ -160,7 +160,7 @@ describe('a candidate that has accepted a change', () => {
   });
 
   it('also prepares the new voters if a promise reports the change (R14, PI19)', () => {
-    const candidate = new PaxosBench({ recovered: { term: FIRST_STABLE_BALLOT }, configuration });
+    const candidate = new PaxosBench({ recovered: { term: FIRST_FIXED_OWNER_BALLOT }, configuration });
     candidate.pass(ELECTION_US);
     expect(candidate.sent('prepare', 4)).toEqual([]);
     candidate.promise(2, recovered.accepted);
@@ -187,14 +187,14 @@ describe('members during additions and removals', () => {
   it('a member follows a leader even if it missed the leader’s claim of a reserved ID (PI21)', () => {
     const reserved = applyChanges(initialConfiguration([1, 2, 3]), [{ ...ADD_4, directory: RESERVED_FOR_VOTER }]);
     const bench = new PaxosBench({ configuration: encodeConfiguration(reserved) });
-    bench.accept(4, FIRST_STABLE_BALLOT, []);
-    expect(bench.status()).toMatchObject({ leader: 4, term: FIRST_STABLE_BALLOT });
+    bench.accept(4, FIRST_FIXED_OWNER_BALLOT, []);
+    expect(bench.status()).toMatchObject({ leader: 4, term: FIRST_FIXED_OWNER_BALLOT });
   });
 
   it('a removed member is ignored and notified of its removal (R12, PI21)', () => {
     const after = encodeConfiguration(leaveJoint(applyChanges(LEARNER_4, REPLACE_VOTERS)));
     const member = new PaxosBench({ configuration: after, recovered: { snapshotIndex: 2 } });
-    expect(sendEffects(member.prepare(2, FIRST_STABLE_BALLOT + 2), 'removed', 2)).toHaveLength(1);
+    expect(sendEffects(member.prepare(2, FIRST_FIXED_OWNER_BALLOT + 2), 'removed', 2)).toHaveLength(1);
     expect(sendEffects(member.effects, 'promise')).toEqual([]);
     expect(effectsOfType(member.receive(4, { type: 'removed' }), 'stop')).toMatchObject([{ code: 'Removed' }]);
   });
@@ -214,10 +214,10 @@ describe('members during additions and removals', () => {
 
   it('a restarted member does not adopt a configuration that is not chosen yet (R17, PI19)', () => {
     const joint = applyChanges(LEARNER_4, REPLACE_VOTERS);
-    const accepted = [configurationAt(1, FIRST_STABLE_BALLOT + 2, joint)];
-    const member = new PaxosBench({ recovered: { term: FIRST_STABLE_BALLOT + 2, accepted } });
+    const accepted = [configurationAt(1, FIRST_FIXED_OWNER_BALLOT + 2, joint)];
+    const member = new PaxosBench({ recovered: { term: FIRST_FIXED_OWNER_BALLOT + 2, accepted } });
     expect(member.status().configuration.members.map(({ id }) => id)).toEqual([1, 2, 3]);
-    member.accept(2, FIRST_STABLE_BALLOT + 2, [entry(2, FIRST_STABLE_BALLOT + 2)], 1);
+    member.accept(2, FIRST_FIXED_OWNER_BALLOT + 2, [entry(2, FIRST_FIXED_OWNER_BALLOT + 2)], 1);
     member.pass(HEARTBEAT_US);
     expect(member.status().configuration.joint).toBe(true);
   });

@@ -17,7 +17,7 @@ import {
 import type { Accepted, Configuration, Entry, MembershipChange, Rejection } from '../replica.ts';
 import type { ReplicaContext } from '../replica-context.ts';
 import { stopAsReplacedEffect } from '../stopped-members.ts';
-import { FIRST_STABLE_BALLOT, MEMBER_MAX } from './ballots.ts';
+import { FIRST_FIXED_OWNER_BALLOT, MEMBER_MAX } from './ballots.ts';
 import type { PaxosMessage } from './message.ts';
 import type { PaxosOptions } from './rules.ts';
 
@@ -86,7 +86,7 @@ export class Membership extends Archived {
     return this.#others;
   }
 
-  /** The member IDs, in the order that assigns the ballots below `FIRST_STABLE_BALLOT`. */
+  /** The member IDs, in the order that assigns the ballots below `FIRST_FIXED_OWNER_BALLOT`. */
   get ids(): readonly number[] {
     return this.#configuration.members.map(({ id }) => id);
   }
@@ -113,7 +113,7 @@ export class Membership extends Archived {
    * stable ballots, and take effect once they are chosen.
    */
   adoptInitial(entry: Entry): boolean {
-    if (this.#index > 0 || this.#isJoining || !isConfiguration(entry) || entry.term >= FIRST_STABLE_BALLOT)
+    if (this.#index > 0 || this.#isJoining || !isConfiguration(entry) || entry.term >= FIRST_FIXED_OWNER_BALLOT)
       return false;
     const before = String(this.ids);
     this.#use(decodeConfiguration(entry.command), 0);

@@ -36,7 +36,7 @@ import { SnapshotReceiver } from '../snapshot-receiver.ts';
 import { DEFAULT_SNAPSHOT_TRANSFER } from '../snapshot-transfer.ts';
 import { stopAsRemovedEffect } from '../stopped-members.ts';
 import { DEFAULT_TIMING, type Timing } from '../timing.ts';
-import { FIRST_STABLE_BALLOT } from './ballots.ts';
+import { FIRST_FIXED_OWNER_BALLOT } from './ballots.ts';
 import type { Candidacy } from './candidacy.ts';
 import { Election } from './election.ts';
 import { Leadership, NO_REPLY } from './leadership.ts';
@@ -349,7 +349,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     this.#leadership.openedAt = last + 1;
     // The first entry of a cluster names its members.
     const command =
-      isFirst && ballot < FIRST_STABLE_BALLOT ? encodeConfiguration(this.#membership.configuration) : EMPTY_BYTES;
+      isFirst && ballot < FIRST_FIXED_OWNER_BALLOT ? encodeConfiguration(this.#membership.configuration) : EMPTY_BYTES;
     this.#proposeAt({ term: ballot, index: last + 1, origin: null, command });
   }
 
@@ -427,7 +427,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
   #changeMembership(id: number, changes: readonly MembershipChange[]): void {
     if (this.#leadership === null) return this.#context.reject(id, 'NotLeader');
     if (!this.#membership.hasStableBallots) return this.#context.reject(id, 'InvalidChange');
-    if (this.#election.promised >= FIRST_STABLE_BALLOT) return this.#leadership.changeMembership(id, changes);
+    if (this.#election.promised >= FIRST_FIXED_OWNER_BALLOT) return this.#leadership.changeMembership(id, changes);
     this.#context.reject(id, 'ChangeUnderWay');
     this.#election.takeStableBallot();
   }

@@ -3,7 +3,7 @@ import { defined } from '@polder/core';
 import { formatTrace } from '@polder/core/simulation';
 import type { AnyScenario } from '../../engine/engine.ts';
 import { loadEngine } from '../../engine/prepare-run.ts';
-import type { ToSearch, ToSearcher } from '../zoo/search.ts';
+import type { SearchResponse, SearchRequest } from '../zoo/search.ts';
 import type { ShrunkRun } from '../zoo/trials.ts';
 import type { HuntTarget } from './seed-hunt.ts';
 
@@ -12,7 +12,7 @@ const ATTEMPTS_MAX = 300;
 
 let scenario: Promise<AnyScenario> | null = null;
 
-onmessage = async ({ data: { type, bug: target, seed } }: MessageEvent<ToSearcher>): Promise<void> => {
+onmessage = async ({ data: { type, bug: target, seed } }: MessageEvent<SearchRequest>): Promise<void> => {
   try {
     scenario ??= loadScenario(JSON.parse(target));
     postMessage(handleRequest(type, await scenario, seed));
@@ -35,7 +35,7 @@ async function loadScenario({ setup, code }: HuntTarget): Promise<AnyScenario> {
   });
 }
 
-function handleRequest(type: ToSearcher['type'], chosen: AnyScenario, seed: number): ToSearch {
+function handleRequest(type: SearchRequest['type'], chosen: AnyScenario, seed: number): SearchResponse {
   const { events, violation, trace } = chosen.record(seed);
   if (type === 'try') return { type: 'tried', trial: { seed, events, isFailure: violation !== null } };
   const short = shrinkTrace(chosen, defined(trace ?? undefined, 'the run was recorded'));

@@ -10,7 +10,7 @@ import type { Plan } from '../../run/messages.ts';
 import { paceAt } from '../../run/pace.ts';
 import type { Recording } from '../../run/recording.ts';
 import { isCut, memberName, type Scene, sceneAt } from '../../run/scene.ts';
-import { firstDifference } from '../../worlds/difference.ts';
+import { findFirstDifference } from '../../worlds/difference.ts';
 import { LESSONS } from './catalog.ts';
 import { member, readResultAt } from './cues.ts';
 import type { Lesson } from './lesson.ts';
@@ -173,7 +173,7 @@ test('steps with two worlds stop at the first difference, and name it', async ()
         recordingOf(index) ?? expect.fail('each step has a recording'),
         await recordRun(plan, endUs),
       );
-      const { atUs, words } = firstDifference(recordings, endUs) ?? expect.fail(`"${step.name}" has no difference`);
+      const { atUs, words } = findFirstDifference(recordings, endUs) ?? expect.fail(`"${step.name}" has no difference`);
       // A later step may show the consequences of a difference that an earlier step showed.
       const isSeen = Object.values(summaries).some(({ difference }) => difference === text(words));
       if (!isSeen) expect([startUs, endUs], step.name).toContain(atUs);

@@ -5,7 +5,7 @@
 import type { TimedChange } from '../../run/changes.ts';
 import type { Plan } from '../../run/messages.ts';
 import type { Recording } from '../../run/recording.ts';
-import { firstDifference } from '../../worlds/difference.ts';
+import { findFirstDifference } from '../../worlds/difference.ts';
 import type { Cue, Lesson, Step } from './lesson.ts';
 
 export interface Schedule {
@@ -69,7 +69,7 @@ async function findDifferenceUs(
   const untilUs = nowUs + MAX_WAIT_US;
   const withRule = await recordRun({ setup: worlds.withRule.setup, changes, first: null }, untilUs);
   const withoutRule = await recordRun({ setup: worlds.withoutRule.setup, changes, first: null }, untilUs);
-  const difference = firstDifference({ withRule, withoutRule }, untilUs);
+  const difference = findFirstDifference({ withRule, withoutRule }, untilUs);
   if (difference !== null && difference.atUs >= nowUs) return difference.atUs;
   const found = difference === null ? 'never differ' : `differ at ${difference.atUs} us (${difference.words.join('')})`;
   throw new Error(`${where}: the worlds ${found}, but the step waits from ${nowUs} us. Change the lesson's seed.`);

@@ -3,8 +3,8 @@ import type { JSX } from 'preact';
 import { useMemo } from 'preact/hooks';
 import type { View, ViewProps } from '../../page/views.ts';
 import { Ring } from '../../ring/ring.tsx';
-import { firstDifference } from '../../worlds/difference.ts';
-import { otherWorld } from '../../worlds/other-world.ts';
+import { findFirstDifference } from '../../worlds/difference.ts';
+import { getOtherRecording } from '../../worlds/other-world.ts';
 import { TwoWorlds } from '../../worlds/two-worlds.tsx';
 import { Contents } from './contents.tsx';
 import { differ } from './cues.ts';
@@ -45,7 +45,7 @@ function WorldsStage({ run, position, worlds }: WorldsStageProps): JSX.Element {
   const { endUs } = stepTimes(position.schedule, position.index);
   const { plan, recordingsOf } = planOtherWorld(position, worlds);
   const { recording } = run;
-  const otherRecording = otherWorld(run, plan, endUs);
+  const otherRecording = getOtherRecording(run, plan, endUs);
   const atUs = run.scene.value?.atUs;
   const recordings =
     recording === null || otherRecording === null || atUs === undefined
@@ -53,7 +53,7 @@ function WorldsStage({ run, position, worlds }: WorldsStageProps): JSX.Element {
       : recordingsOf(recording, otherRecording);
   const lengths = [recordings?.withRule.endUs, recordings?.withoutRule.endUs];
   const difference = useMemo(
-    () => recordings && firstDifference(recordings, endUs),
+    () => recordings && findFirstDifference(recordings, endUs),
     [recording, otherRecording, ...lengths],
   );
   // If the question comes before the runs diverge, showing the second one would hint at the answer.

@@ -5,7 +5,7 @@ import { causalSlice, type StoryStep, type TracedViolation } from '@polder/core/
 import { memberName, replaceIdsWithNames } from '../../run/scene.ts';
 import { describeViolation } from './history-finding.ts';
 import type { Finding, OpenedFile, Step } from './opened.ts';
-import { answerId, computeSpans, momentId, storyText, traceChart } from './trace-chart.ts';
+import { responseMarkId, computeSpans, momentId, storyText, traceChart } from './trace-chart.ts';
 
 const SHOWN_MOMENTS = 5;
 /** The title of a finding's steps when the violation is not explained by an order of client operations. */
@@ -22,7 +22,7 @@ export interface ReplayedRun {
   readonly violation: TracedViolation | null;
   /** Descriptions of the trace's steps that did not occur. */
   readonly unplayed: readonly string[];
-  /** The violation that the trace had when it was recorded, or null. */
+  /** The violation that the trace had when it was first recorded, or null. `violation` is the result of the replay. */
   readonly broken: TracedViolation | null;
 }
 
@@ -64,11 +64,11 @@ function describeRun({ violation, unplayed, history, steps, members, broken }: R
   };
 }
 
-function passingFinding(before: ReplayedRun['broken'], notes: readonly string[]): Finding {
-  const title = before === null ? 'This run keeps every promise.' : `This run no longer breaks "${before.rule}".`;
-  const then = before === null ? '' : `When the trace was made: ${replaceIdsWithNames(before.sentence)}.`;
-  if (notes.length === 0) return { result: 'kept', title, more: then, focus: null, order: null, notes };
-  const more = `${then} This does not show that the bug is gone, because some of what the trace names did not happen:`;
+function passingFinding(originalViolation: ReplayedRun['broken'], notes: readonly string[]): Finding {
+  const title = originalViolation === null ? 'This run keeps every promise.' : `This run no longer breaks "${originalViolation.rule}".`;
+  const originalViolationText = originalViolation === null ? '' : `When the trace was made: ${replaceIdsWithNames(originalViolation.sentence)}.`;
+  if (notes.length === 0) return { result: 'kept', title, more: originalViolationText, focus: null, order: null, notes };
+  const more = `${originalViolationText} This does not show that the bug is gone, because some of what the trace names did not happen:`;
   return { result: 'unknown', title, more: more.trim(), focus: null, order: null, notes };
 }
 
@@ -77,7 +77,7 @@ function historyFinding(history: readonly HistoryEvent[], steps: Steps, members:
   const { violation } = checkLinearizable(history);
   if (violation === undefined) return null;
   const finding = describeViolation(violation, pairOperations(history), 'Client');
-  const ends = new Map(
+  const clientSteps = new Map(
     steps.flatMap((step) => {
       const { event, atUs } = step;
       return 'client' in event ? [[`${event.client} ${event.type === 'asked'} ${atUs}`, step] as const] : [];
@@ -85,12 +85,12 @@ function historyFinding(history: readonly HistoryEvent[], steps: Steps, members:
   );
   const findStep = (position: number | null): StoryStep | undefined => {
     const event = history[position ?? -1];
-    return event && ends.get(`${event.process} ${event.type === 'invoke'} ${event.time}`);
+    return event && clientSteps.get(`${event.process} ${event.type === 'invoke'} ${event.time}`);
   };
   const findMarkId = (position: number | null): number => {
     const step = findStep(position);
     if (step === undefined) return -1;
-    return step.event.type === 'asked' ? momentId(step) : answerId(step.id);
+    return step.event.type === 'asked' ? momentId(step) : responseMarkId(step.id);
   };
   const { order } = finding;
   const remapped =
@@ -131,13 +131,13 @@ function explainResponse(steps: readonly StoryStep[], answer: StoryStep, members
   );
   const isCut = spans.some((span) => span.member === member && span.type === 'cut');
   const leader = spans.find((span) => span.member !== member && span.type === 'leads');
-  const hasHeard = steps.some((step) => {
+  const hasReceivedMessage = steps.some((step) => {
     return step.event.type === 'received' && step.member === member && step.atUs >= begunUs && step.atUs <= atUs;
   });
   const name = memberName(member);
-  if (!isCut && hasHeard) return '';
-  const answered = hasHeard ? `${name} answered.` : `${name} answered from its own copy, without asking the others.`;
+  if (!isCut && hasReceivedMessage) return '';
+  const responseText = hasReceivedMessage ? `${name} answered.` : `${name} answered from its own copy, without asking the others.`;
   const other = leader === undefined ? '' : ` and did not know that ${memberName(leader.member)} had taken over`;
-  if (isCut) return `${answered} It was cut off${other}.`;
-  return leader === undefined ? answered : `${answered} By then, ${memberName(leader.member)} led.`;
+  if (isCut) return `${responseText} It was cut off${other}.`;
+  return leader === undefined ? responseText : `${responseText} By then, ${memberName(leader.member)} led.`;
 }

@@ -18,23 +18,23 @@ import { replay } from './replay.ts';
 /** The bug that is injected in the example trace. */
 const BUG = 'r9-leader-reads-unconfirmed';
 
-const example = (file: string): string => readFileSync(new URL(`./examples/${file}`, import.meta.url), 'utf8');
+const readExample = (file: string): string => readFileSync(new URL(`./examples/${file}`, import.meta.url), 'utf8');
 
 /** Opens a file, and returns the view's final state. */
 async function openContent(content: string | Uint8Array, bug: string | null = null): Promise<OpenedFile> {
-  let shown: OpenedFile | null = null;
+  let openedFile: OpenedFile | null = null;
   const source = typeof content === 'string' ? new TextEncoder().encode(content) : content;
   await open({ name: 'file', source, bug, own: null }, (message) => {
-    if (message.type === 'opened') shown = message.opened;
-    if (message.type !== 'found' || shown === null) return;
+    if (message.type === 'opened') openedFile = message.opened;
+    if (message.type !== 'found' || openedFile === null) return;
     const { finding, view } = message;
-    shown = {
-      ...(shown as OpenedFile),
+    openedFile = {
+      ...(openedFile as OpenedFile),
       finding,
-      views: [...(view === null ? [] : [view]), ...(shown as OpenedFile).views],
+      views: [...(view === null ? [] : [view]), ...(openedFile as OpenedFile).views],
     };
   });
-  return shown as unknown as OpenedFile;
+  return openedFile as unknown as OpenedFile;
 }
 
 const history = (events: readonly Partial<HistoryEvent>[]): string =>
@@ -56,11 +56,11 @@ const frame = (chart: Chart) => ({ width: 900, height: 600, top: 0, window: { fr
 
 describe('a saved page', () => {
   const TEMPLATE = readFileSync(new URL('../../../report.html', import.meta.url), 'utf8');
-  const renderPage = (shown: ReportContent['shown'], link = '', hints: string[] = []): Promise<string> =>
-    renderReport(TEMPLATE, { shown, hints, link });
+  const renderPage = (openedFile: ReportContent['shown'], link = '', hints: string[] = []): Promise<string> =>
+    renderReport(TEMPLATE, { shown: openedFile, hints, link });
 
   test('shows its run again, and can play it only if it has a link', async () => {
-    const { told, finding } = await openContent(example('stale-read.trace.json'), BUG);
+    const { told, finding } = await openContent(readExample('stale-read.trace.json'), BUG);
     if (told === null) expect.fail('it is a run');
     const linked = await openContent(await renderPage({ told }, 'https://example.org/lab/#cluster?raft=3&seed=9&at=5'));
     expect(linked.finding).toEqual(finding);
@@ -70,12 +70,12 @@ describe('a saved page', () => {
   });
 
   test('shows a log again', async () => {
-    const log = await openContent(example('orders.shiviz'));
+    const log = await openContent(readExample('orders.shiviz'));
     expect(await openContent(await renderPage({ opened: log }))).toEqual(log);
   });
 
   test('is rejected if it is truncated or contains no run', async () => {
-    const page = await renderPage({ opened: await openContent(example('orders.shiviz')) });
+    const page = await renderPage({ opened: await openContent(readExample('orders.shiviz')) });
     await expect(openContent(page.slice(0, page.indexOf('id="run"') + 200))).rejects.toThrow('is damaged');
     for (const other of [TEMPLATE, '<!DOCTYPE html><p>Hello', '<svg xmlns="http://www.w3.org/2000/svg"/>'])
       await expect(openContent(other)).rejects.toThrow('contains no run');
@@ -84,7 +84,7 @@ describe('a saved page', () => {
 
 describe('a trace', () => {
   test('names the replica that served a stale read, and the leader change that it missed', async () => {
-    const file = await openContent(example('stale-read.trace.json'), BUG);
+    const file = await openContent(readExample('stale-read.trace.json'), BUG);
     const { result, title, more, order } = file.finding;
     expect(result).toBe('broken');
     expect(title.replaceAll('\u00a0', ' ')).toBe('Client 3 read x = 1, but x = 2 was already written.');
@@ -100,19 +100,19 @@ describe('a trace', () => {
     expect(order?.steps.filter(({ id }) => !ids.has(id))).toEqual([]);
   });
 
-  test('that no longer fails is reported as passing', async () => {
-    const { result, title } = (await openContent(example('stale-read.trace.json'))).finding;
+  test('a trace that no longer fails is reported as passing', async () => {
+    const { result, title } = (await openContent(readExample('stale-read.trace.json'))).finding;
     expect({ result, title }).toEqual({ result: 'kept', title: 'This run no longer breaks "Linearizability".' });
   });
 
-  test('with an Election Safety violation focuses on the second election, in every chart', async () => {
-    let shown: OpenedFile | null = null;
+  test('an Election Safety violation focuses on the second election, in every chart', async () => {
+    let openedFile: OpenedFile | null = null;
     const setup = { protocol: 'raft', members: 5, seed: 6, course: 'hunt', bug: 's1-half-elects' } as const;
     const source = { setup, code: null, changes: [], untilUs: null };
     await open({ name: 'seed', source, bug: null, own: null }, (message) => {
-      if (message.type === 'opened') shown = message.opened;
+      if (message.type === 'opened') openedFile = message.opened;
     });
-    const { finding, views } = shown as unknown as OpenedFile;
+    const { finding, views } = openedFile as unknown as OpenedFile;
     expect(finding.more).toBe('This breaks "Election Safety".');
     const [, second] = /^[A-E] and ([A-E]) both lead term \d+\.$/.exec(finding.title) ?? expect.fail(finding.title);
     for (const { chart } of views) {
@@ -123,7 +123,7 @@ describe('a trace', () => {
     }
   });
 
-  test('of changes made on the page is replayed as it happened there', async () => {
+  test('changes made on the page are replayed as they happened there', async () => {
     const { run, settle } = newRun();
     run.begin(FIRST_SETUP);
     await settle();
@@ -149,14 +149,14 @@ describe('a trace', () => {
     expect(faults).toEqual(run.recording?.faults);
   });
 
-  test('of an unknown scenario is rejected with advice', async () => {
-    const text = example('stale-read.trace.json').replace('"raft-steady"', '"constructor"');
+  test('a trace of an unknown scenario is rejected with advice', async () => {
+    const text = readExample('stale-read.trace.json').replace('"raft-steady"', '"constructor"');
     await expect(openContent(text)).rejects.toThrow(/scenario "constructor", which the page does not have. .*--scenario/);
   });
 });
 
 describe('a history', () => {
-  test('with named clients shows their names', async () => {
+  test('shows the names of named clients', async () => {
     const event = (type: string, value: number | null) => JSON.stringify({ process: 'alice', type, f: 'read', value });
     const write = ['invoke', 'ok'].map((type) => JSON.stringify({ process: 'bob', type, f: 'write', value: 1 }));
     const file = await openContent([...write, event('invoke', null), event('ok', 2)].join('\n'));
@@ -164,19 +164,19 @@ describe('a history', () => {
     expect(getChart(file).lanes.map(({ name }) => name)).toEqual(['process bob', 'process alice']);
   });
 
-  test('that is not linearizable names the offending read, and shows its key first', async () => {
-    const file = await openContent(example('register.edn'));
+  test('a non-linearizable history names the offending read, and shows its key first', async () => {
+    const file = await openContent(readExample('register.edn'));
     expect(file.finding.title.replaceAll('\u00a0', ' ')).toBe('Process 2 read x = 2, which no order explains.');
     expect(file.views.map(({ name }) => name)).toEqual(['Only x', 'All keys']);
-    const bad = getChart(file).marks.find(({ id }) => id === file.finding.focus);
-    expect(bad?.text).toBe('Process 2: read x → 2.');
+    const offendingMark = getChart(file).marks.find(({ id }) => id === file.finding.focus);
+    expect(offendingMark?.text).toBe('Process 2: read x → 2.');
   });
 
   test.each<[string, readonly Partial<HistoryEvent>[], Finding['result'], RegExp]>([
-    ['that is linearizable', [{ type: 'invoke' }, {}], 'kept', /^One order explains/],
-    ['with a value that was never written', [{ type: 'invoke' }, { value: 7 }], 'broken', /which nobody had written/],
-    ['with only an unknown outcome', [{ type: 'invoke' }, { type: 'info' }], 'unknown', /cannot decide/],
-    ['without operations', [], 'unknown', /no operations/],
+    ['a linearizable history', [{ type: 'invoke' }, {}], 'kept', /^One order explains/],
+    ['a history with a value that was never written', [{ type: 'invoke' }, { value: 7 }], 'broken', /which nobody had written/],
+    ['a history with only an unknown outcome', [{ type: 'invoke' }, { type: 'info' }], 'unknown', /cannot decide/],
+    ['a history without operations', [], 'unknown', /no operations/],
   ])('%s', async (_, events, result, title) => {
     const text = events.length === 0 ? '[]' : history(events);
     const { finding } = await openContent(text);
@@ -184,7 +184,7 @@ describe('a history', () => {
     expect(finding.title.replaceAll('\u00a0', ' ')).toMatch(title);
   });
 
-  test('of transactions says that a stale read is serializable, but not strictly', async () => {
+  test('reports that a stale read in a transaction is serializable, but not strictly', async () => {
     const steps = [
       ['w', 'x', 1],
       ['w', 'x', 2],
@@ -198,7 +198,7 @@ describe('a history', () => {
     expect(finding.notes[0]).toContain('not strictly serializable');
   });
 
-  test('of transactions reports the dependency cycle', async () => {
+  test('reports the dependency cycle between transactions', async () => {
     const txn = (process: number, request: unknown, response: unknown) => [
       { process, f: 'txn', key: '', type: 'invoke', value: request } as const,
       { process, f: 'txn', key: '', value: response } as const,
@@ -260,7 +260,7 @@ describe('a history', () => {
     ]);
   });
 
-  test('that cannot be parsed is rejected with the reason and the line number', async () => {
+  test('an unparsable history is rejected with the reason and the line number', async () => {
     await expect(openContent('{:process 0 :type :invoke :value 1}')).rejects.toThrow(/^line 1 has no :f/);
     await expect(openContent('  ')).rejects.toThrow('This file is empty.');
   });
@@ -280,7 +280,7 @@ describe('a file that is not a run', () => {
     ['a PDF document', latin1('%PDF-1.1\n1 0 obj')],
     ['a ZIP archive or an office document', latin1('PK\x03\x04\x14\0')],
     ['a ZIP archive or an office document', latin1(`PK\x05\x06${'\0'.repeat(18)}`)],
-    ['an archive', new Uint8Array(gzipSync(example('register.edn')))],
+    ['an archive', new Uint8Array(gzipSync(readExample('register.edn')))],
     ['a binary file', latin1('\x7fELF\x02\x01\x01\0\0\0\0\0')],
     ['a binary file', new Uint8Array(10_000)],
     ...[1, 2, 3].map((seed) => ['a binary file', noise(seed)] as const),
@@ -293,7 +293,7 @@ describe('a file that is not a run', () => {
   });
 
   test('is not confused with a history in another encoding', async () => {
-    const text = example('register.edn');
+    const text = readExample('register.edn');
     const { finding } = await openContent(text);
     for (const mark of ['', '\ufeff']) {
       const littleEndian = Buffer.from(mark + text, 'utf16le');
@@ -304,7 +304,7 @@ describe('a file that is not a run', () => {
   });
 
   test('is rejected unread if it is too large', async () => {
-    const file = new File([example('register.edn')], 'huge.edn');
+    const file = new File([readExample('register.edn')], 'huge.edn');
     vi.spyOn(file, 'size', 'get').mockReturnValue(3e9);
     const read = vi.spyOn(file, 'arrayBuffer');
     const files = new Files(() => expect.fail('no worker is needed'));
@@ -316,24 +316,24 @@ describe('a file that is not a run', () => {
 
 describe('a log with vector clocks', () => {
   test('puts each event right of its causes', async () => {
-    const chart = getChart(await openContent(example('orders.shiviz')));
+    const chart = getChart(await openContent(readExample('orders.shiviz')));
     expect(chart.lanes.map(({ name }) => name)).toEqual(['shop', 'stock', 'payments', 'mail']);
     expect(chart.arrows.length).toBeGreaterThan(5);
     for (const { x, endX } of chart.arrows) expect(endX).toBeGreaterThan(x);
   });
 
   test.each([
-    ['with the time before each process', '17 a {"a":1}\nasks\n18 b {"a":1,"b":1}\nhears\n'],
+    ['a log with the time before each process', '17 a {"a":1}\nasks\n18 b {"a":1,"b":1}\nhears\n'],
     [
-      'with a pattern in its first line',
+      'a log with a pattern in its first line',
       '\\[(?<host>\\S*)\\] (?<clock>{.*}) (?<event>.*)\n\n[a] {"a":1} asks\n[b] {"a":1,"b":1} hears\n',
     ],
   ])('%s is recognized', async (_, text) => {
     expect((await openContent(text)).finding.title).toBe('2 events of 2 processes.');
   });
 
-  test('with an invalid clock reports the line and the expected clock', async () => {
-    const text = example('orders.shiviz').replace('"stock":1}', '"stock":3}');
+  test('reports an invalid clock with its line and the expected clock', async () => {
+    const text = readExample('orders.shiviz').replace('"stock":1}', '"stock":3}');
     await expect(openContent(text)).rejects.toThrow(/^Line \d+ has a wrong clock: stock: .* It says .*, and should say/);
   });
 });
@@ -341,15 +341,15 @@ describe('a log with vector clocks', () => {
 test.each(['stale-read.trace.json', 'register.edn', 'orders.shiviz'])(
   '%s gives the same result in UTF-16 with CRLF, as PowerShell writes it',
   async (name) => {
-    const text = example(name);
+    const text = readExample(name);
     const saved = new Uint8Array(Buffer.from(`\ufeff${text.replaceAll('\n', '\r\n')}`, 'utf16le'));
     expect((await openContent(saved, BUG)).finding).toEqual((await openContent(text, BUG)).finding);
   },
 );
 
 test('many clients share lanes, but never at the same time', () => {
-  const few = clientLanes([2, 0, 2, 1], 'client');
-  expect(few.lanes.map(({ name }) => name)).toEqual(['client 0', 'client 1', 'client 2']);
+  const fewClients = clientLanes([2, 0, 2, 1], 'client');
+  expect(fewClients.lanes.map(({ name }) => name)).toEqual(['client 0', 'client 1', 'client 2']);
   const moments = Array.from({ length: 20 }, (_, i) => [i, i + 1, i]).flat();
   const { lanes, laneOf } = clientLanes(moments, 'process');
   expect(lanes.map(({ name }) => name)).toEqual(['process 0, 2…', 'process 1, 3…']);
@@ -359,8 +359,8 @@ test('many clients share lanes, but never at the same time', () => {
 test('an event’s causal past and future are transitive across processes', () => {
   const builder = new ChartBuilder();
   for (const name of ['a', 'b', 'c']) builder.lanes.push({ name, type: 'process' });
-  const at = (lane: number, x: number): number => builder.mark({ id: x, lane, x, text: '', label: '', tone: 'plain' });
-  const [a1, b2, b3, c4, a5, c6] = [at(0, 1), at(1, 2), at(1, 3), at(2, 4), at(0, 5), at(2, 6)];
+  const addMark = (lane: number, x: number): number => builder.mark({ id: x, lane, x, text: '', label: '', tone: 'plain' });
+  const [a1, b2, b3, c4, a5, c6] = [addMark(0, 1), addMark(1, 2), addMark(1, 3), addMark(2, 4), addMark(0, 5), addMark(2, 6)];
   builder.arrow(a1, b2, '');
   builder.arrow(b3, c4, '');
   const chart = builder.finish(7, null);
@@ -376,7 +376,7 @@ describe('the diagram', () => {
     { process: i % 20, f: 'write', value: i },
   ]).flat();
 
-  test('of many events draws at most one bar per pixel and lane', async () => {
+  test('draws at most one bar per pixel and lane for a large history', async () => {
     const chart = getChart(await openContent(history(events)));
     expect(chart.marks).toHaveLength(20_000);
     const whole = layOut(chart, frame(chart), null);
@@ -386,7 +386,7 @@ describe('the diagram', () => {
   });
 
   test('finds the mark under a click', async () => {
-    const chart = getChart(await openContent(example('orders.shiviz')));
+    const chart = getChart(await openContent(readExample('orders.shiviz')));
     const shapes = layOut(chart, frame(chart), null);
     for (const { mark, x, y } of shapes.dots) expect(markAt(shapes, x + 2, y - 3)).toBe(mark);
     expect(markAt(shapes, -100, -100)).toBe(-1);
@@ -413,7 +413,7 @@ describe('the open file', () => {
     vi.waitUntil(() => files.progress.value === null).then(() => undefined);
   const file = (name: string, bug: string | null = null): ToWorker => ({
     name,
-    source: new TextEncoder().encode(example(name)),
+    source: new TextEncoder().encode(readExample(name)),
     bug,
     own: null,
   });

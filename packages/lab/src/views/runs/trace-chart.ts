@@ -1,4 +1,7 @@
-/** Converts the story of a run to a chart: clients above, replicas below, and the messages between them. */
+/**
+ * Converts the story of a run (its causally linked steps) to a chart: clients above, replicas below, and the messages
+ * between them.
+ */
 
 import { type Chart, ChartBuilder, type ChartSpan, type ChartTone } from '@polder/core/clocks';
 import { type Fault, type StoryMoment, type StoryStep, tell } from '@polder/core/simulation';
@@ -10,7 +13,10 @@ import { formatOperation, truncate, valueText } from './words.ts';
 /** How far a client's operation extends before its replica receives it and after the response, in axis steps. */
 const CLIENT_OFFSET = 3.4;
 
-/** Returns the mark ID that all steps of one replica at one time share, whether or not all are drawn. */
+/**
+ * Returns the ID of a mark, which is a point on the chart. All steps of one replica at one time share it, whether or
+ * not all are drawn.
+ */
 export function momentId({ atUs, member }: Pick<StoryStep, 'atUs' | 'member'>): number {
   return atUs * MAX_MEMBERS + member;
 }
@@ -120,16 +126,16 @@ class TraceChart {
         return;
       case 'received':
       case 'missed': {
-        const sent = this.#marks.get(causes[0] ?? -1);
-        if (sent === undefined) return;
-        if (event.type === 'received') this.#builder.arrow(sent, mark, event.message.kind);
-        else this.#builder.lost(sent, this.#memberLane(member), x, event.message.kind);
+        const sendMark = this.#marks.get(causes[0] ?? -1);
+        if (sendMark === undefined) return;
+        if (event.type === 'received') this.#builder.arrow(sendMark, mark, event.message.kind);
+        else this.#builder.lost(sendMark, this.#memberLane(member), x, event.message.kind);
         return;
       }
       case 'did': {
-        const sent = this.#marks.get(event.sent);
-        const isBetweenMembers = sent !== undefined && this.#memberByStep.get(event.sent) !== member;
-        if (isBetweenMembers) this.#builder.arrow(sent, mark, event.deed.type === 'request' ? event.deed.line : '');
+        const sendMark = this.#marks.get(event.sent);
+        const isBetweenMembers = sendMark !== undefined && this.#memberByStep.get(event.sent) !== member;
+        if (isBetweenMembers) this.#builder.arrow(sendMark, mark, event.deed.type === 'request' ? event.deed.line : '');
         return;
       }
       case 'sent':
@@ -148,24 +154,24 @@ class TraceChart {
     if (pending?.step.event.type !== 'asked') return -1;
     const { operation } = pending.step.event;
     const isRead = operation.f === 'read' && outcome === 'ok';
-    const asked = formatOperation({ ...operation, outcome, value: isRead ? value : operation.value });
+    const operationText = formatOperation({ ...operation, outcome, value: isRead ? value : operation.value });
     // Operations other than reads show their result only if the request has no value.
-    const isAnswer = !isRead && outcome === 'ok' && operation.value === null && value !== null;
-    const summary = isAnswer ? `${asked} → ${valueText(value)}` : asked;
-    const how = { ok: '', fail: ' It failed.', info: ' It does not know whether that happened.' }[outcome];
+    const showsResult = !isRead && outcome === 'ok' && operation.value === null && value !== null;
+    const summary = showsResult ? `${operationText} → ${valueText(value)}` : operationText;
+    const outcomeText = { ok: '', fail: ' It failed.', info: ' It does not know whether that happened.' }[outcome];
     const lane = this.#clients.laneOf.get(client) as number;
     const tone = outcome === 'info' ? 'unknown' : 'plain';
     const end =
       id < 0
         ? -1
-        : this.#builder.mark({ id: -2 - id, lane, x, text: `Client ${client}: ${summary}.${how}`, label: '', tone });
+        : this.#builder.mark({ id: -2 - id, lane, x, text: `Client ${client}: ${summary}.${outcomeText}`, label: '', tone });
     this.#builder.bar(pending.mark, end, x, summary, outcome);
     return end;
   }
 }
 
 /** Returns the mark ID at which the client receives the response that a replica sent in this step. */
-export function answerId(step: number): number {
+export function responseMarkId(step: number): number {
   return -2 - step;
 }
 
@@ -224,19 +230,19 @@ type State = 'up' | 'down' | 'paused';
 export function computeSpans(steps: readonly StoryStep[], members: number): TraceSpan[] {
   const ids = Array.from({ length: members }, (_, i) => i + 1);
   const spans: TraceSpan[] = [];
-  const open = new Map<
+  const openSpans = new Map<
     string,
     { readonly member: number; readonly type: ChartSpan['type']; readonly fromUs: number }
   >();
   const states = new Map<number, State>();
   const leaders = new Set<number>();
   let cuts = new Set<string>();
-  const set = (member: number, type: ChartSpan['type'], holds: boolean, atUs: number): void => {
+  const updateSpan = (member: number, type: ChartSpan['type'], isActive: boolean, atUs: number): void => {
     const name = `${type} ${member}`;
-    const pending = open.get(name);
-    if (holds && pending === undefined) open.set(name, { member, type, fromUs: atUs });
-    if (holds || pending === undefined) return;
-    open.delete(name);
+    const pending = openSpans.get(name);
+    if (isActive && pending === undefined) openSpans.set(name, { member, type, fromUs: atUs });
+    if (isActive || pending === undefined) return;
+    openSpans.delete(name);
     if (pending.fromUs < atUs) spans.push({ ...pending, toUs: atUs });
   };
   for (const { atUs, member, event } of steps) {
@@ -252,14 +258,14 @@ export function computeSpans(steps: readonly StoryStep[], members: number): Trac
       if (state === 'down') leaders.delete(id);
       const reachable = ids.filter((other) => !cuts.has(`${id} ${other}`) && !cuts.has(`${other} ${id}`));
       const isCut = reachable.length <= members / 2;
-      set(id, 'down', state === 'down', atUs);
-      set(id, 'paused', state === 'paused', atUs);
-      set(id, 'cut', isCut, atUs);
-      set(id, 'leads', leaders.has(id) && !isCut, atUs);
-      set(id, 'alone', leaders.has(id) && isCut, atUs);
+      updateSpan(id, 'down', state === 'down', atUs);
+      updateSpan(id, 'paused', state === 'paused', atUs);
+      updateSpan(id, 'cut', isCut, atUs);
+      updateSpan(id, 'leads', leaders.has(id) && !isCut, atUs);
+      updateSpan(id, 'alone', leaders.has(id) && isCut, atUs);
     }
   }
-  return [...spans, ...[...open.values()].map((span) => ({ ...span, toUs: null }))];
+  return [...spans, ...[...openSpans.values()].map((span) => ({ ...span, toUs: null }))];
 }
 
 function cutsAfter(cuts: Set<string>, fault: Fault): Set<string> {

@@ -15,12 +15,12 @@ import { Controls, Diagram, FindingView, Overview, SelectedEvent } from './viewe
 export const view: View = { Words, Stage };
 
 /** Identifies the last run or served file that this view handled, so that it is not opened again. */
-let lastHandled = '';
+let lastOpenedKey = '';
 
 /** Opens a file that the user has dropped on any view. */
 export function openDropped(run: RunStore, file: File): void {
   // The file takes precedence over the page's run.
-  lastHandled = JSON.stringify(run.plan);
+  lastOpenedKey = JSON.stringify(run.plan);
   void files.openFile(file);
 }
 
@@ -44,29 +44,29 @@ function Stage(): JSX.Element {
 }
 
 /**
- * Opens the file or example named in the URL. Otherwise opens the page's run if it comes from a hunt or a trace, or has
- * a violation. Falls back to an example.
+ * Opens the file or example named in the URL. Otherwise opens the page's run if it comes from a bug search or a trace,
+ * or has a violation. Falls back to an example.
  */
 async function openInitial(run: RunStore): Promise<void> {
   const [, path, name] = SERVED_FILE.exec(run.viewState.peek()) ?? [];
-  if (path !== undefined && name !== undefined && path !== lastHandled) {
-    lastHandled = path;
+  if (path !== undefined && name !== undefined && path !== lastOpenedKey) {
+    lastOpenedKey = path;
     return openServed(path, name);
   }
   const viewState = run.viewState.peek();
   if (EXAMPLES.some(({ id }) => id === viewState)) {
     // Clears the example's name, because later links refer to whatever is open by then.
     run.viewState.value = '';
-    lastHandled = JSON.stringify(run.plan);
+    lastOpenedKey = JSON.stringify(run.plan);
     return openExample(files, viewState);
   }
   const setup = run.setup.peek();
-  const isOver = setup.course !== 'calm' || run.recording?.ending?.violation != null;
-  if (!isOver || JSON.stringify(run.plan) === lastHandled) {
+  const isWorthOpening = setup.course !== 'calm' || run.recording?.ending?.violation != null;
+  if (!isWorthOpening || JSON.stringify(run.plan) === lastOpenedKey) {
     if (files.opened.peek() === null && files.progress.peek() === null) await openExample(files, 'stale-read');
     return;
   }
-  lastHandled = JSON.stringify(run.plan);
+  lastOpenedKey = JSON.stringify(run.plan);
   files.open(currentRun(run));
 }
 
@@ -83,7 +83,7 @@ async function openServed(path: string, name: string): Promise<void> {
 async function showInCluster(): Promise<void> {
   const current = await currentPlan();
   if (current === null) return;
-  lastHandled = JSON.stringify(current.plan);
+  lastOpenedKey = JSON.stringify(current.plan);
   location.hash = formatAddress({ view: 'cluster', ...current, pick: '', engine: '', viewState: '' });
 }
 
@@ -101,7 +101,7 @@ function FileWords({ files, onWatch }: FileWordsProps): JSX.Element {
   return (
     <div class="file-words">
       <div class="about-file">
-        <Problem files={files} />
+        <ErrorMessage files={files} />
         {opened !== null && <p class="file-name">{opened.name}</p>}
         {opened === null ? (
           <h1>Open a run, and see what went wrong.</h1>
@@ -162,7 +162,7 @@ function Progress({ files }: { readonly files: Files }): JSX.Element | null {
   );
 }
 
-function Problem({ files }: { readonly files: Files }): JSX.Element {
+function ErrorMessage({ files }: { readonly files: Files }): JSX.Element {
   const text = files.problem.value;
   return (
     <div role="alert" class={text === '' ? '' : 'problem'}>

@@ -213,15 +213,15 @@ export function Diagram({ files }: { readonly files: Files }): JSX.Element {
   useSignalEffect(() => {
     void themeChanges.value;
     const element = canvas.current;
-    const drawn = shapes.value;
-    if (element === null || drawn === null) return;
+    const currentShapes = shapes.value;
+    if (element === null || currentShapes === null) return;
     const emphasis = { chosen: files.chosen.value, broken: files.broken.value, found: files.foundSet.value };
-    drawOn(element, size.value, (pen) => new Painter(pen, element).paint(drawn, size.value, emphasis));
+    drawOn(element, size.value, (pen) => new Painter(pen, element).paint(currentShapes, size.value, emphasis));
   });
   /** Scrolls the lanes if they overflow. */
-  const scroll = (by: number): void => {
+  const scroll = (deltaPx: number): void => {
     const max = (shapes.peek()?.contentHeight ?? 0) - size.peek().height;
-    top.value = Math.max(0, Math.min(max, top.peek() + by));
+    top.value = Math.max(0, Math.min(max, top.peek() + deltaPx));
   };
   const stepsPerPx = (): number => {
     const { from, to } = files.window.peek();
@@ -284,9 +284,9 @@ export function Overview({ files }: { readonly files: Files }): JSX.Element {
     const context = canvas.current.getContext('2d') as CanvasRenderingContext2D;
     context.scale(ratio, ratio);
     const colours = readColours(canvas.current);
-    for (const { x, width: wide, y, height, colour } of computeOverview(chart, width, HEIGHT)) {
+    for (const { x, width: blockWidth, y, height, colour } of computeOverview(chart, width, HEIGHT)) {
       context.fillStyle = colours[colour];
-      context.fillRect(x, y, wide, height);
+      context.fillRect(x, y, blockWidth, height);
     }
     const { from, to } = files.window.value;
     const scale = width / chart.length;
@@ -302,8 +302,8 @@ export function Overview({ files }: { readonly files: Files }): JSX.Element {
   });
   const goTo = (event: PointerEvent): void => {
     const { from, to } = files.window.peek();
-    const at = (event.offsetX / size.value.width) * (files.chart.peek()?.length ?? 1);
-    files.move(at - (from + to) / 2);
+    const position = (event.offsetX / size.value.width) * (files.chart.peek()?.length ?? 1);
+    files.move(position - (from + to) / 2);
   };
   return (
     <div class="overview" ref={box}>
@@ -331,21 +331,21 @@ interface Block {
   readonly colour: keyof Colours;
 }
 
-const COLUMN = 3;
+const COLUMN_PX = 3;
 
 /** Computes the minimap's blocks: event density, leadership and faults. */
 function computeOverview({ marks, spans, length }: Chart, width: number, height: number): Block[] {
   const scale = width / length;
-  const columns = new Float64Array(Math.ceil(width / COLUMN) + 1);
+  const columns = new Float64Array(Math.ceil(width / COLUMN_PX) + 1);
   const hasFault = new Uint8Array(columns.length);
   for (const { x, tone } of marks) {
-    const column = Math.max(0, Math.floor((x * scale) / COLUMN));
+    const column = Math.max(0, Math.floor((x * scale) / COLUMN_PX));
     columns[column] = (columns[column] ?? 0) + 1;
     if (tone === 'fault' || tone === 'bad') hasFault[column] = 1;
   }
   const max = Math.max(...columns);
   const blocks: Block[] = [];
-  const middle = height - 12;
+  const baselineY = height - 12;
   for (const { x, endX, type } of spans) {
     if (type !== 'leads' && type !== 'alone') continue;
     blocks.push({
@@ -358,11 +358,11 @@ function computeOverview({ marks, spans, length }: Chart, width: number, height:
   }
   for (const [column, count] of columns.entries()) {
     if (count === 0) continue;
-    const barHeight = Math.max(2, (count / max) * (middle - 6));
+    const barHeight = Math.max(2, (count / max) * (baselineY - 6));
     blocks.push({
-      x: column * COLUMN,
-      width: COLUMN - 1,
-      y: middle - barHeight,
+      x: column * COLUMN_PX,
+      width: COLUMN_PX - 1,
+      y: baselineY - barHeight,
       height: barHeight,
       colour: hasFault[column] === 1 ? 'bad' : 'line-2',
     });

@@ -13,13 +13,13 @@ export type WriteIndexes = Map<string, number>;
 export interface BugScenario {
   /**
    * Returns the scenario that exposes a bug. The replicas report to the `tap` tracer, and record their writes in
-   * `written`. With `untilRead`, a lost write does not end the run until a client's read reveals it.
+   * `writeIndexes`. With `untilRead`, a lost write does not end the run until a client's read reveals it.
    */
-  readonly scenarioOf: (bug: ZooBug, tap: Tap, written: WriteIndexes, untilRead: boolean) => AnyScenario;
+  readonly scenarioOf: (bug: ZooBug, tap: Tap, writeIndexes: WriteIndexes, untilRead: boolean) => AnyScenario;
   /** Whether the violation is visible in the picture. */
-  readonly isVisible: (run: AnyRun, report: RunReport, written: WriteIndexes) => boolean;
+  readonly isVisible: (run: AnyRun, report: RunReport, writeIndexes: WriteIndexes) => boolean;
   /** Returns the acknowledged values that a run is about to lose. */
-  readonly lostWrites?: (report: RunReport, written: WriteIndexes) => readonly unknown[];
+  readonly lostWrites?: (report: RunReport, writeIndexes: WriteIndexes) => readonly unknown[];
   /** The labels of messages and states, if they differ from other runs of the protocol. */
   readonly adapter?: ProtocolAdapter;
 }
@@ -41,8 +41,8 @@ export function loadBugScenario({ protocol }: ZooBug): Promise<BugScenario> {
 }
 
 /**
- * Returns the scenario that a trace names, or null if it is not a zoo scenario. With `keepsRule`, the bug is not
- * injected.
+ * Returns a factory (`campaign`) for the scenario that a trace names, or null if it is not a zoo scenario. With
+ * `keepsRule`, the bug is not injected.
  */
 export async function campaignOfTrace(
   name: string,

@@ -1,4 +1,7 @@
-/** The bugs that users can search for, each with the rule that it breaks and the paper that states that rule. */
+/**
+ * The bugs that users can search for, each with the rule that it breaks and the paper that states that rule. The texts
+ * are shown to beginners, so they say "saved" for "committed".
+ */
 import type { FAULT_MIXES } from './scenarios/faults.ts';
 
 /** Protocols with bugs, in the order in which the view offers them. */
@@ -21,7 +24,7 @@ export interface Paper {
 
 export interface ZooBug {
   readonly protocol: ZooProtocol;
-  /** The bug's ID in the zoo. */
+  /** The bug's ID in the zoo, Polder's collection of injectable bugs. */
   readonly id: string;
   /** What the broken replicas do, in plain words. */
   readonly name: string;

@@ -22,7 +22,7 @@ function inputsUntil({ history, faults }: Recording, untilUs: number) {
   };
 }
 
-function expectProtest({ seed, recording, story, drawn, last }: FailingRun): void {
+function expectClientReportsLoss({ seed, recording, story, drawn, last }: FailingRun): void {
   const value = last.lost.slice('x='.length);
   const saved = story.find(({ title }) => title === `x = ${value} is saved`) ?? expect.fail(`seed ${seed} never saves`);
   const read = recording.history.at(-1);
@@ -36,20 +36,20 @@ function expectProtest({ seed, recording, story, drawn, last }: FailingRun): voi
 }
 
 describe.each(ZOO_BUGS)('$id', ({ id, guarantee, protocol }) => {
-  let found: Promise<FailingRun> | null = null;
-  const first = (): Promise<FailingRun> => (found ??= findFailingRun(id));
+  let cachedRun: Promise<FailingRun> | null = null;
+  const getFirstFailingRun = (): Promise<FailingRun> => (cachedRun ??= findFailingRun(id));
 
   test('the run without the bug has no violation, and diverges where the caption says', async () => {
-    const { seed, recording, story, compare } = await first();
-    const compared = await compare();
-    const { withRule } = compared.recordings;
-    const { atUs, words } = compared.difference ?? expect.fail(`the worlds of seed ${seed} do not differ`);
+    const { seed, recording, story, compare } = await getFirstFailingRun();
+    const comparison = await compare();
+    const { withRule } = comparison.recordings;
+    const { atUs, words } = comparison.difference ?? expect.fail(`the worlds of seed ${seed} do not differ`);
     expect(recording.size).toBeGreaterThanOrEqual(protocol === 'pbft' ? 4 : 3);
     expect(withRule.ending?.violation ?? null, `seed ${seed}`).toBe(null);
     expect(inputsUntil(withRule, atUs), `seed ${seed}`).toEqual(inputsUntil(recording, atUs));
     const drawn = (momentUs: number) => {
       const scenes = { withRule: sceneAt(withRule, momentUs, 0), withoutRule: sceneAt(recording, momentUs, 0) };
-      return decorateWorlds(scenes, story, compared);
+      return decorateWorlds(scenes, story, comparison);
     };
     const both = drawn(atUs);
     const shown = [both.withRule, both.withoutRule].map(({ members, flights, clients = [] }) => ({
@@ -68,8 +68,8 @@ describe.each(ZOO_BUGS)('$id', ({ id, guarantee, protocol }) => {
 
   if (guarantee !== 'saved writes stay') return;
   test('its first two failing runs end with a read that misses an acknowledged write', async () => {
-    const run = await first();
-    expectProtest(run);
-    expectProtest(await findFailingRun(id, run.seed));
+    const run = await getFirstFailingRun();
+    expectClientReportsLoss(run);
+    expectClientReportsLoss(await findFailingRun(id, run.seed));
   });
 });

@@ -16,16 +16,16 @@ const AFTER_HEALING = { startsUs: 160_000, readsUs: [360_000, 1_160_000], waitsU
 
 /** Returns a longer trace, which ends with a read that the checker rejects. Returns null if no read proves the loss. */
 export function extendUntilRead(bugScenario: BugScenario, bug: ZooBug, trace: Trace): Trace | null {
-  const written: WriteIndexes = new Map();
-  const report = new Run(bugScenario.scenarioOf(bug, () => null, written, false).spec, trace.seed, { trace }).play();
+  const writeIndexes: WriteIndexes = new Map();
+  const report = new Run(bugScenario.scenarioOf(bug, () => null, writeIndexes, false).spec, trace.seed, { trace }).play();
   if (report.violation === null || report.trace === null) return null;
   const { spec } = bugScenario.scenarioOf(bug, () => null, new Map(), true);
-  const scripts = candidateScripts(report, bugScenario.lostWrites?.(report, written) ?? []);
+  const scripts = candidateScripts(report, bugScenario.lostWrites?.(report, writeIndexes) ?? []);
   for (const delayUs of HEAL_DELAYS_US) {
     const healedUs = report.violation.atUs + delayUs;
     for (const steps of scripts) {
-      const script = [...steps, fault(healedUs, { type: 'heal' })];
-      const extended = withRead(spec, { ...report.trace, scenario: spec.name, script }, healedUs);
+      const script = [...steps, faultStep(healedUs, { type: 'heal' })];
+      const extended = appendRead(spec, { ...report.trace, scenario: spec.name, script }, healedUs);
       if (extended !== null) return extended;
     }
   }
@@ -41,16 +41,16 @@ function candidateScripts({ trace, faultTimes, healedAtUs, history }: RunReport,
   const healedUs = healedAtUs ?? Number.POSITIVE_INFINITY;
   const all = [
     ...(trace?.script ?? []).filter((step) => step.do === 'operation' || step.atUs < healedUs),
-    ...faultTimes.filter(({ atUs }) => atUs >= healedUs).map((each) => fault(each.atUs, each.fault)),
+    ...faultTimes.filter(({ atUs }) => atUs >= healedUs).map((each) => faultStep(each.atUs, each.fault)),
   ].sort((a, b) => a.atUs - b.atUs);
   const saved = history.flatMap(({ type, f, value }) => (type === 'ok' && f === 'write' ? [value] : []));
-  const writes = (step: ScriptStep, values: readonly unknown[]): boolean =>
+  const isFaultOrWriteOf = (step: ScriptStep, values: readonly unknown[]): boolean =>
     step.do === 'fault' || (step.operation.f === 'write' && values.includes(step.operation.value));
   const scripts = [
     all,
-    all.filter((step) => writes(step, saved)),
+    all.filter((step) => isFaultOrWriteOf(step, saved)),
     ...(lost.length > 0 ? lost : saved.slice(-1)).map((value) =>
-      all.map((step) => (writes(step, [value]) ? step : moveToOtherKey(step))),
+      all.map((step) => (isFaultOrWriteOf(step, [value]) ? step : moveToOtherKey(step))),
     ),
   ];
   return [...new Map(scripts.map((script) => [JSON.stringify(script), script])).values()];
@@ -61,32 +61,32 @@ function moveToOtherKey(step: ScriptStep): ScriptStep {
   return step.do === 'operation' ? { ...step, operation: { ...step.operation, key: 'y' } } : step;
 }
 
-function fault(atUs: number, what: Fault): ScriptStep {
-  return { atUs, do: 'fault', fault: what };
+function faultStep(atUs: number, injectedFault: Fault): ScriptStep {
+  return { atUs, do: 'fault', fault: injectedFault };
 }
 
 /**
  * Adds a read by the client that made the last acknowledged write of `x`. Returns the trace if the checker rejects the
  * result, or else null.
  */
-function withRead(spec: AnyScenario['spec'], lossy: Trace, healedUs: number): Trace | null {
+function appendRead(spec: AnyScenario['spec'], lossyTrace: Trace, healedUs: number): Trace | null {
   const runUntil = (script: Script, endUs: number) => {
     // Extends the fault phase, because at its end the simulator would repair everything itself.
     const troubleUs = endUs + AFTER_HEALING.waitsUs;
-    const trace: Trace = { ...lossy, script, troubleUs, complete: true, hashes: [] };
+    const trace: Trace = { ...lossyTrace, script, troubleUs, complete: true, hashes: [] };
     const run = new Run(spec, trace.seed, { trace });
     while (run.simulation.nowUs < endUs && run.step());
     return { trace, run, history: run.clients?.history ?? [] };
   };
   const startsUs = healedUs + AFTER_HEALING.startsUs;
-  const { simulation } = runUntil(lossy.script, startsUs).run;
+  const { simulation } = runUntil(lossyTrace.script, startsUs).run;
   const stopped = simulation.ids.filter((id) => !simulation.member(id).alive);
-  const repaired = [...lossy.script, ...stopped.map((member) => fault(startsUs, { type: 'restart', member }))];
+  const repaired = [...lossyTrace.script, ...stopped.map((member) => faultStep(startsUs, { type: 'restart', member }))];
   for (const readsUs of AFTER_HEALING.readsUs) {
     const atUs = healedUs + readsUs;
     const before = runUntil(repaired, atUs);
     const saved = before.history.findLast(({ f, key, type }) => f === 'write' && key === 'x' && type === 'ok')?.value;
-    const write = scriptOperations(lossy).find(({ f, value }) => f === 'write' && value === saved);
+    const write = scriptOperations(lossyTrace).find(({ f, value }) => f === 'write' && value === saved);
     if (write === undefined || before.run.over) return null;
     const leaders = simulation.ids.filter((id) => before.run.simulation.member(id).status()?.leads === true);
     // Paxos replicas may diverge permanently. Then the leader can have the write while another replica lacks it.

@@ -4,7 +4,7 @@ import { newRun } from '../../engine/session.test-support.ts';
 import { sceneAt } from '../../run/scene.ts';
 import type { Setup } from '../../run/setup.ts';
 import { traceToSetup } from '../../run/trace-link.ts';
-import { firstDifference } from '../../worlds/difference.ts';
+import { findFirstDifference } from '../../worlds/difference.ts';
 import { loadBugScenario } from './bug-scenario.ts';
 import { findBug, type ZooBug } from './bugs.ts';
 import { decorateScene, type WorldComparison } from './scenes.ts';
@@ -23,15 +23,15 @@ async function playSetup(setup: Setup, untilUs: number) {
 }
 
 /** Returns the first failing run after this seed that the view would show. */
-export async function findFailingRun(id: string, after = 0) {
+export async function findFailingRun(id: string, afterSeed = 0) {
   const bug = getBug(id);
   const bugScenario = await loadBugScenario(bug);
-  for (let seed = after + 1; seed <= after + 100; seed++) {
-    const short = runTrial(bugScenario, bug, seed).isFailure ? shrinkRun(bugScenario, bug, seed) : null;
-    if (short === null) continue;
-    const setup = await traceToSetup(short.trace, null);
+  for (let seed = afterSeed + 1; seed <= afterSeed + 100; seed++) {
+    const shrunk = runTrial(bugScenario, bug, seed).isFailure ? shrinkRun(bugScenario, bug, seed) : null;
+    if (shrunk === null) continue;
+    const setup = await traceToSetup(shrunk.trace, null);
     const { recording, run, settle } = await playSetup(setup, 1e10);
-    const story = buildStory(recording, { bug, asked: short.asked });
+    const story = buildStory(recording, { bug, asked: shrunk.asked });
     const drawn = (atUs: number) => decorateScene(sceneAt(recording, atUs, 0), story);
     const compare = async (): Promise<WorldComparison> => {
       const recordings = {
@@ -40,12 +40,12 @@ export async function findFailingRun(id: string, after = 0) {
       };
       return {
         recordings,
-        difference: firstDifference(recordings, recording.endUs),
-        requests: listRequests(recording, short),
+        difference: findFirstDifference(recordings, recording.endUs),
+        requests: listRequests(recording, shrunk),
       };
     };
     const last = story.at(-1) ?? expect.fail('there is no story');
     return { seed, recording, story, drawn, last, compare, run, settle };
   }
-  return expect.fail(`100 seeds after seed ${after} do not show ${id}`);
+  return expect.fail(`100 seeds after seed ${afterSeed} do not show ${id}`);
 }

@@ -3,8 +3,8 @@
 import { computed, effect, type ReadonlySignal, signal, untracked } from '@preact/signals';
 import type { RunStore } from '../../run/store.ts';
 import { traceToSetup } from '../../run/trace-link.ts';
-import { firstDifference } from '../../worlds/difference.ts';
-import { otherWorld } from '../../worlds/other-world.ts';
+import { findFirstDifference } from '../../worlds/difference.ts';
+import { getOtherRecording } from '../../worlds/other-world.ts';
 import {
   bugsOfProtocol,
   findBug,
@@ -16,7 +16,7 @@ import {
 } from './bugs.ts';
 import type { WorldComparison } from './scenes.ts';
 import { type Search, searchInWorkers } from './search.ts';
-import { buildStory, listRequests, type Stop, stopAt } from './story.ts';
+import { buildStory, listRequests, type StoryMoment, findMomentIndex } from './story.ts';
 import type { ShrunkRun } from './trials.ts';
 
 export interface FailingRun {
@@ -81,24 +81,24 @@ export function describeOutcome(
 /** Later than the end of any failing run. */
 const FAR_FUTURE_US = 1e10;
 /** Playback starts this many message latencies before the next moment of the story, and pauses at that moment. */
-const APPROACH_FLIGHTS = 3;
+const LEAD_IN_LATENCIES = 3;
 
 export class Hunt {
   readonly #run: RunStore;
   readonly search: Search;
   /** The bug of the current or last search. */
-  #wanted: { readonly bug: ZooBug; readonly isSecret: boolean } | null = null;
+  #searchedBug: { readonly bug: ZooBug; readonly isSecret: boolean } | null = null;
   /** Whether a newly found run has yet to be shown from its first moment. */
-  #isNew = false;
+  #isNewRun = false;
   /** Whether the user has just guessed, and is waiting for the side-by-side comparison. */
   readonly #hasJustGuessed = signal(false);
   /** The time at which playback will stop, or null. */
-  readonly #target = signal<number | null>(null);
+  readonly #stopAtUs = signal<number | null>(null);
   /** The protocol whose bugs are offered. */
   readonly protocol: ReadonlySignal<ZooProtocol>;
   /** The failing run that the picture shows, or null. */
   readonly found: ReadonlySignal<FailingRun | null>;
-  readonly story: ReadonlySignal<readonly Stop[]>;
+  readonly story: ReadonlySignal<readonly StoryMoment[]>;
   /** The index of the current moment in the story. */
   readonly at: ReadonlySignal<number>;
   readonly isOver: ReadonlySignal<boolean>;
@@ -121,18 +121,18 @@ export class Hunt {
       const { recording } = run;
       return recording === null || this.found.value === null ? [] : buildStory(recording, this.found.value);
     });
-    this.at = computed(() => stopAt(this.story.value, run.atUs.value));
+    this.at = computed(() => findMomentIndex(this.story.value, run.atUs.value));
     this.isOver = computed(() => run.atUs.value >= (this.story.value.at(-1)?.atUs ?? Number.POSITIVE_INFINITY));
     this.compared = computed(() => {
       const [{ recording }, found] = [run, this.found.value];
       if (recording === null || found === null || this.story.value.length === 0) return null;
       const plan = { ...run.plan, setup: { ...run.setup.value, keepsRule: true } } as const;
-      const withRule = otherWorld(run, plan, recording.endUs);
+      const withRule = getOtherRecording(run, plan, recording.endUs);
       if (withRule === null) return null;
       const recordings = { withRule, withoutRule: recording };
       return {
         recordings,
-        difference: firstDifference(recordings, recording.endUs),
+        difference: findFirstDifference(recordings, recording.endUs),
         requests: listRequests(recording, found),
       };
     });
@@ -145,7 +145,7 @@ export class Hunt {
       effect(() => {
         // A link opens the run at one moment, but the story needs the whole run.
         if (found.value !== null && story.value.length === 0 && this.#run.recording !== null) this.#run.finish();
-        if (story.value.length > 0 && this.#isNew) this.show(0);
+        if (story.value.length > 0 && this.#isNewRun) this.show(0);
       }),
       effect(() => {
         // Reading `compared` starts the bug-free run as soon as there is a story, so that it is ready after the guess.
@@ -154,9 +154,9 @@ export class Hunt {
         untracked(() => this.toDifference());
       }),
       effect(() => {
-        const atUs = this.#target.value;
+        const atUs = this.#stopAtUs.value;
         if (atUs === null || this.#run.atUs.value < atUs) return;
-        this.#target.value = null;
+        this.#stopAtUs.value = null;
         this.#run.pause();
         this.#run.seek(atUs);
       }),
@@ -179,14 +179,14 @@ export class Hunt {
     const bugs = bugsOfProtocol(this.protocol.peek());
     const secret = bugs[Math.floor(Math.random() * bugs.length)] as ZooBug;
     const bug = bugs.find((each) => each.id === id);
-    this.#wanted = { bug: bug ?? secret, isSecret: bug === undefined };
-    this.search.find(this.#wanted.bug.id, 0);
+    this.#searchedBug = { bug: bug ?? secret, isSecret: bug === undefined };
+    this.search.find(this.#searchedBug.bug.id, 0);
   }
 
   findNext(): void {
     const found = this.found.peek();
     if (found === null || this.search.isWaiting.peek()) return;
-    this.#wanted = found;
+    this.#searchedBug = found;
     this.search.find(found.bug.id, found.seed);
   }
 
@@ -210,13 +210,13 @@ export class Hunt {
   }
 
   /** Jumps to a moment of the story. */
-  show(number: number): void {
-    this.#showAt(this.story.peek()[number]?.atUs ?? 0);
+  show(index: number): void {
+    this.#showAt(this.story.peek()[index]?.atUs ?? 0);
   }
 
   #showAt(atUs: number): void {
-    this.#isNew = false;
-    this.#target.value = null;
+    this.#isNewRun = false;
+    this.#stopAtUs.value = null;
     this.#run.pause();
     this.#run.seek(atUs);
   }
@@ -225,39 +225,39 @@ export class Hunt {
   next(): void {
     const now = this.#run.atUs.peek();
     const stop = this.story.peek().find(({ atUs }) => atUs > now);
-    if (stop !== undefined) this.#approach(stop.atUs, now);
+    if (stop !== undefined) this.#playUpTo(stop.atUs, now);
   }
 
   /** Plays both runs up to their first difference. */
   toDifference(): void {
     const atUs = this.compared.peek()?.difference?.atUs;
-    if (atUs !== undefined) this.#approach(atUs, 0);
+    if (atUs !== undefined) this.#playUpTo(atUs, 0);
   }
 
   /** Plays both runs up to the violation. */
   toEnd(): void {
-    this.#approach(this.story.peek().at(-1)?.atUs ?? 0, this.#run.atUs.peek());
+    this.#playUpTo(this.story.peek().at(-1)?.atUs ?? 0, this.#run.atUs.peek());
   }
 
   /** Plays the short stretch leading up to `atUs`, starting no earlier than `earliestUs`. */
-  #approach(atUs: number, earliestUs: number): void {
+  #playUpTo(atUs: number, earliestUs: number): void {
     const run = this.#run;
-    const isApproaching = this.#target.peek() === atUs;
-    if (isApproaching || matchMedia('(prefers-reduced-motion: reduce)').matches) return this.#showAt(atUs);
-    run.seek(Math.max(earliestUs, atUs - APPROACH_FLIGHTS * (run.recording?.typicalUs ?? 0)));
-    this.#target.value = atUs;
+    const isAlreadyPlaying = this.#stopAtUs.peek() === atUs;
+    if (isAlreadyPlaying || matchMedia('(prefers-reduced-motion: reduce)').matches) return this.#showAt(atUs);
+    run.seek(Math.max(earliestUs, atUs - LEAD_IN_LATENCIES * (run.recording?.typicalUs ?? 0)));
+    this.#stopAtUs.value = atUs;
     run.play();
   }
 
   async #onFound(shrunk: ShrunkRun | null): Promise<void> {
-    if (this.#wanted === null) return;
+    if (this.#searchedBug === null) return;
     if (shrunk === null) {
       this.#run.notice.value = 'No further run fails. Choose another bug.';
       return;
     }
-    const { bug, isSecret } = this.#wanted;
+    const { bug, isSecret } = this.#searchedBug;
     const setup = await traceToSetup(shrunk.trace, null);
-    this.#isNew = true;
+    this.#isNewRun = true;
     this.#run.open({ setup, changes: [], first: null }, FAR_FUTURE_US, '');
     this.#run.viewState.value = formatFailingRun({ ...shrunk, bug, isSecret, guess: '' });
   }

@@ -5,7 +5,7 @@ import { type Look, memberLook } from '../../ring/shapes.ts';
 import type { Scene, SceneEntry } from '../../run/scene.ts';
 import type { Trial } from './trials.ts';
 
-export type CellLook = 'saved' | 'waiting' | 'lost';
+export type CellStyle = 'saved' | 'waiting' | 'lost';
 
 export interface PictureMember {
   readonly id: number;
@@ -14,12 +14,12 @@ export interface PictureMember {
   readonly x: number;
   readonly y: number;
   /** The member's newest entry, or null. */
-  readonly cell: { readonly x: number; readonly y: number; readonly text: string; readonly look: CellLook } | null;
+  readonly cell: { readonly x: number; readonly y: number; readonly text: string; readonly look: CellStyle } | null;
 }
 
 export interface Picture {
   readonly members: readonly PictureMember[];
-  /** The SVG path of the river between two groups, or null. */
+  /** The SVG path of the river, which depicts a network partition, or null if there is no partition. */
   readonly river: string | null;
 }
 
@@ -34,14 +34,14 @@ export function buildThumbnail(scene: Scene, lost = ''): Picture {
     const newest = member.log.at(-1);
     const [, value = ''] = newest?.text.split('=') ?? [];
     const offset = (side === 'left' ? -1 : 1) * (PICTURE.disc + 12);
-    const cell = newest === undefined ? null : { x: x + offset, y, text: value, look: cellLook(newest, lost) };
+    const cell = newest === undefined ? null : { x: x + offset, y, text: value, look: getCellStyle(newest, lost) };
     return { id: member.id, name: member.name, look: memberLook(member), x, y, cell };
   });
   const isCut = partitionGroups(scene.members.length, scene.cuts).length > 1;
   return { members, river: isCut ? (getRiver(layout, scene.cuts)?.path ?? null) : null };
 }
 
-function cellLook({ text, isSaved }: SceneEntry, lost: string): CellLook {
+function getCellStyle({ text, isSaved }: SceneEntry, lost: string): CellStyle {
   if (text === lost) return 'lost';
   return isSaved ? 'saved' : 'waiting';
 }
@@ -99,14 +99,14 @@ export interface SeedStripInput {
 /** The strip has space for at least this many lines. With more, they move closer together. */
 const LINES_MIN = 100;
 
-export function seedStrip({ trials, shown, width, height }: SeedStripInput): SeedStrip {
+export function layOutSeedStrip({ trials, shown, width, height }: SeedStripInput): SeedStrip {
   const all = [...trials.values()].sort((a, b) => a.seed - b.seed);
   const spacing = width / Math.max(LINES_MIN, all.at(-1)?.seed ?? 0);
   const max = Math.max(1, ...all.map(({ events }) => events));
   const lines = all.map(({ seed, events, isFailure }): SeedShape => {
     // Failing runs are drawn at full length. They end early, so they would otherwise be the shortest.
-    const share = isFailure ? 1 : 0.25 + (0.5 * events) / max;
-    return { seed, x: (seed - 0.5) * spacing, length: share * height, isFailure, isShown: seed === shown };
+    const relativeLength = isFailure ? 1 : 0.25 + (0.5 * events) / max;
+    return { seed, x: (seed - 0.5) * spacing, length: relativeLength * height, isFailure, isShown: seed === shown };
   });
   const failed = all.filter(({ isFailure }) => isFailure).length;
   return { lines, lineWidth: Math.max(0.75, Math.min(2.5, spacing * 0.35)), failed, passed: all.length - failed };

@@ -1,4 +1,4 @@
-/** Decorates scenes for the zoo view. */
+/** Adds client figures and lost-write markers to the scenes (snapshots of the cluster) that the zoo view draws. */
 import {
   assignFigures,
   type ClientOperation,
@@ -9,19 +9,19 @@ import {
 import type { Recording } from '../../run/recording.ts';
 import { markLost, type Scene, type SceneClient } from '../../run/scene.ts';
 import type { Difference, Worlds } from '../../worlds/difference.ts';
-import type { Stop } from './story.ts';
+import type { StoryMoment } from './story.ts';
 
 /**
  * Adds the story's clients to a scene, and marks the lost write. `operations` are those that the client figures
  * display.
  */
-export function decorateScene(scene: Scene, story: readonly Stop[], operations = storyRequests(story)): Scene {
+export function decorateScene(scene: Scene, story: readonly StoryMoment[], operations = storyRequests(story)): Scene {
   const { lost = '', isEnd = false } = story.findLast(({ atUs }) => atUs <= scene.atUs) ?? {};
   const { members } = markLost(scene, lost);
   if (operations.length === 0) return { ...scene, members };
   const read = isEnd ? story.at(-1)?.asked.findLast(({ f }) => f === 'read') : undefined;
   const figures = assignFigures(operations, members.length);
-  const victim = read === undefined ? -1 : figures[operations.findIndex((each) => isSame(each, read))];
+  const victim = read === undefined ? -1 : figures[operations.findIndex((each) => isSameOperation(each, read))];
   const clients = sceneClients(scene, operations, figures).map((client, figure): SceneClient => {
     if (figure !== victim) return client;
     const says = lost === '' ? `I get ${formatKeyValue(read?.value)}` : `You said ${lost.slice('x='.length)} was saved!`;
@@ -41,30 +41,30 @@ export interface WorldComparison {
 /** Decorates the same moment of both runs. Each client figure makes the same request in both. */
 export function decorateWorlds(
   scenes: Worlds<Scene>,
-  story: readonly Stop[],
-  compared: WorldComparison,
+  story: readonly StoryMoment[],
+  comparison: WorldComparison,
 ): Worlds<Scene> {
-  const { recordings, difference, requests } = compared;
+  const { recordings, difference, requests } = comparison;
   const { withRule, withoutRule } = scenes;
   const isBeforeDifference = withRule.atUs <= (difference?.atUs ?? 0) && difference?.atUs !== recordings.withoutRule.endUs;
-  const differing = isBeforeDifference ? requests[difference?.request ?? -1] : undefined;
-  const operations = differing === undefined ? storyRequests(story) : [differing];
-  const drawn = decorateScene(withoutRule, story, operations);
-  if (operations.length === 0) return { withRule, withoutRule: drawn };
+  const differingRequest = isBeforeDifference ? requests[difference?.request ?? -1] : undefined;
+  const operations = differingRequest === undefined ? storyRequests(story) : [differingRequest];
+  const decorated = decorateScene(withoutRule, story, operations);
+  if (operations.length === 0) return { withRule, withoutRule: decorated };
   const others = listOperations(recordings.withRule, []);
-  const answered = operations.map((each): ClientOperation => {
-    const { value = each.value, end = null } = others[requests.findIndex((other) => isSame(each, other))] ?? {};
+  const withRuleOperations = operations.map((each): ClientOperation => {
+    const { value = each.value, end = null } = others[requests.findIndex((other) => isSameOperation(each, other))] ?? {};
     return { ...each, value, end };
   });
-  const clients = sceneClients(withRule, answered, assignFigures(operations, withRule.members.length));
-  return { withRule: { ...withRule, clients }, withoutRule: drawn };
+  const clients = sceneClients(withRule, withRuleOperations, assignFigures(operations, withRule.members.length));
+  return { withRule: { ...withRule, clients }, withoutRule: decorated };
 }
 
-function storyRequests(story: readonly Stop[]): readonly ClientOperation[] {
+function storyRequests(story: readonly StoryMoment[]): readonly ClientOperation[] {
   return [...new Set(story.flatMap((stop) => stop.asked))].sort((a, b) => a.beganUs - b.beganUs);
 }
 
-function isSame(a: ClientOperation, b: ClientOperation): boolean {
+function isSameOperation(a: ClientOperation, b: ClientOperation): boolean {
   return a.beganUs === b.beganUs && a.member === b.member && a.f === b.f && a.value === b.value;
 }
 

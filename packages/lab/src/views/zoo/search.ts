@@ -2,26 +2,26 @@
 import { signal } from '@preact/signals';
 import type { ShrunkRun, Trial } from './trials.ts';
 
-export interface ToSearcher {
+export interface SearchRequest {
   readonly type: 'try' | 'shorten';
   readonly bug: string;
   readonly seed: number;
 }
 
-export type ToSearch =
+export type SearchResponse =
   | { readonly type: 'tried'; readonly trial: Trial }
   /** `short` is null if the run cannot be shown. */
   | { readonly type: 'shortened'; readonly short: ShrunkRun | null };
 
 /** A worker, or a test double. */
 export interface Searcher {
-  readonly ask: (request: ToSearcher, onResponse: (response: ToSearch) => void) => void;
+  readonly ask: (request: SearchRequest, onResponse: (response: SearchResponse) => void) => void;
   readonly end: () => void;
 }
 
 /** At least this many seeds always run, so that the user sees how often the bug causes a failure. */
-const SEEDS = 100;
-const SEEDS_MAX = 2_000;
+const MIN_SEEDS = 100;
+const MAX_SEEDS = 2_000;
 
 export class Search {
   /** The runs so far, by their seeds. Seeds begin with 1. */
@@ -29,7 +29,7 @@ export class Search {
   /** Whether the user is waiting for a failing run. */
   readonly isWaiting = signal(false);
   readonly #newSearcher: () => Searcher;
-  readonly #count: number;
+  readonly #workerCount: number;
   readonly #onFound: (shrunk: ShrunkRun | null) => void;
   #searchers: readonly Searcher[] = [];
   #idle: Searcher[] = [];
@@ -37,13 +37,13 @@ export class Search {
   /** The last seed that was dispatched. */
   #lastSeed = 0;
   /** The search looks for the first failing run after this seed. */
-  #after = 0;
+  #afterSeed = 0;
   #isShrinking = false;
 
   /** `onFound` is called with the result of each `find`, or with null if no run fails. */
   constructor(newSearcher: () => Searcher, count: number, onFound: (shrunk: ShrunkRun | null) => void) {
     this.#newSearcher = newSearcher;
-    this.#count = count;
+    this.#workerCount = count;
     this.#onFound = onFound;
   }
 
@@ -54,14 +54,14 @@ export class Search {
     this.#bug = bug;
     this.#lastSeed = 0;
     this.trials.value = new Map();
-    this.#searchers = Array.from({ length: this.#count }, this.#newSearcher);
+    this.#searchers = Array.from({ length: this.#workerCount }, this.#newSearcher);
     for (const searcher of this.#searchers) this.#assignWork(searcher);
   }
 
   /** Searches for the first failing run after this seed. */
   find(bug: string, after: number): void {
     this.begin(bug);
-    this.#after = after;
+    this.#afterSeed = after;
     this.isWaiting.value = true;
     for (const searcher of this.#idle.splice(0)) this.#assignWork(searcher);
   }
@@ -77,31 +77,31 @@ export class Search {
   }
 
   #assignWork(searcher: Searcher): void {
-    const wanted = this.isWaiting.peek() && !this.#isShrinking ? firstFailure(this.trials.peek(), this.#after) : null;
-    if (wanted !== null) {
+    const failingSeed = this.isWaiting.peek() && !this.#isShrinking ? findFirstFailure(this.trials.peek(), this.#afterSeed) : null;
+    if (failingSeed !== null) {
       this.#isShrinking = true;
-      return this.#dispatch(searcher, 'shorten', wanted);
+      return this.#dispatch(searcher, 'shorten', failingSeed);
     }
-    const last = this.isWaiting.peek() && !this.#isShrinking ? SEEDS_MAX : SEEDS;
-    if (this.#lastSeed < last) return this.#dispatch(searcher, 'try', ++this.#lastSeed);
+    const seedLimit = this.isWaiting.peek() && !this.#isShrinking ? MAX_SEEDS : MIN_SEEDS;
+    if (this.#lastSeed < seedLimit) return this.#dispatch(searcher, 'try', ++this.#lastSeed);
     this.#idle.push(searcher);
-    if (this.#idle.length === this.#searchers.length && this.isWaiting.peek()) this.#end(null);
+    if (this.#idle.length === this.#searchers.length && this.isWaiting.peek()) this.#finish(null);
   }
 
-  #dispatch(searcher: Searcher, type: ToSearcher['type'], seed: number): void {
+  #dispatch(searcher: Searcher, type: SearchRequest['type'], seed: number): void {
     searcher.ask({ type, bug: this.#bug, seed }, (response) => {
       if (response.type === 'tried') {
         this.trials.value = new Map(this.trials.peek()).set(seed, response.trial);
       } else {
         this.#isShrinking = false;
-        if (response.short === null) this.#after = seed;
-        else this.#end(response.short);
+        if (response.short === null) this.#afterSeed = seed;
+        else this.#finish(response.short);
       }
       for (const each of [searcher, ...this.#idle.splice(0)]) this.#assignWork(each);
     });
   }
 
-  #end(shrunk: ShrunkRun | null): void {
+  #finish(shrunk: ShrunkRun | null): void {
     this.isWaiting.value = false;
     this.#onFound(shrunk);
   }
@@ -129,7 +129,7 @@ export function searchInWorkers(
 }
 
 /** Returns the first failing seed after this one, or null while it is not known. */
-export function firstFailure(trials: ReadonlyMap<number, Trial>, after: number): number | null {
+export function findFirstFailure(trials: ReadonlyMap<number, Trial>, after: number): number | null {
   for (let seed = after + 1; ; seed++) {
     const trial = trials.get(seed);
     if (trial === undefined) return null;

@@ -1,4 +1,7 @@
-/** Explains a failing run as a few moments. Each describes what has changed since the previous one. */
+/**
+ * Builds the story of a failing run: a few key moments, each with text that describes what has changed since the
+ * previous one.
+ */
 
 import type { HistoryEvent } from '@polder/core/checkers';
 import type { TracedViolation } from '@polder/core/simulation';
@@ -17,12 +20,12 @@ interface MomentText {
 }
 
 /** A moment, with the requests that its text mentions. */
-interface AnswerStop extends MomentText {
+interface RequestMoment extends MomentText {
   readonly atUs: number;
   readonly asked: readonly ClientOperation[];
 }
 
-export interface Stop extends AnswerStop {
+export interface StoryMoment extends RequestMoment {
   /** Whether the violation occurs here. */
   readonly isEnd: boolean;
   /** The committed write that is lost here, as its log label, or empty. */
@@ -30,10 +33,10 @@ export interface Stop extends AnswerStop {
 }
 
 /** The maximum number of moments. Earlier ones are omitted. */
-const STOPS_MAX = 5;
+const MAX_MOMENTS = 5;
 
 /** An election or commit, at which the story pauses. */
-interface Outcome {
+interface Milestone {
   atUs: number;
   leader: number;
   saved: string[];
@@ -56,26 +59,26 @@ export function listRequests(
 }
 
 /** Builds the story of a failing run. It is empty until the end of the run is known. */
-export function buildStory(recording: Recording, known: RunInfo): readonly Stop[] {
+export function buildStory(recording: Recording, known: RunInfo): readonly StoryMoment[] {
   const violation = recording.ending?.violation ?? null;
   if (violation === null) return [];
   const { bug } = known;
   const asked = listRequests(recording, known);
-  const noticed = bug.guarantee === 'saved writes stay' ? explainLossUntilRead(recording, asked) : null;
-  if (noticed !== null) return noticed;
-  const endAfter = (atUs: number): End =>
+  const lossStory = bug.guarantee === 'saved writes stay' ? explainLossUntilRead(recording, asked) : null;
+  if (lossStory !== null) return lossStory;
+  const describeEndAfter = (atUs: number): FinalMoment =>
     describeEnd(recording, violation, asked, describeFaults(recording, atUs, recording.endUs));
   const stops = recording.moments.some(({ type }) => type === 'elected')
-    ? leaderStops(recording, asked, violation.atUs, endAfter(0).lost ?? '')
-    : answerStops(recording, asked, violation.atUs, STOPS_MAX - 1);
-  const last = endAfter(stops.at(-1)?.atUs ?? 0);
+    ? buildLeaderMoments(recording, asked, violation.atUs, describeEndAfter(0).lost ?? '')
+    : buildResponseMoments(recording, asked, violation.atUs, MAX_MOMENTS - 1);
+  const last = describeEndAfter(stops.at(-1)?.atUs ?? 0);
   const writes = asked.filter(({ f, value }) => f === 'write' && `x=${String(value)}` === last.lost);
   const end = { lost: '', asked: writes, ...last, atUs: recording.endUs, isEnd: true };
   return [...stops.map((stop) => ({ ...stop, isEnd: false, lost: '' })), end];
 }
 
 /** Explains a run that continues after a lost write, until its client reads. Returns null for any other run. */
-function explainLossUntilRead(recording: Recording, asked: readonly ClientOperation[]): Stop[] | null {
+function explainLossUntilRead(recording: Recording, asked: readonly ClientOperation[]): StoryMoment[] | null {
   const last = asked.at(-1);
   const healedUs = recording.faults.findLast(({ fault }) => fault.type === 'heal')?.atUs;
   const write = asked
@@ -85,10 +88,10 @@ function explainLossUntilRead(recording: Recording, asked: readonly ClientOperat
   if (last?.f !== 'read' || last.end?.atUs !== recording.endUs || write === undefined || healedUs === undefined)
     return null;
   const lost = `x=${String(write.value)}`;
-  const before = leaderStops(recording, asked, healedUs, lost).map((stop) => ({ ...stop, isEnd: false, lost: '' }));
+  const before = buildLeaderMoments(recording, asked, healedUs, lost).map((stop) => ({ ...stop, isEnd: false, lost: '' }));
   const atUs = last.beganUs - 1;
   before.push(...explainSelfStop(recording, lost, write, before.at(-1)?.atUs ?? 0, atUs));
-  const gone = {
+  const lossMoment = {
     ...describeCopies(recording, last.member, lost, before.at(-1)?.atUs ?? 0, atUs),
     atUs,
     isEnd: false,
@@ -107,7 +110,7 @@ function explainLossUntilRead(recording: Recording, asked: readonly ClientOperat
     ],
     more: [`Nobody wrote anything later to replace ${formatWrite(lost)}. A saved write is gone.`],
   };
-  return [...before, gone, { ...end, isEnd: true, lost, asked: [read] }];
+  return [...before, lossMoment, { ...end, isEnd: true, lost, asked: [read] }];
 }
 
 /** Describes replicas that stop themselves, because a leader contradicts their committed entries. */
@@ -117,17 +120,17 @@ function explainSelfStop(
   write: ClientOperation,
   fromUs: number,
   toUs: number,
-): Stop[] {
-  const crashes = (id: number, atUs: number): boolean =>
+): StoryMoment[] {
+  const crashesAt = (id: number, atUs: number): boolean =>
     recording.faults.some((each) => each.atUs === atUs && each.fault.type === 'crash' && each.fault.member === id);
   const stops = recording.members.flatMap((states, id) => {
     const stop = states.find(({ atUs, up }, i) => atUs > fromUs && atUs < toUs && !up && states[i - 1]?.up === true);
-    return stop === undefined || crashes(id, stop.atUs) ? [] : [{ id, atUs: stop.atUs }];
+    return stop === undefined || crashesAt(id, stop.atUs) ? [] : [{ id, atUs: stop.atUs }];
   });
   const atUs = Math.max(...stops.map((each) => each.atUs));
   const stopped = stops.map(({ id }) => id).filter((id) => !isUp(recording, id, atUs));
   if (stopped.length === 0) return [];
-  const main = phrase(stopped, 'notices a contradiction, and stops', 'notice a contradiction, and stop');
+  const main = buildSentence(stopped, 'notices a contradiction, and stops', 'notice a contradiction, and stop');
   return [
     {
       atUs,
@@ -148,8 +151,8 @@ function describeCopies(recording: Recording, reader: number, lost: string, from
   const { role, leader: followed = 0 } = stateAt(recording, reader, atUs) ?? {};
   const leader = role === 'leader' ? reader : followed;
   const holders = findHolders(recording, lost, atUs);
-  const had = findHolders(recording, lost, fromUs);
-  const dropped = had.filter((id) => !holders.includes(id));
+  const previousHolders = findHolders(recording, lost, fromUs);
+  const dropped = previousHolders.filter((id) => !holders.includes(id));
   const main =
     dropped.length === 0 || leader === 0 || holders.includes(leader)
       ? [reader, ` ${reader === leader ? 'leads, and goes' : 'goes'} on without ${formatWrite(lost)}.`]
@@ -161,10 +164,10 @@ function describeCopies(recording: Recording, reader: number, lost: string, from
           `, which has no ${formatWrite(lost)}.`,
         ];
   const more = describeHolders(holders, reader, lost);
-  const back = memberIds(recording).filter((id) => !isUp(recording, id, fromUs) && isUp(recording, id, atUs));
+  const recovered = memberIds(recording).filter((id) => !isUp(recording, id, fromUs) && isUp(recording, id, atUs));
   return {
     title: `${formatWrite(lost)} is ${holders.length === 0 ? 'replaced' : 'ignored'}`,
-    main: joinWords(describePartitionChange(recording, fromUs, atUs), phrase(back, 'starts again', 'start again'), main),
+    main: joinWords(describePartitionChange(recording, fromUs, atUs), buildSentence(recovered, 'starts again', 'start again'), main),
     more,
   };
 }
@@ -172,41 +175,41 @@ function describeCopies(recording: Recording, reader: number, lost: string, from
 function describeHolders(holders: readonly number[], reader: number, lost: string): Words {
   if (holders.length === 0) return [`Now no replica has ${formatWrite(lost)}.`];
   if (holders.includes(reader)) return [reader, ' has it in its log, but has not carried it out.'];
-  return phrase(holders, 'still has it, so the replicas differ', 'still have it, so the replicas differ');
+  return buildSentence(holders, 'still has it, so the replicas differ', 'still have it, so the replicas differ');
 }
 
 /** Explains the run by its elections and commits, especially the commit of the `lost` write. */
-function leaderStops(
+function buildLeaderMoments(
   recording: Recording,
   asked: readonly ClientOperation[],
   endUs: number,
   lost: string,
-): readonly AnswerStop[] {
-  const all = listOutcomes(recording, endUs, lost);
-  const savedAt = all.findIndex(({ saved }) => saved.includes(lost));
+): readonly RequestMoment[] {
+  const all = listMilestones(recording, endUs, lost);
+  const commitPosition = all.findIndex(({ saved }) => saved.includes(lost));
   // The commit of the lost write is always included, however much happens after it.
-  const first = Math.max(0, all.length + 1 - STOPS_MAX);
-  const outcomes = all.filter((_, i) => i === savedAt || i >= first + (savedAt >= 0 && savedAt < first ? 1 : 0));
+  const first = Math.max(0, all.length + 1 - MAX_MOMENTS);
+  const milestones = all.filter((_, i) => i === commitPosition || i >= first + (commitPosition >= 0 && commitPosition < first ? 1 : 0));
   let beforeUs = 0;
-  return outcomes.map((outcome, i) => {
+  return milestones.map((outcome, i) => {
     const { leader, saved } = outcome;
     const text = saved.includes(lost) ? lost : saved.at(-1);
     const write = asked.find(({ f, key, value }) => f === 'write' && `${key}=${String(value)}` === text);
     const answeredUs = write?.end?.type === 'ok' ? write.end.atUs : Number.POSITIVE_INFINITY;
     // The story pauses when the client has its response, unless something else comes first.
-    const atUs = answeredUs < (outcomes[i + 1]?.atUs ?? endUs) ? Math.max(answeredUs, outcome.atUs) : outcome.atUs;
+    const atUs = answeredUs < (milestones[i + 1]?.atUs ?? endUs) ? Math.max(answeredUs, outcome.atUs) : outcome.atUs;
     const before = describeFaults(recording, beforeUs, atUs);
     beforeUs = atUs;
     const elected = leader === 0 ? [] : describeElection(recording, leader, outcome.atUs);
     const stop = { atUs, asked: write !== undefined && (text === lost || answeredUs <= atUs) ? [write] : [] };
     if (text === undefined) {
-      const lacks =
-        savedAt >= 0 && all.indexOf(outcome) > savedAt && !findHolders(recording, lost, atUs).includes(leader);
-      const lead = i === 0 ? ['The leader takes what clients write, and copies it to the others.'] : [];
-      const more = lacks ? [leader, ` does not have ${formatWrite(lost)}.`] : lead;
+      const leaderLacksWrite =
+        commitPosition >= 0 && all.indexOf(outcome) > commitPosition && !findHolders(recording, lost, atUs).includes(leader);
+      const introduction = i === 0 ? ['The leader takes what clients write, and copies it to the others.'] : [];
+      const more = leaderLacksWrite ? [leader, ` does not have ${formatWrite(lost)}.`] : introduction;
       return { ...stop, title: `${memberName(leader)} leads`, main: joinWords(before, elected), more };
     }
-    if (outcomes.slice(0, i).some((each) => each.saved.includes(text))) {
+    if (milestones.slice(0, i).some((each) => each.saved.includes(text))) {
       const main = joinWords(before, [`${formatWrite(text)} arrives again, and is written a second time.`]);
       const more = ['Its client had no answer, so it has asked once more.'];
       return { ...stop, title: `${formatWrite(text)} again`, main, more };
@@ -220,7 +223,7 @@ function leaderStops(
 }
 
 /** Returns the index of the next moment at or after this time. */
-export function stopAt(story: readonly Stop[], atUs: number): number {
+export function findMomentIndex(story: readonly StoryMoment[], atUs: number): number {
   const next = story.findIndex((stop) => stop.atUs >= atUs);
   return next === -1 ? story.length - 1 : next;
 }
@@ -230,31 +233,31 @@ export function stopAt(story: readonly Stop[], atUs: number): number {
  * an index that was committed before.
  */
 function momentsWithCommit({ moments, history }: Recording, lost: string): readonly Moment[] {
-  const heard = history.find(({ type, f, value }) => type === 'ok' && f === 'write' && `x=${String(value)}` === lost);
-  if (heard === undefined || moments.some(({ type, text }) => type === 'saved' && text === lost)) return moments;
-  const saved: Moment = { atUs: heard.time, type: 'saved', member: 0, text: lost, index: 0 };
+  const acknowledged = history.find(({ type, f, value }) => type === 'ok' && f === 'write' && `x=${String(value)}` === lost);
+  if (acknowledged === undefined || moments.some(({ type, text }) => type === 'saved' && text === lost)) return moments;
+  const saved: Moment = { atUs: acknowledged.time, type: 'saved', member: 0, text: lost, index: 0 };
   return [...moments, saved].sort((a, b) => a.atUs - b.atUs);
 }
 
-function listOutcomes(recording: Recording, endUs: number, lost: string): Outcome[] {
-  const outcomes: Outcome[] = [];
+function listMilestones(recording: Recording, endUs: number, lost: string): Milestone[] {
+  const milestones: Milestone[] = [];
   for (const { atUs, type, member, text } of momentsWithCommit(recording, lost)) {
     if (atUs >= endUs) break;
-    const last = outcomes.at(-1);
+    const last = milestones.at(-1);
     const isQuiet = last !== undefined && !recording.faults.some((each) => each.atUs > last.atUs && each.atUs <= atUs);
-    if (type === 'elected') outcomes.push({ atUs, leader: member, saved: [] });
+    if (type === 'elected') milestones.push({ atUs, leader: member, saved: [] });
     else if (type === 'saved' && last !== undefined && isQuiet) {
       last.atUs = atUs;
       last.saved.push(text);
-    } else if (type === 'saved') outcomes.push({ atUs, leader: 0, saved: [text] });
+    } else if (type === 'saved') milestones.push({ atUs, leader: 0, saved: [text] });
   }
-  return outcomes;
+  return milestones;
 }
 
 type Details = NonNullable<TracedViolation['details']>;
 
 /** The story's last moment. If a client got a wrong response, its read is the last element of `asked`. */
-type End = MomentText & Partial<Pick<Stop, 'lost' | 'asked'>>;
+type FinalMoment = MomentText & Partial<Pick<StoryMoment, 'lost' | 'asked'>>;
 
 /** Describes the violation. `before` describes the faults since the story's previous moment. */
 function describeEnd(
@@ -262,7 +265,7 @@ function describeEnd(
   { rule, details = {} }: TracedViolation,
   asked: readonly ClientOperation[],
   before: Words,
-): End {
+): FinalMoment {
   if (rule === 'Election Safety') return describeTwoLeaders(recording, details, before);
   if (rule === 'Leader Completeness') return describeLostWrite(recording, details, before);
   if (rule === 'One value chosen') return describeReplacedWrite(recording, details, before);
@@ -270,11 +273,11 @@ function describeEnd(
   return describeWrongAnswer(asked, before);
 }
 
-function describeTwoLeaders(recording: Recording, { members = [], term }: Details, before: Words): End {
+function describeTwoLeaders(recording: Recording, { members = [], term }: Details, before: Words): FinalMoment {
   const [first = 0, second = 0] = members;
   const votes = [first, second].map((id) => votersAt(recording, id, recording.endUs));
   const both = (votes[0] ?? []).filter((id) => votes[1]?.includes(id));
-  const counted: Words = [
+  const voteCounts: Words = [
     first,
     ` has ${votes[0]?.length} of ${recording.size} votes, and `,
     second,
@@ -283,11 +286,11 @@ function describeTwoLeaders(recording: Recording, { members = [], term }: Detail
   return {
     title: 'Two leaders',
     main: joinWords(before, [first, ' and ', second, ` both lead term ${term}.`]),
-    more: both.length === 0 ? counted : [...listNames(both), ' voted for both. They can now save different values.'],
+    more: both.length === 0 ? voteCounts : [...listNames(both), ' voted for both. They can now save different values.'],
   };
 }
 
-function describeLostWrite(recording: Recording, details: Details, before: Words): End {
+function describeLostWrite(recording: Recording, details: Details, before: Words): FinalMoment {
   const { members: [leader = 0] = [], index: from = Number.POSITIVE_INFINITY } = details;
   const text = recording.moments.findLast(({ type, index }) => type === 'saved' && index >= from)?.text ?? 'a write';
   const votes = votersAt(recording, leader, recording.endUs).filter((id) => id !== leader);
@@ -303,7 +306,7 @@ function describeLostWrite(recording: Recording, details: Details, before: Words
   };
 }
 
-function describeReplacedWrite(recording: Recording, { index = 0 }: Details, before: Words): End {
+function describeReplacedWrite(recording: Recording, { index = 0 }: Details, before: Words): FinalMoment {
   const text = acknowledgedAt(recording, index);
   const leader = newestLeader(recording);
   const votes = stateAt(recording, leader, recording.endUs)?.votes.filter((id) => id !== leader) ?? [];
@@ -337,17 +340,17 @@ function newestLeader(recording: Recording): number {
   return Math.max(0, terms.indexOf(Math.max(...terms)));
 }
 
-function describeDisagreement(recording: Recording, details: Details, before: Words): End {
+function describeDisagreement(recording: Recording, details: Details, before: Words): FinalMoment {
   const { members: [member = 0] = [], index: sequence = 0 } = details;
   const savedBy = (id: number): string =>
     stateAt(recording, id, recording.endUs)
       ?.log.filter(({ index, text }) => index > sequence - 1 && index <= sequence && text !== '')
       .map(({ text }) => formatWrite(text))
       .join(' and ') ?? '';
-  const own = savedBy(member);
+  const ownWrites = savedBy(member);
   const other = recording.members.findIndex((_, id) => {
     const state = stateAt(recording, id, recording.endUs);
-    return id !== member && state !== null && state.commitIndex >= sequence && savedBy(id) !== own;
+    return id !== member && state !== null && state.commitIndex >= sequence && savedBy(id) !== ownWrites;
   });
   return {
     title: 'Two truths',
@@ -355,27 +358,27 @@ function describeDisagreement(recording: Recording, details: Details, before: Wo
       other,
       ` saves ${savedBy(other) || 'nothing'}, and `,
       member,
-      ` ${own || 'nothing'} in its place.`,
+      ` ${ownWrites || 'nothing'} in its place.`,
     ]),
     more: ['A liar has told each of them something else. Their data differ from here on.'],
   };
 }
 
 /** Explains the run by the clients' responses, for leaderless protocols. */
-function answerStops(
+function buildResponseMoments(
   recording: Recording,
   asked: readonly ClientOperation[],
   endUs: number,
   count: number,
-): readonly AnswerStop[] {
-  const heard = asked
+): readonly RequestMoment[] {
+  const acknowledged = asked
     .flatMap((each) =>
       each.end === null || each.end.atUs >= endUs || each.end.type === 'info' ? [] : [{ each, ...each.end }],
     )
     .sort((a, b) => a.atUs - b.atUs)
     .slice(-count);
-  return heard.map(({ each, atUs, type }, i) => {
-    const before = describeFaults(recording, heard[i - 1]?.atUs ?? 0, atUs);
+  return acknowledged.map(({ each, atUs, type }, i) => {
+    const before = describeFaults(recording, acknowledged[i - 1]?.atUs ?? 0, atUs);
     return { atUs, asked: [each], ...describeResponse(recording, { ...each, atUs, type }, before) };
   });
 }
@@ -403,7 +406,7 @@ function describeResponse(
 }
 
 /** Explains why the last response is wrong. */
-function describeWrongAnswer(asked: readonly ClientOperation[], before: Words): End {
+function describeWrongAnswer(asked: readonly ClientOperation[], before: Words): FinalMoment {
   const read = asked.findLast(({ f, end }) => f === 'read' && end?.type === 'ok');
   if (read === undefined) return { title: 'A wrong answer', main: before, more: [] };
   const got = formatKeyValue(read.value);
@@ -430,9 +433,9 @@ function describeWrongAnswer(asked: readonly ClientOperation[], before: Words): 
     .filter(({ value, end }) => value !== read.value && end?.type === 'ok' && end.atUs <= read.beganUs)
     .sort((a, b) => (a.end?.atUs ?? 0) - (b.end?.atUs ?? 0))
     .at(-1);
-  const how = known?.f === 'read' ? 'another client had read' : '';
+  const earlierReadPhrase = known?.f === 'read' ? 'another client had read' : '';
   const more =
-    how === '' ? `But ${formatKeyValue(known?.value)} was saved before.` : `But ${how} ${formatKeyValue(known?.value)} before.`;
+    earlierReadPhrase === '' ? `But ${formatKeyValue(known?.value)} was saved before.` : `But ${earlierReadPhrase} ${formatKeyValue(known?.value)} before.`;
   return {
     title: 'An old answer',
     asked: known === undefined ? [read] : [known, read],
@@ -449,26 +452,26 @@ function describeFaults(recording: Recording, fromUs: number, toUs: number): Wor
   const stopped = members.filter(
     (id) => (crashed.has(id) || isUp(recording, id, fromUs)) && !isUp(recording, id, toUs),
   );
-  const isPower = faults.some((fault) => fault.type === 'crash' && fault.power);
+  const isPowerLoss = faults.some((fault) => fault.type === 'crash' && fault.power);
   const restarted = members.filter((id) => crashed.has(id) && isUp(recording, id, toUs) && isUp(recording, id, fromUs));
-  const back = members.filter((id) => !isUp(recording, id, fromUs) && isUp(recording, id, toUs));
+  const recovered = members.filter((id) => !isUp(recording, id, fromUs) && isUp(recording, id, toUs));
   const byzantine = faults.flatMap((fault) => (fault.type === 'control' ? [fault.member] : []));
   const clocks = [...new Set(faults.flatMap((fault) => (fault.type === 'clock' ? [fault.member] : [])))].sort(
     (a, b) => a - b,
   );
   return joinWords(
     describePartitionChange(recording, fromUs, toUs),
-    isPower
-      ? phrase(restarted, 'loses power for a moment', 'lose power for a moment')
-      : phrase(restarted, 'restarts', 'restart'),
-    phrase(stopped, 'stops', 'stop'),
-    phrase(byzantine, 'begins to lie', 'begin to lie'),
-    phrase(clocks, 'has a wrong clock', 'have wrong clocks'),
-    phrase(back, 'is back', 'are back'),
+    isPowerLoss
+      ? buildSentence(restarted, 'loses power for a moment', 'lose power for a moment')
+      : buildSentence(restarted, 'restarts', 'restart'),
+    buildSentence(stopped, 'stops', 'stop'),
+    buildSentence(byzantine, 'begins to lie', 'begin to lie'),
+    buildSentence(clocks, 'has a wrong clock', 'have wrong clocks'),
+    buildSentence(recovered, 'is back', 'are back'),
   );
 }
 
-function phrase(members: readonly number[], one: string, many: string): Words {
+function buildSentence(members: readonly number[], one: string, many: string): Words {
   return members.length === 0 ? [] : [...listNames(members), ` ${members.length === 1 ? one : many}.`];
 }
 
@@ -492,7 +495,7 @@ function describeElection(recording: Recording, leader: number, atUs: number): W
 
 /** Returns a sentence that lists the replicas with this write. */
 function savedBy(recording: Recording, text: string, atUs: number): Words {
-  return phrase(findHolders(recording, text, atUs), `has ${formatWrite(text)}`, `have ${formatWrite(text)}`);
+  return buildSentence(findHolders(recording, text, atUs), `has ${formatWrite(text)}`, `have ${formatWrite(text)}`);
 }
 
 function findHolders(recording: Recording, text: string, atUs: number): number[] {

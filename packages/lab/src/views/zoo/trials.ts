@@ -23,8 +23,8 @@ export interface ShrunkRun {
   readonly asked: readonly number[];
 }
 
-/** The maximum number of shrink attempts. More hardly shrink a run further, but keep the user waiting. */
-const ATTEMPTS_MAX = 300;
+/** Further attempts would barely shrink a run, and would keep the user waiting. */
+const MAX_SHRINK_ATTEMPTS = 300;
 
 /**
  * A shrunk run keeps at least this many replicas. With fewer, no fault is tolerated, and the view's rules would not
@@ -49,7 +49,7 @@ export function runTrial(bugScenario: BugScenario, bug: ZooBug, seed: number): T
 /** Shrinks a failing run. Returns null if it loses a write that no client can observe. */
 export function shrinkRun(bugScenario: BugScenario, bug: ZooBug, seed: number): ShrunkRun | null {
   const { trace: recorded } = runSeed(bugScenario, bug, seed, { record: true });
-  const search = shrinking(defined(recorded ?? undefined, 'the run was recorded'), { maxRuns: ATTEMPTS_MAX });
+  const search = shrinking(defined(recorded ?? undefined, 'the run was recorded'), { maxRuns: MAX_SHRINK_ATTEMPTS });
   let step = search.next();
   while (step.done !== true) {
     let report: RunReport;
@@ -61,16 +61,16 @@ export function shrinkRun(bugScenario: BugScenario, bug: ZooBug, seed: number): 
     }
     step = search.next(report);
   }
-  const renumbered = withSmallValues(step.value.trace);
+  const renumbered = renumberValues(step.value.trace);
   const rerun = runSeed(bugScenario, bug, seed, { trace: renumbered });
-  const plain = rerun.violation === null ? step.value.trace : renumbered;
-  const trace = bug.guarantee === 'saved writes stay' ? extendUntilRead(bugScenario, bug, plain) : plain;
+  const shrunkTrace = rerun.violation === null ? step.value.trace : renumbered;
+  const trace = bug.guarantee === 'saved writes stay' ? extendUntilRead(bugScenario, bug, shrunkTrace) : shrunkTrace;
   if (trace === null) return null;
   return { seed, trace: formatTrace(trace), asked: scriptOperations(trace).map(({ member }) => member) };
 }
 
 /** Renumbers the written values from 1, because shrinking has removed most of them. */
-function withSmallValues(trace: Trace): Trace {
+function renumberValues(trace: Trace): Trace {
   let value = 0;
   const script = trace.script.map((step) => {
     const isWrite = step.do === 'operation' && step.operation.f === 'write';
@@ -81,14 +81,14 @@ function withSmallValues(trace: Trace): Trace {
 
 /** Runs a seed or its trace. Violations that the picture cannot show are not counted as failures. */
 function runSeed(bugScenario: BugScenario, bug: ZooBug, seed: number, options: RunOptions): RunReport {
-  const written: WriteIndexes = new Map();
-  const run = new Run(bugScenario.scenarioOf(bug, () => null, written, false).spec, seed, options);
+  const writeIndexes: WriteIndexes = new Map();
+  const run = new Run(bugScenario.scenarioOf(bug, () => null, writeIndexes, false).spec, seed, options);
   const report = run.play();
   const hasEnoughMembers = report.members >= (bug.protocol === 'pbft' ? MIN_REPLICAS.pbft : MIN_REPLICAS.others);
   const isExpectedRule = RULES[bug.guarantee].includes(report.violation?.rule ?? '');
-  const isShown =
-    hasEnoughMembers && isExpectedRule && isDrawable(report) && bugScenario.isVisible(run, report, written);
-  return isShown ? report : { ...report, violation: null };
+  const isShowable =
+    hasEnoughMembers && isExpectedRule && isDrawable(report) && bugScenario.isVisible(run, report, writeIndexes);
+  return isShowable ? report : { ...report, violation: null };
 }
 
 /** Whether every partition has at most two sides, which is all that the picture can draw. */

@@ -14,9 +14,9 @@ import { TwoWorlds } from '../../worlds/two-worlds.tsx';
 import { MembersTable } from '../cluster/members-table.tsx';
 import { bugsOfProtocol, findPaper, formatCitation, ZOO_PROTOCOLS, type ZooProtocol } from './bugs.ts';
 import { describeOutcome, type FailingRun, formatHeadline, getHunt, type Hunt, quizOptions } from './hunt.ts';
-import { buildThumbnail, PICTURE, type Picture, seedStrip } from './pictures.ts';
+import { buildThumbnail, PICTURE, type Picture, layOutSeedStrip } from './pictures.ts';
 import { decorateScene, decorateWorlds } from './scenes.ts';
-import type { Stop } from './story.ts';
+import type { StoryMoment } from './story.ts';
 
 export const view: View = { Words, Stage };
 
@@ -28,10 +28,10 @@ function Words({ run }: ViewProps): JSX.Element {
   useEffect(() => hunt.start(), []);
   const found = hunt.found.value;
   const scene = run.scene.value;
-  if (found === null) return <Choice hunt={hunt} />;
+  if (found === null) return <BugPicker hunt={hunt} />;
   const stop = hunt.story.value[hunt.at.value];
   if (stop === undefined || scene === null) return <div class="caption" />;
-  if (found.guess !== '') return <Cause hunt={hunt} found={found} />;
+  if (found.guess !== '') return <AnswerReveal hunt={hunt} found={found} />;
   return (
     <>
       <div class="caption" aria-live="polite">
@@ -46,7 +46,7 @@ function Words({ run }: ViewProps): JSX.Element {
         </p>
       </div>
       {hunt.isOver.value ? (
-        <Question hunt={hunt} found={found} />
+        <Quiz hunt={hunt} found={found} />
       ) : (
         <div class="acts">
           <ActionButton icon="right" label="What happens next" shortcut="Enter" onClick={() => hunt.next()} />
@@ -58,18 +58,18 @@ function Words({ run }: ViewProps): JSX.Element {
 }
 
 /** Keeps writes such as x = 1 on one line. */
-function preventLineBreaks(words: Stop['main']): Stop['main'] {
+function preventLineBreaks(words: StoryMoment['main']): StoryMoment['main'] {
   return words.map((part) => (typeof part === 'number' ? part : part.replaceAll(' = ', '\u00a0=\u00a0')));
 }
 
-const TASKS: { readonly [protocol in ZooProtocol]: string } = {
+const INTRODUCTIONS: { readonly [protocol in ZooProtocol]: string } = {
   raft: 'Up to five replicas keep the same data, and make one classic mistake.',
   registers: 'Up to five replicas without a leader keep one value, and make one classic mistake.',
   paxos: 'Up to five replicas agree by Paxos, and make one classic mistake.',
   pbft: 'One of four replicas may lie. The others make one classic mistake.',
 };
 
-function Choice({ hunt }: { readonly hunt: Hunt }): JSX.Element {
+function BugPicker({ hunt }: { readonly hunt: Hunt }): JSX.Element {
   const submit = (event: Event): void => {
     event.preventDefault();
     const chosen = new FormData(event.currentTarget as HTMLFormElement).get('mistake');
@@ -95,7 +95,7 @@ function Choice({ hunt }: { readonly hunt: Hunt }): JSX.Element {
       <div class="caption">
         <h1>Find the bug.</h1>
         <p class="more">
-          {TASKS[hunt.protocol.value]} The page finds a run in which it does harm. Can you see which rule they break?
+          {INTRODUCTIONS[hunt.protocol.value]} The page finds a run in which it does harm. Can you see which rule they break?
         </p>
       </div>
       <fieldset class="protocols">
@@ -117,7 +117,7 @@ function Choice({ hunt }: { readonly hunt: Hunt }): JSX.Element {
   );
 }
 
-function Question({ hunt, found }: { readonly hunt: Hunt; readonly found: FailingRun }): JSX.Element {
+function Quiz({ hunt, found }: { readonly hunt: Hunt; readonly found: FailingRun }): JSX.Element {
   return (
     <div class="question" role="group" aria-labelledby="question">
       <h2 id="question">Which rule did they break?</h2>
@@ -131,13 +131,13 @@ function Question({ hunt, found }: { readonly hunt: Hunt; readonly found: Failin
   );
 }
 
-function Cause({ hunt, found }: { readonly hunt: Hunt; readonly found: FailingRun }): JSX.Element {
+function AnswerReveal({ hunt, found }: { readonly hunt: Hunt; readonly found: FailingRun }): JSX.Element {
   const { bug, guess } = found;
   const isRight = guess === bug.id;
   const paper = findPaper(bug);
   const isOver = hunt.isOver.value;
-  // A stale read is often both the first difference and the end.
-  const hasEnd = hunt.compared.value?.difference?.atUs !== hunt.story.value.at(-1)?.atUs;
+  // The first difference and the end can be the same moment, as is common with a stale read.
+  const hasSeparateEnd = hunt.compared.value?.difference?.atUs !== hunt.story.value.at(-1)?.atUs;
   // Scrolls to the top, because on a phone the user has scrolled down to reach the answers.
   useEffect(() => scrollTo({ top: 0 }), []);
   return (
@@ -155,7 +155,7 @@ function Cause({ hunt, found }: { readonly hunt: Hunt; readonly found: FailingRu
         </p>
       </div>
       <div class="acts">
-        {hasEnd && (
+        {hasSeparateEnd && (
           <ActionButton
             icon={isOver ? 'leftMost' : 'rightMost'}
             label={isOver ? 'See the first difference' : 'See how both worlds end'}
@@ -179,13 +179,13 @@ function Cause({ hunt, found }: { readonly hunt: Hunt; readonly found: FailingRu
 function Stage({ run }: ViewProps): JSX.Element {
   const hunt = getHunt(run);
   const found = hunt.found.value;
-  if (found === null) return hunt.search.isWaiting.value ? <Seeds hunt={hunt} found={null} /> : <BugList hunt={hunt} />;
-  // The comparison is shown only after the guess, because the run with the rule would give the answer away.
+  if (found === null) return hunt.search.isWaiting.value ? <SeedStripView hunt={hunt} found={null} /> : <BugList hunt={hunt} />;
+  // The comparison is shown only after the user has guessed, because the bug-free run would give the answer away.
   if (found.guess !== '') return <Comparison run={run} found={found} />;
   const scene = run.scene.value;
   return (
     <div class="telling">
-      <Seeds hunt={hunt} found={found} />
+      <SeedStripView hunt={hunt} found={found} />
       <div class="now-picture">
         <Ring scene={scene === null ? null : decorateScene(scene, hunt.story.value)} />
       </div>
@@ -196,17 +196,17 @@ function Stage({ run }: ViewProps): JSX.Element {
 
 function Comparison({ run, found }: ViewProps & { readonly found: FailingRun }): JSX.Element {
   const hunt = getHunt(run);
-  const compared = hunt.compared.value;
+  const comparison = hunt.compared.value;
   const scene = run.scene.value;
-  if (compared === null || scene === null) return <TwoWorlds scenes={null} difference={null} />;
-  const { recordings, difference } = compared;
+  if (comparison === null || scene === null) return <TwoWorlds scenes={null} difference={null} />;
+  const { recordings, difference } = comparison;
   const outcome = hunt.isOver.value && scene.atUs !== difference?.atUs ? describeOutcome(found, recordings) : null;
   return (
     <TwoWorlds
       scenes={decorateWorlds(
         { withRule: shownScene(recordings.withRule, scene.atUs), withoutRule: scene },
         hunt.story.value,
-        compared,
+        comparison,
       )}
       difference={difference}
       outcome={outcome === null ? null : [outcome]}
@@ -242,18 +242,18 @@ function BugList({ hunt }: { readonly hunt: Hunt }): JSX.Element {
 /** The height of the seed strip when it is shown alone, and beside a picture. */
 const SEEDS_HEIGHT = { alone: 150, beside: 40 } as const;
 
-function Seeds({ hunt, found }: { readonly hunt: Hunt; readonly found: FailingRun | null }): JSX.Element {
+function SeedStripView({ hunt, found }: { readonly hunt: Hunt; readonly found: FailingRun | null }): JSX.Element {
   const { box, size } = useSize();
   const { width } = size.value;
   const trials = hunt.search.trials.value;
   const height = found === null ? SEEDS_HEIGHT.alone : SEEDS_HEIGHT.beside;
   const shown = found?.seed ?? 0;
-  const { lines, lineWidth, passed, failed } = seedStrip({ trials, shown, width, height });
-  const isNext = found !== null && hunt.search.isWaiting.value;
+  const { lines, lineWidth, passed, failed } = layOutSeedStrip({ trials, shown, width, height });
+  const isSearchingNext = found !== null && hunt.search.isWaiting.value;
   return (
     <div class={found === null ? 'seeds alone' : 'seeds'} ref={box}>
       <p>
-        <b>{isNext ? 'Looking for the next failure.' : found === null ? '' : formatHeadline(found)}</b>
+        <b>{isSearchingNext ? 'Looking for the next failure.' : found === null ? '' : formatHeadline(found)}</b>
         {passed + failed > 0 && (
           <span class="count">
             {passed} runs went well{failed > 0 && <b>, {failed} did not</b>}
@@ -288,13 +288,13 @@ function Seeds({ hunt, found }: { readonly hunt: Hunt; readonly found: FailingRu
 function Story({ run }: ViewProps): JSX.Element {
   const hunt = getHunt(run);
   const { recording } = run;
-  const at = hunt.at.value;
+  const storyIndex = hunt.at.value;
   const list = useRef<HTMLOListElement>(null);
   useEffect(() => {
     // Scrolls to the current thumbnail, because they do not all fit on a narrow screen.
-    const current = list.current?.children[at] as HTMLElement | undefined;
+    const current = list.current?.children[storyIndex] as HTMLElement | undefined;
     if (current !== undefined) list.current?.scrollTo({ left: current.offsetLeft - list.current.offsetLeft });
-  }, [at]);
+  }, [storyIndex]);
   return (
     <ol class="story" aria-label="What happened" ref={list}>
       {hunt.story.value.map(({ atUs, title, isEnd, lost }, i) => (
@@ -302,7 +302,7 @@ function Story({ run }: ViewProps): JSX.Element {
           <button
             type="button"
             class={isEnd ? 'moment end' : 'moment'}
-            aria-current={i === at ? 'step' : undefined}
+            aria-current={i === storyIndex ? 'step' : undefined}
             onClick={() => hunt.show(i)}
           >
             {recording !== null && <PictureView picture={buildThumbnail(sceneAt(recording, atUs, 0), lost)} />}

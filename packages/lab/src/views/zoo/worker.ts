@@ -1,15 +1,15 @@
-/** Web Worker that runs and shrinks seeds. It sends one response per request. */
+/** Web Worker that runs the simulation for a seed, or shrinks its failing run. It sends one response per request. */
 
 import { loadBugScenario } from './bug-scenario.ts';
 import { findBug } from './bugs.ts';
-import type { ToSearch, ToSearcher } from './search.ts';
+import type { SearchResponse, SearchRequest } from './search.ts';
 import { runTrial, shrinkRun } from './trials.ts';
 
-onmessage = async ({ data: { type, bug: id, seed } }: MessageEvent<ToSearcher>): Promise<void> => {
+onmessage = async ({ data: { type, bug: id, seed } }: MessageEvent<SearchRequest>): Promise<void> => {
   const bug = findBug(id);
   if (bug === undefined) throw new Error(`There is no bug "${id}".`);
   const bugScenario = await loadBugScenario(bug);
-  const response: ToSearch =
+  const response: SearchResponse =
     type === 'try'
       ? { type: 'tried', trial: runTrial(bugScenario, bug, seed) }
       : { type: 'shortened', short: shrinkRun(bugScenario, bug, seed) };

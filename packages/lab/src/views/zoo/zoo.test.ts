@@ -5,19 +5,19 @@ import { type Scene, sceneAt } from '../../run/scene.ts';
 import { ZOO_BUGS } from './bugs.ts';
 import { findFailingRun, getBug } from './failing.test-support.ts';
 import { type FailingRun, formatFailingRun, formatHeadline, parseFailingRun, quizOptions } from './hunt.ts';
-import { buildThumbnail, seedStrip } from './pictures.ts';
-import { firstFailure, Search, type Searcher, type ToSearch, type ToSearcher } from './search.ts';
-import { stopAt } from './story.ts';
+import { buildThumbnail, layOutSeedStrip } from './pictures.ts';
+import { findFirstFailure, Search, type Searcher, type SearchResponse, type SearchRequest } from './search.ts';
+import { findMomentIndex } from './story.ts';
 import type { Trial } from './trials.ts';
 
 describe('the list of bugs', () => {
   test.each(ZOO_BUGS.map((bug) => [bug.id, bug] as const))('%s exists in the zoo, cites the same section, and has three wrong answers', (id, bug) => {
-    const inZoo = BUGS.find((each) => each.id === id) ?? expect.fail('the zoo has no such bug');
-    if (bug.protocol === 'raft') expect(inZoo.caughtBy).toHaveProperty('raft');
+    const zooEntry = BUGS.find((each) => each.id === id) ?? expect.fail('the zoo has no such bug');
+    if (bug.protocol === 'raft') expect(zooEntry.caughtBy).toHaveProperty('raft');
     const [section = ''] = /§[\d.]+|Figure 2/.exec(bug.section) ?? [];
     // For these bugs, the zoo cites another paper with the same rule.
-    const elsewhere = ['r9-leader-reads-unconfirmed', 'b11-reads-without-order'];
-    if (!elsewhere.includes(id)) expect(inZoo.source).toContain(section);
+    const citedElsewhere = ['r9-leader-reads-unconfirmed', 'b11-reads-without-order'];
+    if (!citedElsewhere.includes(id)) expect(zooEntry.source).toContain(section);
     expect(new Set([id, ...bug.others]).size).toBe(4);
     expect(bug.others.map((other) => getBug(other).protocol)).toEqual(Array(3).fill(bug.protocol));
   });
@@ -33,7 +33,7 @@ describe('the story of a failing run', () => {
     expect(members.filter(({ look }) => look === 'leader' || look === 'alone').length).toBeGreaterThan(1);
   });
 
-  test('continues until a committed write is overwritten, and its client reads and protests', async () => {
+  test('continues until a committed write is overwritten, and its client reads and reports the loss', async () => {
     const { recording, story, drawn, last } = await findFailingRun('s1-half-commits');
     expect(story.map(({ title }) => title).slice(-5)).toEqual([
       'x = 1 is saved',
@@ -43,11 +43,11 @@ describe('the story of a failing run', () => {
       'x = 1 is lost',
     ]);
     const [saved, , , replaced] = story.slice(-5).map(({ atUs }) => drawn(atUs));
-    const copies = (scene: Scene | undefined) => scene?.members.filter(({ log }) => log.length > 0);
+    const membersWithCopy = (scene: Scene | undefined) => scene?.members.filter(({ log }) => log.length > 0);
     // The write was committed without a majority.
-    expect(copies(saved)).toHaveLength(2);
+    expect(membersWithCopy(saved)).toHaveLength(2);
     expect(saved?.clients).toContainEqual(expect.objectContaining({ says: 'x = 1 is saved', mood: 'saved' }));
-    expect(copies(replaced)).toEqual([]);
+    expect(membersWithCopy(replaced)).toEqual([]);
     expect(said(story.at(-2)?.main ?? [])).toMatch(/^[A-E] and [A-E] start again\./);
     expect(recording.ending?.violation?.rule).toBe('Linearizability');
     const name = saved?.clients?.find(({ mood }) => mood === 'saved')?.name;
@@ -61,7 +61,7 @@ describe('the story of a failing run', () => {
     expect(story.map(({ title }) => title).join()).toMatch(/x = (\d+) is saved.*x = \1 is lost/);
   });
 
-  test('makes the writing client protest, even while another client has a pending read', async () => {
+  test('shows the writer complaining about the lost write, even while another client has a pending read', async () => {
     const { drawn, last } = await findFailingRun('s1-confirms-before-copying');
     expect(drawn(last.atUs).clients?.map(({ says }) => says)).toContain('You said 1 was saved!');
   });
@@ -72,7 +72,7 @@ describe('the story of a failing run', () => {
     expect(said(last.more)).toMatch(/^But (x = \d+ was saved|another client had read x = \d+) before/);
   });
 
-  test('describes a run of the registers by the responses to its clients', async () => {
+  test('describes a run of the leaderless registers by the responses to its clients', async () => {
     const { recording, story } = await findFailingRun('g1-counts-only-the-reached');
     expect(story.map(({ title }) => title)).toEqual(['x = 1 is saved', 'An old answer']);
     expect(said(story[0]?.more ?? [])).toMatch(/^[A-E] has x = 1\. The client hears that it is saved\.$/);
@@ -92,8 +92,8 @@ describe('the story of a failing run', () => {
     const { members, clients } = drawn(last.atUs);
     expect(clients).toContainEqual(expect.objectContaining({ says: 'You said 1 was saved!', mood: 'protests' }));
     // The other replicas keep the write, so the picture marks their copies.
-    const copies = members.flatMap(({ log }) => log.filter(({ text }) => text === last.lost));
-    expect(new Set(copies.map(({ isLost }) => isLost))).toEqual(new Set([true]));
+    const membersWithCopy = members.flatMap(({ log }) => log.filter(({ text }) => text === last.lost));
+    expect(new Set(membersWithCopy.map(({ isLost }) => isLost))).toEqual(new Set([true]));
   });
 
   test('draws a replica as stopped from the moment at which it notices a contradiction', async () => {
@@ -123,7 +123,7 @@ describe('the story of a failing run', () => {
       lost: '',
       asked: [],
     }));
-    expect([0, 10, 11, 30, 31].map((atUs) => stopAt(story, atUs))).toEqual([0, 0, 1, 2, 2]);
+    expect([0, 10, 11, 30, 31].map((atUs) => findMomentIndex(story, atUs))).toEqual([0, 0, 1, 2, 2]);
   });
 });
 
@@ -139,14 +139,14 @@ describe('the search', () => {
   const FAILURES = new Set([4, 6, 120]);
   const SHRUNK = { trace: '', asked: [] };
 
-  /** Returns a search whose fake workers respond out of order. Shrinking the seed `unshown` yields no run. */
-  function newSearch(unshown = 0) {
+  /** Returns a search whose fake workers respond out of order. Shrinking the seed `unshowableSeed` yields no run. */
+  function newSearch(unshowableSeed = 0) {
     const pending: (() => void)[] = [];
     const found: (number | null)[] = [];
     const newSearcher = (): Searcher => ({
-      ask: ({ type, seed }: ToSearcher, onAnswer: (answer: ToSearch) => void) => {
+      ask: ({ type, seed }: SearchRequest, onAnswer: (answer: SearchResponse) => void) => {
         const trial: Trial = { seed, events: 100, isFailure: FAILURES.has(seed) };
-        const short = seed === unshown ? null : { ...SHRUNK, seed };
+        const short = seed === unshowableSeed ? null : { ...SHRUNK, seed };
         pending.push(() => onAnswer(type === 'try' ? { type: 'tried', trial } : { type: 'shortened', short }));
       },
       end: () => void (pending.length = 0),
@@ -193,9 +193,9 @@ describe('the search', () => {
 
   test('a failure counts only when all seeds before it are known', () => {
     const trial = (seed: number, isFailure: boolean) => [seed, { seed, events: 1, isFailure }] as const;
-    expect(firstFailure(new Map([trial(1, false), trial(3, true)]), 0)).toBe(null);
-    expect(firstFailure(new Map([trial(1, false), trial(2, false), trial(3, true)]), 0)).toBe(3);
-    expect(firstFailure(new Map([trial(1, true), trial(2, true)]), 1)).toBe(2);
+    expect(findFirstFailure(new Map([trial(1, false), trial(3, true)]), 0)).toBe(null);
+    expect(findFirstFailure(new Map([trial(1, false), trial(2, false), trial(3, true)]), 0)).toBe(3);
+    expect(findFirstFailure(new Map([trial(1, true), trial(2, true)]), 1)).toBe(2);
   });
 
   test('the strip has a line for each run, and failing ones are the longest', () => {
@@ -203,7 +203,7 @@ describe('the search', () => {
       [1, { seed: 1, events: 900, isFailure: false }],
       [2, { seed: 2, events: 100, isFailure: true }],
     ]);
-    const { lines, passed, failed } = seedStrip({ trials, shown: 2, width: 500, height: 40 });
+    const { lines, passed, failed } = layOutSeedStrip({ trials, shown: 2, width: 500, height: 40 });
     expect(lines).toMatchObject([
       { seed: 1, x: 2.5, length: 30, isShown: false },
       { seed: 2, x: 7.5, length: 40, isShown: true },
@@ -213,10 +213,10 @@ describe('the search', () => {
 });
 
 describe('a link to a failing run', () => {
-  const FOUND: FailingRun = { bug: getBug('s1-half-elects'), isSecret: true, seed: 12, asked: [1, 3], guess: '' };
+  const FAILING_RUN: FailingRun = { bug: getBug('s1-half-elects'), isSecret: true, seed: 12, asked: [1, 3], guess: '' };
 
   test('round-trips the bug and the guess', () => {
-    for (const found of [FOUND, { ...FOUND, isSecret: false, guess: 's1-half-commits' }]) {
+    for (const found of [FAILING_RUN, { ...FAILING_RUN, isSecret: false, guess: 's1-half-commits' }]) {
       expect(parseFailingRun(formatFailingRun(found))).toEqual(found);
     }
     for (const damaged of ['', 'x', 'r0-unknown.1.2.0.', 's1-half-elects.1.-2.0.'])
@@ -224,13 +224,13 @@ describe('a link to a failing run', () => {
   });
 
   test('still parses in the legacy format, which has only the last request’s replica', () => {
-    expect(parseFailingRun('s1-half-elects.1.12.3.')).toEqual({ ...FOUND, asked: [3] });
+    expect(parseFailingRun('s1-half-elects.1.12.3.')).toEqual({ ...FAILING_RUN, asked: [3] });
   });
 
   test('the quiz has four options, and the seed determines the position of the correct one', () => {
-    const positions = [1, 2, 3, 4].map((seed) => quizOptions({ ...FOUND, seed }).indexOf(FOUND.bug));
+    const positions = [1, 2, 3, 4].map((seed) => quizOptions({ ...FAILING_RUN, seed }).indexOf(FAILING_RUN.bug));
     expect(positions.toSorted()).toEqual([0, 1, 2, 3]);
-    expect(quizOptions(FOUND)).toHaveLength(4);
-    expect(formatHeadline(FOUND)).toBe('Run 12 had two leaders at once.');
+    expect(quizOptions(FAILING_RUN)).toHaveLength(4);
+    expect(formatHeadline(FAILING_RUN)).toBe('Run 12 had two leaders at once.');
   });
 });

@@ -1,4 +1,7 @@
-/** The fault sources of the zoo view: a few kinds that the picture can show. */
+/**
+ * The fault generators of the zoo view, limited to faults that the picture can show. Delays scale with `paceUs`, the
+ * scenario's base interval between faults.
+ */
 import type { Fault, FaultSource, PlannedStep } from '@polder/core/simulation';
 
 type RandomInt = Parameters<FaultSource['plan']>[1];
@@ -17,7 +20,7 @@ const CRASHES: FaultSource = {
 };
 
 /** Partitions off a group of neighbours on the ring, so that the picture can draw one line between the sides. */
-const CUTS: FaultSource = {
+const PARTITIONS: FaultSource = {
   name: 'the network is cut',
   weight: 3,
   plan: ({ ids, paceUs }, random) => {
@@ -36,7 +39,7 @@ const CUTS: FaultSource = {
  * The leader and a neighbour are partitioned off. Once the others have elected a new leader, one of its voters restarts
  * on the other side of the partition.
  */
-const SIDES: FaultSource = {
+const VOTER_CHANGES_SIDES: FaultSource = {
   name: 'a voter changes sides',
   weight: 1,
   plan: (scene, random) => {
@@ -60,7 +63,7 @@ const SIDES: FaultSource = {
 };
 
 /** Right after a client gets its response, all replicas briefly lose power. */
-const POWER: FaultSource = {
+const POWER_LOSS: FaultSource = {
   name: 'the power fails',
   weight: 1,
   plan: ({ ids, paceUs }) => {
@@ -87,12 +90,12 @@ const FIGURE_8: FaultSource = {
       members.map((member) => ({ afterUs, act: { type: 'restart', member } }));
     const cut = cutBetween([a, b, ...others], 2);
     // (c) A majority has the old entry. The leader crashes before replicating anything from its new term.
-    const stopsUs = 40_000 + random(35_000);
+    const crashUs = 40_000 + random(35_000);
     const reelected: PlannedStep[] = [
-      ...crash([a, b, ...others], stopsUs),
-      { afterUs: stopsUs, act: cut },
+      ...crash([a, b, ...others], crashUs),
+      { afterUs: crashUs, act: cut },
       // (d) The leader of the intermediate term wins.
-      ...restart(others, stopsUs + 30_000),
+      ...restart(others, crashUs + 30_000),
     ];
     // (b) Another leader appends an entry without replicating it, and crashes. The first leader is re-elected.
     const intermediateTerm: PlannedStep[] = [
@@ -115,22 +118,22 @@ const FIGURE_8: FaultSource = {
  * A leader replicates a write to only one neighbour. The others elect a second leader, which crashes right after
  * responding to a client. The third leader learns of both leaders' writes.
  */
-const SUCCESSORS: FaultSource = {
+const SUCCESSIVE_LEADERS: FaultSource = {
   name: 'two leaders follow each other',
   weight: 1,
   plan: (scene, random) => {
     const { ids, paceUs } = scene;
     const ring = ringFrom(ids, Math.max(1, scene.leader()), random);
-    const stops: PlannedStep[] = [
+    const crashSteps: PlannedStep[] = [
       { afterUs: 1, act: { type: 'crash', member: 0, power: false } },
       { afterUs: 2, act: { type: 'heal' } },
       { afterUs: paceUs * 4, act: { type: 'recoverAll' } },
     ];
-    const answers: PlannedStep = { afterUs: 1, act: { type: 'await', moment: 'answered', steps: stops } };
+    const awaitResponse: PlannedStep = { afterUs: 1, act: { type: 'await', moment: 'answered', steps: crashSteps } };
     return [
       { afterUs: 0, act: { type: 'heal' } },
       { afterUs: 0, act: cutBetween(ring, Math.ceil(ids.length / 2) - 1) },
-      { afterUs: 1, act: { type: 'await', moment: 'elected', steps: [answers] } },
+      { afterUs: 1, act: { type: 'await', moment: 'elected', steps: [awaitResponse] } },
     ];
   },
 };
@@ -143,7 +146,7 @@ const EQUIVOCATION: FaultSource = {
 };
 
 /** A clock is up to a second slow or fast. */
-const CLOCKS: FaultSource = {
+const CLOCK_JUMPS: FaultSource = {
   name: 'a clock jumps',
   weight: 1,
   plan: ({ ids }, random) => [
@@ -154,13 +157,13 @@ const CLOCKS: FaultSource = {
 /** For each kind of bug, the faults that expose it and little else, so that the failing run is easy to follow. */
 export const FAULT_MIXES = {
   stops: [CRASHES],
-  cuts: [CUTS],
-  sides: [SIDES],
-  power: [POWER],
+  cuts: [PARTITIONS],
+  sides: [VOTER_CHANGES_SIDES],
+  power: [POWER_LOSS],
   'Figure 8': [FIGURE_8],
-  successors: [SUCCESSORS],
+  successors: [SUCCESSIVE_LEADERS],
   'a liar': [EQUIVOCATION],
-  clocks: [CLOCKS],
+  clocks: [CLOCK_JUMPS],
 } as const satisfies Readonly<Record<string, readonly FaultSource[]>>;
 
 /** Returns the members in the order of the ring, beginning with this one, in a random direction. */

@@ -13,14 +13,17 @@ import { createPaxosOptions } from '../../../engine/paxos.ts';
 import { type BugScenario, ONLY_LINEARIZABILITY, scenarioName, type WriteIndexes } from '../bug-scenario.ts';
 import type { ZooBug } from '../bugs.ts';
 import { FAULT_MIXES } from './faults.ts';
-import { lostValues, ONE_KEY, recordWrites, SLOW_DISKS, WRITES } from './store.ts';
+import { lostValues, SINGLE_KEY_WORKLOAD, recordWrites, SLOW_DISKS, WRITE_ONLY_WORKLOAD } from './store.ts';
 
 type Rules = NonNullable<PaxosSimulationOptions['sabotage']>['rules'];
 
 /** Turns off extensions to the papers, which would mask some of the bugs. */
-const AS_IN_THE_PAPERS: Rules = { sticksToLeader: () => false, checksQuorum: () => false };
+const BASIC_PAXOS_RULES: Rules = { sticksToLeader: () => false, checksQuorum: () => false };
 
-/** Injects the bug except for a leader's initial no-op entry, whose loss is harmless but would end the run. */
+/**
+ * The bug in which the last promise wins regardless of its ballot. It spares a leader's initial no-op entry, whose loss
+ * is harmless but would end the run.
+ */
 const LAST_PROMISE_WINS: Rules = {
   binds: (reported, known) => known.entry.origin !== null || reported.ballot > known.ballot,
 };
@@ -32,13 +35,13 @@ function bugRules({ id }: ZooBug): Rules {
 }
 
 /** The only invariant that is checked, because the picture cannot show violations of the others. */
-const RULE = { rule: 'One value chosen' };
+const INVARIANT = { rule: 'One value chosen' };
 
-function scenarioOf(bug: ZooBug, tap: Tap, written: WriteIndexes, untilRead: boolean): AnyScenario {
-  const outbox = (inner: Outbox<PaxosMessage>): Outbox<PaxosMessage> => recordWrites(inner, written);
+function scenarioOf(bug: ZooBug, tap: Tap, writeIndexes: WriteIndexes, untilRead: boolean): AnyScenario {
+  const outbox = (inner: Outbox<PaxosMessage>): Outbox<PaxosMessage> => recordWrites(inner, writeIndexes);
   const sabotage = {
     ...noSabotage<PaxosMessage, Rules>(),
-    rules: { ...AS_IN_THE_PAPERS, ...bugRules(bug) },
+    rules: { ...BASIC_PAXOS_RULES, ...bugRules(bug) },
     outbox,
   };
   return scenario({
@@ -51,23 +54,23 @@ function scenarioOf(bug: ZooBug, tap: Tap, written: WriteIndexes, untilRead: boo
     paceUs: TIMING.electionTimeoutUs,
     thinkUs: TIMING.electionTimeoutUs,
   })
-    .workload(bug.guarantee === 'saved writes stay' ? WRITES : ONE_KEY)
+    .workload(bug.guarantee === 'saved writes stay' ? WRITE_ONLY_WORKLOAD : SINGLE_KEY_WORKLOAD)
     .faults(...FAULT_MIXES[bug.faults])
-    .always(untilRead ? ONLY_LINEARIZABILITY : RULE)
+    .always(untilRead ? ONLY_LINEARIZABILITY : INVARIANT)
     .check(consistent()) as unknown as AnyScenario;
 }
 
-function isVisible(_: unknown, report: RunReport, written: WriteIndexes): boolean {
-  if (report.violation?.rule !== RULE.rule) return true;
+function isVisible(_: unknown, report: RunReport, writeIndexes: WriteIndexes): boolean {
+  if (report.violation?.rule !== INVARIANT.rule) return true;
   // A violation without a ballot was found by the end-of-run check, so there is no moment for the view to show.
   if (report.violation.details?.term === undefined) return false;
-  return lostWrites(report, written).length > 0;
+  return lostWrites(report, writeIndexes).length > 0;
 }
 
-function lostWrites(report: RunReport, written: WriteIndexes): unknown[] {
-  if (report.violation?.rule !== RULE.rule) return [];
-  const lost = report.violation.details?.index;
-  return lostValues(report, written, (index) => index === lost);
+function lostWrites(report: RunReport, writeIndexes: WriteIndexes): unknown[] {
+  if (report.violation?.rule !== INVARIANT.rule) return [];
+  const lostIndex = report.violation.details?.index;
+  return lostValues(report, writeIndexes, (index) => index === lostIndex);
 }
 
 export const bugScenario: BugScenario = { scenarioOf, isVisible, lostWrites };

@@ -4,9 +4,9 @@ import { TIMING } from '../../../engine/pbft.ts';
 import { type BugScenario, scenarioName } from '../bug-scenario.ts';
 import type { ZooBug } from '../bugs.ts';
 import { FAULT_MIXES } from './faults.ts';
-import { ONE_KEY } from './store.ts';
+import { SINGLE_KEY_WORKLOAD } from './store.ts';
 
-const BASE_WORKLOAD = direct(ONE_KEY.name, ONE_KEY.model, (choice) => ONE_KEY.begin(choice));
+const BASE_WORKLOAD = direct(SINGLE_KEY_WORKLOAD.name, SINGLE_KEY_WORKLOAD.model, (choice) => SINGLE_KEY_WORKLOAD.begin(choice));
 
 /** Ignores the values in write responses, because a forged one proves nothing. Only read results are checked. */
 const WORKLOAD: typeof BASE_WORKLOAD = {

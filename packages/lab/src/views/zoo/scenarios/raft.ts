@@ -16,13 +16,13 @@ import type { AnyRun } from '../../../engine/recorder.ts';
 import { type BugScenario, ONLY_LINEARIZABILITY, scenarioName, type WriteIndexes } from '../bug-scenario.ts';
 import type { ZooBug } from '../bugs.ts';
 import { FAULT_MIXES } from './faults.ts';
-import { lostValues, ONE_KEY, recordWrites, SLOW_DISKS } from './store.ts';
+import { lostValues, SINGLE_KEY_WORKLOAD, recordWrites, SLOW_DISKS } from './store.ts';
 
 /**
  * Raft without the dissertation's extensions, which would mask some of the bugs: no pre-vote, no leader stickiness, no
  * lease wait and no check-quorum.
  */
-const AS_IN_THE_PAPER: Partial<RaftRules> = {
+const BASIC_RAFT_RULES: Partial<RaftRules> = {
   asksFirst: () => false,
   sticksToLeader: () => false,
   waitsOutLeases: () => false,
@@ -34,8 +34,8 @@ function invariantFor({ guarantee }: ZooBug): { readonly rule: string } {
   return guarantee === 'saved writes stay' ? raft.leaderCompleteness : raft.electionSafety;
 }
 
-function scenarioOf(bug: ZooBug, tap: Tap, written: WriteIndexes, untilRead: boolean): Scenario<RaftTypes> {
-  const options = createRaftOptions({ tap, bug: createSabotage(bug, written, untilRead) });
+function createScenario(bug: ZooBug, tap: Tap, writeIndexes: WriteIndexes, untilRead: boolean): Scenario<RaftTypes> {
+  const options = createRaftOptions({ tap, bug: createSabotage(bug, writeIndexes, untilRead) });
   return scenario<RaftTypes>({
     name: scenarioName(bug, untilRead),
     replicas: (_, members = 5) => raft(members, { timing: TIMING, ...options }),
@@ -47,22 +47,22 @@ function scenarioOf(bug: ZooBug, tap: Tap, written: WriteIndexes, untilRead: boo
     paceUs: TIMING.electionTimeoutUs * (bug.faults === 'Figure 8' ? 10 : 1),
     thinkUs: TIMING.electionTimeoutUs * 2,
   })
-    .workload(ONE_KEY)
+    .workload(SINGLE_KEY_WORKLOAD)
     .faults(...FAULT_MIXES[bug.faults])
     .always(untilRead ? ONLY_LINEARIZABILITY : invariantFor(bug))
     .check(consistent());
 }
 
-/** Returns what the bug changes in each replica. */
-function createSabotage({ id }: ZooBug, written: WriteIndexes, untilRead: boolean): Instrumentation['bug'] {
+/** Returns the hooks and rule overrides that inject the bug into each replica. */
+function createSabotage({ id }: ZooBug, writeIndexes: WriteIndexes, untilRead: boolean): Instrumentation['bug'] {
   const caughtBy = BUGS.find((bug) => bug.id === id)?.caughtBy;
   const bug = (caughtBy !== undefined && 'raft' in caughtBy && caughtBy.raft) || {};
   const outbox = (inner: Outbox<RaftMessage>): Outbox<RaftMessage> =>
-    recordWrites(bug.outbox?.(inner) ?? splitAppendsByTerm(inner), written);
-  const broken = { ...noSabotage<RaftMessage, RaftRules>(), ...bug };
-  const replica: typeof broken.replica = (inner, ...rest) =>
-    broken.replica(untilRead ? forgetCommitOnRestart(inner) : inner, ...rest);
-  return { ...broken, rules: { ...AS_IN_THE_PAPER, ...bug.rules }, outbox, replica };
+    recordWrites(bug.outbox?.(inner) ?? splitAppendsByTerm(inner), writeIndexes);
+  const injected = { ...noSabotage<RaftMessage, RaftRules>(), ...bug };
+  const replica: typeof injected.replica = (inner, ...rest) =>
+    injected.replica(untilRead ? forgetCommitOnRestart(inner) : inner, ...rest);
+  return { ...injected, rules: { ...BASIC_RAFT_RULES, ...bug.rules }, outbox, replica };
 }
 
 /**
@@ -77,21 +77,21 @@ function forgetCommitOnRestart(replica: Replica<RaftMessage>): Replica<RaftMessa
 }
 
 /** Whether the picture can show the violation. Two leaders are only visible if both are still leading. */
-function isVisible({ simulation }: AnyRun, report: RunReport, written: WriteIndexes): boolean {
+function isVisible({ simulation }: AnyRun, report: RunReport, writeIndexes: WriteIndexes): boolean {
   const { violation } = report;
   if (violation?.rule === 'Election Safety') {
     return (violation.details?.members ?? []).every((id) => simulation.member(id).status()?.leads === true);
   }
-  return violation?.rule !== 'Leader Completeness' || lostWrites(report, written).length > 0;
+  return violation?.rule !== 'Leader Completeness' || lostWrites(report, writeIndexes).length > 0;
 }
 
-function lostWrites(report: RunReport, written: WriteIndexes): unknown[] {
-  const lost = report.violation?.details?.index ?? Number.POSITIVE_INFINITY;
-  return lostValues(report, written, (index) => index >= lost);
+function lostWrites(report: RunReport, writeIndexes: WriteIndexes): unknown[] {
+  const lostIndex = report.violation?.details?.index ?? Number.POSITIVE_INFINITY;
+  return lostValues(report, writeIndexes, (index) => index >= lostIndex);
 }
 
 export const bugScenario: BugScenario = {
-  scenarioOf: (...parts) => scenarioOf(...parts) as unknown as AnyScenario,
+  scenarioOf: (...parts) => createScenario(...parts) as unknown as AnyScenario,
   isVisible,
   lostWrites,
 };

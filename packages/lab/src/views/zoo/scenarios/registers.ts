@@ -71,8 +71,8 @@ function withVersionStatus(protocol: Protocol<RegistersTypes>): Protocol<Registe
 
 /** Returns the highest sort key that a majority has reached. */
 function quorumSortKey(hosts: ReadonlyMap<number, RegistersHost>, members: number): number {
-  const reached = [...hosts.values()].map((host) => tagToSortKey(host.highestTag(KEY))).sort((a, b) => b - a);
-  return reached[Math.floor(members / 2)] ?? 0;
+  const sortKeys = [...hosts.values()].map((host) => tagToSortKey(host.highestTag(KEY))).sort((a, b) => b - a);
+  return sortKeys[Math.floor(members / 2)] ?? 0;
 }
 
 function tagToSortKey(tag: Tag | null): number {
@@ -121,13 +121,13 @@ const ADAPTER: ProtocolAdapter = {
 };
 
 /** Timing with anti-entropy slow enough that requests encounter stale replicas. */
-const SLOW = { exchangeUs: 1_000_000, retryUs: 300_000, auditUs: 4_000_000, awayUs: 1_000_000 };
+const SLOW_ANTI_ENTROPY = { exchangeUs: 1_000_000, retryUs: 300_000, auditUs: 4_000_000, awayUs: 1_000_000 };
 const REQUEST_OPTIONS = { level: 'strong', degradeTo: null, timeoutUs: 150_000, token: null } as const;
 
 type Workload = Parameters<Scenario<RegistersTypes>['workload']>[0];
 
 /** Clients write and read one key, `x`, which must be linearizable. */
-const ONE_KEY: Workload = {
+const SINGLE_KEY_WORKLOAD: Workload = {
   name: 'registers',
   model: 'register',
   begin: ({ draw, fresh }) =>
@@ -143,19 +143,19 @@ const ONE_KEY: Workload = {
   },
 };
 
-function scenarioOf(bug: ZooBug): AnyScenario {
+function createScenario(bug: ZooBug): AnyScenario {
   const rules = REGISTER_BUGS.find(({ id }) => id === bug.id)?.change ?? {};
   return (
     scenario<RegistersTypes>({
       name: scenarioName(bug),
-      replicas: (_, members = 5) => withVersionStatus(registers(members, { timing: SLOW, rules })),
+      replicas: (_, members = 5) => withVersionStatus(registers(members, { timing: SLOW_ANTI_ENTROPY, rules })),
       mayStop: true,
       clients: 4,
       latency: LATENCY,
       paceUs: TIMING.electionTimeoutUs,
       thinkUs: TIMING.electionTimeoutUs / 4,
     })
-      .workload(ONE_KEY)
+      .workload(SINGLE_KEY_WORKLOAD)
       .faults(...FAULT_MIXES[bug.faults])
       // The history checker detects all of these bugs.
       .always(ONLY_LINEARIZABILITY)
@@ -163,4 +163,4 @@ function scenarioOf(bug: ZooBug): AnyScenario {
   );
 }
 
-export const bugScenario: BugScenario = { scenarioOf, isVisible: () => true, adapter: ADAPTER };
+export const bugScenario: BugScenario = { scenarioOf: createScenario, isVisible: () => true, adapter: ADAPTER };

@@ -10,25 +10,25 @@ export const SLOW_DISKS = { minLatencyUs: 8_000, maxLatencyUs: 16_000 } as const
 const REGISTERS: Workload<RaftTypes['request']> = kv.registers({ keys: 1, mix: { reads: 35, writes: 65 } });
 
 /** Clients write and read one key, `x`. */
-export const ONE_KEY: typeof REGISTERS = {
+export const SINGLE_KEY_WORKLOAD: typeof REGISTERS = {
   ...REGISTERS,
   begin: (choice) => ({ ...REGISTERS.begin({ ...choice, known: () => null }), key: 'x' }),
 };
 
 /** Clients only write, because a lost write is detected without a read. */
-export const WRITES: typeof REGISTERS = {
+export const WRITE_ONLY_WORKLOAD: typeof REGISTERS = {
   ...REGISTERS,
   begin: ({ fresh }) => ({ f: 'write', key: 'x', value: fresh() }),
 };
 
 /** Records the entries that a replica writes to its log. */
-export function recordWrites<Message>(inner: Outbox<Message>, written: WriteIndexes): Outbox<Message> {
+export function recordWrites<Message>(inner: Outbox<Message>, writeIndexes: WriteIndexes): Outbox<Message> {
   return {
     put: (effect: Effect<Message>) => {
       const record = effect.type === 'persist' ? effect.record : null;
       const entry =
         record?.type === 'entry' ? record.entry : record?.type === 'accepted' ? record.accepted.entry : null;
-      if (entry !== null) written.set(toLogEntry(entry).text, entry.index);
+      if (entry !== null) writeIndexes.set(toLogEntry(entry).text, entry.index);
       inner.put(effect);
     },
   };
@@ -37,10 +37,10 @@ export function recordWrites<Message>(inner: Outbox<Message>, written: WriteInde
 /** Returns the acknowledged values at the lost log indexes. */
 export function lostValues(
   { history }: RunReport,
-  written: WriteIndexes,
+  writeIndexes: WriteIndexes,
   isLost: (index: number) => boolean,
 ): unknown[] {
   return history.flatMap(({ type, f, value }) =>
-    type === 'ok' && f === 'write' && isLost(written.get(`x=${String(value)}`) ?? 0) ? [value] : [],
+    type === 'ok' && f === 'write' && isLost(writeIndexes.get(`x=${String(value)}`) ?? 0) ? [value] : [],
   );
 }

@@ -14,7 +14,7 @@ import { type StoreTracer, tapOptions } from '../../../../engine/tapped-store.ts
 import type { LogEntry } from '../../../../run/recording.ts';
 import { memberName } from '../../../../run/scene.ts';
 import { FAULT_MIXES } from '../../../zoo/scenarios/faults.ts';
-import { SLOW_DISKS, WRITES } from '../../../zoo/scenarios/store.ts';
+import { SLOW_DISKS, WRITE_ONLY_WORKLOAD } from '../../../zoo/scenarios/store.ts';
 import { type Band, type Call, framesUntil, type State, type Timeline, type World } from '../timeline/timeline.ts';
 
 export interface Test {
@@ -126,7 +126,7 @@ function runSeed({ bug, trouble }: Test, seed: number, tracer?: Tracer): Run<Raf
     thinkUs: TIMING.electionTimeoutUs * 2,
     faultPhaseUs: UNTIL_MS * 1_000,
   })
-    .workload(WRITES)
+    .workload(WRITE_ONLY_WORKLOAD)
     .faults(...(trouble === 'none' ? [] : FAULT_MIXES[trouble]))
     .always(raft.leaderCompleteness);
   const run = new Run(spec, seed);
