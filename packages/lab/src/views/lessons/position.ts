@@ -10,7 +10,7 @@ import type { AnyLesson, AnyPictureLesson, Lesson, Question, Step } from './less
 import type { Schedule } from './rehearse.ts';
 import { SCHEDULES } from './schedules.ts';
 
-interface PositionIn<LessonType extends AnyLesson> {
+interface BasePosition<LessonType extends AnyLesson> {
   readonly lesson: LessonType;
   /** The lesson's 1-based number. */
   readonly number: number;
@@ -19,14 +19,14 @@ interface PositionIn<LessonType extends AnyLesson> {
   readonly step: LessonType['steps'][number] | null;
 }
 
-/** A step of a lesson about a cluster in the ring. */
-export interface RingPosition extends PositionIn<Lesson> {
+/** A step of a lesson that shows a cluster as a ring of replicas. */
+export interface RingPosition extends BasePosition<Lesson> {
   readonly step: Step | null;
   readonly schedule: Schedule;
 }
 
-/** A step of a lesson with a picture of its own. */
-export interface PicturePosition extends PositionIn<AnyPictureLesson> {
+/** A step of a lesson that shows a custom picture instead of the ring. */
+export interface PicturePosition extends BasePosition<AnyPictureLesson> {
   readonly schedule: null;
 }
 
@@ -37,13 +37,13 @@ const LEAD_IN_US = 40_000;
 
 /** Parses a position. Returns null for the table of contents. */
 export function parsePosition(viewState: string): LessonPosition | null {
-  const [id, count = '1'] = viewState.split('/');
-  const found = LESSONS.findIndex((each) => each.id === id);
-  const lesson = LESSONS[found];
+  const [id, stepNumber = '1'] = viewState.split('/');
+  const lessonIndex = LESSONS.findIndex((each) => each.id === id);
+  const lesson = LESSONS[lessonIndex];
   if (lesson === undefined) return null;
   const last = lesson.steps.length;
-  const index = /^\d{1,2}$/.test(count) ? Math.max(0, Math.min(last, Number(count) - 1)) : 0;
-  const number = found + 1;
+  const index = /^\d{1,2}$/.test(stepNumber) ? Math.max(0, Math.min(last, Number(stepNumber) - 1)) : 0;
+  const number = lessonIndex + 1;
   if ('picture' in lesson) return { lesson, schedule: null, number, index, step: lesson.steps[index] ?? null };
   const schedule = SCHEDULES[lesson.id];
   return schedule === undefined ? null : { lesson, schedule, number, index, step: lesson.steps[index] ?? null };
@@ -67,7 +67,7 @@ export function findRun({ steps, setup }: Lesson, { runs }: Schedule, index: num
   return { plan: { setup: steps[first]?.setup ?? setup, changes, first: null }, first, last: next - 1 };
 }
 
-export interface Times {
+export interface StepTimes {
   /** When the previous step ended, if it belongs to the same run; otherwise 0. */
   readonly beforeUs: number;
   /** Where playback starts. */
@@ -78,7 +78,7 @@ export interface Times {
   readonly endUs: number;
 }
 
-export function stepTimes({ steps, runs }: Schedule, index: number): Times {
+export function stepTimes({ steps, runs }: Schedule, index: number): StepTimes {
   const beforeUs = runs.some(({ first }) => first === index) ? 0 : (steps[index - 1]?.[1] ?? 0);
   const [startUs, endUs] = steps[index] ?? [beforeUs, Number.POSITIVE_INFINITY];
   return { beforeUs, fromUs: Math.max(beforeUs, startUs - LEAD_IN_US), startUs, endUs };
@@ -96,16 +96,16 @@ export function decorateScene(
   const lost = step?.loses !== undefined && scene.atUs >= endUs ? `x=${step.loses}` : '';
   // The clients replace the bubbles at the replicas.
   const members = markLost(scene, lost).members.map(({ read: _read, ...member }) => member);
-  const drawn = { ...scene, members, showsTerms: lesson.showsTerms === true };
-  if (lesson.hasClients !== true) return drawn;
+  const decorated = { ...scene, members, showsTerms: lesson.showsTerms === true };
+  if (lesson.hasClients !== true) return decorated;
   const receivers = findRun(lesson, schedule, index).plan.changes.flatMap(({ change }) =>
     change.type === 'write' || change.type === 'read' ? [change.member] : [],
   );
-  return { ...drawn, clients: clientsAt(listOperations(recording, receivers), recording.size, scene.atUs, beforeUs) };
+  return { ...decorated, clients: clientsAt(listOperations(recording, receivers), recording.size, scene.atUs, beforeUs) };
 }
 
 /** Returns the index of the option that is correct for the run. */
-export function findCorrectOption({ options }: Question, recording: Recording, { startUs, endUs }: Times): number {
-  const seen = { recording, start: sceneAt(recording, startUs, 0), end: sceneAt(recording, endUs, 0) };
-  return options.findIndex(([, isRight]) => isRight(seen));
+export function findCorrectOption({ options }: Question, recording: Recording, { startUs, endUs }: StepTimes): number {
+  const observation = { recording, start: sceneAt(recording, startUs, 0), end: sceneAt(recording, endUs, 0) };
+  return options.findIndex(([, isRight]) => isRight(observation));
 }

@@ -1,6 +1,6 @@
 /**
- * Computes the time of every cue in a lesson. The result is stored in schedules.ts, so that the page need not compute
- * it.
+ * A lesson is scripted as cues, such as "crash a replica" or "wait for an election". This module computes the time of
+ * every cue. The result is stored in schedules.ts, so that the page need not compute it.
  */
 import type { TimedChange } from '../../run/changes.ts';
 import type { Plan } from '../../run/messages.ts';
@@ -71,6 +71,6 @@ async function findDifferenceUs(
   const withoutRule = await recordRun({ setup: worlds.withoutRule.setup, changes, first: null }, untilUs);
   const difference = findFirstDifference({ withRule, withoutRule }, untilUs);
   if (difference !== null && difference.atUs >= nowUs) return difference.atUs;
-  const found = difference === null ? 'never differ' : `differ at ${difference.atUs} us (${difference.words.join('')})`;
-  throw new Error(`${where}: the worlds ${found}, but the step waits from ${nowUs} us. Change the lesson's seed.`);
+  const problem = difference === null ? 'never differ' : `differ at ${difference.atUs} us (${difference.words.join('')})`;
+  throw new Error(`${where}: the worlds ${problem}, but the step waits from ${nowUs} us. Change the lesson's seed.`);
 }

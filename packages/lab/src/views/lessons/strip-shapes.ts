@@ -20,7 +20,7 @@ export interface LessonStrip {
 }
 
 const SUMMARY_LABEL = 'Your turn';
-const ROW = 17;
+const ROW_HEIGHT = 17;
 const MERGE_DISTANCE = 24;
 
 /** Returns the timeline of a lesson with its own picture, which shows only the steps and the current position. */
@@ -51,7 +51,7 @@ export function lessonStrip(recording: Recording, place: RingPosition, atUs: num
     return stepWidth * (first + step + (toUs === undefined ? 0 : (us - fromUs) / (toUs - fromUs)));
   };
   const nowX = index === lesson.steps.length ? stepWidth * (index + 0.5) : x(atUs);
-  const visible = (fromUs: number, toUs: number): { x: number; width: number } => {
+  const visibleExtent = (fromUs: number, toUs: number): { x: number; width: number } => {
     const left = Math.min(nowX, x(fromUs));
     return { x: left, width: Math.max(0, Math.min(nowX, toUs >= atUs ? nowX : x(toUs)) - left) };
   };
@@ -59,17 +59,17 @@ export function lessonStrip(recording: Recording, place: RingPosition, atUs: num
   return {
     steps,
     bands: bands.map((band, i) => {
-      const isSecond = bands.slice(0, i).some(({ toUs, type }) => type !== 'none' && toUs > band.fromUs);
-      const place = visible(band.fromUs, band.toUs);
+      const isSecondRow = bands.slice(0, i).some(({ toUs, type }) => type !== 'none' && toUs > band.fromUs);
+      const place = visibleExtent(band.fromUs, band.toUs);
       return {
         ...place,
         width: Math.max(0, place.width - 1.5),
-        y: isSecond ? ROW : 0,
+        y: isSecondRow ? ROW_HEIGHT : 0,
         type: band.type,
         text: bandLabel(band, place.width),
       };
     }),
-    pools: findPartitions(recording, atUs).map(([fromUs, toUs]) => visible(fromUs, toUs)),
+    pools: findPartitions(recording, atUs).map(([fromUs, toUs]) => visibleExtent(fromUs, toUs)),
     stops: findCrashes(recording, firstUs, atUs).reduce<{ x: number; name: string }[]>(
       (stops, { atUs: stopUs, member }) => {
         const last = stops.at(-1);

@@ -49,7 +49,7 @@ function PictureWords({ run, position }: PositionProps<PicturePosition>): JSX.El
   const viewState = run.viewState.value;
   useEffect(() => enterPicture(viewState, position), [stepLinkTo(position.lesson, position.index)]);
   return (
-    <Texts
+    <LessonText
       viewState={viewState}
       position={position}
       player={picturePlayer(position)}
@@ -71,13 +71,13 @@ function RingWords({ run, position }: PositionProps<RingPosition>): JSX.Element 
   const texts = { viewState: run.viewState.value, position, player: ringPlayer(run, position) };
   return (
     <>
-      <Texts {...texts} asked={asked ?? EMPTY_SCENE} scene={scene ?? EMPTY_SCENE} />
+      <LessonText {...texts} asked={asked ?? EMPTY_SCENE} scene={scene ?? EMPTY_SCENE} />
       {scene !== null && <MembersTable scene={scene} />}
     </>
   );
 }
 
-interface TextsProps {
+interface LessonTextProps {
   readonly viewState: string;
   readonly position: LessonPosition;
   readonly player: Player;
@@ -86,7 +86,7 @@ interface TextsProps {
   readonly scene: Scene;
 }
 
-function Texts(props: TextsProps): JSX.Element {
+function LessonText(props: LessonTextProps): JSX.Element {
   const { lesson, index, number, step } = props.position;
   // Scrolls to the top, because on a phone the user has scrolled past the picture to reach the link to this step.
   useEffect(() => scrollTo({ top: 0 }), [lesson, index]);
@@ -95,19 +95,19 @@ function Texts(props: TextsProps): JSX.Element {
       <p class="where">
         <a href="#lessons">Lesson {number}</a> · {lessonTitle(lesson)}
       </p>
-      {step === null ? <End position={props.position} /> : <Quiz {...props} step={step} />}
+      {step === null ? <LessonSummary position={props.position} /> : <Quiz {...props} step={step} />}
     </div>
   );
 }
 
-type QuizProps = TextsProps & { readonly step: NonNullable<LessonPosition['step']> };
+type QuizProps = LessonTextProps & { readonly step: NonNullable<LessonPosition['step']> };
 
 function Quiz(props: QuizProps): JSX.Element {
   const { viewState, position, player, asked, step } = props;
   const { question, says } = step;
   const box = useRef<HTMLDivElement>(null);
   const { guess: guessed, isSeen } = getProgress(viewState);
-  const right = isSeen ? player.answer() : null;
+  const correctOption = isSeen ? player.answer() : null;
   useEffect(() => {
     if (isSeen) remember(position.lesson, position.index);
     // Moves the focus on, so that users who answered by keyboard can continue by keyboard.
@@ -132,7 +132,7 @@ function Quiz(props: QuizProps): JSX.Element {
           <button
             key={text}
             type="button"
-            class={`act option${i === right ? ' right' : ''}`}
+            class={`act option${i === correctOption ? ' right' : ''}`}
             aria-keyshortcuts={String(i + 1)}
             aria-pressed={guessed === i}
             aria-disabled={guessed !== null}
@@ -140,7 +140,7 @@ function Quiz(props: QuizProps): JSX.Element {
           >
             <i aria-hidden="true" />
             <span>{text}</span>
-            {i === right && <b>Right</b>}
+            {i === correctOption && <b>Right</b>}
             {guessed === null && <kbd aria-hidden="true">{i + 1}</kbd>}
           </button>
         ))}
@@ -192,7 +192,7 @@ function Answer({ viewState, position, player, step, scene }: QuizProps): JSX.El
   );
 }
 
-function End({ position: { lesson, number } }: { readonly position: LessonPosition }): JSX.Element {
+function LessonSummary({ position: { lesson, number } }: { readonly position: LessonPosition }): JSX.Element {
   const next = LESSONS[number];
   const { link, text } = lesson.view ?? { link: '#cluster', text: 'Break this cluster yourself' };
   return (

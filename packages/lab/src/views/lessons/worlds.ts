@@ -1,4 +1,7 @@
-/** The two side-by-side runs (worlds) of a step. The page's own run is one of them. */
+/**
+ * A lesson step can show two runs ("worlds") side by side: one in which the replicas follow a protocol rule, and one in
+ * which they break it. The page's own run is one of the two.
+ */
 
 import type { Plan } from '../../run/messages.ts';
 import type { Recording } from '../../run/recording.ts';
@@ -14,10 +17,10 @@ export function planOtherWorld({ lesson, schedule, index }: RingPosition, worlds
   const keepsRule = JSON.stringify(plan.setup) === JSON.stringify(worlds.withRule.setup);
   // Later steps may name a replica that the other world does not have.
   const changes = plan.changes.filter(({ atUs }) => atUs <= stepTimes(schedule, index).endUs);
-  const other: Plan = { ...plan, changes, setup: (keepsRule ? worlds.withoutRule : worlds.withRule).setup };
-  const recordingsOf = (own: Recording, otherRun: Recording): Worlds<Recording> =>
-    keepsRule ? { withRule: own, withoutRule: otherRun } : { withRule: otherRun, withoutRule: own };
-  return { plan: other, recordingsOf };
+  const otherPlan: Plan = { ...plan, changes, setup: (keepsRule ? worlds.withoutRule : worlds.withRule).setup };
+  const recordingsOf = (pageRun: Recording, otherRun: Recording): Worlds<Recording> =>
+    keepsRule ? { withRule: pageRun, withoutRule: otherRun } : { withRule: otherRun, withoutRule: pageRun };
+  return { plan: otherPlan, recordingsOf };
 }
 
 /** Returns the scenes of both worlds at this time. Only the world without the rule marks a write as lost. */

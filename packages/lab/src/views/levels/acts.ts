@@ -19,7 +19,7 @@ export interface Plan {
 /** The cluster size is odd, so that one side of each partition has a majority. */
 export const MEMBERS = { min: 3, max: 7, step: 2 } as const;
 const ACTIONS_MAX = 200;
-const AFTER_MAX_US = 10_000_000;
+const MAX_DELAY_US = 10_000_000;
 
 /** The default plan: during a partition, the majority writes a value that the minority cannot see. */
 export const DEFAULT_PLAN: Plan = {
@@ -35,8 +35,8 @@ export const DEFAULT_PLAN: Plan = {
 /** Formats a plan, such as `5.1.3~0c2~50000w4strong`. */
 export function formatPlan({ members, reads, writes, acts }: Plan): string {
   const texts = acts.map((act) => {
-    const what = act.type === 'cut' ? `c${act.left}` : `w${act.member}${act.level}`;
-    return `${act.afterUs}${what}`;
+    const actionCode = act.type === 'cut' ? `c${act.left}` : `w${act.member}${act.level}`;
+    return `${act.afterUs}${actionCode}`;
   });
   return [`${members}.${reads}.${writes}`, ...texts].join('~');
 }
@@ -46,18 +46,18 @@ export function parsePlan(text: string): Plan {
   const [counts = '', ...texts] = text.split('~');
   const [members = 0, reads = 0, writes = 0] = /^\d\.\d\.\d$/.test(counts) ? counts.split('.').map(Number) : [];
   const acts = texts.map((each) => parseAction(each, members));
-  const areQuorums = [reads, writes].every((size) => size >= 1 && size <= members);
+  const areQuorumsValid = [reads, writes].every((size) => size >= 1 && size <= members);
   const isOdd = members % 2 === 1;
-  const isValid = isOdd && members >= MEMBERS.min && members <= MEMBERS.max && areQuorums && acts.length <= ACTIONS_MAX;
+  const isValid = isOdd && members >= MEMBERS.min && members <= MEMBERS.max && areQuorumsValid && acts.length <= ACTIONS_MAX;
   return isValid && acts.every((act) => act !== null) ? { members, reads, writes, acts } : DEFAULT_PLAN;
 }
 
 function parseAction(text: string, members: number): Action | null {
-  const [, after = '', what, number = '', word = ''] = /^(\d{1,8})([cw])(\d)([a-z]*)$/.exec(text) ?? [];
-  const [afterUs, target] = [Number(after), Number(number)];
-  if (what === undefined || afterUs > AFTER_MAX_US) return null;
-  if (what === 'c') return target < members && word === '' ? { type: 'cut', left: target, afterUs } : null;
-  const level = LEVELS.find((name) => name === word);
+  const [, delayText = '', actionCode, targetText = '', levelText = ''] = /^(\d{1,8})([cw])(\d)([a-z]*)$/.exec(text) ?? [];
+  const [afterUs, target] = [Number(delayText), Number(targetText)];
+  if (actionCode === undefined || afterUs > MAX_DELAY_US) return null;
+  if (actionCode === 'c') return target < members && levelText === '' ? { type: 'cut', left: target, afterUs } : null;
+  const level = LEVELS.find((name) => name === levelText);
   const isMember = target >= 1 && target <= members;
   return level !== undefined && isMember ? { type: 'write', member: target, level, afterUs } : null;
 }

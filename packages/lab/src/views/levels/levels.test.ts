@@ -20,20 +20,20 @@ describe('a register on five replicas', () => {
   });
 
   const play = (...acts: Action[]): Moment[] => [...world.play(acts)];
-  const last = (...acts: Action[]): Moment => play(...acts).at(-1) as Moment;
+  const lastMoment = (...acts: Action[]): Moment => play(...acts).at(-1) as Moment;
   /** Returns one string per level, with a letter per replica: `n` (newest), `o` (old) or `r` (refused). */
-  const answers = (moment: Moment): string[] =>
+  const summarizeReads = (moment: Moment): string[] =>
     LEVELS.map((level) => moment.answers[level].map(({ type }) => type.charAt(0)).join(''));
 
   test('returns the same value at every level when idle', () => {
-    const moment = last();
-    expect(answers(moment)).toEqual(['nnnnn', 'nnnnn', 'nnnnn', 'nnnnn']);
+    const moment = lastMoment();
+    expect(summarizeReads(moment)).toEqual(['nnnnn', 'nnnnn', 'nnnnn', 'nnnnn']);
     expect(describeMoment(moment, undefined).main).toBe('All replicas have x = 1, so all levels answer the same.');
   });
 
   test('in the minority of a partition, weak reads are stale and strong reads are rejected', () => {
-    const moment = last(cut, write(4, 'strong'));
-    expect(answers(moment)).toEqual(['oonnn', 'oonnn', 'rrnnn', 'rrnnn']);
+    const moment = lastMoment(cut, write(4, 'strong'));
+    expect(summarizeReads(moment)).toEqual(['oonnn', 'oonnn', 'rrnnn', 'rrnnn']);
     expect(describeMoment(moment, write(4, 'strong'))).toEqual({
       main: 'A and\u00a0B lack x = 2.',
       more: 'Weak and\u00a0eventual reads answer something old there. Causal and\u00a0strong reads are refused.',
@@ -45,22 +45,22 @@ describe('a register on five replicas', () => {
       ({ held }) => held.filter(({ isNewest }) => isNewest).length === 2,
     );
     if (moment === undefined) expect.fail('the write never has two copies');
-    expect(answers(moment).at(-1)).toBe('rrnnn');
+    expect(summarizeReads(moment).at(-1)).toBe('rrnnn');
     expect(describeMoment(moment, write(4, 'strong')).more).toMatch(
       /trong reads find it after a wait at [CE], but are refused at A and\sB\.$/,
     );
   });
 
   test('a strong read in the majority misses an eventual write in the minority', () => {
-    const moment = last(cut, write(1, 'eventual'));
-    expect(answers(moment)).toEqual(['nnooo', 'nnooo', 'nnrrr', 'rrooo']);
+    const moment = lastMoment(cut, write(1, 'eventual'));
+    expect(summarizeReads(moment)).toEqual(['nnooo', 'nnooo', 'nnrrr', 'rrooo']);
     expect(describeMoment(moment, write(1, 'eventual')).more).toContain(
       'Strong reads promise only to find strong writes.',
     );
   });
 
   test('a minority rejects a strong write', () => {
-    const moment = last(cut, write(2, 'strong'));
+    const moment = lastMoment(cut, write(2, 'strong'));
     expect(moment.held.map(({ value }) => value)).toEqual(['1', '1', '1', '1', '1']);
     expect(describeMoment(moment, write(2, 'strong'))).toEqual({
       main: 'B refuses the strong write.',
@@ -73,8 +73,8 @@ describe('a register on five replicas', () => {
     expect(held[0]).toBe(1);
     expect(held).toEqual(held.toSorted());
     expect(held.at(-1)).toBe(5);
-    const healed = last(cut, write(4, 'strong'), { type: 'cut', left: 0, afterUs: 100_000 });
-    expect(answers(healed)).toEqual(['nnnnn', 'nnnnn', 'nnnnn', 'nnnnn']);
+    const healed = lastMoment(cut, write(4, 'strong'), { type: 'cut', left: 0, afterUs: 100_000 });
+    expect(summarizeReads(healed)).toEqual(['nnnnn', 'nnnnn', 'nnnnn', 'nnnnn']);
   });
 
   test('replays a plan identically after playing another one', () => {
@@ -86,19 +86,19 @@ describe('a register on five replicas', () => {
 });
 
 describe('quorums', () => {
-  test('overlap if and only if R + W > N', () => {
+  test('read and write quorums overlap if and only if R + W > N', () => {
     for (const { reads, writes, isSure, missed } of quorumCells(5).flat()) {
       expect(isSure).toBe(reads + writes > 5);
       expect(missed === 0).toBe(isSure);
     }
   });
 
-  test('are described by how many reads can miss a write', () => {
+  test('the caption says how many reads can miss a write', () => {
     expect(describeQuorums(5, 1, 3).main).toBe('40 of 100 reads can miss the newest write.');
     expect(describeQuorums(5, 3, 3).main).toBe('Every read finds the newest write.');
   });
 
-  test('have a latency that grows with their size', () => {
+  test('latency grows with the quorum size', () => {
     const { readUs, writeUs } = measureLatencies(5);
     expect(readUs[0]).toBe(0);
     for (const times of [readUs, writeUs]) expect(times).toEqual(times.toSorted((a, b) => a - b));
@@ -106,7 +106,7 @@ describe('quorums', () => {
 });
 
 describe('a plan in the URL', () => {
-  test('round-trips', () => {
+  test('a plan survives formatting and parsing', () => {
     expect(parsePlan(formatPlan(DEFAULT_PLAN))).toEqual(DEFAULT_PLAN);
   });
 
@@ -117,7 +117,7 @@ describe('a plan in the URL', () => {
     },
   );
 
-  test('never grows too long to be parsed', () => {
+  test('a plan never grows too long to be parsed', () => {
     let plan = DEFAULT_PLAN;
     for (let i = 0; i < 250; i++) plan = withAction(plan, cut);
     expect(parsePlan(formatPlan(plan))).toEqual(plan);

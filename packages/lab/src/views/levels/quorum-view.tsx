@@ -5,7 +5,7 @@ import { Slider } from '../controls/controls.tsx';
 import { MEMBERS, type Plan } from './acts.ts';
 import { client, getPlan, setPlan } from './client.ts';
 import { describeQuorums, type QuorumCell, quorumCells } from './quorums.ts';
-import { waits } from './show.ts';
+import { latencies } from './show.ts';
 
 export function QuorumView({ run }: ViewProps): JSX.Element {
   const plan = getPlan(run);
@@ -42,15 +42,15 @@ export function QuorumView({ run }: ViewProps): JSX.Element {
       <div class="quorum-words" aria-live="polite">
         <h2>{main}</h2>
         <p>{more}</p>
-        <Costs plan={plan} />
+        <QuorumLatencies plan={plan} />
       </div>
     </section>
   );
 }
 
-function Costs({ plan: { members, reads, writes } }: { readonly plan: Plan }): JSX.Element | null {
-  if (waits.value?.members !== members) return null;
-  const { readUs, writeUs } = waits.value;
+function QuorumLatencies({ plan: { members, reads, writes } }: { readonly plan: Plan }): JSX.Element | null {
+  if (latencies.value?.members !== members) return null;
+  const { readUs, writeUs } = latencies.value;
   const text = (us = 0): string => (us < 500 ? 'no time' : `${Math.round(us / 1_000)} ms`);
   return (
     <p>
@@ -67,42 +67,42 @@ interface MapProps {
 }
 
 /** The cell size in pixels: by default, and with many replicas. */
-const CELL = 34;
-const SMALL_CELL = 28;
-const MANY = 6;
+const CELL_SIZE = 34;
+const SMALL_CELL_SIZE = 28;
+const MAX_LARGE_CELLS = 6;
 const GAP = 3;
-const AXIS = 22;
-const TITLE = 22;
+const AXIS_SIZE = 22;
+const TITLE_HEIGHT = 22;
 
 /** A clickable grid of all quorum sizes. Keyboard users set the same values with the sliders. */
 function QuorumMap({ cells, plan, onPick }: MapProps): JSX.Element {
-  const cell = cells.length > MANY ? SMALL_CELL : CELL;
-  const side = cells.length * cell;
+  const cellSize = cells.length > MAX_LARGE_CELLS ? SMALL_CELL_SIZE : CELL_SIZE;
+  const side = cells.length * cellSize;
   return (
-    <svg class="quorum-map" width={side + AXIS} height={TITLE + side + AXIS} aria-hidden="true">
-      <text x={AXIS} y="12">
+    <svg class="quorum-map" width={side + AXIS_SIZE} height={TITLE_HEIGHT + side + AXIS_SIZE} aria-hidden="true">
+      <text x={AXIS_SIZE} y="12">
         missed, of 100 reads
       </text>
       {cells.flat().map(({ reads, writes, isSure, missed }) => {
         const isChosen = reads === plan.reads && writes === plan.writes;
-        const [x, y] = [AXIS + (writes - 1) * cell, TITLE + side - reads * cell];
+        const [x, y] = [AXIS_SIZE + (writes - 1) * cellSize, TITLE_HEIGHT + side - reads * cellSize];
         return (
           <g
             key={`${reads} ${writes}`}
             class={`${isSure ? 'sure' : 'unsure'}${isChosen ? ' chosen' : ''}`}
             onClick={() => onPick({ reads, writes })}
           >
-            <rect x={x + GAP / 2} y={y + GAP / 2} width={cell - GAP} height={cell - GAP} rx="5" />
-            <text x={x + cell / 2} y={y + cell / 2 + 4.5} text-anchor="middle">
+            <rect x={x + GAP / 2} y={y + GAP / 2} width={cellSize - GAP} height={cellSize - GAP} rx="5" />
+            <text x={x + cellSize / 2} y={y + cellSize / 2 + 4.5} text-anchor="middle">
               {isSure ? '✓' : missed}
             </text>
           </g>
         );
       })}
-      <text class="tick" x={AXIS + side / 2} y={TITLE + side + 17} text-anchor="middle">
+      <text class="tick" x={AXIS_SIZE + side / 2} y={TITLE_HEIGHT + side + 17} text-anchor="middle">
         W
       </text>
-      <text class="tick" x={8} y={TITLE + side / 2 + 4} text-anchor="middle">
+      <text class="tick" x={8} y={TITLE_HEIGHT + side / 2 + 4} text-anchor="middle">
         R
       </text>
     </svg>

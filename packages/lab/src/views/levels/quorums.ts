@@ -12,9 +12,9 @@ const TRIALS = 4_000;
 
 /** Measures request latencies on this view's network. The replica that a client contacts responds immediately. */
 export function measureLatencies(members: number): Latencies {
-  const own = { w: [], a: [], r: [], s: [] };
-  const other = { w: [LATENCY], a: [LATENCY], r: [LATENCY], s: [LATENCY] };
-  const replicas = Array.from({ length: members }, (_, i) => (i === 0 ? own : other));
+  const localReplica = { w: [], a: [], r: [], s: [] };
+  const remoteReplica = { w: [LATENCY], a: [LATENCY], r: [LATENCY], s: [LATENCY] };
+  const replicas = Array.from({ length: members }, (_, i) => (i === 0 ? localReplica : remoteReplica));
   const trials = new WarsTrials({ replicas, trials: TRIALS, seed: 1 });
   const sizes = replicas.map((_, i) => i + 1);
   return {
@@ -47,15 +47,15 @@ export function describeQuorums(members: number, reads: number, writes: number):
   const cell = quorumCells(members)[reads - 1]?.[writes - 1];
   // Non-breaking spaces keep each formula on one line.
   const sum = `R + W = ${reads + writes}`.replaceAll(' ', '\u00a0');
-  const all = `N\u00a0=\u00a0${members}`;
+  const replicaCountText = `N\u00a0=\u00a0${members}`;
   if (cell === undefined || cell.isSure) {
     return {
       main: 'Every read finds the newest write.',
-      more: `${sum} is more than ${all}, so each read asks at least one replica that has it.`,
+      more: `${sum} is more than ${replicaCountText}, so each read asks at least one replica that has it.`,
     };
   }
   return {
     main: `${cell.missed} of 100 reads can miss the newest write.`,
-    more: `${sum} is not more than ${all}, so a read may ask only replicas that do not have it yet.`,
+    more: `${sum} is not more than ${replicaCountText}, so a read may ask only replicas that do not have it yet.`,
   };
 }

@@ -83,12 +83,12 @@ function Label({ level, span }: { readonly level: Level; readonly span: number }
 
 /** A button that moves the client to this replica. */
 function Replica({ member }: { readonly member: number }): JSX.Element {
-  const isHere = client.value.member === member;
+  const isSelected = client.value.member === member;
   return (
     <button
       type="button"
       class="replica-disc"
-      aria-pressed={isHere}
+      aria-pressed={isSelected}
       aria-label={`${memberName(member)}: write here`}
       onClick={() => (client.value = { ...client.value, member })}
     >

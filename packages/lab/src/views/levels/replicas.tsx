@@ -5,10 +5,10 @@ import { ReplicaTable, type TableProps } from './replica-table.tsx';
 import { Water, type WaterProps } from './water.tsx';
 
 /** Below this width, the level names are placed above their results. */
-const NARROW = 600;
-const LABELS = 168;
+const NARROW_WIDTH = 600;
+const LABEL_COLUMN_WIDTH = 168;
 /** Columns narrower than this leave no space between the replicas. */
-const TIGHT = 60;
+const TIGHT_COLUMN_WIDTH = 60;
 
 export type ReplicasProps = Omit<TableProps, 'moment' | 'isNarrow'> &
   Pick<WaterProps, 'onCut'> & { readonly moment: TableProps['moment'] | undefined };
@@ -16,10 +16,10 @@ export type ReplicasProps = Omit<TableProps, 'moment' | 'isNarrow'> &
 export function Replicas({ moment, onCut, ...table }: ReplicasProps): JSX.Element {
   const { box, size } = useSize();
   const { width, height } = size.value;
-  const isNarrow = width < NARROW;
-  const labels = isNarrow ? 0 : LABELS;
+  const isNarrow = width < NARROW_WIDTH;
+  const labelWidth = isNarrow ? 0 : LABEL_COLUMN_WIDTH;
   const members = moment?.held.length ?? 0;
-  const isTight = (width - labels) / members < TIGHT;
+  const isTight = (width - labelWidth) / members < TIGHT_COLUMN_WIDTH;
   return (
     <div class={`replicas${isNarrow ? ' narrow' : ''}${isTight ? ' tight' : ''}`} ref={box}>
       {moment !== undefined && width > 0 && (
@@ -27,7 +27,7 @@ export function Replicas({ moment, onCut, ...table }: ReplicasProps): JSX.Elemen
           <Water
             left={moment.left}
             members={members}
-            from={labels}
+            from={labelWidth}
             width={width}
             height={height}
             isTight={isTight}

@@ -10,7 +10,7 @@ export const moments = signal<readonly Moment[]>([]);
 /** The index of the moment that is shown. */
 export const momentIndex = signal(0);
 export const isPlaying = signal(true);
-export const waits = signal<(Latencies & { readonly members: number }) | null>(null);
+export const latencies = signal<(Latencies & { readonly members: number }) | null>(null);
 
 let worker: Worker | null = null;
 let [id, requestedPlan] = [0, ''];
@@ -26,36 +26,36 @@ export function play(plan: Plan): void {
 }
 
 function startWorker(): Worker {
-  const created = new Worker(new URL('./worker.ts', import.meta.url), { type: 'module' });
-  created.addEventListener('message', ({ data }: MessageEvent<ToPage>) => {
-    if (data.type === 'waits') waits.value = { ...data.waits, members: data.members };
-    else if (data.id === id) add(data.moment);
+  const newWorker = new Worker(new URL('./worker.ts', import.meta.url), { type: 'module' });
+  newWorker.addEventListener('message', ({ data }: MessageEvent<ToPage>) => {
+    if (data.type === 'waits') latencies.value = { ...data.waits, members: data.members };
+    else if (data.id === id) addMoment(data.moment);
   });
-  return created;
+  return newWorker;
 }
 
-let shownId = 0;
+let shownRequestId = 0;
 
-function add(moment: Moment): void {
+function addMoment(moment: Moment): void {
   // The old picture stays until the first moment of the new plan arrives.
-  const isNew = shownId !== id;
-  shownId = id;
+  const isNew = shownRequestId !== id;
+  shownRequestId = id;
   moments.value = isNew ? [moment] : [...moments.value, moment];
   if (isNew) momentIndex.value = 0;
 }
 
 /** Steps to the next or previous moment, and pauses. */
-export function step(by: 1 | -1): void {
+export function step(direction: 1 | -1): void {
   isPlaying.value = false;
-  momentIndex.value = Math.max(0, Math.min(moments.value.length - 1, momentIndex.value + by));
+  momentIndex.value = Math.max(0, Math.min(moments.value.length - 1, momentIndex.value + direction));
 }
 
 /** Returns the time between the last action and one that the user would add now. */
 export function nowUs(): number {
   const moment = moments.value[momentIndex.value];
   const isLast = momentIndex.value >= moments.value.length - 1;
-  return Math.round((moment?.sinceUs ?? 0) + (isLast ? SETTLED_US : 0));
+  return Math.round((moment?.sinceUs ?? 0) + (isLast ? SETTLE_DELAY_US : 0));
 }
 
 /** The delay of an action added after the last moment, which lets messages in flight arrive first. */
-const SETTLED_US = 50_000;
+const SETTLE_DELAY_US = 50_000;

@@ -12,22 +12,22 @@ export interface Story {
 export function describeMoment(moment: Moment, act: Action | undefined): Story {
   const { held, answers, left, write } = moment;
   const newest = held.find(({ isNewest }) => isNewest)?.value ?? '';
-  const behind = held.flatMap(({ isNewest }, i) => (isNewest ? [] : [i]));
+  const laggingIndexes = held.flatMap(({ isNewest }, i) => (isNewest ? [] : [i]));
   if (act?.type === 'write' && write === 'refused') return describeRejection(act, moment);
   if (write === 'unknown') {
     return { main: 'Nobody can tell yet whether the write counts.', more: 'It may take effect now, later or never.' };
   }
-  if (behind.length > 0) {
-    const names = behind.map((i) => memberName(i + 1));
-    const lack = names.length === 1 ? 'lacks' : 'lack';
-    return { main: `${formatList(names)} ${lack} x = ${newest}.`, more: describeLaggingReads(answers, behind, left) };
+  if (laggingIndexes.length > 0) {
+    const names = laggingIndexes.map((i) => memberName(i + 1));
+    const verb = names.length === 1 ? 'lacks' : 'lack';
+    return { main: `${formatList(names)} ${verb} x = ${newest}.`, more: describeLaggingReads(answers, laggingIndexes, left) };
   }
   if (left > 0) {
-    const minorityNames = minority(held.length, left).map(memberName);
-    const who = `${formatList(minorityNames)} ${minorityNames.length === 1 ? 'is' : 'are'} a minority.`;
+    const minorityNames = minorityMembers(held.length, left).map(memberName);
+    const minoritySentence = `${formatList(minorityNames)} ${minorityNames.length === 1 ? 'is' : 'are'} a minority.`;
     return {
       main: `The network is cut. All replicas still have x = ${newest}.`,
-      more: `${who} Strong reads are refused there, because the others may write something new.`,
+      more: `${minoritySentence} Strong reads are refused there, because the others may write something new.`,
     };
   }
   const afterUs = answers.strong[0]?.afterUs ?? 0;
@@ -38,11 +38,11 @@ export function describeMoment(moment: Moment, act: Action | undefined): Story {
 }
 
 function describeRejection(act: Extract<Action, { type: 'write' }>, { held, left }: Moment): Story {
-  const reached = act.member <= left ? left : held.length - left;
-  const needed = Math.floor(held.length / 2) + 1;
+  const reachableCount = act.member <= left ? left : held.length - left;
+  const quorumSize = Math.floor(held.length / 2) + 1;
   return {
     main: `${memberName(act.member)} refuses the ${act.level} write.`,
-    more: `It reaches ${reached} of ${held.length} replicas and needs ${needed}. Nothing was written.`,
+    more: `It reaches ${reachableCount} of ${held.length} replicas and needs ${quorumSize}. Nothing was written.`,
   };
 }
 
@@ -56,8 +56,8 @@ const OUTCOME_TEXTS: { readonly [outcome in ReadOutcome]: string } = {
 };
 
 /** Describes what reads return at the replicas that lack the newest version. */
-function describeLaggingReads(answers: Moment['answers'], behind: readonly number[], left: number): string {
-  const outcomesAt = (level: Level): ReadOutcome[] => behind.map((i) => classifyRead(answers[level][i]));
+function describeLaggingReads(answers: Moment['answers'], laggingIndexes: readonly number[], left: number): string {
+  const outcomesAt = (level: Level): ReadOutcome[] => laggingIndexes.map((i) => classifyRead(answers[level][i]));
   // Levels with the same results at every replica share a sentence.
   const groups = new Map<string, Level[]>();
   for (const level of LEVELS)
@@ -65,17 +65,17 @@ function describeLaggingReads(answers: Moment['answers'], behind: readonly numbe
   const texts = [...groups.values()].map((levels) => {
     const outcomes = outcomesAt(levels[0] as Level);
     const kinds = (['newest', 'waits', 'old', 'refused'] as const).filter((outcome) => outcomes.includes(outcome));
-    const where = (outcome: ReadOutcome): string =>
-      formatList(behind.filter((_, i) => outcomes[i] === outcome).map((i) => memberName(i + 1)));
+    const listReplicas = (outcome: ReadOutcome): string =>
+      formatList(laggingIndexes.filter((_, i) => outcomes[i] === outcome).map((i) => memberName(i + 1)));
     const parts = kinds.map((outcome) =>
       kinds.length > 1
-        ? `${OUTCOME_TEXTS[outcome]} at ${where(outcome)}`
+        ? `${OUTCOME_TEXTS[outcome]} at ${listReplicas(outcome)}`
         : `${OUTCOME_TEXTS[outcome]}${outcome === 'old' ? ' there' : ''}`,
     );
     return `${capitalize(formatList(levels))} reads ${parts.join(', but ')}.`;
   });
-  const missed = outcomesAt('strong').includes('old') && left > 0;
-  return [...texts, ...(missed ? ['Strong reads promise only to find strong writes.'] : [])].join(' ');
+  const strongReadMissed = outcomesAt('strong').includes('old') && left > 0;
+  return [...texts, ...(strongReadMissed ? ['Strong reads promise only to find strong writes.'] : [])].join(' ');
 }
 
 function classifyRead(answer: Answer | undefined): ReadOutcome {
@@ -85,7 +85,7 @@ function classifyRead(answer: Answer | undefined): ReadOutcome {
 }
 
 /** Returns the members on the smaller side of the partition. */
-function minority(members: number, left: number): number[] {
+function minorityMembers(members: number, left: number): number[] {
   const ids = Array.from({ length: members }, (_, i) => i + 1);
   return left <= members / 2 ? ids.slice(0, left) : ids.slice(left);
 }

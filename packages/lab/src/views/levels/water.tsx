@@ -1,6 +1,6 @@
 /**
- * Draws the partition as a strip of water through the table. The other gaps between replicas are buttons that move the
- * partition there.
+ * Draws a network partition as a strip of water between two columns of the replica table. The other gaps between
+ * replicas are buttons that move the partition there.
  */
 import type { JSX } from 'preact';
 import { Icon } from '../../page/icons.tsx';
@@ -20,25 +20,25 @@ export interface WaterProps {
   readonly onCut?: (left: number) => void;
 }
 
-const CANAL = 20;
-const NARROW_CANAL = 12;
-const TIGHT_CANAL = 6;
-const NARROW = 90;
-const RIPPLE_EVERY = 46;
+const STRIP_WIDTH = 20;
+const NARROW_STRIP_WIDTH = 12;
+const TIGHT_STRIP_WIDTH = 6;
+const NARROW_COLUMN_WIDTH = 90;
+const RIPPLE_SPACING = 46;
 
 export function Water({ left, members, from, width, height, isTight, onCut }: WaterProps): JSX.Element {
   const gapX = (gap: number): number => from + (gap * (width - from)) / members;
   const gaps = Array.from({ length: members - 1 }, (_, i) => i + 1);
-  const ripples = Array.from({ length: Math.floor(height / RIPPLE_EVERY) }, (_, i) => (i + 0.6) * RIPPLE_EVERY);
+  const ripples = Array.from({ length: Math.floor(height / RIPPLE_SPACING) }, (_, i) => (i + 0.6) * RIPPLE_SPACING);
   const x = gapX(left);
-  const canal = isTight ? TIGHT_CANAL : gapX(1) - from < NARROW ? NARROW_CANAL : CANAL;
+  const stripWidth = isTight ? TIGHT_STRIP_WIDTH : gapX(1) - from < NARROW_COLUMN_WIDTH ? NARROW_STRIP_WIDTH : STRIP_WIDTH;
   return (
     <>
       {left > 0 && (
         <svg class="canal-between" width={width} height={height} aria-hidden="true">
-          <rect class="canal-bed" x={x - canal / 2} y="0" width={canal} height={height} rx="6" />
+          <rect class="canal-bed" x={x - stripWidth / 2} y="0" width={stripWidth} height={height} rx="6" />
           {(isTight ? [] : ripples).map((y) => (
-            <path key={y} class="ripple" d={`M${x - canal / 4} ${y}q${canal / 8} -3.5 ${canal / 4} 0t${canal / 4} 0`} />
+            <path key={y} class="ripple" d={`M${x - stripWidth / 4} ${y}q${stripWidth / 8} -3.5 ${stripWidth / 4} 0t${stripWidth / 4} 0`} />
           ))}
         </svg>
       )}

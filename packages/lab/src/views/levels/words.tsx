@@ -18,7 +18,7 @@ export function Words({ run }: ViewProps): JSX.Element {
   useEffect(() => play(plan), [run.viewState.value]);
   const moment = moments.value[momentIndex.value];
   const left = moment?.left ?? 0;
-  const next = plan.acts.filter(({ type }) => type === 'write').length + 2;
+  const nextValue = plan.acts.filter(({ type }) => type === 'write').length + 2;
   return (
     <>
       <div class="caption" aria-live="polite">
@@ -27,7 +27,7 @@ export function Words({ run }: ViewProps): JSX.Element {
       <div class="acts">
         <ActionButton
           icon="write"
-          label={`Write x = ${next} at ${memberName(member)}`}
+          label={`Write x = ${nextValue} at ${memberName(member)}`}
           shortcut="W"
           onClick={() => addAction(run, { type: 'write', member, level })}
         />
@@ -85,27 +85,27 @@ function LevelChoice(): JSX.Element {
 function Steps(): JSX.Element {
   const count = moments.value.length;
   const index = momentIndex.value;
-  const plays = isPlaying.value;
+  const isPlaybackOn = isPlaying.value;
   useEffect(() => {
-    if (!plays || index >= count - 1) return;
+    if (!isPlaybackOn || index >= count - 1) return;
     const timer = setTimeout(() => momentIndex.value++, MOMENT_MS);
     return () => clearTimeout(timer);
-  }, [index, count, plays]);
+  }, [index, count, isPlaybackOn]);
   const sinceMs = Math.round((moments.value[index]?.sinceUs ?? 0) / 1_000);
-  const isMoving = plays && index < count - 1;
+  const isAdvancing = isPlaybackOn && index < count - 1;
   return (
     <div class="transport steps">
       <button
         type="button"
         class="round"
         aria-keyshortcuts="Space"
-        aria-label={isMoving ? 'Pause' : 'Play'}
+        aria-label={isAdvancing ? 'Pause' : 'Play'}
         onClick={() => {
           if (index >= count - 1) momentIndex.value = 0;
-          isPlaying.value = !isMoving;
+          isPlaying.value = !isAdvancing;
         }}
       >
-        <PauseIcon isPlaying={isMoving} />
+        <PauseIcon isPlaying={isAdvancing} />
       </button>
       <button
         type="button"

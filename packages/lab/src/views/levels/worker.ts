@@ -1,4 +1,4 @@
-/** A worker that simulates the registers, and posts one moment after another. */
+/** Web Worker that simulates the register, and posts each moment (a snapshot of the replicas) as it is computed. */
 import type { Plan } from './acts.ts';
 import { type Latencies, measureLatencies } from './quorums.ts';
 import { type Moment, RegisterWorld } from './world.ts';
@@ -14,28 +14,28 @@ export type ToPage =
   | { readonly type: 'waits'; readonly members: number; readonly waits: Latencies };
 
 let world: { readonly members: number; readonly registers: RegisterWorld } | null = null;
-let playing: { readonly id: number; readonly moments: Iterator<Moment> } | null = null;
+let playback: { readonly id: number; readonly moments: Iterator<Moment> } | null = null;
 const { port1, port2 } = new MessageChannel();
-port1.onmessage = next;
+port1.onmessage = postNextMoment;
 
 addEventListener('message', ({ data: { id, plan } }: MessageEvent<ToWorker>) => {
   const { members, acts } = plan;
-  const isIdle = playing === null;
+  const isIdle = playback === null;
   if (world?.members !== members) {
     world = { members, registers: new RegisterWorld(members) };
     post({ type: 'waits', members, waits: measureLatencies(members) });
   }
-  playing = { id, moments: world.registers.play(acts) };
+  playback = { id, moments: world.registers.play(acts) };
   if (isIdle) port2.postMessage(null);
 });
 
 /** Posts one moment, and yields to the page's messages before the next. */
-function next(): void {
-  if (playing === null) return;
-  const { id, moments } = playing;
+function postNextMoment(): void {
+  if (playback === null) return;
+  const { id, moments } = playback;
   const { done, value } = moments.next();
   if (done === true) {
-    playing = null;
+    playback = null;
     return;
   }
   post({ type: 'moment', id, moment: value });

@@ -1,7 +1,7 @@
 /**
- * One register in Polder's real store, under the simulator. After each action of the user it yields the moments at
- * which a replica gets a new version, with what each level would return there. Those results come from real requests,
- * which run in a copy of the simulation and so change nothing.
+ * Simulates one register of Polder's real store. After each user action, it yields every moment at which a replica gets
+ * a new version, together with what a read at each consistency level would return. Those reads run in a copy of the
+ * simulation, so they change nothing.
  */
 import { compareTags, type Level, type RegisterOutcome, type RegistersHost, type Tag } from '@polder/core/registers';
 import { type Protocol, type RegistersTypes, registers, Simulation } from '@polder/core/simulation';
@@ -30,9 +30,9 @@ export interface Moment {
   /** The version of each replica. */
   readonly held: readonly StoredVersion[];
   readonly answers: Readonly<Record<Level, readonly Answer[]>>;
-  /** How many replicas are left of the partition, or 0 if there is none. */
+  /** The number of replicas drawn to the left of the network partition, or 0 if there is no partition. */
   readonly left: number;
-  /** The outcome of the last write. */
+  /** The outcome of the last write: `waits` while it is pending, and `refused` if it was rejected. */
   readonly write: 'none' | 'waits' | 'written' | 'refused' | 'unknown';
 }
 
@@ -43,7 +43,9 @@ interface State {
   readonly bytes: Uint8Array;
   readonly token: Uint8Array;
   readonly left: number;
+  /** The last value written. Values count up from 1. */
   readonly written: number;
+  /** The request ID of the last write. */
   readonly asked: number;
   readonly write: Moment['write'];
 }
@@ -57,22 +59,22 @@ const START_LIMIT_US = 10_000_000;
 
 export class RegisterWorld {
   readonly #world: World;
-  readonly #copy: World;
+  readonly #probeWorld: World;
   readonly #hosts = new Map<number, RegistersHost>();
   readonly #outcomes = new Map<number, RegisterOutcome>();
   readonly #probeOutcomes = new Map<number, RegisterOutcome>();
   readonly #startedMs: number;
   #state: State;
   /** A checkpoint right after each action. */
-  readonly #states: { readonly act: string; readonly state: State }[] = [];
+  readonly #checkpoints: { readonly act: string; readonly state: State }[] = [];
   readonly #initialState: State;
 
   constructor(members: number) {
     this.#world = createSimulation(members, this.#outcomes, this.#hosts);
-    this.#copy = createSimulation(members, this.#probeOutcomes, new Map());
+    this.#probeWorld = createSimulation(members, this.#probeOutcomes, new Map());
     this.#world.runUntil(() => this.#world.status().every((status) => status?.ready === true), START_LIMIT_US);
-    const nothing = { bytes: new Uint8Array(0), token: new Uint8Array(0), left: 0, written: 0, asked: 0 };
-    this.#state = { ...nothing, write: 'none' };
+    const emptyState = { bytes: new Uint8Array(0), token: new Uint8Array(0), left: 0, written: 0, asked: 0 };
+    this.#state = { ...emptyState, write: 'none' };
     this.#write(1, 'strong');
     this.#world.run(QUIET_US);
     this.#recordWriteOutcome();
@@ -88,14 +90,14 @@ export class RegisterWorld {
     const world = this.#world;
     const sinceUs = world.nowUs;
     let lastChangeUs = world.nowUs;
-    let [known, write] = ['', this.#state.write];
+    let [lastTags, write] = ['', this.#state.write];
     // Yields no moment for a write until it has reached a replica.
-    if (acts.at(-1)?.type === 'write') known = this.#tags();
+    if (acts.at(-1)?.type === 'write') lastTags = this.#serializeTags();
     while (this.#state.write === 'waits' || world.nowUs < lastChangeUs + QUIET_US) {
       this.#recordWriteOutcome();
-      const tags = this.#tags();
-      if (tags !== known || write !== this.#state.write) {
-        [known, write, lastChangeUs] = [tags, this.#state.write, world.nowUs];
+      const tags = this.#serializeTags();
+      if (tags !== lastTags || write !== this.#state.write) {
+        [lastTags, write, lastChangeUs] = [tags, this.#state.write, world.nowUs];
         yield this.#probeLevels(world.nowUs - sinceUs);
       }
       world.step();
@@ -104,14 +106,14 @@ export class RegisterWorld {
 
   #replayActions(acts: readonly Action[]): void {
     const texts = acts.map((act) => JSON.stringify(act));
-    const firstChanged = this.#states.findIndex(({ act }, i) => act !== texts[i]);
-    if (firstChanged !== -1) this.#states.length = firstChanged;
-    this.#load(this.#states.at(-1)?.state ?? this.#initialState);
-    for (const act of acts.slice(this.#states.length)) {
+    const firstChanged = this.#checkpoints.findIndex(({ act }, i) => act !== texts[i]);
+    if (firstChanged !== -1) this.#checkpoints.length = firstChanged;
+    this.#load(this.#checkpoints.at(-1)?.state ?? this.#initialState);
+    for (const act of acts.slice(this.#checkpoints.length)) {
       this.#world.run(act.afterUs);
       this.#recordWriteOutcome();
       this.#applyAction(act);
-      this.#states.push({ act: JSON.stringify(act), state: this.#save() });
+      this.#checkpoints.push({ act: JSON.stringify(act), state: this.#save() });
     }
   }
 
@@ -143,7 +145,7 @@ export class RegisterWorld {
     this.#state = { ...this.#state, token, write };
   }
 
-  #tags(): string {
+  #serializeTags(): string {
     return JSON.stringify(this.#world.ids.map((id) => this.#hosts.get(id)?.highestTag(KEY)));
   }
 
@@ -182,7 +184,7 @@ export class RegisterWorld {
   }
 
   #probeReads(bytes: Uint8Array, groups: readonly (readonly ReadRequest[])[]): Reply[][] {
-    const copy = this.#copy;
+    const copy = this.#probeWorld;
     this.#probeOutcomes.clear();
     copy.load(bytes);
     const beganUs = copy.nowUs;

@@ -31,7 +31,7 @@ export class Connection {
   open(): void {
     this.#streamAbort?.abort();
     this.#streamAbort = new AbortController();
-    void this.#follow(this.#streamAbort.signal);
+    void this.#streamState(this.#streamAbort.signal);
   }
 
   close(): void {
@@ -48,7 +48,7 @@ export class Connection {
   logOut(): void {
     this.#authorization = null;
     this.user.value = '';
-    this.#lock('');
+    this.#requireLogin('');
     this.open();
   }
 
@@ -66,7 +66,7 @@ export class Connection {
     if (response === null) throw new Error('The server of this page does not answer.');
     if (response.ok) return response;
     const { error } = (await response.json().catch(() => ({}))) as { readonly error?: string };
-    if (response.status === 401) this.#lock(error ?? '');
+    if (response.status === 401) this.#requireLogin(error ?? '');
     throw new Error(error ?? `The server of this page answered ${response.status}.`);
   }
 
@@ -78,17 +78,17 @@ export class Connection {
     });
   }
 
-  async #follow(signal: AbortSignal): Promise<void> {
+  async #streamState(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       const response = await this.#send('state', { signal }).catch(() => null);
       if (signal.aborted) return;
       if (response?.status === 401) {
         const { error = '' } = (await response.json()) as { readonly error?: string };
-        return this.#lock(this.#authorization === null ? '' : error);
+        return this.#requireLogin(this.#authorization === null ? '' : error);
       }
       if (response?.headers.get('content-type') === 'text/event-stream' && response.body !== null) {
         // The server closes a stream after some minutes, and the page reconnects immediately.
-        await this.#read(response.body).catch(() => undefined);
+        await this.#readEvents(response.body).catch(() => undefined);
         continue;
       }
       // A static file server has no such endpoint.
@@ -102,7 +102,7 @@ export class Connection {
     }
   }
 
-  async #read(body: ReadableStream<Uint8Array<ArrayBuffer>>): Promise<void> {
+  async #readEvents(body: ReadableStream<Uint8Array<ArrayBuffer>>): Promise<void> {
     const reader = body.pipeThrough(new TextDecoderStream()).getReader();
     let text = '';
     for (;;) {
@@ -120,7 +120,7 @@ export class Connection {
   }
 
   /** Returns to the login form, and discards the state that was loaded with the login. */
-  #lock(refusal: string): void {
+  #requireLogin(refusal: string): void {
     this.#streamAbort?.abort();
     batch(() => {
       this.refusal.value = refusal;

@@ -1,4 +1,4 @@
-/** Summarizes the health of a real cluster in one sentence, with its consequence. */
+/** Summarizes the health of a real cluster in a headline (`main`) and its consequence (`more`). */
 import type { LiveState } from '../../../live-api.d.ts';
 import type { Words } from '../../ring/names.tsx';
 import { findLeader, type Scene, type SceneMember } from '../../run/scene.ts';
@@ -21,9 +21,9 @@ export function describeHealth(state: LiveState, scene: Scene): Caption {
       cuts.length > 0 ? 'No side of the cut has a majority.' : 'The others notice within seconds, and elect one.';
     return { main: ['Nobody leads at the moment.'], more: [more] };
   }
-  const full = state.members.findIndex(({ whyNoSpace }) => whyNoSpace !== null);
-  if (full >= 0)
-    return { main: [full + 1, ' has no space left, so nothing can be written.'], more: [noSpaceReason(state, full)] };
+  const fullDiskIndex = state.members.findIndex(({ whyNoSpace }) => whyNoSpace !== null);
+  if (fullDiskIndex >= 0)
+    return { main: [fullDiskIndex + 1, ' has no space left, so nothing can be written.'], more: [noSpaceReason(state, fullDiskIndex)] };
   const partitioned = up.filter(({ id }) => !leader.reaches.includes(id));
   if (partitioned.length > 0) {
     const main = [leader.id, ' leads, but cannot reach ', ...listNames(partitioned), '.'];
@@ -38,12 +38,12 @@ export function describeHealth(state: LiveState, scene: Scene): Caption {
     ];
     return { main, more: [describeTolerance(up.length, majority)] };
   }
-  const all =
+  const allUpText =
     members.length === 1
       ? 'The only member is up.'
       : `All ${NUMBERS[members.length] ?? members.length} members are up.`;
   return {
-    main: [`${all} `, leader.id, ' leads, and every write reaches a majority.'],
+    main: [`${allUpText} `, leader.id, ' leads, and every write reaches a majority.'],
     more: describeProgress(state, leader),
   };
 }
@@ -52,29 +52,29 @@ function describeNoQuorum(up: readonly SceneMember[], majority: number): string 
   return `${up.length} ${up.length === 1 ? 'member answers' : 'members answer'}, and a decision needs ${majority}.`;
 }
 
-function noSpaceReason({ members }: LiveState, at: number): string {
-  return members[at]?.whyNoSpace ?? '';
+function noSpaceReason({ members }: LiveState, index: number): string {
+  return members[index]?.whyNoSpace ?? '';
 }
 
-function describeTolerance(reached: number, majority: number): string {
-  const left = reached - majority;
-  if (left === 0) return 'Writes still reach a majority. If one more fails, they stop.';
-  return `Writes still reach a majority, even if ${left === 1 ? 'one more fails' : `${left} more fail`}.`;
+function describeTolerance(reachableCount: number, majority: number): string {
+  const tolerableFailures = reachableCount - majority;
+  if (tolerableFailures === 0) return 'Writes still reach a majority. If one more fails, they stop.';
+  return `Writes still reach a majority, even if ${tolerableFailures === 1 ? 'one more fails' : `${tolerableFailures} more fail`}.`;
 }
 
 /** Names the member that lags most, or else says how long the leader has led. */
 function describeProgress(state: LiveState, leader: SceneMember): Words {
   const lags = state.members.map((member, i) => ({ id: i + 1, behind: computeLag(state, member) ?? 0 }));
-  const [last] = lags.sort((a, b) => b.behind - a.behind);
-  if (last !== undefined && last.behind > LAG_TOLERANCE)
-    return [last.id, ` is ${formatCount(last.behind)} entries behind.`];
+  const [slowest] = lags.sort((a, b) => b.behind - a.behind);
+  if (slowest !== undefined && slowest.behind > LAG_TOLERANCE)
+    return [slowest.id, ` is ${formatCount(slowest.behind)} entries behind.`];
   const { reigns } = state.past;
   const period = reigns.at(-1);
   const minutes = period === undefined ? 0 : Math.floor((period.toMs - period.fromMs) / 60_000);
   // The first observed leader may have led for longer.
-  const since = reigns.length === 1 ? 'at least ' : '';
+  const qualifier = reigns.length === 1 ? 'at least ' : '';
   if (minutes === 0) return reigns.length === 1 ? [] : [leader.id, ' was elected a moment ago.'];
-  return [leader.id, ` has led for ${since}${minutes === 1 ? 'a minute' : `${minutes} minutes`}.`];
+  return [leader.id, ` has led for ${qualifier}${minutes === 1 ? 'a minute' : `${minutes} minutes`}.`];
 }
 
 function listNames(members: readonly SceneMember[]): (string | number)[] {

@@ -20,7 +20,7 @@ export interface HourShapes {
 }
 
 /** The strip covers the shortest of these spans, in minutes, that contains all data. */
-const SPANS_MIN = [1, 2, 5, 15, 30, 60];
+const SPANS_IN_MINUTES = [1, 2, 5, 15, 30, 60];
 const MINUTE_MS = 60_000;
 const LINE_HEIGHT = 20;
 const NOTE_WIDTH = 150;
@@ -33,7 +33,7 @@ export function hourShapes(
   formatTime: (atMs: number, hasSeconds: boolean) => string,
 ): HourShapes {
   const firstMs = Math.min(atMs, ...reigns.map(({ fromMs }) => fromMs));
-  const minutes = SPANS_MIN.find((span) => atMs - firstMs <= span * MINUTE_MS) ?? 60;
+  const minutes = SPANS_IN_MINUTES.find((span) => atMs - firstMs <= span * MINUTE_MS) ?? 60;
   const fromMs = atMs - minutes * MINUTE_MS;
   const x = (ms: number): number => Math.max(0, ((ms - fromMs) / (atMs - fromMs)) * width);
   const displayName = (name: string): string => {
@@ -45,8 +45,8 @@ export function hourShapes(
     .map((period) => {
       const bandWidth = Math.max(2, x(period.toMs) - x(period.fromMs) - GAP);
       const name = displayName(period.leader);
-      const long = period.leader === '' ? 'no leader' : `${name} leads`;
-      const text = bandWidth > long.length * 6.4 + 12 ? long : bandWidth > name.length * 9 + 9 ? name : '';
+      const fullText = period.leader === '' ? 'no leader' : `${name} leads`;
+      const text = bandWidth > fullText.length * 6.4 + 12 ? fullText : bandWidth > name.length * 9 + 9 ? name : '';
       return {
         x: x(period.fromMs),
         width: bandWidth,
@@ -90,24 +90,24 @@ function computeTicks(
 
 function placeNotes(
   reigns: LiveState['past']['reigns'],
-  windowMs: number,
+  windowStartMs: number,
   x: (ms: number) => number,
   width: number,
 ): HourShapes['notes'] {
   const notes: HourShapes['notes'][number][] = [];
   // Places the newest labels first, because they matter most. Older ones must end left of this x coordinate.
-  let free = width;
+  let freeUntilX = width;
   for (const { leader, fromMs, toMs } of reigns.toReversed()) {
-    const at = x(toMs);
-    if (leader !== '' || toMs <= windowMs || at > free) continue;
-    const isAtEnd = at + NOTE_WIDTH > width;
-    if (!isAtEnd && at + NOTE_WIDTH > free) continue;
+    const endX = x(toMs);
+    if (leader !== '' || toMs <= windowStartMs || endX > freeUntilX) continue;
+    const isAtEnd = endX + NOTE_WIDTH > width;
+    if (!isAtEnd && endX + NOTE_WIDTH > freeUntilX) continue;
     notes.push({
-      x: at,
+      x: endX,
       text: `${Math.max(1, Math.round((toMs - fromMs) / 1_000))} s without a leader`,
       anchor: isAtEnd ? 'end' : 'start',
     });
-    free = isAtEnd ? at - NOTE_WIDTH : at;
+    freeUntilX = isAtEnd ? endX - NOTE_WIDTH : endX;
   }
   return notes;
 }

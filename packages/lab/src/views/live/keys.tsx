@@ -13,9 +13,9 @@ interface KeysProps {
 
 export function Keys({ connection }: KeysProps): JSX.Element {
   const prefix = useSignal('');
-  const open = useSignal<LiveKey | null>(null);
-  if (open.value !== null)
-    return <History connection={connection} of={open.value} onClose={() => (open.value = null)} />;
+  const openKey = useSignal<LiveKey | null>(null);
+  if (openKey.value !== null)
+    return <History connection={connection} of={openKey.value} onClose={() => (openKey.value = null)} />;
   return (
     <>
       <form class="prefix" onSubmit={(event) => event.preventDefault()}>
@@ -44,7 +44,7 @@ export function Keys({ connection }: KeysProps): JSX.Element {
         from={null}
         onOpen={(row) => {
           if (row.isPrefix) prefix.value = row.text;
-          else open.value = row;
+          else openKey.value = row;
         }}
       />
     </>
@@ -64,7 +64,7 @@ interface PageProps extends KeysProps {
 
 /** One page of keys, and the next one on demand. */
 function Page({ connection, prefix, from, onOpen }: PageProps): JSX.Element {
-  const hasMore = useSignal(false);
+  const showsNextPage = useSignal(false);
   const fields = { prefix: encodeBase64Url(prefix), ...(from === null ? {} : { from }) };
   const answer = useRequest(() => connection.ask<LiveKeys>('keys', fields), `${prefix} ${from}`).value;
   if (answer.type !== 'found') return <RequestStatus answer={answer} />;
@@ -90,12 +90,12 @@ function Page({ connection, prefix, from, onOpen }: PageProps): JSX.Element {
           </li>
         ))}
       </ul>
-      {next !== null && !hasMore.value && (
-        <button type="button" class="text" onClick={() => (hasMore.value = true)}>
+      {next !== null && !showsNextPage.value && (
+        <button type="button" class="text" onClick={() => (showsNextPage.value = true)}>
           More keys
         </button>
       )}
-      {next !== null && hasMore.value && <Page connection={connection} prefix={prefix} from={next} onOpen={onOpen} />}
+      {next !== null && showsNextPage.value && <Page connection={connection} prefix={prefix} from={next} onOpen={onOpen} />}
     </>
   );
 }
@@ -129,7 +129,7 @@ function Values({
   id,
   before,
 }: KeysProps & { readonly id: string; readonly before: number | null }): JSX.Element {
-  const hasMore = useSignal(false);
+  const showsNextPage = useSignal(false);
   const fields = { key: id, ...(before === null ? {} : { before: String(before) }) };
   const answer = useRequest(() => connection.ask<LiveHistory>('key', fields), `${id} ${before}`).value;
   if (answer.type !== 'found') return <RequestStatus answer={answer} />;
@@ -143,28 +143,28 @@ function Values({
         ))}
       </ol>
       {isCompacted && <p class="quiet-text">Older values were removed by a compaction.</p>}
-      {older !== null && !hasMore.value && (
-        <button type="button" class="text" onClick={() => (hasMore.value = true)}>
+      {older !== null && !showsNextPage.value && (
+        <button type="button" class="text" onClick={() => (showsNextPage.value = true)}>
           Older values
         </button>
       )}
-      {older !== null && hasMore.value && <Values connection={connection} id={id} before={older} />}
+      {older !== null && showsNextPage.value && <Values connection={connection} id={id} before={older} />}
     </>
   );
 }
 
-function Value({ value, isPresent }: { readonly value: LiveValue; readonly isPresent: boolean }): JSX.Element {
+function Value({ value, isPresent: isCurrent }: { readonly value: LiveValue; readonly isPresent: boolean }): JSX.Element {
   const { text, isText, sizeBytes, revision, lease } = value;
   const shownBytes = isText ? new TextEncoder().encode(text).length : text.length / 2;
   const facts = [
-    isPresent ? 'now' : '',
+    isCurrent ? 'now' : '',
     `revision ${formatCount(revision)}`,
     isText ? '' : 'no text, in hexadecimal',
     shownBytes < sizeBytes ? `the first ${formatCount(shownBytes)} of ${formatCount(sizeBytes)} bytes` : '',
     lease === null ? '' : `lease ${lease}`,
   ];
   return (
-    <li class={isPresent ? 'present' : ''}>
+    <li class={isCurrent ? 'present' : ''}>
       <pre>{text === '' ? <i>empty</i> : text}</pre>
       <small>{facts.filter((fact) => fact !== '').join(', ')}</small>
     </li>

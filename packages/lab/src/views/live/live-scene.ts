@@ -1,4 +1,4 @@
-/** Converts the state of a real cluster to the scene that the ring draws. */
+/** Converts the state of a real cluster to a scene, the snapshot that the ring diagram of replicas draws. */
 import type { LiveMember, LiveState } from '../../../live-api.d.ts';
 import type { Role } from '../../run/recording.ts';
 import { memberName, type Scene, type SceneMember } from '../../run/scene.ts';

@@ -11,7 +11,7 @@ import { toScene } from './live-scene.ts';
 const NOW_MS = 100 * 60_000;
 
 /** A cluster of five members, led by the third. */
-function stateWith(
+function createState(
   changes: Readonly<Record<number, Partial<LiveMember>>> = {},
   rest: Partial<LiveState> = {},
 ): LiveState {
@@ -41,53 +41,53 @@ function stateWith(
 const UNREACHABLE = { role: null, reaches: [] } as const;
 
 describe('the health summary', () => {
-  const health = (state: LiveState): string[] => {
+  const summarize = (state: LiveState): string[] => {
     const { main, more } = describeHealth(state, toScene(state));
     return [main.join(''), more.join('')];
   };
 
   test.each<[string, LiveState, RegExp, RegExp]>([
-    ['all members are healthy', stateWith(), /^All five members are up\. 3 leads/, /^3 has led for at least 2 minutes\.$/],
-    ['one member lags', stateWith({ 5: { applied: 4 } }), /^All five/, /^5 is 1,200 entries behind\.$/],
-    ['one member is unreachable', stateWith({ 5: UNREACHABLE }), /^5 does not answer\. 3 leads\.$/, /even if one more fails\.$/],
+    ['all members are healthy', createState(), /^All five members are up\. 3 leads/, /^3 has led for at least 2 minutes\.$/],
+    ['one member lags', createState({ 5: { applied: 4 } }), /^All five/, /^5 is 1,200 entries behind\.$/],
+    ['one member is unreachable', createState({ 5: UNREACHABLE }), /^5 does not answer\. 3 leads\.$/, /even if one more fails\.$/],
     [
       'two members are unreachable',
-      stateWith({ 4: UNREACHABLE, 5: UNREACHABLE }),
+      createState({ 4: UNREACHABLE, 5: UNREACHABLE }),
       /^4 and 5 do not answer/,
       /If one more fails, they stop\.$/,
     ],
     [
       'the leader is unreachable',
-      stateWith({ 3: UNREACHABLE }),
+      createState({ 3: UNREACHABLE }),
       /^Nobody leads at the moment\.$/,
       /^The others notice within seconds/,
     ],
     [
       'a majority is unreachable',
-      stateWith({ 1: UNREACHABLE, 2: UNREACHABLE, 3: UNREACHABLE }),
+      createState({ 1: UNREACHABLE, 2: UNREACHABLE, 3: UNREACHABLE }),
       /^Nobody leads, so nothing can be written\.$/,
       /^2 members answer, and a decision needs 3\.$/,
     ],
     [
       'the leader cannot reach two members',
-      stateWith({ 3: { reaches: [1, 2, 3] } }),
+      createState({ 3: { reaches: [1, 2, 3] } }),
       /^3 leads, but cannot reach 4 and 5\.$/,
       /If one more fails/,
     ],
     [
       'a member’s disk is full',
-      stateWith({ 2: { whyNoSpace: 'The disk is full.' } }),
+      createState({ 2: { whyNoSpace: 'The disk is full.' } }),
       /^2 has no space left/,
       /disk is full/,
     ],
     [
       'all members are unreachable',
-      stateWith({ 1: UNREACHABLE, 2: UNREACHABLE, 3: UNREACHABLE, 4: UNREACHABLE, 5: UNREACHABLE }),
+      createState({ 1: UNREACHABLE, 2: UNREACHABLE, 3: UNREACHABLE, 4: UNREACHABLE, 5: UNREACHABLE }),
       /^No member answers/,
       /./,
     ],
   ])('%s', (_, state, main, more) => {
-    const [first, second] = health(state);
+    const [first, second] = summarize(state);
     expect(first).toMatch(main);
     expect(second).toMatch(more);
   });
@@ -102,28 +102,28 @@ describe('the scene', () => {
       2: { ...UNREACHABLE, isRunning: false },
       5: { role: 'learner' },
     } as const;
-    const { replicas } = drawShapes(stateWith({ ...changes, 3: { lastIndex: 1_205 } }));
+    const { replicas } = drawShapes(createState({ ...changes, 3: { lastIndex: 1_205 } }));
     expect(replicas.map(({ role }) => role)).toEqual(['no answer', 'stopped', 'leader', 'follower', 'learner']);
     expect(replicas[2]?.cells).toMatchObject([{ text: '#1,205', look: 'waiting' }]);
     expect(replicas[3]?.cells).toMatchObject([{ text: '#1,204', look: 'saved' }]);
   });
 
   test('draws a leader hollow when it reaches no majority', () => {
-    const { replicas } = drawShapes(stateWith({ 3: { reaches: [3, 4] } }));
+    const { replicas } = drawShapes(createState({ 3: { reaches: [3, 4] } }));
     expect(replicas[2]?.look).toBe('alone');
   });
 });
 
-describe('the strip', () => {
+describe('the timeline strip', () => {
   const formatTime = (atMs: number): string => String(atMs / 60_000);
 
   test('spans at most an hour, and shows the leaders', () => {
-    const minutes = (from: number, to: number, leader: string, term: number) => {
+    const leaderPeriod = (from: number, to: number, leader: string, term: number) => {
       return { fromMs: NOW_MS + from * 60_000, toMs: NOW_MS + to * 60_000, leader, term };
     };
-    const reigns = [minutes(-70, -20, 'm1', 1), minutes(-20, -19.9, '', 0), minutes(-19.9, 0, 'm3', 2)];
+    const reigns = [leaderPeriod(-70, -20, 'm1', 1), leaderPeriod(-20, -19.9, '', 0), leaderPeriod(-19.9, 0, 'm3', 2)];
     const slowness = [-3, -2, -1].map((at) => ({ atMs: NOW_MS + at * 60_000, slowestMs: -at * 10, slow: 0 }));
-    const shapes = hourShapes(stateWith({}, { past: { reigns, slowness } }), 900, formatTime);
+    const shapes = hourShapes(createState({}, { past: { reigns, slowness } }), 900, formatTime);
     expect(shapes.bands.map(({ text }) => text)).toEqual(['A leads', '', 'C leads']);
     expect(shapes.bands[0]).toMatchObject({ x: 0, type: 'leads' });
     expect(shapes.notes).toMatchObject([{ text: '6 s without a leader' }]);
@@ -132,7 +132,7 @@ describe('the strip', () => {
   });
 
   test('spans only a few minutes while there is little data', () => {
-    expect(hourShapes(stateWith(), 900, formatTime).ticks[0]?.text).toBe('98');
+    expect(hourShapes(createState(), 900, formatTime).ticks[0]?.text).toBe('98');
   });
 });
 
@@ -142,38 +142,38 @@ test('parentPrefix removes the last path segment', () => {
 
 describe('the connection', () => {
   /** Returns a connection that gets these responses in order. Further requests hang. */
-  function connectionWith(...responses: readonly Response[]) {
-    const left = [...responses];
+  function createConnection(...responses: readonly Response[]) {
+    const remaining = [...responses];
     const requests: RequestInit[] = [];
     const connection = new Connection((_, options) => {
       requests.push(options ?? {});
-      const response = left.shift();
+      const response = remaining.shift();
       return response === undefined ? new Promise(() => undefined) : Promise.resolve(response);
     }, 'secret');
     return { connection, requests };
   }
 
   test('enters the phase "absent" behind a static file server', async () => {
-    const { connection } = connectionWith(new Response('not found', { status: 404 }));
+    const { connection } = createConnection(new Response('not found', { status: 404 }));
     connection.open();
     await expect.poll(() => connection.phase.value).toBe('absent');
   });
 
   test('sends the secret in a header, and enters the phase "closed" if it is wrong', async () => {
-    const { connection, requests } = connectionWith(new Response('{}', { status: 403 }));
+    const { connection, requests } = createConnection(new Response('{}', { status: 403 }));
     connection.open();
     await expect.poll(() => connection.phase.value).toBe('closed');
     expect(requests[0]?.headers).toEqual({ 'x-polder-lab': 'secret' });
   });
 
   test('reassembles a chunked state event, and clears the state after a 401', async () => {
-    const text = `data: ${JSON.stringify(stateWith())}\n\n`;
+    const text = `data: ${JSON.stringify(createState())}\n\n`;
     const chunks = new ReadableStream<Uint8Array>({
       start: (stream) => {
         for (const chunk of [text.slice(0, 50), text.slice(50) + text.slice(0, 9)]) stream.enqueue(Buffer.from(chunk));
       },
     });
-    const { connection, requests } = connectionWith(
+    const { connection, requests } = createConnection(
       new Response('{"error":"This cluster requires a login."}', { status: 401 }),
       new Response(chunks, { headers: { 'content-type': 'text/event-stream' } }),
       new Response('{"error":"The user or the password is wrong."}', { status: 401 }),

@@ -7,8 +7,8 @@ import { computeLag, formatCount } from './live-scene.ts';
 
 export function Members({ state, scene }: { readonly state: LiveState; readonly scene: Scene }): JSX.Element {
   const { load, past } = state;
-  const reached = scene.members.find(({ hasQuorum }) => hasQuorum)?.reaches ?? [];
-  const slow = past.slowness.reduce((sum, piece) => sum + piece.slow, 0);
+  const reachableIds = scene.members.find(({ hasQuorum }) => hasQuorum)?.reaches ?? [];
+  const slowCount = past.slowness.reduce((sum, piece) => sum + piece.slow, 0);
   return (
     <>
       <table class="members">
@@ -29,29 +29,29 @@ export function Members({ state, scene }: { readonly state: LiveState; readonly 
                   <small>{member.address}</small>
                 </span>
               </th>
-              <Progress state={state} member={member} isReached={reached.includes(i + 1)} />
+              <ReplicationCells state={state} member={member} isReached={reachableIds.includes(i + 1)} />
             </tr>
           ))}
         </tbody>
       </table>
       <dl class="load">
-        <Figure name="Writes" value={load === null ? '–' : formatRate(load.writesPerSecond)} unit="/s" />
-        <Figure name="Reads" value={load === null ? '–' : formatRate(load.readsPerSecond)} unit="/s" />
-        <Figure name="Slowest 1 %" value={load?.slowestMs == null ? '–' : formatDuration(load.slowestMs)} unit="" />
-        <Figure name="Over ¼ s" value={formatCount(slow)} unit="" />
+        <Statistic name="Writes" value={load === null ? '–' : formatRate(load.writesPerSecond)} unit="/s" />
+        <Statistic name="Reads" value={load === null ? '–' : formatRate(load.readsPerSecond)} unit="/s" />
+        <Statistic name="Slowest 1 %" value={load?.slowestMs == null ? '–' : formatDuration(load.slowestMs)} unit="" />
+        <Statistic name="Over ¼ s" value={formatCount(slowCount)} unit="" />
       </dl>
     </>
   );
 }
 
-interface ProgressProps {
+interface ReplicationCellsProps {
   readonly state: LiveState;
   readonly member: LiveMember;
   /** Whether the leader can reach this member. If not, the last measured round trip is stale. */
   readonly isReached: boolean;
 }
 
-function Progress({ state, member, isReached }: ProgressProps): JSX.Element {
+function ReplicationCells({ state, member, isReached }: ReplicationCellsProps): JSX.Element {
   const { role, isRunning, roundTripMs } = member;
   if (role === null) {
     return (
@@ -80,7 +80,7 @@ function formatRate(perSecond: number): string {
   return perSecond > 0 && perSecond < 10 ? perSecond.toFixed(1) : formatCount(Math.round(perSecond));
 }
 
-function Figure({ name, value, unit }: { readonly name: string; readonly value: string; readonly unit: string }) {
+function Statistic({ name, value, unit }: { readonly name: string; readonly value: string; readonly unit: string }) {
   return (
     <div>
       <dt>{name}</dt>

@@ -50,9 +50,9 @@ function Drawing({ shapes, width }: { readonly shapes: HourShapes; readonly widt
         </text>
       ))}
       <path class="base" d={`M0 55H${width}`} />
-      {bands.map(({ x, width: wide, type, text }) => (
+      {bands.map(({ x, width: bandWidth, type, text }) => (
         <g key={x}>
-          <rect class={`band ${type}`} x={x} y={48} width={wide} height={14} rx={3} />
+          <rect class={`band ${type}`} x={x} y={48} width={bandWidth} height={14} rx={3} />
           <text class={`band-text ${type}`} x={x + 7} y={59}>
             {text}
           </text>

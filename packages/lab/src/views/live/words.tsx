@@ -25,7 +25,7 @@ export function Words({ connection, onChange }: WordsProps): JSX.Element {
   const panel = useSignal<Panel>('Members');
   const state = connection.state.value;
   if (connection.phase.value === 'locked') return <Login connection={connection} />;
-  if (state === null) return <Missing phase={connection.phase.value} />;
+  if (state === null) return <NoClusterMessage phase={connection.phase.value} />;
   const scene = toScene(state);
   const { main, more } = describeHealth(state, scene);
   const { may } = state;
@@ -70,18 +70,18 @@ export function Words({ connection, onChange }: WordsProps): JSX.Element {
   );
 }
 
-function Missing({ phase }: { readonly phase: Phase }): JSX.Element {
+function NoClusterMessage({ phase }: { readonly phase: Phase }): JSX.Element {
   if (phase === 'connecting' || phase === 'watching') return <div class="caption" />;
-  const [what, advice] = WHY_MISSING[phase === 'lost' || phase === 'closed' ? phase : 'absent'];
+  const [headline, advice] = NO_CLUSTER_TEXTS[phase === 'lost' || phase === 'closed' ? phase : 'absent'];
   return (
     <div class="caption" aria-live="polite">
-      <h1>{what}</h1>
+      <h1>{headline}</h1>
       <p class="more">{advice}</p>
     </div>
   );
 }
 
-const WHY_MISSING = {
+const NO_CLUSTER_TEXTS = {
   lost: [
     'The server of this page does not answer.',
     'It ends with the command that started it. Start that again, and open the address that it prints.',

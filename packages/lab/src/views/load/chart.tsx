@@ -67,7 +67,7 @@ export function Chart(props: ChartProps): JSX.Element {
           at most {formatCount(CAPACITY)}
         </text>
       </svg>
-      {sample !== undefined && <Values {...props} sample={sample} panels={panels} />}
+      {sample !== undefined && <Legend {...props} sample={sample} panels={panels} />}
       {onTime !== undefined && (
         <input
           class="time-slider"
@@ -86,7 +86,7 @@ export function Chart(props: ChartProps): JSX.Element {
 }
 
 /** Reference lines, which are drawn in full rather than clipped at the current time. */
-const FIXED: ReadonlySet<Tone> = new Set(['before', 'capacity', 'limit']);
+const REFERENCE_TONES: ReadonlySet<Tone> = new Set(['before', 'capacity', 'limit']);
 
 interface PanelProps extends Pick<ChartShapes, 'width' | 'outage'> {
   readonly panel: PanelShape;
@@ -104,7 +104,7 @@ function Panel({ panel, width, outage }: PanelProps): JSX.Element {
         <path key={tone} class={`area ${tone}`} d={path} clip-path="url(#known)" />
       ))}
       {lines.map(({ tone, path }) => (
-        <path key={tone} class={`curve ${tone}`} d={path} clip-path={FIXED.has(tone) ? undefined : 'url(#known)'} />
+        <path key={tone} class={`curve ${tone}`} d={path} clip-path={REFERENCE_TONES.has(tone) ? undefined : 'url(#known)'} />
       ))}
       {marks.map(({ y, text }) => (
         <text key={text} class="tick" x={width} y={y === top ? y + 14 : y - 4} text-anchor="end">
@@ -116,30 +116,30 @@ function Panel({ panel, width, outage }: PanelProps): JSX.Element {
   );
 }
 
-interface ValuesProps extends ChartProps, Pick<ChartShapes, 'panels'> {
+interface LegendProps extends ChartProps, Pick<ChartShapes, 'panels'> {
   readonly sample: FleetSample;
 }
 
 /** The legend, with each curve's value at the selected time. */
-function Values({ sample, panels, settings, atMs, beforeName, ...props }: ValuesProps): JSX.Element {
+function Legend({ sample, panels, settings, atMs, beforeName, ...props }: LegendProps): JSX.Element {
   const before = sampleAt(props.before ?? [], atMs)?.goodput;
   const { retries, offered, refused, goodput, served, latencyMs } = sample;
   const [sent, done, latency] = panels.map(({ top }) => top);
   return (
     <>
       <Row top={sent} title="Sent each second">
-        <Value tone="offered" name="new calls" text={formatCount(offered)} />
-        <Value tone="retries" name="retries" text={formatCount(retries)} />
-        {settings.breaker && <Value tone="refused" name="held back by breakers" text={formatCount(refused)} />}
+        <LegendItem tone="offered" name="new calls" text={formatCount(offered)} />
+        <LegendItem tone="retries" name="retries" text={formatCount(retries)} />
+        {settings.breaker && <LegendItem tone="refused" name="held back by breakers" text={formatCount(refused)} />}
       </Row>
       <Row top={done} title="Finished each second">
-        <Value tone="useful" name="in time" text={formatCount(goodput)} />
-        <Value tone="useless" name="too late" text={formatCount(Math.max(0, served - goodput))} />
-        {before !== undefined && <Value tone="before" name={beforeName} text={formatCount(before)} />}
+        <LegendItem tone="useful" name="in time" text={formatCount(goodput)} />
+        <LegendItem tone="useless" name="too late" text={formatCount(Math.max(0, served - goodput))} />
+        {before !== undefined && <LegendItem tone="before" name={beforeName} text={formatCount(before)} />}
       </Row>
       <Row top={latency} title="Time for an answer">
-        <Value tone="latency" name="at the service" text={formatDuration(latencyMs)} />
-        <Value tone="limit" name="until callers give up" text="1 s" />
+        <LegendItem tone="latency" name="at the service" text={formatDuration(latencyMs)} />
+        <LegendItem tone="limit" name="until callers give up" text="1 s" />
       </Row>
     </>
   );
@@ -161,7 +161,7 @@ function Row({ top = 0, title, children }: RowProps): JSX.Element {
   );
 }
 
-function Value({
+function LegendItem({
   tone,
   name,
   text,

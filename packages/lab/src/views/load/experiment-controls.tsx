@@ -1,13 +1,13 @@
 import type { JSX } from 'preact';
 import { Slider, Switch } from '../controls/controls.tsx';
-import { type Experiment, type Herd, LIMIT, type Shop, WORKERS } from './experiments.ts';
+import { type Experiment, type HerdExperiment, LIMIT_RANGE, type ShopExperiment, WORKERS } from './experiments.ts';
 
 interface ControlsProps<Settings extends Experiment> {
   readonly settings: Settings;
   readonly onChange: (settings: Settings) => void;
 }
 
-export function HerdControls({ settings, onChange }: ControlsProps<Herd>): JSX.Element {
+export function HerdControls({ settings, onChange }: ControlsProps<HerdExperiment>): JSX.Element {
   return (
     <div>
       <Switch
@@ -28,7 +28,7 @@ export function HerdControls({ settings, onChange }: ControlsProps<Herd>): JSX.E
   );
 }
 
-export function ShopControls({ settings, onChange }: ControlsProps<Shop>): JSX.Element {
+export function ShopControls({ settings, onChange }: ControlsProps<ShopExperiment>): JSX.Element {
   return (
     <>
       <div>
@@ -49,7 +49,7 @@ export function ShopControls({ settings, onChange }: ControlsProps<Shop>): JSX.E
       </div>
       <Slider
         label="Limit of the bulkhead"
-        {...LIMIT}
+        {...LIMIT_RANGE}
         value={settings.limit}
         text={`${settings.limit} of ${WORKERS} workers`}
         onChange={(limit) => onChange({ ...settings, bulkhead: true, limit })}

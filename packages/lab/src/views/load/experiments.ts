@@ -1,15 +1,18 @@
-/** The jitter and bulkhead experiments: the models of those lessons, with the user's settings. */
+/**
+ * Two experiments that run the lessons' models with the user's settings: a thundering herd (jitter), and a shop whose
+ * workers call a payment and a review service (bulkhead).
+ */
 import { type Setting, timelineOf } from '../lessons/pictures/calls/recording.ts';
 import { countAt, type Timeline, type World } from '../lessons/pictures/timeline/timeline.ts';
 import type { Story } from './story.ts';
 
-export interface Herd {
+export interface HerdExperiment {
   readonly type: 'herd';
   readonly backoff: boolean;
   readonly jitter: boolean;
 }
 
-export interface Shop {
+export interface ShopExperiment {
   readonly type: 'shop';
   readonly bulkhead: boolean;
   /** Whether reviews are in high demand for a while, instead of hanging. */
@@ -18,10 +21,10 @@ export interface Shop {
   readonly limit: number;
 }
 
-export type Experiment = Herd | Shop;
+export type Experiment = HerdExperiment | ShopExperiment;
 
 export const WORKERS = 8;
-export const LIMIT = { min: 1, max: WORKERS } as const;
+export const LIMIT_RANGE = { min: 1, max: WORKERS } as const;
 const DEFAULT_LIMIT = 3;
 
 /** Formats an experiment for the page's address, such as `herd.jitter` or `shop.bulkhead.3`. */
@@ -40,7 +43,7 @@ export function parseExperiment(text: string): Experiment | null {
     type,
     bulkhead: parts.includes('bulkhead'),
     rush: parts.includes('rush'),
-    limit: Math.max(LIMIT.min, Math.min(LIMIT.max, limit)),
+    limit: Math.max(LIMIT_RANGE.min, Math.min(LIMIT_RANGE.max, limit)),
   };
 }
 
@@ -66,7 +69,7 @@ function toSetting(experiment: Experiment): Setting {
     : { ...shop, title: `${WORKERS} workers for everything` };
 }
 
-function describeHerd(world: World, { jitter }: Herd): Story {
+function describeHerd(world: World, { jitter }: HerdExperiment): Story {
   const answered = countAt(world, Infinity, 'call', 'answered');
   if (answered > 0) {
     const main = `The service comes back, and answers ${answered} clients.`;
@@ -78,7 +81,7 @@ function describeHerd(world: World, { jitter }: Herd): Story {
   return { main: 'The service breaks down again and again.', more, isBroken: true };
 }
 
-function describeShop(world: World, { bulkhead, rush }: Shop): Story {
+function describeShop(world: World, { bulkhead, rush }: ShopExperiment): Story {
   const cause = rush ? 'Reviews are in demand' : 'Reviews hang';
   if (countAt(world, Infinity, 'payment', 'refused') > 0) {
     const why = bulkhead ? 'With a limit this high' : 'Without a bulkhead';

@@ -11,37 +11,37 @@ export interface FleetResult {
   readonly before: readonly FleetSample[] | null;
 }
 
-export const shown = signal<FleetResult | null>(null);
+export const fleetResult = signal<FleetResult | null>(null);
 
 let worker: Worker | null = null;
 /** The settings that the worker is computing, and those requested since. */
-let [computing, pending]: [Settings | null, Settings | null] = [null, null];
+let [runningSettings, pendingSettings]: [Settings | null, Settings | null] = [null, null];
 
 /** Requests a recomputation with these settings. While a slider moves, only the latest settings are computed. */
-export function show(settings: Settings): void {
-  if (shown.peek() !== null && computing === null && isSame(shown.peek()?.settings, settings)) return;
-  pending = settings;
-  if (computing === null) compute();
+export function requestSimulation(settings: Settings): void {
+  if (fleetResult.peek() !== null && runningSettings === null && areSameSettings(fleetResult.peek()?.settings, settings)) return;
+  pendingSettings = settings;
+  if (runningSettings === null) compute();
 }
 
 function compute(): void {
-  if (pending === null) return;
+  if (pendingSettings === null) return;
   worker ??= startWorker();
-  [computing, pending] = [pending, null];
-  worker.postMessage(toFleetOptions(computing));
+  [runningSettings, pendingSettings] = [pendingSettings, null];
+  worker.postMessage(toFleetOptions(runningSettings));
 }
 
 function startWorker(): Worker {
-  const created = new Worker(new URL('./worker.ts', import.meta.url), { type: 'module' });
-  created.addEventListener('message', ({ data }: MessageEvent<readonly FleetSample[]>) => {
-    const last = shown.peek();
-    if (computing !== null) shown.value = { settings: computing, samples: data, before: last?.samples ?? null };
-    computing = null;
+  const newWorker = new Worker(new URL('./worker.ts', import.meta.url), { type: 'module' });
+  newWorker.addEventListener('message', ({ data }: MessageEvent<readonly FleetSample[]>) => {
+    const last = fleetResult.peek();
+    if (runningSettings !== null) fleetResult.value = { settings: runningSettings, samples: data, before: last?.samples ?? null };
+    runningSettings = null;
     compute();
   });
-  return created;
+  return newWorker;
 }
 
-function isSame(a: Settings | undefined, b: Settings): boolean {
+function areSameSettings(a: Settings | undefined, b: Settings): boolean {
   return a !== undefined && formatSettings(a) === formatSettings(b);
 }

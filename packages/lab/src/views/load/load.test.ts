@@ -43,19 +43,19 @@ describe('the experiments on jitter and bulkheads', () => {
     expect(formatExperiment(parse(viewState))).toBe(viewState);
   });
 
-  test('clamp the limit to its slider’s range, and ignore unrelated addresses', () => {
+  test('parsing clamps the limit to its slider’s range, and ignores unrelated URLs', () => {
     expect(['shop', 'shop.0', 'shop.99'].map(parse)).toMatchObject([{ limit: 3 }, { limit: 1 }, { limit: 8 }]);
     for (const viewState of ['', 'retries.800.5', '<b>']) expect(parseExperiment(viewState)).toBeNull();
   });
 });
 
 describe('settings in the URL', () => {
-  test('round-trip', () => {
+  test('settings survive formatting and parsing', () => {
     const settings = { retries: false, budget: true, breaker: true, load: 450, outageS: 3 };
     expect(parseSettings(formatSettings(settings))).toEqual(settings);
   });
 
-  test('are clamped to the sliders’ ranges, and fall back to the defaults if malformed', () => {
+  test('settings are clamped to the sliders’ ranges, and fall back to the defaults if malformed', () => {
     expect(parseSettings('retries.9999.9999')).toEqual({ ...DEFAULT_SETTINGS, load: 1_000, outageS: 20 });
     for (const text of ['', 'retries', '<b>', '800', '-1.5e9']) expect(parseSettings(text)).toEqual(DEFAULT_SETTINGS);
   });
@@ -66,7 +66,7 @@ describe('the curves', () => {
   const drawShapes = (width: number) =>
     chartShapes({ samples, before: null, settings: DEFAULT_SETTINGS, width, height: 800 });
 
-  test.each([358, 904])('stay within %i pixels and their panels', (width) => {
+  test.each([358, 904])('curves stay within %i pixels and their panels', (width) => {
     const { panels } = drawShapes(width);
     for (const { top, bottom, areas, lines } of panels) {
       for (const { path } of [...areas, ...lines].filter(({ path }) => path.includes('L'))) {
@@ -82,11 +82,11 @@ describe('the curves', () => {
     }
   });
 
-  test('mark the outage at its position on the time axis', () => {
+  test('the outage is marked at its position on the time axis', () => {
     expect(drawShapes(600).outage).toEqual({ x: 100, width: 50 });
   });
 
-  test('have rounded labels', () => {
+  test('labels are rounded', () => {
     expect([formatCount(2_356.4), formatDuration(49.7), formatDuration(2_040)]).toEqual(['2,356', '50 ms', '2 s']);
   });
 });

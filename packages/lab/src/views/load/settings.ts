@@ -1,4 +1,4 @@
-/** The settings of the Load view, and the fleet that they describe. */
+/** The settings of the Load view, and their conversion to options for simulating a fleet of clients. */
 import { BROWNOUT, type FleetOptions } from '@polder/resilience/fleet';
 
 export interface Settings {
@@ -13,12 +13,12 @@ export interface Settings {
 /** The default settings: a short outage that retries make permanent. */
 export const DEFAULT_SETTINGS: Settings = { retries: true, budget: false, breaker: false, load: 800, outageS: 5 };
 
-export const LOAD = { min: 300, max: 1_000, step: 50 } as const;
-export const OUTAGE = { min: 1, max: 20, step: 1 } as const;
+export const LOAD_RANGE = { min: 300, max: 1_000, step: 50 } as const;
+export const OUTAGE_RANGE = { min: 1, max: 20, step: 1 } as const;
 export const CAPACITY = (BROWNOUT.backend.workers * 1_000) / BROWNOUT.backend.serviceMs;
 /** Maximum retries per call. */
-export const RETRIES = 3;
-export const BUDGET = 0.1;
+export const MAX_RETRIES = 3;
+export const RETRY_BUDGET_RATIO = 0.1;
 
 const { fromMs, workers } = BROWNOUT.brownout;
 export const OUTAGE_FROM_MS = fromMs;
@@ -30,9 +30,9 @@ export function toFleetOptions({ retries, budget, breaker, load, outageS }: Sett
     callsPerSecond: load,
     brownout: { fromMs, toMs: fromMs + outageS * 1_000, workers },
     policies: {
-      maxRetries: retries ? RETRIES : 0,
+      maxRetries: retries ? MAX_RETRIES : 0,
       jitter: 'full',
-      budgetRatio: budget ? BUDGET : null,
+      budgetRatio: budget ? RETRY_BUDGET_RATIO : null,
       breaker,
       adaptiveLimit: false,
       throttle: false,
@@ -57,8 +57,8 @@ export function parseSettings(text: string): Settings {
     retries: parts.includes('retries'),
     budget: parts.includes('budget'),
     breaker: parts.includes('breaker'),
-    load: clamp(LOAD, load),
-    outageS: clamp(OUTAGE, outageS),
+    load: clamp(LOAD_RANGE, load),
+    outageS: clamp(OUTAGE_RANGE, outageS),
   };
 }
 

@@ -1,4 +1,4 @@
-/** Converts the samples of a fleet to curves that share one time axis. */
+/** Converts the samples of a simulated fleet of clients to curves that share one time axis. */
 import { BROWNOUT, type FleetSample } from '@polder/resilience/fleet';
 import { CAPACITY, OUTAGE_CAPACITY, OUTAGE_FROM_MS, type Settings } from './settings.ts';
 
@@ -49,14 +49,14 @@ export interface ChartShapes {
 }
 
 const { untilMs, timeoutMs, sampleMs } = BROWNOUT;
-const NARROW = 560;
+const NARROW_WIDTH = 560;
 /** Space above each panel for its title and values. */
-const TITLE = 52;
-const NARROW_TITLE = 60;
-const AXIS = 34;
+const TITLE_HEIGHT = 52;
+const NARROW_TITLE_HEIGHT = 60;
+const AXIS_HEIGHT = 34;
 /** Heights of the panels on a phone, and their shares of larger screens. */
 const NARROW_HEIGHTS = [84, 84, 54] as const;
-const SHARES = [0.4, 0.4, 0.2] as const;
+const HEIGHT_FRACTIONS = [0.4, 0.4, 0.2] as const;
 const MIN_HEIGHT = 380;
 const MAX_HEIGHT = 620;
 
@@ -70,18 +70,18 @@ interface PanelBounds {
 
 export function chartShapes(input: ChartInput): ChartShapes {
   const { samples, settings, width, height } = input;
-  const isNarrow = width < NARROW;
-  const title = isNarrow ? NARROW_TITLE : TITLE;
-  const free = Math.max(MIN_HEIGHT, Math.min(MAX_HEIGHT, height - 3 * title - AXIS));
-  const heights = isNarrow ? NARROW_HEIGHTS : SHARES.map((share) => Math.floor(share * free));
+  const isNarrow = width < NARROW_WIDTH;
+  const titleHeight = isNarrow ? NARROW_TITLE_HEIGHT : TITLE_HEIGHT;
+  const availableHeight = Math.max(MIN_HEIGHT, Math.min(MAX_HEIGHT, height - 3 * titleHeight - AXIS_HEIGHT));
+  const heights = isNarrow ? NARROW_HEIGHTS : HEIGHT_FRACTIONS.map((share) => Math.floor(share * availableHeight));
   const panelBounds = (panel: number): PanelBounds => {
-    const bottom = heights.slice(0, panel + 1).reduce((sum, panelHeight) => sum + panelHeight + title, 0);
+    const bottom = heights.slice(0, panel + 1).reduce((sum, panelHeight) => sum + panelHeight + titleHeight, 0);
     return { top: bottom - (heights[panel] ?? 0), bottom, width };
   };
   const outageX = timeToX(OUTAGE_FROM_MS, width);
   return {
     width,
-    height: panelBounds(2).bottom + AXIS,
+    height: panelBounds(2).bottom + AXIS_HEIGHT,
     outage: { x: outageX, width: timeToX(OUTAGE_FROM_MS + settings.outageS * 1_000, width) - outageX },
     panels: [sentPanel(panelBounds(0), input), donePanel(panelBounds(1), input), latencyPanel(panelBounds(2), samples)],
     ticks: [0, 10, 20, 30, 40, 50, 60].map((second) => ({
@@ -95,18 +95,18 @@ export function chartShapes(input: ChartInput): ChartShapes {
 function sentPanel(bounds: PanelBounds, { samples, maxSent }: ChartInput): PanelShape {
   const max = maxSent ?? roundUp(Math.max(1_200, ...samples.map(({ load }) => load)));
   const { y, line, area } = new Plot(bounds, max);
-  const first: Curve = ({ load, retries }) => load - retries;
-  const all: Curve = ({ load }) => load;
+  const firstAttempts: Curve = ({ load, retries }) => load - retries;
+  const allAttempts: Curve = ({ load }) => load;
   return {
     id: 'sent',
     ...bounds,
     marks: [max / 2, max].map((value) => ({ y: y(value), text: formatCount(value) })),
     areas: [
-      { tone: 'first', path: area(samples, first) },
-      { tone: 'retries', path: area(samples, all, first) },
+      { tone: 'first', path: area(samples, firstAttempts) },
+      { tone: 'retries', path: area(samples, allAttempts, firstAttempts) },
     ],
     lines: [
-      { tone: 'retries', path: line(samples, all) },
+      { tone: 'retries', path: line(samples, allAttempts) },
       { tone: 'offered', path: line(samples, ({ offered }) => offered) },
     ],
   };
@@ -165,8 +165,8 @@ class Plot {
 
   readonly line = (samples: readonly FleetSample[], curve: Curve): string => `M${this.#points(samples, curve).join('L')}`;
 
-  readonly area = (samples: readonly FleetSample[], curve: Curve, above: Curve = () => 0): string =>
-    `${this.line(samples, curve)}L${this.#points(samples, above).toReversed().join('L')}Z`;
+  readonly area = (samples: readonly FleetSample[], curve: Curve, baseline: Curve = () => 0): string =>
+    `${this.line(samples, curve)}L${this.#points(samples, baseline).toReversed().join('L')}Z`;
 
   /** The first and the last sample are extended to the ends of the axis. */
   #points(samples: readonly FleetSample[], curve: Curve): string[] {

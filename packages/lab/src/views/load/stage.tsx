@@ -5,7 +5,7 @@ import type { ViewProps } from '../../page/views.ts';
 import { Timelines } from '../lessons/pictures/timeline/stage.tsx';
 import { Chart } from './chart.tsx';
 import { parseExperiment, runExperiment } from './experiments.ts';
-import { shown } from './fleet.ts';
+import { fleetResult } from './fleet.ts';
 
 /** The time whose values are shown above the curves. It starts long after the outage. */
 const atMs = signal(40_000);
@@ -24,9 +24,9 @@ function OutageStage(): JSX.Element {
   const { box, size } = useSize();
   return (
     <div class="curves" ref={box}>
-      {shown.value !== null && size.value.width > 0 && (
+      {fleetResult.value !== null && size.value.width > 0 && (
         <Chart
-          {...shown.value}
+          {...fleetResult.value}
           {...size.value}
           atMs={atMs.value}
           beforeName="in time before your change"

@@ -9,9 +9,9 @@ export interface Story {
 }
 
 /** The service has recovered when this fraction of new calls is answered in time. */
-const HEALTHY = 0.85;
+const HEALTHY_GOODPUT_RATIO = 0.85;
 /** The number of samples in the moving average, which smooths out noise. */
-const WINDOW = 4;
+const WINDOW_SAMPLES = 4;
 
 /** Returns the time from the end of the outage to a lasting recovery, or null if the service never recovers. */
 export function recoveryMs(samples: readonly FleetSample[], { load, outageS }: Settings): number | null {
@@ -19,20 +19,20 @@ export function recoveryMs(samples: readonly FleetSample[], { load, outageS }: S
   for (let i = samples.length - 1; i >= 0; i--) {
     const { atMs } = samples[i] as FleetSample;
     if (atMs < endMs) return 0;
-    const window = samples.slice(Math.max(0, i - WINDOW + 1), i + 1);
-    const answered = window.reduce((sum, { goodput }) => sum + goodput, 0) / window.length;
-    if (answered < HEALTHY * load) return i > samples.length - 1 - WINDOW ? null : atMs - endMs;
+    const window = samples.slice(Math.max(0, i - WINDOW_SAMPLES + 1), i + 1);
+    const averageGoodput = window.reduce((sum, { goodput }) => sum + goodput, 0) / window.length;
+    if (averageGoodput < HEALTHY_GOODPUT_RATIO * load) return i > samples.length - 1 - WINDOW_SAMPLES ? null : atMs - endMs;
   }
   return 0;
 }
 
 export function describeOutage(samples: readonly FleetSample[], settings: Settings): Story {
-  const recovered = recoveryMs(samples, settings);
+  const recoveryTimeMs = recoveryMs(samples, settings);
   const outage = `The outage lasts ${formatSeconds(settings.outageS)}.`;
-  if (recovered === null) {
+  if (recoveryTimeMs === null) {
     return { main: `${outage} The service never comes back.`, more: explainCollapse(settings), isBroken: true };
   }
-  const seconds = Math.round(recovered / 1_000);
+  const seconds = Math.round(recoveryTimeMs / 1_000);
   const when = seconds < 1 ? 'as soon as it ends' : `${formatSeconds(seconds)} later`;
   return { main: `${outage} The service is back ${when}.`, more: explainRecovery(settings), isBroken: false };
 }

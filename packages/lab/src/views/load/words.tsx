@@ -4,8 +4,8 @@ import type { ViewProps } from '../../page/views.ts';
 import { Slider, Switch } from '../controls/controls.tsx';
 import { HerdControls, ShopControls } from './experiment-controls.tsx';
 import { type Experiment, formatExperiment, parseExperiment, runExperiment } from './experiments.ts';
-import { show, shown } from './fleet.ts';
-import { formatSettings, LOAD, OUTAGE, parseSettings, type Settings } from './settings.ts';
+import { requestSimulation, fleetResult } from './fleet.ts';
+import { formatSettings, LOAD_RANGE, OUTAGE_RANGE, parseSettings, type Settings } from './settings.ts';
 import { formatCount } from './shapes.ts';
 import { describeOutage, type Story } from './story.ts';
 
@@ -61,14 +61,14 @@ function ExperimentWords({ run, experiment }: ViewProps & { readonly experiment:
 function OutageWords({ run }: ViewProps): JSX.Element {
   const text = run.viewState.value;
   const settings = parseSettings(text);
-  useEffect(() => show(settings), [text]);
+  useEffect(() => requestSimulation(settings), [text]);
   const change = (part: Partial<Settings>): void => {
     run.viewState.value = formatSettings({ ...settings, ...part });
   };
   const { retries, budget, breaker, load, outageS } = settings;
   return (
     <>
-      <Caption story={shown.value && describeOutage(shown.value.samples, shown.value.settings)} />
+      <Caption story={fleetResult.value && describeOutage(fleetResult.value.samples, fleetResult.value.settings)} />
       <div class="acts settings">
         <div>
           <Switch
@@ -95,14 +95,14 @@ function OutageWords({ run }: ViewProps): JSX.Element {
         </div>
         <Slider
           label="New calls"
-          {...LOAD}
+          {...LOAD_RANGE}
           value={load}
           text={`${formatCount(load)} a second`}
           onChange={(value) => change({ load: value })}
         />
         <Slider
           label="Outage"
-          {...OUTAGE}
+          {...OUTAGE_RANGE}
           value={outageS}
           text={outageS === 1 ? '1 second' : `${outageS} seconds`}
           onChange={(value) => change({ outageS: value })}

@@ -11,15 +11,15 @@ export class Axis {
   readonly clock: ChartClock;
   readonly length: number;
 
-  /** `wideUs` lists the moments that get a margin. */
-  constructor(timesUs: readonly number[], wideUs: readonly number[] = []) {
-    const wide = new Set(wideUs);
+  /** `highlightedUs` lists the moments that get a margin. */
+  constructor(timesUs: readonly number[], highlightedUs: readonly number[] = []) {
+    const highlighted = new Set(highlightedUs);
     const times = [...new Set(timesUs)].sort((a, b) => a - b);
     const gaps = times.slice(1).map((each, i) => each - (times[i] as number));
     const medianGap = Math.max(1, gaps.toSorted((a, b) => a - b)[gaps.length >> 1] ?? 1);
     let x = 0.5;
     const xs = times.map((each, i) => {
-      const margins = Number(wide.has(each)) + Number(i > 0 && wide.has(times[i - 1] as number));
+      const margins = Number(highlighted.has(each)) + Number(i > 0 && highlighted.has(times[i - 1] as number));
       x += margins * MARGIN_STEPS;
       if (i > 0) x += Math.min(MAX_GAP_STEPS, 1 + Math.log2(1 + (gaps[i - 1] as number) / medianGap) / 2);
       return x;

@@ -53,8 +53,8 @@ export function historyChart(events: readonly HistoryEvent[], key: string | null
     const { type, process, value } = event;
     const outcome = type === 'invoke' ? 'info' : type;
     const summary = formatOperation({ ...event, value, outcome });
-    const who = `Process ${names.get(process)}`;
-    const text = type === 'invoke' ? `${who} begins: ${summary}.` : `${who}: ${summary}.${ENDINGS[type]}`;
+    const processName = `Process ${names.get(process)}`;
+    const text = type === 'invoke' ? `${processName} begins: ${summary}.` : `${processName}: ${summary}.${ENDINGS[type]}`;
     const tone = type === 'invoke' ? 'plain' : TONES[type];
     const mark = builder.mark({ id: position, lane, x, text, label: '', tone });
     if (type === 'invoke') {
@@ -79,15 +79,15 @@ export function logChart(log: EventLog): Chart {
   const depths = causalDepths(log, causes);
   for (const [event, x] of depths.entries()) {
     const { process, sequence, text, line } = log.event(event);
-    const plain = printableText(text).trim();
+    const eventText = printableText(text).trim();
     const where = line === 0 ? '' : ` (line ${line})`;
-    const sentence = `${printableText(process)}, event ${sequence}: ${plain}${where}`;
+    const sentence = `${printableText(process)}, event ${sequence}: ${eventText}${where}`;
     builder.mark({
       id: event,
       lane: log.processSlotOf(event),
       x,
       text: sentence,
-      label: truncate(plain, MAX_LABEL_LENGTH),
+      label: truncate(eventText, MAX_LABEL_LENGTH),
       tone: 'plain',
     });
   }
@@ -100,8 +100,8 @@ function causalDepths(log: EventLog, causes: readonly (readonly number[])[]): Fl
   const depths = new Float64Array(log.size);
   const next = new Int32Array(log.slots);
   // Walks each process until an event has a cause without a depth yet, and resumes there in the next pass.
-  for (let placed = 0; placed < log.size; ) {
-    const before = placed;
+  for (let placedCount = 0; placedCount < log.size; ) {
+    const previouslyPlaced = placedCount;
     for (let slot = 0; slot < log.slots; slot++) {
       const events = log.eventsOf(slot);
       for (let i = next[slot] as number; i < events.length; i++) {
@@ -111,11 +111,11 @@ function causalDepths(log: EventLog, causes: readonly (readonly number[])[]): Fl
         const previous = i === 0 ? 0 : (depths[events[i - 1] as number] as number);
         depths[event] = 1 + Math.max(previous, ...from.map((cause) => depths[cause] as number));
         next[slot] = i + 1;
-        placed++;
+        placedCount++;
       }
     }
     // Validated clocks have no cycles, so every pass makes progress.
-    if (placed === before) break;
+    if (placedCount === previouslyPlaced) break;
   }
   return depths;
 }
@@ -140,17 +140,17 @@ export interface ClientLanes {
 }
 
 /**
- * Assigns clients to lanes. `moments` lists the client of each event, in order. `noun` prefixes the lane names, and
+ * Assigns clients to lanes. `eventClients` lists the client of each event, in order. `noun` prefixes the lane names, and
  * `names` replaces the client numbers.
  */
 export function clientLanes(
-  moments: readonly number[],
+  eventClients: readonly number[],
   noun: string,
   names?: ReadonlyMap<number, string>,
 ): ClientLanes {
   const first = new Map<number, number>();
   const last = new Map<number, number>();
-  for (const [i, client] of moments.entries()) {
+  for (const [i, client] of eventClients.entries()) {
     if (!first.has(client)) first.set(client, i);
     last.set(client, i);
   }
@@ -161,8 +161,8 @@ export function clientLanes(
   for (const client of clients) {
     const begin = first.get(client) as number;
     const isFree = (lane: readonly number[]): boolean => (last.get(lane.at(-1) as number) as number) < begin;
-    const free = clients.length <= MAX_DEDICATED_LANES ? -1 : members.findIndex(isFree);
-    const lane = free < 0 ? members.push([]) - 1 : free;
+    const freeLane = clients.length <= MAX_DEDICATED_LANES ? -1 : members.findIndex(isFree);
+    const lane = freeLane < 0 ? members.push([]) - 1 : freeLane;
     members[lane]?.push(client);
     laneOf.set(client, lane);
   }

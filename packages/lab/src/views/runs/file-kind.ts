@@ -6,14 +6,14 @@ export const HEAD_BYTES = 4_096;
 const MAX_BYTES = 500_000_000;
 
 export const ADVICE = 'Open a saved run, a trace, a history or a log with vector clocks.';
-const UNPACK = 'If it contains one, unpack it first.';
+const UNPACK_ADVICE = 'If it contains one, unpack it first.';
 
 /** Magic numbers, matched against the first bytes read as Latin-1. */
 const SIGNATURES: readonly (readonly [pattern: RegExp, kind: string, advice?: string])[] = [
   [/^(\x89PNG|\xff\xd8\xff|GIF8[79]a|RIFF.{4}WEBP|.{4}ftyp(hei[cx]|mif1|avif))/s, 'a picture'],
   [/^%PDF-/, 'a PDF document'],
-  [/^PK\p{Cc}{2}/u, 'a ZIP archive or an office document', UNPACK],
-  [/^(\p{Cc}\x8b|BZh\d1AY|\xfd7zXZ|\(\xb5\/\xfd|7z\xbc\xaf|.{257}ustar(\0| {2}\0))/su, 'an archive', UNPACK],
+  [/^PK\p{Cc}{2}/u, 'a ZIP archive or an office document', UNPACK_ADVICE],
+  [/^(\p{Cc}\x8b|BZh\d1AY|\xfd7zXZ|\(\xb5\/\xfd|7z\xbc\xaf|.{257}ustar(\0| {2}\0))/su, 'an archive', UNPACK_ADVICE],
   [/^JEPSEN/, 'Jepsen’s binary file of a test', 'Open the history.edn beside it.'],
 ];
 
@@ -38,8 +38,8 @@ function isBinary(start: string): boolean {
   // A byte-order mark.
   if (/^(\xff\xfe|\xfe\xff|\0\0\xfe\xff)/.test(start)) return false;
   const codes = Array.from(start, (character) => character.charCodeAt(0));
-  const nuls = [0, 1].map((parity) => codes.filter((code, i) => code === 0 && i % 2 === parity).length);
-  const isUtf16 = Math.min(...nuls) === 0 && Math.max(...nuls) >= codes.length / 4;
-  const controls = codes.filter((code) => code < 32 && !(code >= 9 && code <= 13) && code !== 27);
-  return !isUtf16 && controls.length > codes.length / 20;
+  const nulCounts = [0, 1].map((parity) => codes.filter((code, i) => code === 0 && i % 2 === parity).length);
+  const isUtf16 = Math.min(...nulCounts) === 0 && Math.max(...nulCounts) >= codes.length / 4;
+  const controlCodes = codes.filter((code) => code < 32 && !(code >= 9 && code <= 13) && code !== 27);
+  return !isUtf16 && controlCodes.length > codes.length / 20;
 }

@@ -17,7 +17,7 @@ export interface ReaderWorker {
   onerror: ((event: { readonly message: string }) => void) | null;
 }
 
-/** The initial width of one axis step, unless the whole file fits with narrower steps. */
+/** The initial width of one step (the unit of the chart's axis), unless the whole file fits with narrower steps. */
 const STEP_PX = 32;
 /** Client operations are drawn with their text inside, so they need wider steps. */
 const OPERATION_PX = 56;
@@ -28,7 +28,7 @@ const MIN_STEPS = 3;
 export class Files {
   readonly #createWorker: () => ReaderWorker;
   #worker: ReaderWorker | null = null;
-  #reading: ToWorker | null = null;
+  #pendingRequest: ToWorker | null = null;
 
   readonly opened = signal<OpenedFile | null>(null);
   /** Where the open file came from. */
@@ -72,7 +72,7 @@ export class Files {
   }
 
   async openFile(file: File): Promise<void> {
-    this.#begin();
+    this.#beginLoading();
     const read = async (part: Blob): Promise<Uint8Array> => {
       const bytes = await part.arrayBuffer().catch((cause: unknown) => {
         throw new Error(`${file.name} cannot be read. Choose a file, not a folder.`, { cause });
@@ -88,8 +88,8 @@ export class Files {
   }
 
   open(file: ToWorker): void {
-    this.#begin();
-    this.#reading = file;
+    this.#beginLoading();
+    this.#pendingRequest = file;
     const worker = this.#createWorker();
     this.#worker = worker;
     worker.onmessage = ({ data }) => this.#onMessage(data);
@@ -105,7 +105,7 @@ export class Files {
 
   /** Cancels the reading or the check, and keeps what is known so far. */
   stop(): void {
-    this.#end();
+    this.#stopWorker();
     const opened = this.opened.peek();
     if (opened?.finding.result !== 'read') return;
     const finding = {
@@ -119,12 +119,12 @@ export class Files {
 
   // ── Selection and zoom ──────────────────────────────────────────────────────────────────────────────────────────
 
-  showView(number: number): void {
+  showView(viewIndex: number): void {
     const id = this.mark.peek()?.id ?? -1;
     batch(() => {
-      this.viewNumber.value = number;
+      this.viewNumber.value = viewIndex;
       this.chosen.value = -1;
-      this.#showStart();
+      this.#resetWindow();
       if (id !== -1) this.goTo(id);
     });
   }
@@ -132,14 +132,14 @@ export class Files {
   /** Selects the mark with this ID, in another chart if the current one omits it. */
   goTo(id: MarkId): void {
     const views = this.opened.peek()?.views ?? [];
-    const numbers = [this.viewNumber.peek(), ...views.keys()];
-    for (const number of numbers) {
-      const mark = views[number]?.chart.marks.findIndex((each) => each.id === id) ?? -1;
+    const viewIndexes = [this.viewNumber.peek(), ...views.keys()];
+    for (const viewIndex of viewIndexes) {
+      const mark = views[viewIndex]?.chart.marks.findIndex((each) => each.id === id) ?? -1;
       if (mark < 0) continue;
       batch(() => {
-        if (number !== this.viewNumber.peek()) {
-          this.viewNumber.value = number;
-          this.#showStart();
+        if (viewIndex !== this.viewNumber.peek()) {
+          this.viewNumber.value = viewIndex;
+          this.#resetWindow();
         }
         this.choose(mark);
       });
@@ -190,52 +190,52 @@ export class Files {
     }
   }
 
-  move(by: number): void {
+  move(delta: number): void {
     const { from, to } = this.window.peek();
-    this.#show(from + by, to + by);
+    this.#setWindow(from + delta, to + delta);
   }
 
   /** Zooms in if `factor` is below 1, keeping `centre` fixed. */
   zoom(factor: number, centre?: number): void {
     const { from, to } = this.window.peek();
-    const at = centre ?? this.mark.peek()?.x ?? (from + to) / 2;
+    const anchor = centre ?? this.mark.peek()?.x ?? (from + to) / 2;
     const length = this.chart.peek()?.length ?? 1;
     const span = Math.min(length, Math.max(MIN_STEPS, (to - from) * factor));
-    const fraction = (at - from) / (to - from);
-    const start = at - span * Math.max(0, Math.min(1, fraction));
-    this.#show(start, start + span);
+    const fraction = (anchor - from) / (to - from);
+    const start = anchor - span * Math.max(0, Math.min(1, fraction));
+    this.#setWindow(start, start + span);
   }
 
-  #show(from: number, to: number): void {
+  #setWindow(from: number, to: number): void {
     const length = this.chart.peek()?.length ?? 1;
     const span = Math.min(to - from, length);
     const start = Math.max(0, Math.min(from, length - span));
     this.window.value = { from: start, to: start + span };
   }
 
-  #showStart(): void {
+  #resetWindow(): void {
     const { length = 1, arrows = [] } = this.chart.peek() ?? {};
     const defaultPx = arrows.length === 0 ? OPERATION_PX : STEP_PX;
     const step = length * MIN_STEP_PX <= this.widthPx && arrows.length > 0 ? MIN_STEP_PX : defaultPx;
-    this.#show(0, Math.min(length, Math.max(8, this.widthPx / step)));
+    this.#setWindow(0, Math.min(length, Math.max(8, this.widthPx / step)));
   }
 
   // ── The worker ──────────────────────────────────────────────────────────────────────────────────────────────────
 
-  #begin(): void {
-    this.#end();
+  #beginLoading(): void {
+    this.#stopWorker();
     this.problem.value = '';
     this.progress.value = { text: 'Opening', share: null };
   }
 
-  #end(): void {
+  #stopWorker(): void {
     this.#worker?.terminate();
     this.#worker = null;
     this.progress.value = null;
   }
 
   #fail(sentence: string): void {
-    this.#end();
+    this.#stopWorker();
     this.problem.value = sentence;
   }
 
@@ -251,20 +251,20 @@ export class Files {
       case 'failed':
         return this.#fail(message.sentence);
       case 'done':
-        return this.#end();
+        return this.#stopWorker();
       default:
         return message satisfies never;
     }
   }
 
   #onOpened(opened: OpenedFile): void {
-    this.origin = this.#reading;
+    this.origin = this.#pendingRequest;
     batch(() => {
       this.opened.value = opened;
       this.viewNumber.value = 0;
       this.chosen.value = -1;
       this.search.value = '';
-      this.#showStart();
+      this.#resetWindow();
       this.#showFocus();
     });
   }
@@ -301,22 +301,22 @@ export function causalCone({ lanes, marks, arrows, bars }: Chart, mark: number):
     const { x } = marks[mark] as ChartMark;
     return { before: lanes.map(() => bar?.x ?? x), after: lanes.map(() => bar?.endX ?? x) };
   }
-  const into = new Map<number, number[]>();
-  const outOf = new Map<number, number[]>();
+  const incoming = new Map<number, number[]>();
+  const outgoing = new Map<number, number[]>();
   for (const { from, to } of arrows) {
     if (to < 0) continue;
-    push(into, to, from);
-    push(outOf, from, to);
+    push(incoming, to, from);
+    push(outgoing, from, to);
   }
   const byLane: number[][] = lanes.map(() => []);
   for (const [i, { lane }] of marks.entries()) byLane[lane]?.push(i);
   const markX = (each: number | undefined, fallback: number): number => marks[each ?? -1]?.x ?? fallback;
-  const past = findReachable(byLane, marks, mark, into);
+  const past = findReachable(byLane, marks, mark, incoming);
   const future = findReachable(
     byLane.map((each) => each.toReversed()),
     marks,
     mark,
-    outOf,
+    outgoing,
   );
   return {
     before: past.map((each) => markX(each, Number.NEGATIVE_INFINITY)),
@@ -333,18 +333,18 @@ function findReachable(
 ): (number | undefined)[] {
   const positions = new Int32Array(marks.length);
   for (const lane of byLane) for (const [position, mark] of lane.entries()) positions[mark] = position;
-  const covered = byLane.map(() => 0);
+  const visitedCounts = byLane.map(() => 0);
   const open = [start];
   for (let mark = open.pop(); mark !== undefined; mark = open.pop()) {
     const { lane } = marks[mark] as ChartMark;
-    const until = (positions[mark] as number) + 1;
+    const endPosition = (positions[mark] as number) + 1;
     const laneMarks = byLane[lane] as readonly number[];
-    for (let position = covered[lane] as number; position < until; position++) {
+    for (let position = visitedCounts[lane] as number; position < endPosition; position++) {
       open.push(...(steps.get(laneMarks[position] as number) ?? []));
     }
-    covered[lane] = Math.max(covered[lane] as number, until);
+    visitedCounts[lane] = Math.max(visitedCounts[lane] as number, endPosition);
   }
-  return covered.map((count, lane) => byLane[lane]?.[count - 1]);
+  return visitedCounts.map((count, lane) => byLane[lane]?.[count - 1]);
 }
 
 function push(lists: Map<number, number[]>, key: number, value: number): void {

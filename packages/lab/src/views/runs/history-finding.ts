@@ -63,14 +63,14 @@ function runChecker(events: readonly HistoryEvent[], where: CheckInput['where'])
 
 /** Returns the name of another model that matches the operations and finds no violation, or null. */
 function findPassingModel(events: readonly HistoryEvent[], { model: own }: Verdict): string | null {
-  const fits = otherModels(events, own).find((model) => {
+  const passingModel = otherModels(events, own).find((model) => {
     try {
       return checkLinearizable(events, { model }).result !== 'invalid';
     } catch {
       return false;
     }
   });
-  return fits?.name ?? null;
+  return passingModel?.name ?? null;
 }
 
 function checkTransactionHistory(events: readonly HistoryEvent[], where: CheckInput['where']): Finding {
@@ -83,9 +83,9 @@ function checkTransactionHistory(events: readonly HistoryEvent[], where: CheckIn
   const { result, reason, violations, caveat } = checkTransactions(operations, { model: 'serializable' });
   const [violation] = violations;
   if (result === 'valid') {
-    const [stale] = checkTransactions(operations, { model: 'strict-serializable' }).violations;
+    const [strictViolation] = checkTransactions(operations, { model: 'strict-serializable' }).violations;
     const notes = [
-      ...(stale === undefined ? [] : [`They are not strictly serializable: ${stale.sentence}`]),
+      ...(strictViolation === undefined ? [] : [`They are not strictly serializable: ${strictViolation.sentence}`]),
       ...(caveat === undefined ? [] : [`This is no proof: ${caveat}.`]),
     ];
     const more = 'The transactions were checked for serializability, which allows an order that contradicts real time.';
@@ -124,9 +124,9 @@ function findingWithoutViolation(
 ): Finding {
   if (result === 'unknown')
     return unknownFinding('The checker cannot decide this history.', `${capitalize(reason ?? 'it gave up')}.`, []);
-  const invoked = events.reduce((count, { type }) => count + (type === 'invoke' ? 1 : 0), 0);
+  const invocationCount = events.reduce((count, { type }) => count + (type === 'invoke' ? 1 : 0), 0);
   const title = 'One order explains every answer.';
-  const more = `All ${plural(invoked, 'operation')} could have happened one after the other, so the clients saw nothing wrong.`;
+  const more = `All ${plural(invocationCount, 'operation')} could have happened one after the other, so the clients saw nothing wrong.`;
   return { result: 'kept', title, more, focus: null, order: null, notes: [] };
 }
 
@@ -134,49 +134,49 @@ function unknownFinding(title: string, more: string, notes: readonly string[]): 
   return { result: 'unknown', title, more, focus: null, order: null, notes };
 }
 
-/** Describes a linearizability violation. `who` is the noun for the operations' processes. */
+/** Describes a linearizability violation. `processNoun` is the noun for the operations' processes. */
 export function describeViolation(
   violation: Violation,
   operations: readonly Operation[],
-  who: 'Process' | 'Client',
+  processNoun: 'Process' | 'Client',
 ): Finding {
   const { operation, order, sentence } = violation;
   const isRegister = ['read', 'write', 'cas'].includes(operation.f);
-  const plain = sentence
+  const explanation = sentence
     .replace(/ \(events \d+ to \d+\)/, '')
-    .replaceAll('Process', who)
-    .replaceAll('process', who.toLowerCase());
+    .replaceAll('Process', processNoun)
+    .replaceAll('process', processNoun.toLowerCase());
   return {
     result: 'broken',
-    title: isRegister ? registerTitle(operation, operations, who) : plain,
-    more: isRegister ? plain : 'Every order was tried that keeps to the clock.',
+    title: isRegister ? registerTitle(operation, operations, processNoun) : explanation,
+    more: isRegister ? explanation : 'Every order was tried that keeps to the clock.',
     focus: endMarkId(operation),
     order: order.length === 0 ? null : describeOrder(operation, order, isRegister),
     notes: [],
   };
 }
 
-function registerTitle(operation: Operation, operations: readonly Operation[], who: string): string {
+function registerTitle(operation: Operation, operations: readonly Operation[], processNoun: string): string {
   const { f, key, value, invokedAt, completedAt } = operation;
-  const seen = f === 'cas' ? (value as unknown[])[0] : value;
+  const observedValue = f === 'cas' ? (value as unknown[])[0] : value;
   // Non-breaking spaces keep a key and its value on one line.
   const name = key === '' ? '' : `${printableText(key)}\u00a0=\u00a0`;
-  const start = `${who} ${printableText(String(clientOf(operation)))} ${f === 'cas' ? 'found' : 'read'} ${name}${valueText(seen)}`;
+  const start = `${processNoun} ${printableText(String(clientOf(operation)))} ${f === 'cas' ? 'found' : 'read'} ${name}${valueText(observedValue)}`;
   const writes = operations.filter((each) => each.key === key && each.f !== 'read' && each.outcome !== 'fail');
-  const isSeen = (each: Operation): boolean => valueText(writtenBy(each)) === valueText(seen);
-  if (seen !== null && !writes.some((each) => isSeen(each) && each.invokedAt < completedAt))
+  const writesObservedValue = (each: Operation): boolean => valueText(getWrittenValue(each)) === valueText(observedValue);
+  if (observedValue !== null && !writes.some((each) => writesObservedValue(each) && each.invokedAt < completedAt))
     return `${start}, which nobody had written.`;
-  const before = writes.filter((each) => each.completedAt < invokedAt).sort((a, b) => b.completedAt - a.completedAt);
-  const [latest] = before;
-  if (latest === undefined || isSeen(latest)) return `${start}, which no order explains.`;
-  return `${start}, but ${name}${valueText(writtenBy(latest))} was already written.`;
+  const earlierWrites = writes.filter((each) => each.completedAt < invokedAt).sort((a, b) => b.completedAt - a.completedAt);
+  const [latest] = earlierWrites;
+  if (latest === undefined || writesObservedValue(latest)) return `${start}, which no order explains.`;
+  return `${start}, but ${name}${valueText(getWrittenValue(latest))} was already written.`;
 }
 
 function describeOrder(operation: Operation, order: readonly Operation[], isRegister: boolean): Finding['order'] {
   const { key } = operation;
   let value: unknown = null;
   const steps = order.map((each): Step => {
-    if (each.f !== 'read') value = writtenBy(each);
+    if (each.f !== 'read') value = getWrittenValue(each);
     return {
       id: endMarkId(each),
       text: formatOperation(each),
@@ -193,7 +193,7 @@ function describeOrder(operation: Operation, order: readonly Operation[], isRegi
   return { title: 'The longest order that explains the answers', steps: [...steps.slice(leftOut), last], leftOut };
 }
 
-function writtenBy({ f, value }: Operation): unknown {
+function getWrittenValue({ f, value }: Operation): unknown {
   return f === 'cas' ? (value as unknown[])[1] : value;
 }
 

@@ -1,4 +1,7 @@
-/** Computes the layout of a chart. Only visible elements get a shape. */
+/**
+ * Computes the layout of a chart, which has a horizontal lane per process and a mark per event. Only visible elements
+ * get a shape.
+ */
 
 import type { Chart, ChartArrow, ChartBar, ChartLane, ChartMark, ChartSpan } from '@polder/core/clocks';
 import { timeAt } from './axis.ts';
@@ -88,8 +91,8 @@ export interface Shapes {
 
 const TICKS_HEIGHT = 26;
 const TITLE_HEIGHT = 34;
-const CLIENT = { min: 26, max: 54 } as const;
-const PROCESS = { min: 34, max: 96 } as const;
+const CLIENT_LANE_HEIGHT = { min: 26, max: 54 } as const;
+const PROCESS_LANE_HEIGHT = { min: 34, max: 96 } as const;
 const TICK_SPACING = 120;
 /** Dots closer than this overlap, so only one is drawn. */
 const MIN_DOT_SPACING = 1.5;
@@ -107,32 +110,32 @@ export function layOut(chart: Chart, frame: Frame, cone: Cone | null): Shapes {
   const { window, width, height } = frame;
   const scale = (width - left) / (window.to - window.from);
   const toX = (x: number): number => left + (x - window.from) * scale;
-  const { lanes: all, titles, contentHeight } = layOutLanes(chart, frame);
+  const { lanes: allLanes, titles, contentHeight } = layOutLanes(chart, frame);
   const isVisible = (lane: number): boolean => {
-    const { y, height: own } = all[lane] as LaneShape;
+    const { y, height: own } = allLanes[lane] as LaneShape;
     return y + own > 0 && y - own < height - TICKS_HEIGHT;
   };
-  const laneY = (lane: number): number => (all[lane] as LaneShape).y;
-  const bars = layOutBars(chart, window, toX, all);
-  const dots = layOutDots(chart, window, toX, all, isVisible);
+  const laneY = (lane: number): number => (allLanes[lane] as LaneShape).y;
+  const bars = layOutBars(chart, window, toX, allLanes);
+  const dots = layOutDots(chart, window, toX, allLanes, isVisible);
   const arrows = layOutArrows(chart, window, toX, laneY, isVisible);
   const labels = placeLabels({ chart, dots, arrows, bars, left, right: width });
   return {
     left,
     titles,
-    lanes: all.filter(({ lane }) => isVisible(lane)),
+    lanes: allLanes.filter(({ lane }) => isVisible(lane)),
     bars,
     arrows,
     dots,
-    spans: layOutSpans(chart, window, toX, all, isVisible),
-    cone: cone === null ? [] : coneShapes(cone, all, toX, left, width),
+    spans: layOutSpans(chart, window, toX, allLanes, isVisible),
+    cone: cone === null ? [] : coneShapes(cone, allLanes, toX, left, width),
     labels,
     ticks: layOutTicks(chart, window, toX, scale),
     contentHeight,
   };
 }
 
-/** Lays out the lanes. Client lanes are lower than replica lanes, which need space for message arrows. */
+/** Lays out the lanes. Client lanes get less height than replica lanes, which need space for message arrows. */
 function layOutLanes(
   { lanes }: Chart,
   { height, top }: Frame,
@@ -141,12 +144,12 @@ function layOutLanes(
   const processes = lanes.length - clients;
   const hasBoth = clients > 0 && processes > 0;
   const space = height - TICKS_HEIGHT - (hasBoth ? 2 * TITLE_HEIGHT : 10);
-  const share = Math.max(
+  const fraction = Math.max(
     0,
     Math.min(
       1,
-      (space - clients * CLIENT.min - processes * PROCESS.min) /
-        Math.max(1, clients * (CLIENT.max - CLIENT.min) + processes * (PROCESS.max - PROCESS.min)),
+      (space - clients * CLIENT_LANE_HEIGHT.min - processes * PROCESS_LANE_HEIGHT.min) /
+        Math.max(1, clients * (CLIENT_LANE_HEIGHT.max - CLIENT_LANE_HEIGHT.min) + processes * (PROCESS_LANE_HEIGHT.max - PROCESS_LANE_HEIGHT.min)),
     ),
   );
   const titles: { text: string; y: number }[] = [];
@@ -159,8 +162,8 @@ function layOutLanes(
       });
       y += TITLE_HEIGHT;
     }
-    const { min, max } = type === 'client' ? CLIENT : PROCESS;
-    const own = min + share * (max - min);
+    const { min, max } = type === 'client' ? CLIENT_LANE_HEIGHT : PROCESS_LANE_HEIGHT;
+    const own = min + fraction * (max - min);
     y += own;
     return { lane, name, type, y: y - own / 2, height: own };
   });
@@ -174,22 +177,22 @@ function layOutBars(
   lanes: readonly LaneShape[],
 ): BarShape[] {
   const shapes: BarShape[] = [];
-  const drawn = new Map<number, number>();
+  const lastXByLane = new Map<number, number>();
   for (const { lane, x, endX, from, to, text, outcome } of bars) {
     if (x > window.to) break;
     if (endX < window.from) continue;
     const { y, height } = lanes[lane] as LaneShape;
     const [start, end] = [toX(x), toX(endX)];
     // When zoomed out, skips bars that the previous one would cover.
-    if (end < (drawn.get(lane) ?? Number.NEGATIVE_INFINITY) + MIN_DOT_SPACING) continue;
-    drawn.set(lane, end);
+    if (end < (lastXByLane.get(lane) ?? Number.NEGATIVE_INFINITY) + MIN_DOT_SPACING) continue;
+    lastXByLane.set(lane, end);
     const own = Math.min(30, height - 6);
     const width = Math.max(2, end - start);
     // The text starts at the visible part of a long bar.
     const space = own < 17 ? 0 : end - Math.max(start, toX(window.from)) - 14;
     const hasIcon = space > textWidth(text) + 26;
-    const whole = fitText(text, hasIcon ? space - 18 : space);
-    const inside = whole === text || space > MIN_TRUNCATE_WIDTH ? whole : '';
+    const fittedText = fitText(text, hasIcon ? space - 18 : space);
+    const inside = fittedText === text || space > MIN_TRUNCATE_WIDTH ? fittedText : '';
     shapes.push({ from, to, text, outcome, x: start, width, y: y - own / 2, height: own, inside, hasIcon });
   }
   return shapes;
@@ -203,16 +206,16 @@ function layOutDots(
   isVisible: (lane: number) => boolean,
 ): DotShape[] {
   const shapes: DotShape[] = [];
-  const drawn = new Map<number, number>();
+  const lastXByLane = new Map<number, number>();
   for (let i = firstMarkFrom(marks, window.from - 1); i < marks.length; i++) {
     const { lane, x, tone } = marks[i] as ChartMark;
     if (x > window.to + 1) break;
     const { type, y } = lanes[lane] as LaneShape;
-    const at = toX(x);
-    if (type === 'client' || !isVisible(lane) || at < (drawn.get(lane) ?? Number.NEGATIVE_INFINITY) + MIN_DOT_SPACING)
+    const dotX = toX(x);
+    if (type === 'client' || !isVisible(lane) || dotX < (lastXByLane.get(lane) ?? Number.NEGATIVE_INFINITY) + MIN_DOT_SPACING)
       continue;
-    drawn.set(lane, at);
-    shapes.push({ mark: i, x: at, y, tone });
+    lastXByLane.set(lane, dotX);
+    shapes.push({ mark: i, x: dotX, y, tone });
   }
   return shapes;
 }
@@ -245,8 +248,8 @@ function layOutArrows(
     const [x1, y1] = [toX(x), laneY(lane)];
     const [x2, y2] = [toX(endX), laneY(toLane)];
     // The line of a lost message ends before its receiver.
-    const share = type === 'lost' ? 0.6 : 1;
-    shapes.push({ from, to, type, x1, y1, x2: x1 + (x2 - x1) * share, y2: y1 + (y2 - y1) * share });
+    const fraction = type === 'lost' ? 0.6 : 1;
+    shapes.push({ from, to, type, x1, y1, x2: x1 + (x2 - x1) * fraction, y2: y1 + (y2 - y1) * fraction });
   }
   const stride = Math.ceil(shapes.length / MAX_ARROWS);
   return stride <= 1 ? shapes : shapes.filter((_, i) => i % stride === 0);
@@ -338,7 +341,7 @@ type Labels = readonly Label[];
 
 /** The average character width of the font Inter at 12 pixels. */
 const CHAR_WIDTH = 6.5;
-const HEIGHT = 14;
+const LABEL_HEIGHT = 14;
 /** With more dots than this, labels are omitted, because they would only be noise. */
 const MAX_LABELLED_DOTS = 160;
 const MAX_LABELLED_MESSAGES = 24;
@@ -373,32 +376,32 @@ interface Box {
 
 function placeLabels({ chart, dots, arrows, bars, left, right }: LabelInput): Labels {
   if (dots.length > MAX_LABELLED_DOTS || bars.length > MAX_LABELLED_DOTS) return [];
-  const taken: Box[] = bars.map(({ x, y, width, height }) => ({ x, y, width, height }));
-  for (const { x, y } of dots) taken.push({ x: x - 5, y: y - 5, width: 10, height: 10 });
+  const occupied: Box[] = bars.map(({ x, y, width, height }) => ({ x, y, width, height }));
+  for (const { x, y } of dots) occupied.push({ x: x - 5, y: y - 5, width: 10, height: 10 });
   const labels: Label[] = [];
-  const place = (x: number, y: number, text: string, type: Label['type']): boolean => {
-    const box = { x: x - 2, y: y - HEIGHT + 3, width: textWidth(text) + 4, height: HEIGHT };
-    if (x < left || box.x + box.width > right || taken.some((other) => overlaps(box, other))) return false;
-    taken.push(box);
+  const tryPlace = (x: number, y: number, text: string, type: Label['type']): boolean => {
+    const box = { x: x - 2, y: y - LABEL_HEIGHT + 3, width: textWidth(text) + 4, height: LABEL_HEIGHT };
+    if (x < left || box.x + box.width > right || occupied.some((other) => overlaps(box, other))) return false;
+    occupied.push(box);
     labels.push({ x, y, text, type });
     return true;
   };
   for (const { x, y, width, height, text, inside } of bars) {
     if (inside !== '') continue;
-    if (!place(x + width + 6, y + height / 2 + 4, text, 'deed'))
-      place(x - textWidth(text) - 6, y + height / 2 + 4, text, 'deed');
+    if (!tryPlace(x + width + 6, y + height / 2 + 4, text, 'deed'))
+      tryPlace(x - textWidth(text) - 6, y + height / 2 + 4, text, 'deed');
   }
   for (const { mark, x, y } of dots) {
     const text = chart.marks[mark]?.label ?? '';
     if (text === '') continue;
-    if (!place(x + 2, y - 11, text, 'event')) place(x + 2, y + 21, text, 'event');
+    if (!tryPlace(x + 2, y - 11, text, 'event')) tryPlace(x + 2, y + 21, text, 'event');
   }
   const messages = arrows.filter(({ type }) => type !== 'client');
   if (messages.length > MAX_LABELLED_MESSAGES) return labels;
   const texts = new Map(chart.arrows.map(({ from, to, text }) => [`${from} ${to}`, text]));
   for (const { from, to, x1, x2, y1, y2 } of messages) {
     const text = texts.get(`${from} ${to}`) ?? '';
-    if (text !== '') place((x1 + x2) / 2 + 5, (y1 + y2) / 2 + 4, text, 'message');
+    if (text !== '') tryPlace((x1 + x2) / 2 + 5, (y1 + y2) / 2 + 4, text, 'message');
   }
   return labels;
 }

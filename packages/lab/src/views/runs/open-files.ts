@@ -15,7 +15,7 @@ export const openFiles = new Files(
   () => new Worker(new URL('./worker.ts', import.meta.url), { type: 'module' }) as unknown as ReaderWorker,
 );
 
-/** Returns the run in the file and the selected moment, or null if the file is not a run. */
+/** Returns the plan for replaying the open file's run, and the selected time. Returns null if the file is not a run. */
 export async function currentPlan(): Promise<{ readonly plan: Plan; readonly atUs: number } | null> {
   const { origin } = openFiles;
   const opened = openFiles.opened.peek();
@@ -52,6 +52,6 @@ export function currentRun(run: RunStore): ToWorker {
     : `${title}, seed ${seed}${course === 'hunt' ? ' of polder hunt' : ''}`;
   // The extra microsecond includes all events at the current time.
   const untilUs = course === 'calm' ? run.atUs.peek() + 1 : null;
-  const past = changes.filter(({ atUs }) => untilUs === null || atUs <= untilUs);
-  return { name, source: { setup, code: findCodePath(setup), changes: past, untilUs }, bug: null, own: null };
+  const pastChanges = changes.filter(({ atUs }) => untilUs === null || atUs <= untilUs);
+  return { name, source: { setup, code: findCodePath(setup), changes: pastChanges, untilUs }, bug: null, own: null };
 }

@@ -19,11 +19,11 @@ import { plural, valueText } from './words.ts';
 /**
  * Matches a line with a process and its vector clock, or a ShiViz header line with the regular expression for clocks.
  */
-const CLOCK = /^(?:\d+ )?\S+ \{\s*\\?"[^{}\n]*\\?":\s*\d+[^{}\n]*\}|^.*\(\?<clock>/m;
-const TRACE = /^\s*\{\s*"polder":\s*"trace"/;
+const VECTOR_CLOCK_PATTERN = /^(?:\d+ )?\S+ \{\s*\\?"[^{}\n]*\\?":\s*\d+[^{}\n]*\}|^.*\(\?<clock>/m;
+const TRACE_PATTERN = /^\s*\{\s*"polder":\s*"trace"/;
 /** Every history format contains this word. */
-const OPERATION = /\binvoke\b/;
-const MARKUP = /^\s*<(?:!doctype html|html|svg|\?xml)/i;
+const HISTORY_PATTERN = /\binvoke\b/;
+const MARKUP_PATTERN = /^\s*<(?:!doctype html|html|svg|\?xml)/i;
 /** Number of characters that are examined to detect a file's kind. */
 const SNIFF_LENGTH = 100_000;
 
@@ -36,11 +36,11 @@ export async function open(request: ToWorker, post: PostToView): Promise<void> {
 
 async function openRun(
   name: string,
-  replayed: ReplayRequest,
+  replayRequest: ReplayRequest,
   broken: ReplayedRun['broken'],
   post: PostToView,
 ): Promise<void> {
-  post({ type: 'opened', opened: toOpenedFile({ ...(await replay(replayed, post)), name, broken }) });
+  post({ type: 'opened', opened: toOpenedFile({ ...(await replay(replayRequest, post)), name, broken }) });
 }
 
 async function openFile({ name, bug, own }: ToWorker, bytes: Uint8Array, post: PostToView): Promise<void> {
@@ -48,27 +48,27 @@ async function openFile({ name, bug, own }: ToWorker, bytes: Uint8Array, post: P
   const text = decodeText(bytes);
   const start = text.slice(0, SNIFF_LENGTH);
   if (text.trim() === '') throw new Error('This file is empty.');
-  if (MARKUP.test(start)) return post({ type: 'opened', opened: await readSavedPage(name, text) });
-  if (CLOCK.test(start)) return openLog(name, text, post);
-  if (!TRACE.test(start)) return openHistory(name, text, post);
+  if (MARKUP_PATTERN.test(start)) return post({ type: 'opened', opened: await readSavedPage(name, text) });
+  if (VECTOR_CLOCK_PATTERN.test(start)) return openLog(name, text, post);
+  if (!TRACE_PATTERN.test(start)) return openHistory(name, text, post);
   const { violation } = parseTrace(text);
   const setup = await traceToSetup(text, own);
-  const replayed = {
+  const replayRequest = {
     setup: bug === null ? setup : { ...setup, bug },
     code: own?.code ?? null,
     changes: [],
     untilUs: null,
   };
-  await openRun(name, replayed, violation, post);
+  await openRun(name, replayRequest, violation, post);
 }
 
 /** Reads a page that the lab or `polder hunt` has saved. */
 async function readSavedPage(name: string, text: string): Promise<OpenedFile> {
-  const packed = extractEncodedContent(text);
-  const damaged = (): never => {
+  const encoded = extractEncodedContent(text);
+  const throwDamaged = (): never => {
     throw new Error(`The run in ${name} is damaged, perhaps because the file was cut off. Save it again.`);
   };
-  const content = packed === null ? null : await decodeContent(packed).catch(damaged);
+  const content = encoded === null ? null : await decodeContent(encoded).catch(throwDamaged);
   if (content === null) throw new Error(`${name} contains no run. To save one, choose "The run, as a page".`);
   const { shown, hints, link } = content;
   if ('opened' in shown) return { ...shown.opened, name };
@@ -89,10 +89,10 @@ function parsePlanLink(link: string): Plan | null {
 
 function openHistory(name: string, text: string, post: PostToView): void {
   post({ type: 'progress', text: 'Reading', share: null });
-  const read = parseHistory(name, text);
-  const events = isKvHistory(read.events) ? read.events : inModelWords(read.events);
-  const whole: NamedChart = { name: 'All keys', chart: historyChart(events, null) };
-  const checking: Finding = {
+  const parsed = parseHistory(name, text);
+  const events = isKvHistory(parsed.events) ? parsed.events : inModelWords(parsed.events);
+  const allKeysView: NamedChart = { name: 'All keys', chart: historyChart(events, null) };
+  const pendingFinding: Finding = {
     result: 'read',
     title: `Checking ${plural(events.length, 'event')}…`,
     more: 'You can already look around.',
@@ -100,9 +100,9 @@ function openHistory(name: string, text: string, post: PostToView): void {
     order: null,
     notes: [],
   };
-  post({ type: 'opened', opened: { name, views: [whole], finding: checking, told: null } });
+  post({ type: 'opened', opened: { name, views: [allKeysView], finding: pendingFinding, told: null } });
   post({ type: 'progress', text: 'Looking for an order that explains every answer', share: null });
-  const finding = checkHistory({ ...read, events });
+  const finding = checkHistory({ ...parsed, events });
   post({ type: 'found', finding, view: keyView(events, finding) });
 }
 
@@ -111,7 +111,7 @@ function parseHistory(name: string, text: string): ReturnType<typeof readHistory
   try {
     return readHistory(text);
   } catch (cause) {
-    if (!(cause instanceof Error) || OPERATION.test(text.slice(0, SNIFF_LENGTH))) throw cause;
+    if (!(cause instanceof Error) || HISTORY_PATTERN.test(text.slice(0, SNIFF_LENGTH))) throw cause;
     throw new Error(`${name} is not a run. ${ADVICE} Read as a history, ${cause.message}.`, { cause });
   }
 }
@@ -120,8 +120,8 @@ function parseHistory(name: string, text: string): ReturnType<typeof readHistory
 function keyView(events: readonly HistoryEvent[], { result, focus }: Finding): NamedChart | null {
   const event = events[focus ?? -1];
   if (result !== 'broken' || event === undefined || event.f === 'txn') return null;
-  const isOnly = events.every(({ key }) => key === event.key);
-  return isOnly ? null : { name: `Only ${valueText(event.key)}`, chart: historyChart(events, event.key) };
+  const isOnlyKey = events.every(({ key }) => key === event.key);
+  return isOnlyKey ? null : { name: `Only ${valueText(event.key)}`, chart: historyChart(events, event.key) };
 }
 
 function openLog(name: string, text: string, post: PostToView): void {

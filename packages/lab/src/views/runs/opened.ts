@@ -12,7 +12,7 @@ export interface NamedChart {
   readonly chart: Chart;
 }
 
-/** Identifies a mark within the file, across all its charts. */
+/** Identifies a mark (an event drawn on a chart) within the file, across all its charts. */
 export type MarkId = number;
 
 export interface Step {
@@ -22,9 +22,12 @@ export interface Step {
   readonly after: string;
 }
 
+/** The verdict on a file. It is stored in saved reports. */
 export interface Finding {
+  /** `kept`: no violation. `broken`: a violation. `unknown`: undecided. `read`: parsed, but not checked. */
   readonly result: 'kept' | 'broken' | 'unknown' | 'read';
   readonly title: string;
+  /** The explanation below the title. */
   readonly more: string;
   /** The mark to show first, or null. */
   readonly focus: MarkId | null;
@@ -38,13 +41,13 @@ export interface OpenedFile {
   readonly name: string;
   readonly views: readonly NamedChart[];
   readonly finding: Finding;
-  /** The replayed run, which the page can show in the ring, or null if the file is not a run. */
+  /** The replayed run, which the Cluster view can play, or null if the file is not a run. */
   readonly told: ReplayedRun | null;
   /** How to replay the run of a saved page, or null if the page has no link. Absent for other files. */
   readonly plan?: Plan | null;
 }
 
-/** A progress report while a file is read. `share` is from 0 to 1, or null if unknown. */
+/** A progress report while a file is read. `share` is the completed fraction, from 0 to 1, or null if unknown. */
 export interface Progress {
   readonly text: string;
   readonly share: number | null;
@@ -54,7 +57,7 @@ export type ToView =
   | ({ readonly type: 'progress' } & Progress)
   /** The diagram is ready, but the check is still running. */
   | { readonly type: 'opened'; readonly opened: OpenedFile }
-  /** `view` is a more relevant chart to show first, if any. */
+  /** The checker's result. `view` is a more relevant chart to show first, if any. */
   | { readonly type: 'found'; readonly finding: Finding; readonly view: NamedChart | null }
   | { readonly type: 'failed'; readonly sentence: string }
   | { readonly type: 'done' };
@@ -65,7 +68,7 @@ export interface ToWorker {
   readonly name: string;
   /** The content of a file, or a run of the page. */
   readonly source: Uint8Array | ReplayRequest;
-  /** The ID in `BUGS` of a zoo bug to inject into all members, or null. */
+  /** The ID in `BUGS` of a bug to inject into all members, or null. */
   readonly bug: string | null;
   /** The user's own scenario, to which a trace may belong, or null. */
   readonly own: OwnScenario | null;

@@ -13,7 +13,7 @@ import {
   textWidth,
 } from './layout.ts';
 
-const TOKENS = [
+const COLOUR_VARIABLES = [
   'paper',
   'sheet',
   'ink',
@@ -33,9 +33,9 @@ const TOKENS = [
   'water-ink',
 ] as const;
 
-export type Colours = Readonly<Record<(typeof TOKENS)[number], string>>;
+export type Colours = Readonly<Record<(typeof COLOUR_VARIABLES)[number], string>>;
 
-/** The marks to highlight. */
+/** The marks (events on the chart) to highlight, each identified by its index. */
 export interface Emphasis {
   /** The selected mark, or -1. */
   readonly chosen: number;
@@ -48,7 +48,7 @@ export interface Emphasis {
 export function readColours(element: Element): Colours {
   const style = getComputedStyle(element);
   return Object.fromEntries(
-    TOKENS.map((name) => [name, style.getPropertyValue(`--${name}`).trim()]),
+    COLOUR_VARIABLES.map((name) => [name, style.getPropertyValue(`--${name}`).trim()]),
   ) as unknown as Colours;
 }
 
@@ -75,82 +75,82 @@ export class Painter {
     context.beginPath();
     context.rect(shapes.left - 8, 0, width, bottom);
     context.clip();
-    for (const span of shapes.spans) if (span.type === 'cut') this.#water(span, shapes.left);
-    this.#cone(shapes, width);
+    for (const span of shapes.spans) if (span.type === 'cut') this.#drawPartition(span, shapes.left);
+    this.#drawCausalCone(shapes, width);
     for (const lane of shapes.lanes)
-      this.#line(shapes.left, lane.y, width, lane.y, lane.type === 'client' ? 'line' : 'line-2', 1.25);
-    for (const span of shapes.spans) if (span.type !== 'cut') this.#span(span);
-    for (const arrow of shapes.arrows) this.#arrow(arrow, emphasis);
-    for (const dot of shapes.dots) this.#dot(dot, emphasis, shapes.dots.length > 400);
-    for (const bar of shapes.bars) this.#bar(bar, emphasis, shapes.left);
+      this.#drawLine(shapes.left, lane.y, width, lane.y, lane.type === 'client' ? 'line' : 'line-2', 1.25);
+    for (const span of shapes.spans) if (span.type !== 'cut') this.#drawSpan(span);
+    for (const arrow of shapes.arrows) this.#drawArrow(arrow, emphasis);
+    for (const dot of shapes.dots) this.#drawDot(dot, emphasis, shapes.dots.length > 400);
+    for (const bar of shapes.bars) this.#drawBar(bar, emphasis, shapes.left);
     for (const { x, y, text, type } of shapes.labels) {
       // A background in the page's colour keeps labels readable over lines.
-      if (type !== 'deed') this.#fill(x - 2, y - 11, textWidth(text) + 2, 14, 'paper', 0.8);
-      this.#text(text, x, y, type === 'message' ? 'ink-3' : type === 'event' ? 'ink-2' : 'ink', 12);
+      if (type !== 'deed') this.#fillRect(x - 2, y - 11, textWidth(text) + 2, 14, 'paper', 0.8);
+      this.#drawText(text, x, y, type === 'message' ? 'ink-3' : type === 'event' ? 'ink-2' : 'ink', 12);
     }
     context.restore();
-    for (const lane of shapes.lanes) this.#name(lane, shapes.left);
-    for (const { text, y } of shapes.titles) this.#text(text, 0, y, 'ink-2', 13);
+    for (const lane of shapes.lanes) this.#drawLaneName(lane, shapes.left);
+    for (const { text, y } of shapes.titles) this.#drawText(text, 0, y, 'ink-2', 13);
     context.restore();
-    this.#line(shapes.left, bottom, width, bottom, 'line', 1);
+    this.#drawLine(shapes.left, bottom, width, bottom, 'line', 1);
     for (const { x, text } of shapes.ticks) {
       if (x < shapes.left - 1) continue;
       const isLast = x + textWidth(text) > width;
-      this.#text(text, isLast ? width : x, height - 8, 'ink-2', 12, 400, isLast ? 'right' : 'left');
+      this.#drawText(text, isLast ? width : x, height - 8, 'ink-2', 12, 400, isLast ? 'right' : 'left');
     }
   }
 
-  #cone(shapes: Shapes, width: number): void {
+  #drawCausalCone(shapes: Shapes, width: number): void {
     for (const { y, height, beforeX, afterX } of shapes.cone) {
-      this.#fill(shapes.left, y, beforeX - shapes.left, height, 'ink', 0.09);
-      this.#fill(afterX, y, width - afterX, height, 'ask-fill', 0.2);
+      this.#fillRect(shapes.left, y, beforeX - shapes.left, height, 'ink', 0.09);
+      this.#fillRect(afterX, y, width - afterX, height, 'ask-fill', 0.2);
     }
   }
 
-  #water({ x, width, y, height }: SpanShape, left: number): void {
+  #drawPartition({ x, width, y, height }: SpanShape, left: number): void {
     const top = y - height / 2 + 3;
-    this.#fill(x, top, width, height - 6, 'water', 1);
-    this.#line(x, top, x + width, top, 'water-edge', 1);
-    this.#line(x, top + height - 6, x + width, top + height - 6, 'water-edge', 1);
-    if (width > 80) this.#text('cut off', Math.max(x, left) + 8, top + height - 12, 'water-ink', 12);
+    this.#fillRect(x, top, width, height - 6, 'water', 1);
+    this.#drawLine(x, top, x + width, top, 'water-edge', 1);
+    this.#drawLine(x, top + height - 6, x + width, top + height - 6, 'water-edge', 1);
+    if (width > 80) this.#drawText('cut off', Math.max(x, left) + 8, top + height - 12, 'water-ink', 12);
   }
 
-  #span({ type, x, width, y }: SpanShape): void {
+  #drawSpan({ type, x, width, y }: SpanShape): void {
     const context = this.#context;
-    if (type === 'leads') this.#fill(x, y - 3, width, 6, 'lead', 1);
+    if (type === 'leads') this.#fillRect(x, y - 3, width, 6, 'lead', 1);
     if (type === 'alone') {
-      this.#fill(x, y - 3, width, 6, 'sheet', 1);
-      this.#line(x, y - 2.5, x + width, y - 2.5, 'lead', 1.5);
-      this.#line(x, y + 2.5, x + width, y + 2.5, 'lead', 1.5);
+      this.#fillRect(x, y - 3, width, 6, 'sheet', 1);
+      this.#drawLine(x, y - 2.5, x + width, y - 2.5, 'lead', 1.5);
+      this.#drawLine(x, y + 2.5, x + width, y + 2.5, 'lead', 1.5);
     }
     if (type !== 'down' && type !== 'paused') return;
-    this.#fill(x, y - 2, width, 4, 'paper', 1);
+    this.#fillRect(x, y - 2, width, 4, 'paper', 1);
     context.setLineDash(type === 'down' ? [2, 5] : [7, 4]);
-    this.#line(x, y, x + width, y, 'ink-3', 1.25);
+    this.#drawLine(x, y, x + width, y, 'ink-3', 1.25);
     context.setLineDash([]);
   }
 
-  #arrow({ x1, y1, x2, y2, type, from, to }: ArrowShape, { chosen, broken }: Emphasis): void {
+  #drawArrow({ x1, y1, x2, y2, type, from, to }: ArrowShape, { chosen, broken }: Emphasis): void {
     const isBroken = type === 'client' && broken >= 0 && (from === broken || to === broken);
-    const isChosen = chosen >= 0 && (from === chosen || to === chosen);
-    const colour = type === 'lost' || isBroken ? 'bad' : isChosen ? 'ink' : type === 'client' ? 'ink-3' : 'line-2';
+    const isSelected = chosen >= 0 && (from === chosen || to === chosen);
+    const colour = type === 'lost' || isBroken ? 'bad' : isSelected ? 'ink' : type === 'client' ? 'ink-3' : 'line-2';
     if (type === 'client' && !isBroken) this.#context.setLineDash([2, 3]);
-    this.#line(x1, y1, x2, y2, colour, isBroken || isChosen ? 2 : 1.1);
+    this.#drawLine(x1, y1, x2, y2, colour, isBroken || isSelected ? 2 : 1.1);
     this.#context.setLineDash([]);
-    if (type === 'lost') this.#cross(x2, y2, 4, 'bad');
+    if (type === 'lost') this.#drawCross(x2, y2, 4, 'bad');
   }
 
-  #dot({ mark, x, y, tone }: DotShape, { chosen, found }: Emphasis, isDense: boolean): void {
+  #drawDot({ mark, x, y, tone }: DotShape, { chosen, found }: Emphasis, isDense: boolean): void {
     const context = this.#context;
-    const isFound = found?.has(mark) === true;
-    const radius = mark === chosen ? 7 : isFound ? 6 : isDense ? 1.8 : tone === 'plain' ? 3 : 4.5;
-    context.globalAlpha = found === null || isFound || mark === chosen ? 1 : 0.25;
+    const isMatch = found?.has(mark) === true;
+    const radius = mark === chosen ? 7 : isMatch ? 6 : isDense ? 1.8 : tone === 'plain' ? 3 : 4.5;
+    context.globalAlpha = found === null || isMatch || mark === chosen ? 1 : 0.25;
     context.beginPath();
     context.arc(x, y, radius, 0, 7);
     const colour = ({ plain: 'ink-3', good: 'good', bad: 'bad', unknown: 'ask', lead: 'lead', fault: 'bad' } as const)[
       tone
     ];
-    context.fillStyle = this.#colours[mark === chosen ? 'sheet' : isFound ? 'ask' : colour];
+    context.fillStyle = this.#colours[mark === chosen ? 'sheet' : isMatch ? 'ask' : colour];
     context.fill();
     context.strokeStyle = this.#colours[mark === chosen ? 'ink' : 'paper'];
     context.lineWidth = mark === chosen ? 2.5 : 1.25;
@@ -158,57 +158,57 @@ export class Painter {
     context.globalAlpha = 1;
   }
 
-  #bar(
+  #drawBar(
     { x, y, width, height, inside, hasIcon, outcome, from, to }: BarShape,
     { chosen, broken, found }: Emphasis,
     left: number,
   ): void {
     const context = this.#context;
     const isBroken = broken >= 0 && (from === broken || to === broken);
-    const isChosen = chosen >= 0 && (from === chosen || to === chosen);
-    const isFound = found === null || found.has(from) || found.has(to);
-    context.globalAlpha = isFound || isChosen ? 1 : 0.3;
+    const isSelected = chosen >= 0 && (from === chosen || to === chosen);
+    const isMatch = found === null || found.has(from) || found.has(to);
+    context.globalAlpha = isMatch || isSelected ? 1 : 0.3;
     context.beginPath();
     context.roundRect(x, y, width, height, Math.min(5, width / 3));
     context.fillStyle = this.#colours[isBroken ? 'bad-soft' : width < 6 ? 'ink-3' : 'sheet'];
     context.fill();
-    context.strokeStyle = this.#colours[isBroken ? 'bad' : isChosen ? 'ink' : 'ink-3'];
-    context.lineWidth = isBroken || isChosen ? 2 : 1.1;
+    context.strokeStyle = this.#colours[isBroken ? 'bad' : isSelected ? 'ink' : 'ink-3'];
+    context.lineWidth = isBroken || isSelected ? 2 : 1.1;
     if (outcome === 'info') context.setLineDash([3, 3]);
     if (width >= 6 || isBroken) context.stroke();
     context.setLineDash([]);
     const start = Math.max(x, left);
     if (inside !== '')
-      this.#text(inside, start + 8, y + height / 2 + 4.5, isBroken ? 'bad' : 'ink', 13, isBroken ? 600 : 500);
-    if (hasIcon) this.#icon(x + width - 13, y + height / 2, isBroken ? 'broken' : outcome);
+      this.#drawText(inside, start + 8, y + height / 2 + 4.5, isBroken ? 'bad' : 'ink', 13, isBroken ? 600 : 500);
+    if (hasIcon) this.#drawIcon(x + width - 13, y + height / 2, isBroken ? 'broken' : outcome);
     context.globalAlpha = 1;
   }
 
-  #icon(x: number, y: number, type: 'broken' | BarShape['outcome']): void {
-    if (type === 'info') return this.#text('?', x - 3, y + 4.5, 'ask', 13, 600);
-    if (type !== 'ok') return this.#cross(x, y, 4, type === 'broken' ? 'bad' : 'ink-3');
-    this.#line(x - 4.5, y + 0.5, x - 1.5, y + 3.5, 'good', 2);
-    this.#line(x - 1.5, y + 3.5, x + 4.5, y - 3.5, 'good', 2);
+  #drawIcon(x: number, y: number, type: 'broken' | BarShape['outcome']): void {
+    if (type === 'info') return this.#drawText('?', x - 3, y + 4.5, 'ask', 13, 600);
+    if (type !== 'ok') return this.#drawCross(x, y, 4, type === 'broken' ? 'bad' : 'ink-3');
+    this.#drawLine(x - 4.5, y + 0.5, x - 1.5, y + 3.5, 'good', 2);
+    this.#drawLine(x - 1.5, y + 3.5, x + 4.5, y - 3.5, 'good', 2);
   }
 
-  #name({ name, y, height, type }: LaneShape, left: number): void {
+  #drawLaneName({ name, y, height, type }: LaneShape, left: number): void {
     if (height < 12) return;
-    this.#text(fitText(name, left - 14), 0, y + 4.5, 'ink', type === 'client' ? 13 : 14, 600);
+    this.#drawText(fitText(name, left - 14), 0, y + 4.5, 'ink', type === 'client' ? 13 : 14, 600);
   }
 
-  #cross(x: number, y: number, size: number, colour: keyof Colours): void {
-    this.#line(x - size, y - size, x + size, y + size, colour, 2);
-    this.#line(x - size, y + size, x + size, y - size, colour, 2);
+  #drawCross(x: number, y: number, size: number, colour: keyof Colours): void {
+    this.#drawLine(x - size, y - size, x + size, y + size, colour, 2);
+    this.#drawLine(x - size, y + size, x + size, y - size, colour, 2);
   }
 
-  #fill(x: number, y: number, width: number, height: number, colour: keyof Colours, alpha: number): void {
+  #fillRect(x: number, y: number, width: number, height: number, colour: keyof Colours, alpha: number): void {
     this.#context.globalAlpha = alpha;
     this.#context.fillStyle = this.#colours[colour];
     this.#context.fillRect(x, y, Math.max(0, width), height);
     this.#context.globalAlpha = 1;
   }
 
-  #line(x1: number, y1: number, x2: number, y2: number, colour: keyof Colours, width: number): void {
+  #drawLine(x1: number, y1: number, x2: number, y2: number, colour: keyof Colours, width: number): void {
     const context = this.#context;
     context.strokeStyle = this.#colours[colour];
     context.lineWidth = width;
@@ -219,7 +219,7 @@ export class Painter {
     context.stroke();
   }
 
-  #text(
+  #drawText(
     text: string,
     x: number,
     y: number,

@@ -15,11 +15,12 @@ import type { ZooBug } from './bugs.ts';
 interface MomentText {
   /** The caption of the thumbnail. */
   readonly title: string;
+  /** The headline. `more` is the explanation below it. */
   readonly main: Words;
   readonly more: Words;
 }
 
-/** A moment, with the requests that its text mentions. */
+/** A moment of the story. `asked` lists the client requests that its text mentions. */
 interface RequestMoment extends MomentText {
   readonly atUs: number;
   readonly asked: readonly ClientOperation[];

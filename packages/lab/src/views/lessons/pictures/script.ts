@@ -2,11 +2,12 @@
 import type { AnyPictureLesson } from '../lesson.ts';
 import type { PictureId } from './pictures.ts';
 
-/** The parts of a step that the worker needs to compute its frames. */
+/** The input from which the worker computes a lesson step's frames. A part is one instruction to the picture. */
 export interface Script {
   readonly picture: PictureId;
   /** The parts of all earlier steps. */
   readonly past: readonly unknown[];
+  /** The parts that lead up to the question. `shows` has those that reveal the answer. */
   readonly before: readonly unknown[];
   readonly shows: readonly unknown[];
 }

@@ -5,13 +5,13 @@ import { beginStep, getProgress, markSeen, type Player } from '../progress.ts';
 import { buildScript, type Frames, type ToPage, type ToWorker } from './script.ts';
 
 /** The frames of the current step. Within one picture, the previous step's frames stay until the new ones arrive. */
-const shown = signal<Frames>({ frames: [], asked: 0 });
+const stepFrames = signal<Frames>({ frames: [], asked: 0 });
 const frameIndex = signal(0);
 const isPlaying = signal(false);
 
 let worker: Worker | null = null;
 /** The ID of the picture to which the frames belong. */
-let picture = '';
+let pictureId = '';
 /** The ID of the latest request to the worker, and whether its frames have arrived. */
 let [requestId, isReady] = [0, false];
 
@@ -19,8 +19,8 @@ export function enterPicture(viewState: string, { lesson, index }: PicturePositi
   beginStep(viewState);
   worker ??= startWorker();
   isReady = false;
-  if (picture !== lesson.picture) shown.value = { frames: [], asked: 0 };
-  picture = lesson.picture;
+  if (pictureId !== lesson.picture) stepFrames.value = { frames: [], asked: 0 };
+  pictureId = lesson.picture;
   isPlaying.value = true;
   // The summary keeps showing the last step's answer.
   const script = buildScript(lesson, Math.min(index, lesson.steps.length - 1));
@@ -29,30 +29,30 @@ export function enterPicture(viewState: string, { lesson, index }: PicturePositi
 }
 
 function startWorker(): Worker {
-  const created = new Worker(new URL('./worker.ts', import.meta.url), { type: 'module' });
-  created.addEventListener('message', ({ data: { id, frames, asked } }: MessageEvent<ToPage>) => {
+  const newWorker = new Worker(new URL('./worker.ts', import.meta.url), { type: 'module' });
+  newWorker.addEventListener('message', ({ data: { id, frames, asked } }: MessageEvent<ToPage>) => {
     if (id !== requestId) return;
     isReady = true;
     batch(() => {
-      shown.value = { frames, asked };
+      stepFrames.value = { frames, asked };
       frameIndex.value = 0;
       isPlaying.value = true;
     });
   });
-  return created;
+  return newWorker;
 }
 
 /** Returns the current frame, or null until the first one has arrived. */
 export function currentFrame({ lesson }: PicturePosition): unknown {
-  const frame = shown.value.frames[frameIndex.value] ?? null;
-  return picture === lesson.picture ? frame : null;
+  const frame = stepFrames.value.frames[frameIndex.value] ?? null;
+  return pictureId === lesson.picture ? frame : null;
 }
 
 /** Shows the next frame, or with `skipToEnd` the last frame before playback pauses. */
 export function advanceFrame(viewState: string, { step }: PicturePosition, skipToEnd: boolean): void {
   if (!isReady) return;
   const { guess, isSeen } = getProgress(viewState);
-  const { frames, asked } = shown.peek();
+  const { frames, asked } = stepFrames.peek();
   const last = guess === null && step !== null ? asked : frames.length - 1;
   if (frameIndex.peek() < last) frameIndex.value = skipToEnd ? last : frameIndex.peek() + 1;
   if (frameIndex.peek() < last) return;
@@ -66,11 +66,11 @@ export function picturePlayer({ step }: PicturePosition): Player {
     play: () => (isPlaying.value = true),
     pause: () => (isPlaying.value = false),
     again: () => {
-      frameIndex.value = shown.peek().asked;
+      frameIndex.value = stepFrames.peek().asked;
       isPlaying.value = true;
     },
     answer: () => {
-      const { frames, asked } = shown.value;
+      const { frames, asked } = stepFrames.value;
       const seenFrames = frames.slice(asked);
       const observed = { start: seenFrames[0], frames: seenFrames, end: seenFrames.at(-1) };
       // The cast is safe, because the worker computed these frames for this lesson.

@@ -7,19 +7,21 @@ import { VirtualPlatform } from '@polder/resilience/testing';
 import { type Band, type Call, framesUntil, type Timeline, type World } from '../timeline/timeline.ts';
 
 /** A thundering herd: clients that all fail at the same time, and retry. */
-interface Crowd extends Pick<Backoff, 'growth' | 'jitter'> {
+interface HerdSetting extends Pick<Backoff, 'growth' | 'jitter'> {
   readonly type: 'crowd';
   readonly seed: number;
 }
 
-/** One client, and a service that hangs for a while. `closes` is a breaker without the half-open state. */
-interface Caller {
+/**
+ * One client, and a service that hangs for a while. The breaker `closes` skips the half-open state; `probes` has it.
+ */
+interface BreakerSetting {
   readonly type: 'caller';
   readonly breaker: 'none' | 'closes' | 'probes';
 }
 
 /** A shop whose workers call two services. The review service hangs, or has a temporary load spike. */
-interface Shop {
+interface ShopSetting {
   readonly type: 'shop';
   readonly workers: number;
   /** The bulkhead's limit on workers that wait for reviews. If absent, there is no bulkhead. */
@@ -27,7 +29,7 @@ interface Shop {
   readonly trouble: 'hangs' | 'rush';
 }
 
-export type Setting = { readonly title: string } & (Crowd | Caller | Shop);
+export type Setting = { readonly title: string } & (HerdSetting | BreakerSetting | ShopSetting);
 
 export type Part =
   /** Shows these worlds, starting at `atS` seconds. */
@@ -95,7 +97,7 @@ const RETRYABLE_FAILURE = {
 } as const;
 
 /** The service crashes when too many calls are in flight, as if it ran out of memory. */
-function simulateCrowd({ growth, jitter, seed }: Crowd): WorldResult {
+function simulateCrowd({ growth, jitter, seed }: HerdSetting): WorldResult {
   const clock = new VirtualPlatform(seed);
   const backoff = { growth, jitter, baseMs: 1_000, maxMs: 8_000 };
   const retry = new RetryCore({ maxRetries: 100, backoff, maxRetryAfterMs: 0, deadlineMs: Infinity, budget: null });
@@ -155,7 +157,7 @@ const BREAKER = {
   mode: 'enforcing',
 } as const;
 
-function simulateCaller({ breaker: kind }: Caller): WorldResult {
+function simulateCaller({ breaker: kind }: BreakerSetting): WorldResult {
   const clock = new VirtualPlatform();
   const states: States = [{ fromMs: 0, state: 'closed' }];
   const breaker = new BreakerCore(
@@ -199,19 +201,19 @@ function simulateCaller({ breaker: kind }: Caller): WorldResult {
 const SHOP = { gapMs: 400, callMs: 300, troubleMs: 2_000, rushGapMs: 80, rushEndsMs: 8_000 } as const;
 
 /** The worker pool is itself a bulkhead, shared by all calls. */
-function simulateShop({ workers, forReviews = Infinity, trouble }: Shop): WorldResult {
+function simulateShop({ workers, forReviews = Infinity, trouble }: ShopSetting): WorldResult {
   const clock = new VirtualPlatform();
-  const [all, reviews] = [new BulkheadCore(workers, 0), new BulkheadCore(forReviews, 0)];
+  const [workerPool, reviews] = [new BulkheadCore(workers, 0), new BulkheadCore(forReviews, 0)];
   const isBusy = Array.from({ length: workers }, () => false);
   const calls: Call[] = [];
   const call = (kind: 'payment' | 'review'): void => {
     const fromMs = clock.now();
-    const needed = kind === 'review' ? [reviews, all] : [all];
-    const held: BulkheadCore[] = [];
+    const requiredBulkheads = kind === 'review' ? [reviews, workerPool] : [workerPool];
+    const acquired: BulkheadCore[] = [];
     const release = (): void => {
-      for (const bulkhead of held) bulkhead.release();
+      for (const bulkhead of acquired) bulkhead.release();
     };
-    if (!needed.every((bulkhead) => bulkhead.tryAcquire() && held.push(bulkhead) > 0)) {
+    if (!requiredBulkheads.every((bulkhead) => bulkhead.tryAcquire() && acquired.push(bulkhead) > 0)) {
       release();
       calls.push({ row: workers + (kind === 'payment' ? 0 : 1), kind, fromMs, toMs: fromMs, outcome: 'refused' });
       return;

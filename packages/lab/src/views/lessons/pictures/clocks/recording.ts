@@ -5,7 +5,7 @@ import type { Sorting } from './log.ts';
 
 export type Clock = 'wall' | 'lamport' | 'vector';
 
-/** Identifies an event by its computer (`at`) and its text. */
+/** Identifies an event by the computer at which it occurs, and its text. */
 export interface EventName {
   readonly at: number;
   readonly text: string;

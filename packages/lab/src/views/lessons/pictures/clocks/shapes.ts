@@ -84,11 +84,11 @@ const GAP = 13;
 /** Returns the path of an arrow between two events. */
 function arrow(x1: number, y1: number, x2: number, y2: number): string {
   const length = Math.hypot(x2 - x1, y2 - y1);
-  const [along, down] = [(x2 - x1) / length, (y2 - y1) / length];
-  const [fromX, fromY] = [x1 + along * GAP, y1 + down * GAP];
-  const [toX, toY] = [x2 - along * GAP, y2 - down * GAP];
+  const [unitX, unitY] = [(x2 - x1) / length, (y2 - y1) / length];
+  const [fromX, fromY] = [x1 + unitX * GAP, y1 + unitY * GAP];
+  const [toX, toY] = [x2 - unitX * GAP, y2 - unitY * GAP];
   const arrowhead = (side: 1 | -1): string => {
-    return `L${(toX - along * 9 - side * down * 5).toFixed(1)} ${(toY - down * 9 + side * along * 5).toFixed(1)}`;
+    return `L${(toX - unitX * 9 - side * unitY * 5).toFixed(1)} ${(toY - unitY * 9 + side * unitX * 5).toFixed(1)}`;
   };
   const end = `${toX.toFixed(1)} ${toY.toFixed(1)}`;
   return `M${fromX.toFixed(1)} ${fromY.toFixed(1)}L${end}M${end}${arrowhead(1)}M${end}${arrowhead(-1)}`;

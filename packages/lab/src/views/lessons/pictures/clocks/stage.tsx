@@ -87,7 +87,7 @@ const VERBS = { event: 'makes a', send: 'sends', receive: 'gets' } as const;
 
 /** The merged log. The user can re-sort it until the lesson changes its order. */
 function Log({ frame, sortedBy }: { readonly frame: Frame; readonly sortedBy: Sorting }): JSX.Element {
-  const [by, setBy] = useState(sortedBy);
+  const [sortColumn, setBy] = useState(sortedBy);
   const columns = COLUMNS.slice(0, COLUMNS.findIndex(([clock]) => clock === frame.clock) + 1);
   const rowClass = (index: number): string =>
     frame.marked.includes(index) ? 'is-marked' : frame.known.includes(index) ? 'in-history' : '';
@@ -97,13 +97,13 @@ function Log({ frame, sortedBy }: { readonly frame: Frame; readonly sortedBy: So
         <thead>
           <tr>
             {[['computer', 'computer'] as const, ...columns].map(([column, name]) => (
-              <th key={column} scope="col" aria-sort={column === by ? 'ascending' : undefined}>
+              <th key={column} scope="col" aria-sort={column === sortColumn ? 'ascending' : undefined}>
                 {column === 'vector' ? (
                   name
                 ) : (
                   <button type="button" aria-label={`Sort by ${name}`} onClick={() => setBy(column)}>
                     {name}
-                    {column === by && '↓'}
+                    {column === sortColumn && '↓'}
                   </button>
                 )}
               </th>
@@ -111,7 +111,7 @@ function Log({ frame, sortedBy }: { readonly frame: Frame; readonly sortedBy: So
           </tr>
         </thead>
         <tbody>
-          {sortLog(frame, by).map(({ event, index, isEarly }) => (
+          {sortLog(frame, sortColumn).map(({ event, index, isEarly }) => (
             <tr key={index} class={rowClass(index)}>
               <td>
                 <b>{memberName(event.at)}</b> {VERBS[event.type]} {event.text}

@@ -68,8 +68,8 @@ function applyPart(frame: Frame, part: Part): Frame[] {
   const { searches, timeline } = frame;
   switch (part.type) {
     case 'searches': {
-      const failedIn = (test: Test): readonly boolean[] => (test === part.tests.at(-1) ? [] : findFailures(test));
-      return [{ ...EMPTY_FRAME, searches: part.tests.map((test) => ({ test, seeds: SEEDS, failed: failedIn(test) })) }];
+      const initialFailures = (test: Test): readonly boolean[] => (test === part.tests.at(-1) ? [] : findFailures(test));
+      return [{ ...EMPTY_FRAME, searches: part.tests.map((test) => ({ test, seeds: SEEDS, failed: initialFailures(test) })) }];
     }
     case 'search': {
       const last = searches.at(-1);
@@ -140,10 +140,10 @@ function traceSeed(test: Test, seed: number): { readonly world: World; readonly 
   const logs = new Map<number, readonly LogEntry[]>();
   const onStep = (running: Run<RaftTypes>): void => {
     for (const id of running.simulation.ids) {
-      const own = states.get(id) ?? [];
+      const memberStates = states.get(id) ?? [];
       const state = memberState(running, id);
-      if (own.at(-1)?.state !== state) own.push({ fromMs: running.simulation.nowUs / 1_000, state });
-      states.set(id, own);
+      if (memberStates.at(-1)?.state !== state) memberStates.push({ fromMs: running.simulation.nowUs / 1_000, state });
+      states.set(id, memberStates);
     }
   };
   const run = runSeed(test, seed, {
@@ -158,7 +158,7 @@ function traceSeed(test: Test, seed: number): { readonly world: World; readonly 
     violation === null
       ? '✓ Nothing saved is lost.'
       : `✕ ${(atMs / 1_000).toFixed(3)} s: a new leader lacks what was saved.`;
-  const bands = [...states].map(([id, own]) => ({ name: memberName(id), states: own }));
+  const bands = [...states].map(([id, memberStates]) => ({ name: memberName(id), states: memberStates }));
   const verdict = { atMs, text, isBroken: violation !== null };
   const { hash, history } = run.report();
   const getTerm = (id: number): number => run.simulation.member(id).status()?.term ?? 0;

@@ -1,4 +1,6 @@
-/** Converts a world to shapes: bands of states above, rows of calls below, and time from left to right. */
+/**
+ * Converts one simulation (a world) to shapes: bands of states above, rows of calls below, and time from left to right.
+ */
 import type { Size } from '../../../../page/size.ts';
 import { callsAt, lostAt, type State, statesAt, type Timeline, type World } from './timeline.ts';
 
@@ -30,11 +32,11 @@ export interface WorldShapes {
   readonly bottom: number;
 }
 
-const AXIS = 20;
+const AXIS_HEIGHT = 20;
 /** Space above a breaker's band for the label "half-open", which does not fit into that short state. */
 const HALF_OPEN_SPACE = 15;
 const CHAR_WIDTH = 6.6;
-const SINGLE_ROW = 17;
+const SINGLE_ROW_HEIGHT = 17;
 const MAX_ROW_HEIGHT = 26;
 
 export function worldShapes(world: World, { atMs: nowMs, untilMs }: Timeline, { width, height }: Size): WorldShapes {
@@ -42,51 +44,51 @@ export function worldShapes(world: World, { atMs: nowMs, untilMs }: Timeline, { 
   const left = Math.max(...[...world.bands, ...world.groups].map(({ name }) => name.length)) * CHAR_WIDTH + 12;
   const x = (ms: number): number => left + (ms / untilMs) * (width - left - 4);
   const names: Label[] = [];
-  const pitch = Math.min(28, (height - AXIS) / Math.max(6, world.bands.length + 1.5));
+  const bandHeight = Math.min(28, (height - AXIS_HEIGHT) / Math.max(6, world.bands.length + 1.5));
   let top = 0;
   const spans = world.bands.flatMap(({ name }) => {
     const y = top + (name === 'breaker' ? HALF_OPEN_SPACE : 0);
-    top = y + pitch;
-    names.push({ x: 0, y: y + pitch / 2 + 2, text: name });
+    top = y + bandHeight;
+    names.push({ x: 0, y: y + bandHeight / 2 + 2, text: name });
     return statesAt(world, name, atMs).map(({ fromMs, state }, i, all) => {
-      const box = { x: x(fromMs), y, width: Math.max(3, x(all[i + 1]?.fromMs ?? atMs) - x(fromMs)), height: pitch - 4 };
+      const box = { x: x(fromMs), y, width: Math.max(3, x(all[i + 1]?.fromMs ?? atMs) - x(fromMs)), height: bandHeight - 4 };
       return { ...box, state, label: stateLabel(state, box) };
     });
   });
   // A violation ends the run just as the new leader's span starts, so its label goes beside the span.
   const last = spans.findLast((span) => span.state === 'leads' && span.x === x(atMs));
   if (last !== undefined) names.push({ x: last.x + 8, y: last.y + last.height / 2 + 4, text: 'new leader' });
-  const singles = world.groups.filter(({ rows }) => rows === 1).length;
-  const others = world.groups.reduce((sum, { rows }) => sum + rows, -singles);
-  const free = height - AXIS - top - singles * SINGLE_ROW - world.groups.length * 3;
+  const singleRowGroups = world.groups.filter(({ rows }) => rows === 1).length;
+  const otherRows = world.groups.reduce((sum, { rows }) => sum + rows, -singleRowGroups);
+  const freeHeight = height - AXIS_HEIGHT - top - singleRowGroups * SINGLE_ROW_HEIGHT - world.groups.length * 3;
   const grounds: Box[] = [];
   const rows = world.groups.flatMap(({ name, rows: length }) => {
-    const each = length === 1 ? SINGLE_ROW : Math.min(MAX_ROW_HEIGHT, free / others);
+    const each = length === 1 ? SINGLE_ROW_HEIGHT : Math.min(MAX_ROW_HEIGHT, freeHeight / otherRows);
     const y = top;
     top += length * each + 3;
     names.push({ x: 0, y: y + (length * each) / 2 + 4, text: name });
     grounds.push({ x: left, y, width: width - left, height: length * each });
-    const thick = Math.min(10, Math.max(2, each * 0.72));
-    return Array.from({ length }, (_, row) => ({ y: y + (row + 0.5) * each - thick / 2, height: thick }));
+    const barHeight = Math.min(10, Math.max(2, each * 0.72));
+    return Array.from({ length }, (_, row) => ({ y: y + (row + 0.5) * each - barHeight / 2, height: barHeight }));
   });
   const calls = callsAt(world, atMs).map(({ row, kind, fromMs, toMs, outcome }) => {
-    const { y, height: thick } = rows[row] ?? { y: 0, height: 0 };
+    const { y, height: barHeight } = rows[row] ?? { y: 0, height: 0 };
     const look = `${kind} ${outcome}`;
-    const side = Math.min(thick, width < 600 ? 5 : 8);
+    const crossSize = Math.min(barHeight, width < 600 ? 5 : 8);
     return outcome === 'refused'
-      ? { x: x(fromMs) - side / 2, y: y + (thick - side) / 2, width: side, height: side, look, isCross: true }
-      : { x: x(fromMs), y, width: Math.max(3, x(toMs) - x(fromMs)), height: thick, look, isCross: false };
+      ? { x: x(fromMs) - crossSize / 2, y: y + (barHeight - crossSize) / 2, width: crossSize, height: crossSize, look, isCross: true }
+      : { x: x(fromMs), y, width: Math.max(3, x(toMs) - x(fromMs)), height: barHeight, look, isCross: false };
   });
   const losses = lostAt(world, atMs).map(({ row, fromMs, toMs }) => {
-    const { y, height: thick } = rows[row] ?? { y: 0, height: 0 };
-    return { cx: (x(fromMs) + x(toMs)) / 2, cy: y + thick / 2, rx: Math.max(9, (x(toMs) - x(fromMs)) / 2 + 5) };
+    const { y, height: barHeight } = rows[row] ?? { y: 0, height: 0 };
+    return { cx: (x(fromMs) + x(toMs)) / 2, cy: y + barHeight / 2, rx: Math.max(9, (x(toMs) - x(fromMs)) / 2 + 5) };
   });
   // The run ends with the loss, so nothing is drawn right of the present moment.
   const lossText = width < 600 ? '← lost' : '← saved, then lost';
   const lossLabel = losses[0] === undefined ? null : { x: x(atMs) + 12, y: losses[0].cy + 4, text: lossText };
-  const everyMs = untilMs <= 5_000 ? 1_000 : width < 600 ? 4_000 : 2_000;
-  const ticks = Array.from({ length: Math.ceil(untilMs / everyMs) }, (_, i) => {
-    return { x: x(i * everyMs), y: top + 13, text: `${(i * everyMs) / 1_000} s` };
+  const tickIntervalMs = untilMs <= 5_000 ? 1_000 : width < 600 ? 4_000 : 2_000;
+  const ticks = Array.from({ length: Math.ceil(untilMs / tickIntervalMs) }, (_, i) => {
+    return { x: x(i * tickIntervalMs), y: top + 13, text: `${(i * tickIntervalMs) / 1_000} s` };
   });
   return { names, spans, grounds, calls, losses, lossLabel, ticks, nowX: x(atMs), bottom: top };
 }
