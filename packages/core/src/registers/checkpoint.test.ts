@@ -8,9 +8,9 @@ import { Machine } from './machine.test-support.ts';
 import { decodeRegisterRecord, dotName, encodeRegisterRecord, initialRecord, type RegisterRecord } from './record.ts';
 import { REGISTER_RULES } from './rules.ts';
 import { Store } from './store.ts';
-import { originOf, type Sibling, type SiblingSet, type Version } from './version.ts';
+import { formatOrigin, type Sibling, type SiblingSet, type Version } from './version.ts';
 
-const ORIGINS = [1, 2, 3].map((member) => originOf(member, member * 10));
+const ORIGINS = [1, 2, 3].map((member) => formatOrigin(member, member * 10));
 
 interface Step {
   readonly does: 'install' | 'vector' | 'collect' | 'weak' | 'bind' | 'reload' | 'begin' | 'read';

@@ -26,7 +26,7 @@ import type { RegisterOutcome } from './request.ts';
 import { REGISTER_RULES, type RegisterRules } from './rules.ts';
 import { laterTime } from './seen.ts';
 import { Store } from './store.ts';
-import { originOf, type Tag, type Version } from './version.ts';
+import { formatOrigin, type Tag, type Version } from './version.ts';
 
 /** What to do after a record is durable and applied. */
 export type Continuation =
@@ -116,7 +116,7 @@ export class RegistersContext extends Archived {
     this.member = member;
     this.#initialMembership = initialMembership(members);
     this.directory = directory;
-    this.origin = originOf(member, directory);
+    this.origin = formatOrigin(member, directory);
     this.timing = options.timing ?? REGISTER_TIMING;
     this.limits = { ...REGISTER_LIMITS, ...options.limits };
     this.rules = options.rules ?? REGISTER_RULES;

@@ -110,16 +110,16 @@ export class SiblingWriter extends Archived {
   write({ key, value, replaces, seen }: SiblingWrite): Version | FailureCode {
     const { rules } = this.#context;
     const base = this.#baseVersions(key);
-    const known = toSiblingSet(base);
-    const replaced = rules.replacesOnlySeen ? replaces.dots : replaces.dots.merge(known.join());
-    const remaining = known.discard(replaced);
-    if (value !== null && rules.boundsSiblings && this.#exceedsLimits(known, remaining, value)) return 'SiblingLimit';
+    const currentSet = toSiblingSet(base);
+    const replaced = rules.replacesOnlySeen ? replaces.dots : replaces.dots.merge(currentSet.join());
+    const remaining = currentSet.discard(replaced);
+    if (value !== null && rules.boundsSiblings && this.#exceedsLimits(currentSet, remaining, value)) return 'SiblingLimit';
     // The new tag must be later than those of the replaced siblings, or this member could reuse one of their tags (zoo
     // rule G14).
     const tag = this.#context.newTag(key, laterTime(seen.latest, replaces.latest));
     if (tag === null) return 'ClockDrift';
     try {
-      const siblings = value === null ? remaining : known.update(this.#nextDots(remaining, replaced), this.#id, { tag, value });
+      const siblings = value === null ? remaining : currentSet.update(this.#nextDots(remaining, replaced), this.#id, { tag, value });
       const version = { ...this.#context.createVersion(key, tag, null, collectDependencies(base, seen.dots)), siblings };
       if (rules.givesDotsOnce) this.#pending.set(key, version);
       return version;
@@ -151,13 +151,13 @@ export class SiblingWriter extends Archived {
    */
   #nextDots(remaining: SiblingSet, replaced: VectorClock): VectorClock {
     const { lastSequence, rules } = this.#context;
-    const hasOwn = remaining.dots().some(({ id }) => id === this.#id);
-    if (!rules.dotsGoOn || lastSequence === 0 || hasOwn) return replaced;
+    const hasOwnDot = remaining.dots().some(({ id }) => id === this.#id);
+    if (!rules.dotsGoOn || lastSequence === 0 || hasOwnDot) return replaced;
     return replaced.merge(VectorClock.from([[this.#id, lastSequence]]));
   }
 
-  #exceedsLimits(known: SiblingSet, remaining: SiblingSet, value: Uint8Array): boolean {
-    const [before, after] = [known.values(), remaining.values()];
+  #exceedsLimits(currentSet: SiblingSet, remaining: SiblingSet, value: Uint8Array): boolean {
+    const [before, after] = [currentSet.values(), remaining.values()];
     if (after.length + 1 > Math.max(this.#context.limits.siblings, before.length)) return true;
     const bytes = after.reduce((sum, sibling) => sum + sibling.value.length, 0);
     return after.length > 0 && bytes + value.length > MAX_VALUE_BYTES;

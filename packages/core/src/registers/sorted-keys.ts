@@ -1,4 +1,4 @@
-const CHUNK_KEYS = 512;
+const MAX_CHUNK_KEYS = 512;
 
 /** A set of keys in code-unit order, which is the same on every machine. Chunking keeps inserts and deletes cheap. */
 export class SortedKeys {
@@ -13,19 +13,19 @@ export class SortedKeys {
       this.#chunks.push([key]);
       return;
     }
-    const at = lowerBound(chunk, key);
-    chunk.splice(at, 0, key);
-    if (chunk.length <= CHUNK_KEYS) return;
+    const position = lowerBound(chunk, key);
+    chunk.splice(position, 0, key);
+    if (chunk.length <= MAX_CHUNK_KEYS) return;
     // After an insertion at the end only the new key moves, so that adding keys in order creates full chunks.
-    this.#chunks.splice(index + 1, 0, chunk.splice(at === CHUNK_KEYS ? at : CHUNK_KEYS / 2));
+    this.#chunks.splice(index + 1, 0, chunk.splice(position === MAX_CHUNK_KEYS ? position : MAX_CHUNK_KEYS / 2));
   }
 
   delete(key: string): void {
     const index = this.#findChunk(key);
     const chunk = this.#chunks[index] ?? [];
-    const at = lowerBound(chunk, key);
-    if (chunk[at] !== key) return;
-    chunk.splice(at, 1);
+    const position = lowerBound(chunk, key);
+    if (chunk[position] !== key) return;
+    chunk.splice(position, 1);
     if (chunk.length === 0) this.#chunks.splice(index, 1);
   }
 
@@ -37,7 +37,7 @@ export class SortedKeys {
   *from(first: string): Generator<string> {
     for (let index = this.#findChunk(first); index < this.#chunks.length; index++) {
       const chunk = this.#chunks[index] as string[];
-      for (let at = lowerBound(chunk, first); at < chunk.length; at++) yield chunk[at] as string;
+      for (let position = lowerBound(chunk, first); position < chunk.length; position++) yield chunk[position] as string;
     }
   }
 

@@ -41,13 +41,14 @@ import {
   coversVersion,
   includes,
   laterTag,
-  originOf,
+  formatOrigin,
   TAG,
   type Tag,
   VERSION,
   type Version,
 } from './version.ts';
 
+/** A summary of the state that must survive a restart. */
 export interface Memory {
   readonly vector: VectorClock;
   /** Whether this directory has ever counted in quorums. */
@@ -59,15 +60,15 @@ export interface Memory {
   readonly tags: ReadonlyMap<string, Tag>;
 }
 
-const WEAK = orNull(VERSION);
+const WEAK_VERSION = orNull(VERSION);
 const POSITION = varintOr(-1);
 const SLOT: Codec<Slot> = {
   encode: (writer, slot) => {
     KEY_STATE.encode(writer, slot);
-    WEAK.encode(writer, slot.weak);
+    WEAK_VERSION.encode(writer, slot.weak);
     POSITION.encode(writer, slot.at);
   },
-  decode: (reader) => ({ ...KEY_STATE.decode(reader), weak: WEAK.decode(reader), at: POSITION.decode(reader) }),
+  decode: (reader) => ({ ...KEY_STATE.decode(reader), weak: WEAK_VERSION.decode(reader), at: POSITION.decode(reader) }),
 };
 
 /** The durable part changes only in `apply`, which gets the records in the log's order. */
@@ -75,7 +76,7 @@ export class Store extends Archived {
   readonly #rules: RegisterRules;
   readonly #slots = new Map<string, Slot>();
   /** The keys of `#slots`, in sorted order. */
-  readonly #sorted = new SortedKeys();
+  readonly #sortedKeys = new SortedKeys();
   readonly #feed = new Feed(this.#slots);
   #metadata: StoreMetadata = {
     vector: VectorClock.empty,
@@ -210,7 +211,7 @@ export class Store extends Archived {
   /** Whether this member knows a data directory, from a binding or from one of its writes. */
   knowsOrigin(origin: string): boolean {
     if (this.#metadata.vector.get(origin) > 0) return true;
-    const known = (member: number, directory: number) => originOf(member, directory) === origin;
+    const known = (member: number, directory: number) => formatOrigin(member, directory) === origin;
     return [...this.#metadata.bindings].some(([member, directory]) => known(member, directory));
   }
 
@@ -224,7 +225,7 @@ export class Store extends Archived {
 
   /** Yields the keys that start with `prefix` and come after `after`, in order. The store must not change meanwhile. */
   *keys(prefix = '', after: string | null = null): Generator<string> {
-    for (const key of this.#sorted.from(after !== null && after > prefix ? after : prefix)) {
+    for (const key of this.#sortedKeys.from(after !== null && after > prefix ? after : prefix)) {
       if (!key.startsWith(prefix)) return;
       if (key !== after) yield key;
     }
@@ -241,8 +242,8 @@ export class Store extends Archived {
   /** Whether the key has neither this durable version nor one that replaced it. */
   #lacks(version: Version): boolean {
     if (version.siblings === null) return this.#compare(version.tag, this.durable(version.key)?.tag ?? null) > 0;
-    const held = this.siblings(version.key, false);
-    return withVersion(held, version) !== held;
+    const storedSiblings = this.siblings(version.key, false);
+    return withVersion(storedSiblings, version) !== storedSiblings;
   }
 
   /**
@@ -328,10 +329,10 @@ export class Store extends Archived {
   }
 
   /** Adds a piece to a store that contains only other pieces of the same checkpoint. */
-  #restore({ standing: metadata, uncovered, held }: CheckpointPiece): void {
+  #restore({ standing: metadata, uncovered, held: storedSiblings }: CheckpointPiece): void {
     if (metadata !== null) this.#metadata = copyMetadata(metadata);
     for (const version of uncovered) this.#awaitingDependencies.set(dotName(version), version);
-    for (const each of held) {
+    for (const each of storedSiblings) {
       const key = defined(findKey(each) ?? undefined, 'a checkpoint lists keys that have a version');
       const slot = Object.assign(this.#getOrCreateSlot(key), each);
       this.#recordChange(key, slot);
@@ -373,19 +374,19 @@ export class Store extends Archived {
     return this.#tombstoneKeys.size > 0;
   }
 
-  /** Returns the tombstones that `cut` covers and that are no longer needed. */
-  tombstones(cut: VectorClock): CollectedTombstone[] {
+  /** Returns the tombstones that `stableVector` covers and that are no longer needed. */
+  tombstones(stableVector: VectorClock): CollectedTombstone[] {
     const found: CollectedTombstone[] = [];
     for (const key of [...this.#tombstoneKeys].sort(compareCodeUnits)) {
       const { newest, visible, siblings, visibleSiblings } = this.#getOrCreateSlot(key);
       if (this.#rules.keepsInitialTombstones && this.#metadata.initial.keys.has(key)) continue;
       for (const version of siblings) {
-        const isOnAllMembers = coversVersion(cut, version) && visibleSiblings.includes(version);
+        const isOnAllMembers = coversVersion(stableVector, version) && visibleSiblings.includes(version);
         if (isOnAllMembers && isCollectable(siblings, version)) found.push({ key: version.key, tag: version.tag });
       }
       // After a retried deletion, `newest` and `visible` can be different versions with the same tag.
       if (newest === null || newest.value !== null || this.#compare(newest.tag, visible?.tag ?? null) !== 0) continue;
-      if (coversVersion(cut, newest)) found.push({ key: newest.key, tag: newest.tag });
+      if (coversVersion(stableVector, newest)) found.push({ key: newest.key, tag: newest.tag });
     }
     return found;
   }
@@ -407,13 +408,13 @@ export class Store extends Archived {
    * makes that version visible.
    */
   #advanceVector(): void {
-    for (let moved = this.#awaitingDependencies.size > 0; moved; ) {
-      moved = false;
+    for (let hasAdvanced = this.#awaitingDependencies.size > 0; hasAdvanced; ) {
+      hasAdvanced = false;
       for (const [name, version] of this.#awaitingDependencies) {
         if (!this.#isDeliverable(version)) continue;
         this.#awaitingDependencies.delete(name);
         this.#makeVisible(version);
-        moved = true;
+        hasAdvanced = true;
       }
     }
   }
@@ -439,8 +440,8 @@ export class Store extends Archived {
   }
 
   #bind(member: number, directory: number): void {
-    const before = this.binding(member);
-    if (before !== 0 && before !== directory) this.#metadata.gone.add(before);
+    const previousDirectory = this.binding(member);
+    if (previousDirectory !== 0 && previousDirectory !== directory) this.#metadata.gone.add(previousDirectory);
     this.#metadata.bindings.set(member, directory);
   }
 
@@ -470,7 +471,7 @@ export class Store extends Archived {
 
   #remove(key: string): void {
     this.#slots.delete(key);
-    this.#sorted.delete(key);
+    this.#sortedKeys.delete(key);
     this.#tombstoneKeys.delete(key);
   }
 
@@ -479,7 +480,7 @@ export class Store extends Archived {
     if (slot === undefined) {
       slot = { newest: null, visible: null, weak: null, siblings: [], visibleSiblings: [], at: -1 };
       this.#slots.set(key, slot);
-      this.#sorted.add(key);
+      this.#sortedKeys.add(key);
     }
     return slot;
   }
@@ -520,11 +521,11 @@ export class Store extends Archived {
 
   override load(reader: ByteReader): void {
     this.#slots.clear();
-    this.#sorted.clear();
+    this.#sortedKeys.clear();
     this.#tombstoneKeys.clear();
     super.load(reader);
     for (const [key, slot] of this.#slots) {
-      this.#sorted.add(key);
+      this.#sortedKeys.add(key);
       this.#noteTombstone(key, slot);
     }
     this.#digest = null;
@@ -555,7 +556,7 @@ export class Store extends Archived {
 
   /** Returns the sequence number of the directory's last logged write. The next one must be higher. */
   lastSequence(member: number, incarnation: number): number {
-    const origin = originOf(member, incarnation);
+    const origin = formatOrigin(member, incarnation);
     let last = this.#metadata.vector.get(origin);
     for (const { dot } of this.#awaitingDependencies.values())
       if (dot?.origin === origin) last = Math.max(last, dot.sequence);

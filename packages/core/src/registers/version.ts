@@ -34,7 +34,7 @@ export interface Tag {
   readonly boot: number;
 }
 
-/** Identifies one durable write. An origin's first write has sequence 1. */
+/** Identifies one durable write by its origin (a member's data directory) and a sequence number, which starts at 1. */
 export interface Dot {
   readonly origin: string;
   readonly sequence: number;
@@ -69,15 +69,15 @@ export function sizeOfVersion({ key, value, dependencies, siblings }: Version): 
 }
 
 /** Returns the id of a data directory in version vectors. */
-export function originOf(member: number, incarnation: number): string {
+export function formatOrigin(member: number, incarnation: number): string {
   return `${member}#${incarnation}`;
 }
 
 /** Compares two tags. Null means "no version" and sorts before every tag. */
 export function compareTags(a: Tag | null, b: Tag | null): number {
   if (a === null || b === null) return (a === null ? 0 : 1) - (b === null ? 0 : 1);
-  const byWriter = a.member - b.member || a.incarnation - b.incarnation || a.boot - b.boot;
-  return compareHybridTimes(a.time, b.time) || byWriter;
+  const writerOrder = a.member - b.member || a.incarnation - b.incarnation || a.boot - b.boot;
+  return compareHybridTimes(a.time, b.time) || writerOrder;
 }
 
 export function laterTag(a: Tag | null, b: Tag | null): Tag | null {
@@ -164,8 +164,8 @@ export const VERSION: Codec<Version> = {
   },
 };
 
-const CONTENT = bounded(bytes, MAX_VALUE_BYTES);
-const SIBLING = record<Sibling>({ tag: TAG, value: CONTENT });
+const VALUE_BYTES_CODEC = bounded(bytes, MAX_VALUE_BYTES);
+const SIBLING = record<Sibling>({ tag: TAG, value: VALUE_BYTES_CODEC });
 
 function readContent(reader: ByteReader): Pick<Version, 'value' | 'siblings'> {
   const kind = reader.u8();
@@ -173,7 +173,7 @@ function readContent(reader: ByteReader): Pick<Version, 'value' | 'siblings'> {
     case TOMBSTONE:
       return { value: null, siblings: null };
     case VALUE:
-      return { value: CONTENT.decode(reader), siblings: null };
+      return { value: VALUE_BYTES_CODEC.decode(reader), siblings: null };
     case SIBLINGS:
       return { value: null, siblings: DottedVersionVectorSet.read(reader, () => SIBLING.decode(reader)) };
     default:

@@ -1,6 +1,6 @@
 /**
- * A driver's only access to the outside world. The simulator and the server each implement it. There are no callbacks:
- * results arrive later as events, identified by their token.
+ * The interface through which a member's protocol driver reaches the outside world. The simulator and the server each
+ * implement it. There are no callbacks: results arrive later as events, identified by their token.
  */
 import type { Random } from '../base/random.ts';
 
@@ -58,5 +58,5 @@ export type DiskResult =
   | { readonly type: 'bytes'; readonly bytes: Uint8Array }
   | { readonly type: 'size'; readonly sizeBytes: number }
   | { readonly type: 'names'; readonly names: readonly string[] }
-  /** An I/O error. The member stops, because it cannot know what is on the disk (zoo rule R24). */
+  /** An I/O error. The member stops, because it cannot know what is on the disk (rule R24 of the bug zoo). */
   | { readonly type: 'error'; readonly code: string; readonly message: string };

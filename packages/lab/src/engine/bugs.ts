@@ -3,8 +3,8 @@ import { BUGS, noSabotage } from '@polder/core/simulation';
 import type { Instrumentation } from './engine.ts';
 
 export function findRaftBug(id: string): Instrumentation['bug'] {
-  const found = BUGS.find((bug) => bug.id === id)?.caughtBy;
-  if (found !== undefined && 'raft' in found) return { ...noSabotage(), ...found.raft };
+  const caughtBy = BUGS.find((bug) => bug.id === id)?.caughtBy;
+  if (caughtBy !== undefined && 'raft' in caughtBy) return { ...noSabotage(), ...caughtBy.raft };
   throw new Error(
     `The page cannot switch on "${id}". It can switch on the bugs of the zoo that members of Raft can have.`,
   );

@@ -14,6 +14,7 @@ export interface Instrumentation {
 export type AnyScenario = Scenario<ProtocolTypes>;
 export type AnySpec = Spec<ProtocolTypes>;
 
+/** Factories for the scenarios with random faults ("campaigns") that `polder hunt` runs, by name. */
 export type Campaigns = Readonly<Record<string, (instrumentation: Instrumentation) => AnyScenario>>;
 
 export interface Engine extends ProtocolAdapter {
@@ -23,7 +24,7 @@ export interface Engine extends ProtocolAdapter {
    * Whether the cluster's clients send their own requests, because the page does not know the protocol's operations.
    */
   readonly hasOwnClients?: boolean;
-  /** Loads the scenarios of `polder hunt`, keyed by their names in traces. The first one is the general campaign. */
+  /** Loads the scenarios of `polder hunt`, keyed by their names in traces. The first one is the default. */
   readonly campaigns: () => Promise<Campaigns>;
 }
 

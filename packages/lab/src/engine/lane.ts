@@ -53,13 +53,13 @@ export class Lane {
     return this.#changes;
   }
 
-  /** Runs until `untilUs`, for at most `events` events, and returns what was recorded. */
-  run(untilUs: number, events: number): RecordingPart {
+  /** Runs until `untilUs`, for at most `maxEvents` events, and returns what was recorded. */
+  run(untilUs: number, maxEvents: number): RecordingPart {
     this.#withRecorder(() => {
       const timeline = this.#timeline;
       timeline.seek(timeline.known);
-      const last = timeline.event + events;
-      while (!timeline.run.over && timeline.event < last && timeline.run.simulation.nowUs < untilUs) {
+      const lastEvent = timeline.event + maxEvents;
+      while (!timeline.run.over && timeline.event < lastEvent && timeline.run.simulation.nowUs < untilUs) {
         const { event } = timeline;
         if (timeline.seek(event + 1) > event) this.#recorder.onEvent();
       }

@@ -7,10 +7,10 @@ import { formatCommand, formatEntries } from './entry-text.ts';
 import type { MessageLabel } from './recorder.ts';
 import { tapOptions } from './tapped-store.ts';
 
-type Bug = NonNullable<PaxosSimulationOptions['sabotage']>;
+type Sabotage = NonNullable<PaxosSimulationOptions['sabotage']>;
 
 /** Returns simulation options with which the members report to the recorder. */
-export const createPaxosOptions = (tap: Tap, bug?: Bug): PaxosSimulationOptions => {
+export const createPaxosOptions = (tap: Tap, bug?: Sabotage): PaxosSimulationOptions => {
   const isVote = (message: PaxosMessage, role: string): boolean => message.type === 'promise' && role === 'candidate';
   return tapOptions(tap, isVote, bug);
 };

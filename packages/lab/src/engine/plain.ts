@@ -5,7 +5,7 @@
 import type { AnyScenario, AnySpec, Engine } from './engine.ts';
 
 /** Without faults, clients need no long think time. */
-const THINK_US = 4_000;
+const MAX_THINK_TIME_US = 4_000;
 const FOREVER_US = 1e12;
 
 export function createPlainEngine(scenario: AnyScenario): Engine {
@@ -20,7 +20,7 @@ export function createPlainEngine(scenario: AnyScenario): Engine {
 
 /** Returns the scenario without faults. */
 function withoutFaults({ spec }: AnyScenario, members: number): AnySpec {
-  const { replicas, thinkUs = THINK_US } = spec.options;
+  const { replicas, thinkUs = MAX_THINK_TIME_US } = spec.options;
   const options = {
     ...spec.options,
     // A protocol with a fixed cluster size ignores `members`.
@@ -28,7 +28,7 @@ function withoutFaults({ spec }: AnyScenario, members: number): AnySpec {
       typeof replicas === 'function'
         ? (seed: number, _?: number, edition?: number) => replicas(seed, members, edition)
         : replicas,
-    thinkUs: Math.min(thinkUs, THINK_US),
+    thinkUs: Math.min(thinkUs, MAX_THINK_TIME_US),
     faultPhaseUs: FOREVER_US,
   };
   return { ...spec, options, faults: { sources: [], swarm: false } };

@@ -1,4 +1,4 @@
-/** Creates the run that a setup describes. */
+/** Creates the run that a setup describes. A "campaign" is a scenario with random faults, as `polder hunt` runs it. */
 import { defined } from '@polder/core';
 import { type ProtocolTypes, parseTrace, Run, type RunOptions, type Trace } from '@polder/core/simulation';
 import type { ProtocolId, Setup } from '../run/setup.ts';
@@ -69,10 +69,10 @@ export async function prepareRun(setup: Setup, engine: Engine, tap: Tap): Promis
     return { begin: () => new Run(spec, seed, { onFault }), adapter: engine };
   }
   const trace = parseTrace(await decodeTrace(course.slice('trace-'.length)));
-  const ownCampaign = campaigns[trace.scenario];
-  const zoo = ownCampaign === undefined ? await import('../views/zoo/bug-scenario.ts') : null;
+  const protocolCampaign = campaigns[trace.scenario];
+  const zoo = protocolCampaign === undefined ? await import('../views/zoo/bug-scenario.ts') : null;
   const zooCampaign = await zoo?.campaignOfTrace(trace.scenario, setup.keepsRule === true);
-  const campaign = ownCampaign ?? zooCampaign?.campaign;
+  const campaign = protocolCampaign ?? zooCampaign?.campaign;
   if (campaign === undefined) throw new Error(`The page does not have the scenario "${trace.scenario}" of this trace.`);
   const spec = withWatcher(campaign(instrumentation).spec, tap);
   return { begin: () => new Run(spec, trace.seed, { trace, onFault }), adapter: zooCampaign?.adapter ?? engine };

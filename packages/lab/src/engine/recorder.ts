@@ -55,7 +55,7 @@ type Status = ProtocolTypes['status'] &
   };
 
 /** How many entries of a log are kept for the picture. */
-const LOG_ENTRIES = 16;
+const MAX_LOG_ENTRIES = 16;
 /** Maximum characters in one line of a member's state. */
 const MAX_LINE_LENGTH = 300;
 /** The fraction of a link that a lost message travels. */
@@ -70,7 +70,7 @@ export class Recorder implements Watcher {
   #commitIndex = 0;
   #typicalLatencyUs = 1_000;
   /** How many steps of the run are recorded. */
-  #steps = 0;
+  #recordedSteps = 0;
   #isChanging = false;
   readonly #memberships = new WeakMap<Configuration, Membership | null>();
 
@@ -86,7 +86,7 @@ export class Recorder implements Watcher {
     } else {
       this.#commitIndex = origin.#commitIndex;
       this.#typicalLatencyUs = origin.#typicalLatencyUs;
-      this.#steps = origin.#steps;
+      this.#recordedSteps = origin.#recordedSteps;
     }
   }
 
@@ -102,7 +102,7 @@ export class Recorder implements Watcher {
   onEvent(): void {
     const run = this.#run();
     const { simulation } = run;
-    this.#steps = simulation.steps;
+    this.#recordedSteps = simulation.steps;
     this.#part.events.push(simulation.nowUs);
     this.#part.hashes.push(simulation.fingerprint);
     // A member that stops itself processes no further input, so the per-iteration callback will not report it.
@@ -141,15 +141,15 @@ export class Recorder implements Watcher {
     if (violation !== null) this.#addMoment('violation', 0, violation.sentence);
   }
 
-  /** Discards the recording after the current time, calls `alter` to change the run, and records the effects. */
-  change(alter: () => void): void {
+  /** Discards the recording after the current time, calls `applyChange` to change the run, and records the effects. */
+  change(applyChange: () => void): void {
     this.take();
     this.recording.truncate(this.#nowUs);
     this.#states = this.#statesAt(this.#nowUs);
     this.#commitIndex = this.recording.moments.reduce((saved, { index }) => Math.max(saved, index), 0);
-    this.#steps = this.#run().simulation.steps;
+    this.#recordedSteps = this.#run().simulation.steps;
     this.#isChanging = true;
-    alter();
+    applyChange();
     this.#isChanging = false;
     for (const id of this.#run().simulation.ids) this.#recordMember(id);
   }
@@ -244,7 +244,7 @@ export class Recorder implements Watcher {
   #isFaultRecorded(atUs: number, fault: Fault): boolean {
     const isSameFault = (each: RecordingPart['faults'][number]): boolean =>
       each.atUs === atUs && JSON.stringify(each.fault) === JSON.stringify(fault);
-    const isEarlier = this.#run().simulation.steps < this.#steps;
+    const isEarlier = this.#run().simulation.steps < this.#recordedSteps;
     return isEarlier || this.#part.faults.some(isSameFault) || this.recording.faults.some(isSameFault);
   }
 
@@ -261,12 +261,12 @@ export class Recorder implements Watcher {
     const { log } = this.#states[member] ?? NEW_MEMBER;
     if (log.some(({ index, term }) => index === entry.index && term === entry.term)) return;
     const prefix = log.filter(({ index }) => index < entry.index);
-    this.#updateState(member, { log: [...prefix, entry].slice(-LOG_ENTRIES) });
+    this.#updateState(member, { log: [...prefix, entry].slice(-MAX_LOG_ENTRIES) });
   }
 
   /** Called with the log that a member finds on its disk when it starts. */
   onRecovered(member: number, log: readonly LogEntry[]): void {
-    if (this.#isNewStep) this.#updateState(member, { log: log.slice(-LOG_ENTRIES) });
+    if (this.#isNewStep) this.#updateState(member, { log: log.slice(-MAX_LOG_ENTRIES) });
   }
 
   // ── states ──────────────────────────────────────────────────────────────────────────────────────────────────────
@@ -277,7 +277,7 @@ export class Recorder implements Watcher {
 
   /** Whether the current step has not been recorded yet. */
   get #isNewStep(): boolean {
-    return this.#isChanging || this.#run().simulation.steps > this.#steps;
+    return this.#isChanging || this.#run().simulation.steps > this.#recordedSteps;
   }
 
   #statesAt(atUs: number): MemberState[] {
@@ -331,11 +331,11 @@ export class Recorder implements Watcher {
     const known = this.#memberships.get(configuration);
     if (known !== undefined) return known;
     const { members, joint } = configuration;
-    const selectIds = (isIn: (member: (typeof members)[number]) => boolean) => members.filter(isIn).map(({ id }) => id);
+    const selectIds = (predicate: (member: (typeof members)[number]) => boolean) => members.filter(predicate).map(({ id }) => id);
     const voters = [selectIds(({ votes }) => votes), ...(joint ? [selectIds(({ voted }) => voted)] : [])];
     const learners = selectIds(({ votes, voted }) => !votes && !voted);
-    const isUsual = !joint && voters[0]?.length === this.recording.size;
-    const found = isUsual ? null : { voters, learners };
+    const areAllVoters = !joint && voters[0]?.length === this.recording.size;
+    const found = areAllVoters ? null : { voters, learners };
     this.#memberships.set(configuration, found);
     return found;
   }

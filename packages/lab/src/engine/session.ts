@@ -1,7 +1,10 @@
-/** Holds the runs of one page and handles the page's messages, which worker.ts relays. */
+/**
+ * Holds the runs of one page, each in a `Lane` with its recording, and handles the page's messages, which worker.ts
+ * relays.
+ */
 import { Timeline } from '@polder/core/simulation';
 import type { TimedChange } from '../run/changes.ts';
-import { type Lane as LaneNumber, ownChanges, type Plan, type ToEngine, type ToPage } from '../run/messages.ts';
+import { type Lane as LaneNumber, changesSinceFork, type Plan, type ToEngine, type ToPage } from '../run/messages.ts';
 import { Lane, type RecorderSlot } from './lane.ts';
 import { loadEngine, prepareRun } from './prepare-run.ts';
 
@@ -60,9 +63,9 @@ export class Session {
 
   #runAhead(): boolean {
     let isBusy = false;
-    for (const [number, lane] of this.#lanes.entries()) {
+    for (const [laneIndex, lane] of this.#lanes.entries()) {
       if (lane.isOver || lane.endUs >= this.#untilUs) continue;
-      this.#post({ type: 'part', lane: number as LaneNumber, part: lane.run(this.#untilUs, SLICE_EVENTS) });
+      this.#post({ type: 'part', lane: laneIndex as LaneNumber, part: lane.run(this.#untilUs, SLICE_EVENTS) });
       isBusy = true;
     }
     return isBusy;
@@ -83,7 +86,7 @@ export class Session {
       this.#runUntil(first.forkUs);
       this.#fork();
     }
-    this.#replay(ownChanges(plan));
+    this.#replay(changesSinceFork(plan));
     this.#post({ type: 'replayed' });
   }
 

@@ -1,4 +1,7 @@
-/** Instruments members that replicate the key-value store, to observe votes and log entries. */
+/**
+ * Instruments members that replicate the key-value store, to observe votes and log entries. A "tap" returns the tracer
+ * that is currently attached.
+ */
 import type { Effect, LogRecord } from '@polder/core';
 import { noSabotage, type Sabotage } from '@polder/core/simulation';
 import { toLogEntry } from './entry-text.ts';
@@ -11,8 +14,8 @@ export type StoreTracer = Pick<Recorder, 'onEntry' | 'onRecovered' | 'onVote'>;
 export type IsVote<Message> = (message: Message, role: string) => boolean;
 
 /**
- * Returns options that make simulated members report to the tracer. They use the zoo's bug injection hook, but do not
- * change behaviour.
+ * Returns options that make simulated members report to the tracer. They use the bug injection hook (`sabotage`), but
+ * do not change behaviour.
  */
 export function tapOptions<Message, Rules>(
   tap: () => StoreTracer | null,

@@ -18,10 +18,10 @@ export function withWatcher<Types extends ProtocolTypes>(
   watcher: () => Watcher | null,
 ): Spec<Types> {
   const { replicas } = spec.options;
-  const choose = typeof replicas === 'function' ? replicas : () => replicas;
+  const getProtocol = typeof replicas === 'function' ? replicas : () => replicas;
   const options = {
     ...spec.options,
-    replicas: (seed: number, members?: number) => instrumentProtocol(choose(seed, members), watcher),
+    replicas: (seed: number, members?: number) => instrumentProtocol(getProtocol(seed, members), watcher),
   };
   return { ...spec, options };
 }

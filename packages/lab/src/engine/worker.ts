@@ -5,7 +5,7 @@ import { Session } from './session.ts';
 const session = new Session((message) => postMessage(message));
 const { port1, port2 } = new MessageChannel();
 let isWorking = false;
-let handled = Promise.resolve();
+let messageChain = Promise.resolve();
 
 /** Works in slices, so that messages from the page are handled in between. */
 function work(): void {
@@ -16,7 +16,7 @@ function work(): void {
 port1.onmessage = work;
 
 onmessage = ({ data }: MessageEvent<ToEngine>): void => {
-  handled = handled
+  messageChain = messageChain
     .then(() => session.handle(data))
     .then(() => {
       if (!isWorking) work();

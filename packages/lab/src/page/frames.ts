@@ -1,6 +1,6 @@
 import { useEffect } from 'preact/hooks';
 import type { RunStore } from '../run/store.ts';
-import { nextStep } from '../strip/steps.ts';
+import { findNextStepUs } from '../strip/steps.ts';
 
 /** With `prefers-reduced-motion`, the run advances in discrete steps at this interval. */
 const STEP_MS = 900;
@@ -10,13 +10,13 @@ export function useFrames(run: RunStore, isSuspended: boolean): void {
   useEffect(() => {
     if (isSuspended) return;
     const reducedMotion = matchMedia('(prefers-reduced-motion: reduce)');
-    let last = performance.now();
+    let lastFrameMs = performance.now();
     let frame = requestAnimationFrame(function next(now) {
       frame = requestAnimationFrame(next);
-      if (reducedMotion.matches && now - last < STEP_MS) return;
+      if (reducedMotion.matches && now - lastFrameMs < STEP_MS) return;
       if (reducedMotion.matches) stepForward(run);
-      else run.tick(Math.min(0.1, (now - last) / 1_000));
-      last = now;
+      else run.tick(Math.min(0.1, (now - lastFrameMs) / 1_000));
+      lastFrameMs = now;
     });
     return () => cancelAnimationFrame(frame);
   }, [isSuspended]);
@@ -26,5 +26,5 @@ function stepForward(run: RunStore): void {
   const { recording } = run;
   if (recording === null || !run.isPlaying.peek()) return;
   // Messages that were sent together arrive close together, and count as one step.
-  run.advance(nextStep(recording, run.atUs.peek() + recording.typicalUs / 3, 1, false), STEP_MS / 1_000);
+  run.advance(findNextStepUs(recording, run.atUs.peek() + recording.typicalUs / 3, 1, false), STEP_MS / 1_000);
 }

@@ -2,10 +2,10 @@
  * Keyboard shortcuts. A key press clicks the visible button with the matching `aria-keyshortcuts`, so every shortcut
  * has a button and no view needs its own key map.
  */
-const NAMES: Readonly<Record<string, string>> = { ' ': 'Space' };
+const KEY_NAMES: Readonly<Record<string, string>> = { ' ': 'Space' };
 
 export function shortcutName({ key, shiftKey }: Pick<KeyboardEvent, 'key' | 'shiftKey'>): string {
-  const name = NAMES[key] ?? (key.length === 1 ? key.toUpperCase() : key);
+  const name = KEY_NAMES[key] ?? (key.length === 1 ? key.toUpperCase() : key);
   return shiftKey && key.length > 1 ? `Shift+${name}` : name;
 }
 

@@ -38,7 +38,8 @@ export function Page({ run }: { readonly run: RunStore }): JSX.Element {
     };
   }, []);
   useSignalEffect(() => {
-    // The Dare view needs the Dare's run and vice versa, so the view is switched to match the run.
+    // The Dare view (the opening challenge) needs its own kind of run and vice versa, so the view is switched to match
+    // the run.
     const matchingView = run.setup.value.variant === 'dare' ? 'dare' : 'cluster';
     if (view.value !== (matchingView === 'dare' ? 'cluster' : 'dare')) return;
     view.value = matchingView;
@@ -153,11 +154,11 @@ const OWN_SCENARIO_NOTICE =
 function Header({ run, view }: HeaderProps): JSX.Element {
   const SetupDialog = useSignal<SetupDialogView | null>(null);
   const isCopied = useSignal(false);
-  const [saving, setSaving] = useState<{ readonly Dialog: SaveDialogView; readonly reason: string } | null>(null);
+  const [saveDialog, setSaveDialog] = useState<{ readonly Dialog: SaveDialogView; readonly reason: string } | null>(null);
   const { members, seed, course, bug } = run.setup.value;
   const runLabel = course.startsWith('trace-') ? 'trace' : course === 'hunt' ? `hunted seed ${seed}` : `seed ${seed}`;
   const save = async (reason: string): Promise<void> => {
-    setSaving({ Dialog: (await import('../save/save-dialog.tsx')).SaveDialog, reason });
+    setSaveDialog({ Dialog: (await import('../save/save-dialog.tsx')).SaveDialog, reason });
   };
   const openSetup = async (): Promise<void> => {
     SetupDialog.value = (await import('./setup-dialog.tsx')).SetupDialog;
@@ -203,8 +204,8 @@ function Header({ run, view }: HeaderProps): JSX.Element {
         <Icon name="save" />
       </button>
       <ThemeButton />
-      {saving !== null && (
-        <saving.Dialog run={run} view={view} reason={saving.reason} onClose={() => setSaving(null)} />
+      {saveDialog !== null && (
+        <saveDialog.Dialog run={run} view={view} reason={saveDialog.reason} onClose={() => setSaveDialog(null)} />
       )}
       {SetupDialog.value !== null && <SetupDialog.value run={run} onClose={() => (SetupDialog.value = null)} />}
     </header>
@@ -214,8 +215,8 @@ function Header({ run, view }: HeaderProps): JSX.Element {
 /** The list of views. In a narrow window it is a menu, which the browser opens and closes. */
 function Views({ view }: Pick<HeaderProps, 'view'>): JSX.Element {
   // The URL contains the server's secret if and only if the server is connected to a real cluster.
-  const canWatch = new URLSearchParams(location.search).has('secret');
-  const listedViews = VIEWS.filter(({ id, isReady, isReal }) => id === view.id || (isReady && (canWatch || !isReal)));
+  const hasRealCluster = new URLSearchParams(location.search).has('secret');
+  const listedViews = VIEWS.filter(({ id, isReady, isReal }) => id === view.id || (isReady && (hasRealCluster || !isReal)));
   const menu = useRef<HTMLDivElement>(null);
   const publicUrl = publicAddress();
   return (

@@ -21,13 +21,13 @@ export function SetupDialog({ run, onClose }: SetupDialogProps): JSX.Element {
     const { elements } = event.currentTarget as HTMLFormElement;
     const fieldValue = (name: string): string => (elements.namedItem(name) as HTMLInputElement | HTMLSelectElement).value;
     const protocol = fieldValue('protocol') as ProtocolId;
-    const own = protocol === 'own' ? ownScenario.peek() : null;
+    const customScenario = protocol === 'own' ? ownScenario.peek() : null;
     run.begin({
       protocol,
       members: Number(fieldValue('members')),
       seed: Number(fieldValue('seed')),
       course: fieldValue('course') === 'hunt' ? 'hunt' : 'calm',
-      ...(own === null ? {} : { scenario: own.name }),
+      ...(customScenario === null ? {} : { scenario: customScenario.name }),
     });
     onClose();
   };
@@ -68,18 +68,18 @@ export function SetupDialog({ run, onClose }: SetupDialogProps): JSX.Element {
 function Fields({ setup }: { readonly setup: Setup }): JSX.Element {
   const { members, seed, course } = setup;
   const protocol = useSignal<ProtocolId>(setup.protocol);
-  const own = ownScenario.value;
-  const choices: readonly number[] = protocol.value === 'own' ? [own?.members ?? 0] : PROTOCOLS[protocol.value].members;
+  const customScenario = ownScenario.value;
+  const clusterSizes: readonly number[] = protocol.value === 'own' ? [customScenario?.members ?? 0] : PROTOCOLS[protocol.value].members;
   return (
     <>
       <label>
         <span>Protocol</span>
         <select name="protocol" onChange={({ currentTarget }) => (protocol.value = currentTarget.value as ProtocolId)}>
           {Object.entries(PROTOCOLS)
-            .filter(([id]) => id !== 'own' || own !== null)
+            .filter(([id]) => id !== 'own' || customScenario !== null)
             .map(([id, { name }]) => (
               <option key={id} value={id} selected={id === protocol.value}>
-                {id === 'own' ? own?.name : name}
+                {id === 'own' ? customScenario?.name : name}
               </option>
             ))}
         </select>
@@ -87,7 +87,7 @@ function Fields({ setup }: { readonly setup: Setup }): JSX.Element {
       <label>
         <span>Replicas</span>
         <select name="members">
-          {choices.map((count) => (
+          {clusterSizes.map((count) => (
             <option key={count} value={count} selected={count === members}>
               {count}
             </option>

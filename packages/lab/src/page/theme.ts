@@ -8,8 +8,8 @@ const STORAGE_KEY = 'polder-theme';
 export const themeChanges = signal(0);
 
 export function startTheme(): void {
-  const chosen = new URLSearchParams(location.search).get('theme') ?? readStored(STORAGE_KEY);
-  if (chosen === 'light' || chosen === 'dark') document.documentElement.dataset['theme'] = chosen;
+  const theme = new URLSearchParams(location.search).get('theme') ?? readStored(STORAGE_KEY);
+  if (theme === 'light' || theme === 'dark') document.documentElement.dataset['theme'] = theme;
   matchMedia('(prefers-color-scheme: dark)').addEventListener('change', () => themeChanges.value++);
 }
 

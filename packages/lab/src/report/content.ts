@@ -29,9 +29,9 @@ export function extractEncodedContent(page: string): string | null {
 }
 
 /** Decodes the content of a report. Returns null if the file is the empty template. */
-export async function decodeContent(code: string): Promise<ReportContent | null> {
-  if (`${code}</script>` === PLACEHOLDER) return null;
-  const bytes = Uint8Array.from(atob(code), (character) => character.charCodeAt(0));
+export async function decodeContent(encoded: string): Promise<ReportContent | null> {
+  if (`${encoded}</script>` === PLACEHOLDER) return null;
+  const bytes = Uint8Array.from(atob(encoded), (character) => character.charCodeAt(0));
   const stream = new Blob([bytes]).stream().pipeThrough(new DecompressionStream('deflate'));
   return JSON.parse(await new Response(stream).text());
 }

@@ -1,6 +1,6 @@
 /**
- * Converts the steps of a run's story to a recording, so that the ring and the timeline can show a run that was
- * simulated elsewhere.
+ * Converts the steps of a run's story (the simulator's report of what happened) to a recording, so that the lab can
+ * show a run that was simulated elsewhere.
  */
 import type { Json, StoryStep } from '@polder/core/simulation';
 import {
@@ -94,9 +94,9 @@ function extractCuts(steps: readonly StoryStep[]): Cuts[] {
   for (const { atUs, event } of steps) {
     if (event.type !== 'fault') continue;
     const { fault } = event;
-    const before: readonly Link[] = cuts.at(-1)?.links ?? [];
+    const previousLinks: readonly Link[] = cuts.at(-1)?.links ?? [];
     if (fault.type === 'heal') cuts.push({ atUs, links: [] });
-    if (fault.type === 'partition') cuts.push({ atUs, links: [...before, ...fault.links] });
+    if (fault.type === 'partition') cuts.push({ atUs, links: [...previousLinks, ...fault.links] });
   }
   return cuts;
 }
@@ -111,11 +111,11 @@ function toMoments({ atUs, member, event }: StoryStep): Moment[] {
 // ── States ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 function extractStates(steps: readonly StoryStep[], member: number, hasRoles: boolean): MemberState[] {
-  const own = steps.filter((step) => step.member === member);
-  let fields = inferInitialFields(own);
+  const memberSteps = steps.filter((step) => step.member === member);
+  let fields = inferInitialFields(memberSteps);
   let state = applyFields(NEW_MEMBER, fields, hasRoles);
   const states = [state];
-  for (const [i, { atUs, event }] of own.entries()) {
+  for (const [i, { atUs, event }] of memberSteps.entries()) {
     if (event.type === 'changed')
       fields = event.changes.reduce((all, { field, after }) => withField(all, field, after), fields);
     else if (event.type === 'leads') fields = { ...fields, role: event.leads ? 'leader' : 'follower' };
@@ -123,7 +123,7 @@ function extractStates(steps: readonly StoryStep[], member: number, hasRoles: bo
       const { type } = event.fault;
       if (type === 'crash' || type === 'wipe') state = { ...state, up: false, role: 'follower' };
       else if (type === 'restart') {
-        fields = inferInitialFields(own.slice(i + 1));
+        fields = inferInitialFields(memberSteps.slice(i + 1));
         state = { ...state, up: true, paused: false };
       } else if (type === 'pause' || type === 'resume') state = { ...state, paused: type === 'pause' };
       else continue;
@@ -154,8 +154,8 @@ function inferInitialFields(steps: readonly StoryStep[]): Fields {
   let fields: Fields = {};
   for (const { event } of steps) {
     if (event.type === 'fault' && event.fault.type === 'crash') break;
-    for (const { field, before } of event.type === 'changed' ? event.changes : []) {
-      if (!seen.has(field) && before !== null) fields = withField(fields, field, before);
+    for (const { field, before: previousLinks } of event.type === 'changed' ? event.changes : []) {
+      if (!seen.has(field) && previousLinks !== null) fields = withField(fields, field, previousLinks);
       seen.add(field);
     }
   }

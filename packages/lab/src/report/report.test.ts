@@ -44,8 +44,8 @@ describe('a saved run', () => {
     const name = '</script><b>$&\u202e';
     const content = { shown: { told: { ...told, name } }, hints: [], link: '' };
     const page = await renderReport('<script id="run">NOTHING</script>', content);
-    const [, code = ''] = /^<script id="run">([\w+/=]+)<\/script>$/.exec(page) ?? [];
-    expect(await decodeContent(code)).toEqual(JSON.parse(JSON.stringify(content)));
+    const [, encoded = ''] = /^<script id="run">([\w+/=]+)<\/script>$/.exec(page) ?? [];
+    expect(await decodeContent(encoded)).toEqual(JSON.parse(JSON.stringify(content)));
     expect(await decodeContent('NOTHING')).toBeNull();
   });
 });

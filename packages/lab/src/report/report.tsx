@@ -118,10 +118,10 @@ function Time({ files, run }: { readonly files: Files; readonly run: RunStore })
   /** The diagram mark that playback selected last. Any other selection was made by the user. */
   const playbackMark = useRef(-1);
   useSignalEffect(() => {
-    const chosen = files.chosen.value;
-    const atUs = getMarkTime(files, chosen);
-    if (atUs === null || chosen === playbackMark.current) return;
-    playbackMark.current = chosen;
+    const selectedMark = files.chosen.value;
+    const atUs = getMarkTime(files, selectedMark);
+    if (atUs === null || selectedMark === playbackMark.current) return;
+    playbackMark.current = selectedMark;
     run.pause();
     run.seek(atUs);
   });

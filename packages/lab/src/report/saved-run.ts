@@ -28,22 +28,22 @@ export function loadReport({ shown }: ReportContent): ReportState {
     files.show(shown.opened);
     return { files, run: null, story: [] };
   }
-  const told = { ...shown.told, steps: renumberSteps(shown.told.steps) };
-  const run = createRunStore(told);
-  const { finding, ...opened } = toOpenedFile(told);
+  const replayedRun = { ...shown.told, steps: renumberSteps(shown.told.steps) };
+  const run = createRunStore(replayedRun);
+  const { finding, ...opened } = toOpenedFile(replayedRun);
   // Omits the list of last moments, because the full story includes them.
   const order = finding.order?.title === LAST_MOMENTS ? null : finding.order;
   files.show({ ...opened, finding: { ...finding, order } });
   return {
     files,
     run,
-    story: narrateSteps(causalSlice(told.steps), MOMENTS_MAX[told.violation === null ? 'kept' : 'broken']),
+    story: narrateSteps(causalSlice(replayedRun.steps), MOMENTS_MAX[replayedRun.violation === null ? 'kept' : 'broken']),
   };
 }
 
-function createRunStore(told: ReplayedRun): RunStore {
-  const recording = stepsToRecording(told);
-  const run = new RunStore(createRecordedEngine(told.members, recording));
+function createRunStore(replayedRun: ReplayedRun): RunStore {
+  const recording = stepsToRecording(replayedRun);
+  const run = new RunStore(createRecordedEngine(replayedRun.members, recording));
   run.open({ setup: FIRST_SETUP, changes: [], first: null }, recording.endUs, '');
   return run;
 }

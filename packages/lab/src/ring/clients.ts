@@ -26,8 +26,8 @@ export function clientShapes(clients: readonly SceneClient[], layout: Layout): C
 export function clientPosition(side: number, { isNarrow, centre, positions, width }: Layout): Point {
   const half = halfWidth(isNarrow);
   const [first = centre, second = first] = positions;
-  const reach = Math.max(100, ...positions.map(({ x }) => x - centre.x));
-  const x = centre.x + side * Math.min(width / 2 - half - 2, reach + (isNarrow ? 60 : 150));
+  const ringExtent = Math.max(100, ...positions.map(({ x }) => x - centre.x));
+  const x = centre.x + side * Math.min(width / 2 - half - 2, ringExtent + (isNarrow ? 60 : 150));
   if (isNarrow) return { x, y: first.y - 2 };
   return { x, y: second.y < centre.y - 1 ? second.y + 126 : second.y - 70 };
 }
@@ -58,8 +58,8 @@ function clientShape({ name, mood, says, member }: SceneClient, side: number, la
  */
 function linePath(from: Point, half: number, to: Point, { isNarrow, centre, halo }: Layout): string {
   const isAbove = to.y < from.y && Math.abs(to.x - from.x) >= Math.abs(centre.x - from.x) - 1;
-  const via = isAbove && !isNarrow ? { x: centre.x + (from.x - centre.x) * 0.2, y: from.y } : lerp(from, to, 0.5);
-  const start = lerp(from, via, (half + 10) / distance(from, via));
-  const end = lerp(to, via, (halo + 7) / distance(to, via));
-  return `M${start.x} ${start.y}Q${via.x} ${via.y} ${end.x} ${end.y}`;
+  const controlPoint = isAbove && !isNarrow ? { x: centre.x + (from.x - centre.x) * 0.2, y: from.y } : lerp(from, to, 0.5);
+  const start = lerp(from, controlPoint, (half + 10) / distance(from, controlPoint));
+  const end = lerp(to, controlPoint, (halo + 7) / distance(to, controlPoint));
+  return `M${start.x} ${start.y}Q${controlPoint.x} ${controlPoint.y} ${end.x} ${end.y}`;
 }

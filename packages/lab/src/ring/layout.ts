@@ -35,17 +35,17 @@ export function computeLayout(members: number, { width, height }: Size, hasClien
   const disc = isNarrow ? Math.max(23, Math.min(38, Math.min(width, height) * 0.068)) : members > 5 ? 34 : 42;
   const halo = disc + (isNarrow ? 5 : 10);
   const angles = Array.from({ length: members }, (_, i) => (i * 2 * Math.PI) / members);
-  const lowest = Math.max(...angles.map((angle) => -Math.cos(angle)));
-  const widest = Math.max(...angles.map((angle) => Math.sin(angle)), 0.5);
-  const below = isNarrow ? 44 : 0;
+  const maxDepth = Math.max(...angles.map((angle) => -Math.cos(angle)));
+  const maxExtent = Math.max(...angles.map((angle) => Math.sin(angle)), 0.5);
+  const bottomSpace = isNarrow ? 44 : 0;
   const margin = isNarrow ? 6 : 44;
-  const above = isNarrow && hasClients ? BUBBLES_ROW : 0;
-  const freeHeight = height - 2 * (halo + margin) - below - above;
+  const topSpace = isNarrow && hasClients ? BUBBLES_ROW : 0;
+  const freeHeight = height - 2 * (halo + margin) - bottomSpace - topSpace;
   const sideMargin = isNarrow ? halo + 26 : halo + 150;
-  const radiusX = Math.min((width / 2 - sideMargin) / widest, 250);
-  const radiusY = Math.min(freeHeight / (1 + lowest), isNarrow ? radiusX : 250);
+  const radiusX = Math.min((width / 2 - sideMargin) / maxExtent, 250);
+  const radiusY = Math.min(freeHeight / (1 + maxDepth), isNarrow ? radiusX : 250);
   const x = width / 2;
-  const y = above + halo + margin + radiusY + Math.max(0, (freeHeight - radiusY * (1 + lowest)) / 2);
+  const y = topSpace + halo + margin + radiusY + Math.max(0, (freeHeight - radiusY * (1 + maxDepth)) / 2);
   const positions = angles.map((angle, i): ReplicaPosition => {
     const isRight = Math.sin(angle) > -0.01;
     const side = isNarrow && i > 0 ? 'below' : isRight ? 'right' : 'left';

@@ -178,13 +178,13 @@ export function Chord({ chord, onPress }: ChordProps): JSX.Element {
     <g class={`chord ${tone}${isCut ? ' is-cut' : ''}`} {...buttonProps(label, hint, onPress && (() => onPress(link)))}>
       <path class="reach" d={line} />
       <path class="line" d={line} />
-      {isCut && <Canal from={from} to={to} />}
+      {isCut && <CutMarker from={from} to={to} />}
     </g>
   );
 }
 
 /** Marks an individually cut link with a short strip of water near its receiving end. */
-function Canal({ from, to }: { readonly from: Point; readonly to: Point }): JSX.Element {
+function CutMarker({ from, to }: { readonly from: Point; readonly to: Point }): JSX.Element {
   const x = from.x + (to.x - from.x) * 0.62;
   const y = from.y + (to.y - from.y) * 0.62;
   const degrees = (Math.atan2(to.y - from.y, to.x - from.x) * 180) / Math.PI;

@@ -90,8 +90,8 @@ function usePointer(shapes: RingShapes, actions: RingActions): { drawn: Line | n
   };
   /** Messages are on top of everything else. The end of a drag is not a click. */
   const onClickCapture = (event: MouseEvent): void => {
-    const at = eventPoint(event);
-    const hit = shapes.messages.find(({ x, y }) => Math.hypot(x - at.x, y - at.y) < HIT_RADIUS);
+    const point = eventPoint(event);
+    const hit = shapes.messages.find(({ x, y }) => Math.hypot(x - point.x, y - point.y) < HIT_RADIUS);
     const isMessage = hit !== undefined && actions.onMessage !== undefined;
     if (wasDragged.current || isMessage) event.stopPropagation();
     if (isMessage && !wasDragged.current) actions.onMessage?.(hit.id);
@@ -116,9 +116,9 @@ interface DrawingProps {
 function Drawing({ shapes, sides, actions }: DrawingProps): JSX.Element {
   const { layout, river, chords, replicas, clients, label } = shapes;
   const { drawn, events } = usePointer(shapes, actions);
-  const latest = useRef(actions);
-  latest.current = actions;
-  const [cached] = useState(createElementCache);
+  const latestActions = useRef(actions);
+  latestActions.current = actions;
+  const [getCachedElement] = useState(createElementCache);
   const { onReplica, onLink, onHeal } = actions;
   return (
     <svg
@@ -130,24 +130,24 @@ function Drawing({ shapes, sides, actions }: DrawingProps): JSX.Element {
       {...events}
     >
       {river !== null &&
-        cached('water', { river, can: onHeal !== undefined }, ({ can }) => (
-          <Water key="water" river={river} onHeal={can ? () => latest.current.onHeal?.() : undefined} />
+        getCachedElement('water', { river, can: onHeal !== undefined }, ({ can }) => (
+          <Water key="water" river={river} onHeal={can ? () => latestActions.current.onHeal?.() : undefined} />
         ))}
       {chords.map((chord) =>
-        cached(`link ${chord.link.join()}`, { chord, can: onLink !== undefined }, ({ can }) => (
+        getCachedElement(`link ${chord.link.join()}`, { chord, can: onLink !== undefined }, ({ can }) => (
           <Chord
             key={chord.link.join()}
             chord={chord}
-            onPress={can ? (link) => latest.current.onLink?.(link) : undefined}
+            onPress={can ? (link) => latestActions.current.onLink?.(link) : undefined}
           />
         )),
       )}
       {clients.map((client) =>
-        cached(`client ${client.name}`, client, () => <Client key={client.name} client={client} />),
+        getCachedElement(`client ${client.name}`, client, () => <Client key={client.name} client={client} />),
       )}
       {replicas.map((replica) => {
         const { disc, halo, isNarrow } = layout;
-        return cached(
+        return getCachedElement(
           `replica ${replica.id}`,
           { replica, disc, halo, isNarrow, can: onReplica !== undefined },
           ({ can }) => (
@@ -155,7 +155,7 @@ function Drawing({ shapes, sides, actions }: DrawingProps): JSX.Element {
               key={replica.id}
               replica={replica}
               layout={layout}
-              onPress={can ? (member) => latest.current.onReplica?.(member) : undefined}
+              onPress={can ? (member) => latestActions.current.onReplica?.(member) : undefined}
             />
           ),
         );

@@ -62,21 +62,21 @@ function newRiver(layout: Layout, cuts: readonly Link[]): River | null {
   if (a === undefined || b === undefined || groups.length !== 2) return null;
   // The two gaps on the ring whose adjacent replicas belong to different groups.
   const gaps = layout.positions.filter(({ id }) => a.includes(id) !== a.includes((id % members) + 1));
-  const [in1, in2] = gaps.map(({ angle }) => adjustGapAngle(layout, angle + Math.PI / members));
-  if (in1 === undefined || in2 === undefined || gaps.length !== 2) return null;
+  const [entryAngle, exitAngle] = gaps.map(({ angle }) => adjustGapAngle(layout, angle + Math.PI / members));
+  if (entryAngle === undefined || exitAngle === undefined || gaps.length !== 2) return null;
   // The river bends around the smaller group.
   const larger = a.length > b.length ? a : b;
   const bend = bendPoint(layout, larger);
   // The river ends outside the picture.
   const outerScale = layout.isNarrow ? 3.2 : Math.max(3.2, 800 / layout.radiusY);
   const anchors = [
-    onRing(layout, in1, outerScale + 1.8),
-    onRing(layout, in1, outerScale),
-    onRing(layout, in1, 1),
+    onRing(layout, entryAngle, outerScale + 1.8),
+    onRing(layout, entryAngle, outerScale),
+    onRing(layout, entryAngle, 1),
     bend,
-    onRing(layout, in2, 1),
-    onRing(layout, in2, outerScale),
-    onRing(layout, in2, outerScale + 1.8),
+    onRing(layout, exitAngle, 1),
+    onRing(layout, exitAngle, outerScale),
+    onRing(layout, exitAngle, outerScale + 1.8),
   ];
   const course = smooth(anchors);
   const width = layout.isNarrow ? 22 : 50;
@@ -87,8 +87,8 @@ function newRiver(layout: Layout, cuts: readonly Link[]): River | null {
  * In a narrow picture, descriptions are below the replicas, so at the sides the river stays near the lower neighbour.
  */
 function adjustGapAngle({ isNarrow, positions }: Layout, angle: number): number {
-  const isBelowOne = isNarrow && angle > (2 * Math.PI) / positions.length && Math.cos(angle) < 0.1;
-  return isBelowOne ? angle + Math.sin(angle) * (1.15 / positions.length) : angle;
+  const isBelowReplica = isNarrow && angle > (2 * Math.PI) / positions.length && Math.cos(angle) < 0.1;
+  return isBelowReplica ? angle + Math.sin(angle) * (1.15 / positions.length) : angle;
 }
 
 function onRing({ centre, radiusX, radiusY }: Layout, angle: number, scale: number): Point {
@@ -96,11 +96,11 @@ function onRing({ centre, radiusX, radiusY }: Layout, angle: number, scale: numb
 }
 
 function bendPoint({ positions, centre }: Layout, group: readonly number[]): Point {
-  const chosen = positions.filter(({ id }) => group.includes(id));
-  const x = chosen.reduce((sum, position) => sum + position.x, 0) / chosen.length;
-  const y = chosen.reduce((sum, position) => sum + position.y, 0) / chosen.length;
-  const share = 0.18;
-  return { x: centre.x + (x - centre.x) * share, y: centre.y + (y - centre.y) * share };
+  const groupPositions = positions.filter(({ id }) => group.includes(id));
+  const x = groupPositions.reduce((sum, position) => sum + position.x, 0) / groupPositions.length;
+  const y = groupPositions.reduce((sum, position) => sum + position.y, 0) / groupPositions.length;
+  const bendFraction = 0.18;
+  return { x: centre.x + (x - centre.x) * bendFraction, y: centre.y + (y - centre.y) * bendFraction };
 }
 
 const SEGMENTS = 14;
@@ -131,14 +131,14 @@ function toSvgPath(points: readonly Point[]): string {
 function placeRipples(course: readonly Point[], width: number): Point[] {
   const spacing = width * 0.92;
   const ripples: Point[] = [];
-  let walked = spacing / 2;
+  let distanceSinceRipple = spacing / 2;
   for (const [i, point] of course.entries()) {
     const next = course[i + 1];
     if (next === undefined) break;
     const length = distance(point, next);
-    walked += length;
-    if (walked < spacing) continue;
-    walked -= spacing;
+    distanceSinceRipple += length;
+    if (distanceSinceRipple < spacing) continue;
+    distanceSinceRipple -= spacing;
     const offset = ((ripples.length % 2 === 0 ? 1 : -1) * width * 0.22) / Math.max(1, length);
     ripples.push({ x: next.x - (next.y - point.y) * offset, y: next.y + (next.x - point.x) * offset });
   }

@@ -102,7 +102,7 @@ describe('a reading client', () => {
     expect(readAt(3, 'x=1').label).toContain('A client has heard from it: x=1.');
   });
 
-  test.each([1, 2, 3, 4, 5])('has space for its bubble at replica %i', (id) => {
+  test.each([1, 2, 3, 4, 5])('its bubble fits into the picture at replica %i', (id) => {
     for (const size of [WIDE, PHONE]) {
       const { x = -1, width = 0, y = -1 } = readAt(id, 'no answer', size).read ?? {};
       expect(Math.min(x, y)).toBeGreaterThanOrEqual(0);
@@ -121,7 +121,7 @@ test('a leader has links only to the members in its configuration', () => {
 });
 
 describe('messages', () => {
-  test('lose their labels when more than eight are in flight', () => {
+  test('messages lose their labels when more than eight are in flight', () => {
     const labelsFor = (count: number) => {
       const flights = Array.from({ length: count }, (_, id) => flight({ id }));
       return ringShapes(scene({ flights }), computeLayout(5, WIDE)).messages.map(({ word }) => word);
@@ -130,7 +130,7 @@ describe('messages', () => {
     expect(new Set(labelsFor(9))).toEqual(new Set(['']));
   });
 
-  test('stop at the river bank when a partition drops them', () => {
+  test('messages dropped by a partition stop at its edge', () => {
     const cuts = cutBetween([1, 2], 5);
     const lost = flight({ arrivesUs: [], lost: { atUs: 4, share: 0.4 }, share: 0.4, isLost: true });
     const { messages, river } = ringShapes(scene({ flights: [lost], cuts }), computeLayout(5, WIDE));
@@ -142,7 +142,7 @@ describe('messages', () => {
   });
 });
 
-describe('the river', () => {
+describe('the river that depicts a partition', () => {
   test('separates any two groups of adjacent replicas without covering one', () => {
     for (let first = 1; first <= 5; first++) {
       for (const size of [1, 2]) {

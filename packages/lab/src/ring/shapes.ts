@@ -5,6 +5,7 @@ import { type ClientShape, clientShapes } from './clients.ts';
 import { chordEndpoints, type Layout, lerp, type Point, type ReplicaPosition } from './layout.ts';
 import { fractionToBank, getRiver, type River } from './river.ts';
 
+/** How a replica is styled. `alone` is a leader that cannot reach a quorum. */
 export type Look = 'follower' | 'candidate' | 'leader' | 'alone' | 'stopped';
 
 export interface CellShape extends Point {
@@ -53,6 +54,7 @@ export interface VoteShape {
   readonly isGot: boolean;
 }
 
+/** The line that depicts a network link between two replicas. */
 export interface ChordShape {
   readonly link: Link;
   readonly from: Point;
@@ -142,8 +144,8 @@ export function placeDescription(
   { positions }: Layout,
   river: River | null,
 ): ReplicaPosition {
-  const own = position.id === 1 ? river?.sides.find((side) => side.includes(1)) : undefined;
-  return own?.includes(2) === false && own.includes(positions.length) ? { ...position, side: 'left' } : position;
+  const sideOfFirst = position.id === 1 ? river?.sides.find((side) => side.includes(1)) : undefined;
+  return sideOfFirst?.includes(2) === false && sideOfFirst.includes(positions.length) ? { ...position, side: 'left' } : position;
 }
 
 /** Whether a later message on the same link was lost too. Only the last lost message is shown. */
@@ -239,18 +241,18 @@ function cellShapes(
   const edge = isNarrow && hasClients ? CLIENT_WIDTH : 0;
   const gap = isNarrow ? 4 : 5;
   const cellWidth = (text: string): number => Math.round(text.length * (isNarrow ? 6.6 : 7.4) + (isNarrow ? 11 : 14));
-  const below = NARROW_CELLS[positions.length > 5 ? 'many' : 'few'];
-  const space = side === 'below' ? below : (side === 'right' ? width - corner.x : corner.x) - edge;
+  const widthBelow = NARROW_CELLS[positions.length > 5 ? 'many' : 'few'];
+  const space = side === 'below' ? widthBelow : (side === 'right' ? width - corner.x : corner.x) - edge;
   const newest = log.slice(-CELLS_MAX).map(({ text, isSaved, isLost }): Omit<CellShape, keyof Point> => {
-    const short = truncate(text, TEXT_MAX);
-    return { text: short, look: isLost === true ? 'lost' : isSaved ? 'saved' : 'waiting', width: cellWidth(short) };
+    const truncated = truncate(text, TEXT_MAX);
+    return { text: truncated, look: isLost === true ? 'lost' : isSaved ? 'saved' : 'waiting', width: cellWidth(truncated) };
   });
   const rowWidth = (row: typeof newest): number => row.reduce((sum, { width }) => sum + width + gap, -gap);
   const rows = newest.map((_, i) => (newest.length - i < log.length ? [ELLIPSIS, ...newest.slice(i)] : newest));
   const cells = rows.find((row) => rowWidth(row) <= space) ?? (log.length === 0 ? [] : [ELLIPSIS]);
-  const used = rowWidth(cells);
-  const centred = Math.max(0, Math.min(width - used, corner.x - used / 2));
-  let x = side === 'right' ? corner.x : side === 'left' ? corner.x - used : centred;
+  const usedWidth = rowWidth(cells);
+  const centred = Math.max(0, Math.min(width - usedWidth, corner.x - usedWidth / 2));
+  let x = side === 'right' ? corner.x : side === 'left' ? corner.x - usedWidth : centred;
   return cells.map((cell) => {
     const shape = { ...cell, x, y: corner.y };
     x += cell.width + gap;
@@ -323,23 +325,23 @@ function messageShape(flight: SceneFlight, layout: Layout, river: River | null, 
   const { id, copy, from, to, isLost, share, tone, word } = flight;
   const [start, end] = chordEndpoints(layout, from, to);
   // The engine does not know where the partition is drawn, so a lost message's path is scaled to end at the river bank.
-  const bank = flight.lost !== null && river !== null ? fractionToBank(river, start, end) / flight.lost.share : 1;
+  const riverScale = flight.lost !== null && river !== null ? fractionToBank(river, start, end) / flight.lost.share : 1;
   const length = Math.max(1, Math.hypot(end.x - start.x, end.y - start.y));
   // A label needs some space before the river.
-  const space = bank === 1 || word === '' ? 0 : (layout.isNarrow ? 10 : 18) / length;
-  const at = lerp(start, end, Math.max(0, Math.min(1, share * bank - space)));
-  const along = { x: (end.x - start.x) / length, y: (end.y - start.y) / length };
+  const space = riverScale === 1 || word === '' ? 0 : (layout.isNarrow ? 10 : 18) / length;
+  const point = lerp(start, end, Math.max(0, Math.min(1, share * riverScale - space)));
+  const direction = { x: (end.x - start.x) / length, y: (end.y - start.y) / length };
   // Messages keep to the left, so that those in opposite directions do not overlap.
   const offset = layout.isNarrow ? 2.5 : 4;
   // A lost message keeps a trail back to its sender.
-  const trail = isLost ? share * bank * length : Math.min(share * length, layout.isNarrow ? 26 : 46);
+  const trail = isLost ? share * riverScale * length : Math.min(share * length, layout.isNarrow ? 26 : 46);
   return {
     flight,
     id,
     copy,
-    x: at.x + along.y * offset,
-    y: at.y - along.x * offset,
-    trail: { x: -along.x * trail, y: -along.y * trail },
+    x: point.x + direction.y * offset,
+    y: point.y - direction.x * offset,
+    trail: { x: -direction.x * trail, y: -direction.y * trail },
     word: showsLabels ? word : '',
     tone,
     isLost,

@@ -1,4 +1,6 @@
-/** The labels that show, during a partition, whether each side has a quorum. */
+/**
+ * The labels that show, during a network partition, whether each side has a quorum. The partition is drawn as a river.
+ */
 import type { Scene } from '../run/scene.ts';
 import { clientPosition } from './clients.ts';
 import { distance, type Layout, type Point } from './layout.ts';
@@ -20,9 +22,9 @@ export function sideLabelShapes({ members, majority, clients }: Scene, layout: L
     river.sides.map((side) => findLabelPosition(side, layout, river, clients !== undefined));
   labelPositions.set(river, points);
   return river.sides.map((side, i) => {
-    const running = side.filter((id) => members[id - 1]?.up === true).length;
-    const goesOn = running >= majority;
-    const parts = [`${running} of ${members.length}`, goesOn ? 'goes on' : 'writes wait'];
+    const runningCount = side.filter((id) => members[id - 1]?.up === true).length;
+    const goesOn = runningCount >= majority;
+    const parts = [`${runningCount} of ${members.length}`, goesOn ? 'goes on' : 'writes wait'];
     return { ...(points[i] as Point), lines: layout.isNarrow ? parts : [parts.join(' · ')], goesOn };
   });
 }
@@ -32,26 +34,26 @@ type Box = readonly [x: number, y: number, halfX: number, halfY: number, cost: n
 
 /** The cost of covering one square pixel, relative to moving the label by one pixel. */
 const COST = { replica: 20, words: 1, water: 0.2 } as const;
-const GRID = 8;
+const GRID_STEP = 8;
 
 /** Returns the point on this side of the river at which a label covers the least, close to the side's centre. */
 function findLabelPosition(side: readonly number[], layout: Layout, river: River, hasClients: boolean): Point {
   const [halfX, halfY] = layout.isNarrow ? [46, 19] : [84, 17];
-  const own = layout.positions.filter(({ id }) => side.includes(id));
-  const mean = (name: 'x' | 'y'): number => own.reduce((sum, position) => sum + position[name], 0) / own.length;
+  const sidePositions = layout.positions.filter(({ id }) => side.includes(id));
+  const mean = (name: 'x' | 'y'): number => sidePositions.reduce((sum, position) => sum + position[name], 0) / sidePositions.length;
   // Prefers a point outside the ring, where no messages pass.
   const outside = (name: 'x' | 'y'): number => mean(name) * 1.3 - layout.centre[name] * 0.3;
   const preferred = { x: outside('x'), y: outside('y') };
   const water = river.course.map(({ x, y }): Box => [x, y, river.width / 2, river.width / 2, COST.water]);
   const obstacles = [...occupiedBoxes(layout, river, hasClients), ...water];
   let best = { ...preferred, cost: Number.POSITIVE_INFINITY };
-  for (let x = halfX; x <= layout.width - halfX; x += GRID) {
-    for (let y = halfY; y <= layout.height - halfY; y += GRID) {
+  for (let x = halfX; x <= layout.width - halfX; x += GRID_STEP) {
+    for (let y = halfY; y <= layout.height - halfY; y += GRID_STEP) {
       let cost = distance({ x, y }, preferred);
       if (cost >= best.cost) continue;
       for (const box of obstacles)
         cost += box[4] * overlap(x, halfX, box[0], box[2]) * overlap(y, halfY, box[1], box[3]);
-      if (cost < best.cost && !isAcross(river, { x, y }, own[0] ?? preferred)) best = { x, y, cost };
+      if (cost < best.cost && !isAcross(river, { x, y }, sidePositions[0] ?? preferred)) best = { x, y, cost };
     }
   }
   return { x: best.x, y: best.y };
@@ -61,8 +63,8 @@ function findLabelPosition(side: readonly number[], layout: Layout, river: River
 function occupiedBoxes(layout: Layout, river: River, hasClients: boolean): Box[] {
   const { halo, isNarrow } = layout;
   const margin = isNarrow ? 4 : 16;
-  const described = layout.positions.map((position) => placeDescription(position, layout, river));
-  const replicas = described.flatMap(({ x, y, side }): Box[] => [
+  const descriptionPositions = layout.positions.map((position) => placeDescription(position, layout, river));
+  const replicas = descriptionPositions.flatMap(({ x, y, side }): Box[] => [
     [x, y, halo + margin, halo + margin, COST.replica],
     side === 'below'
       ? [x, y + halo + 24, 44, 18, COST.words]

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { type Address, formatAddress, parseAddress } from './address.ts';
 
-const FULL: Address = {
+const FULL_ADDRESS: Address = {
   view: 'cluster',
   plan: {
     setup: { protocol: 'raft', members: 5, seed: 7, course: 'calm', variant: 'joining' },
@@ -37,19 +37,19 @@ const FULL: Address = {
 
 describe('an address', () => {
   test('round-trips all of its fields', () => {
-    expect(parseAddress(formatAddress(FULL))).toEqual(FULL);
+    expect(parseAddress(formatAddress(FULL_ADDRESS))).toEqual(FULL_ADDRESS);
   });
 
   test('names a custom scenario, but not the secret path of its code', () => {
     const setup = { protocol: 'own', members: 3, seed: 1, course: 'calm', scenario: 'a&b </script>' } as const;
-    const own = {
-      ...FULL,
+    const customAddress = {
+      ...FULL_ADDRESS,
       plan: { setup, changes: [{ atUs: 5, change: { type: 'power', member: 3 } } as const], first: null },
     };
-    const address = formatAddress(own);
-    expect(parseAddress(address)).toEqual(own);
+    const address = formatAddress(customAddress);
+    expect(parseAddress(address)).toEqual(customAddress);
     expect(parseAddress(`${address}&code=scenario-1.js`).code).toBe('scenario-1.js');
-    expect(formatAddress({ ...own, code: 'scenario-1.js' })).toBe(address);
+    expect(formatAddress({ ...customAddress, code: 'scenario-1.js' })).toBe(address);
   });
 
   test('has a default for every field', () => {

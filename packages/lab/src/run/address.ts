@@ -44,8 +44,8 @@ export function formatAddress({ view, plan, atUs, pick, engine, viewState }: Add
     ['view', encodeURIComponent(viewState)],
     ['engine', engine],
   ];
-  const given = fields.filter(([, value]) => value !== '').map(([name, value]) => `${name}=${value}`);
-  return `#${view}?${given.join('&')}`;
+  const presentFields = fields.filter(([, value]) => value !== '').map(([name, value]) => `${name}=${value}`);
+  return `#${view}?${presentFields.join('&')}`;
 }
 
 /** Parses an address. Throws an error with a message for the user if it is malformed. */
@@ -54,7 +54,7 @@ export function parseAddress(hash: string): Address {
   const [view = '', ...viewState] = path.split('/');
   const fields = new URLSearchParams(query);
   const setup = parseSetup(fields);
-  // The cluster size of a hunted run depends on its seed.
+  // In a run of `polder hunt`, the cluster size depends on the seed.
   const members = setup.course === 'calm' ? setup.members : MEMBERS_MAX;
   const first = fields.get('first')?.split('~') ?? null;
   return {
@@ -173,6 +173,6 @@ function parseNumber(text: string | null | undefined, max: number): number {
   return number;
 }
 
-function malformedLink(what: string): Error {
-  return new Error(`This link is damaged: ${what}. Here is a new run.`);
+function malformedLink(reason: string): Error {
+  return new Error(`This link is damaged: ${reason}. Here is a new run.`);
 }

@@ -56,9 +56,9 @@ export function assignFigures(operations: readonly ClientOperation[], members: n
       operations.some((other, i) => figures[i] === figure && endTime(other) > beganUs);
     // The first replica is in the middle, so its client takes the figure that a simultaneous request does not need.
     const simultaneous = operations.find((other) => other.beganUs === beganUs && other.member !== 1);
-    const near = member !== 1 ? nearestFigure(member) : simultaneous === undefined ? 0 : 1 - nearestFigure(simultaneous.member);
-    const known = figures[operations.findIndex((other) => other.process === process)];
-    figures.push(known ?? (isWaiting(near) && !isWaiting(1 - near) ? 1 - near : near));
+    const preferredFigure = member !== 1 ? nearestFigure(member) : simultaneous === undefined ? 0 : 1 - nearestFigure(simultaneous.member);
+    const assignedFigure = figures[operations.findIndex((other) => other.process === process)];
+    figures.push(assignedFigure ?? (isWaiting(preferredFigure) && !isWaiting(1 - preferredFigure) ? 1 - preferredFigure : preferredFigure));
   }
   return figures;
 }
@@ -72,15 +72,15 @@ export function clientsAt(
   figures = assignFigures(operations, members),
 ): SceneClient[] {
   return FIGURES.map((name, figure) => {
-    const own = operations.filter(
+    const figureOperations = operations.filter(
       (each, i) => figures[i] === figure && each.beganUs <= atUs && endTime(each) > sinceUs,
     );
-    const open = own.filter((each) => endTime(each) > atUs);
-    const waiting = open.at(-1);
+    const pending = figureOperations.filter((each) => endTime(each) > atUs);
+    const waiting = pending.at(-1);
     if (waiting === undefined)
-      return { name, ...describeResponse(own.toSorted((a, b) => endTime(a) - endTime(b)).at(-1)) };
+      return { name, ...describeResponse(figureOperations.toSorted((a, b) => endTime(a) - endTime(b)).at(-1)) };
     const { f, key } = waiting;
-    const values = open.filter((each) => each.f === f && each.key === key).map(({ value }) => JSON.stringify(value));
+    const values = pending.filter((each) => each.f === f && each.key === key).map(({ value }) => JSON.stringify(value));
     const says = f === 'read' ? `What is ${key}?` : `Save ${key} = ${values.slice(-3).join(', ')}`;
     return { name, says, mood: 'waits', member: waiting.member };
   });

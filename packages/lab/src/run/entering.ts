@@ -4,8 +4,8 @@ import type { Setup } from './setup.ts';
 import type { RunStore } from './store.ts';
 
 /**
- * Switching views keeps the run, with two exceptions: the Dare needs its own clients, and the Cluster view drops
- * scheduled changes. `addressSetup` is the setup in the address.
+ * Switching views keeps the run, with two exceptions: the Dare (the lab's opening challenge) needs its own clients, and
+ * the Cluster view drops scheduled changes. `addressSetup` is the setup in the URL.
  */
 export function enterView(run: RunStore, view: string, addressSetup: Setup): void {
   const isShown = run.scene.peek() !== null;

@@ -12,14 +12,17 @@ export interface Plan {
 }
 
 /** Returns the changes that the run does not share with the one from which it was forked, or all if there is none. */
-export function ownChanges({ changes, first }: Plan): readonly TimedChange[] {
+export function changesSinceFork({ changes, first }: Plan): readonly TimedChange[] {
   if (first === null) return changes;
-  const own = changes.findIndex((change, i) => JSON.stringify(change) !== JSON.stringify(first.changes[i]));
-  return own < 0 ? [] : changes.slice(own);
+  const firstDifferentIndex = changes.findIndex((change, i) => JSON.stringify(change) !== JSON.stringify(first.changes[i]));
+  return firstDifferentIndex < 0 ? [] : changes.slice(firstDifferentIndex);
 }
 
 export type ToEngine =
-  /** `code` is the path of the user's own scenario, or null. */
+  /**
+   * Opens a run. `opening` is a request ID, which the response repeats. `code` is the path of the user's own scenario,
+   * or null.
+   */
   | { readonly type: 'open'; readonly plan: Plan; readonly opening: number; readonly code: string | null }
   /** Runs ahead until this time. */
   | { readonly type: 'run'; readonly untilUs: number }

@@ -14,9 +14,9 @@ export type Opening =
   | { readonly type: 'show'; readonly atUs: number };
 
 /** The first leader is restarted after this time. */
-const FIRST_LEADER_US = 60_000;
+const LEADER_RESTART_DELAY_US = 60_000;
 /** If nothing has happened by this time, the run opens at its start. */
-const QUIET_US = 1_000_000;
+const MAX_IDLE_US = 1_000_000;
 
 export function findOpening(recording: Recording, { setup, changes }: Plan): Opening {
   if (setup.course === 'hunt') return { type: 'show', atUs: 0 };
@@ -26,30 +26,30 @@ export function findOpening(recording: Recording, { setup, changes }: Plan): Ope
   if (PROTOCOLS[setup.protocol].isPlain) return openAtFirstRequest(recording);
   if (setup.variant === 'dare') return openAtFirstWrite(recording);
   const elected = recording.moments.find(({ type }) => type === 'elected');
-  if (elected === undefined || recording.endUs < elected.atUs + FIRST_LEADER_US) return { type: 'wait' };
+  if (elected === undefined || recording.endUs < elected.atUs + LEADER_RESTART_DELAY_US) return { type: 'wait' };
   // Some protocols have a leader from the beginning.
-  if (elected.atUs === 0) return { type: 'show', atUs: FIRST_LEADER_US };
+  if (elected.atUs === 0) return { type: 'show', atUs: LEADER_RESTART_DELAY_US };
   const { member } = elected;
   if (changes.length === 0) {
     const restart = [{ type: 'stop', member } as const, { type: 'start', member } as const];
-    return { type: 'change', atUs: elected.atUs + FIRST_LEADER_US, changes: restart };
+    return { type: 'change', atUs: elected.atUs + LEADER_RESTART_DELAY_US, changes: restart };
   }
-  const campaign = recording.moments.find(({ type, atUs }) => type === 'asks' && atUs > elected.atUs + FIRST_LEADER_US);
+  const campaign = recording.moments.find(({ type, atUs }) => type === 'asks' && atUs > elected.atUs + LEADER_RESTART_DELAY_US);
   return campaign === undefined ? { type: 'wait' } : { type: 'show', atUs: campaign.atUs };
 }
 
-/** The Dare opens at the first write request, when a leader exists. */
+/** The Dare (the lab's opening challenge) opens at the first write request, when a leader exists. */
 function openAtFirstWrite({ history, endUs }: Recording): Opening {
   const first = history.find(({ f }) => f === 'cas');
   if (first !== undefined) return { type: 'show', atUs: first.time };
-  return endUs < QUIET_US ? { type: 'wait' } : { type: 'show', atUs: 0 };
+  return endUs < MAX_IDLE_US ? { type: 'wait' } : { type: 'show', atUs: 0 };
 }
 
 /** Opens at the first request or message, because leaderless members are mostly idle until then. */
 function openAtFirstRequest({ history, flights, endUs }: Recording): Opening {
   const [atUs] = [history[0]?.time, flights[0]?.sentUs].filter((each) => each !== undefined).sort((a, b) => a - b);
   if (atUs !== undefined) return { type: 'show', atUs };
-  return endUs < QUIET_US ? { type: 'wait' } : { type: 'show', atUs: 0 };
+  return endUs < MAX_IDLE_US ? { type: 'wait' } : { type: 'show', atUs: 0 };
 }
 
 /**

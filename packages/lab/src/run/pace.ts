@@ -6,18 +6,18 @@ const CROSSING_S = 0.85;
 /** The speedup while no labelled message is in flight. */
 const IDLE_SPEEDUP = 2.6;
 /** A silence longer than this many message latencies is played in `SILENCE_S` seconds. */
-const LONG_SILENCE = 40;
+const LONG_SILENCE_LATENCIES = 40;
 const SILENCE_S = 1.2;
 
 /** Returns the virtual microseconds to play per real second. */
 export function paceAt(recording: Recording, atUs: number): number {
-  const slowUs = recording.typicalUs / CROSSING_S;
+  const slowSpeed = recording.typicalUs / CROSSING_S;
   const hasLabelledFlight = recording.flightsAt(atUs).some(({ word }) => word !== '');
-  if (hasLabelledFlight) return slowUs;
+  if (hasLabelledFlight) return slowSpeed;
   // When all members have stopped, the silence lasts until the user restarts one, so it is not skipped.
   const areAllStopped = !recording.members.some((states) => latest(states, atUs)?.up === true);
   const silenceUs = areAllStopped ? 0 : recording.silenceAt(atUs);
-  return silenceUs > LONG_SILENCE * recording.typicalUs ? silenceUs / SILENCE_S : slowUs * IDLE_SPEEDUP;
+  return silenceUs > LONG_SILENCE_LATENCIES * recording.typicalUs ? silenceUs / SILENCE_S : slowSpeed * IDLE_SPEEDUP;
 }
 
 /** A view's caption for one moment. */

@@ -155,29 +155,29 @@ export interface RecordingPart {
 type Timed = { readonly atUs: number };
 
 /** Counts the items at or before this time, by binary search. The items must be sorted by time. */
-export function countUntil<Item>(items: readonly Item[], atUs: number, timeOf: (item: Item) => number): number {
+export function countUntil<Item>(items: readonly Item[], atUs: number, getTime: (item: Item) => number): number {
   let low = 0;
   let high = items.length;
   while (low < high) {
     const middle = (low + high) >> 1;
-    if (timeOf(items[middle] as Item) <= atUs) low = middle + 1;
+    if (getTime(items[middle] as Item) <= atUs) low = middle + 1;
     else high = middle;
   }
   return low;
 }
 
-const timeOf = ({ atUs }: Timed): number => atUs;
+const getTime = ({ atUs }: Timed): number => atUs;
 
 /** Returns the last item at or before this time, or null. */
 export function latest<Item extends Timed>(items: readonly Item[], atUs: number): Item | null {
-  return items[countUntil(items, atUs, timeOf) - 1] ?? null;
+  return items[countUntil(items, atUs, getTime) - 1] ?? null;
 }
 
 /** How many preceding messages are examined to find where a silence begins. */
-const NEIGHBOURS = 30;
+const SILENCE_LOOKBACK = 30;
 
 /** How many messages are sampled to estimate the typical latency. */
-const MEASURED_FLIGHTS = 200;
+const LATENCY_SAMPLE_SIZE = 200;
 
 /** A run, as far as it has been simulated. */
 export class Recording {
@@ -240,8 +240,8 @@ export class Recording {
     this.hashes.length = this.events.length;
     truncateAfter(this.flights, atUs, ({ sentUs }) => sentUs);
     truncateAfter(this.history, atUs, ({ time }) => time);
-    for (const items of [this.cuts, this.moments, this.faults]) truncateAfter(items as Timed[], atUs, timeOf);
-    for (const items of [...this.members, ...this.timers]) truncateAfter(items as Timed[], atUs, timeOf);
+    for (const items of [this.cuts, this.moments, this.faults]) truncateAfter(items as Timed[], atUs, getTime);
+    for (const items of [...this.members, ...this.timers]) truncateAfter(items as Timed[], atUs, getTime);
   }
 
   /** Returns an independent copy. */
@@ -286,7 +286,7 @@ export class Recording {
    */
   silenceAt(atUs: number): number {
     const sent = countUntil(this.flights, atUs, ({ sentUs }) => sentUs);
-    const before = this.flights.slice(Math.max(0, sent - NEIGHBOURS), sent);
+    const before = this.flights.slice(Math.max(0, sent - SILENCE_LOOKBACK), sent);
     const fromUs = Math.max(0, ...before.map(flightEndUs));
     const next = this.flights[sent];
     return next === undefined || fromUs > atUs ? 0 : next.sentUs - fromUs;
@@ -300,7 +300,7 @@ export class Recording {
 
   #recordLatency(flight: Flight): void {
     const [arrivesUs] = flight.arrivesUs;
-    if (arrivesUs !== undefined && this.#sampleCount < MEASURED_FLIGHTS) {
+    if (arrivesUs !== undefined && this.#sampleCount < LATENCY_SAMPLE_SIZE) {
       this.#sampleCount++;
       this.#sampleTotalUs += arrivesUs - flight.sentUs;
     }

@@ -75,14 +75,14 @@ export function replaceIdsWithNames(text: string): string {
 }
 
 /** Caches each list of cuts as a set, because every frame queries it for every pair of members. */
-const cached = new WeakMap<readonly Link[], ReadonlySet<number>>();
+const cutSetCache = new WeakMap<readonly Link[], ReadonlySet<number>>();
 
 export function isCut(cuts: readonly Link[], from: number, to: number): boolean {
   if (cuts.length === 0) return false;
-  let links = cached.get(cuts);
+  let links = cutSetCache.get(cuts);
   if (links === undefined) {
     links = new Set(cuts.map((link) => linkKey(...link)));
-    cached.set(cuts, links);
+    cutSetCache.set(cuts, links);
   }
   return links.has(linkKey(from, to));
 }
@@ -106,12 +106,12 @@ const reachCache = new WeakMap<
 function createReachLookup(running: readonly number[], cuts: readonly Link[]): (member: number) => readonly number[] {
   if (cuts.length === 0) return () => running;
   const name = running.join();
-  let cached = reachCache.get(cuts);
-  if (cached?.running !== name) {
-    cached = { running: name, by: new Map() };
-    reachCache.set(cuts, cached);
+  let cutSetCache = reachCache.get(cuts);
+  if (cutSetCache?.running !== name) {
+    cutSetCache = { running: name, by: new Map() };
+    reachCache.set(cuts, cutSetCache);
   }
-  const { by } = cached;
+  const { by } = cutSetCache;
   return (member) => {
     let others = by.get(member);
     if (others === undefined) {
@@ -129,18 +129,18 @@ function createReachLookup(running: readonly number[], cuts: readonly Link[]): (
  * with an injected bug can have two disjoint quorums, and thus two such leaders.
  */
 export function leadsQuorum(states: readonly (MemberState | null)[], cuts: readonly Link[], leader: number): boolean {
-  const own = states[leader];
-  if (own?.up !== true || own.paused || own.role !== 'leader') return false;
+  const leaderState = states[leader];
+  if (leaderState?.up !== true || leaderState.paused || leaderState.role !== 'leader') return false;
   const reachableFrom = createReachLookup(runningIds(states), cuts);
-  const reached = reachableFrom(leader);
+  const reachableIds = reachableFrom(leader);
   const isSuperseded = states.some((state, other) => {
-    if (state?.up !== true || state.role !== 'leader' || state.term <= own.term) return false;
-    return reachableFrom(other).some((id) => reached.includes(id));
+    if (state?.up !== true || state.role !== 'leader' || state.term <= leaderState.term) return false;
+    return reachableFrom(other).some((id) => reachableIds.includes(id));
   });
   if (isSuperseded) return false;
-  const { voters } = own.membership ?? { voters: [states.flatMap((_, id) => (id === 0 ? [] : [id]))] };
-  if (reached.length < (own.decides?.quorum ?? 0)) return false;
-  return voters.every((group) => group.filter((id) => reached.includes(id)).length * 2 > group.length);
+  const { voters } = leaderState.membership ?? { voters: [states.flatMap((_, id) => (id === 0 ? [] : [id]))] };
+  if (reachableIds.length < (leaderState.decides?.quorum ?? 0)) return false;
+  return voters.every((group) => group.filter((id) => reachableIds.includes(id)).length * 2 > group.length);
 }
 
 /** Returns the leader that reaches a quorum; if there are several, the one with the highest term. */
@@ -240,8 +240,8 @@ function copiesAt(flight: Flight, atUs: number): SceneFlight[] {
   const { sentUs, arrivesUs, lost, redirectedAt } = flight;
   const start = redirectedAt !== null && atUs >= redirectedAt.atUs ? redirectedAt : { atUs: sentUs, share: 0 };
   const progressTo = (end: { readonly atUs: number; readonly share: number }): number => {
-    const done = (atUs - start.atUs) / Math.max(1, end.atUs - start.atUs);
-    return start.share + (end.share - start.share) * Math.min(1, done);
+    const elapsedFraction = (atUs - start.atUs) / Math.max(1, end.atUs - start.atUs);
+    return start.share + (end.share - start.share) * Math.min(1, elapsedFraction);
   };
   if (lost !== null) return [{ ...flight, copy: 0, isLost: atUs >= lost.atUs, share: progressTo(lost) }];
   return arrivesUs.flatMap((arriveUs, copy) =>

@@ -33,12 +33,11 @@ export interface Setup {
 }
 
 /**
- * Fault-free Raft clusters for the lessons and the dare. Their runs continue after a violation, to show its
- * consequences.
- * `full-messages`: a message carries entries of only one term, as if it were full.
- * `leases`: leaders serve reads under a lease.
- * `joining`: three members start, and the others wait to be added.
- * `dare`: two clients take turns writing.
+ * Fault-free Raft clusters for the lessons and the Dare (the lab's opening challenge). Their runs continue after a
+ * violation, to show its consequences.
+ *
+ * `full-messages`: a message carries entries of only one term, as if it were full. `leases`: leaders serve reads under
+ * a lease. `joining`: three members start, and the others wait to be added. `dare`: two clients take turns writing.
  */
 export const VARIANTS = ['full-messages', 'leases', 'joining', 'dare'] as const;
 export type Variant = (typeof VARIANTS)[number];

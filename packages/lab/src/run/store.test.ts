@@ -9,7 +9,7 @@ import { FIRST_SETUP, type Setup } from './setup.ts';
 import type { RunStore } from './store.ts';
 import { traceToSetup } from './trace-link.ts';
 
-const CALM = { protocol: 'raft', members: 5, seed: 1, course: 'calm' } as const;
+const FAULT_FREE_SETUP = { protocol: 'raft', members: 5, seed: 1, course: 'calm' } as const;
 
 async function openRun(setup: Setup = FIRST_SETUP) {
   const { run, settle } = newRun();
@@ -69,7 +69,7 @@ describe('the default run', () => {
 
 describe('changes by the user', () => {
   test('a write is shown as pending, then as committed', async () => {
-    const { run, settle } = await openRun(CALM);
+    const { run, settle } = await openRun(FAULT_FREE_SETUP);
     const member = leader(await playUntil(run, settle, (scene) => leader(scene) !== 0));
     run.change({ type: 'write', member, value: 1 });
     const firstEntry = ({ members }: Scene) => members[member - 1]?.log[0];
@@ -79,7 +79,7 @@ describe('changes by the user', () => {
   });
 
   test('a partitioned leader loses its quorum, and steps down after healing', async () => {
-    const { run, settle } = await openRun(CALM);
+    const { run, settle } = await openRun(FAULT_FREE_SETUP);
     const member = leader(await playUntil(run, settle, (scene) => leader(scene) !== 0));
     const others = [1, 2, 3, 4, 5].filter((id) => id !== member);
     run.cut(
@@ -103,7 +103,7 @@ describe('changes by the user', () => {
   });
 
   test('a dropped message is shown as lost, and a delivered one disappears', async () => {
-    const { run, settle } = await openRun(CALM);
+    const { run, settle } = await openRun(FAULT_FREE_SETUP);
     const { flights } = await playUntil(run, settle, (scene) => scene.flights.length > 2);
     const [dropped, delivered] = flights;
     if (dropped === undefined || delivered === undefined) expect.fail('nothing is in flight');
@@ -123,7 +123,7 @@ describe('changes by the user', () => {
 
 describe('time', () => {
   test('seeking back restores the same scene', async () => {
-    const { run, settle } = await openRun(CALM);
+    const { run, settle } = await openRun(FAULT_FREE_SETUP);
     run.pause();
     const before = currentScene(run);
     run.seek(before.atUs + 300_000);
@@ -134,7 +134,7 @@ describe('time', () => {
   });
 
   test('a fork keeps the original run, and reports where the two diverge', async () => {
-    const { run, settle } = await openRun(CALM);
+    const { run, settle } = await openRun(FAULT_FREE_SETUP);
     await playUntil(run, settle, (scene) => leader(scene) !== 0);
     run.fork();
     await settle();
@@ -149,7 +149,7 @@ describe('time', () => {
 });
 
 test('a change in the past keeps the run that the user has seen', async () => {
-  const { run, settle } = await openRun(CALM);
+  const { run, settle } = await openRun(FAULT_FREE_SETUP);
   const beganUs = run.atUs.value;
   run.stop(1);
   await settle();
@@ -165,7 +165,7 @@ test('a change in the past keeps the run that the user has seen', async () => {
 
 describe('a link', () => {
   test('shows the same moment of the same changed and forked run', async () => {
-    const { run, settle } = await openRun(CALM);
+    const { run, settle } = await openRun(FAULT_FREE_SETUP);
     const member = leader(await playUntil(run, settle, (scene) => leader(scene) !== 0));
     run.change({ type: 'write', member, value: 1 });
     await settle();
@@ -189,7 +189,7 @@ describe('a link', () => {
   });
 
   test('shows a warning if the hash of the run no longer matches', async () => {
-    const { run, settle } = await openRun(CALM);
+    const { run, settle } = await openRun(FAULT_FREE_SETUP);
     const { plan, atUs } = parseAddress(run.address('cluster'));
     run.open(plan, atUs, 'other');
     await settle();
@@ -198,7 +198,7 @@ describe('a link', () => {
 });
 
 test('the injected bug s1-half-elects violates Election Safety during a partition', async () => {
-  const { run, settle } = await openRun({ ...CALM, members: 4, seed: 63, bug: 's1-half-elects' });
+  const { run, settle } = await openRun({ ...FAULT_FREE_SETUP, members: 4, seed: 63, bug: 's1-half-elects' });
   run.cut(cutBetween([1, 2], 4));
   await settle();
   while (run.recording?.ending === null && run.recording.endUs < 5e6) {
@@ -210,14 +210,14 @@ test('the injected bug s1-half-elects violates Election Safety during a partitio
 
 test('when runs are opened in quick succession, the last one is shown', async () => {
   const { run, settle } = newRun();
-  for (const seed of [1, 2, 3]) run.begin({ ...CALM, seed });
+  for (const seed of [1, 2, 3]) run.begin({ ...FAULT_FREE_SETUP, seed });
   await settle();
-  const { run: alone } = await openRun({ ...CALM, seed: 3 });
+  const { run: alone } = await openRun({ ...FAULT_FREE_SETUP, seed: 3 });
   expect(run.address('cluster')).toBe(alone.address('cluster'));
 });
 
 test('a run that cannot be opened falls back to the default run, with a notice', async () => {
-  const { run } = await openRun({ ...CALM, bug: 'unheard-of' });
+  const { run } = await openRun({ ...FAULT_FREE_SETUP, bug: 'unheard-of' });
   expect(run.notice.value).toMatch(/^The page cannot switch on "unheard-of"/);
   expect(currentScene(run).members).toHaveLength(5);
 });
@@ -242,7 +242,7 @@ test('a trace is played, and its link contains it', async () => {
 });
 
 test.each(['raft', 'paxos', 'pbft', 'registers'] as const)(
-  'a %s run with the faults of a hunt is recorded to its end',
+  'a %s run with the faults of polder hunt is recorded to its end',
   async (protocol) => {
     const { run, settle } = newRun();
     run.begin({ protocol, members: 3, seed: 4, course: 'hunt' });

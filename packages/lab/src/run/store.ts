@@ -5,7 +5,7 @@
 import { batch, computed, type ReadonlySignal, signal } from '@preact/signals';
 import { formatAddress } from './address.ts';
 import type { Change, TimedChange } from './changes.ts';
-import { ownChanges, type Plan, type ToEngine, type ToPage } from './messages.ts';
+import { changesSinceFork, type Plan, type ToEngine, type ToPage } from './messages.ts';
 import { FIRST_OPENING, findOpening, firstPlan } from './opening.ts';
 import { findCodePath } from './own-scenario.ts';
 import { type Narration, paceAt, ReadingTimer } from './pace.ts';
@@ -14,10 +14,13 @@ import { type Scene, sceneAt } from './scene.ts';
 import { FIRST_SETUP, type Setup } from './setup.ts';
 
 /** The engine runs this far ahead of the playhead, so that the arrival time of each message is known. */
-const AHEAD_US = 400_000;
+const LOOKAHEAD_US = 400_000;
 /** Lost messages remain visible for this many seconds. */
 const LINGER_S = 0.9;
-/** The Dare plays this many times faster, because users follow the clients rather than each message. */
+/**
+ * The Dare (the lab's opening challenge) plays this many times faster, because users follow the clients rather than
+ * each message.
+ */
 const DARE_SPEED = 2.3;
 
 type Narrator = (scene: Scene, recording: Recording) => Narration;
@@ -54,13 +57,13 @@ export class RunStore {
   readonly #isPlaying = signal(true);
   #target: SeekTarget | null = null;
   /** Whether the engine has yet to reach the moment to show. */
-  readonly #isSearching = signal(true);
-  #isOpening = false;
-  #isReplayed = false;
+  readonly #isSeeking = signal(true);
+  #isFindingStart = false;
+  #areChangesReplayed = false;
   /** How many runs were opened, and whether the engine has acknowledged the last one. */
   #openCount = 0;
-  #isOpened = false;
-  #requestedUs = 0;
+  #isOpenAcknowledged = false;
+  #requestedUntilUs = 0;
   #paceUs = 0;
   /** Whether playing stopped because the run was over. */
   #stoppedAtEnd = false;
@@ -87,12 +90,12 @@ export class RunStore {
   readonly scene: ReadonlySignal<Scene | null> = computed(() => {
     const { recording } = this;
     const atUs = this.#atUs.value;
-    return recording === null || this.#isSearching.value ? null : shownScene(recording, atUs);
+    return recording === null || this.#isSeeking.value ? null : shownScene(recording, atUs);
   });
   /** The time of the first change since the fork, if it made the two runs diverge; otherwise null. */
   readonly divergedUs: ReadonlySignal<number | null> = computed(() => {
-    const [own] = ownChanges(this.#plan.value);
-    return this.first === null || this.recording?.equals(this.first) !== false ? null : (own?.atUs ?? null);
+    const [firstChange] = changesSinceFork(this.#plan.value);
+    return this.first === null || this.recording?.equals(this.first) !== false ? null : (firstChange?.atUs ?? null);
   });
   readonly forkUs: ReadonlySignal<number | null> = computed(() => this.#plan.value.first?.forkUs ?? null);
 
@@ -135,16 +138,16 @@ export class RunStore {
       this.#recordings.value = [];
       this.#atUs.value = 0;
       this.#isPlaying.value = false;
-      this.#isSearching.value = true;
+      this.#isSeeking.value = true;
       this.pick.value = '';
       this.linkedUs.value = engine === '' ? null : atUs;
     });
-    this.#requestedUs = 0;
+    this.#requestedUntilUs = 0;
     this.#furthestSeenUs = 0;
-    this.#isReplayed = false;
-    this.#isOpening = atUs === null;
+    this.#areChangesReplayed = false;
+    this.#isFindingStart = atUs === null;
     this.#target = atUs === null ? null : { atUs, engine, plays: false };
-    this.#isOpened = false;
+    this.#isOpenAcknowledged = false;
     this.#engine.send({ type: 'open', plan, opening: ++this.#openCount, code: findCodePath(plan.setup) });
     this.#runAheadTo(atUs ?? 0);
   }
@@ -290,22 +293,22 @@ export class RunStore {
   // ── the engine ──────────────────────────────────────────────────────────────────────────────────────────────────
 
   #runAheadTo(atUs: number): void {
-    const untilUs = atUs + AHEAD_US;
-    if (untilUs < this.#requestedUs + AHEAD_US / 4 && this.#requestedUs > 0) return;
-    this.#requestedUs = untilUs;
+    const untilUs = atUs + LOOKAHEAD_US;
+    if (untilUs < this.#requestedUntilUs + LOOKAHEAD_US / 4 && this.#requestedUntilUs > 0) return;
+    this.#requestedUntilUs = untilUs;
     this.#engine.send({ type: 'run', untilUs });
   }
 
   #onMessage(message: ToPage): void {
-    if (message.type === 'opened') this.#isOpened = message.opening === this.#openCount;
+    if (message.type === 'opened') this.#isOpenAcknowledged = message.opening === this.#openCount;
     // Ignores leftover messages of an earlier run.
-    if (!this.#isOpened && message.type !== 'failed') return;
+    if (!this.#isOpenAcknowledged && message.type !== 'failed') return;
     switch (message.type) {
       case 'opened':
         this.#recordings.value = [new Recording(message.size)];
         return;
       case 'replayed':
-        this.#isReplayed = true;
+        this.#areChangesReplayed = true;
         return this.#onRecordingGrown();
       case 'part':
         this.#recordings.value[message.lane]?.add(message.part);
@@ -337,8 +340,8 @@ export class RunStore {
   #onRecordingGrown(): void {
     batch(() => {
       this.#recordings.value = [...this.#recordings.value];
-      if (!this.#isReplayed) return;
-      if (this.#isOpening) this.#findOpening();
+      if (!this.#areChangesReplayed) return;
+      if (this.#isFindingStart) this.#findOpening();
       if (this.#target !== null) this.#seekTarget(this.#target);
     });
   }
@@ -349,8 +352,8 @@ export class RunStore {
     if (recording === undefined) return;
     const found = findOpening(recording, this.#plan.value);
     if (found.type === 'wait') return this.#runAheadTo(recording.endUs);
-    this.#isOpening = found.type === 'change';
-    this.#isSearching.value = this.#isOpening;
+    this.#isFindingStart = found.type === 'change';
+    this.#isSeeking.value = this.#isFindingStart;
     this.#atUs.value = found.atUs;
     if (found.type === 'show') return this.play();
     for (const change of found.changes) this.change(change);
@@ -360,7 +363,7 @@ export class RunStore {
     const [recording] = this.#recordings.value;
     if (recording === undefined || (recording.endUs < atUs && recording.ending === null)) return this.#runAheadTo(atUs);
     this.#target = null;
-    this.#isSearching.value = false;
+    this.#isSeeking.value = false;
     this.seek(atUs);
     if (plays) this.play();
     const hash = (recording.hashes[recording.eventAt(atUs) - 1] ?? 0).toString(36);

@@ -4,13 +4,13 @@ import type { ProtocolId, Setup } from './setup.ts';
 import { PROTOCOLS } from './setup.ts';
 
 /**
- * Returns the setup that replays this trace. `own` is the user's own scenario, if any. Throws an error with a message
- * for the user.
+ * Returns the setup that replays this trace. `ownScenario` is the user's own scenario, if any. Throws an error with a
+ * message for the user.
  */
-export async function traceToSetup(text: string, own: OwnScenario | null): Promise<Setup> {
+export async function traceToSetup(text: string, ownScenario: OwnScenario | null): Promise<Setup> {
   const { scenario, members, seed } = parseHeader(text);
   const course = `trace-${await encodeTrace(text)}` as const;
-  if (scenario === own?.name) return { protocol: 'own', members, seed, course, scenario };
+  if (scenario === ownScenario?.name) return { protocol: 'own', members, seed, course, scenario };
   const protocol = (Object.keys(PROTOCOLS) as ProtocolId[]).find((id) => id !== 'own' && scenario.split('-')[0] === id);
   if (protocol === undefined) {
     throw new Error(
@@ -39,9 +39,9 @@ async function encodeTrace(text: string): Promise<string> {
     .replaceAll('=', '');
 }
 
-export async function decodeTrace(code: string): Promise<string> {
+export async function decodeTrace(encoded: string): Promise<string> {
   try {
-    const characters = atob(code.replaceAll('-', '+').replaceAll('_', '/'));
+    const characters = atob(encoded.replaceAll('-', '+').replaceAll('_', '/'));
     const bytes = Uint8Array.from(characters, (character) => character.charCodeAt(0));
     return new TextDecoder().decode(await pipeBytes(bytes, new DecompressionStream('deflate-raw')));
   } catch {

@@ -1,19 +1,19 @@
 import { expect, test } from 'vitest';
-import { isLocal, linkTo } from './link-for-others.ts';
+import { isLocal, buildLink } from './link-for-others.ts';
 
-const HERE = 'http://127.0.0.1:7653/';
-const PUBLISHED = 'https://owner.example/name/';
+const LOCAL_URL = 'http://127.0.0.1:7653/';
+const PUBLIC_URL = 'https://owner.example/name/';
 const RUN = '#cluster?raft=5&seed=7&do=400000:stop2&at=512000';
 
 test('a link points to the published lab if there is one, otherwise to the current page', () => {
-  expect(linkTo(RUN, HERE, PUBLISHED)).toBe(PUBLISHED + RUN);
-  expect(linkTo(RUN, HERE, null)).toBe(HERE + RUN);
-  expect([HERE, PUBLISHED].map(isLocal)).toEqual([true, false]);
+  expect(buildLink(RUN, LOCAL_URL, PUBLIC_URL)).toBe(PUBLIC_URL + RUN);
+  expect(buildLink(RUN, LOCAL_URL, null)).toBe(LOCAL_URL + RUN);
+  expect([LOCAL_URL, PUBLIC_URL].map(isLocal)).toEqual([true, false]);
 });
 
 test('a link to a custom scenario points to the local server, which has its code', () => {
-  const own = '#cluster?own=3&seed=1&scenario=tickets';
-  expect(linkTo(own, HERE, PUBLISHED)).toBe(HERE + own);
+  const customAddress = '#cluster?own=3&seed=1&scenario=tickets';
+  expect(buildLink(customAddress, LOCAL_URL, PUBLIC_URL)).toBe(LOCAL_URL + customAddress);
 });
 
 test.each([
@@ -24,9 +24,9 @@ test.each([
   ['#lessons/../../elsewhere', '#lessons/../../elsewhere'],
   ['#zoo?raft=5&view=quorums', '#zoo?raft=5&view=quorums'],
 ])('%s is shared as %s', (address, shared) => {
-  expect(linkTo(address, HERE, PUBLISHED)).toBe(PUBLISHED + shared);
+  expect(buildLink(address, LOCAL_URL, PUBLIC_URL)).toBe(PUBLIC_URL + shared);
 });
 
 test('a lesson link resolves correctly from a URL that ends in index.html', () => {
-  expect(linkTo('#lessons/reads/1', `${HERE}a/index.html`, null)).toBe(`${HERE}a/lessons/reads.html#1`);
+  expect(buildLink('#lessons/reads/1', `${LOCAL_URL}a/index.html`, null)).toBe(`${LOCAL_URL}a/lessons/reads.html#1`);
 });

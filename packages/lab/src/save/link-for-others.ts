@@ -1,4 +1,4 @@
-/** Links that other people can open. */
+/** Builds links that other people can open. An "address" is the URL fragment that encodes what the page shows. */
 
 /** Whether the address shows the user's own scenario, whose code only their `polder lab` has. */
 export function isOwnScenario(address: string): boolean {
@@ -7,7 +7,7 @@ export function isOwnScenario(address: string): boolean {
 
 /** Returns the full link to an address of the page. It omits the query, which may contain the server's secret. */
 export function linkForOthers(address: string): string {
-  return address === '' ? '' : linkTo(address, location.origin + location.pathname, publicAddress());
+  return address === '' ? '' : buildLink(address, location.origin + location.pathname, publicAddress());
 }
 
 /** Returns the lab's public URL, or null if none was configured at build time. */
@@ -15,15 +15,15 @@ export function publicAddress(): string | null {
   return document.querySelector<HTMLLinkElement>('link[rel=canonical]')?.href ?? null;
 }
 
-/** Returns the full link to an address. `here` is this page's URL, and `published` the lab's public URL, if any. */
-export function linkTo(address: string, here: string, published: string | null): string {
-  const home = published === null || isOwnScenario(address) ? here : published;
+/** Returns the full link to an address. `publicUrl` is the lab's public URL, if any. */
+export function buildLink(address: string, pageUrl: string, publicUrl: string | null): string {
+  const baseUrl = publicUrl === null || isOwnScenario(address) ? pageUrl : publicUrl;
   const [, path] = /^#lessons\b\/?([^?]*)/.exec(address) ?? [];
   const viewState = path === undefined ? '' : (parseFields(address).get('view') ?? path);
   const [, lesson, step = '1'] = /^([\w-]+)(?:\/(\d+))?$/.exec(viewState) ?? [];
   // Servers never see URL fragments, so a link preview can only show a lesson's title and picture if the link points to
   // the lesson's own page.
-  return lesson === undefined ? home + address : new URL(`lessons/${lesson}.html#${step}`, home).href;
+  return lesson === undefined ? baseUrl + address : new URL(`lessons/${lesson}.html#${step}`, baseUrl).href;
 }
 
 /** Whether a link points to localhost. */

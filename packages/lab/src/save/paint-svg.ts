@@ -64,11 +64,11 @@ class SvgPainter {
     const fill = this.#resolvePaint(element, 'fill');
     const stroke = this.#resolvePaint(element, 'stroke');
     if (fill !== null) {
-      const before = context.globalAlpha;
+      const previousAlpha = context.globalAlpha;
       context.globalAlpha *= numberAttr(element, 'fill-opacity', 1);
       context.fillStyle = fill;
       context.fill(path);
-      context.globalAlpha = before;
+      context.globalAlpha = previousAlpha;
     }
     if (stroke === null) return;
     this.#prepareStroke(element, stroke);
@@ -148,14 +148,14 @@ class SvgPainter {
 }
 
 function toPath2D(element: Element): Path2D {
-  const n = (name: string): number => numberAttr(element, name);
+  const attr = (name: string): number => numberAttr(element, name);
   const path = new Path2D(element.getAttribute('d') ?? '');
   if (element.localName === 'rect')
-    path.roundRect(n('x'), n('y'), Math.max(0, n('width')), Math.max(0, n('height')), n('rx'));
-  if (element.localName === 'circle') path.arc(n('cx'), n('cy'), n('r'), 0, 2 * Math.PI);
+    path.roundRect(attr('x'), attr('y'), Math.max(0, attr('width')), Math.max(0, attr('height')), attr('rx'));
+  if (element.localName === 'circle') path.arc(attr('cx'), attr('cy'), attr('r'), 0, 2 * Math.PI);
   if (element.localName === 'line') {
-    path.moveTo(n('x1'), n('y1'));
-    path.lineTo(n('x2'), n('y2'));
+    path.moveTo(attr('x1'), attr('y1'));
+    path.lineTo(attr('x2'), attr('y2'));
   }
   return path;
 }

@@ -14,11 +14,11 @@ export interface PictureText {
 /** Interactive elements, which the picture omits. */
 const OMITTED_SELECTOR = '.unseen, .grip, .gap, .controls, .overview, input, select, .round, title';
 const MARGIN = 32;
-const TITLE = { size: 22, line: 30 } as const;
-const SMALL = { size: 12, line: 18 } as const;
+const TITLE_TEXT = { size: 22, line: 30 } as const;
+const FOOTER_TEXT = { size: 12, line: 18 } as const;
 /** The maximum number of lines for the printed link. A longer one would take more space than the picture. */
-const LINK_LINES = 24;
-const TOO_LONG =
+const MAX_LINK_LINES = 24;
+const LINK_TOO_LONG_TEXT =
   'The link to this run is too long to print. Save the picture as SVG to click it, or the run as a page.';
 
 export function renderPicture(stage: Element, text: PictureText): SVGElement {
@@ -27,38 +27,39 @@ export function renderPicture(stage: Element, text: PictureText): SVGElement {
   const colour = (name: string): string => style.getPropertyValue(`--${name}`).trim();
   const family = style.getPropertyValue('--sans').trim();
   const totalWidth = width + 2 * MARGIN;
-  const titles = wrapText(text.title, `500 ${TITLE.size}px ${family}`, width);
-  const links = wrapText(text.link, `400 ${SMALL.size}px ${family}`, width);
-  const above = MARGIN + titles.length * TITLE.line + 12;
-  const footer = [text.about, ...(links.length > LINK_LINES ? [TOO_LONG] : links)].filter((line) => line !== '');
+  const titles = wrapText(text.title, `500 ${TITLE_TEXT.size}px ${family}`, width);
+  const links = wrapText(text.link, `400 ${FOOTER_TEXT.size}px ${family}`, width);
+  const above = MARGIN + titles.length * TITLE_TEXT.line + 12;
+  const footer = [text.about, ...(links.length > MAX_LINK_LINES ? [LINK_TOO_LONG_TEXT] : links)].filter((line) => line !== '');
   const below = above + height + 20;
-  const totalHeight = below + footer.length * SMALL.line + MARGIN - 8;
+  const totalHeight = below + footer.length * FOOTER_TEXT.line + MARGIN - 8;
   const picture = svgElement('svg', {
     width: totalWidth,
     height: totalHeight,
     viewBox: `0 0 ${round(totalWidth)} ${round(totalHeight)}`,
   });
-  const paper = (y: number, rectHeight: number): SVGElement =>
+  const background = (y: number, rectHeight: number): SVGElement =>
     svgElement('rect', { y, width: totalWidth, height: rectHeight, fill: colour('paper') });
   const content = svgElement('g', { transform: `translate(${round(MARGIN - left)} ${round(above - top)})` });
   copyElement(stage, content);
-  // The river extends beyond the stage, so the title and the footer get an opaque background.
+  // The river, which depicts a network partition, extends beyond the stage. So the title and the footer get an opaque
+  // background.
   picture.append(
     svgElement('title', {}, text.title),
-    paper(0, totalHeight),
+    background(0, totalHeight),
     content,
-    paper(0, above),
-    paper(below, totalHeight - below),
+    background(0, above),
+    background(below, totalHeight - below),
   );
   for (const [i, line] of titles.entries()) {
-    const y = MARGIN + TITLE.size + i * TITLE.line;
-    const font = { 'font-family': family, 'font-size': TITLE.size, 'font-weight': '500' };
+    const y = MARGIN + TITLE_TEXT.size + i * TITLE_TEXT.line;
+    const font = { 'font-family': family, 'font-size': TITLE_TEXT.size, 'font-weight': '500' };
     picture.append(svgElement('text', { x: MARGIN, y, fill: colour('ink'), ...font }, line));
   }
   const link = text.link === '' ? svgElement('g') : svgElement('a', { href: text.link });
   for (const [i, line] of footer.entries()) {
-    const y = below + SMALL.size + i * SMALL.line;
-    const font = { 'font-family': family, 'font-size': SMALL.size };
+    const y = below + FOOTER_TEXT.size + i * FOOTER_TEXT.line;
+    const font = { 'font-family': family, 'font-size': FOOTER_TEXT.size };
     link.append(svgElement('text', { x: MARGIN, y, fill: colour('ink-2'), ...font }, line));
   }
   picture.append(link);
@@ -89,28 +90,28 @@ function splitToFit(part: string, fits: (text: string) => boolean): string[] {
 
 // ── Elements ──────────────────────────────────────────────────────────────────────────────────────────────────────
 
-function copyElement(element: Element, into: SVGElement): void {
+function copyElement(element: Element, parent: SVGElement): void {
   if (
     element.matches(OMITTED_SELECTOR) ||
     !element.checkVisibility({ opacityProperty: true, visibilityProperty: true })
   )
     return;
-  if (element instanceof SVGSVGElement) return copyDrawing(element, into);
+  if (element instanceof SVGSVGElement) return copyDrawing(element, parent);
   const { left, top } = element.getBoundingClientRect();
   if (element instanceof HTMLCanvasElement) {
     const group = svgElement('g', { transform: `translate(${round(left)} ${round(top)})` });
     getDrawing(element)?.(new SvgPen(group));
-    into.append(group);
+    parent.append(group);
     return;
   }
-  copyBox(element, into);
+  copyBox(element, parent);
   for (const child of element.childNodes) {
-    if (child instanceof Element) copyElement(child, into);
-    else if (child instanceof Text) copyText(child, element, into);
+    if (child instanceof Element) copyElement(child, parent);
+    else if (child instanceof Text) copyText(child, element, parent);
   }
 }
 
-function copyBox(element: Element, into: SVGElement): void {
+function copyBox(element: Element, parent: SVGElement): void {
   const { left: x, top: y, width, height } = element.getBoundingClientRect();
   const style = getComputedStyle(element);
   const { borderTopLeftRadius } = style;
@@ -127,7 +128,7 @@ function copyBox(element: Element, into: SVGElement): void {
   if (sides.every((side) => side === above) && above > 0) {
     const box = { x: x + above / 2, y: y + above / 2, width: width - above, height: height - above, rx };
     const dash = style.borderTopStyle === 'dashed' ? { 'stroke-dasharray': '4 3' } : {};
-    into.append(
+    parent.append(
       svgElement('rect', {
         ...box,
         fill: isTransparent ? 'none' : backgroundColor,
@@ -138,9 +139,9 @@ function copyBox(element: Element, into: SVGElement): void {
     );
     return;
   }
-  if (!isTransparent) into.append(svgElement('rect', { x, y, width, height, rx, fill: backgroundColor }));
+  if (!isTransparent) parent.append(svgElement('rect', { x, y, width, height, rx, fill: backgroundColor }));
   const line = (d: string, strokeWidth: number, colour: string): void => {
-    if (strokeWidth > 0) into.append(svgElement('path', { d, stroke: colour, 'stroke-width': strokeWidth }));
+    if (strokeWidth > 0) parent.append(svgElement('path', { d, stroke: colour, 'stroke-width': strokeWidth }));
   };
   line(`M${round(x)} ${round(y)}h${round(width)}`, above, stroke);
   line(`M${round(x)} ${round(y + height)}h${round(width)}`, below, style.borderBottomColor);
@@ -149,7 +150,7 @@ function copyBox(element: Element, into: SVGElement): void {
 }
 
 /** Copies each line of a text node to the position at which the browser laid it out. */
-function copyText(text: Text, element: Element, into: SVGElement): void {
+function copyText(text: Text, element: Element, parent: SVGElement): void {
   const { data } = text;
   const { color, fontFamily, fontSize, fontWeight, letterSpacing } = getComputedStyle(element);
   const context = document.createElement('canvas').getContext('2d') as CanvasRenderingContext2D;
@@ -169,7 +170,7 @@ function copyText(text: Text, element: Element, into: SVGElement): void {
   const font = { 'font-family': fontFamily, 'font-size': Number.parseFloat(fontSize), 'font-weight': fontWeight };
   const spacing = letterSpacing === 'normal' ? {} : { 'letter-spacing': letterSpacing };
   for (const line of lines) {
-    into.append(
+    parent.append(
       svgElement('text', { x: line.x, y: line.y + ascent, fill: color, ...font, ...spacing }, line.text.trimEnd()),
     );
   }
@@ -177,7 +178,7 @@ function copyText(text: Text, element: Element, into: SVGElement): void {
 
 // ── SVG ───────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-const GEOMETRY = [
+const GEOMETRY_ATTRIBUTES = [
   'id',
   'd',
   'x',
@@ -196,7 +197,7 @@ const GEOMETRY = [
   'height',
   'transform',
 ];
-const PATTERN = ['patternUnits', 'patternTransform'];
+const PATTERN_ATTRIBUTES = ['patternUnits', 'patternTransform'];
 /** The presentation attributes, with the defaults that can be omitted. */
 const STYLE_DEFAULTS: Readonly<Record<string, string>> = {
   fill: 'rgb(0, 0, 0)',
@@ -209,22 +210,22 @@ const STYLE_DEFAULTS: Readonly<Record<string, string>> = {
   opacity: '1',
   'fill-opacity': '1',
 };
-const FONT = ['font-family', 'font-size', 'font-weight', 'text-anchor'];
+const FONT_ATTRIBUTES = ['font-family', 'font-size', 'font-weight', 'text-anchor'];
 
-function copyDrawing(drawing: SVGSVGElement, into: SVGElement): void {
+function copyDrawing(drawing: SVGSVGElement, parent: SVGElement): void {
   const { left, top, width } = drawing.getBoundingClientRect();
-  const { width: units } = drawing.viewBox.baseVal ?? { width: 0 };
-  const scale = units > 0 ? ` scale(${round(width / units)})` : '';
+  const { width: viewBoxWidth } = drawing.viewBox.baseVal ?? { width: 0 };
+  const scale = viewBoxWidth > 0 ? ` scale(${round(width / viewBoxWidth)})` : '';
   const group = svgElement('g', { transform: `translate(${round(left)} ${round(top)})${scale}` });
   for (const child of drawing.children) copyShape(child, group);
-  into.append(group);
+  parent.append(group);
 }
 
-function copyShape(shape: Element, into: SVGElement): void {
+function copyShape(shape: Element, parent: SVGElement): void {
   const style = getComputedStyle(shape);
   if (style.display === 'none' || style.visibility === 'hidden' || shape.matches(OMITTED_SELECTOR)) return;
   const attributes: Record<string, string> = {};
-  for (const name of [...GEOMETRY, ...PATTERN]) {
+  for (const name of [...GEOMETRY_ATTRIBUTES, ...PATTERN_ATTRIBUTES]) {
     const value = shape.getAttribute(name);
     if (value !== null) attributes[name] = value;
   }
@@ -238,13 +239,13 @@ function copyShape(shape: Element, into: SVGElement): void {
       if (value !== defaultValue) attributes[name] = value.replaceAll(/url\("?[^#]*(#[^")]+)"?\)/g, 'url($1)');
     }
   } else if (style.opacity !== '1') attributes['opacity'] = style.opacity;
-  if (isText) for (const name of FONT) attributes[name] = style.getPropertyValue(name);
+  if (isText) for (const name of FONT_ATTRIBUTES) attributes[name] = style.getPropertyValue(name);
   const copy = svgElement(shape.localName, attributes satisfies Attributes);
   for (const child of shape.childNodes) {
     if (child instanceof Element) copyShape(child, copy);
     else if (isText && child.textContent !== null) copy.append(xmlText(child.textContent));
   }
-  into.append(copy);
+  parent.append(copy);
 }
 
 function isHidden(paint: string): boolean {

@@ -21,7 +21,7 @@ const ANCHORS: Partial<Record<CanvasTextAlign, string>> = { center: 'middle', ri
 const FONT = /^(\d+) ([\d.]+)px (.+)$/;
 
 /** A counter for the IDs of clip paths. */
-let clips = 0;
+let clipCount = 0;
 
 export class SvgPen implements Pen {
   fillStyle: Pen['fillStyle'] = '#000';
@@ -32,7 +32,7 @@ export class SvgPen implements Pen {
   font = '400 12px sans-serif';
   textAlign: CanvasTextAlign = 'left';
   textBaseline: CanvasTextBaseline = 'alphabetic';
-  readonly #measure = document.createElement('canvas').getContext('2d');
+  readonly #measureContext = document.createElement('canvas').getContext('2d');
   readonly #states: State[] = [];
   #parent: SVGElement;
   #dash: readonly number[] = [];
@@ -46,7 +46,7 @@ export class SvgPen implements Pen {
 
   save(): void {
     const { fillStyle, strokeStyle, lineWidth, lineCap, globalAlpha, font, textAlign, textBaseline } = this;
-    const own = { dash: this.#dash, x: this.#x, y: this.#y, parent: this.#parent };
+    const privateState = { dash: this.#dash, x: this.#x, y: this.#y, parent: this.#parent };
     this.#states.push({
       fillStyle,
       strokeStyle,
@@ -56,7 +56,7 @@ export class SvgPen implements Pen {
       font,
       textAlign,
       textBaseline,
-      ...own,
+      ...privateState,
     });
   }
 
@@ -78,28 +78,28 @@ export class SvgPen implements Pen {
   }
 
   moveTo(x: number, y: number): void {
-    this.#path += `M${this.#point(x, y)}`;
+    this.#path += `M${this.#formatPoint(x, y)}`;
   }
 
   lineTo(x: number, y: number): void {
-    this.#path += `L${this.#point(x, y)}`;
+    this.#path += `L${this.#formatPoint(x, y)}`;
   }
 
   /** Always draws a full circle: the start and end angles are ignored. */
   arc(x: number, y: number, radius: number): void {
-    const half = `A${radius} ${radius} 0 1 1 `;
-    this.#path += `M${this.#point(x - radius, y)}${half}${this.#point(x + radius, y)}${half}${this.#point(x - radius, y)}Z`;
+    const halfCircle = `A${radius} ${radius} 0 1 1 `;
+    this.#path += `M${this.#formatPoint(x - radius, y)}${halfCircle}${this.#formatPoint(x + radius, y)}${halfCircle}${this.#formatPoint(x - radius, y)}Z`;
   }
 
   rect(x: number, y: number, width: number, height: number): void {
-    this.#path += `M${this.#point(x, y)}h${round(width)}v${round(height)}h${round(-width)}Z`;
+    this.#path += `M${this.#formatPoint(x, y)}h${round(width)}v${round(height)}h${round(-width)}Z`;
   }
 
   roundRect(x: number, y: number, width: number, height: number, radii?: Parameters<Pen['roundRect']>[4]): void {
     const r = Math.min(typeof radii === 'number' ? radii : 0, width / 2, height / 2);
     const corner = (dx: number, dy: number): string => `a${round(r)} ${round(r)} 0 0 1 ${round(dx)} ${round(dy)}`;
-    const [across, down] = [round(width - 2 * r), round(height - 2 * r)];
-    this.#path += `M${this.#point(x + r, y)}h${across}${corner(r, r)}v${down}${corner(-r, r)}h${-across}${corner(-r, -r)}v${-down}${corner(r, -r)}Z`;
+    const [innerWidth, innerHeight] = [round(width - 2 * r), round(height - 2 * r)];
+    this.#path += `M${this.#formatPoint(x + r, y)}h${innerWidth}${corner(r, r)}v${innerHeight}${corner(-r, r)}h${-innerWidth}${corner(-r, -r)}v${-innerHeight}${corner(r, -r)}Z`;
   }
 
   fill(): void {
@@ -118,7 +118,7 @@ export class SvgPen implements Pen {
   }
 
   clip(): void {
-    const id = `clip-${++clips}`;
+    const id = `clip-${++clipCount}`;
     const clip = svgElement('clipPath', { id });
     clip.append(svgElement('path', { d: this.#path }));
     const group = svgElement('g', { 'clip-path': `url(#${id})` });
@@ -149,7 +149,7 @@ export class SvgPen implements Pen {
   }
 
   measureText(text: string): TextMetrics {
-    const context = this.#measure as CanvasRenderingContext2D;
+    const context = this.#measureContext as CanvasRenderingContext2D;
     context.font = this.font;
     return context.measureText(text);
   }
@@ -158,7 +158,7 @@ export class SvgPen implements Pen {
     this.#dash = dash;
   }
 
-  #point(x: number, y: number): string {
+  #formatPoint(x: number, y: number): string {
     return `${round(this.#x + x)} ${round(this.#y + y)}`;
   }
 

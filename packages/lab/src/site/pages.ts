@@ -36,18 +36,18 @@ interface Page {
   readonly text?: string;
 }
 
-const LAB: Page = {
+const LAB_PAGE: Page = {
   path: 'index.html',
   title: 'Five computers keep one number. Make them lose it.',
   description: 'Raft in your browser: stop replicas, cut the network, and see why a majority matters.',
 };
 
-/** Returns the content of each file, by path. `home` is the lab's public URL. */
-export function renderPages(templates: Templates, home: string | null): Map<string, string> {
+/** Returns the content of each file, by path. `baseUrl` is the lab's public URL. */
+export function renderPages(templates: Templates, baseUrl: string | null): Map<string, string> {
   const files = new Map<string, string>();
   const urls: string[] = [];
-  for (const page of [LAB, contentsPage(), ...LESSONS.map(lessonPage)]) {
-    const url = home === null ? null : home + page.path.replace(/index\.html$/, '');
+  for (const page of [LAB_PAGE, contentsPage(), ...LESSONS.map(lessonPage)]) {
+    const url = baseUrl === null ? null : baseUrl + page.path.replace(/index\.html$/, '');
     const html =
       page.text === undefined
         ? templates.lab
@@ -60,7 +60,7 @@ export function renderPages(templates: Templates, home: string | null): Map<stri
     );
     if (url !== null) urls.push(`<url><loc>${url}</loc></url>`);
   }
-  if (home === null) return files;
+  if (baseUrl === null) return files;
   const sitemap = `<urlset xmlns="http://www.sitemaps.org/schemas/sitemap/0.9">\n${urls.join('\n')}\n</urlset>`;
   return files.set('sitemap.xml', `<?xml version="1.0" encoding="UTF-8"?>\n${sitemap}\n`);
 }

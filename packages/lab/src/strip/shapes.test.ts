@@ -3,8 +3,8 @@ import { newRun } from '../engine/session.test-support.ts';
 import { cutBetween } from '../ring/river.ts';
 import { FIRST_SETUP } from '../run/setup.ts';
 import { computeBands } from './bands.ts';
-import { stripShapes, formatTime, windowEnd } from './shapes.ts';
-import { nextStep } from './steps.ts';
+import { stripShapes, formatTime, computeWindowEndUs } from './shapes.ts';
+import { findNextStepUs } from './steps.ts';
 
 /** Returns a forked run in which the leader is partitioned off, and the majority elects another one. */
 async function runPartition() {
@@ -26,9 +26,9 @@ async function runPartition() {
 describe('the strip', () => {
   test('shows two simultaneous leaders, and which of them has no quorum', async () => {
     const { recording } = await runPartition();
-    const late = computeBands(recording).filter(({ toUs }) => toUs > 650_000);
-    expect(late.map(({ type }) => type)).toEqual(expect.arrayContaining(['leads', 'alone']));
-    const ends = new Map(late.map((band) => [band.type, band.toUs]));
+    const bandsAfterFork = computeBands(recording).filter(({ toUs }) => toUs > 650_000);
+    expect(bandsAfterFork.map(({ type }) => type)).toEqual(expect.arrayContaining(['leads', 'alone']));
+    const ends = new Map(bandsAfterFork.map((band) => [band.type, band.toUs]));
     expect(ends.get('alone')).toBeLessThan(recording.endUs);
   });
 
@@ -44,23 +44,23 @@ describe('the strip', () => {
 
   test('has round tick labels, and doubles its span when the run nears its end', () => {
     expect([0, 300_000, 1_200_000].map((atUs) => formatTime(atUs, 300_000))).toEqual(['0', '0.3', '1.2']);
-    expect(windowEnd(0, 13_000)).toBe(1_200_000);
-    expect(windowEnd(1_100_000, 13_000)).toBe(2_400_000);
+    expect(computeWindowEndUs(0, 13_000)).toBe(1_200_000);
+    expect(computeWindowEndUs(1_100_000, 13_000)).toBe(2_400_000);
   });
 });
 
-describe('a step', () => {
+describe('stepping through a run', () => {
   test('moves to the next visible event, and back again', async () => {
     const { recording } = await runPartition();
     const times = [700_000];
-    for (let i = 0; i < 20; i++) times.push(nextStep(recording, times[i] ?? 0, 1, false));
+    for (let i = 0; i < 20; i++) times.push(findNextStepUs(recording, times[i] ?? 0, 1, false));
     expect(times).toEqual([...new Set(times)].sort((a, b) => a - b));
-    for (let i = 20; i > 1; i--) expect(nextStep(recording, times[i] ?? 0, -1, false)).toBe(times[i - 1]);
+    for (let i = 20; i > 1; i--) expect(findNextStepUs(recording, times[i] ?? 0, -1, false)).toBe(times[i - 1]);
   });
 
   test('skips to the next election, fault or commit with isImportant', async () => {
     const { recording } = await runPartition();
-    const next = nextStep(recording, 640_000, 1, true);
+    const next = findNextStepUs(recording, 640_000, 1, true);
     expect(recording.moments.find(({ atUs }) => atUs === next)).toMatchObject({ type: 'fault', text: 'partition' });
   });
 });

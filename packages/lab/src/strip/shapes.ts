@@ -41,7 +41,7 @@ export interface StripShapes {
   readonly rows: number;
 }
 
-const ROW = 18;
+const ROW_HEIGHT = 18;
 const COMMIT_MARKS_MAX = 40;
 /** Space between two bands. */
 const GAP = 1.5;
@@ -51,18 +51,18 @@ export function stripShapes(input: StripInput): StripShapes {
   const x = (atUs: number): number => Math.max(0, Math.min(width, ((atUs - fromUs) / (toUs - fromUs)) * width));
   const isVisible = (aUs: number, bUs: number): boolean => bUs > fromUs && aUs < toUs;
   // Until the fork both runs are identical, and only the original one is drawn.
-  const ownUs = forkUs ?? 0;
+  const ownStartUs = forkUs ?? 0;
   const bands = computeBands(recording)
-    .map((band) => ({ ...band, fromUs: Math.max(ownUs, band.fromUs) }))
+    .map((band) => ({ ...band, fromUs: Math.max(ownStartUs, band.fromUs) }))
     .filter((band) => band.toUs > band.fromUs && isVisible(band.fromUs, band.toUs));
   const rows = assignRows(bands);
   // For protocols shown as plain text, the page cannot interpret leadership.
   const isPlain = recording.members.some(([state]) => state?.state !== undefined);
-  const partitions = findPartitions(recording).filter((span) => span.toUs > ownUs && isVisible(span.fromUs, span.toUs));
+  const partitions = findPartitions(recording).filter((span) => span.toUs > ownStartUs && isVisible(span.fromUs, span.toUs));
   return {
     ticks: computeTicks(input),
     bands: bands
-      .map((band, i) => bandShape(band, x, (rows[i] ?? 0) * ROW))
+      .map((band, i) => bandShape(band, x, (rows[i] ?? 0) * ROW_HEIGHT))
       .map((band) => (isPlain && band.type === 'none' ? { ...band, text: '' } : band)),
     past:
       first === null
@@ -72,7 +72,7 @@ export function stripShapes(input: StripInput): StripShapes {
             .map((band) => bandShape(band, x, 0)),
     pools: partitions.map((span) => ({ x: x(span.fromUs), width: x(span.toUs) - x(span.fromUs) })),
     marks: markedMoments(recording.moments)
-      .filter(({ type, atUs }) => type !== 'asks' && type !== 'elected' && atUs >= ownUs && isVisible(atUs, atUs + 1))
+      .filter(({ type, atUs }) => type !== 'asks' && type !== 'elected' && atUs >= ownStartUs && isVisible(atUs, atUs + 1))
       .map(({ type, atUs, text, member }) => ({
         x: x(atUs),
         type,
@@ -85,16 +85,16 @@ export function stripShapes(input: StripInput): StripShapes {
 
 /** Returns the moments to mark. Commits are omitted in a long run, where they would crowd out everything else. */
 function markedMoments(moments: readonly Moment[]): readonly Moment[] {
-  const saved = moments.filter(({ type }) => type === 'saved').length;
-  return saved > COMMIT_MARKS_MAX ? moments.filter(({ type }) => type !== 'saved') : moments;
+  const commitCount = moments.filter(({ type }) => type === 'saved').length;
+  return commitCount > COMMIT_MARKS_MAX ? moments.filter(({ type }) => type !== 'saved') : moments;
 }
 
 /** Assigns each overlapping leader its own row. */
 function assignRows(bands: readonly Band[]): number[] {
   const rows: number[] = [];
   for (const [i, band] of bands.entries()) {
-    const taken = bands.slice(0, i).flatMap((other, j) => (other.toUs > band.fromUs ? [rows[j] ?? 0] : []));
-    rows.push(taken.includes(0) ? 1 : 0);
+    const occupiedRows = bands.slice(0, i).flatMap((other, j) => (other.toUs > band.fromUs ? [rows[j] ?? 0] : []));
+    rows.push(occupiedRows.includes(0) ? 1 : 0);
   }
   return rows;
 }
@@ -102,9 +102,9 @@ function assignRows(bands: readonly Band[]): number[] {
 function bandShape(band: Band, x: (atUs: number) => number, y: number): BandShape {
   const left = x(band.fromUs);
   const width = Math.max(1, x(band.toUs) - left - GAP);
-  const long = bandLabel(band);
-  const short = band.member === 0 ? '' : memberName(band.member);
-  const text = width > long.length * 6.4 + 12 ? long : width > 18 ? short : '';
+  const fullLabel = bandLabel(band);
+  const shortLabel = band.member === 0 ? '' : memberName(band.member);
+  const text = width > fullLabel.length * 6.4 + 12 ? fullLabel : width > 18 ? shortLabel : '';
   return { x: left, y, width, type: band.type, text };
 }
 
@@ -164,7 +164,7 @@ export function formatTime(atUs: number, stepUs: number): string {
 const FIRST_WINDOW_US = 1_200_000;
 
 /** Returns the time at the strip's right end, which doubles whenever the run gets close to it. */
-export function windowEnd(reachedUs: number, typicalUs: number): number {
+export function computeWindowEndUs(reachedUs: number, typicalUs: number): number {
   let endUs = Math.max(1_000, (FIRST_WINDOW_US * typicalUs) / 13_000);
   endUs = Number(endUs.toPrecision(2));
   while (reachedUs > endUs * 0.9) endUs *= 2;

@@ -5,7 +5,7 @@ import { useMemo, useRef } from 'preact/hooks';
 import { useSize } from '../page/size.ts';
 import type { Recording } from '../run/recording.ts';
 import type { RunStore } from '../run/store.ts';
-import { type BandShape, type StripShapes, stripShapes, windowEnd } from './shapes.ts';
+import { type BandShape, type StripShapes, stripShapes, computeWindowEndUs } from './shapes.ts';
 import { type Span, scrollSpanTo, zoomSpan } from './zoom.ts';
 
 const TOP = 22;
@@ -67,13 +67,13 @@ interface Zoom {
 /** Returns the visible part of the run: everything played so far, until the user zooms. */
 function useSpan(run: RunStore): Zoom {
   const zoomedSpan = useSignal<Span | null>(null);
-  const reached = useRef<{ recording: Recording | null; atUs: number }>({ recording: null, atUs: 0 });
+  const furthestPlayed = useRef<{ recording: Recording | null; atUs: number }>({ recording: null, atUs: 0 });
   const { recording } = run;
   const atUs = run.atUs.value;
-  if (reached.current.recording !== recording) reached.current = { recording, atUs: 0 };
-  reached.current.atUs = Math.max(reached.current.atUs, atUs);
+  if (furthestPlayed.current.recording !== recording) furthestPlayed.current = { recording, atUs: 0 };
+  furthestPlayed.current.atUs = Math.max(furthestPlayed.current.atUs, atUs);
   const totalUs =
-    recording === null ? 1 : (finalDurationUs(recording) ?? windowEnd(reached.current.atUs, recording.typicalUs));
+    recording === null ? 1 : (finalDurationUs(recording) ?? computeWindowEndUs(furthestPlayed.current.atUs, recording.typicalUs));
   const span = zoomedSpan.value === null ? { fromUs: 0, toUs: totalUs } : scrollSpanTo(zoomedSpan.value, atUs);
   const zoomBy = (factor: number, centreUs: number): void => {
     zoomedSpan.value = zoomSpan(span, centreUs, factor, totalUs, recording?.typicalUs ?? 1);
@@ -191,12 +191,12 @@ function BandPart({
   readonly atX: number;
 }): JSX.Element | null {
   const { x, y, width, type, text } = band;
-  const shown = Math.max(0, Math.min(width, atX - x));
-  if (shown === 0) return null;
+  const visibleWidth = Math.max(0, Math.min(width, atX - x));
+  if (visibleWidth === 0) return null;
   return (
     <g>
-      <rect class={`band ${type}`} x={x} y={top + y} width={shown} height={14} rx={3} />
-      {text !== '' && shown > text.length * 6.2 + 8 && (
+      <rect class={`band ${type}`} x={x} y={top + y} width={visibleWidth} height={14} rx={3} />
+      {text !== '' && visibleWidth > text.length * 6.2 + 8 && (
         <text class={`band-text ${type}`} x={x + 7} y={top + y + 11}>
           {text}
         </text>

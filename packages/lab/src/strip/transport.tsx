@@ -2,7 +2,7 @@
 import type { JSX } from 'preact';
 import { Icon, PauseIcon } from '../page/icons.tsx';
 import type { RunStore } from '../run/store.ts';
-import { nextStep } from './steps.ts';
+import { findNextStepUs } from './steps.ts';
 
 /** Below this typical latency, the clock shows milliseconds instead of seconds. */
 const MILLISECOND_CLOCK_US = 2_000;
@@ -16,7 +16,7 @@ export function Transport({ run }: { readonly run: RunStore }): JSX.Element {
   const step = (direction: 1 | -1, isImportant: boolean): void => {
     const { recording } = run;
     run.pause();
-    if (recording !== null) run.seek(nextStep(recording, run.atUs.value, direction, isImportant));
+    if (recording !== null) run.seek(findNextStepUs(recording, run.atUs.value, direction, isImportant));
   };
   return (
     <div class="transport">

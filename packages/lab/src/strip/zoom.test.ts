@@ -2,11 +2,11 @@ import { expect, test } from 'vitest';
 import { scrollSpanTo, zoomSpan } from './zoom.ts';
 
 test('zooming keeps the moment under the pointer fixed, until the whole run is visible again', () => {
-  const near = zoomSpan({ fromUs: 0, toUs: 1_000_000 }, 400_000, 0.5, 1_000_000, 13_000);
-  expect(near).toEqual({ fromUs: 200_000, toUs: 700_000 });
-  if (near === null) return;
-  expect(zoomSpan(near, 400_000, 2, 1_000_000, 13_000)).toBeNull();
-  expect(zoomSpan(near, 400_000, 0.0001, 1_000_000, 13_000)).toEqual({ fromUs: 379_200, toUs: 431_200 });
+  const zoomed = zoomSpan({ fromUs: 0, toUs: 1_000_000 }, 400_000, 0.5, 1_000_000, 13_000);
+  expect(zoomed).toEqual({ fromUs: 200_000, toUs: 700_000 });
+  if (zoomed === null) return;
+  expect(zoomSpan(zoomed, 400_000, 2, 1_000_000, 13_000)).toBeNull();
+  expect(zoomSpan(zoomed, 400_000, 0.0001, 1_000_000, 13_000)).toEqual({ fromUs: 379_200, toUs: 431_200 });
 });
 
 test('the strip scrolls when the playhead leaves the visible span', () => {

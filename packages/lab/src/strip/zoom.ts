@@ -1,4 +1,4 @@
-/** The part of a run that the strip shows. */
+/** The time range of a run that the timeline strip shows. */
 export interface Span {
   readonly fromUs: number;
   readonly toUs: number;

@@ -27,10 +27,10 @@ export function focusedMember(scene: Scene): SceneMember {
 
 function stopAction(scene: Scene): Action {
   const leader = findLeader(scene);
-  const isNew =
+  const isNewLeader =
     leader !== null && scene.members.some(({ up, role, id }) => up && role === 'leader' && id !== leader.id);
   const { id, name } = focusedMember(scene);
-  const label = `Stop ${name}${isNew ? ', the new leader' : ''}`;
+  const label = `Stop ${name}${isNewLeader ? ', the new leader' : ''}`;
   return { icon: 'stop', label, shortcut: 'K', change: { type: 'stop', member: id } };
 }
 
@@ -56,12 +56,12 @@ function writeActions(scene: Scene, value: number): Action[] {
     .map((group) => scene.members.filter(({ id, up }) => up && group.includes(id)))
     .filter((members) => members.length > 0)
     .sort((a, b) => a.length - b.length);
-  const shown = sides.length < 2 ? [scene.members] : [sides[0] ?? [], sides.at(-1) ?? []];
-  return shown.map((members, i) => {
+  const targetGroups = sides.length < 2 ? [scene.members] : [sides[0] ?? [], sides.at(-1) ?? []];
+  return targetGroups.map((members, i) => {
     // Candidates change often, so the button targets the leader or the first member instead.
     const target = members.find(({ role }) => role === 'leader') ?? members[0];
-    const { id, name } = shown.length > 1 && target !== undefined ? target : focusedMember(scene);
-    const label = `Write x = ${value}${shown.length > 1 ? ` to ${name}` : ''}`;
+    const { id, name } = targetGroups.length > 1 && target !== undefined ? target : focusedMember(scene);
+    const label = `Write x = ${value}${targetGroups.length > 1 ? ` to ${name}` : ''}`;
     return { icon: 'write', label, shortcut: i === 0 ? 'W' : 'V', change: { type: 'write', member: id, value } };
   });
 }

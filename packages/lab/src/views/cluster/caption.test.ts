@@ -12,7 +12,7 @@ import type { RunStore } from '../../run/store.ts';
 import { listActions } from './actions.ts';
 import { buildCaption, buildNarration, withWaitingWrites } from './caption.ts';
 
-async function collectCaptions(act: (run: RunStore, scene: Scene) => void, setup = FIRST_SETUP): Promise<string[]> {
+async function collectCaptions(userAction: (run: RunStore, scene: Scene) => void, setup = FIRST_SETUP): Promise<string[]> {
   const { run, settle } = newRun();
   run.begin(setup);
   await settle();
@@ -24,7 +24,7 @@ async function collectCaptions(act: (run: RunStore, scene: Scene) => void, setup
     const { main } = buildCaption(scene);
     if (told.at(-1) !== text(main)) told.push(text(main));
     if (!hasActed && scene.members.some(({ hasQuorum }) => hasQuorum) && scene.flights.length === 0) {
-      act(run, scene);
+      userAction(run, scene);
       hasActed = true;
     }
     run.tick(1 / 60);
@@ -151,7 +151,7 @@ test('rapid writes stay in order and do not fork the run, even if the engine lag
 });
 
 describe('entering the Cluster view', () => {
-  test('from a lesson drops the lesson’s remaining changes', async () => {
+  test('coming from a lesson drops the lesson’s remaining changes', async () => {
     const { run, settle } = newRun();
     const changes = [200_000, 500_000].map((atUs, i) => ({ atUs, change: { type: 'stop', member: i + 2 } as const }));
     run.open({ setup: FIRST_SETUP, changes, first: null }, 300_000, '');
@@ -163,7 +163,7 @@ describe('entering the Cluster view', () => {
     expect(run.scene.value?.members.map(({ up }) => up)).toEqual([true, false, true, true, true]);
   });
 
-  test('from the Dare switches to a run without its clients', async () => {
+  test('coming from the Dare view switches to a run without its clients', async () => {
     const { run, settle } = newRun();
     enterView(run, 'dare', FIRST_SETUP);
     await settle();
@@ -174,7 +174,7 @@ describe('entering the Cluster view', () => {
 });
 
 describe('the buttons', () => {
-  test('name their target, and adapt to crashes and partitions', async () => {
+  test('buttons name their target, and adapt to crashes and partitions', async () => {
     const { run, settle } = newRun();
     run.begin(FIRST_SETUP);
     await settle();

@@ -5,6 +5,7 @@ import type { Narration } from '../../run/pace.ts';
 import { countUntil, type Recording } from '../../run/recording.ts';
 import { findLeader, memberName, type Scene, type SceneMember } from '../../run/scene.ts';
 
+/** A headline (`main`) and its explanation (`more`). */
 export interface Caption {
   readonly main: Words;
   readonly more: Words;
@@ -12,7 +13,7 @@ export interface Caption {
   readonly isWin?: boolean;
 }
 
-export const NUMBERS = ['no', 'one', 'two', 'three', 'four', 'five', 'six', 'seven', 'eight', 'nine', 'ten', 'eleven'];
+export const NUMBER_WORDS = ['no', 'one', 'two', 'three', 'four', 'five', 'six', 'seven', 'eight', 'nine', 'ten', 'eleven'];
 
 /** Number of recent history events that are searched for pending writes. */
 const RECENT_EVENTS = 64;
@@ -24,10 +25,10 @@ export function withWaitingWrites(scene: Scene, recording: Recording | null): Sc
   const history = recording?.history ?? [];
   const count = countUntil(history, scene.atUs, ({ time }) => time);
   const last = new Map(history.slice(Math.max(0, count - RECENT_EVENTS), count).map((event) => [event.process, event]));
-  const open = [...last.values()].filter(({ type, f }) => type === 'invoke' && f === 'write');
+  const pendingWrites = [...last.values()].filter(({ type, f }) => type === 'invoke' && f === 'write');
   const inLeaderLog = findLeader(scene)?.log.map(({ text }) => text) ?? [];
   const members = scene.members.map((member) => {
-    const texts = open
+    const texts = pendingWrites
       .filter((event) => event.member === member.id)
       .map(({ key, value }) => `${key}=${JSON.stringify(value)}`);
     const waiting = texts.find((text) => !inLeaderLog.includes(text));
@@ -67,30 +68,30 @@ function describeNoQuorum({ members, majority }: Scene, up: readonly SceneMember
     up.length === 0
       ? ['All replicas have stopped.']
       : ['Only ', ...listNames(up), up.length === 1 ? ' runs.' : ' run.'];
-  const count = up.length === 0 ? 'None' : capitalize(NUMBERS[up.length] ?? String(up.length));
+  const count = up.length === 0 ? 'None' : capitalize(NUMBER_WORDS[up.length] ?? String(up.length));
   if (up.length * 2 > members.length) {
-    const more = `${count} of ${NUMBERS[members.length]} are too few. Some may lie, so it takes ${NUMBERS[majority]} to save anything.`;
+    const more = `${count} of ${NUMBER_WORDS[members.length]} are too few. Some may lie, so it takes ${NUMBER_WORDS[majority]} to save anything.`;
     return { main: running, more: [more] };
   }
-  const more = `${count} of ${NUMBERS[members.length]} is no majority. Nothing can be saved until ${NUMBERS[majority]} run.`;
+  const more = `${count} of ${NUMBER_WORDS[members.length]} is no majority. Nothing can be saved until ${NUMBER_WORDS[majority]} run.`;
   return { main: running, more: [more] };
 }
 
 function describeIsolatedLeader(scene: Scene, isolated: SceneMember, leader: SceneMember | null): Caption {
   const reachable = scene.members.filter(({ id }) => id !== isolated.id && isolated.reaches.includes(id));
-  const heard = reachable.length === 0 ? ['nobody can hear it.'] : ['only ', ...listNames(reachable), ' can hear it.'];
+  const audience = reachable.length === 0 ? ['nobody can hear it.'] : ['only ', ...listNames(reachable), ' can hear it.'];
   const isCut = scene.cuts.length > 0;
-  const main = [isCut ? 'The network is cut. ' : '', isolated.id, ' still thinks it leads, but ', ...heard];
+  const main = [isCut ? 'The network is cut. ' : '', isolated.id, ' still thinks it leads, but ', ...audience];
   const waits = isolated.log.find(({ isSaved }) => !isSaved);
-  const own =
+  const uncommittedText =
     waits === undefined ? '' : `${formatWrite(waits.text)} lacks a majority, so ${isolated.name} does not confirm it. `;
-  if (leader !== null) return { main, more: [`${own}Across the water, `, leader.id, ' has a majority and leads.'] };
+  if (leader !== null) return { main, more: [`${uncommittedText}Across the water, `, leader.id, ' has a majority and leads.'] };
   const others = partitionGroups(scene.members.length, scene.cuts).find((group) => group.length >= scene.majority);
   const rest =
     others === undefined
       ? 'No side has a majority.'
       : 'Across the water, the others wait until one of them loses patience.';
-  return { main, more: [`${own}${rest}`] };
+  return { main, more: [`${uncommittedText}${rest}`] };
 }
 
 function describeLeader(scene: Scene, leader: SceneMember): Caption {
@@ -102,7 +103,7 @@ function describeLeader(scene: Scene, leader: SceneMember): Caption {
       log.some(({ index, term }) => index === newest.index && term === newest.term),
     );
     const main = [leader.id, ` copies ${formatWrite(newest.text)} to the others.`];
-    const count = NUMBERS[copies.length] ?? '';
+    const count = NUMBER_WORDS[copies.length] ?? '';
     if (copies.length >= majority)
       return {
         main,
@@ -111,12 +112,12 @@ function describeLeader(scene: Scene, leader: SceneMember): Caption {
     return {
       main,
       more: [
-        `There ${copies.length === 1 ? 'is one copy' : `are ${count} copies`}, and it takes ${NUMBERS[majority]}.`,
+        `There ${copies.length === 1 ? 'is one copy' : `are ${count} copies`}, and it takes ${NUMBER_WORDS[majority]}.`,
       ],
     };
   }
   if (followers.length + 1 < majority) {
-    const main = [leader.id, ` has ${NUMBERS[leader.votes.length]} ${voteNoun(leader)}s, a majority. Now it leads.`];
+    const main = [leader.id, ` has ${NUMBER_WORDS[leader.votes.length]} ${voteNoun(leader)}s, a majority. Now it leads.`];
     return { main, more: ['It tells the others before they lose patience, too.'], isWin: true };
   }
   const partitionCaption = describePartition(scene, leader);
@@ -148,10 +149,10 @@ function describePartition({ members, cuts }: Scene, leader: SceneMember): Capti
   const main = ['The network is cut. ', leader.id, ' has a majority and goes on.'];
   if (unreachable.length === 0) return { main, more: ['All replicas that run can hear it.'] };
   const waits = holder === undefined || !unreachable.includes(holder) ? 'Writes there wait' : `${write} waits there`;
-  const are = unreachable.length === 1 ? ' is' : ' are';
+  const verb = unreachable.length === 1 ? ' is' : ' are';
   return {
     main,
-    more: [...listNames(unreachable), `${are} cut off, and no majority. ${waits} until the network heals.`],
+    more: [...listNames(unreachable), `${verb} cut off, and no majority. ${waits} until the network heals.`],
   };
 }
 
@@ -160,11 +161,11 @@ function describeCampaign({ majority, members }: Scene, candidate: SceneMember):
   const vote = voteNoun(candidate);
   if (reaches.length < majority) {
     const reachable = members.filter((member) => member.id !== id && reaches.includes(member.id));
-    const heard =
+    const audience =
       reachable.length === 0 ? ['nobody can hear it.'] : ['only ', ...listNames(reachable), ' can hear it.'];
     return {
-      main: [id, ` asks for ${vote}s, but `, ...heard],
-      more: [`It needs ${NUMBERS[majority]} ${vote}s, itself included.`],
+      main: [id, ` asks for ${vote}s, but `, ...audience],
+      more: [`It needs ${NUMBER_WORDS[majority]} ${vote}s, itself included.`],
     };
   }
   const rivals = members.filter(({ up, role: other }) => up && other === 'candidate');
@@ -175,21 +176,21 @@ function describeCampaign({ majority, members }: Scene, candidate: SceneMember):
       ...listNames(preCandidates),
       ' have lost patience, and ask who would vote for them.',
     ];
-    return { main, more: [`One of them needs ${NUMBERS[majority]}, itself included, to begin an election.`] };
+    return { main, more: [`One of them needs ${NUMBER_WORDS[majority]}, itself included, to begin an election.`] };
   }
   if (role === 'precandidate') {
     const main = ['Nobody leads. ', id, ' is the first to lose patience. It asks who would vote for it.'];
-    const others = NUMBERS[votes.length - 1] ?? '';
-    const would = votes.length === 1 ? '' : `${capitalize(others)} of the others would. `;
-    return { main, more: [`${would}With itself it needs ${NUMBERS[majority]} to begin an election.`] };
+    const others = NUMBER_WORDS[votes.length - 1] ?? '';
+    const supportText = votes.length === 1 ? '' : `${capitalize(others)} of the others would. `;
+    return { main, more: [`${supportText}With itself it needs ${NUMBER_WORDS[majority]} to begin an election.`] };
   }
   const rule = vote === 'vote' ? 'Each replica has only one.' : 'The highest number wins.';
   const main =
     rivals.length > 1
       ? [...listNames(rivals), ` ${rivals.length === 2 ? 'both' : 'all'} ask for ${vote}s. ${rule}`]
       : ['Nobody leads yet. ', id, ` asks the others for their ${vote}.`];
-  const has = `${votes.length} ${vote}${votes.length === 1 ? '' : 's'}`;
-  return { main, more: [rivals.length > 1 ? memberName(id) : 'It', ` has ${has} and needs ${majority}.`] };
+  const voteCountText = `${votes.length} ${vote}${votes.length === 1 ? '' : 's'}`;
+  return { main, more: [rivals.length > 1 ? memberName(id) : 'It', ` has ${voteCountText} and needs ${majority}.`] };
 }
 
 function describeWaiting({ members }: Scene): Caption {

@@ -1,4 +1,4 @@
-/** A worker that runs seeds of a scenario. It answers each request with one message. */
+/** Web Worker that runs the simulation for a seed, or shrinks its failing run. It sends one response per request. */
 import { defined } from '@polder/core';
 import { formatTrace } from '@polder/core/simulation';
 import type { AnyScenario } from '../../engine/engine.ts';
@@ -7,8 +7,8 @@ import type { SearchResponse, SearchRequest } from '../zoo/search.ts';
 import type { ShrunkRun } from '../zoo/trials.ts';
 import type { HuntTarget } from './seed-hunt.ts';
 
-/** The maximum number of shrink attempts. More hardly shrink a run further, but keep the user waiting. */
-const ATTEMPTS_MAX = 300;
+/** Further attempts would barely shrink a run, and would keep the user waiting. */
+const MAX_SHRINK_ATTEMPTS = 300;
 
 let scenario: Promise<AnyScenario> | null = null;
 
@@ -35,16 +35,16 @@ async function loadScenario({ setup, code }: HuntTarget): Promise<AnyScenario> {
   });
 }
 
-function handleRequest(type: SearchRequest['type'], chosen: AnyScenario, seed: number): SearchResponse {
-  const { events, violation, trace } = chosen.record(seed);
+function handleRequest(type: SearchRequest['type'], loadedScenario: AnyScenario, seed: number): SearchResponse {
+  const { events, violation, trace } = loadedScenario.record(seed);
   if (type === 'try') return { type: 'tried', trial: { seed, events, isFailure: violation !== null } };
-  const short = shrinkTrace(chosen, defined(trace ?? undefined, 'the run was recorded'));
+  const short = shrinkTrace(loadedScenario, defined(trace ?? undefined, 'the run was recorded'));
   return { type: 'shortened', short: { seed, trace: formatTrace(short), asked: [] } satisfies ShrunkRun };
 }
 
-function shrinkTrace(chosen: AnyScenario, trace: Parameters<AnyScenario['shrink']>[0]): typeof trace {
+function shrinkTrace(loadedScenario: AnyScenario, trace: Parameters<AnyScenario['shrink']>[0]): typeof trace {
   try {
-    return chosen.shrink(trace, { maxRuns: ATTEMPTS_MAX }).trace;
+    return loadedScenario.shrink(trace, { maxRuns: MAX_SHRINK_ATTEMPTS }).trace;
   } catch (error) {
     // A run that does not reproduce its violation is shown unshrunk.
     if (error instanceof Error && 'code' in error && error.code === 'NothingToShrink') return trace;

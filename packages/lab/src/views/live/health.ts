@@ -2,7 +2,7 @@
 import type { LiveState } from '../../../live-api.d.ts';
 import type { Words } from '../../ring/names.tsx';
 import { findLeader, type Scene, type SceneMember } from '../../run/scene.ts';
-import { type Caption, NUMBERS } from '../cluster/caption.ts';
+import { type Caption, NUMBER_WORDS } from '../cluster/caption.ts';
 import { computeLag, formatCount } from './live-scene.ts';
 
 /** Lag up to this many entries is ignored, because members are not polled at the same instant. */
@@ -41,7 +41,7 @@ export function describeHealth(state: LiveState, scene: Scene): Caption {
   const allUpText =
     members.length === 1
       ? 'The only member is up.'
-      : `All ${NUMBERS[members.length] ?? members.length} members are up.`;
+      : `All ${NUMBER_WORDS[members.length] ?? members.length} members are up.`;
   return {
     main: [`${allUpText} `, leader.id, ' leads, and every write reaches a majority.'],
     more: describeProgress(state, leader),
