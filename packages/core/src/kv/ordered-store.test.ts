@@ -28,9 +28,9 @@ const createMemoryStore = (): Subject => ({ store: new MemoryStore<Uint8Array>()
 function createOverlay(): Subject & { readonly store: OverlayStore<Uint8Array> } {
   const engine = new MemoryEngine(() => undefined);
   const store = new OverlayStore(engine.tree('t'), BYTES);
-  let frozen = false;
+  let isFrozen = false;
   const around = (choice: number): void => {
-    if (!frozen) engine.commit(1, { changes: new Map([['t', store.freeze()]]), record: utf8('r') });
+    if (!isFrozen) engine.commit(1, { changes: new Map([['t', store.freeze()]]), record: utf8('r') });
     else if (choice === 0) {
       engine.settle('error');
       store.thaw();
@@ -38,7 +38,7 @@ function createOverlay(): Subject & { readonly store: OverlayStore<Uint8Array> }
       engine.settle('done');
       store.settled(engine.tree('t'));
     }
-    frozen = !frozen;
+    isFrozen = !isFrozen;
   };
   return { store, around };
 }

@@ -269,7 +269,7 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
 
   #loadLayer(reader: ByteReader): Layer<Value> {
     const layer: Layer<Value> = new MemoryStore();
-    for (let left = reader.varint(); left > 0; left--) {
+    for (let remaining = reader.varint(); remaining > 0; remaining--) {
       const key = reader.bytes();
       const below = reader.bool();
       layer.put(key, { value: reader.bool() ? this.#codec.decode(key, reader.bytes()) : null, below });
@@ -345,7 +345,7 @@ class LayerCursor<Value> {
   constructor(layers: readonly Layer<Value>[], from: Uint8Array, to: Uint8Array | null, direction: Direction) {
     this.#cursors = layers.map((layer) => layer.cursor(from, to, direction));
     this.#sign = direction === 'ascending' ? 1 : -1;
-    this.#choose();
+    this.#selectNext();
   }
 
   get key(): Uint8Array | null {
@@ -360,12 +360,12 @@ class LayerCursor<Value> {
     for (const cursor of this.#cursors) {
       if (cursor.key !== null && (cursor === current || compareBytes(cursor.key, key) === 0)) cursor.next();
     }
-    this.#choose();
+    this.#selectNext();
     return cell.value === null || visit(key, cell.value);
   }
 
   /** Chooses the next key. If several layers have it, the newest one wins, because it comes first in the list. */
-  #choose(): void {
+  #selectNext(): void {
     this.#current = null;
     for (const cursor of this.#cursors) {
       if (cursor.key === null) continue;

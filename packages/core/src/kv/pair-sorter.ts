@@ -20,13 +20,13 @@ interface Merge {
 export class PairSorter {
   readonly #compare: (a: KeyValue, b: KeyValue) => number;
   readonly #maxCount: number;
-  readonly #stepPairs: number;
+  readonly #pairsPerStep: number;
   readonly #runs: Run[] = [];
   #merge: Merge | null = null;
 
   /** Pairs that `compare` considers equal are ordered by key. */
   constructor(compare: (a: KeyValue, b: KeyValue) => number, maxCount: number, stepPairs: number) {
-    this.#stepPairs = stepPairs;
+    this.#pairsPerStep = stepPairs;
     this.#compare = (a, b) => compare(a, b) || compareBytes(a.key, b.key);
     this.#maxCount = maxCount;
   }
@@ -46,7 +46,7 @@ export class PairSorter {
     const merge = this.#merge;
     const { left, right, pairs } = merge;
     const end = Math.min(this.#maxCount, left.pairs.length + right.pairs.length);
-    for (const stop = Math.min(end, pairs.length + this.#stepPairs); pairs.length < stop; ) {
+    for (const stop = Math.min(end, pairs.length + this.#pairsPerStep); pairs.length < stop; ) {
       const [a, b] = [left.pairs[merge.leftAt], right.pairs[merge.rightAt]];
       const isLeft = b === undefined || (a !== undefined && this.#compare(a, b) <= 0);
       pairs.push((isLeft ? a : b) as KeyValue);
@@ -61,8 +61,8 @@ export class PairSorter {
 
   /** Number of pairs that the sorter currently holds. */
   get size(): number {
-    const merged = this.#merge === null ? 0 : this.#merge.left.pairs.length + this.#merge.right.pairs.length;
-    return this.#runs.reduce((sum, { pairs }) => sum + pairs.length, merged);
+    const mergingCount = this.#merge === null ? 0 : this.#merge.left.pairs.length + this.#merge.right.pairs.length;
+    return this.#runs.reduce((sum, { pairs }) => sum + pairs.length, mergingCount);
   }
 
   /** All pairs in order, once the last step is done. */

@@ -17,9 +17,9 @@ export function revisionToGeneration(revision: number): number {
 }
 
 /**
- * Returns the key of the version with revision {main, sub}. A zero byte in the user's key is escaped as 0, 255, and the
- * key is terminated by 0, 1. So no key is a prefix of another, and the revision cannot be mistaken for a part of the
- * key.
+ * Returns the key of the version with revision {main, sub}, where `sub` orders the changes of one transaction. A zero
+ * byte in the user's key is escaped as 0, 255, and the key is terminated by 0, 1. So no key is a prefix of another, and
+ * the revision cannot be mistaken for a part of the key.
  */
 export function pastKey(generation: number, key: Uint8Array, main: number, sub: number): Uint8Array {
   return endWithRevision(escapeKey(generation, key, REVISION_BYTES), main, sub);
@@ -44,16 +44,16 @@ function endWithRevision(bytes: Uint8Array, main: number, sub: number): Uint8Arr
 }
 
 /** Writes big-endian without a DataView, because creating one takes longer than the rest of `pastKey`. */
-function writeU32(bytes: Uint8Array, at: number, value: number): void {
-  bytes[at] = value >>> 24;
-  bytes[at + 1] = value >>> 16;
-  bytes[at + 2] = value >>> 8;
-  bytes[at + 3] = value;
+function writeU32(bytes: Uint8Array, offset: number, value: number): void {
+  bytes[offset] = value >>> 24;
+  bytes[offset + 1] = value >>> 16;
+  bytes[offset + 2] = value >>> 8;
+  bytes[offset + 3] = value;
 }
 
-function readU32(bytes: Uint8Array, at: number): number {
+function readU32(bytes: Uint8Array, offset: number): number {
   let value = 0;
-  for (let i = at; i < at + 4; i++) value = value * 0x100 + (bytes[i] as number);
+  for (let i = offset; i < offset + 4; i++) value = value * 0x100 + (bytes[i] as number);
   return value;
 }
 
@@ -67,10 +67,10 @@ export function readPastKey(bytes: Uint8Array): {
   if (end < GENERATION_BYTES || bytes[end] !== 0 || bytes[end + 1] !== 1) throw malformedError();
   const key = new Uint8Array(end - GENERATION_BYTES);
   let length = 0;
-  for (let at = GENERATION_BYTES; at < end; at++) {
-    const byte = bytes[at] as number;
+  for (let offset = GENERATION_BYTES; offset < end; offset++) {
+    const byte = bytes[offset] as number;
     key[length++] = byte;
-    if (byte === 0 && bytes[++at] !== 0xff) throw malformedError();
+    if (byte === 0 && bytes[++offset] !== 0xff) throw malformedError();
   }
   const high = readU32(bytes, end + 2);
   const low = readU32(bytes, end + 6);
@@ -115,17 +115,17 @@ function writeGeneration(bytes: Uint8Array, generation: number): void {
  */
 function escapeKey(generation: number, key: Uint8Array, spareBytes: number): Uint8Array {
   const { length } = key;
-  let zeros = 0;
-  for (let i = 0; i < length; i++) if (key[i] === 0) zeros++;
-  const bytes = allocateSmall(GENERATION_BYTES + length + zeros + 2 + spareBytes);
+  let zeroCount = 0;
+  for (let i = 0; i < length; i++) if (key[i] === 0) zeroCount++;
+  const bytes = allocateSmall(GENERATION_BYTES + length + zeroCount + 2 + spareBytes);
   writeGeneration(bytes, generation);
-  let at = GENERATION_BYTES;
+  let offset = GENERATION_BYTES;
   for (let i = 0; i < length; i++) {
     const byte = key[i] as number;
-    bytes[at++] = byte;
-    if (byte === 0) bytes[at++] = 0xff;
+    bytes[offset++] = byte;
+    if (byte === 0) bytes[offset++] = 0xff;
   }
-  bytes[at] = 0;
-  bytes[at + 1] = 1;
+  bytes[offset] = 0;
+  bytes[offset + 1] = 1;
   return bytes;
 }

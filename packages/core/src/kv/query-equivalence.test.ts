@@ -14,7 +14,7 @@ import {
 import { CountCache } from './key-count.ts';
 import type { PairStream } from './query.ts';
 
-const KEYS = 6_000;
+const KEY_COUNT = 6_000;
 const ALL: RangeRequest = { type: 'range', key: utf8('k'), rangeEnd: utf8('l') };
 const machine = new KvStateMachine();
 
@@ -35,8 +35,8 @@ function drain(stream: PairStream): KeyValue[] {
 }
 
 beforeAll(() => {
-  for (let from = 0; from < KEYS; from += 100) {
-    apply(txn(...Array.from({ length: 100 }, (_, at) => ({ type: 'put' as const, key: keyAt(from + at) }))));
+  for (let from = 0; from < KEY_COUNT; from += 100) {
+    apply(txn(...Array.from({ length: 100 }, (_, index) => ({ type: 'put' as const, key: keyAt(from + index) }))));
   }
   apply({ type: 'compact', revision: 10 });
 });
@@ -60,8 +60,8 @@ test.each([0, 1, 2])('after %i steps, the rest of a long range can be read twice
   const head = Array.from({ length: steps }, () => range.next()).flat();
   const secondStream = defined(range.again() ?? undefined, 'an unsorted range can be read again');
   const rest = drain(range);
-  apply({ type: 'put', key: keyAt(KEYS - 1), value: utf8(`after ${steps}`) });
-  expect(head.length + rest.length).toBe(KEYS);
+  apply({ type: 'put', key: keyAt(KEY_COUNT - 1), value: utf8(`after ${steps}`) });
+  expect(head.length + rest.length).toBe(KEY_COUNT);
   expect(drain(secondStream)).toEqual(rest);
   range.close();
 });
@@ -80,7 +80,7 @@ test('the count cache evicts the least recently added count, and holds no long k
   counts.add(1, range, 1);
   counts.add(1_001, range, 1_001);
   expect([1, 2, 3, 1_001].map((revision) => counts.get(revision, range))).toEqual([1, undefined, 3, 1_001]);
-  const long = { from: new Uint8Array(2_000), to: null };
-  counts.add(1, long, 7);
-  expect([counts.get(1, long), counts.get(3, range)]).toEqual([undefined, 3]);
+  const longRange = { from: new Uint8Array(2_000), to: null };
+  counts.add(1, longRange, 7);
+  expect([counts.get(1, longRange), counts.get(3, range)]).toEqual([undefined, 3]);
 });

@@ -28,8 +28,8 @@ import type { OperationCounts, VersionsView } from './versioned-store.ts';
 
 /** Maximum size of everything that one transaction returns, with a fixed cost for each pair. */
 const MAX_FOUND_BYTES = 256 * 1024 * 1024;
-const PAIR_BYTES = 100;
-const STEP_OPERATIONS = 200;
+const PAIR_OVERHEAD_BYTES = 100;
+const OPERATIONS_PER_STEP = 200;
 
 /** The state that a query reads. Between two steps, the live state may be replaced by a snapshot of it. */
 export interface QueryState {
@@ -44,7 +44,7 @@ export interface QueryState {
 export type QueryRequest = LeaseGetRequest | LeaseListRequest | TxnRequest;
 type Steps<Value> = Generator<undefined, Value, undefined>;
 
-export function* answerInSteps(state: QueryState, request: QueryRequest, caller: Caller | null): Steps<KvResult> {
+export function* runQueryInSteps(state: QueryState, request: QueryRequest, caller: Caller | null): Steps<KvResult> {
   switch (request.type) {
     case 'leaseGet':
       return yield* leaseGet(state, request);
@@ -122,10 +122,10 @@ class TxnSteps {
     return { type: 'txn', header: { revision: 0 }, succeeded, responses };
   }
 
-  /** Yields after every `STEP_OPERATIONS` operations. Most operations read a single key, so many fit into one step. */
+  /** Yields after every `OPERATIONS_PER_STEP` operations. Most operations read a single key, so many fit into one step. */
   *#maybeYield(): Steps<void> {
     this.#operations++;
-    if (this.#operations % STEP_OPERATIONS === 0) yield;
+    if (this.#operations % OPERATIONS_PER_STEP === 0) yield;
   }
 
   *#runOperation(operation: RequestOp): Steps<ResponseOp | KvErrorCode> {
@@ -157,7 +157,7 @@ class TxnSteps {
     while (!reading.isDone) {
       for (const pair of reading.next(this.#state.store)) {
         kvs.push(pair);
-        this.#foundBytes += PAIR_BYTES + pair.key.length + pair.value.length;
+        this.#foundBytes += PAIR_OVERHEAD_BYTES + pair.key.length + pair.value.length;
       }
       if (this.#foundBytes > MAX_FOUND_BYTES) return 'requestTooLarge';
       if (!reading.isDone) yield;

@@ -12,9 +12,9 @@ import {
 } from './index.ts';
 
 /** More keys than a query can read synchronously, so that it must continue in steps. */
-const MANY = 6_000;
+const MANY_KEYS = 6_000;
 const LEASE = 7n;
-const ALL = { key: utf8('\0'), rangeEnd: utf8('\0') };
+const ALL_KEYS = { key: utf8('\0'), rangeEnd: utf8('\0') };
 
 let machine: KvStateMachine;
 
@@ -28,15 +28,15 @@ function put(key: string, value = 'x', lease = 0n): TxnRequest['success'][number
   return { type: 'put', key: utf8(key), value: utf8(value), lease };
 }
 
-/** Runs a query to completion. `between` is called before each of its steps. */
-function runToEnd(request: KvRequest, between: () => void = () => undefined): { result: KvResult; steps: number } {
+/** Runs a query to completion. `beforeStep` is called before each of its steps. */
+function runToEnd(request: KvRequest, beforeStep: () => void = () => undefined): { result: KvResult; steps: number } {
   const reading = machine.read(request);
   if (reading.type === 'ok' || reading.type === 'error') return { result: reading, steps: 0 };
   let steps = 0;
   if (reading.type === 'steps') {
     let result: KvResult | null = null;
     for (; result === null; steps++) {
-      between();
+      beforeStep();
       result = reading.next();
     }
     reading.close();
@@ -44,7 +44,7 @@ function runToEnd(request: KvRequest, between: () => void = () => undefined): { 
   }
   const kvs = [];
   for (; !reading.isDone; steps++) {
-    between();
+    beforeStep();
     kvs.push(...reading.next());
   }
   const { more, count } = reading.outcome;
@@ -56,16 +56,16 @@ function runToEnd(request: KvRequest, between: () => void = () => undefined): { 
 beforeAll(() => {
   machine = new KvStateMachine();
   apply({ type: 'leaseGrant', id: LEASE, ttlSeconds: 60 });
-  for (let from = 0; from < MANY; from += 100) {
-    const success = Array.from({ length: 100 }, (_, at) => put(`k${String(from + at).padStart(5, '0')}`, 'x', LEASE));
+  for (let from = 0; from < MANY_KEYS; from += 100) {
+    const success = Array.from({ length: 100 }, (_, index) => put(`k${String(from + index).padStart(5, '0')}`, 'x', LEASE));
     apply({ type: 'txn', compare: [], success, failure: [] });
   }
-  for (let id = 100; id < 100 + MANY; id++) apply({ type: 'leaseGrant', id: BigInt(id), ttlSeconds: 60 });
+  for (let id = 100; id < 100 + MANY_KEYS; id++) apply({ type: 'leaseGrant', id: BigInt(id), ttlSeconds: 60 });
 });
 
-const range: RangeRequest = { type: 'range', ...ALL };
-const isUnmodified: Compare = { ...ALL, target: 'mod', result: 'less', modRevision: 1_000 };
-const valueIsY: Compare = { ...ALL, target: 'value', result: 'equal', value: utf8('y') };
+const range: RangeRequest = { type: 'range', ...ALL_KEYS };
+const isUnmodified: Compare = { ...ALL_KEYS, target: 'mod', result: 'less', modRevision: 1_000 };
+const valueIsY: Compare = { ...ALL_KEYS, target: 'value', result: 'equal', value: utf8('y') };
 
 const LONG_QUERIES: [string, OwnRequest][] = [
   ['a range', range],
@@ -82,7 +82,7 @@ describe('a long query', () => {
     let writes = 0;
     const { result, steps } = runToEnd(request, () => {
       apply(put(`k${String(writes++).padStart(5, '0')}`, 'new') as KvRequest);
-      apply({ type: 'leaseRevoke', id: BigInt(100 + MANY - writes) });
+      apply({ type: 'leaseRevoke', id: BigInt(100 + MANY_KEYS - writes) });
     });
     expect(steps).toBeGreaterThan(1);
     expect(result).toEqual(expected);
@@ -92,7 +92,7 @@ describe('a long query', () => {
     const steps = (end: string): number => runToEnd({ type: 'range', key: utf8('k0'), rangeEnd: utf8(end) }).steps;
     expect(steps('k00100')).toBe(0);
     expect(steps('k05900')).toBeGreaterThan(steps('k04000'));
-    const gets: RangeRequest[] = Array.from({ length: 100 }, (_, at) => ({ type: 'range', key: utf8(`k000${at}`) }));
+    const gets: RangeRequest[] = Array.from({ length: 100 }, (_, index) => ({ type: 'range', key: utf8(`k000${index}`) }));
     expect(runToEnd({ type: 'txn', compare: [], success: gets, failure: [] }).steps).toBe(0);
   });
 });

@@ -9,7 +9,7 @@ import type { KvErrorCode } from './errors.ts';
 import { execute, type KvState } from './execute.ts';
 import { hasFilter, toKeyValue } from './execute-range.ts';
 import type { CountCache } from './key-count.ts';
-import { answerInSteps, checkRevision, type QueryState } from './query-steps.ts';
+import { runQueryInSteps, checkRevision, type QueryState } from './query-steps.ts';
 import { RangeReading } from './range-reading.ts';
 import type { KeyValue, KvRequest, KvResult, OwnRequest, RangeRequest, RangeResponse } from './request.ts';
 import type { VersionsView } from './versioned-store.ts';
@@ -35,11 +35,11 @@ export class LongRange implements PairStream {
   #bufferedPairs: readonly KeyValue[];
   #isClosed = false;
 
-  constructor(reading: RangeReading, view: VersionsView, first: readonly KeyValue[]) {
+  constructor(reading: RangeReading, view: VersionsView, buffered: readonly KeyValue[]) {
     this.#reading = reading;
     this.#view = view;
     this.revision = view.revision;
-    this.#bufferedPairs = first;
+    this.#bufferedPairs = buffered;
   }
 
   /** Whether the pairs are sorted, which takes memory for all of them. */
@@ -61,9 +61,9 @@ export class LongRange implements PairStream {
   /** Returns the next pairs. Throws `StateReplaced` if a newer state has replaced the store meanwhile. */
   next(): readonly KeyValue[] {
     if (this.#bufferedPairs.length === 0) return this.#reading.next(this.#view);
-    const first = this.#bufferedPairs;
+    const buffered = this.#bufferedPairs;
     this.#bufferedPairs = [];
-    return first;
+    return buffered;
   }
 
   /**
@@ -72,16 +72,16 @@ export class LongRange implements PairStream {
    */
   again(): PairStream | null {
     const pairs = this.#reading.following();
-    let first = this.#bufferedPairs;
+    let buffered = this.#bufferedPairs;
     if (pairs === null) return null;
     return {
       get isDone() {
-        return first.length === 0 && pairs.isDone;
+        return buffered.length === 0 && pairs.isDone;
       },
       next: () => {
-        if (first.length === 0) return pairs.next(this.#view);
-        const next = first;
-        first = [];
+        if (buffered.length === 0) return pairs.next(this.#view);
+        const next = buffered;
+        buffered = [];
         return next;
       },
     };
@@ -102,10 +102,10 @@ export class LongRange implements PairStream {
 export class LongQuery {
   readonly type = 'steps';
   readonly #state: QueryState;
-  readonly #steps: ReturnType<typeof answerInSteps>;
+  readonly #steps: ReturnType<typeof runQueryInSteps>;
   #isClosed = false;
 
-  constructor(state: QueryState, steps: ReturnType<typeof answerInSteps>) {
+  constructor(state: QueryState, steps: ReturnType<typeof runQueryInSteps>) {
     this.#state = state;
     this.#steps = steps;
   }
@@ -134,8 +134,8 @@ export function runQuery(state: KvState, query: KvRequest, countCache: CountCach
   if (query.type !== 'client') return runAuthorizedQuery(state, query, countCache, null);
   const { caller, request } = query;
   // For `leaseList`, check only the login here. Permission for each lease's keys is checked while listing.
-  const refusal = checkPermission(state, caller, request.type === 'leaseList' ? FOR_USERS : request);
-  return refusal === null ? runAuthorizedQuery(state, request, countCache, caller) : { type: 'error', code: refusal };
+  const rejection = checkPermission(state, caller, request.type === 'leaseList' ? FOR_USERS : request);
+  return rejection === null ? runAuthorizedQuery(state, request, countCache, caller) : { type: 'error', code: rejection };
 }
 
 function runAuthorizedQuery(
@@ -149,15 +149,15 @@ function runAuthorizedQuery(
     return execute(state, request, NO_ENTRY);
   }
   const { store, leases, auth, rules } = state;
-  const from: QueryState = { store, leases, auth, rules, known: countCache, operations: store.operations };
-  const steps = answerInSteps(from, request, caller);
+  const queryState: QueryState = { store, leases, auth, rules, known: countCache, operations: store.operations };
+  const steps = runQueryInSteps(queryState, request, caller);
   for (let step = 0; step < INLINE_STEPS; step++) {
     const { done, value } = steps.next();
     if (done === true) return value;
   }
-  from.store = store.view();
-  from.leases = leases.snapshot();
-  return new LongQuery(from, steps);
+  queryState.store = store.view();
+  queryState.leases = leases.snapshot();
+  return new LongQuery(queryState, steps);
 }
 
 function readRange({ store }: KvState, request: RangeRequest, countCache: CountCache): KvResult | LongRange {

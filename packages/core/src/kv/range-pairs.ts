@@ -56,7 +56,7 @@ class PairsByKey implements PairSource {
   #foundCount = 0;
   walked = 0;
   more = false;
-  #last: { readonly key: Uint8Array; readonly position: number } | null = null;
+  #lastPair: { readonly key: Uint8Array; readonly position: number } | null = null;
 
   constructor(request: RangeRequest, options: PairsOptions, isDescending = false) {
     this.#request = request;
@@ -74,8 +74,8 @@ class PairsByKey implements PairSource {
   }
 
   get nextPage(): PairSource['nextPage'] {
-    if (this.#last === null) return null;
-    const { key, position: before } = this.#last;
+    if (this.#lastPair === null) return null;
+    const { key, position: before } = this.#lastPair;
     const { from, to } = this.#options.range;
     return { range: this.#walk.isDescending ? { from, to: key } : { from: successor(key), to }, before };
   }
@@ -84,8 +84,8 @@ class PairsByKey implements PairSource {
     const request = this.#request;
     const pairs: KeyValue[] = [];
     // Read one key beyond the limit, to find out whether there are more.
-    const wanted = hasFilter(request) ? NO_LIMIT : this.#limit - this.#foundCount + 1;
-    for (const version of this.#walk.next(view, wanted)) {
+    const maxCount = hasFilter(request) ? NO_LIMIT : this.#limit - this.#foundCount + 1;
+    for (const version of this.#walk.next(view, maxCount)) {
       this.walked++;
       if (this.more || !passesFilters(request, version)) continue;
       if (this.#foundCount === this.#limit) {
@@ -93,7 +93,7 @@ class PairsByKey implements PairSource {
         continue;
       }
       this.#foundCount++;
-      this.#last = { key: version.key, position: this.walked };
+      this.#lastPair = { key: version.key, position: this.walked };
       pairs.push(toKeyValue(version, request.keysOnly === true));
     }
     return pairs;
@@ -110,19 +110,19 @@ class SortedPairs implements PairSource {
   readonly isSorted = true;
   readonly #request: RangeRequest;
   readonly #limit: number;
-  readonly #size: StepSize;
+  readonly #stepSize: StepSize;
   readonly #source: PairsByKey;
   readonly #sorter: PairSorter;
   readonly nextPage = null;
   /** Null until sorting is complete. */
   #sorted: readonly KeyValue[] | null = null;
-  #at = 0;
+  #position = 0;
   problem: KvErrorCode | null = null;
 
   constructor(request: RangeRequest, options: PairsOptions) {
     this.#request = request;
     this.#limit = effectiveLimit(request);
-    this.#size = options.size;
+    this.#stepSize = options.size;
     const { sortTarget, sortOrder = 'none', keysOnly = false } = request;
     // With sort order `none`, etcd sorts only the first `limit + 1` keys of the range.
     const sortsPrefixOnly = sortOrder === 'none' && this.#limit < NO_LIMIT && !hasFilter(request);
@@ -136,7 +136,7 @@ class SortedPairs implements PairSource {
   }
 
   get isDone(): boolean {
-    return this.problem !== null || (this.#sorted !== null && this.#at >= Math.min(this.#sorted.length, this.#limit));
+    return this.problem !== null || (this.#sorted !== null && this.#position >= Math.min(this.#sorted.length, this.#limit));
   }
 
   get more(): boolean {
@@ -162,9 +162,9 @@ class SortedPairs implements PairSource {
 
   #page(sorted: readonly KeyValue[]): readonly KeyValue[] {
     const pairs: KeyValue[] = [];
-    const end = Math.min(sorted.length, this.#limit, this.#at + this.#size.versions);
-    for (let bytes = 0; this.#at < end && bytes < this.#size.bytes; this.#at++) {
-      const pair = sorted[this.#at] as KeyValue;
+    const end = Math.min(sorted.length, this.#limit, this.#position + this.#stepSize.versions);
+    for (let bytes = 0; this.#position < end && bytes < this.#stepSize.bytes; this.#position++) {
+      const pair = sorted[this.#position] as KeyValue;
       bytes += pair.key.length + pair.value.length;
       pairs.push(this.#request.keysOnly === true ? { ...pair, value: EMPTY_BYTES } : pair);
     }

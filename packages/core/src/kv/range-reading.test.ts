@@ -14,7 +14,7 @@ function apply(machine: KvStateMachine, request: KvRequest): void {
   machine.apply({ term: 1, index, origin, command: encodeKvRequest(request) });
 }
 
-interface Answer {
+interface RangeResult {
   readonly kvs: readonly KeyValue[];
   readonly more: boolean;
   readonly count: number;
@@ -24,7 +24,7 @@ interface Answer {
  * Reads a range in steps. After each step that has found pairs, it also reads the remaining pairs through a second
  * stream and checks that both agree.
  */
-function read(machine: KvStateMachine, request: RangeRequest, countCache: CountCache, size: StepSize): Answer {
+function readInSteps(machine: KvStateMachine, request: RangeRequest, countCache: CountCache, size: StepSize): RangeResult {
   const view = machine.versions.view();
   const reading = new RangeReading(request, view, countCache, size);
   const kvs: KeyValue[] = [];
@@ -78,8 +78,8 @@ describe('a range that is read in steps', () => {
         fc.array(writes, { minLength: 1, maxLength: 30, size: 'max' }),
         fc.array(requests, { minLength: 1, maxLength: 20, size: 'max' }),
         sizes,
-        (first, writeList, requestList, size) => {
-          const machine = createMachineAt(first);
+        (firstRevision, writeList, requestList, size) => {
+          const machine = createMachineAt(firstRevision);
           const countCache = new CountCache();
           for (const { key, value, times } of writeList) {
             for (let time = 0; time < times; time++) {
@@ -92,15 +92,15 @@ describe('a range that is read in steps', () => {
               type: 'range',
               key: utf8(key),
               rangeEnd: utf8(end),
-              revision: Math.max(first, machine.revision() - back),
-              minModRevision: minMod === 0 ? 0 : first + minMod,
-              maxCreateRevision: maxCreate === 0 ? 0 : first + 3 * maxCreate,
+              revision: Math.max(firstRevision, machine.revision() - back),
+              minModRevision: minMod === 0 ? 0 : firstRevision + minMod,
+              maxCreateRevision: maxCreate === 0 ? 0 : firstRevision + 3 * maxCreate,
               ...more,
             };
             const expected = machine.query(request);
             if (expected.type !== 'ok' || expected.response.type !== 'range') throw new Error('a range is answered');
             const { kvs, more: hasMore, count } = expected.response;
-            expect(read(machine, request, countCache, size)).toEqual({ kvs, more: hasMore, count });
+            expect(readInSteps(machine, request, countCache, size)).toEqual({ kvs, more: hasMore, count });
           }
         },
       ),
@@ -111,10 +111,10 @@ describe('a range that is read in steps', () => {
   test('scans little more than one page of keys per page, even at an old revision', () => {
     const keys = 3_000;
     const machine = createMachineAt(1);
-    const name = (at: number): Uint8Array => utf8(`k${String(at).padStart(4, '0')}`);
-    for (let at = 0; at < keys; at++) apply(machine, { type: 'put', key: name(at), value: utf8('old') });
+    const makeKey = (index: number): Uint8Array => utf8(`k${String(index).padStart(4, '0')}`);
+    for (let index = 0; index < keys; index++) apply(machine, { type: 'put', key: makeKey(index), value: utf8('old') });
     const revision = machine.revision();
-    for (let at = 0; at < keys; at += 2) apply(machine, { type: 'put', key: name(at), value: utf8('new') });
+    for (let index = 0; index < keys; index += 2) apply(machine, { type: 'put', key: makeKey(index), value: utf8('new') });
     const countCache = new CountCache();
     const view = machine.versions.view();
     let visits = 0;
@@ -127,7 +127,7 @@ describe('a range that is read in steps', () => {
         }),
       );
     }
-    const page = (from: Uint8Array): { readonly kvs: KeyValue[]; readonly looks: number; readonly count: number } => {
+    const readPage = (from: Uint8Array): { readonly kvs: KeyValue[]; readonly looks: number; readonly count: number } => {
       visits = 0;
       const request = { type: 'range', key: from, rangeEnd: utf8('l'), revision, limit: 100 } as const;
       const reading = new RangeReading(request, view, countCache, STEP);
@@ -135,11 +135,11 @@ describe('a range that is read in steps', () => {
       while (!reading.isDone) kvs.push(...reading.next(view));
       return { kvs, looks: visits, count: reading.count };
     };
-    let { kvs, count } = page(name(0));
+    let { kvs, count } = readPage(makeKey(0));
     expect([kvs.length, count]).toEqual([100, keys]);
-    for (let read = 100; read < keys; read += 100) {
-      const next = page(successor((kvs.at(-1) as KeyValue).key));
-      expect([next.kvs.length, next.count]).toEqual([100, keys - read]);
+    for (let readInSteps = 100; readInSteps < keys; readInSteps += 100) {
+      const next = readPage(successor((kvs.at(-1) as KeyValue).key));
+      expect([next.kvs.length, next.count]).toEqual([100, keys - readInSteps]);
       expect(next.kvs.every(({ value }) => text(value) === 'old')).toBe(true);
       expect(next.looks).toBeLessThan(300);
       ({ kvs, count } = next);

@@ -16,7 +16,7 @@ export class RangeReading {
   readonly #range: KeyRange;
   readonly #revision: number;
   readonly #countCache: CountCache;
-  readonly #size: StepSize;
+  readonly #stepSize: StepSize;
   /** The source of the key-value pairs, or null for a count-only request. */
   readonly #pairs: PairSource | null;
   #counter: KeyCount | null = null;
@@ -27,11 +27,14 @@ export class RangeReading {
     this.#range = { from: key, to: upperBound(key, rangeEnd) };
     this.#revision = revision > 0 ? revision : view.revision;
     this.#countCache = cached;
-    this.#size = size;
+    this.#stepSize = size;
     this.#pairs = countOnly ? null : createPairs(request, { range: this.#range, revision: this.#revision, size }, view);
   }
 
-  /** Whether there are more pairs than the limit of the request. Known at the end, like `count` and `problem`. */
+  /**
+   * Whether there are more pairs than the limit of the request. Valid once `isDone` is true, like `count` and
+   * `problem`.
+   */
   get more(): boolean {
     return this.#pairs?.more ?? false;
   }
@@ -68,7 +71,7 @@ export class RangeReading {
     if (this.#counter === null) {
       const cached = this.#countCache.get(this.#revision, this.#range);
       if (cached !== undefined) return this.#cacheCount(cached);
-      this.#counter = new KeyCount(rest, this.#revision, this.#size);
+      this.#counter = new KeyCount(rest, this.#revision, this.#stepSize);
     }
     if (!this.#counter.step(view)) return;
     this.#count = walked + this.#counter.value;

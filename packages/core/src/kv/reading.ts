@@ -55,7 +55,7 @@ export class VersionReader {
     revision: number,
     limit: number,
   ): RangeResult {
-    const ended = this.#findSupersededAfter(view, revision, from, to);
+    const superseded = this.#findSupersededAfter(view, revision, from, to);
     const versions: Version[] = [];
     let count = 0;
     let next = 0;
@@ -66,14 +66,14 @@ export class VersionReader {
     view.current.scan(from, to, (key, version) => {
       this.#charge(version);
       if (version.modRevision > revision) return true;
-      for (let other = ended[next]; other !== undefined && compareBytes(other.key, key) < 0; other = ended[next]) {
+      for (let other = superseded[next]; other !== undefined && compareBytes(other.key, key) < 0; other = superseded[next]) {
         add(other);
         next++;
       }
       add(version);
       return true;
     });
-    for (const other of ended.slice(next)) add(other);
+    for (const other of superseded.slice(next)) add(other);
     return { versions, count };
   }
 
@@ -83,8 +83,8 @@ export class VersionReader {
    */
   #findSupersededAfter(view: VersionsView, revision: number, from: Uint8Array, to: Uint8Array | null): Version[] {
     const found: Version[] = [];
-    const last = revisionToGeneration(view.revision);
-    for (let generation = revisionToGeneration(revision + 1); generation <= last; generation++) {
+    const lastGeneration = revisionToGeneration(view.revision);
+    for (let generation = revisionToGeneration(revision + 1); generation <= lastGeneration; generation++) {
       const end = to === null ? beforeGeneration(generation + 1) : beforeRevisions(generation, to);
       view.past.scan(beforeRevisions(generation, from), end, (_, version) => {
         // Compacted versions are not charged, so that a read costs the same on all members, however far their

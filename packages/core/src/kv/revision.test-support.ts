@@ -3,7 +3,9 @@ import { SessionTable } from '../consensus/sessions.ts';
 import { AuthTable } from './auth/auth-table.ts';
 import { KvStateMachine } from './state-machine.ts';
 
-/** A revision shortly before a generation boundary (past-key.ts). */
+/**
+ * A revision shortly before the end of a generation, the block of revisions by which past-key.ts groups past versions.
+ */
 export const END_OF_GENERATION = 16_370;
 
 /** Returns an empty store at this revision. */

@@ -83,13 +83,13 @@ describe('the rules version', () => {
   });
 
   it('an entry, snapshot or store with an unknown version is rejected and changes nothing (K21)', () => {
-    const old = populate(new KvStateMachine(undefined, undefined, 0));
-    const before = serialize(old);
-    expect(() => apply(old, encodeRaise(1))).toThrow(unsupportedError);
-    const newer = populate(new KvStateMachine());
-    apply(newer, encodeRaise(1));
-    expect(() => old.load(new ByteReader(serialize(newer)))).toThrow(unsupportedError);
-    expect(serialize(old)).toEqual(before);
+    const olderMachine = populate(new KvStateMachine(undefined, undefined, 0));
+    const before = serialize(olderMachine);
+    expect(() => apply(olderMachine, encodeRaise(1))).toThrow(unsupportedError);
+    const newerMachine = populate(new KvStateMachine());
+    apply(newerMachine, encodeRaise(1));
+    expect(() => olderMachine.load(new ByteReader(serialize(newerMachine)))).toThrow(unsupportedError);
+    expect(serialize(olderMachine)).toEqual(before);
 
     const storage = new MemoryStorage();
     const durable = open(storage, 1);

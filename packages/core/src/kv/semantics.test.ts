@@ -20,7 +20,7 @@ function apply(request: KvRequest) {
 }
 
 const key = utf8;
-const END = utf8('\0');
+const UNBOUNDED_END = utf8('\0');
 
 function putOp(name: string, value = 'v', more: Partial<PutRequest> = {}): PutRequest {
   return { type: 'put', key: key(name), value: utf8(value), ...more };
@@ -191,7 +191,7 @@ describe('put and delete', () => {
     expect(put('a', '3')).toMatchObject({ response: { prevKv: null } });
     expect(apply(del('a'))).toMatchObject({ response: { deleted: 1, prevKvs: [{ value: utf8('3'), version: 3 }] } });
     put('a', '4');
-    expect(apply({ type: 'deleteRange', key: key('a'), rangeEnd: END })).toMatchObject({
+    expect(apply({ type: 'deleteRange', key: key('a'), rangeEnd: UNBOUNDED_END })).toMatchObject({
       response: { deleted: 1, prevKvs: [] },
     });
   });
@@ -218,7 +218,7 @@ describe('put and delete', () => {
     expect(machine.keyCount()).toBe(0);
   });
 
-  test('over 1.5 MiB: "request is too large"', () => {
+  test('a put of over 1.5 MiB fails with "request is too large"', () => {
     const large: PutRequest = { type: 'put', key: key('a'), value: new Uint8Array(1.5 * 1024 * 1024) };
     expect(apply(large)).toEqual(error('requestTooLarge'));
     expect(apply({ ...large, value: new Uint8Array(1.5 * 1024 * 1024 - 1) })).toMatchObject({ type: 'ok' });
@@ -231,12 +231,12 @@ describe('compares', () => {
   test('VALUE on a missing key is always false', () => {
     for (const result of ['equal', 'notEqual', 'greater', 'less'] as const) {
       expect(succeeds({ ...keyA, target: 'value', result, value: utf8('') })).toBe(false);
-      expect(succeeds({ ...keyA, rangeEnd: END, target: 'value', result, value: utf8('x') })).toBe(false);
+      expect(succeeds({ ...keyA, rangeEnd: UNBOUNDED_END, target: 'value', result, value: utf8('x') })).toBe(false);
     }
   });
 
   test('VERSION, CREATE, MOD and LEASE treat a missing key as 0, and an empty range as one such key', () => {
-    for (const keyRange of [keyA, { ...keyA, rangeEnd: END }]) {
+    for (const keyRange of [keyA, { ...keyA, rangeEnd: UNBOUNDED_END }]) {
       expect(succeeds({ ...keyRange, target: 'version', result: 'equal', version: 0 })).toBe(true);
       expect(succeeds({ ...keyRange, target: 'create', result: 'equal', createRevision: 0 })).toBe(true);
       expect(succeeds({ ...keyRange, target: 'mod', result: 'less', modRevision: 1 })).toBe(true);
@@ -248,12 +248,12 @@ describe('compares', () => {
   test('every compare target works with every operator on an existing key', () => {
     put('a', 'm');
     put('a', 'm');
-    const checkOperators = (buildCompare: (operand: number, result: Compare['result']) => Compare, at: number): void => {
+    const checkOperators = (buildCompare: (operand: number, result: Compare['result']) => Compare, actual: number): void => {
       const results = (operand: number) =>
         (['equal', 'notEqual', 'less', 'greater'] as const).map((result) => succeeds(buildCompare(operand, result)));
-      expect(results(at)).toEqual([true, false, false, false]);
-      expect(results(at + 1)).toEqual([false, true, true, false]);
-      expect(results(at - 1)).toEqual([false, true, false, true]);
+      expect(results(actual)).toEqual([true, false, false, false]);
+      expect(results(actual + 1)).toEqual([false, true, true, false]);
+      expect(results(actual - 1)).toEqual([false, true, false, true]);
     };
     checkOperators((version, result) => ({ ...keyA, target: 'version', result, version }), 2);
     checkOperators((createRevision, result) => ({ ...keyA, target: 'create', result, createRevision }), 2);
@@ -265,15 +265,15 @@ describe('compares', () => {
   test('a range compare must hold for every key of the range', () => {
     put('a', 'x');
     put('b', 'x');
-    expect(succeeds({ ...keyA, rangeEnd: END, target: 'value', result: 'equal', value: utf8('x') })).toBe(true);
+    expect(succeeds({ ...keyA, rangeEnd: UNBOUNDED_END, target: 'value', result: 'equal', value: utf8('x') })).toBe(true);
     put('b', 'y');
-    expect(succeeds({ ...keyA, rangeEnd: END, target: 'value', result: 'equal', value: utf8('x') })).toBe(false);
+    expect(succeeds({ ...keyA, rangeEnd: UNBOUNDED_END, target: 'value', result: 'equal', value: utf8('x') })).toBe(false);
   });
 });
 
 describe('transactions', () => {
   test('a read inside a transaction sees the writes before it, not those after it (K7)', () => {
-    const read: RequestOp = { type: 'range', key: key('a'), rangeEnd: END };
+    const read: RequestOp = { type: 'range', key: key('a'), rangeEnd: UNBOUNDED_END };
     expect(txn([read, putOp('a'), read, putOp('b'), read])).toMatchObject({
       response: { responses: [{ count: 0 }, {}, { count: 1, header: { revision: 2 } }, {}, { count: 2 }] },
     });
@@ -356,13 +356,13 @@ describe('transactions', () => {
 
   test('a put that needs a key deleted by its own transaction is rejected without a crash (K17)', () => {
     put('a');
-    const keepingPuts = [putOp('a', '', { ignoreValue: true }), putOp('a', 'v', { ignoreLease: true })];
-    for (const keep of keepingPuts) {
-      expect(txn([del('a', '\0'), keep])).toEqual(error('keyNotFound'));
-      expect(txn([{ type: 'txn', compare: [], success: [del('a', '\0')], failure: [] }, keep])).toEqual(
+    const putsNeedingKey = [putOp('a', '', { ignoreValue: true }), putOp('a', 'v', { ignoreLease: true })];
+    for (const putNeedingKey of putsNeedingKey) {
+      expect(txn([del('a', '\0'), putNeedingKey])).toEqual(error('keyNotFound'));
+      expect(txn([{ type: 'txn', compare: [], success: [del('a', '\0')], failure: [] }, putNeedingKey])).toEqual(
         error('keyNotFound'),
       );
-      expect(txn([del('b', '\0'), keep])).toMatchObject({ type: 'ok' });
+      expect(txn([del('b', '\0'), putNeedingKey])).toMatchObject({ type: 'ok' });
     }
     expect(range('a')).toMatchObject({ kvs: [{ version: 3 }] });
   });

@@ -1,20 +1,20 @@
 /** Slabs are small, because a single key that stays in use keeps its whole slab in memory. */
 const SLAB_BYTES = 1024;
-const LARGE_BYTES = SLAB_BYTES / 8;
+const MAX_SMALL_BYTES = SLAB_BYTES / 8;
 
 let slab = new Uint8Array(SLAB_BYTES);
-let used = 0;
+let usedBytes = 0;
 
 /**
  * Returns zeroed bytes from a shared slab. A short array with its own buffer takes about 240 bytes, and a view about
  * 100.
  */
 export function allocateSmall(length: number): Uint8Array {
-  if (length > LARGE_BYTES) return new Uint8Array(length);
-  if (used + length > SLAB_BYTES) {
+  if (length > MAX_SMALL_BYTES) return new Uint8Array(length);
+  if (usedBytes + length > SLAB_BYTES) {
     slab = new Uint8Array(SLAB_BYTES);
-    used = 0;
+    usedBytes = 0;
   }
-  used += length;
-  return slab.subarray(used - length, used);
+  usedBytes += length;
+  return slab.subarray(usedBytes - length, usedBytes);
 }

@@ -18,8 +18,8 @@ test('blocks are read in their order, and rejected if one is missing or repeated
 });
 
 test('a block is rejected if any byte of its checksum or content has changed', () => {
-  for (let at = 4; at < first.block.length; at++) {
-    expect(() => read(first.block.map((byte, i) => (i === at ? byte ^ 1 : byte))), `byte ${at}`).toThrow('checksum');
+  for (let offset = 4; offset < first.block.length; offset++) {
+    expect(() => read(first.block.map((byte, i) => (i === offset ? byte ^ 1 : byte))), `byte ${offset}`).toThrow('checksum');
   }
 });
 

@@ -5,14 +5,14 @@ import { PolderError } from '../base/error.ts';
 
 const HEADER_BYTES = 8;
 /** A sanity limit, many times the maximum size of a request. */
-const CONTENT_BYTES_MAX = 64 * 1024 * 1024;
+const MAX_CONTENT_BYTES = 64 * 1024 * 1024;
 
 /** Returns the block, and the checksum for the next one. */
 export function encodeBlock(
   content: Uint8Array,
-  previous: number,
+  previousCrc: number,
 ): { readonly block: Uint8Array; readonly crc: number } {
-  const crc = crc32c(content, 0, content.length, previous);
+  const crc = crc32c(content, 0, content.length, previousCrc);
   const writer = new ByteWriter(content.length + HEADER_BYTES);
   writer.u32(content.length);
   writer.u32(crc);
@@ -36,7 +36,7 @@ export class BlockReader {
     while (rest.length >= HEADER_BYTES) {
       const header = new ByteReader(rest);
       const length = header.u32();
-      if (length > CONTENT_BYTES_MAX) throw malformedSnapshot('it has a block of an impossible size');
+      if (length > MAX_CONTENT_BYTES) throw malformedSnapshot('it has a block of an impossible size');
       const end = HEADER_BYTES + length;
       if (rest.length < end) break;
       const content = rest.subarray(HEADER_BYTES, end);
@@ -66,6 +66,6 @@ function concat(a: Uint8Array, b: Uint8Array): Uint8Array {
   return bytes;
 }
 
-export function malformedSnapshot(why: string, advice = 'Use another snapshot.'): PolderError {
-  return new PolderError('MalformedBytes', `The snapshot cannot be loaded: ${why}. ${advice}`);
+export function malformedSnapshot(reason: string, advice = 'Use another snapshot.'): PolderError {
+  return new PolderError('MalformedBytes', `The snapshot cannot be loaded: ${reason}. ${advice}`);
 }

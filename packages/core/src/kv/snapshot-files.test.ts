@@ -32,7 +32,7 @@ function serialize(machine: KvStateMachine): Uint8Array {
 }
 
 function writeInPieces(bytes: Uint8Array, sink: { write(piece: Uint8Array): void }): void {
-  for (let at = 0; at < bytes.length; at += 777) sink.write(bytes.subarray(at, at + 777));
+  for (let offset = 0; offset < bytes.length; offset += 777) sink.write(bytes.subarray(offset, offset + 777));
 }
 
 describe('inspecting a snapshot', () => {
@@ -72,15 +72,15 @@ describe('a snapshot for a new cluster', () => {
     apply(machine, { type: 'put', key: utf8('leased'), value: utf8('x'), lease: 7n });
     const restored = new KvStateMachine();
     const stage = restored.stageSnapshot();
-    const founder = new KvSnapshotFounder(stage, { skippedRevisions: 1_000 });
-    writeInPieces(serialize(machine), founder);
-    expect(founder.whole).toBe(true);
+    const rewriter = new KvSnapshotFounder(stage, { skippedRevisions: 1_000 });
+    writeInPieces(serialize(machine), rewriter);
+    expect(rewriter.whole).toBe(true);
     stage.install();
     const revision = machine.revision() + 1_000;
     expect([restored.revision(), restored.compactRevision()]).toEqual([revision, revision]);
-    const all: KvRequest = { type: 'range', key: new Uint8Array([0]), rangeEnd: new Uint8Array([0]) };
-    expect(extractKvs(restored.query(all))).toEqual(extractKvs(machine.query(all)));
-    expect(restored.query({ ...all, revision: revision - 1 })).toEqual({ type: 'error', code: 'compacted' });
+    const allKeys: KvRequest = { type: 'range', key: new Uint8Array([0]), rangeEnd: new Uint8Array([0]) };
+    expect(extractKvs(restored.query(allKeys))).toEqual(extractKvs(machine.query(allKeys)));
+    expect(restored.query({ ...allKeys, revision: revision - 1 })).toEqual({ type: 'error', code: 'compacted' });
     // No past versions are left, so the new cluster does not have to store them.
     const inspector = new KvSnapshotInspector();
     inspector.write(serialize(restored));
@@ -94,16 +94,16 @@ describe('a snapshot for a new cluster', () => {
     const machine = createUsedMachine();
     const restored = new KvStateMachine();
     const stage = restored.stageSnapshot();
-    const founder = new KvSnapshotFounder(stage);
-    writeInPieces(serialize(machine), founder);
-    expect(founder.whole).toBe(true);
+    const rewriter = new KvSnapshotFounder(stage);
+    writeInPieces(serialize(machine), rewriter);
+    expect(rewriter.whole).toBe(true);
     stage.install();
     expect(restored.appliedIndex()).toBe(1);
     expect(restored.configuration().length).toBe(0);
     expect(restored.contains(2, 5, 3)).toBe(false);
-    const all: KvRequest = { type: 'range', key: new Uint8Array([0]), rangeEnd: new Uint8Array([0]) };
+    const allKeys: KvRequest = { type: 'range', key: new Uint8Array([0]), rangeEnd: new Uint8Array([0]) };
     for (const revision of [0, 25, 60]) {
-      expect(restored.query({ ...all, revision })).toEqual(machine.query({ ...all, revision }));
+      expect(restored.query({ ...allKeys, revision })).toEqual(machine.query({ ...allKeys, revision }));
     }
     expect(restored.revision()).toBe(machine.revision());
     // A new member's first request is accepted, because the old sessions are gone.

@@ -26,21 +26,21 @@ function serialize(machine: KvStateMachine): Uint8Array {
   return writer.finish();
 }
 
-function* readPieces(source: SnapshotSource, sizeMax: number): Generator<Uint8Array> {
-  for (let piece = source.read(sizeMax); piece.length > 0; piece = source.read(sizeMax)) yield piece;
+function* readPieces(source: SnapshotSource, maxBytes: number): Generator<Uint8Array> {
+  for (let piece = source.read(maxBytes); piece.length > 0; piece = source.read(maxBytes)) yield piece;
 }
 
-function readSnapshot(machine: KvStateMachine, sizeMax: number): Uint8Array {
+function readSnapshot(machine: KvStateMachine, maxBytes: number): Uint8Array {
   const writer = new ByteWriter();
-  for (const piece of readPieces(machine.openSnapshot(), sizeMax)) writer.raw(piece);
+  for (const piece of readPieces(machine.openSnapshot(), maxBytes)) writer.raw(piece);
   return writer.finish();
 }
 
 describe('a snapshot of the key-value state', () => {
-  it('is transferred in pieces, and equal states give equal bytes, whatever the size of the pieces (R17, K15)', () => {
+  it('equal states give equal snapshot bytes, whatever the size of the transferred pieces (R17, K15)', () => {
     const machine = createFilledMachine();
     const bytes = readSnapshot(machine, 1_000_000);
-    for (const sizeMax of [7, 1_000, 32_768, 40_000]) expect(readSnapshot(machine, sizeMax)).toEqual(bytes);
+    for (const maxBytes of [7, 1_000, 32_768, 40_000]) expect(readSnapshot(machine, maxBytes)).toEqual(bytes);
     const other = new KvStateMachine();
     const stage = other.stageSnapshot();
     for (const piece of readPieces(machine.openSnapshot(), 997)) stage.write(piece);
@@ -93,9 +93,9 @@ describe('a snapshot of the key-value state', () => {
       expect(stage.whole).toBe(false);
     }
     fc.assert(
-      fc.property(fc.nat(bytes.length - 1), fc.integer({ min: 1, max: 255 }), (at, flip) => {
+      fc.property(fc.nat(bytes.length - 1), fc.integer({ min: 1, max: 255 }), (offset, flip) => {
         const damaged = bytes.slice();
-        damaged[at] = (damaged[at] as number) ^ flip;
+        damaged[offset] = (damaged[offset] as number) ^ flip;
         const stage = new KvStateMachine().stageSnapshot();
         let isRejected = false;
         try {
@@ -112,18 +112,18 @@ describe('a snapshot of the key-value state', () => {
   it('can be saved and loaded between two pieces, by sender and receiver (K15)', () => {
     const machine = createFilledMachine();
     const bytes = readSnapshot(machine, 1_000_000);
-    for (const at of [0, 5, 20_000, 90_000, bytes.length]) {
+    for (const offset of [0, 5, 20_000, 90_000, bytes.length]) {
       const source = machine.openSnapshot();
       const stage = new KvStateMachine().stageSnapshot();
-      if (at > 0) stage.write(source.read(at));
+      if (offset > 0) stage.write(source.read(offset));
       const writer = new ByteWriter();
       stage.save(writer);
       const target = new KvStateMachine();
       const restoredStage = target.stageSnapshot();
       restoredStage.load(new ByteReader(writer.finish()));
-      expect(source.rest()).toEqual(bytes.subarray(at));
+      expect(source.rest()).toEqual(bytes.subarray(offset));
       expect(source.rest()).toEqual(source.read(bytes.length));
-      restoredStage.write(bytes.subarray(at));
+      restoredStage.write(bytes.subarray(offset));
       restoredStage.install();
       expect(serialize(target)).toEqual(serialize(machine));
     }

@@ -88,8 +88,8 @@ export class KvSnapshotSource implements SnapshotSource {
     this.#position = { section: 'head', last: EMPTY_BYTES, items: 0, crc: 0, block: EMPTY_BYTES };
   }
 
-  read(sizeMax: number): Uint8Array {
-    return this.#read(this.#position, sizeMax);
+  read(maxBytes: number): Uint8Array {
+    return this.#read(this.#position, maxBytes);
   }
 
   rest(): Uint8Array {
@@ -103,14 +103,14 @@ export class KvSnapshotSource implements SnapshotSource {
     this.#view.past.close();
   }
 
-  #read(position: Position, sizeMax: number): Uint8Array {
-    const piece = new ByteWriter(Math.min(sizeMax, this.#reservedBytes));
-    while (piece.length < sizeMax) {
+  #read(position: Position, maxBytes: number): Uint8Array {
+    const piece = new ByteWriter(Math.min(maxBytes, this.#reservedBytes));
+    while (piece.length < maxBytes) {
       if (position.block.length === 0) this.#nextBlock(position);
       if (position.block.length === 0) break;
-      const taken = position.block.subarray(0, sizeMax - piece.length);
-      piece.raw(taken);
-      position.block = position.block.subarray(taken.length);
+      const chunk = position.block.subarray(0, maxBytes - piece.length);
+      piece.raw(chunk);
+      position.block = position.block.subarray(chunk.length);
     }
     return piece.take();
   }
@@ -135,7 +135,7 @@ export class KvSnapshotSource implements SnapshotSource {
       case 'head':
         return this.#head;
       case 'leases':
-        return this.#encodeItems(position, this.#view.leases, (to, lease) => LEASE.encode(to, lease));
+        return this.#encodeItems(position, this.#view.leases, (itemWriter, lease) => LEASE.encode(itemWriter, lease));
       case 'current':
       case 'past':
         return this.#encodeItems(position, this.#view[position.section], writeVersion);
@@ -166,25 +166,25 @@ export class KvSnapshotSource implements SnapshotSource {
 
 /** Receives a snapshot. Leases and versions go straight into their stores; only an incomplete block is buffered. */
 export class KvSnapshotStage implements SnapshotStage {
-  readonly #stage: (head: Head) => StagedState;
+  readonly #createStaged: (head: Head) => StagedState;
   readonly #install: (scalars: KvScalars, staged: StagedState) => void;
   readonly #blocks = new BlockReader();
   #head: Uint8Array = EMPTY_BYTES;
   #scalars: KvScalars | null = null;
   #staged: StagedState | null = null;
   /** Number of items of each kind that are still missing. */
-  #leasesLeft = 0;
-  #currentLeft = 0;
-  #pastLeft = 0;
+  #remainingLeases = 0;
+  #remainingCurrent = 0;
+  #remainingPast = 0;
 
   constructor(stage: (head: Head) => StagedState, install: (scalars: KvScalars, staged: StagedState) => void) {
-    this.#stage = stage;
+    this.#createStaged = stage;
     this.#install = install;
   }
 
   get whole(): boolean {
-    const left = this.#leasesLeft + this.#currentLeft + this.#pastLeft;
-    return this.#staged !== null && left === 0 && this.#blocks.isEmpty;
+    const remaining = this.#remainingLeases + this.#remainingCurrent + this.#remainingPast;
+    return this.#staged !== null && remaining === 0 && this.#blocks.isEmpty;
   }
 
   write(bytes: Uint8Array): void {
@@ -195,33 +195,33 @@ export class KvSnapshotStage implements SnapshotStage {
     if (this.#staged === null) return this.#onHead(content.slice());
     const reader = new ByteReader(content);
     while (reader.remaining > 0) {
-      if (this.#leasesLeft === 0) {
+      if (this.#remainingLeases === 0) {
         this.#add(this.#staged, readVersion(reader));
       } else {
         this.#staged.leases.add(LEASE.decode(reader));
-        this.#leasesLeft--;
+        this.#remainingLeases--;
       }
     }
   }
 
   #add({ versions, leases }: StagedState, version: Version): void {
-    const isPast = this.#currentLeft === 0;
-    if (isPast && this.#pastLeft === 0) throw malformedSnapshot('it has more versions than its first block announces');
+    const isPast = this.#remainingCurrent === 0;
+    if (isPast && this.#remainingPast === 0) throw malformedSnapshot('it has more versions than its first block announces');
     versions.add(version, isPast);
     if (isPast) {
-      this.#pastLeft--;
+      this.#remainingPast--;
     } else {
-      this.#currentLeft--;
+      this.#remainingCurrent--;
       leases.moveKey(version.key, NO_LEASE, version.lease);
     }
   }
 
   #onHead(head: Uint8Array): void {
     const decoded = decodeHead(head);
-    this.#staged = this.#stage(decoded);
-    this.#leasesLeft = decoded.leaseCount;
-    this.#currentLeft = decoded.currentCount;
-    this.#pastLeft = decoded.pastCount;
+    this.#staged = this.#createStaged(decoded);
+    this.#remainingLeases = decoded.leaseCount;
+    this.#remainingCurrent = decoded.currentCount;
+    this.#remainingPast = decoded.pastCount;
     this.#scalars = decoded.scalars;
     this.#head = head;
   }
@@ -258,10 +258,10 @@ export class KvSnapshotStage implements SnapshotStage {
     this.loadScalars(reader);
     if (this.#staged === null) return;
     const { versions, leases } = this.#staged;
-    for (let left = reader.varint(); left > 0; left--) leases.add(LEASE.decode(reader));
+    for (let remaining = reader.varint(); remaining > 0; remaining--) leases.add(LEASE.decode(reader));
     const { current, past } = versions.stores;
     for (const store of [current, past]) {
-      for (let left = reader.varint(); left > 0; left--) {
+      for (let remaining = reader.varint(); remaining > 0; remaining--) {
         const [key, version] = [reader.bytes(), readVersion(reader)];
         store.put(key, version);
         if (store === current) leases.moveKey(key, NO_LEASE, version.lease);
@@ -274,7 +274,7 @@ export class KvSnapshotStage implements SnapshotStage {
     this.#blocks.save(writer);
     writer.bytes(this.#head);
     if (this.#staged === null) return;
-    for (const left of [this.#leasesLeft, this.#currentLeft, this.#pastLeft]) writer.varint(left);
+    for (const remaining of [this.#remainingLeases, this.#remainingCurrent, this.#remainingPast]) writer.varint(remaining);
     this.#staged.versions.saveScalars(writer);
   }
 
@@ -283,9 +283,9 @@ export class KvSnapshotStage implements SnapshotStage {
     const head = reader.bytes();
     if (head.length === 0) return;
     this.#onHead(head);
-    this.#leasesLeft = reader.varint();
-    this.#currentLeft = reader.varint();
-    this.#pastLeft = reader.varint();
+    this.#remainingLeases = reader.varint();
+    this.#remainingCurrent = reader.varint();
+    this.#remainingPast = reader.varint();
     this.#staged?.versions.loadScalars(reader);
   }
 }

@@ -25,7 +25,7 @@ function serialize(machine: KvStateMachine): Uint8Array {
   return writer.finish();
 }
 
-const malformed = expect.objectContaining({ code: 'MalformedBytes' });
+const malformedError = expect.objectContaining({ code: 'MalformedBytes' });
 
 describe('exactly-once execution', () => {
   test('a late duplicate of an earlier put does nothing (R27, K10)', () => {
@@ -87,7 +87,7 @@ describe('hostile bytes', () => {
     const machine = new KvStateMachine();
     const before = serialize(machine);
     const apply = () => machine.apply({ term: 1, index: 1, origin: origin(1), command: new Uint8Array([1, 99]) });
-    expect(apply).toThrow(malformed);
+    expect(apply).toThrow(malformedError);
     expect(serialize(machine)).toEqual(before);
   });
 
@@ -102,20 +102,20 @@ describe('hostile bytes', () => {
       failure: [{ type: 'deleteRange', key: utf8('k') }],
     });
     const flip = fc.tuple(fc.nat(sample.length - 1), fc.nat(255));
-    const attempt = (bytes: Uint8Array): void => {
+    const tryDecode = (bytes: Uint8Array): void => {
       try {
         decodeKvRequest(bytes);
       } catch (cause) {
-        expect(cause).toEqual(malformed);
+        expect(cause).toEqual(malformedError);
       }
     };
-    fc.assert(fc.property(fc.uint8Array({ maxLength: 40 }), attempt));
+    fc.assert(fc.property(fc.uint8Array({ maxLength: 40 }), tryDecode));
     fc.assert(
       fc.property(fc.array(flip, { minLength: 1, maxLength: 3 }), fc.nat(sample.length), (flips, length) => {
         const bytes = sample.slice();
-        for (const [at, value] of flips) bytes[at] = value;
-        attempt(bytes);
-        attempt(bytes.subarray(0, length));
+        for (const [offset, value] of flips) bytes[offset] = value;
+        tryDecode(bytes);
+        tryDecode(bytes.subarray(0, length));
       }),
     );
   });
@@ -133,7 +133,7 @@ describe('hostile bytes', () => {
     const writer = new ByteWriter();
     writer.u8(1);
     for (let depth = 0; depth < 100_000; depth++) for (const byte of [4, 0, 1]) writer.u8(byte);
-    expect(() => decodeKvRequest(writer.finish())).toThrow(malformed);
+    expect(() => decodeKvRequest(writer.finish())).toThrow(malformedError);
   });
 
   test('an incomplete snapshot is rejected and leaves the state unchanged (K12)', () => {
@@ -142,7 +142,7 @@ describe('hostile bytes', () => {
     machine.apply({ term: 1, index: 2, origin: origin(2), command: put('B') });
     const bytes = serialize(machine);
     for (let length = 0; length < bytes.length; length++) {
-      expect(() => machine.load(new ByteReader(bytes.subarray(0, length)))).toThrow(malformed);
+      expect(() => machine.load(new ByteReader(bytes.subarray(0, length)))).toThrow(malformedError);
     }
     expect(serialize(machine)).toEqual(bytes);
   });
@@ -176,22 +176,22 @@ describe('the ordered store', () => {
         fc.array(operation, { minLength: 800, maxLength: 3000 }),
         fc.nat(2000),
         fc.nat(2000),
-        (list, a, b) => {
+        (operations, a, b) => {
           const store = new MemoryStore<number>();
           const model = new Map<number, number>();
           const key = (n: number) => new Uint8Array([n >> 8, n & 0xff]);
-          list.forEach(([isPut, n], i) => {
+          operations.forEach(([isPut, n], i) => {
             if (isPut || n % 3 > 0) {
               store.put(key(n), i);
               model.set(n, i);
             } else expect(store.delete(key(n))).toBe(model.delete(n));
           });
-          const frozen = store.snapshot();
+          const snapshot = store.snapshot();
           const expected = [...model].filter(([n]) => n >= a && n < b).sort((x, y) => x[0] - y[0]);
           for (const n of [...model.keys()]) if (n % 2 === 0) store.delete(key(n));
           const collect = (direction: 'scan' | 'scanBackward') => {
             const found: [number, number][] = [];
-            frozen[direction](key(a), key(b), (each, value) => {
+            snapshot[direction](key(a), key(b), (each, value) => {
               found.push([((each[0] as number) << 8) + (each[1] as number), value]);
               return true;
             });
@@ -199,9 +199,9 @@ describe('the ordered store', () => {
           };
           expect(collect('scan')).toEqual(expected);
           expect(collect('scanBackward')).toEqual(expected.reverse());
-          expect(frozen.count(key(a), key(b))).toBe(expected.length);
-          expect(frozen.size).toBe(model.size);
-          expect(frozen.count(new Uint8Array(0), null)).toBe(model.size);
+          expect(snapshot.count(key(a), key(b))).toBe(expected.length);
+          expect(snapshot.size).toBe(model.size);
+          expect(snapshot.count(new Uint8Array(0), null)).toBe(model.size);
         },
       ),
       { numRuns: 30 },

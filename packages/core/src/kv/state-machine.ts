@@ -37,7 +37,7 @@ function createMemoryStores(): KvStores {
 
 /** etcd's KV as a replicated state machine. Data, leases, users, sessions and the applied index are saved together. */
 export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResult> {
-  readonly #memory: 'copied' | 'shared';
+  readonly #memoryMode: 'copied' | 'shared';
   readonly #createStores: () => KvStores;
   readonly #onDamage: (error: PolderError) => void;
   readonly #store: VersionedStore;
@@ -47,7 +47,7 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
   readonly #rules: RulesVersion;
   readonly #countCache = new CountCache();
   /** The deletion in progress for the next entry, if that deletes many keys. */
-  #prepared: { readonly index: number; readonly deletion: LongDeletion } | null = null;
+  #pendingDeletion: { readonly index: number; readonly deletion: LongDeletion } | null = null;
   #sessions = new SessionTable();
   #appliedIndex = 0;
   #configuration = new Uint8Array(0);
@@ -69,7 +69,7 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
     this.#onDamage = onDamage;
     const rules = new RulesVersion(supportedRules);
     this.#rules = rules;
-    this.#memory = memory;
+    this.#memoryMode = memory;
     this.#createStores = createStores;
     this.#store = new VersionedStore(createStores);
     this.#leases = new LeaseTable(createStores());
@@ -87,7 +87,7 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
     return this.#rules;
   }
 
-  /** The rules version of the snapshot that is being staged, or 0 if there is none. */
+  /** The rules version (see rules.ts) of the snapshot that is being staged, or 0 if there is none. */
   get stagedRules(): number {
     return this.#stagedRules;
   }
@@ -140,27 +140,27 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
    */
   prepare(entry: Entry): boolean {
     const { origin, index, command } = entry;
-    if (this.#prepared?.index !== index) {
+    if (this.#pendingDeletion?.index !== index) {
       this.dropPrepared();
       if (origin === null || !isDeletion(command)) return true;
-      const request = decodeKvRequest(command, this.#memory);
+      const request = decodeKvRequest(command, this.#memoryMode);
       const isValid = checkKvRequest(request, this.#limits) === null;
       const deletion = isValid ? LongDeletion.begin(this.#state, request, entry) : null;
       if (deletion === null) return true;
-      this.#prepared = { index, deletion };
+      this.#pendingDeletion = { index, deletion };
     }
-    return !this.#prepared.deletion.step();
+    return !this.#pendingDeletion.deletion.step();
   }
 
   /** Whether a deletion has begun that `apply` has not finished. */
   get isPreparing(): boolean {
-    return this.#prepared !== null;
+    return this.#pendingDeletion !== null;
   }
 
   /** Abandons the deletion in progress. Must be called before anything other than `apply` changes the stores. */
   dropPrepared(): void {
-    this.#prepared?.deletion.drop();
-    this.#prepared = null;
+    this.#pendingDeletion?.deletion.drop();
+    this.#pendingDeletion = null;
   }
 
   /**
@@ -186,12 +186,12 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
         this.#registers = applyEpochChange(this.#registers, entry.command, this.#configuration);
       return null;
     }
-    const request = decodeKvRequest(entry.command, this.#memory);
+    const request = decodeKvRequest(entry.command, this.#memoryMode);
     this.#appliedIndex = entry.index;
     const isNew = this.#sessions.admit(entry.origin);
-    const deletion = isNew && this.#prepared?.deletion.isRefused === false ? this.#prepared.deletion : null;
+    const deletion = isNew && this.#pendingDeletion?.deletion.isRefused === false ? this.#pendingDeletion.deletion : null;
     if (deletion === null) this.dropPrepared();
-    this.#prepared = null;
+    this.#pendingDeletion = null;
     if (!isNew) return null;
     if (deletion !== null) return deletion.finish();
     // Checks the request again, because a peer may not have checked its proposal.
@@ -224,7 +224,7 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
     return this.#configuration;
   }
 
-  /** The registers' membership, or null for the cluster's initial members. */
+  /** The membership of the leaderless registers, or null while it consists of the cluster's initial members. */
   get registers(): Membership | null {
     return this.#registers;
   }
@@ -235,7 +235,7 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
 
   /** Removes a batch of compacted versions. Returns whether more remain. */
   continueCompaction(): boolean {
-    return this.#prepared === null && this.#store.continueCompaction();
+    return this.#pendingDeletion === null && this.#store.continueCompaction();
   }
 
   /**

@@ -17,7 +17,7 @@ const CURRENT: Version = {
   value: utf8('value'),
   lease: NO_LEASE,
 };
-const malformed = (text: string) =>
+const malformedError = (text: string) =>
   expect.objectContaining({ code: 'MalformedBytes', message: expect.stringContaining(text) });
 
 describe('a snapshot at revision 10 is rejected if it has', () => {
@@ -33,7 +33,7 @@ describe('a snapshot at revision 10 is rejected if it has', () => {
     const stores = { current: new MemoryStore<Version>(), past: new MemoryStore<Version>() };
     const staged = new StagedVersions(stores, 10, -1);
     staged.add({ ...CURRENT, key: utf8('a'), modRevision: 10 }, false);
-    expect(() => staged.add({ ...CURRENT, ...change }, store === 'past')).toThrow(malformed(reason));
+    expect(() => staged.add({ ...CURRENT, ...change }, store === 'past')).toThrow(malformedError(reason));
     expect([stores.current.size, stores.past.size]).toEqual([1, 0]);
   });
 });
@@ -45,12 +45,12 @@ describe('decoding a stored version', () => {
   test('fails for an unknown kind, instead of returning a value or a deletion', () => {
     const withUnknownKind = (bytes: Uint8Array): Uint8Array => Uint8Array.of(8, ...bytes.subarray(1));
     const current = withUnknownKind(CURRENT_VERSIONS.encode(CURRENT));
-    expect(() => CURRENT_VERSIONS.decode(CURRENT.key, current)).toThrow(malformed('unknown kind'));
-    expect(() => PAST_VERSIONS.decode(key, withUnknownKind(past))).toThrow(malformed('unknown kind'));
+    expect(() => CURRENT_VERSIONS.decode(CURRENT.key, current)).toThrow(malformedError('unknown kind'));
+    expect(() => PAST_VERSIONS.decode(key, withUnknownKind(past))).toThrow(malformedError('unknown kind'));
   });
 
   test('fails for a truncated key, instead of attributing the version to another key', () => {
     expect(PAST_VERSIONS.decode(key, past)).toEqual({ ...CURRENT, endRevision: 7 });
-    expect(() => PAST_VERSIONS.decode(key.subarray(0, -1), past)).toThrow(malformed('invalid key'));
+    expect(() => PAST_VERSIONS.decode(key.subarray(0, -1), past)).toThrow(malformedError('invalid key'));
   });
 });

@@ -13,7 +13,7 @@ const SEEK_THRESHOLD = 8;
 const LARGE_BYTES = 1_024;
 
 export class VersionWalk {
-  readonly #size: StepSize;
+  readonly #stepSize: StepSize;
   readonly #revision: number;
   readonly isDescending: boolean;
   #from: Uint8Array;
@@ -22,7 +22,7 @@ export class VersionWalk {
 
   /** Descending order is supported only at the view's own revision. */
   constructor({ from, to }: KeyRange, revision: number, size: StepSize, isDescending = false) {
-    this.#size = size;
+    this.#stepSize = size;
     this.#from = from;
     this.#to = to;
     this.#revision = revision;
@@ -41,9 +41,9 @@ export class VersionWalk {
   }
 
   /** Returns about `maxCount` of the next versions, or fewer. An empty result does not mean that there are no more. */
-  next(view: VersionsView, maxCount = this.#size.versions): Version[] {
+  next(view: VersionsView, maxCount = this.#stepSize.versions): Version[] {
     if (this.#isDone) return [];
-    const limit = Math.min(maxCount, this.#size.versions);
+    const limit = Math.min(maxCount, this.#stepSize.versions);
     return this.#revision < view.revision ? this.#nextPast(view, limit) : this.#nextCurrent(view, limit);
   }
 
@@ -66,7 +66,7 @@ export class VersionWalk {
     const visit = (key: Uint8Array, version: Version): boolean => {
       versions.push(version);
       bytes += versionSize(version);
-      if (versions.length < maxCount && bytes < this.#size.bytes) return true;
+      if (versions.length < maxCount && bytes < this.#stepSize.bytes) return true;
       last = key;
       return false;
     };
@@ -82,26 +82,26 @@ export class VersionWalk {
   #nextPast(view: VersionsView, maxCount: number): Version[] {
     const { versions, last } = this.#readCurrent(view, maxCount);
     const found = versions.filter(({ modRevision }) => modRevision <= this.#revision);
-    const [first, newest] = [revisionToGeneration(this.#revision + 1), revisionToGeneration(view.revision)];
-    const maxPerGeneration = Math.max(this.#size.pastEach, Math.floor(this.#size.past / (newest - first + 1)));
+    const [firstGeneration, lastGeneration] = [revisionToGeneration(this.#revision + 1), revisionToGeneration(view.revision)];
+    const maxPerGeneration = Math.max(this.#stepSize.pastEach, Math.floor(this.#stepSize.past / (lastGeneration - firstGeneration + 1)));
     let end = last === null ? this.#to : successor(last);
     let stoppedEarly = last !== null;
-    for (let generation = first; generation <= newest; generation++) {
-      const stop = this.#readPast(view, generation, end, maxPerGeneration, found);
-      if (stop === null) continue;
-      end = stop;
+    for (let generation = firstGeneration; generation <= lastGeneration; generation++) {
+      const stopKey = this.#readPast(view, generation, end, maxPerGeneration, found);
+      if (stopKey === null) continue;
+      end = stopKey;
       stoppedEarly = true;
     }
-    const before = end;
-    if (!stoppedEarly || before === null) this.#isDone = true;
-    else this.#moveTo(before, this.#to);
-    const inside = before === null ? found : found.filter(({ key }) => compareBytes(key, before) < 0);
-    return inside.sort((a, b) => compareBytes(a.key, b.key));
+    const endKey = end;
+    if (!stoppedEarly || endKey === null) this.#isDone = true;
+    else this.#moveTo(endKey, this.#to);
+    const inRange = endKey === null ? found : found.filter(({ key }) => compareBytes(key, endKey) < 0);
+    return inRange.sort((a, b) => compareBytes(a.key, b.key));
   }
 
   /**
-   * Adds the versions of one generation that were current at the revision, up to key `end`. If it reads `maxCount`
-   * versions first, returns the key at which it stopped; otherwise null.
+   * Adds the versions of one generation (a block of revisions, see past-key.ts) that were current at the revision, up
+   * to key `end`. If it reads `maxCount` versions first, returns the key at which it stopped; otherwise null.
    */
   #readPast(
     view: VersionsView,
@@ -112,8 +112,8 @@ export class VersionWalk {
   ): Uint8Array | null {
     const to = end === null ? beforeGeneration(generation + 1) : beforeRevisions(generation, end);
     let from: Uint8Array | null = beforeRevisions(generation, this.#from);
-    let read = 0;
-    let stop: Uint8Array | null = null;
+    let readCost = 0;
+    let stopKey: Uint8Array | null = null;
     while (from !== null && compareBytes(from, to) < 0) {
       const start: Uint8Array = from;
       from = null;
@@ -121,13 +121,13 @@ export class VersionWalk {
       let skippedCost = 0;
       view.past.scan(start, to, (_, version) => {
         if (key === null || compareBytes(version.key, key) !== 0) {
-          if (read >= maxCount) stop = version.key;
-          if (stop !== null) return false;
+          if (readCost >= maxCount) stopKey = version.key;
+          if (stopKey !== null) return false;
           key = version.key;
           skippedCost = 0;
         }
         const cost = 1 + Math.floor(versionSize(version) / LARGE_BYTES);
-        read += cost;
+        readCost += cost;
         if (wasCurrent(version, this.#revision)) found.push(version);
         else skippedCost += cost;
         if (skippedCost < SEEK_THRESHOLD) return true;
@@ -136,7 +136,7 @@ export class VersionWalk {
         return false;
       });
     }
-    return stop;
+    return stopKey;
   }
 
   /** Adds the version of this key that was current at the revision, if it ended in this generation. */

@@ -11,7 +11,7 @@ export interface Version {
   /** The revision that created the key. In a tombstone, this and `version` are 0. */
   readonly createRevision: number;
   readonly modRevision: number;
-  /** Orders the changes of one transaction, which share `modRevision`. */
+  /** The sub-revision. It orders the changes of one transaction, which share `modRevision`. */
   readonly sub: number;
   /**
    * The revision that superseded or deleted this version, or 0 if it is current. A tombstone has its own revision here.
@@ -47,10 +47,10 @@ export const LARGE_VALUE_PLACEHOLDER = new Uint8Array(0);
 const TOMBSTONE = 0;
 const VALUE = 1;
 /** The kind of a value that is preceded by its lease id. */
-const LEASED = 2;
+const LEASED_VALUE = 2;
 /** Flag in the kind byte for a version whose value is in the large-value store. */
 const LARGE_VALUE_FLAG = 4;
-const VERSION_BYTES = 100;
+const VERSION_OVERHEAD_BYTES = 100;
 /** A buffer shared by many encoded versions, which are released together. */
 const SHARED_WRITER = new ByteWriter(64 * 1024);
 
@@ -100,11 +100,11 @@ export const PAST_VERSIONS: ValueCodec<Version> = {
 
 function encodeKind({ value, lease }: Version): number {
   if (value === null) return TOMBSTONE;
-  return (lease === NO_LEASE ? VALUE : LEASED) + (value === LARGE_VALUE_PLACEHOLDER ? LARGE_VALUE_FLAG : 0);
+  return (lease === NO_LEASE ? VALUE : LEASED_VALUE) + (value === LARGE_VALUE_PLACEHOLDER ? LARGE_VALUE_FLAG : 0);
 }
 
 function isLive(kind: number): boolean {
-  return (kind & ~LARGE_VALUE_FLAG) === VALUE || (kind & ~LARGE_VALUE_FLAG) === LEASED;
+  return (kind & ~LARGE_VALUE_FLAG) === VALUE || (kind & ~LARGE_VALUE_FLAG) === LEASED_VALUE;
 }
 
 function writeLiveFields(writer: ByteWriter, version: Version): void {
@@ -120,7 +120,7 @@ function readLiveFields(
   kind: number,
   { key, modRevision, sub, endRevision }: Pick<Version, 'key' | 'modRevision' | 'sub' | 'endRevision'>,
 ): Version {
-  const lease = (kind & ~LARGE_VALUE_FLAG) === LEASED ? decodeLeaseId(reader.raw(LEASE_ID_BYTES)) : NO_LEASE;
+  const lease = (kind & ~LARGE_VALUE_FLAG) === LEASED_VALUE ? decodeLeaseId(reader.raw(LEASE_ID_BYTES)) : NO_LEASE;
   const createRevision = reader.varint();
   const version = reader.varint();
   const value = (kind & LARGE_VALUE_FLAG) === 0 ? reader.rest() : LARGE_VALUE_PLACEHOLDER;
@@ -128,7 +128,7 @@ function readLiveFields(
 }
 
 function sizeOf(version: Version): number {
-  return VERSION_BYTES + version.key.length + (version.value?.length ?? 0);
+  return VERSION_OVERHEAD_BYTES + version.key.length + (version.value?.length ?? 0);
 }
 
 function malformedError(): PolderError {

@@ -43,7 +43,7 @@ export class VersionedStore implements VersionsView {
   #current: OrderedStore<Version>;
   #past: OrderedStore<Version>;
   #revision = FIRST_REVISION;
-  #compacted = NEVER_COMPACTED;
+  #compactedRevision = NEVER_COMPACTED;
   /** Number of changes in the open transaction. */
   #changeCount = 0;
   #sizeBytes = 0;
@@ -52,7 +52,7 @@ export class VersionedStore implements VersionsView {
   /** For metrics only: it is not part of the state. */
   readonly operations: OperationCounts = { range: 0, put: 0, deleteRange: 0, txn: 0 };
   /** Receives every change, or null if there are no watches. */
-  #recent: RecentChanges | null = null;
+  #recentChanges: RecentChanges | null = null;
   /** In a fork, the changes that `join` has to report. */
   #unreported: Version[] | null = null;
 
@@ -72,7 +72,7 @@ export class VersionedStore implements VersionsView {
 
   /** The compacted revision, or -1. */
   get compacted(): number {
-    return this.#compacted;
+    return this.#compactedRevision;
   }
 
   get keyCount(): number {
@@ -110,7 +110,7 @@ export class VersionedStore implements VersionsView {
   /** Reports every change from now on to `recent`. */
   record(recent: RecentChanges | null): void {
     recent?.restart(this.#revision);
-    this.#recent = recent;
+    this.#recentChanges = recent;
   }
 
   get(key: Uint8Array): Version | undefined {
@@ -148,7 +148,7 @@ export class VersionedStore implements VersionsView {
         value,
         lease,
       };
-      this.#recent?.add(version);
+      this.#recentChanges?.add(version);
       return version;
     });
     this.#sizeBytes += key.length + value.length;
@@ -172,15 +172,15 @@ export class VersionedStore implements VersionsView {
     this.#supersede(previous, modRevision);
     this.#past.add(pastKey(revisionToGeneration(modRevision), key, modRevision, tombstone.sub), tombstone);
     this.#current.remove(key);
-    this.#recent?.add(tombstone);
+    this.#recentChanges?.add(tombstone);
     this.#unreported?.push(tombstone);
     this.#sizeBytes += key.length;
   }
 
   /** Moves a version to the store of past versions. */
   #supersede({ key, createRevision, modRevision, sub, version, value, lease }: Version, endRevision: number): void {
-    const ended = { key, createRevision, modRevision, sub, endRevision, version, value, lease };
-    this.#past.add(pastKey(revisionToGeneration(endRevision), key, modRevision, sub), ended);
+    const superseded = { key, createRevision, modRevision, sub, endRevision, version, value, lease };
+    this.#past.add(pastKey(revisionToGeneration(endRevision), key, modRevision, sub), superseded);
   }
 
   /**
@@ -191,7 +191,7 @@ export class VersionedStore implements VersionsView {
     assert(this.#changeCount === 0, 'no fork inside a transaction');
     const fork = new VersionedStore(() => ({ current: this.#current.fork(), past: this.#past.fork() }));
     fork.#revision = this.#revision;
-    fork.#compacted = this.#compacted;
+    fork.#compactedRevision = this.#compactedRevision;
     fork.#unreported = [];
     return fork;
   }
@@ -203,7 +203,7 @@ export class VersionedStore implements VersionsView {
     this.#past.join(fork.#past);
     this.#changeCount = fork.#changeCount;
     this.#sizeBytes += fork.#sizeBytes;
-    this.#recent?.addAll(fork.#unreported ?? []);
+    this.#recentChanges?.addAll(fork.#unreported ?? []);
   }
 
   /** Releases a fork that is not joined. */
@@ -224,9 +224,9 @@ export class VersionedStore implements VersionsView {
    */
   compact(revision: number): void {
     assert(this.#changeCount === 0, 'no compaction inside a transaction');
-    assert(revision > this.#compacted && revision <= this.#revision, 'compaction moves forward, not into the future');
-    this.#compaction.begin(this.#compacted);
-    this.#compacted = revision;
+    assert(revision > this.#compactedRevision && revision <= this.#revision, 'compaction moves forward, not into the future');
+    this.#compaction.begin(this.#compactedRevision);
+    this.#compactedRevision = revision;
     this.continueCompaction();
   }
 
@@ -238,7 +238,7 @@ export class VersionedStore implements VersionsView {
   /** Removes a batch of compacted versions. Returns whether more remain. */
   continueCompaction(): boolean {
     assert(this.#changeCount === 0, 'no compaction inside a transaction');
-    this.#sizeBytes -= this.#compaction.step(this.#past, this.#compacted);
+    this.#sizeBytes -= this.#compaction.step(this.#past, this.#compactedRevision);
     return this.isCompacting;
   }
 
@@ -248,7 +248,7 @@ export class VersionedStore implements VersionsView {
   view(): VersionsView {
     assert(this.#changeCount === 0, 'no snapshot inside a transaction');
     const [current, past] = [this.#current.snapshot(), this.#past.snapshot()];
-    return { revision: this.#revision, compacted: this.#compacted, current, past };
+    return { revision: this.#revision, compacted: this.#compactedRevision, current, past };
   }
 
   /** Replaces all versions with the staged ones. */
@@ -256,11 +256,11 @@ export class VersionedStore implements VersionsView {
     this.#current = staged.stores.current;
     this.#past = staged.stores.past;
     this.#revision = staged.revision;
-    this.#compacted = staged.compacted;
+    this.#compactedRevision = staged.compacted;
     this.#changeCount = 0;
     this.#sizeBytes = staged.sizeBytes;
     this.#compaction.reset();
-    this.#recent?.restart(this.#revision);
+    this.#recentChanges?.restart(this.#revision);
   }
 
   /** Starts receiving the versions of a snapshot. Throws `MalformedBytes`. */
@@ -273,16 +273,16 @@ export class VersionedStore implements VersionsView {
   saveScalars(writer: ByteWriter): void {
     assert(this.#changeCount === 0, 'no saving inside a transaction');
     writer.varint(this.#revision);
-    writer.varint(this.#compacted + 1);
+    writer.varint(this.#compactedRevision + 1);
     writer.varint(this.#sizeBytes);
   }
 
   /** The stores must already have the contents that they had at `saveScalars`. */
   loadScalars(reader: ByteReader): void {
     this.#revision = reader.varint();
-    this.#compacted = reader.varint() - 1;
+    this.#compactedRevision = reader.varint() - 1;
     this.#sizeBytes = reader.varint();
-    if (this.#compacted !== NEVER_COMPACTED) this.#compaction.restart();
+    if (this.#compactedRevision !== NEVER_COMPACTED) this.#compaction.restart();
   }
 }
 
@@ -292,7 +292,7 @@ export class StagedVersions {
   readonly revision: number;
   readonly compacted: number;
   sizeBytes = 0;
-  #last: Uint8Array = NO_KEY;
+  #lastKey: Uint8Array = NO_KEY;
   #isPast = false;
 
   constructor(stores: VersionStores, revision: number, compacted: number) {
@@ -303,29 +303,29 @@ export class StagedVersions {
 
   /** Validates and adds a version. Throws `MalformedBytes`. */
   add(version: Version, isPast: boolean): void {
-    if (isPast && !this.#isPast) this.#last = NO_KEY;
+    if (isPast && !this.#isPast) this.#lastKey = NO_KEY;
     this.#isPast = isPast;
     const { modRevision, sub, endRevision } = version;
     const key = isPast ? pastKey(revisionToGeneration(endRevision), version.key, modRevision, sub) : version.key;
-    if (compareBytes(this.#last, key) >= 0) throw malformedError('its keys are out of order');
+    if (compareBytes(this.#lastKey, key) >= 0) throw malformedError('its keys are out of order');
     if (!isPast && version.value === null) throw malformedError('a current version is a tombstone');
     if (Math.max(modRevision, endRevision) > this.revision) throw malformedError('a version is newer than its revision');
     if (isPast ? endRevision < modRevision : endRevision !== 0)
       throw malformedError('a version ends at an impossible revision');
     (isPast ? this.stores.past : this.stores.current).put(key, version);
     this.sizeBytes += versionSize(version);
-    this.#last = key;
+    this.#lastKey = key;
   }
 
   saveScalars(writer: ByteWriter): void {
     writer.varint(this.sizeBytes);
-    writer.bytes(this.#last);
+    writer.bytes(this.#lastKey);
     writer.bool(this.#isPast);
   }
 
   loadScalars(reader: ByteReader): void {
     this.sizeBytes = reader.varint();
-    this.#last = reader.bytes();
+    this.#lastKey = reader.bytes();
     this.#isPast = reader.bool();
   }
 
@@ -335,6 +335,6 @@ export class StagedVersions {
   }
 }
 
-function malformedError(why: string): PolderError {
-  return new PolderError('MalformedBytes', `The snapshot cannot be loaded: ${why}. Use another snapshot.`);
+function malformedError(reason: string): PolderError {
+  return new PolderError('MalformedBytes', `The snapshot cannot be loaded: ${reason}. Use another snapshot.`);
 }

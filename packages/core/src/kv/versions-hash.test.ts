@@ -24,21 +24,21 @@ function apply(machine: KvStateMachine, requests: readonly KvRequest[]): void {
   }
 }
 
-function computeHash(machine: KvStateMachine, revision = machine.revision(), bytesMax = 1_000_000): number {
+function computeHash(machine: KvStateMachine, revision = machine.revision(), maxBytes = 1_000_000): number {
   const hash = new VersionsHash(machine.versions.view(), revision);
-  while (hash.read(bytesMax));
+  while (hash.read(maxBytes));
   return hash.value;
 }
 
 describe('the hash of all versions up to a revision (K18)', () => {
   it('is the same on a member that has applied more entries, and on one that loaded a snapshot', () => {
     const machine = machineAfter(...HISTORY);
-    const ahead = machineAfter(...HISTORY, put('a', '6'), remove('c'), put('d', '7'));
+    const advancedMachine = machineAfter(...HISTORY, put('a', '6'), remove('c'), put('d', '7'));
     const snapshot = new ByteWriter();
-    ahead.save(snapshot);
+    advancedMachine.save(snapshot);
     const restored = new KvStateMachine();
     restored.load(new ByteReader(snapshot.finish()));
-    for (const member of [ahead, restored]) {
+    for (const member of [advancedMachine, restored]) {
       for (let revision = 1; revision <= 7; revision++) {
         expect(computeHash(member, revision)).toBe(computeHash(machine, revision));
       }
@@ -49,8 +49,8 @@ describe('the hash of all versions up to a revision (K18)', () => {
   it('is the same after the same compaction, and differs between different compactions', () => {
     const compact: KvRequest = { type: 'compact', revision: 5 };
     const machine = machineAfter(...HISTORY, compact);
-    const ahead = machineAfter(...HISTORY, put('a', '6'), compact, put('b', '7'));
-    expect(computeHash(ahead, 7)).toBe(computeHash(machine, 7));
+    const advancedMachine = machineAfter(...HISTORY, put('a', '6'), compact, put('b', '7'));
+    expect(computeHash(advancedMachine, 7)).toBe(computeHash(machine, 7));
     expect(computeHash(machine)).not.toBe(computeHash(machineAfter(...HISTORY)));
   });
 
@@ -69,6 +69,6 @@ describe('the hash of all versions up to a revision (K18)', () => {
 
   it('does not depend on the size of the pieces that are read', () => {
     const machine = machineAfter(...HISTORY);
-    for (const bytesMax of [1, 100, 200]) expect(computeHash(machine, 6, bytesMax)).toBe(computeHash(machine, 6));
+    for (const maxBytes of [1, 100, 200]) expect(computeHash(machine, 6, maxBytes)).toBe(computeHash(machine, 6));
   });
 });

@@ -18,21 +18,21 @@ const VERSION_BYTES = 64;
 /** Reused for every version. */
 const writer = new ByteWriter(4 * 1024);
 
-/** Whether a member has every version that the wanted hash covers. Otherwise a mismatch would mean nothing. */
+/** Whether a member has every version that the requested hash covers. Otherwise a mismatch would mean nothing. */
 export function canHashAt(
-  own: Pick<VersionsView, 'revision' | 'compacted'>,
-  wanted: Pick<VersionsView, 'revision' | 'compacted'>,
+  available: Pick<VersionsView, 'revision' | 'compacted'>,
+  requested: Pick<VersionsView, 'revision' | 'compacted'>,
 ): boolean {
-  return own.revision >= wanted.revision && own.compacted <= wanted.compacted;
+  return available.revision >= requested.revision && available.compacted <= requested.compacted;
 }
 
 export class VersionsHash {
   readonly #view: VersionsView;
   readonly #revision: number;
-  #section = 0;
-  #last: Uint8Array = EMPTY_BYTES;
+  #sectionIndex = 0;
+  #lastKey: Uint8Array = EMPTY_BYTES;
   /** Number of versions that were read in the section. */
-  #versions = 0;
+  #versionCount = 0;
   /** The checksum of the versions read so far, in 32 bits. */
   value = 0;
 
@@ -41,27 +41,27 @@ export class VersionsHash {
     this.#revision = revision;
   }
 
-  /** Reads about `bytesMax` bytes more. Returns false at the end. Throws `CorruptStore`. */
-  read(bytesMax: number): boolean {
-    const section = SECTIONS[this.#section];
+  /** Reads about `maxBytes` bytes more. Returns false at the end. Throws `CorruptStore`. */
+  read(maxBytes: number): boolean {
+    const section = SECTIONS[this.#sectionIndex];
     if (section === undefined) return false;
-    let remainingBytes = bytesMax;
-    this.#view[section].scan(this.#last.length === 0 ? EMPTY_BYTES : successor(this.#last), null, (key, version) => {
+    let remainingBytes = maxBytes;
+    this.#view[section].scan(this.#lastKey.length === 0 ? EMPTY_BYTES : successor(this.#lastKey), null, (key, version) => {
       const isIncluded = version.modRevision <= this.#revision && !isCompacted(version, this.#view.compacted);
       if (isIncluded) this.value = (this.value + hashVersion(version)) >>> 0;
-      this.#last = key;
-      this.#versions++;
+      this.#lastKey = key;
+      this.#versionCount++;
       remainingBytes -= VERSION_BYTES + key.length + (version.value?.length ?? 0);
       return remainingBytes > 0;
     });
     if (remainingBytes > 0) {
       // A member that has lost keys must detect that itself, before its hash mismatch stops the whole cluster.
       const { size } = this.#view[section];
-      if (this.#versions !== size)
-        throw corruptStore('The store', `the tree "${section}" has ${this.#versions} keys instead of ${size}`);
-      this.#versions = 0;
-      this.#section++;
-      this.#last = EMPTY_BYTES;
+      if (this.#versionCount !== size)
+        throw corruptStore('The store', `the tree "${section}" has ${this.#versionCount} keys instead of ${size}`);
+      this.#versionCount = 0;
+      this.#sectionIndex++;
+      this.#lastKey = EMPTY_BYTES;
     }
     return true;
   }

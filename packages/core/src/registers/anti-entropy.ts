@@ -24,7 +24,7 @@ import {
 import { blockingCount } from '../consensus/epochs.ts';
 import type { Mark } from '../consensus/replica.ts';
 import type { Cursor, Participation, RegisterMessage } from './message.ts';
-import { COLLECTED_TOMBSTONE, type CollectedTombstone, dotName } from './record.ts';
+import { COLLECTED_TOMBSTONE, type CollectedTombstone, formatDot } from './record.ts';
 import type { OnDurable, RegistersContext } from './registers-context.ts';
 import { covers, type Dot, includes, VECTOR_CLOCK, VERSION, type Version } from './version.ts';
 
@@ -515,7 +515,7 @@ class Hints extends Archived {
     const hints = this.#hints.get(peer) ?? new Map<string, Hint>();
     this.#hints.set(peer, hints);
     if (this.backlog === 0) this.#nextUs = now.monotonicUs + timing.retryUs;
-    hints.set(dotName(version), { version, sentUs: now.monotonicUs, tries: 0 });
+    hints.set(formatDot(version), { version, sentUs: now.monotonicUs, tries: 0 });
     if (hints.size <= limits.hints) return;
     for (const [oldest] of hints) {
       hints.delete(oldest);
@@ -552,7 +552,7 @@ class Hints extends Archived {
 
   onPushed(peer: number, dot: Dot): void {
     const hints = this.#hints.get(peer);
-    const hint = hints?.get(dotName({ dot }));
+    const hint = hints?.get(formatDot({ dot }));
     if (hint !== undefined) this.#onDelivered(hints, hint);
   }
 
@@ -565,12 +565,12 @@ class Hints extends Archived {
   }
 
   #onDelivered(hints: Map<string, Hint> | undefined, { version, tries }: Hint): void {
-    hints?.delete(dotName(version));
+    hints?.delete(formatDot(version));
     if (tries > 0) this.#context.counters.hintsDelivered++;
   }
 
   archive(field: Archive): void {
-    const hints = mapBy(({ version }: Hint) => dotName(version), HINT);
+    const hints = mapBy(({ version }: Hint) => formatDot(version), HINT);
     this.#hints = field(map(varint, hints), this.#hints);
     this.#nextUs = field(varintOr(Number.POSITIVE_INFINITY), this.#nextUs);
   }

@@ -5,7 +5,7 @@ import { DottedVersionVectorSet, VectorClock } from '../clocks/index.ts';
 import { seeded } from '../verification/simulation/world/disk.test-support.ts';
 import { SimulatedDisk } from '../verification/simulation/world/disk.ts';
 import { Machine } from './machine.test-support.ts';
-import { decodeRegisterRecord, dotName, encodeRegisterRecord, initialRecord, type RegisterRecord } from './record.ts';
+import { decodeRegisterRecord, formatDot, encodeRegisterRecord, initialRecord, type RegisterRecord } from './record.ts';
 import { REGISTER_RULES } from './rules.ts';
 import { Store } from './store.ts';
 import { formatOrigin, type Sibling, type SiblingSet, type Version } from './version.ts';
@@ -141,18 +141,18 @@ function durableState(store: Store): unknown {
   const { standing, uncovered, held } = store.readCheckpoint(Number.MAX_SAFE_INTEGER);
   return {
     standing: { ...standing, vector: standing?.vector.toJSON() },
-    uncovered: uncovered.map(dotName).sort(),
+    uncovered: uncovered.map(formatDot).sort(),
     held: held
       .map(({ newest, visible, siblings, visibleSiblings }) => ({
-        newest: newest === null ? null : dotName(newest),
-        visible: visible === null ? null : dotName(visible),
-        siblings: siblings.map(dotName).sort(),
-        visibleSiblings: visibleSiblings.map(dotName).sort(),
+        newest: newest === null ? null : formatDot(newest),
+        visible: visible === null ? null : formatDot(visible),
+        siblings: siblings.map(formatDot).sort(),
+        visibleSiblings: visibleSiblings.map(formatDot).sort(),
         // Versions are compared by identity.
         isOne: newest === visible,
         ones: siblings
           .filter((version) => visibleSiblings.includes(version))
-          .map(dotName)
+          .map(formatDot)
           .sort(),
       }))
       .sort((a, b) => (JSON.stringify(a) < JSON.stringify(b) ? -1 : 1)),

@@ -26,7 +26,7 @@ import {
   type Service,
 } from './request.ts';
 import { isSameVersion, laterVersion } from './rules.ts';
-import { decodeContext, decodeToken, encodeContext, encodeToken, NOTHING_SEEN, type Seen } from './seen.ts';
+import { decodeContext, decodeToken, encodeContext, encodeToken, EMPTY_CAUSAL_CONTEXT, type CausalContext } from './seen.ts';
 import { SiblingWriter, seenAfterReading, siblingValues } from './siblings.ts';
 import { includes, laterTag, type Tag, type Version } from './version.ts';
 
@@ -79,7 +79,7 @@ export class Coordinator extends Archived {
     const isFull = this.underway >= this.#context.limits.requests;
     const rejection = checkRequest(request, this.#context) ?? (isFull ? 'Contended' : null);
     if (rejection !== null) return this.#context.answer(id, refused(request, rejection));
-    let seen: Seen | null = null;
+    let seen: CausalContext | null = null;
     try {
       if (request.token !== null) seen = decodeToken(this.#context.storeId, request.token);
     } catch (error) {
@@ -90,7 +90,7 @@ export class Coordinator extends Archived {
     this.#start(this.#add(id, request, seen, null));
   }
 
-  #add(id: number, request: RegisterRequest, seen: Seen | null, parent: Operation | null): Operation {
+  #add(id: number, request: RegisterRequest, seen: CausalContext | null, parent: Operation | null): Operation {
     const { monotonicUs } = this.#context.now;
     const number = this.#context.boot * MAX_OPERATIONS_PER_BOOT + ++this.#lastOperationId;
     const { timeoutUs, level, degradeTo } = request;
@@ -185,7 +185,7 @@ export class Coordinator extends Archived {
 
   #writeLocally(operation: Operation, request: Extract<RegisterRequest, { type: 'write' }>): void {
     const { key, value, level } = request;
-    const seen = level === 'causal' ? (operation.seen ?? NOTHING_SEEN) : NOTHING_SEEN;
+    const seen = level === 'causal' ? (operation.seen ?? EMPTY_CAUSAL_CONTEXT) : EMPTY_CAUSAL_CONTEXT;
     const tag = this.#context.newTag(key, seen.latest);
     if (tag === null) return this.#fail(operation, 'ClockDrift');
     if (level === 'weak') {
@@ -209,7 +209,7 @@ export class Coordinator extends Archived {
     if (replaces === null || !this.#siblings.isPlausible(replaces)) return this.#fail(operation, 'MalformedContext');
     // The write waits until this member knows every writer in the context; `onApplied` retries it.
     if (!this.#siblings.knowsOrigins(replaces)) return;
-    const seen = level === 'causal' ? (operation.seen ?? NOTHING_SEEN) : NOTHING_SEEN;
+    const seen = level === 'causal' ? (operation.seen ?? EMPTY_CAUSAL_CONTEXT) : EMPTY_CAUSAL_CONTEXT;
     const version = this.#siblings.write({ key, value, replaces, seen });
     if (typeof version === 'string') return this.#fail(operation, version);
     this.#logAndPush(operation, version);
@@ -365,7 +365,7 @@ export class Coordinator extends Archived {
     const retryTag = this.#tagToRetry(request);
     if (retryTag !== null) return this.#retryWrite(operation, request, retryTag);
     const { key, value } = request;
-    const seen = operation.seen ?? NOTHING_SEEN;
+    const seen = operation.seen ?? EMPTY_CAUSAL_CONTEXT;
     const tag = this.#context.newTag(key, seen.latest, floor, this.#context.rules.asksForTags);
     if (tag === null) return this.#fail(operation, 'ClockDrift');
     this.#store(operation, this.#context.createVersion(key, tag, value, seen.dots));

@@ -3,7 +3,7 @@ import { bool, bytes, list, oneOf, orNull, record, string, varint, varintOr } fr
 import { KEY_PAGE, type KeyPage } from './message.ts';
 import type { RegistersContext } from './registers-context.ts';
 import { REQUEST, type RegisterEntry, type RegisterRequest } from './request.ts';
-import { SEEN, type Seen, withSeen } from './seen.ts';
+import { CAUSAL_CONTEXT, type CausalContext, addToContext } from './seen.ts';
 import { TAG, type Tag, VERSION, type Version } from './version.ts';
 
 const STAGES = ['waiting', 'asking', 'storing', 'logging', 'gathering'] as const;
@@ -56,7 +56,7 @@ export interface Operation {
   retryUs: number;
   stage: Stage;
   /** What the client's session has seen, or null without a session. */
-  seen: Seen | null;
+  seen: CausalContext | null;
   /** Number of the current round. Late replies to earlier rounds are ignored. */
   round: number;
   /** The version that is being stored. */
@@ -70,7 +70,7 @@ export interface Operation {
 
 /** Adds a version, and everything that its writer had seen, to the client's session. */
 export function addSeen(operation: Operation, version: Version): void {
-  if (operation.seen !== null) operation.seen = withSeen(operation.seen, version);
+  if (operation.seen !== null) operation.seen = addToContext(operation.seen, version);
 }
 
 const REPLY = record<Reply>({
@@ -100,7 +100,7 @@ export const OPERATION = record<Operation>({
   degradesUs: varintOr(Number.POSITIVE_INFINITY),
   request: REQUEST,
   stage: oneOf(STAGES),
-  seen: orNull(SEEN),
+  seen: orNull(CAUSAL_CONTEXT),
   version: orNull(VERSION),
   logged: bool,
   waited: bool,

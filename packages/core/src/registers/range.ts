@@ -59,7 +59,7 @@ export function mergePages(
   pages: readonly KeyPage[],
   ownVote: 0 | 1,
   rules: RegisterRules,
-  mayReturn: (agreeing: number) => boolean,
+  hasEnoughAgreement: (agreeing: number) => boolean,
 ): MergedPage {
   const ends = rules.pagesEnd ? pages.flatMap((page) => page.through ?? []) : [];
   const through = ends.length === 0 ? null : ends.reduce((a, b) => (a < b ? a : b));
@@ -67,16 +67,16 @@ export function mergePages(
   for (const [i, { versions }] of pages.entries()) {
     for (const version of versions) {
       if (through !== null && version.key > through) continue;
-      const found = byKey.get(version.key) ?? pages.map(() => null);
-      found[i] = version;
-      byKey.set(version.key, found);
+      const versionByPage = byKey.get(version.key) ?? pages.map(() => null);
+      versionByPage[i] = version;
+      byKey.set(version.key, versionByPage);
     }
   }
   const [agreed, disputed]: [Version[], Version[]] = [[], []];
-  for (const found of byKey.values()) {
-    const newest = found.reduce((a, b) => laterVersion(rules, a, b));
-    const agreeing = found.slice(1 - ownVote).filter((version) => isSameVersion(rules, version, newest)).length;
-    if (newest !== null) (mayReturn(agreeing) ? agreed : disputed).push(newest);
+  for (const versionByPage of byKey.values()) {
+    const newest = versionByPage.reduce((a, b) => laterVersion(rules, a, b));
+    const agreeing = versionByPage.slice(1 - ownVote).filter((version) => isSameVersion(rules, version, newest)).length;
+    if (newest !== null) (hasEnoughAgreement(agreeing) ? agreed : disputed).push(newest);
   }
   return { through, agreed, disputed };
 }
@@ -122,15 +122,15 @@ export class StrongRanges {
   onPages(range: Operation, request: RangeRequest, votes: readonly Reply[]): void {
     const { store, rules, limits } = this.#context;
     const gathering = requireScan(range);
-    const own = readPage(store, request.prefix, gathering.after, limits.pageKeys);
+    const localPage = readPage(store, request.prefix, gathering.after, limits.pageKeys);
     const received = votes.flatMap(({ page }) => (page === null ? [] : [page]));
     const isPresent = (version: Version): boolean => !store.wasCollected(version);
     const pages = [
-      own,
+      localPage,
       ...received.map(({ versions, through }) => ({ versions: versions.filter(isPresent), through })),
     ];
-    const mayReturn = (agreeing: number) => !rules.confirmsRanges || this.#steps.isMajority(range, agreeing);
-    const { through, agreed, disputed } = mergePages(pages, this.#context.ownVote, rules, mayReturn);
+    const hasEnoughAgreement = (agreeing: number) => !rules.confirmsRanges || this.#steps.isMajority(range, agreeing);
+    const { through, agreed, disputed } = mergePages(pages, this.#context.ownVote, rules, hasEnoughAgreement);
     gathering.through = through;
     gathering.open = disputed.length;
     gathering.reached = [...new Set([...gathering.reached, ...participantIds(this.#context, votes)])].sort(

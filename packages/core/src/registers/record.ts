@@ -37,7 +37,10 @@ export type RegisterRecord =
   | { readonly type: 'collect'; readonly tombstones: readonly CollectedTombstone[] }
   /** A new membership. This directory counts in its quorums only after another `joined` record. */
   | { readonly type: 'move'; readonly membership: Membership }
-  /** A piece of a checkpoint: the store as of log entry `at`. The first piece has the metadata (`standing`). */
+  /**
+   * A piece of a checkpoint: the store as of log entry `at`. The first piece has the metadata (`standing`). `uncovered`
+   * lists versions that still wait for their causal dependencies, and `held` the state of each key.
+   */
   | {
       readonly type: 'checkpoint';
       readonly at: number;
@@ -90,7 +93,7 @@ export interface Slot extends KeyState {
   visibleSiblings: Siblings;
   /** A weak version that is newer than the durable ones. */
   weak: Version | null;
-  /** The key's position in the feed. */
+  /** The key's position in the feed, the list of keys in the order of their last change. */
   at: number;
 }
 
@@ -101,23 +104,23 @@ export function findKey({ newest, visible, siblings, visibleSiblings }: KeyState
 
 /** Interns a version: returns the element of `versions` with the same dot, if any, so that `===` works on versions. */
 export function internVersion(versions: readonly (Version | null)[], version: Version): Version {
-  return versions.find((other) => other !== null && dotName(other) === dotName(version)) ?? version;
+  return versions.find((other) => other !== null && formatDot(other) === formatDot(version)) ?? version;
 }
 
 /** Returns a version's dot as a string, or '' for a weak version. */
-export function dotName({ dot }: Pick<Version, 'dot'>): string {
+export function formatDot({ dot }: Pick<Version, 'dot'>): string {
   return dot === null ? '' : `${dot.sequence}@${dot.origin}`;
 }
 
 const VERSIONS = list(VERSION);
-const MAYBE_VERSION = orNull(VERSION);
+const NULLABLE_VERSION = orNull(VERSION);
 
 /** The codec for a key's state. A version that occurs twice is written only once. */
 export const KEY_STATE: Codec<KeyState> = {
   encode: (writer, { newest, visible, siblings, visibleSiblings }) => {
-    MAYBE_VERSION.encode(writer, newest);
+    NULLABLE_VERSION.encode(writer, newest);
     writer.bool(visible === newest);
-    if (visible !== newest) MAYBE_VERSION.encode(writer, visible);
+    if (visible !== newest) NULLABLE_VERSION.encode(writer, visible);
     VERSIONS.encode(writer, [...siblings]);
     writer.varint(visibleSiblings.length);
     for (const version of visibleSiblings) {
@@ -127,11 +130,11 @@ export const KEY_STATE: Codec<KeyState> = {
     }
   },
   decode: (reader) => {
-    const newest = MAYBE_VERSION.decode(reader);
-    const visible = reader.bool() ? newest : MAYBE_VERSION.decode(reader);
+    const newest = NULLABLE_VERSION.decode(reader);
+    const visible = reader.bool() ? newest : NULLABLE_VERSION.decode(reader);
     const siblings = VERSIONS.decode(reader);
     const visibleSiblings: Version[] = [];
-    for (let left = reader.varint(); left > 0; left--) {
+    for (let remaining = reader.varint(); remaining > 0; remaining--) {
       visibleSiblings.push(siblings[reader.varint() - 1] ?? VERSION.decode(reader));
     }
     return { newest, visible, siblings, visibleSiblings };
@@ -155,9 +158,9 @@ const COMMON_METADATA = record<Omit<StoreMetadata, 'membership' | 'joinedIn'>>({
 });
 
 export const STORE_METADATA: Codec<StoreMetadata> = {
-  encode: (writer, standing) => {
-    COMMON_METADATA.encode(writer, standing);
-    const { membership, joinedIn } = standing;
+  encode: (writer, metadata) => {
+    COMMON_METADATA.encode(writer, metadata);
+    const { membership, joinedIn } = metadata;
     if (membership === null) return writer.u8(joinedIn === null ? NEVER_JOINED : JOINED_EPOCH_ZERO);
     writer.u8(HAS_MEMBERSHIP);
     membershipCodec.encode(writer, membership);
@@ -249,9 +252,9 @@ export function initialRecord(data: InitialData, keepsSiblings: (key: string) =>
   return { type: 'initial', id, versions };
 }
 
-function invalidDataError(what: string): PolderError {
+function invalidDataError(problem: string): PolderError {
   return new PolderError(
     'InvalidInitialData',
-    `The initial data ${what}. Give at most ${MAX_INITIAL_KEYS} keys and ${MAX_INITIAL_BYTES} bytes, and write the rest later.`,
+    `The initial data ${problem}. Give at most ${MAX_INITIAL_KEYS} keys and ${MAX_INITIAL_BYTES} bytes, and write the rest later.`,
   );
 }

@@ -70,6 +70,7 @@ export const COUNTERS = [
 ] as const satisfies readonly (keyof Counters)[];
 
 interface PendingRecord {
+  /** The write sequence number. The record is durable once the log reports this number. */
   readonly mark: Mark;
   readonly record: RegisterRecord;
   readonly continuation: Continuation;
@@ -95,7 +96,7 @@ export class RegistersContext extends Archived {
   #storeId = 0;
   /** The newest epoch whose record this member has logged, durable or not. */
   #loggedEpoch = 0;
-  readonly #initial: InitialRecord | null;
+  readonly #initialRecord: InitialRecord | null;
   readonly #buckets: readonly Bucket[];
   readonly #maxDriftMs: number;
   readonly #outbox: RegisterOutbox;
@@ -103,7 +104,7 @@ export class RegistersContext extends Archived {
   boot = 0;
   /** The wall-clock time at which this process started. */
   startedMs = 0;
-  #lastMark: Mark = 0;
+  #lastWriteSequence: Mark = 0;
   #pending: PendingRecord[] = [];
   #lastSequence = 0;
   /** For each key with a version that is not durable yet, the latest tag time issued. */
@@ -122,7 +123,7 @@ export class RegistersContext extends Archived {
     this.rules = options.rules ?? REGISTER_RULES;
     this.waitsForJoin = options.waitsForJoin ?? false;
     this.#buckets = [...(options.buckets ?? [])].sort((a, b) => b.prefix.length - a.prefix.length);
-    this.#initial = initialRecord(options.initial ?? new Map(), (key) => this.admits(key) === 'siblings');
+    this.#initialRecord = initialRecord(options.initial ?? new Map(), (key) => this.admits(key) === 'siblings');
     this.#maxDriftMs = options.maxDriftMs ?? MAX_DRIFT_MS;
     this.#outbox = outbox;
     this.store = new Store(this.rules);
@@ -204,9 +205,9 @@ export class RegistersContext extends Archived {
   start(boot: number, records: readonly RegisterRecord[], onDurable: OnDurable): void {
     this.boot = boot;
     this.startedMs = this.now.wallMs;
-    if (records.length === 0 && this.#initial !== null) {
-      this.store.apply(this.#initial);
-      this.persist(this.#initial, { type: 'nothing' }, onDurable);
+    if (records.length === 0 && this.#initialRecord !== null) {
+      this.store.apply(this.#initialRecord);
+      this.persist(this.#initialRecord, { type: 'nothing' }, onDurable);
     }
     for (const record of records) this.store.apply(record);
     this.#applyMembership();
@@ -222,7 +223,10 @@ export class RegistersContext extends Archived {
     this.#lastSequence = this.store.lastSequence(this.member, this.directory);
   }
 
-  /** Addresses the message to the peer's current directory, so that a later incarnation ignores it. */
+  /**
+   * Addresses the message to the peer's current data directory, so that a later incarnation of the peer ignores it. The
+   * message is held until the log write with sequence number `after` is durable.
+   */
   send(to: number, message: RegisterMessage, after: Mark = 0, addressee = this.store.binding(to)): void {
     if (addressee === 0 && message.type !== 'join') return;
     this.#outbox.put({
@@ -241,7 +245,7 @@ export class RegistersContext extends Archived {
 
   /** Logs a record. Once it is durable, it is applied to the store and `onDurable` is called. */
   persist(record: RegisterRecord, continuation: Continuation, onDurable: OnDurable): Mark {
-    const mark = ++this.#lastMark;
+    const mark = ++this.#lastWriteSequence;
     this.#outbox.put({ type: 'persist', mark, record });
     if (this.rules.logsFirst) this.#pending.push({ mark, record, continuation });
     else {
@@ -264,8 +268,8 @@ export class RegistersContext extends Archived {
     if (record.type === 'move') this.#applyMembership();
     if (record.type !== 'install') return;
     for (const { key, tag } of record.versions) {
-      const issued = this.#issuedTimes.get(key);
-      if (issued !== undefined && compareHybridTimes(tag.time, issued) >= 0) this.#issuedTimes.delete(key);
+      const issuedTime = this.#issuedTimes.get(key);
+      if (issuedTime !== undefined && compareHybridTimes(tag.time, issuedTime) >= 0) this.#issuedTimes.delete(key);
     }
   }
 
@@ -298,8 +302,8 @@ export class RegistersContext extends Archived {
    * (zoo rule G14).
    */
   newTag(key: string, causes: HybridTime, floor: Tag | null = null, isFromMajority = false): Tag | null {
-    const known = this.rules.compare(floor, this.store.floor(key)) >= 0 ? floor : this.store.floor(key);
-    const minTime = [known?.time ?? causes, this.#issuedTimes.get(key) ?? causes].reduce(laterTime, causes);
+    const highestTag = this.rules.compare(floor, this.store.floor(key)) >= 0 ? floor : this.store.floor(key);
+    const minTime = [highestTag?.time ?? causes, this.#issuedTimes.get(key) ?? causes].reduce(laterTime, causes);
     let time = this.#readClock();
     if (time === null) {
       this.counters.driftRefusals++;
@@ -352,7 +356,7 @@ export class RegistersContext extends Archived {
     this.boot = field(varint, this.boot);
     this.startedMs = field(varint, this.startedMs);
     this.#loggedEpoch = field(varint, this.#loggedEpoch);
-    this.#lastMark = field(varint, this.#lastMark);
+    this.#lastWriteSequence = field(varint, this.#lastWriteSequence);
     this.#pending = field(list(PENDING), this.#pending);
     this.#lastSequence = field(varint, this.#lastSequence);
     this.#issuedTimes = new Map(field(json<[string, HybridTime][]>(), [...this.#issuedTimes]));

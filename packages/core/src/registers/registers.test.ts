@@ -20,7 +20,7 @@ function sessionToken(outcome: RegisterOutcome | undefined): Uint8Array {
 /**
  * Makes a strong write on member 1 time out without a majority, lets it reach all members later, and returns its tag.
  */
-function unknownWrite(cluster: RegistersCluster, key: string, value: string): Tag | null {
+function makeUnknownWrite(cluster: RegistersCluster, key: string, value: string): Tag | null {
   cluster.cut = (from, _, message) => from === 1 && carriesVersion(message.type);
   const write = cluster.write(1, key, value, 'strong');
   expect(cluster.later(write)).toBe('Unknown: NoMajority');
@@ -95,30 +95,30 @@ describe('levels', () => {
   });
 
   it('without a majority of the configured members there are no strong writes or reads (REG4, G1)', () => {
-    const five = new RegistersCluster(5);
-    five.partition([1, 2], [3, 4, 5]);
-    const [small, large] = [five.write(1, 'x', 'a', 'strong'), five.write(4, 'x', 'b', 'strong')];
-    const read = five.read(2, 'x', 'strong');
-    five.run(SECOND);
-    expect([small, large, read].map((id) => five.told(id))).toEqual([
+    const cluster5 = new RegistersCluster(5);
+    cluster5.partition([1, 2], [3, 4, 5]);
+    const [small, large] = [cluster5.write(1, 'x', 'a', 'strong'), cluster5.write(4, 'x', 'b', 'strong')];
+    const read = cluster5.read(2, 'x', 'strong');
+    cluster5.run(SECOND);
+    expect([small, large, read].map((id) => cluster5.told(id))).toEqual([
       'NotApplied: NoMajority',
       'written at strong',
       'NotApplied: NoMajority',
     ]);
-    five.heal();
-    expect(five.later(five.read(1, 'x', 'strong'))).toBe('b');
+    cluster5.heal();
+    expect(cluster5.later(cluster5.read(1, 'x', 'strong'))).toBe('b');
   });
 
   it('a strong read takes one round trip if all members agree (REG4)', () => {
     const cluster = new RegistersCluster(3);
     cluster.later(cluster.write(1, 'x', 'a', 'strong'));
-    let stores = 0;
+    let storeMessages = 0;
     cluster.cut = (_, __, message) => {
-      if (message.type === 'store') stores++;
+      if (message.type === 'store') storeMessages++;
       return false;
     };
     expect(cluster.later(cluster.read(2, 'x', 'strong'), MS)).toBe('a');
-    expect(stores).toBe(0);
+    expect(storeMessages).toBe(0);
   });
 
   it('a strong read ensures that a majority holds the version that it returns (REG4, G2)', () => {
@@ -217,15 +217,15 @@ describe('levels', () => {
     for (const level of ['weak', 'eventual', 'causal'] as const) {
       expect(cluster.told(cluster.ask(2, { ...range, level }))).toBe('a/1=x a/2=y');
     }
-    const short = cluster.ask(2, { ...range, level: 'eventual', limit: 1 });
-    expect(cluster.answers.get(short)).toMatchObject({ more: true, entries: [{ key: 'a/1' }] });
+    const limitedRange = cluster.ask(2, { ...range, level: 'eventual', limit: 1 });
+    expect(cluster.answers.get(limitedRange)).toMatchObject({ more: true, entries: [{ key: 'a/1' }] });
   });
 });
 
 describe('outcomes', () => {
   it('an unfinished write is Unknown, and a retry with its tag undoes no later write (REG6, G5)', () => {
     const cluster = new RegistersCluster(3);
-    const tag = unknownWrite(cluster, 'x', 'a');
+    const tag = makeUnknownWrite(cluster, 'x', 'a');
     expect(cluster.later(cluster.write(2, 'x', 'b', 'strong'))).toBe('written at strong');
     expect(cluster.later(cluster.write(1, 'x', 'a', 'strong', { tag }))).toBe('written at strong');
     expect(cluster.later(cluster.write(3, 'x', 'a', 'strong', { tag }))).toBe('written at strong');
@@ -234,7 +234,7 @@ describe('outcomes', () => {
 
   it('if a member that cannot vote yet rejects a retried write, the write stays unknown (REG6, REG8)', () => {
     const cluster = new RegistersCluster(3);
-    const tag = unknownWrite(cluster, 'x', 'a');
+    const tag = makeUnknownWrite(cluster, 'x', 'a');
     cluster.wipe(2);
     cluster.cut = (from, to) => from === 1 || to === 1;
     cluster.start(2);
@@ -245,8 +245,8 @@ describe('outcomes', () => {
 
   it('a retried write may not degrade, because it would get a new tag (REG6, G5)', () => {
     const cluster = new RegistersCluster(3);
-    const more = { tag: unknownWrite(cluster, 'x', 'a'), degradeTo: 'eventual' } as const;
-    expect(cluster.told(cluster.write(1, 'x', 'a', 'strong', more))).toBe('NotApplied: InvalidRequest');
+    const retryOptions = { tag: makeUnknownWrite(cluster, 'x', 'a'), degradeTo: 'eventual' } as const;
+    expect(cluster.told(cluster.write(1, 'x', 'a', 'strong', retryOptions))).toBe('NotApplied: InvalidRequest');
   });
 
   it('a write that was never sent to a peer is reported as NotApplied (REG6)', () => {
@@ -259,14 +259,14 @@ describe('outcomes', () => {
   });
 
   it('the maximum timestamp is rejected in messages and as a retry’s tag (REG10, G14)', () => {
-    const last: Tag = { time: { physicalMs: MAX_PHYSICAL_MS, logical: 65_535 }, member: 1, incarnation: 101, boot: 1 };
+    const maxTag: Tag = { time: { physicalMs: MAX_PHYSICAL_MS, logical: 65_535 }, member: 1, incarnation: 101, boot: 1 };
     const writer = new ByteWriter();
-    TAG.encode(writer, last);
+    TAG.encode(writer, maxTag);
     expect(() => TAG.decode(new ByteReader(writer.finish()))).toThrow(
       expect.objectContaining({ code: 'MalformedBytes' }),
     );
     const cluster = new RegistersCluster(3);
-    expect(cluster.told(cluster.write(1, 'x', 'a', 'strong', { tag: last }))).toBe('NotApplied: InvalidRequest');
+    expect(cluster.told(cluster.write(1, 'x', 'a', 'strong', { tag: maxTag }))).toBe('NotApplied: InvalidRequest');
   });
 
   it('no client can pass a time so late that later tags overflow (REG10, G14)', () => {
@@ -291,10 +291,10 @@ describe('outcomes', () => {
   it('a damaged token, or one from another store, is rejected (REG11)', () => {
     const cluster = new RegistersCluster(3);
     const seen = { dots: VectorClock.from([['1#101', 3]]), latest: HYBRID_TIME_ZERO };
-    const good = encodeToken(configurationId([1, 2, 3]), seen);
+    const validToken = encodeToken(configurationId([1, 2, 3]), seen);
     for (const [token, code] of [
-      [good.subarray(0, good.length - 1), 'MalformedToken'],
-      [Uint8Array.from([9, ...good.subarray(1)]), 'MalformedToken'],
+      [validToken.subarray(0, validToken.length - 1), 'MalformedToken'],
+      [Uint8Array.from([9, ...validToken.subarray(1)]), 'MalformedToken'],
       [new Uint8Array(100_000), 'MalformedToken'],
       [encodeToken(configurationId([1, 2]), seen), 'ForeignToken'],
     ] as const) {
@@ -360,21 +360,21 @@ describe('disks and directories', () => {
   });
 
   it('a fetch from a member that had not caught up does not count, even if it has since joined (REG8, G6)', () => {
-    const five = new RegistersCluster(5);
+    const cluster5 = new RegistersCluster(5);
     const isHiddenFromMinority = (to: number, { type }: RegisterMessage) => to >= 4 && carriesVersion(type);
-    five.cut = (from, to, message) => from < 4 && isHiddenFromMinority(to, message);
-    expect(five.later(five.write(1, 'x', 'a', 'strong'))).toBe('written at strong');
-    for (const id of [2, 3]) five.wipe(id);
-    five.cut = (from, to, message) => from === 1 || to === 1 || (from < 4 && isHiddenFromMinority(to, message));
-    for (const id of [2, 3]) five.start(id);
-    five.run(2 * SECOND);
+    cluster5.cut = (from, to, message) => from < 4 && isHiddenFromMinority(to, message);
+    expect(cluster5.later(cluster5.write(1, 'x', 'a', 'strong'))).toBe('written at strong');
+    for (const id of [2, 3]) cluster5.wipe(id);
+    cluster5.cut = (from, to, message) => from === 1 || to === 1 || (from < 4 && isHiddenFromMinority(to, message));
+    for (const id of [2, 3]) cluster5.start(id);
+    cluster5.run(2 * SECOND);
     // Member 2 fetches from member 1 and reports this to member 3, which then receives no versions from either.
-    five.cut = (from, to, message) =>
+    cluster5.cut = (from, to, message) =>
       (from < 3 && to === 3 && carriesVersion(message.type)) || (from < 4 && isHiddenFromMinority(to, message));
-    five.run(2 * SECOND);
-    expect([2, 3].map((id) => five.replica(id).status().joined)).toEqual([true, false]);
-    five.partition([1, 2], [3, 4, 5]);
-    expect(five.later(five.read(5, 'x', 'strong'))).toBe('NotApplied: NoMajority');
+    cluster5.run(2 * SECOND);
+    expect([2, 3].map((id) => cluster5.replica(id).status().joined)).toEqual([true, false]);
+    cluster5.partition([1, 2], [3, 4, 5]);
+    expect(cluster5.later(cluster5.read(5, 'x', 'strong'))).toBe('NotApplied: NoMajority');
   });
 
   it('a delayed message from an unknown earlier directory does not replace the current one (REG8)', () => {
@@ -410,10 +410,10 @@ describe('disks and directories', () => {
    */
   function createClusterAfterLostWrite(): RegistersCluster {
     const cluster = new RegistersCluster(3);
-    const logged = cluster.member(1).log.length;
+    const logLength = cluster.member(1).log.length;
     cluster.later(cluster.write(1, 'old', 'a', 'strong'), SECOND);
     cluster.crash(1);
-    cluster.member(1).log.length = logged;
+    cluster.member(1).log.length = logLength;
     cluster.cut = (_, __, { type }) => ['pull', 'delta', 'audit'].includes(type);
     cluster.start(1);
     return cluster;
@@ -439,11 +439,11 @@ describe('disks and directories', () => {
   it('a member stops if its log has lost a deletion that no other member remembers (REG9, REG21)', () => {
     const cluster = new RegistersCluster(3);
     cluster.later(cluster.write(1, 'x', 'a', 'strong'), SECOND);
-    const logged = cluster.member(3).log.length;
+    const logLength = cluster.member(3).log.length;
     cluster.later(cluster.write(1, 'x', null, 'strong'), 30 * SECOND);
     expect(cluster.ids.map((id) => cluster.replica(id).status().records)).toEqual([0, 0, 0]);
     cluster.crash(3);
-    cluster.member(3).log.length = logged;
+    cluster.member(3).log.length = logLength;
     // One peer's report is not enough, because that peer's log may be the damaged one.
     cluster.cut = (from, _, { type }) => from === 2 && type === 'deleted';
     cluster.start(3);
@@ -484,7 +484,7 @@ describe('disks and directories', () => {
 });
 
 describe('tombstones', () => {
-  it('are kept while a member is reported down, and collected once all members have them (REG9, G8, G12)', () => {
+  it('tombstones are kept while a member is reported down, and collected once all members have them (REG9, G8, G12)', () => {
     const cluster = new RegistersCluster(3);
     cluster.later(cluster.write(1, 'x', 'a', 'eventual'));
     cluster.run(SECOND);
@@ -505,12 +505,12 @@ describe('tombstones', () => {
     cluster.later(cluster.write(1, 'x', 'a', 'eventual'), MS);
     cluster.write(1, 'y', 'b', 'weak');
     cluster.run(MS);
-    const late = cluster.kept;
+    const delayedMessages = cluster.kept;
     cluster.keep = () => false;
     for (const key of ['x', 'y']) cluster.later(cluster.write(2, key, null, 'eventual'));
     cluster.run(30 * SECOND);
     expect(cluster.replica(3).status()).toMatchObject({ records: 0, collected: 2 });
-    cluster.kept = late;
+    cluster.kept = delayedMessages;
     cluster.release();
     cluster.run(30 * SECOND);
     for (const key of ['x', 'y']) expect(cluster.told(cluster.read(3, key, 'eventual'))).toBe('absent');

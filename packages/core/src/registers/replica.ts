@@ -31,14 +31,18 @@ export interface RegistersStatus {
   readonly joined: boolean;
   /** Whether every peer knows this data directory. */
   readonly bound: boolean;
+  /** Number of keys, including those with only a tombstone. */
   readonly records: number;
   /** Number of versions that are waiting for their causal dependencies. */
   readonly uncovered: number;
   readonly vector: VectorClock;
   readonly collectedThrough: Tag | null;
+  /** Number of tombstones that were garbage-collected. */
   readonly collected: number;
+  /** Number of versions that arrived after a later one. */
   readonly superseded: number;
   readonly hintBacklog: number;
+  /** Number of requests in flight. */
   readonly underway: number;
   readonly stalenessMs: number | null;
   /** `ahead` or `behind`: the wall clock's skew from a majority exceeds the limit, so it is not used for tags. */

@@ -60,7 +60,7 @@ export type RegisterRequest =
 export interface Service {
   /** The level achieved. It is lower than requested only if the caller allowed that with `degradeTo`. */
   readonly level: Level;
-  /** The members that took part. */
+  /** The members that took part in the request. */
   readonly reached: readonly number[];
   /**
    * The response reflects all writes older than this. 0 at level `strong`; null if this member has not caught up with

@@ -11,7 +11,7 @@ import { compareHybridTimes, HYBRID_TIME_ZERO, type HybridTime, VectorClock } fr
 import { record, u32, varint } from '../consensus/codecs.ts';
 import { HYBRID_TIME, isAcceptableTime, VECTOR_CLOCK, type Version } from './version.ts';
 
-export interface Seen {
+export interface CausalContext {
   readonly dots: VectorClock;
   /**
    * The session's next write must get a later time. Clocks alone cannot ensure that, because of skew between members.
@@ -19,10 +19,10 @@ export interface Seen {
   readonly latest: HybridTime;
 }
 
-export const NOTHING_SEEN: Seen = { dots: VectorClock.empty, latest: HYBRID_TIME_ZERO };
+export const EMPTY_CAUSAL_CONTEXT: CausalContext = { dots: VectorClock.empty, latest: HYBRID_TIME_ZERO };
 
 /** Adds a version and its dependencies, which all have earlier times. */
-export function withSeen(seen: Seen, { dot, dependencies, tag }: Version): Seen {
+export function addToContext(seen: CausalContext, { dot, dependencies, tag }: Version): CausalContext {
   if (dot === null) return seen;
   const dots = seen.dots.merge(dependencies).merge(VectorClock.from([[dot.origin, dot.sequence]]));
   return { dots, latest: laterTime(seen.latest, tag.time) };
@@ -32,21 +32,21 @@ export function laterTime(a: HybridTime, b: HybridTime): HybridTime {
   return compareHybridTimes(a, b) >= 0 ? a : b;
 }
 
-export const SEEN = record<Seen>({ latest: HYBRID_TIME, dots: VECTOR_CLOCK });
+export const CAUSAL_CONTEXT = record<CausalContext>({ latest: HYBRID_TIME, dots: VECTOR_CLOCK });
 
 // ── session tokens ────────────────────────────────────────────────────────────────────────────────────────
 
 const TOKEN_FORMAT = 1;
 export const MAX_TOKEN_BYTES = 64 * 1_024;
-const TOKEN = record({ format: varint, configuration: varint, seen: SEEN });
+const TOKEN = record({ format: varint, configuration: varint, seen: CAUSAL_CONTEXT });
 
-export function encodeToken(configuration: number, seen: Seen): Uint8Array {
+export function encodeToken(configuration: number, seen: CausalContext): Uint8Array {
   return encoded((writer) => TOKEN.encode(writer, { format: TOKEN_FORMAT, configuration, seen }));
 }
 
 /** An empty token starts a session. Throws `MalformedToken`, or `ForeignToken` if the token is from another store. */
-export function decodeToken(configuration: number, bytes: Uint8Array): Seen {
-  if (bytes.length === 0) return NOTHING_SEEN;
+export function decodeToken(configuration: number, bytes: Uint8Array): CausalContext {
+  if (bytes.length === 0) return EMPTY_CAUSAL_CONTEXT;
   if (bytes.length > MAX_TOKEN_BYTES) throw malformedTokenError('is too long');
   let token: ReturnType<typeof TOKEN.decode>;
   try {
@@ -68,10 +68,10 @@ export function decodeToken(configuration: number, bytes: Uint8Array): Seen {
   return token.seen;
 }
 
-function malformedTokenError(what: string, cause?: unknown): PolderError {
+function malformedTokenError(problem: string, cause?: unknown): PolderError {
   return new PolderError(
     'MalformedToken',
-    `The session token ${what}. Return it unchanged, or start without a token.`,
+    `The session token ${problem}. Return it unchanged, or start without a token.`,
     {
       cause,
     },
@@ -83,20 +83,20 @@ function malformedTokenError(what: string, cause?: unknown): PolderError {
 const CONTEXT_FORMAT = 2;
 export const MAX_CONTEXT_BYTES = 64 * 1_024;
 /** The codec for contexts. `key` is the checksum of the key that the context belongs to. */
-const CONTEXT = record({ format: varint, configuration: u32, key: u32, seen: SEEN });
+const CONTEXT = record({ format: varint, configuration: u32, key: u32, seen: CAUSAL_CONTEXT });
 
 /**
  * Encodes the context of a read. The client passes it to its next write, which then replaces exactly these siblings and
  * gets a later tag.
  */
-export function encodeContext(configuration: number, key: string, seen: Seen): Uint8Array {
+export function encodeContext(configuration: number, key: string, seen: CausalContext): Uint8Array {
   const context = { format: CONTEXT_FORMAT, configuration, key: crc32c(utf8(key)), seen };
   return encoded((writer) => CONTEXT.encode(writer, context));
 }
 
 /** An empty context replaces nothing. Returns null if the context is damaged, or from another key or store. */
-export function decodeContext(configuration: number, key: string, bytes: Uint8Array): Seen | null {
-  if (bytes.length === 0) return NOTHING_SEEN;
+export function decodeContext(configuration: number, key: string, bytes: Uint8Array): CausalContext | null {
+  if (bytes.length === 0) return EMPTY_CAUSAL_CONTEXT;
   if (bytes.length > MAX_CONTEXT_BYTES) return null;
   try {
     const reader = new ByteReader(bytes);

@@ -14,7 +14,7 @@ import {
 } from '../verification/protocols/registers/manual-cluster.ts';
 import { configurationId } from './options.ts';
 import type { RegisterRequest } from './request.ts';
-import { decodeContext, encodeContext, NOTHING_SEEN } from './seen.ts';
+import { decodeContext, encodeContext, EMPTY_CAUSAL_CONTEXT } from './seen.ts';
 import { compareTags, type Tag } from './version.ts';
 
 const SECOND = 1_000 * MS;
@@ -162,14 +162,14 @@ describe('siblings', () => {
     const cluster = createCluster();
     cluster.keep = (_, to, { type }) => to === 3 && type === 'push';
     cluster.later(cluster.writeSibling(1, KEY, 'a'), MS);
-    const late = cluster.kept;
-    expect(late.length).toBe(1);
+    const delayedMessages = cluster.kept;
+    expect(delayedMessages.length).toBe(1);
     cluster.keep = () => false;
     const { context } = cluster.siblings(1, KEY);
     cluster.later(cluster.writeSibling(2, KEY, null, { context }));
     cluster.run(30 * SECOND);
     expect(cluster.ids.map((id) => cluster.replica(id).status().records)).toEqual([0, 0, 0]);
-    cluster.kept = late;
+    cluster.kept = delayedMessages;
     cluster.release();
     cluster.run(30 * SECOND);
     for (const id of cluster.ids) expect(cluster.siblings(id, KEY).values).toEqual([]);
@@ -202,11 +202,11 @@ describe('siblings', () => {
 
   it('the total size of a key’s siblings is limited to the maximum value size (REG15, G9)', () => {
     const cluster = createCluster();
-    const half = 'x'.repeat(600 * 1_024);
-    cluster.later(cluster.writeSibling(1, KEY, half), MS);
-    expect(cluster.told(cluster.writeSibling(1, KEY, half))).toBe('NotApplied: SiblingLimit');
+    const largeValue = 'x'.repeat(600 * 1_024);
+    cluster.later(cluster.writeSibling(1, KEY, largeValue), MS);
+    expect(cluster.told(cluster.writeSibling(1, KEY, largeValue))).toBe('NotApplied: SiblingLimit');
     const { context } = cluster.siblings(1, KEY);
-    expect(cluster.later(cluster.writeSibling(1, KEY, half, { context }))).toBe('written at eventual');
+    expect(cluster.later(cluster.writeSibling(1, KEY, largeValue, { context }))).toBe('written at eventual');
   });
 
   it('strong and ordinary requests for sibling keys are rejected, whatever level they would accept (REG16)', () => {
@@ -228,7 +228,7 @@ describe('siblings', () => {
     const id = configurationId(cluster.ids, BUCKETS);
     cluster.later(cluster.writeSibling(1, KEY, 'a'));
     const { context } = cluster.siblings(1, KEY);
-    const seen = decodeContext(id, KEY, context) ?? NOTHING_SEEN;
+    const seen = decodeContext(id, KEY, context) ?? EMPTY_CAUSAL_CONTEXT;
     for (const bad of [
       context.subarray(0, context.length - 1),
       Uint8Array.from([9, ...context.subarray(1)]),
@@ -288,11 +288,11 @@ describe('siblings', () => {
     const cluster = createCluster();
     cluster.later(cluster.writeSibling(1, KEY, 'a'));
     const { log, boot } = cluster.member(1);
-    const plain = new RegistersCluster(3);
-    plain.crash(1);
-    plain.member(1).log = log;
-    plain.member(1).boot = boot;
-    expect(() => plain.start(1)).toThrow(expect.objectContaining({ code: 'BucketMismatch' }));
+    const withoutBuckets = new RegistersCluster(3);
+    withoutBuckets.crash(1);
+    withoutBuckets.member(1).log = log;
+    withoutBuckets.member(1).boot = boot;
+    expect(() => withoutBuckets.start(1)).toThrow(expect.objectContaining({ code: 'BucketMismatch' }));
   });
 
   it('a range contains each sibling, latest first', () => {
@@ -330,8 +330,8 @@ export function invalidRequests(): RegisterRequest[] {
 
 /** Delivers one of the held messages, chosen by `pick`. */
 function deliverOne(cluster: RegistersCluster, pick: number): void {
-  const at = cluster.kept.length === 0 ? 0 : pick % cluster.kept.length;
-  const [message] = cluster.kept.splice(at, 1);
+  const position = cluster.kept.length === 0 ? 0 : pick % cluster.kept.length;
+  const [message] = cluster.kept.splice(position, 1);
   if (message === undefined) return;
   const others = cluster.kept;
   cluster.kept = [message];

@@ -8,7 +8,7 @@ import { DottedVersionVectorSet, HYBRID_TIME_ZERO, VectorClock } from '../clocks
 import { type Archive, Archived, mapBy } from '../consensus/codecs.ts';
 import type { RegistersContext } from './registers-context.ts';
 import type { FailureCode } from './request.ts';
-import { laterTime, type Seen } from './seen.ts';
+import { laterTime, type CausalContext } from './seen.ts';
 import {
   compareTags,
   MAX_VALUE_BYTES,
@@ -46,7 +46,7 @@ export function latestTag(versions: Siblings): Tag | null {
 }
 
 /** Returns what a client has seen after it has read these versions. */
-export function seenAfterReading(versions: Siblings): Seen {
+export function seenAfterReading(versions: Siblings): CausalContext {
   return { dots: toSiblingSet(versions).join(), latest: latestTag(versions)?.time ?? HYBRID_TIME_ZERO };
 }
 
@@ -69,9 +69,9 @@ export interface SiblingWrite {
   /** The new value, or null to only delete. */
   readonly value: Uint8Array | null;
   /** The siblings that the client has seen and now replaces, from the request's context. */
-  readonly replaces: Seen;
+  readonly replaces: CausalContext;
   /** Everything that the client's session has seen, across all keys. */
-  readonly seen: Seen;
+  readonly seen: CausalContext;
 }
 
 /** Creates the versions of keys that keep siblings. A write replaces the siblings that its client has seen and leaves the others. */
@@ -86,7 +86,7 @@ export class SiblingWriter extends Archived {
   }
 
   /** Whether the context can be genuine: it contains no local dot that has not been issued yet. */
-  isPlausible({ dots }: Seen): boolean {
+  isPlausible({ dots }: CausalContext): boolean {
     return dots.get(this.#id) <= this.#context.lastSequence;
   }
 
@@ -94,7 +94,7 @@ export class SiblingWriter extends Archived {
    * Whether this member knows every data directory in the context. Forged directory ids would make the key's clock grow
    * without bound.
    */
-  knowsOrigins({ dots }: Seen): boolean {
+  knowsOrigins({ dots }: CausalContext): boolean {
     const { store, rules } = this.#context;
     if (!rules.dotsOfIncarnation) return true;
     return dots.entries().every(([id]) => id === this.#id || store.knowsOrigin(id));

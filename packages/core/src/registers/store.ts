@@ -23,7 +23,7 @@ import { CHECKPOINT, Checkpoint, type CheckpointPiece, Feed, type FeedPage } fro
 import type { Participation } from './message.ts';
 import {
   type CollectedTombstone,
-  dotName,
+  formatDot,
   internVersion,
   KEY_STATE,
   findKey,
@@ -236,7 +236,7 @@ export class Store extends Archived {
     if (version.dot === null) return this.#laterVersion(this.newest(version.key), version) !== version;
     if (this.#isCertainlyNew(version)) return false;
     if (this.#rules.guardsResurrection && covers(this.#metadata.vector, version.dot)) return true;
-    return this.#awaitingDependencies.has(dotName(version));
+    return this.#awaitingDependencies.has(formatDot(version));
   }
 
   /** Whether the key has neither this durable version nor one that replaced it. */
@@ -331,7 +331,7 @@ export class Store extends Archived {
   /** Adds a piece to a store that contains only other pieces of the same checkpoint. */
   #restore({ standing: metadata, uncovered, held: storedSiblings }: CheckpointPiece): void {
     if (metadata !== null) this.#metadata = copyMetadata(metadata);
-    for (const version of uncovered) this.#awaitingDependencies.set(dotName(version), version);
+    for (const version of uncovered) this.#awaitingDependencies.set(formatDot(version), version);
     for (const each of storedSiblings) {
       const key = defined(findKey(each) ?? undefined, 'a checkpoint lists keys that have a version');
       const slot = Object.assign(this.#getOrCreateSlot(key), each);
@@ -399,7 +399,7 @@ export class Store extends Archived {
     else if (this.#compare(version.tag, slot.newest?.tag ?? null) > 0) slot.newest = version;
     else this.#supersededCount++;
     if (slot.weak !== null && this.#compare(slot.newest?.tag ?? null, slot.weak.tag) >= 0) slot.weak = null;
-    this.#awaitingDependencies.set(dotName(version), version);
+    this.#awaitingDependencies.set(formatDot(version), version);
     this.#recordChange(version.key, slot);
   }
 
@@ -512,7 +512,7 @@ export class Store extends Archived {
     const slots = [...this.#slots].sort(([a], [b]) => compareCodeUnits(a, b));
     for (const [key, slot] of field(list(pair(string, SLOT)), slots)) this.#slots.set(key, slot);
     this.#metadata = field(STORE_METADATA, this.#metadata);
-    this.#awaitingDependencies = field(mapBy(dotName, VERSION), this.#awaitingDependencies);
+    this.#awaitingDependencies = field(mapBy(formatDot, VERSION), this.#awaitingDependencies);
     archivePart(field, this.#feed);
     this.#collectedCount = field(varint, this.#collectedCount);
     this.#supersededCount = field(varint, this.#supersededCount);

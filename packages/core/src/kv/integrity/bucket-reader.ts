@@ -15,7 +15,7 @@ export class BucketReader {
   readonly #digests: RangeDigests;
   readonly #read: (bucket: Bucket) => readonly VerifiedEntry[];
   /** The bucket that was read last. The next read often continues in it. */
-  #last: { readonly bucket: Bucket; readonly entries: readonly VerifiedEntry[] } | null = null;
+  #cached: { readonly bucket: Bucket; readonly entries: readonly VerifiedEntry[] } | null = null;
 
   /** `read` returns a bucket's entries, or throws `CorruptStore`. */
   constructor(digests: RangeDigests, read: (bucket: Bucket) => readonly VerifiedEntry[]) {
@@ -75,8 +75,8 @@ export class BucketReader {
 
   #loadEntries(bucket: Bucket): readonly VerifiedEntry[] {
     if (bucket.keys === 0) return [];
-    if (this.#last?.bucket !== bucket) this.#last = { bucket, entries: this.#read(bucket) };
-    return this.#last.entries;
+    if (this.#cached?.bucket !== bucket) this.#cached = { bucket, entries: this.#read(bucket) };
+    return this.#cached.entries;
   }
 }
 

@@ -47,7 +47,7 @@ export class ChecksumTable {
   }
 
   load(reader: ByteReader): void {
-    for (let left = reader.varint(); left > 0; left--) {
+    for (let remaining = reader.varint(); remaining > 0; remaining--) {
       this.add({ high: reader.u32() | 0, low: reader.u32() | 0 }, reader.u32() | 0);
     }
   }
@@ -67,8 +67,8 @@ class Shard {
   find({ high, low }: KeyHash, checksum: number | null, start = low): number {
     const words = this.#words;
     for (let slot = start & this.#mask; words[slot * SLOT_WORDS] !== 0; slot = (slot + 1) & this.#mask) {
-      const at = slot * SLOT_WORDS;
-      if (words[at] === high && words[at + 1] === low && (checksum === null || words[at + 2] === checksum)) return slot;
+      const offset = slot * SLOT_WORDS;
+      if (words[offset] === high && words[offset + 1] === low && (checksum === null || words[offset + 2] === checksum)) return slot;
     }
     return -1;
   }
@@ -90,9 +90,9 @@ class Shard {
     const words = this.#words;
     const mask = this.#mask;
     for (let slot = (hole + 1) & mask; words[slot * SLOT_WORDS] !== 0; slot = (slot + 1) & mask) {
-      const at = slot * SLOT_WORDS;
-      if (((slot - (words[at + 1] as number)) & mask) < ((slot - hole) & mask)) continue;
-      for (let i = 0; i < SLOT_WORDS; i++) words[hole * SLOT_WORDS + i] = words[at + i] as number;
+      const offset = slot * SLOT_WORDS;
+      if (((slot - (words[offset + 1] as number)) & mask) < ((slot - hole) & mask)) continue;
+      for (let i = 0; i < SLOT_WORDS; i++) words[hole * SLOT_WORDS + i] = words[offset + i] as number;
       hole = slot;
     }
     words[hole * SLOT_WORDS] = 0;
@@ -101,8 +101,8 @@ class Shard {
 
   collect(pairs: Pair[]): void {
     const words = this.#words;
-    for (let at = 0; at < words.length; at += SLOT_WORDS) {
-      if (words[at] !== 0) pairs.push([words[at] as number, words[at + 1] as number, words[at + 2] as number]);
+    for (let offset = 0; offset < words.length; offset += SLOT_WORDS) {
+      if (words[offset] !== 0) pairs.push([words[offset] as number, words[offset + 1] as number, words[offset + 2] as number]);
     }
   }
 
@@ -119,8 +119,8 @@ class Shard {
     const old = this.#words;
     this.#words = new Int32Array(slots * SLOT_WORDS);
     this.#mask = slots - 1;
-    for (let at = 0; at < old.length; at += SLOT_WORDS) {
-      if (old[at] !== 0) this.#insert(old[at] as number, old[at + 1] as number, old[at + 2] as number);
+    for (let offset = 0; offset < old.length; offset += SLOT_WORDS) {
+      if (old[offset] !== 0) this.#insert(old[offset] as number, old[offset + 1] as number, old[offset + 2] as number);
     }
   }
 }

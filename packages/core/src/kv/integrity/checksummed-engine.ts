@@ -66,10 +66,10 @@ export class ChecksummedEngine {
   /**
    * The record of the transaction in progress, which is final once the engine has read it, or null if there is none.
    */
-  #committing: Uint8Array | null = null;
+  #pendingRecord: Uint8Array | null = null;
   #hasVerifiedRecord = false;
   /** Number of transactions that this object has made durable. */
-  #commits = 0;
+  #commitCount = 0;
 
   /** Throws `CorruptStore`. */
   constructor(engine: Engine, options: ChecksummedEngineOptions) {
@@ -109,10 +109,10 @@ export class ChecksummedEngine {
 
   tree(name: string): VerifiedTree {
     const { store, trees, referencedTree, rules, onDamage } = this.#options;
-    const [index, commits] = [trees.indexOf(name), this.#commits];
+    const [index, commits] = [trees.indexOf(name), this.#commitCount];
     const entries = this.#indexes[index] ?? null;
     const currentIndex = (): EntryIndex | null =>
-      commits === this.#commits && entries?.isComplete === true ? entries : null;
+      commits === this.#commitCount && entries?.isComplete === true ? entries : null;
     let ranges = currentIndex()?.ranges ?? null;
     return new VerifiedTree(this.#engine.tree(name), {
       store,
@@ -140,7 +140,7 @@ export class ChecksummedEngine {
 
   /** Reads about `maxBytes` for the indexes that are not complete. Returns whether there is more to read. Throws `CorruptStore`. */
   buildIndexes(maxBytes: number): boolean {
-    let leftBytes = maxBytes;
+    let remainingBytes = maxBytes;
     const { trees, mutableTrees } = this.#options;
     // Index the history last, because it can be much larger and only reads of earlier revisions depend on it.
     for (const name of new Set([...mutableTrees, ...trees])) {
@@ -149,11 +149,11 @@ export class ChecksummedEngine {
       if (entries?.isComplete !== false) continue;
       const tree = this.tree(name);
       try {
-        leftBytes -= entries.build(tree, leftBytes);
+        remainingBytes -= entries.build(tree, remainingBytes);
       } finally {
         tree.close();
       }
-      if (leftBytes <= 0) return true;
+      if (remainingBytes <= 0) return true;
     }
     return false;
   }
@@ -172,7 +172,7 @@ export class ChecksummedEngine {
   planBackfill(maxBytes: number): boolean {
     const { tree: index, key } = this.#plannedWatermark;
     const name = this.#options.trees[index];
-    if (name === undefined || this.#committing !== null || this.#plannedBytes >= BACKFILL_BYTES) return false;
+    if (name === undefined || this.#pendingRecord !== null || this.#plannedBytes >= BACKFILL_BYTES) return false;
     const tree = this.tree(name);
     try {
       const { sizeBytes, next } = readBatch(tree, key, null, maxBytes);
@@ -201,15 +201,15 @@ export class ChecksummedEngine {
       if (before[index] === 0 && index < watermark.tree) this.#indexes[index]?.onTreeEmpty();
       const treeChanges = transaction.changes.get(name);
       const isBackfilled = this.#plannedBytes > 0 && index >= this.#watermark.tree && index <= watermark.tree;
-      const all = isBackfilled && before[index] !== 0 ? merge(treeChanges ?? [], this.#backfill(index, watermark)) : treeChanges;
-      if (all !== undefined) changes.set(name, this.#encode(index, all, watermark, digests));
+      const allChanges = isBackfilled && before[index] !== 0 ? merge(treeChanges ?? [], this.#backfill(index, watermark)) : treeChanges;
+      if (allChanges !== undefined) changes.set(name, this.#encode(index, allChanges, watermark, digests));
     }
     const state = transaction.record;
     const finalizeRecord = (): Uint8Array => {
-      this.#committing = sizes === null ? state : encodeRecord({ state, watermark, sizes, digests });
-      return this.#committing;
+      this.#pendingRecord = sizes === null ? state : encodeRecord({ state, watermark, sizes, digests });
+      return this.#pendingRecord;
     };
-    this.#committing = state;
+    this.#pendingRecord = state;
     this.#engine.commit(token, {
       changes,
       get record() {
@@ -223,12 +223,12 @@ export class ChecksummedEngine {
       this.#indexes[index]?.onSettled(outcome === 'done' ? (bucket) => this.#readBucket(name, bucket) : null);
     }
     this.#engine.settle(outcome);
-    // `#committing` is null after loading a saved process (`saveProcess`) that used an older rules version.
-    const record = this.#committing ?? this.#engine.record;
-    this.#committing = null;
+    // `#pendingRecord` is null after loading a saved process (`saveProcess`) that used an older rules version.
+    const record = this.#pendingRecord ?? this.#engine.record;
+    this.#pendingRecord = null;
     this.#scrub.onSettled(outcome);
     if (outcome === 'error') return;
-    this.#commits++;
+    this.#commitCount++;
     const evidence = this.#readRecord(record);
     const damage = evidence === null ? (this.#engine.damage ?? null) : corruptStore(this.#options.store, evidence);
     if (damage !== null) this.#report(damage);
@@ -239,8 +239,8 @@ export class ChecksummedEngine {
   save(writer: ByteWriter): void {
     writeWatermark(writer, this.#plannedWatermark);
     writer.varint(this.#plannedBytes);
-    writer.bool(this.#committing !== null);
-    if (this.#committing !== null) writer.bytes(this.#committing);
+    writer.bool(this.#pendingRecord !== null);
+    if (this.#pendingRecord !== null) writer.bytes(this.#pendingRecord);
     this.#scrub.save(writer);
     for (const entries of this.#indexes) entries?.save(writer);
   }
@@ -248,7 +248,7 @@ export class ChecksummedEngine {
   load(reader: ByteReader): void {
     this.#plannedWatermark = readWatermark(reader);
     this.#plannedBytes = reader.varint();
-    this.#committing = reader.bool() ? reader.bytes() : null;
+    this.#pendingRecord = reader.bool() ? reader.bytes() : null;
     this.#scrub.load(reader);
     for (const entries of this.#indexes) entries?.load(reader);
   }

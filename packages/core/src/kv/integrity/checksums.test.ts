@@ -79,8 +79,8 @@ function storedArrays(engine: MemoryEngine, trees = KV_TREES): Uint8Array[] {
 }
 
 function flip(bytes: Uint8Array, bit: number): void {
-  const at = (bit >> 3) % bytes.length;
-  bytes[at] = (bytes[at] as number) ^ (1 << (bit & 7));
+  const offset = (bit >> 3) % bytes.length;
+  bytes[offset] = (bytes[offset] as number) ^ (1 << (bit & 7));
 }
 
 const QUERIES: readonly KvRequest[] = [
@@ -94,12 +94,12 @@ const QUERIES: readonly KvRequest[] = [
 ];
 
 /** Returns the queries that succeed with a result other than `expected`. */
-function wrongAnswers(store: OpenStore, expected: readonly unknown[]): KvRequest[] {
-  const print = (value: unknown) =>
+function findWrongResults(store: OpenStore, expected: readonly unknown[]): KvRequest[] {
+  const stringify = (value: unknown) =>
     JSON.stringify(value, (_, each: unknown) => (typeof each === 'bigint' ? `${each}` : each));
   return QUERIES.filter((query, i) => {
     try {
-      return print(store.machine.query(query)) !== print(expected[i]);
+      return stringify(store.machine.query(query)) !== stringify(expected[i]);
     } catch (error) {
       expect([error, store.damage]).toEqual([corruptError, corruptError]);
       return false;
@@ -108,16 +108,16 @@ function wrongAnswers(store: OpenStore, expected: readonly unknown[]): KvRequest
 }
 
 describe('a store with checksums', () => {
-  const intact = createFilledStore(4);
-  const expected = QUERIES.map((query) => intact.machine.query(query));
+  const intactStore = createFilledStore(4);
+  const expected = QUERIES.map((query) => intactStore.machine.query(query));
 
   it('returns correct results or CorruptStore after any bit flip, and its scrub finds the flip (I1 I2 I5)', () => {
     fc.assert(
       fc.property(fc.nat(), fc.nat(20_000), (arrayIndex, bit) => {
-        const engine = copyEngine(intact);
+        const engine = copyEngine(intactStore);
         const arrays = storedArrays(engine);
         flip(arrays[arrayIndex % arrays.length] as Uint8Array, bit);
-        expect(wrongAnswers(open(engine), expected)).toEqual([]);
+        expect(findWrongResults(open(engine), expected)).toEqual([]);
         expect(() => scrubAll(open(engine))).toThrow(corruptError);
       }),
       { numRuns: 400 },
@@ -127,8 +127,8 @@ describe('a store with checksums', () => {
   it('detects damage to any key that it has written or indexed, although misses are served from the index (I2)', () => {
     fc.assert(
       fc.property(fc.nat(), fc.nat(23), fc.array(fc.nat(400)), (arrayIndex, bit, scrubSteps) => {
-        const store = open(copyEngine(intact));
-        const model = open(copyEngine(intact));
+        const store = open(copyEngine(intactStore));
+        const model = open(copyEngine(intactStore));
         for (const [i, maxBytes] of scrubSteps.entries()) {
           store.checksums.buildIndexes(1 + 5 * maxBytes);
           for (const each of [store, model]) apply(each.machine, put(2 * (maxBytes % 40) + (i % 2)));
@@ -137,19 +137,19 @@ describe('a store with checksums', () => {
         const keys = storedArrays(store.engine as MemoryEngine, ['current']).filter((_, i) => i % 2 === 0);
         const answers = QUERIES.map((query) => model.machine.query(query));
         flip(keys[arrayIndex % keys.length] as Uint8Array, bit);
-        expect(wrongAnswers(store, answers)).toEqual([]);
+        expect(findWrongResults(store, answers)).toEqual([]);
       }),
     );
   });
 
   it('misses a damaged key if it does not verify the neighbours of a gap (I2)', () => {
-    const engine = copyEngine(intact);
+    const engine = copyEngine(intactStore);
     flip(storedArrays(engine)[20] as Uint8Array, 16);
-    expect(wrongAnswers(open(engine, 4, { ...INTEGRITY_RULES, verifiesNeighbours: false }), expected)).not.toEqual([]);
+    expect(findWrongResults(open(engine, 4, { ...INTEGRITY_RULES, verifiesNeighbours: false }), expected)).not.toEqual([]);
   });
 
   it('does not open after any bit of its record flips (I3)', () => {
-    const engine = copyEngine(intact);
+    const engine = copyEngine(intactStore);
     const record = engine.record as Uint8Array;
     for (let bit = 0; bit < record.length * 8; bit++) {
       flip(record, bit);
@@ -159,21 +159,21 @@ describe('a store with checksums', () => {
   });
 
   it('does not open if a tree has lost a key (I3)', () => {
-    const engine = copyEngine(intact);
+    const engine = copyEngine(intactStore);
     const changes = new Map([['current', [{ key: makeKey(0), bytes: null, existed: true }]]]);
     engine.restore({ changes, record: engine.record as Uint8Array });
     expect(() => open(engine)).toThrow(corruptError);
   });
 
   it('puts no damaged value into a snapshot (I1)', () => {
-    const engine = copyEngine(intact);
+    const engine = copyEngine(intactStore);
     flip(storedArrays(engine, ['values'])[1] as Uint8Array, 999);
     expect(() => serialize(open(engine).machine)).toThrow(corruptError);
   });
 
   it('detects a silently dropped key during a scrub, a snapshot and a hash (I1 I5)', () => {
     const openLossy = (): OpenStore => {
-      const engine = copyEngine(intact);
+      const engine = copyEngine(intactStore);
       const originalTree = engine.tree.bind(engine);
       engine.tree = (name) => {
         const tree = originalTree(name);
@@ -193,18 +193,18 @@ describe('a store with checksums', () => {
   });
 
   it('is rejected by a program with an older rules version (I4)', () => {
-    expect(() => open(copyEngine(intact), 3)).toThrow(expect.objectContaining({ code: 'UnsupportedRules' }));
+    expect(() => open(copyEngine(intactStore), 3)).toThrow(expect.objectContaining({ code: 'UnsupportedRules' }));
   });
 
   it('has checksums from the first flush of a peer’s snapshot (I4)', () => {
     const staging = open();
     const stage = staging.machine.stageSnapshot();
-    stage.write(new ByteReader(serialize(intact.machine)).bytes());
+    stage.write(new ByteReader(serialize(intactStore.machine)).bytes());
     checkpoint(staging);
     expect(staging.checksums.state).toBe('complete');
     stage.install();
     checkpoint(staging);
-    expect(wrongAnswers(open(copyEngine(staging)), expected)).toEqual([]);
+    expect(findWrongResults(open(copyEngine(staging)), expected)).toEqual([]);
   });
 });
 

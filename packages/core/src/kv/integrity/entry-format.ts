@@ -14,9 +14,9 @@ const MIN_NATIVE_CRC_BYTES = 256;
 
 /** Returns the checksum at the end of an entry, as a signed integer. */
 export function storedChecksum(stored: Uint8Array): number {
-  const at = stored.length - CHECKSUM_BYTES;
-  const low = (stored[at] as number) | ((stored[at + 1] as number) << 8);
-  return low | ((stored[at + 2] as number) << 16) | ((stored[at + 3] as number) << 24);
+  const offset = stored.length - CHECKSUM_BYTES;
+  const low = (stored[offset] as number) | ((stored[offset + 1] as number) << 8);
+  return low | ((stored[offset + 2] as number) << 16) | ((stored[offset + 3] as number) << 24);
 }
 
 /**
@@ -33,15 +33,15 @@ export function computeFingerprint(
   return isMutable ? storedChecksum(stored) : format.keyChecksum(key) | 0;
 }
 
-/** The format of one tree's entries at one watermark. */
+/** The format of one tree's entries. Only entries before the watermark (a position in the store) have checksums. */
 export class EntryFormat {
-  readonly #tree: number;
+  readonly #treeIndex: number;
   readonly #watermark: Watermark;
   readonly #engine: Pick<Engine, 'crc32' | 'memory'>;
   readonly #rules: IntegrityRules;
 
   constructor(tree: number, watermark: Watermark, engine: Pick<Engine, 'crc32' | 'memory'>, rules: IntegrityRules) {
-    this.#tree = tree;
+    this.#treeIndex = tree;
     this.#watermark = watermark;
     this.#engine = engine;
     this.#rules = rules;
@@ -50,7 +50,7 @@ export class EntryFormat {
   /** Whether any entry of the tree has a checksum. */
   get hasChecksums(): boolean {
     const { tree, key } = this.#watermark;
-    return this.#tree < tree || (this.#tree === tree && key.length > 0);
+    return this.#treeIndex < tree || (this.#treeIndex === tree && key.length > 0);
   }
 
   encode(key: Uint8Array, value: Uint8Array): Uint8Array {
@@ -74,17 +74,17 @@ export class EntryFormat {
   /** Whether the entry with this key has a checksum. */
   covers(key: Uint8Array): boolean {
     const { tree } = this.#watermark;
-    return this.#tree < tree || (this.#tree === tree && compareBytes(key, this.#watermark.key) < 0);
+    return this.#treeIndex < tree || (this.#treeIndex === tree && compareBytes(key, this.#watermark.key) < 0);
   }
 
   keyChecksum(key: Uint8Array): number {
     // The length of the key is part of the seed, so the boundary between key and value cannot move unnoticed.
-    return crc32(key, 0, key.length, ((this.#tree + 1) << 24) ^ key.length);
+    return crc32(key, 0, key.length, ((this.#treeIndex + 1) << 24) ^ key.length);
   }
 
   #checksum(key: Uint8Array, value: Uint8Array): number {
     const keyCrc = this.keyChecksum(key);
-    const native = value.length >= MIN_NATIVE_CRC_BYTES ? this.#engine.crc32 : undefined;
-    return native === undefined ? crc32(value, 0, value.length, keyCrc) : native(value, keyCrc);
+    const nativeCrc = value.length >= MIN_NATIVE_CRC_BYTES ? this.#engine.crc32 : undefined;
+    return nativeCrc === undefined ? crc32(value, 0, value.length, keyCrc) : nativeCrc(value, keyCrc);
   }
 }

@@ -20,7 +20,7 @@ export class EntryIndex {
   readonly #seed: HashSeed;
   readonly #table = new ChecksumTable();
   #ranges: RangeDigests;
-  /** The tally of the entries indexed so far, or null once the index is complete. */
+  /** The running key count and digest of the entries indexed so far, or null once the index is complete. */
   #buildTally: Tally | null = new Tally();
   /** The changes of the transaction in progress. */
   #pending: (readonly [KeyHash | null, EntryChange])[] = [];
@@ -127,7 +127,7 @@ export class EntryIndex {
       const value = reader.varint();
       return value === 0 ? null : (value - 1) | 0;
     };
-    for (let left = reader.varint(); left > 0; left--) {
+    for (let remaining = reader.varint(); remaining > 0; remaining--) {
       const key = reader.bytes();
       this.onChange(this.hasKeys ? this.hash(key) : null, {
         key,

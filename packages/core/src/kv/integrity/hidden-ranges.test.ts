@@ -22,22 +22,22 @@ const KEYS = 300;
 const LEASES = 12;
 const SEEDS = Array.from({ length: 12 }, (_, i) => i + 1);
 const TREES = ['current', 'past', 'leases', 'leased'] as const;
-const DAMAGES = ['hidden', 'repeated', 'reverted'] as const;
+const DAMAGE_KINDS = ['hidden', 'repeated', 'reverted'] as const;
 
 type RandomBelow = (bound: number) => number;
 
 function seededRandom(seed: number): RandomBelow {
-  let draws = 0;
-  return (bound) => scaled(draw(seed, 1, 0, draws++), bound);
+  let drawCount = 0;
+  return (bound) => scaled(draw(seed, 1, 0, drawCount++), bound);
 }
 
 const makeKey = (n: number): Uint8Array => utf8(`app/${Math.floor(n / 100)}/${String(n).padStart(3, '0')}`);
 
-function randomWrites(below: RandomBelow, count: number): KvRequest[] {
+function randomWrites(randomBelow: RandomBelow, count: number): KvRequest[] {
   return Array.from({ length: count }, (_, i): KvRequest => {
-    const [n, kind, lease] = [below(KEYS), below(40), BigInt(1 + below(LEASES))];
+    const [n, kind, lease] = [randomBelow(KEYS), randomBelow(40), BigInt(1 + randomBelow(LEASES))];
     if (kind < 3) return { type: 'leaseGrant', id: lease, ttlSeconds: 60 };
-    if (kind === 3) return { type: 'deleteRange', key: makeKey(n), rangeEnd: makeKey(n + 1 + below(12)) };
+    if (kind === 3) return { type: 'deleteRange', key: makeKey(n), rangeEnd: makeKey(n + 1 + randomBelow(12)) };
     return { type: 'put', key: makeKey(n), value: utf8(`${i}`), lease: kind % 3 === 0 ? lease : 0n };
   });
 }
@@ -90,7 +90,7 @@ function computeHash(view: VersionsView): number {
   return hash.value;
 }
 
-const everyLease = (): bigint[] => Array.from({ length: LEASES }, (_, i) => BigInt(i + 1));
+const allLeaseIds = (): bigint[] => Array.from({ length: LEASES }, (_, i) => BigInt(i + 1));
 
 const REQUEST_KINDS: Record<string, RequestKind> = {
   key: range(() => ({ rangeEnd: EMPTY_BYTES })),
@@ -119,9 +119,9 @@ const REQUEST_KINDS: Record<string, RequestKind> = {
   put: (machine, { key }) => apply(machine, { type: 'put', key, prevKv: true }),
   deletion: (machine, { key, rangeEnd }) => apply(machine, { type: 'deleteRange', key, rangeEnd, prevKv: true }),
   watch: watchFrom,
-  leaseKeys: (machine) => everyLease().map((id) => read(machine, { type: 'leaseGet', id, keys: true })),
+  leaseKeys: (machine) => allLeaseIds().map((id) => read(machine, { type: 'leaseGet', id, keys: true })),
   leaseList: (machine) => read(machine, { type: 'leaseList' }),
-  revocation: (machine) => everyLease().map((id) => apply(machine, { type: 'leaseRevoke', id })),
+  revocation: (machine) => allLeaseIds().map((id) => apply(machine, { type: 'leaseRevoke', id })),
   hash: (machine) => computeHash(machine.versions.view()),
   snapshot: (machine) => crc32c(machine.openSnapshot().rest()),
   compaction: (machine, { revision }) => {
@@ -139,38 +139,38 @@ function runRequest(requestKind: RequestKind, machine: KvStateMachine, target: T
   );
 }
 
-/** Damages about a page of entries from `at` on. `older` is an earlier version of the tree. */
+/** Damages about a page of entries from `position` on. `olderEntries` is an earlier version of the tree. */
 function damage(
-  kind: (typeof DAMAGES)[number],
+  kind: (typeof DAMAGE_KINDS)[number],
   entries: StoredEntry[],
-  older: StoredEntry[],
-  at: number,
+  olderEntries: StoredEntry[],
+  position: number,
   count: number,
 ): StoredEntry[] {
-  const [from, to] = [entries[at]?.[0] ?? EMPTY_BYTES, entries[at + count]?.[0] ?? Uint8Array.of(0xff)];
+  const [from, to] = [entries[position]?.[0] ?? EMPTY_BYTES, entries[position + count]?.[0] ?? Uint8Array.of(0xff)];
   const replacements = {
     hidden: [],
-    repeated: entries.slice(at, at + count).map((entry) => entries[at - 1] ?? entry),
-    reverted: older.filter(([key]) => compareBytes(from, key) <= 0 && compareBytes(key, to) < 0),
+    repeated: entries.slice(position, position + count).map((entry) => entries[position - 1] ?? entry),
+    reverted: olderEntries.filter(([key]) => compareBytes(from, key) <= 0 && compareBytes(key, to) < 0),
   };
-  return entries.toSpliced(at, count, ...replacements[kind]);
+  return entries.toSpliced(position, count, ...replacements[kind]);
 }
 
 /**
  * Fills a store over several checkpoints. For even seeds the store restarts halfway, and builds its indexes during the
  * later writes.
  */
-function createFilledStore(seed: number, below: RandomBelow) {
+function createFilledStore(seed: number, randomBelow: RandomBelow) {
   const engine = new MisleadingEngine();
   const model = new KvStateMachine();
   let store = open(engine);
-  let older = new Map<string, StoredEntry[]>();
+  let olderEntries = new Map<string, StoredEntry[]>();
   for (const machine of [store.machine, model]) apply(machine, encodeRaise(4));
   for (let round = 0; round < 6; round++) {
     if (round === 3 && seed % 2 === 0) store = open(engine);
-    if (round === 4) older = new Map(TREES.map((name) => [name, engine.entriesOf(name)]));
+    if (round === 4) olderEntries = new Map(TREES.map((name) => [name, engine.entriesOf(name)]));
     store.checksums.buildIndexes(5_000);
-    const writes = randomWrites(below, 1 + below(300));
+    const writes = randomWrites(randomBelow, 1 + randomBelow(300));
     for (const write of writes) apply(model, write);
     checkpoint(store, ...writes);
   }
@@ -183,24 +183,24 @@ function createFilledStore(seed: number, below: RandomBelow) {
     copy.load(new ByteReader(state));
     return copy;
   };
-  return { engine, older, store, model, copyStore, copyModel };
+  return { engine, older: olderEntries, store, model, copyStore, copyModel };
 }
 
 describe.each(SEEDS)('seed %i', (seed) => {
   it('every kind of request gives the right result, or fails with CorruptStore if entries are damaged (I9)', () => {
-    const below = seededRandom(seed);
-    const { engine, older, model, copyStore, copyModel } = createFilledStore(seed, below);
+    const randomBelow = seededRandom(seed);
+    const { engine, older: olderEntries, model, copyStore, copyModel } = createFilledStore(seed, randomBelow);
     const current = engine.entriesOf('current');
-    const at = 1 + below(current.length - 1);
-    const key = current[at]?.[0] ?? EMPTY_BYTES;
-    const rangeEnd = successor(current[at + below(60)]?.[0] ?? makeKey(KEYS));
-    const target = { key, rangeEnd, revision: 1 + below(model.revision()) };
-    const kind = DAMAGES[seed % DAMAGES.length] ?? 'hidden';
+    const position = 1 + randomBelow(current.length - 1);
+    const key = current[position]?.[0] ?? EMPTY_BYTES;
+    const rangeEnd = successor(current[position + randomBelow(60)]?.[0] ?? makeKey(KEYS));
+    const target = { key, rangeEnd, revision: 1 + randomBelow(model.revision()) };
+    const kind = DAMAGE_KINDS[seed % DAMAGE_KINDS.length] ?? 'hidden';
     const damaged = TREES.map((name) => {
       const entries = engine.entriesOf(name);
-      const near = entries.findIndex(([each]) => String(each).includes(String(key)));
-      const start = Math.max(1, near < 0 ? below(entries.length) : near);
-      return [name, damage(kind, entries, older.get(name) ?? [], start, 1 + below(8))] as const;
+      const nearIndex = entries.findIndex(([each]) => String(each).includes(String(key)));
+      const start = Math.max(1, nearIndex < 0 ? randomBelow(entries.length) : nearIndex);
+      return [name, damage(kind, entries, olderEntries.get(name) ?? [], start, 1 + randomBelow(8))] as const;
     });
     let failures = 0;
     for (const [name, requestKind] of Object.entries(REQUEST_KINDS)) {
@@ -224,18 +224,18 @@ describe.each(SEEDS)('seed %i', (seed) => {
   });
 
   it('a view that is read after later checkpoints gives the right pairs and counts, and notices a hidden entry (I9)', () => {
-    const below = seededRandom(seed);
-    const { engine, store, model } = createFilledStore(seed, below);
+    const randomBelow = seededRandom(seed);
+    const { engine, store, model } = createFilledStore(seed, randomBelow);
     const entries = engine.entriesOf('current');
     const [intact, damagedView] = [store.machine.versions.view(), store.machine.versions.view()];
-    for (let round = 0; round < 2; round++) checkpoint(store, ...randomWrites(below, 300));
-    const [from, to, keys] = [makeKey(below(50)), makeKey(KEYS - below(50)), 1 + below(20)];
+    for (let round = 0; round < 2; round++) checkpoint(store, ...randomWrites(randomBelow, 300));
+    const [from, to, keys] = [makeKey(randomBelow(50)), makeKey(KEYS - randomBelow(50)), 1 + randomBelow(20)];
     const { count, next } = intact.current.countSome(from, to, keys);
     expect(count).toBe(model.versions.current.count(from, next ?? to));
     expect(computeHash(intact)).toBe(computeHash(model.versions.view()));
-    const at = below(entries.length);
-    const key = entries[at]?.[0] ?? EMPTY_BYTES;
-    engine.shown.set('current', entries.toSpliced(at, 1));
+    const position = randomBelow(entries.length);
+    const key = entries[position]?.[0] ?? EMPTY_BYTES;
+    engine.shown.set('current', entries.toSpliced(position, 1));
     const corrupt = expect.objectContaining({ code: 'CorruptStore' });
     expect(() => damagedView.current.get(key)).toThrow(corrupt);
     expect(() => damagedView.current.scanBackward(key, null, () => true)).toThrow(corrupt);

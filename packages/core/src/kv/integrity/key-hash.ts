@@ -18,10 +18,10 @@ export function hashKey(key: Uint8Array, seed: HashSeed): KeyHash {
   let v1 = seed[1] | 0;
   let v2 = v0 ^ 0x6c796765;
   let v3 = v1 ^ 0x74656462;
-  const words = (key.length >>> 2) + 1;
-  for (let round = 0; round < words + FINAL_ROUNDS; round++) {
-    const word = round < words ? wordAt(key, 4 * round) : 0;
-    if (round === words) v2 ^= 0xff;
+  const wordCount = (key.length >>> 2) + 1;
+  for (let round = 0; round < wordCount + FINAL_ROUNDS; round++) {
+    const word = round < wordCount ? wordAt(key, 4 * round) : 0;
+    if (round === wordCount) v2 ^= 0xff;
     v3 ^= word;
     v0 = (v0 + v1) | 0;
     v1 = rotate(v1, 5) ^ v0;
@@ -38,13 +38,13 @@ export function hashKey(key: Uint8Array, seed: HashSeed): KeyHash {
 }
 
 /** Reads a little-endian word. The last word contains the remaining bytes and the key's length. */
-function wordAt(key: Uint8Array, at: number): number {
-  if (at + 4 <= key.length) {
-    const low = (key[at] as number) | ((key[at + 1] as number) << 8);
-    return low | ((key[at + 2] as number) << 16) | ((key[at + 3] as number) << 24);
+function wordAt(key: Uint8Array, offset: number): number {
+  if (offset + 4 <= key.length) {
+    const low = (key[offset] as number) | ((key[offset + 1] as number) << 8);
+    return low | ((key[offset + 2] as number) << 16) | ((key[offset + 3] as number) << 24);
   }
   let word = key.length << 24;
-  for (let i = at; i < key.length; i++) word |= (key[i] as number) << (8 * (i - at));
+  for (let i = offset; i < key.length; i++) word |= (key[i] as number) << (8 * (i - offset));
   return word;
 }
 

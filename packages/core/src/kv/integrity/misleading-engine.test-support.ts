@@ -41,19 +41,19 @@ export class MisleadingEngine extends MemoryEngine {
 
   override tree(name: string): Tree {
     const real = super.tree(name);
-    const shown = (): Reads => {
+    const visibleTree = (): Reads => {
       this.lookups++;
       const entries = this.shown.get(name);
       return entries === undefined ? real : createReads(entries);
     };
     const tree: Tree = {
       size: real.size,
-      get: (key) => shown().get(key),
-      has: (key) => shown().get(key) !== undefined,
-      scan: (...range) => shown().scan(...range),
-      scanBackward: (...range) => shown().scanBackward(...range),
-      count: (...range) => shown().count(...range),
-      skip: (...range) => shown().skip(...range),
+      get: (key) => visibleTree().get(key),
+      has: (key) => visibleTree().get(key) !== undefined,
+      scan: (...range) => visibleTree().scan(...range),
+      scanBackward: (...range) => visibleTree().scanBackward(...range),
+      count: (...range) => visibleTree().count(...range),
+      skip: (...range) => visibleTree().skip(...range),
       snapshot: () => tree,
       close: () => undefined,
     };
@@ -64,13 +64,13 @@ export class MisleadingEngine extends MemoryEngine {
 type Reads = Pick<Tree, 'get' | 'scan' | 'scanBackward' | 'count' | 'skip'>;
 
 function createReads(entries: readonly StoredEntry[]): Reads {
-  const within = (from: Uint8Array, to: Uint8Array | null) => entries.filter(([key]) => isWithin({ from, to }, key));
+  const entriesWithin = (from: Uint8Array, to: Uint8Array | null) => entries.filter(([key]) => isWithin({ from, to }, key));
   return {
     get: (key) => entries.find(([each]) => equalBytes(each, key))?.[1],
-    scan: (from, to, visit) => void within(from, to).every((entry) => visit(...entry)),
-    scanBackward: (from, to, visit) => void within(from, to).findLast((entry) => !visit(...entry)),
-    count: (from, to) => within(from, to).length,
-    skip: (from, to, keys) => within(from, to)[keys]?.[0] ?? null,
+    scan: (from, to, visit) => void entriesWithin(from, to).every((entry) => visit(...entry)),
+    scanBackward: (from, to, visit) => void entriesWithin(from, to).findLast((entry) => !visit(...entry)),
+    count: (from, to) => entriesWithin(from, to).length,
+    skip: (from, to, keys) => entriesWithin(from, to)[keys]?.[0] ?? null,
   };
 }
 

@@ -108,7 +108,7 @@ export class RangeDigests {
   /** Call only on a newly constructed instance. */
   load(reader: ByteReader): void {
     let to: Uint8Array | null = null;
-    for (let left = reader.varint(); left > 0; left--) {
+    for (let remaining = reader.varint(); remaining > 0; remaining--) {
       const from = reader.bytes();
       this.#put({ from, to, keys: reader.u32() | 0, digest: reader.u32() | 0 });
       to = from;
@@ -157,14 +157,14 @@ export class RangeDigests {
 
 function merge(entries: readonly FingerprintedEntry[], changes: readonly EntryChange[]): FingerprintedEntry[] {
   const merged: FingerprintedEntry[] = [];
-  let at = 0;
+  let index = 0;
   for (const { key, after } of changes) {
-    for (let entry = entries[at]; entry !== undefined; entry = entries[++at]) {
+    for (let entry = entries[index]; entry !== undefined; entry = entries[++index]) {
       const order = compareBytes(entry.key, key);
       if (order > 0) break;
       if (order < 0) merged.push(entry);
     }
     if (after !== null) merged.push({ key, fingerprint: after, valueBytes: 0 });
   }
-  return merged.concat(entries.slice(at));
+  return merged.concat(entries.slice(index));
 }

@@ -15,15 +15,18 @@ export interface ScrubStep {
 
 export class Scrub {
   readonly #trees: readonly string[];
-  readonly #open: (name: string) => VerifiedTree;
-  #tree = 0;
+  readonly #openTree: (name: string) => VerifiedTree;
+  #treeIndex = 0;
   #tally = new Tally();
-  /** What the tally will be once the transaction in progress commits. Null if there is no transaction. */
+  /**
+   * What the tally (the running key count and digest) will be once the transaction in progress commits. Null if there
+   * is no transaction.
+   */
   #tallyAfterCommit: Tally | null = null;
 
   constructor(trees: readonly string[], open: (name: string) => VerifiedTree) {
     this.#trees = trees;
-    this.#open = open;
+    this.#openTree = open;
   }
 
   /** Verifies about `maxBytes`. Throws `CorruptStore`. */
@@ -31,19 +34,19 @@ export class Scrub {
     let sizeBytes = 0;
     while (this.#tallyAfterCommit === null && sizeBytes < maxBytes) {
       sizeBytes += this.#read(maxBytes - sizeBytes);
-      if (this.#tree < this.#trees.length) continue;
-      this.#tree = 0;
+      if (this.#treeIndex < this.#trees.length) continue;
+      this.#treeIndex = 0;
       return { sizeBytes, isPassComplete: true };
     }
     return { sizeBytes, isPassComplete: false };
   }
 
   #read(maxBytes: number): number {
-    const tree = this.#open(this.#trees[this.#tree] as string);
+    const tree = this.#openTree(this.#trees[this.#treeIndex] as string);
     try {
       const { sizeBytes, isComplete } = tree.advance(this.#tally, maxBytes);
       if (isComplete) {
-        this.#tree++;
+        this.#treeIndex++;
         this.#tally = new Tally();
       }
       return sizeBytes;
@@ -57,7 +60,7 @@ export class Scrub {
   }
 
   onChange(tree: number, change: EntryChange): void {
-    if (tree === this.#tree && this.#tally.hasPassed(change.key)) this.#tallyAfterCommit?.apply(change);
+    if (tree === this.#treeIndex && this.#tally.hasPassed(change.key)) this.#tallyAfterCommit?.apply(change);
   }
 
   onSettled(outcome: 'done' | 'error'): void {
@@ -68,13 +71,13 @@ export class Scrub {
   }
 
   save(writer: ByteWriter): void {
-    writer.varint(this.#tree);
+    writer.varint(this.#treeIndex);
     Tally.save(writer, this.#tally);
     Tally.save(writer, this.#tallyAfterCommit);
   }
 
   load(reader: ByteReader): void {
-    this.#tree = reader.varint();
+    this.#treeIndex = reader.varint();
     this.#tally = Tally.load(reader) ?? new Tally();
     this.#tallyAfterCommit = Tally.load(reader);
   }

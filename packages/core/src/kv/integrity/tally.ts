@@ -24,29 +24,29 @@ export function updateDigest(digest: number, before: number | null, after: numbe
 /** CRCs are linear, so without mixing, similar changes to two entries could cancel out. */
 function mix(fingerprint: number | null): number {
   if (fingerprint === null) return 0;
-  const once = Math.imul(fingerprint ^ (fingerprint >>> 16), 0x85ebca6b);
-  const twice = Math.imul(once ^ (once >>> 13), 0xc2b2ae35);
-  return twice ^ (twice >>> 16);
+  const firstRound = Math.imul(fingerprint ^ (fingerprint >>> 16), 0x85ebca6b);
+  const secondRound = Math.imul(firstRound ^ (firstRound >>> 13), 0xc2b2ae35);
+  return secondRound ^ (secondRound >>> 16);
 }
 
-/** The count and the digest of a tree's entries up to a cursor. */
+/** A running count and digest of a tree's entries up to a cursor. */
 export class Tally {
   keys = 0;
   digest = 0;
   /** The last key that was counted, or empty. */
-  #last: Uint8Array = EMPTY_BYTES;
+  #lastKey: Uint8Array = EMPTY_BYTES;
 
   /** Where to continue reading. */
   get next(): Uint8Array {
-    return this.#last.length === 0 ? EMPTY_BYTES : successor(this.#last);
+    return this.#lastKey.length === 0 ? EMPTY_BYTES : successor(this.#lastKey);
   }
 
   hasPassed(key: Uint8Array): boolean {
-    return compareBytes(key, this.#last) <= 0;
+    return compareBytes(key, this.#lastKey) <= 0;
   }
 
   add(key: Uint8Array, fingerprint: number | null): void {
-    this.#last = key;
+    this.#lastKey = key;
     this.keys++;
     this.digest = updateDigest(this.digest, null, fingerprint);
   }
@@ -61,7 +61,7 @@ export class Tally {
     const copy = new Tally();
     copy.keys = this.keys;
     copy.digest = this.digest;
-    copy.#last = this.#last;
+    copy.#lastKey = this.#lastKey;
     return copy;
   }
 
@@ -70,7 +70,7 @@ export class Tally {
     if (tally === null) return;
     writer.u32(tally.keys >>> 0);
     writer.u32(tally.digest >>> 0);
-    writer.bytes(tally.#last);
+    writer.bytes(tally.#lastKey);
   }
 
   static load(reader: ByteReader): Tally | null {
@@ -78,7 +78,7 @@ export class Tally {
     const tally = new Tally();
     tally.keys = reader.u32() | 0;
     tally.digest = reader.u32() | 0;
-    tally.#last = reader.bytes();
+    tally.#lastKey = reader.bytes();
     return tally;
   }
 }

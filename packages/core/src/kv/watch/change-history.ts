@@ -19,14 +19,14 @@ export class ChangeHistory {
   readonly #starts: Uint32Array;
   readonly #lengths: Uint32Array;
   readonly #revisions: Float64Array;
-  readonly #subs: Uint32Array;
+  readonly #subRevisions: Uint32Array;
   #keysEnd = 0;
   /** Sequence number of the oldest change. */
-  #first = 0;
+  #firstSequence = 0;
   /** Sequence number of the next change. */
-  #end = 0;
-  #from = 0;
-  #through = -1;
+  #nextSequence = 0;
+  #fromRevision = 0;
+  #throughRevision = -1;
 
   constructor({ changes, keysBytes }: HistoryLimits) {
     // The operating system commits this memory only when it is written.
@@ -34,14 +34,14 @@ export class ChangeHistory {
     this.#starts = new Uint32Array(changes);
     this.#lengths = new Uint32Array(changes);
     this.#revisions = new Float64Array(changes);
-    this.#subs = new Uint32Array(changes);
+    this.#subRevisions = new Uint32Array(changes);
   }
 
   /** Appends all changes of revisions [from, through]. After a gap in the revisions, the older changes are dropped. */
   add(versions: readonly Version[], from: number, through: number): void {
-    if (from !== this.#through + 1) this.#restart(from);
+    if (from !== this.#throughRevision + 1) this.#restart(from);
     for (const version of versions) this.#append(version);
-    this.#through = through;
+    this.#throughRevision = through;
   }
 
   /**
@@ -49,8 +49,8 @@ export class ChangeHistory {
    * [from, through].
    */
   find(from: number, through: number): number | null {
-    if (from < this.#from || through > this.#through) return null;
-    let [low, high] = [this.#first, this.#end];
+    if (from < this.#fromRevision || through > this.#throughRevision) return null;
+    let [low, high] = [this.#firstSequence, this.#nextSequence];
     while (low < high) {
       const middle = Math.floor((low + high) / 2);
       if (this.#revisionAt(middle) < from) low = middle + 1;
@@ -61,7 +61,7 @@ export class ChangeHistory {
 
   /** Returns the number of changes from this sequence number on. */
   countFrom(sequence: number): number {
-    return this.#end - sequence;
+    return this.#nextSequence - sequence;
   }
 
   /**
@@ -74,17 +74,17 @@ export class ChangeHistory {
     { keys, through }: { readonly keys: KeyRange; readonly through: number },
     visit: (key: Uint8Array, revision: number, sub: number) => void,
   ): number | 'done' | 'lost' {
-    if (sequence < this.#first) return 'lost';
-    const end = Math.min(this.#end, sequence + maxCount);
-    for (let at = sequence; at < end; at++) {
-      const slot = at % this.#starts.length;
+    if (sequence < this.#firstSequence) return 'lost';
+    const end = Math.min(this.#nextSequence, sequence + maxCount);
+    for (let current = sequence; current < end; current++) {
+      const slot = current % this.#starts.length;
       const revision = this.#revisions[slot] as number;
       if (revision > through) return 'done';
       const start = this.#starts[slot] as number;
       const key = this.#keys.subarray(start, start + (this.#lengths[slot] as number));
-      if (isWithin(keys, key)) visit(key, revision, this.#subs[slot] as number);
+      if (isWithin(keys, key)) visit(key, revision, this.#subRevisions[slot] as number);
     }
-    return end === this.#end ? 'done' : end;
+    return end === this.#nextSequence ? 'done' : end;
   }
 
   #revisionAt(sequence: number): number {
@@ -92,14 +92,14 @@ export class ChangeHistory {
   }
 
   #append({ key, modRevision, sub }: Version): void {
-    if (this.#end - this.#first === this.#starts.length) this.#dropFirst();
+    if (this.#nextSequence - this.#firstSequence === this.#starts.length) this.#dropFirst();
     if (!this.#makeRoom(key.length)) return this.#restart(modRevision + 1);
-    const slot = this.#end++ % this.#starts.length;
+    const slot = this.#nextSequence++ % this.#starts.length;
     this.#keys.set(key, this.#keysEnd);
     this.#starts[slot] = this.#keysEnd;
     this.#lengths[slot] = key.length;
     this.#revisions[slot] = modRevision;
-    this.#subs[slot] = sub;
+    this.#subRevisions[slot] = sub;
     this.#keysEnd += key.length;
   }
 
@@ -115,8 +115,8 @@ export class ChangeHistory {
   }
 
   #dropWithin(from: number, to: number): void {
-    while (this.#first < this.#end) {
-      const start = this.#starts[this.#first % this.#starts.length] as number;
+    while (this.#firstSequence < this.#nextSequence) {
+      const start = this.#starts[this.#firstSequence % this.#starts.length] as number;
       if (start < from || start >= to) return;
       this.#dropFirst();
     }
@@ -124,12 +124,12 @@ export class ChangeHistory {
 
   #dropFirst(): void {
     // Other changes of this revision may remain, but the history no longer covers it completely.
-    this.#from = this.#revisionAt(this.#first++) + 1;
+    this.#fromRevision = this.#revisionAt(this.#firstSequence++) + 1;
   }
 
   #restart(from: number): void {
-    this.#first = this.#end;
+    this.#firstSequence = this.#nextSequence;
     this.#keysEnd = 0;
-    this.#from = from;
+    this.#fromRevision = from;
   }
 }

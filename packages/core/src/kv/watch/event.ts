@@ -26,14 +26,14 @@ export function toEvent(store: VersionedStore, version: Version, withPrevious: b
 /** Returns the size of an event's keys and values. */
 export function sizeOfEvent(event: WatchEvent): number {
   const { key, previous } = event;
-  const before = previous === null ? 0 : previous.key.length + previous.value.length;
-  return key.length + (event.type === 'put' ? event.kv.value.length : 0) + before;
+  const previousBytes = previous === null ? 0 : previous.key.length + previous.value.length;
+  return key.length + (event.type === 'put' ? event.kv.value.length : 0) + previousBytes;
 }
 
 /** Returns the pair at the revision before the change, unless that is compacted, as etcd does. */
 function findPrevious({ stores, compacted }: VersionedStore, { key, modRevision }: Version): KeyValue | null {
   if (modRevision - 1 < compacted) return null;
-  // The previous version ended with this change, so it is in the generation of this revision.
+  // Past versions are stored by the generation (block of revisions) in which they were superseded: here, this change's.
   const generation = revisionToGeneration(modRevision);
   let previous: Version | null = null;
   const [from, to] = [beforeRevisions(generation, key), pastKey(generation, key, modRevision, 0)];

@@ -5,10 +5,11 @@ export interface FoundChange {
   readonly start: number;
   readonly end: number;
   readonly revision: number;
+  /** The change's position within its revision. */
   readonly sub: number;
   /**
-   * The generation that holds the version. A version that was current when it was found may have been superseded since,
-   * and is then in this generation or a later one.
+   * The generation (a block of revisions, see past-key.ts) that holds the version. A version that was current when it
+   * was found may have been superseded since, and is then in this generation or a later one.
    */
   readonly generation: number;
 }
@@ -24,14 +25,15 @@ interface Block {
 }
 
 /**
- * The results of a search. They arrive in any order, some of them twice, and several watches read them in revision
- * order. They are kept in blocks of revisions, each sorted when it is first read, so that no single step takes long.
+ * The results of a search of the store for past changes. They arrive in any order, some of them twice, and several
+ * watches read them in revision order. They are kept in blocks of revisions, each sorted when it is first read, so that
+ * no single step takes long.
  */
 export class FoundChanges {
   /** Blocks by their first revision. */
   readonly #blocks = new Map<number, Block>();
   /** The first revisions of all blocks, sorted; null when that must be recomputed. */
-  #order: Float64Array | null = null;
+  #sortedStarts: Float64Array | null = null;
   #size = 0;
   /** The buffer for new keys, which is filled up to `#keysEnd`. */
   #keys = new Uint8Array(0);
@@ -60,8 +62,8 @@ export class FoundChanges {
   /** Yields the changes from `revision` on in order, each once. */
   *from(revision: number): Generator<FoundChange> {
     const order = this.#sortedBlocks();
-    for (let at = firstNotBelow(order, startOfBlock(revision)); at < order.length; at++) {
-      const block = this.#blocks.get(order[at] as number) as Block;
+    for (let index = firstNotBelow(order, startOfBlock(revision)); index < order.length; index++) {
+      const block = this.#blocks.get(order[index] as number) as Block;
       if (!block.isSorted) this.#sort(block);
       for (const change of block.changes) if (change.revision >= revision) yield change;
     }
@@ -69,17 +71,17 @@ export class FoundChanges {
 
   /** Drops later blocks until about `count` changes are left. Returns the last revision whose changes are all kept. */
   keepFirst(count: number): number {
-    let kept = 0;
+    let keptCount = 0;
     let end = Number.POSITIVE_INFINITY;
     for (const start of this.#sortedBlocks()) {
       const { length } = (this.#blocks.get(start) as Block).changes;
       // Always keep the first block, so that the watches make progress.
-      if (kept > 0 && kept + length > count) end = Math.min(end, start);
-      if (start < end) kept += length;
+      if (keptCount > 0 && keptCount + length > count) end = Math.min(end, start);
+      if (start < end) keptCount += length;
       else this.#blocks.delete(start);
     }
-    this.#size = kept;
-    this.#order = null;
+    this.#size = keptCount;
+    this.#sortedStarts = null;
     return end - 1;
   }
 
@@ -89,7 +91,7 @@ export class FoundChanges {
     if (block === undefined) {
       block = { changes: [], isSorted: true };
       this.#blocks.set(start, block);
-      this.#order = null;
+      this.#sortedStarts = null;
     }
     return block;
   }
@@ -97,15 +99,15 @@ export class FoundChanges {
   #sort(block: Block): void {
     const sorted = block.changes.sort(compareChanges);
     block.changes = sorted.filter(
-      (change, at) => at === 0 || compareChanges(sorted[at - 1] as FoundChange, change) !== 0,
+      (change, index) => index === 0 || compareChanges(sorted[index - 1] as FoundChange, change) !== 0,
     );
     block.isSorted = true;
     this.#size -= sorted.length - block.changes.length;
   }
 
   #sortedBlocks(): Float64Array {
-    this.#order ??= Float64Array.from(this.#blocks.keys()).sort();
-    return this.#order;
+    this.#sortedStarts ??= Float64Array.from(this.#blocks.keys()).sort();
+    return this.#sortedStarts;
   }
 }
 

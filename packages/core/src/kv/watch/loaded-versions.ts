@@ -5,7 +5,7 @@ import { type RecentLimits, sizeOfVersion } from './recent-changes.ts';
 /** A cache of versions that one watch has read from the store and that others will need soon. */
 export class LoadedVersions {
   readonly #limits: RecentLimits;
-  /** Two generations: when the younger one is full, it replaces the older one. */
+  /** The cache has two halves. When `#younger` is full, it replaces `#older`. */
   #younger = new Map<FoundChange, Version>();
   #older: ReadonlyMap<FoundChange, Version> = new Map();
   #sizeBytes = 0;
