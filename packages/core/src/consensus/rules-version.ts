@@ -11,7 +11,7 @@ import { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
 
 /** First byte of a command that raises the version. The state machine's own commands never begin with it. */
-const RAISE = 0xff;
+const RAISE_COMMAND_TAG = 0xff;
 /** Flag in the format byte of a saved state: a rules version follows. */
 const HAS_RULES_VERSION = 0x80;
 
@@ -62,8 +62,8 @@ export class RulesVersion {
   /** Throws `UnsupportedRules` if this release cannot execute the version. */
   check(version: number): void {
     if (version <= this.supported) return;
-    const why = `The cluster uses version ${version} of its rules, but this program supports them only up to version ${this.supported}.`;
-    const message = `${why} Nothing is lost. Start this member with the newer program that the others run.`;
+    const problem = `The cluster uses version ${version} of its rules, but this program supports them only up to version ${this.supported}.`;
+    const message = `${problem} Nothing is lost. Start this member with the newer program that the others run.`;
     throw new PolderError('UnsupportedRules', message);
   }
 }
@@ -73,12 +73,12 @@ export type Rules = Pick<RulesVersion, 'first' | 'agreed' | 'supported'>;
 
 /** Whether the command raises the rules version. This holds for any state machine. */
 export function isRaise(command: Uint8Array): boolean {
-  return command[0] === RAISE;
+  return command[0] === RAISE_COMMAND_TAG;
 }
 
 export function encodeRaise(version: number): Uint8Array {
   const writer = new ByteWriter();
-  writer.u8(RAISE);
+  writer.u8(RAISE_COMMAND_TAG);
   writer.varint(version);
   return writer.finish();
 }
@@ -92,7 +92,7 @@ export function writeFormat(writer: ByteWriter, format: number, rules: number): 
 
 /** Reads the header of a saved state. Returns its rules version, or null if the format does not match. */
 export function readFormat(reader: ByteReader, format: number): number | null {
-  const found = reader.u8();
-  if (found === format) return 0;
-  return found === format + HAS_RULES_VERSION ? reader.varint() : null;
+  const formatByte = reader.u8();
+  if (formatByte === format) return 0;
+  return formatByte === format + HAS_RULES_VERSION ? reader.varint() : null;
 }

@@ -33,12 +33,12 @@ export class SessionTable {
     const { member, boot, sequence, acknowledgedThrough } = origin;
     // The proposing member already knows the final outcome, so no client is waiting for this proposal.
     if (sequence < 1 || acknowledgedThrough >= sequence) return false;
-    const known = this.#sessions.get(member);
-    if (known !== undefined && boot < known.boot) return false;
-    const session = known?.boot === boot ? known : { boot, floor: 0, window: new Set<number>() };
+    const existing = this.#sessions.get(member);
+    if (existing !== undefined && boot < existing.boot) return false;
+    const session = existing?.boot === boot ? existing : { boot, floor: 0, window: new Set<number>() };
     const floor = Math.max(session.floor, acknowledgedThrough);
     if (sequence <= floor || sequence > floor + SESSION_WINDOW || session.window.has(sequence)) return false;
-    if (known !== session) this.#sessions.set(member, session);
+    if (existing !== session) this.#sessions.set(member, session);
     if (floor > session.floor) raiseFloor(session, floor);
     // Contiguous sequences leave the window, so that equal sets of executed sequences have the same representation.
     if (sequence === session.floor + 1) session.floor++;

@@ -78,10 +78,10 @@ export class SnapshotSender<Message> extends Archived {
   }
 
   #readNextChunks(peer: number, transfer: SnapshotTransfer): void {
-    const wanted = transfer.index === 0 ? [transfer.first()] : transfer.wanted();
+    const chunks = transfer.index === 0 ? [transfer.first()] : transfer.wanted();
     const minIndex = this.#requestedMinIndex.get(peer);
     const to = minIndex === undefined ? { to: peer } : { to: peer, minIndex };
-    for (const chunk of wanted) this.#context.put({ type: 'readSnapshot', ...to, ...chunk });
+    for (const chunk of chunks) this.#context.put({ type: 'readSnapshot', ...to, ...chunk });
   }
 
   onRead(chunk: SnapshotRead): void {
@@ -149,9 +149,9 @@ export class SnapshotSender<Message> extends Archived {
     const { heldBytes } = this.#options;
     let [index, maxBytes] = [through, heldBytes];
     for (const [peer, lagging] of this.#lagging) {
-      const needed = this.sendsTo(peer) ? this.#transfers.get(peer)?.index : getMatchIndex(peer);
-      if (needed !== undefined && needed < through) {
-        index = Math.min(index, needed);
+      const neededIndex = this.sendsTo(peer) ? this.#transfers.get(peer)?.index : getMatchIndex(peer);
+      if (neededIndex !== undefined && neededIndex < through) {
+        index = Math.min(index, neededIndex);
         if (!this.#isAbsent(lagging)) maxBytes = Math.max(maxBytes, lagging.sizeBytes);
       } else if (!this.sendsTo(peer)) this.#lagging.delete(peer);
     }

@@ -116,8 +116,8 @@ export class SnapshotTransfer extends Archived {
     this.timer.restart(nowUs);
     this.#resentFrom = -1;
     this.#acknowledgedOffset = Math.min(this.#acknowledgedOffset, this.#latestReplyOffset);
-    const last = Math.max(0, this.#sizeBytes - this.#options.chunkBytes);
-    this.#nextOffset = this.#acknowledgedOffset === this.#sizeBytes ? last : this.#acknowledgedOffset;
+    const lastChunkOffset = Math.max(0, this.#sizeBytes - this.#options.chunkBytes);
+    this.#nextOffset = this.#acknowledgedOffset === this.#sizeBytes ? lastChunkOffset : this.#acknowledgedOffset;
     return true;
   }
 

@@ -21,7 +21,10 @@ export const DEFAULT_TIMING: Timing = {
 
 const ELECTION_TIMEOUT_STREAM = 1;
 
-/** Picks a randomized timeout for each election, so that split votes are rare and quickly resolved (Raft §5.2). */
+/**
+ * Picks a randomized timeout for each election, so that split votes are rare and quickly resolved (Raft §5.2). Each
+ * unit of `reluctance` adds half an election timeout, so that other members campaign first.
+ */
 export function randomElectionTimeoutUs(timing: Timing, random: Random, reluctance = 0): number {
   const { electionTimeoutUs, electionSpreadUs = electionTimeoutUs } = timing;
   const baseUs = electionTimeoutUs + reluctance * Math.floor(electionTimeoutUs / 2);

@@ -1,8 +1,8 @@
 import { type Archive, Archived, list, record, varint } from './codecs.ts';
 import type { Entry } from './replica.ts';
 
-const MESSAGES_MAX = 64;
-const BYTES_MAX = 4 * 1024 * 1024;
+const MAX_IN_FLIGHT_MESSAGES = 64;
+const MAX_IN_FLIGHT_BYTES = 4 * 1024 * 1024;
 
 interface InFlightMessage {
   readonly lastIndex: number;
@@ -32,7 +32,7 @@ export class Window extends Archived {
   }
 
   get isOpen(): boolean {
-    return this.#inFlight.length < MESSAGES_MAX && this.#bytes < BYTES_MAX;
+    return this.#inFlight.length < MAX_IN_FLIGHT_MESSAGES && this.#bytes < MAX_IN_FLIGHT_BYTES;
   }
 
   onSent(lastIndex: number, bytes: number): void {

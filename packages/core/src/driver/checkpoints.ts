@@ -142,9 +142,9 @@ export class Checkpoints extends Archived {
       const message = `${this.#machine.store} ends at index ${index}, but the log begins after ${snapshotIndex}. ${MISSING_ENTRIES_ADVICE}`;
       throw new PolderError('StoreBehindLog', message);
     }
-    const last = entries.at(-1)?.index ?? accepted.at(-1)?.entry.index ?? snapshotIndex;
+    const lastIndex = entries.at(-1)?.index ?? accepted.at(-1)?.entry.index ?? snapshotIndex;
     const entryAtIndex = entries.find((entry) => entry.index === index);
-    if (last < index || (entryAtIndex !== undefined && entryAtIndex.term !== term)) {
+    if (lastIndex < index || (entryAtIndex !== undefined && entryAtIndex.term !== term)) {
       const message = `${this.#machine.store} contains index ${index} of term ${term}, which the log has lost. ${MISSING_ENTRIES_ADVICE}`;
       throw new PolderError('LogBehindStore', message);
     }
@@ -254,32 +254,32 @@ export class Checkpoints extends Archived {
   /** Returns null if the token belongs to another component. Throws `CorruptStore`, or an error after which the member must stop. */
   onDisk(nowUs: number, token: number, result: DiskResult): CheckpointProgress | null {
     if (!this.busy || token !== this.#pendingToken) return null;
-    const failed = result.type === 'error';
+    const hasFailed = result.type === 'error';
     const job = this.#job;
-    const isDamaged = failed && job === 'writing' && result.code === 'CorruptStore';
+    const isDamaged = hasFailed && job === 'writing' && result.code === 'CorruptStore';
     this.#job = 'idle';
-    if (failed && job === 'opening') throw new PolderError(result.code, result.message);
-    if (failed && !isDamaged && (result.code !== 'ENOSPC' || job === 'settingAside'))
+    if (hasFailed && job === 'opening') throw new PolderError(result.code, result.message);
+    if (hasFailed && !isDamaged && (result.code !== 'ENOSPC' || job === 'settingAside'))
       throw diskError(result.code, result.message);
-    this.#machine.settle(failed ? 'error' : 'done');
+    this.#machine.settle(hasFailed ? 'error' : 'done');
     if (isDamaged || job === 'settingAside') {
       if (this.#peerSnapshot !== null) this.#stage(this.#peerSnapshot);
       if (isDamaged) throw new PolderError(result.code, result.message);
       return { type: 'setAside' };
     }
     if (job === 'opening') return { type: 'opened' };
-    this.#isDiskFull = failed;
-    if (job !== 'writing') return this.#onStaged(failed, job === 'finishing');
-    this.#dueUs = failed ? nowUs + RETRY_US : Number.POSITIVE_INFINITY;
+    this.#isDiskFull = hasFailed;
+    if (job !== 'writing') return this.#onStaged(hasFailed, job === 'finishing');
+    this.#dueUs = hasFailed ? nowUs + RETRY_US : Number.POSITIVE_INFINITY;
     if (this.#peerSnapshot !== null) this.#stage(this.#peerSnapshot);
     return { type: 'written' };
   }
 
-  #onStaged(failed: boolean, isComplete: boolean): CheckpointProgress {
+  #onStaged(hasFailed: boolean, isComplete: boolean): CheckpointProgress {
     const snapshot = this.#peerSnapshot;
     assert(snapshot !== null, 'a snapshot is being staged');
-    this.#isPeerSnapshotDurable = isComplete && !failed;
-    if (!failed) return { type: isComplete ? 'staged' : 'flushed' };
+    this.#isPeerSnapshotDurable = isComplete && !hasFailed;
+    if (!hasFailed) return { type: isComplete ? 'staged' : 'flushed' };
     this.discard();
     return { type: 'stagingFailed', snapshot };
   }

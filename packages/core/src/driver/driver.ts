@@ -29,7 +29,7 @@ const NEVER = Number.POSITIVE_INFINITY;
 const PHASES = ['opening', 'running', 'stopped'] as const;
 
 /** Time budget for applying entries in one iteration, so that heartbeats and other work are not starved. */
-const APPLY_US = 20_000;
+const APPLY_BUDGET_US = 20_000;
 
 /**
  * Hosts one replica for one incarnation of a member. The owner calls `start` once, passes on every input, and then
@@ -40,7 +40,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
   readonly #options: DriverOptions<Message, Result, Query, Answer>;
   readonly #replica: Replica<Message>;
   readonly #log: Log;
-  readonly #state: StateKeeper;
+  readonly #stateKeeper: StateKeeper;
   readonly #frames: FrameWriter<Message>;
   readonly #applier: Applier<Result>;
   #effects: Effect<Message>[] = [];
@@ -73,7 +73,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
     this.#replica = options.createReplica({ put: (effect) => this.#effects.push(effect) });
     this.#requests = new PendingRequests(options.clients);
     const { electionTimeoutUs } = this.#replica.timing ?? DEFAULT_TIMING;
-    this.#state = new StateKeeper(options, this.#createPort(electionTimeoutUs));
+    this.#stateKeeper = new StateKeeper(options, this.#createPort(electionTimeoutUs));
     this.#health = new Health({
       electionTimeoutUs,
       rules: options.stallRules,
@@ -90,7 +90,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
       submit: (operation) => this.#submit(operation),
       status: () => this.#replica.status(),
       step: (event) => this.#step(event),
-      drain: () => this.#drain(),
+      drain: () => this.#runEffects(),
       apply: () => this.#apply(),
       recovered: () => this.#log.recovered,
       startReplica: (event) => {
@@ -98,10 +98,10 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
         this.#step(event);
         this.#log.releaseRecovered();
       },
-      recordInLog: (named, file) => {
-        const { index, term } = named.snapshot;
+      recordInLog: (recorded, file) => {
+        const { index, term } = recorded.snapshot;
         this.#nextGroup.records.push({ type: 'snapshot', index, term, file });
-        this.#nextGroup.snapshot = named;
+        this.#nextGroup.snapshot = recorded;
       },
       isRecording: () => this.#nextGroup.snapshot !== null || (this.#groupInFlight?.snapshot ?? null) !== null,
       compactLog: (through) => this.#log.compact(through),
@@ -176,7 +176,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
 
   /** Requests a snapshot of everything applied so far. `status` shows when it is durable. */
   snapshotSoon(): void {
-    this.#state.snapshotSoon();
+    this.#stateKeeper.snapshotSoon();
   }
 
   status(): DriverStatus {
@@ -184,11 +184,11 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
       ...this.#replica.status(),
       phase: this.#phase,
       appliedIndex: this.#options.stateMachine.appliedIndex(),
-      storeIsFull: this.#state.checkpoints?.full ?? false,
+      storeIsFull: this.#stateKeeper.checkpoints?.full ?? false,
       isDiskStalled: this.#health.isDiskStalled,
-      isRepairing: this.#state.isRepairing,
-      snapshotIndex: this.#state.snapshotIndex,
-      isTakingSnapshot: this.#state.isTakingSnapshot,
+      isRepairing: this.#stateKeeper.isRepairing,
+      snapshotIndex: this.#stateKeeper.snapshotIndex,
+      isTakingSnapshot: this.#stateKeeper.isTakingSnapshot,
     };
   }
 
@@ -201,19 +201,19 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
     try {
       for (const input of inputs) this.#runOrRepair(() => this.#onInput(input));
       if (this.#phase !== 'running') return;
-      this.#state.superviseRepair();
+      this.#stateKeeper.superviseRepair();
       this.#runOrRepair(() => this.#runTimekeeper());
-      this.#state.recordIfWanted();
+      this.#stateKeeper.recordIfWanted();
       this.#step({ type: 'flush' });
-      this.#drain();
+      this.#runEffects();
       this.#heldFrames.release(this.#persistedMark);
       // Peers and the disk can work while this member applies entries.
       this.#options.world.network.flush?.();
       this.#write();
       this.#apply();
-      const isBusy = !this.#state.isRepairing && this.#runOrRepair(() => this.#serveAndMaintain()) === true;
+      const isBusy = !this.#stateKeeper.isRepairing && this.#runOrRepair(() => this.#serveAndMaintain()) === true;
       this.#checkHealth();
-      const dueUs = Math.min(this.#state.dueUs, this.#options.timekeeper?.dueUs ?? NEVER);
+      const dueUs = Math.min(this.#stateKeeper.dueUs, this.#options.timekeeper?.dueUs ?? NEVER);
       this.#options.world.clock.wakeAt(isBusy ? 0 : Math.min(this.#replica.deadlineUs(), dueUs));
     } catch (error) {
       this.#stop(error instanceof Error ? error : new Error(String(error)));
@@ -226,7 +226,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
       return work();
     } catch (error) {
       if (!isDamage(error, this.#phase === 'opening')) throw error;
-      this.#state.onDamage(error);
+      this.#stateKeeper.onDamage(error);
       return undefined;
     }
   }
@@ -234,9 +234,9 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
   /** Answers reads, and runs compaction and snapshots. Returns whether more work is ready. */
   #serveAndMaintain(): boolean {
     const { stateMachine } = this.#options;
-    this.#requests.answerReads(stateMachine.appliedIndex(), this.#state.appliedTerm, stateMachine);
+    this.#requests.answerReads(stateMachine.appliedIndex(), this.#stateKeeper.appliedTerm, stateMachine);
     const isCompacting = stateMachine.continueCompaction?.() === true;
-    this.#state.maybeSnapshot(isCompacting);
+    this.#stateKeeper.maybeSnapshot(isCompacting);
     return isCompacting || this.#applier.hasMore;
   }
 
@@ -246,19 +246,19 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
     const waitsForStore = !this.#applier.isEmpty && durable?.mayApply === false;
     const waits = {
       log: this.#log.busy ? this.#health.logProgress : 0,
-      checkpoint: this.#state.checkpoints?.writing ?? 0,
+      checkpoint: this.#stateKeeper.checkpoints?.writing ?? 0,
       apply: waitsForStore ? appliedIndex + 1 : 0,
     };
-    const isStoreFull = this.#state.checkpoints?.full ?? false;
+    const isStoreFull = this.#stateKeeper.checkpoints?.full ?? false;
     this.#health.observe(world.clock.monotonicUs(), {
       waits,
       replica: this.#replica.status(),
       appliedIndex,
       isStoreFull,
-      isRepairing: this.#state.isRepairing,
+      isRepairing: this.#stateKeeper.isRepairing,
     });
     if (!this.#health.rejectsRequests) return;
-    this.#drain();
+    this.#runEffects();
     this.#requests.rejectReadyReads();
   }
 
@@ -273,7 +273,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
     // A leader whose state is being repaired must not expire leases.
     const commands = timekeeper.onTurn(
       nowUs,
-      this.#state.isRepairing ? { ...status, role: 'follower' } : status,
+      this.#stateKeeper.isRepairing ? { ...status, role: 'follower' } : status,
       stateMachine,
     );
     for (const command of commands) this.#step({ type: 'propose', id: this.#nextId++, command });
@@ -289,11 +289,11 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
       case 'wake':
         return this.#step({ type: 'tick' });
       case 'propose':
-        if (this.#health.rejectsRequests || this.#state.isRepairing) return rejectEarly(input, this.#options.clients);
+        if (this.#health.rejectsRequests || this.#stateKeeper.isRepairing) return rejectEarly(input, this.#options.clients);
         this.#options.observer?.onProposed(input.id);
         return this.#step({ type: 'propose', id: input.id, command: input.command });
       case 'read':
-        if (this.#state.isRepairing) return rejectEarly(input, this.#options.clients);
+        if (this.#stateKeeper.isRepairing) return rejectEarly(input, this.#options.clients);
         this.#requests.addRead(input.id, input.query);
         return this.#step({ type: 'read', id: input.id });
       case 'change':
@@ -327,7 +327,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
 
   // ── effects ───────────────────────────────────────────────────────────────────────────────────────────────
 
-  #drain(): void {
+  #runEffects(): void {
     const effects = this.#effects;
     if (effects.length === 0) return;
     this.#effects = [];
@@ -361,7 +361,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
       case 'closeSnapshot':
       case 'storeSnapshot':
       case 'installSnapshot':
-        return this.#runOrRepair(() => this.#state.onEffect(effect));
+        return this.#runOrRepair(() => this.#stateKeeper.onEffect(effect));
       case 'warning':
         return this.#options.clients.onWarning?.(effect.code, effect.member, effect.message);
       case 'waits':
@@ -374,7 +374,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
   }
 
   #apply(): void {
-    if (!this.#applier.isEmpty && !this.#state.isRepairing) this.#runOrRepair(() => this.#applyBatch());
+    if (!this.#applier.isEmpty && !this.#stateKeeper.isRepairing) this.#runOrRepair(() => this.#applyBatch());
   }
 
   #applyBatch(): void {
@@ -382,12 +382,12 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
     observer?.onApplying();
     const { clock } = this.#options.world;
     const nowUs = clock.monotonicUs();
-    const isOverBudget = (): boolean => clock.monotonicUs() - nowUs >= APPLY_US;
+    const isOverBudget = (): boolean => clock.monotonicUs() - nowUs >= APPLY_BUDGET_US;
     const appliedCount = this.#applier.run(this.#persistedMark, isOverBudget, (entry, result) => {
-      this.#state.onApplied(entry);
+      this.#stateKeeper.onApplied(entry);
       const { origin } = entry;
       if (result !== null) timekeeper?.onApplied(nowUs, result);
-      if (result === null || origin?.member !== member || origin.boot !== this.#state.boot) return;
+      if (result === null || origin?.member !== member || origin.boot !== this.#stateKeeper.boot) return;
       clients.onProposed(origin.sequence, { type: 'applied', index: entry.index, term: entry.term, result });
     });
     if (appliedCount === 0) return;
@@ -406,7 +406,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
   }
 
   #onDiskResult(token: number, result: DiskResult): void {
-    if (this.#state.onDisk(token, result)) return;
+    if (this.#stateKeeper.onDisk(token, result)) return;
     if (!this.#log.onDisk(token, result)) {
       // The only other operation is the removal of an old snapshot. Its failure loses no data, but unless the file was
       // already gone, it shows that the disk is broken.
@@ -421,7 +421,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
 
   #onLogProgress(): void {
     const { recovered } = this.#log;
-    if (this.#log.state === 'open' && recovered !== null) this.#state.open(recovered);
+    if (this.#log.state === 'open' && recovered !== null) this.#stateKeeper.open(recovered);
   }
 
   #onGroupWritten(group: Group): void {
@@ -431,12 +431,12 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
       this.#options.observer?.onDurable();
       this.#step({ type: 'persisted', mark: group.mark });
     }
-    if (group.snapshot !== null) this.#state.onRecordedInLog(group.snapshot.snapshot, group.snapshot.purpose);
+    if (group.snapshot !== null) this.#stateKeeper.onRecordedInLog(group.snapshot.snapshot, group.snapshot.purpose);
   }
 
   /** Opens the current state as a snapshot. The caller must close its source. */
   openSnapshot(): OpenSnapshot {
-    return this.#state.openSnapshot();
+    return this.#stateKeeper.openSnapshot();
   }
 
   // ── stopping, saving ──────────────────────────────────────────────────────────────────────────────────────
@@ -462,7 +462,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
     archivePart(field, this.#applier);
     this.#requests.archive(field, queryCodec);
     this.#health.archive(field);
-    for (const part of [this.#log, this.#state, this.#replica]) archivePart(field, part);
+    for (const part of [this.#log, this.#stateKeeper, this.#replica]) archivePart(field, part);
     if (timekeeper !== undefined) archivePart(field, timekeeper);
     archivePart(field, selectSavedPart(this.#options));
   }

@@ -41,8 +41,8 @@ it('FrameReader reassembles a large frame that arrives in chunks', () => {
   const wire = concat(framePieces(3, payload));
   const results: ReadResult[] = [];
   const reader = new FrameReader(100_000);
-  for (let at = 0; at < wire.length; at += 16_384) {
-    reader.push(wire.subarray(at, at + 16_384), (result) => results.push(result));
+  for (let offset = 0; offset < wire.length; offset += 16_384) {
+    reader.push(wire.subarray(offset, offset + 16_384), (result) => results.push(result));
   }
   expect(results).toEqual([{ type: 'frame', channel: 3, payload }]);
 });

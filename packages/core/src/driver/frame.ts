@@ -18,7 +18,7 @@ export class FrameWriter<Message> {
   readonly #codec: Codec<Message>;
   readonly #directory: number;
   readonly #writer = new ByteWriter();
-  #newest: { readonly message: Message; readonly encoded: EncodedFrame[] } | null = null;
+  #lastMessage: { readonly message: Message; readonly encoded: EncodedFrame[] } | null = null;
 
   constructor(codec: Codec<Message>, directory: number) {
     this.#codec = codec;
@@ -27,15 +27,15 @@ export class FrameWriter<Message> {
 
   /** Encodes a message as a frame. Pass undefined as `cluster` for peers that cannot parse a cluster ID. */
   frameOf(message: Message, cluster: number | undefined): Uint8Array {
-    if (this.#newest?.message !== message) this.#newest = { message, encoded: [] };
-    const known = this.#newest.encoded.find((encoded) => encoded.cluster === cluster);
-    if (known !== undefined) return known.frame;
+    if (this.#lastMessage?.message !== message) this.#lastMessage = { message, encoded: [] };
+    const cached = this.#lastMessage.encoded.find((encoded) => encoded.cluster === cluster);
+    if (cached !== undefined) return cached.frame;
     this.#writer.clear();
     this.#writer.varint(this.#directory);
     this.#codec.encode(this.#writer, message);
     if (cluster !== undefined) this.#writer.varint(cluster);
     const frame = this.#writer.finish();
-    this.#newest.encoded.push({ cluster, frame });
+    this.#lastMessage.encoded.push({ cluster, frame });
     return frame;
   }
 }

@@ -47,14 +47,14 @@ export class PendingRequests<Result, Query, Answer> {
     else this.#clients.onProposed(id, { type: 'rejected', reason });
   }
 
-  /** Serves the reads whose index is at most `applied`. If a query throws, its read stays pending. */
-  answerReads(applied: number, term: number, machine: { query(query: Query): Answer }): void {
+  /** Serves the reads whose index is at most `appliedIndex`. If a query throws, its read stays pending. */
+  answerReads(appliedIndex: number, term: number, machine: { query(query: Query): Answer }): void {
     if (this.#readyReads.length === 0) return;
     this.#readyReads = this.#readyReads.filter(({ id, index }) => {
       const query = this.#queries.get(id);
-      if (query === undefined || index > applied) return query !== undefined;
+      if (query === undefined || index > appliedIndex) return query !== undefined;
       if (query === null) this.#clients.onCurrent?.(id);
-      else this.#clients.onRead(id, { type: 'answer', index: applied, term, answer: machine.query(query) });
+      else this.#clients.onRead(id, { type: 'answer', index: appliedIndex, term, answer: machine.query(query) });
       this.#queries.delete(id);
       return false;
     });

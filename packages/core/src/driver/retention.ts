@@ -24,7 +24,7 @@ const SNAPSHOT_BYTES = 64 * 1024 * 1024;
 const TRAILING_ENTRIES = 1_000;
 const TRAILING_BYTES = 64 * 1024 * 1024;
 /** Number of size samples within the smaller of the two byte limits. It determines how precisely sizes are tracked. */
-const SAMPLES = 64;
+const SAMPLE_COUNT = 64;
 
 /** Size of all commands applied up to `index`. */
 interface Sample {
@@ -54,7 +54,7 @@ export class Retention extends Archived {
     this.#snapshotBytes = snapshotBytes ?? SNAPSHOT_BYTES;
     this.#trailingEntries = trailingEntries ?? TRAILING_ENTRIES;
     this.#trailingBytes = trailingBytes ?? TRAILING_BYTES;
-    this.#sampleBytes = Math.min(this.#snapshotBytes, this.#trailingBytes) / SAMPLES;
+    this.#sampleBytes = Math.min(this.#snapshotBytes, this.#trailingBytes) / SAMPLE_COUNT;
   }
 
   onApplied(index: number, bytes: number): void {
@@ -81,14 +81,14 @@ export class Retention extends Archived {
     const sizeLimitSample = this.#samples.findLast(
       ({ totalBytes }) => this.#totalBytes - totalBytes >= this.#trailingBytes,
     );
-    const through = Math.max(
+    const compactionLimit = Math.max(
       0,
       snapshotIndex - this.#trailingEntries,
       Math.min(snapshotIndex, sizeLimitSample?.index ?? 0),
     );
-    const firstKept = this.#samples.indexOf(this.#sampleAt(through));
+    const firstKept = this.#samples.indexOf(this.#sampleAt(compactionLimit));
     this.#samples = this.#samples.slice(Math.max(0, firstKept));
-    return through;
+    return compactionLimit;
   }
 
   /** Returns the last sample at or before `index`, or else the first sample. */

@@ -11,10 +11,10 @@ class Link {
   sent = 0;
   losesReplies = false;
   #nowUs = 0;
-  #tokens = 0;
+  #lastToken = 0;
   #transfer = Link.#newTransfer();
   readonly #offsets: number[] = [];
-  readonly #arrival = new SnapshotArrival(() => ++this.#tokens, SNAPSHOT_RULES);
+  readonly #arrival = new SnapshotArrival(() => ++this.#lastToken, SNAPSHOT_RULES);
 
   static #newTransfer(): SnapshotTransfer {
     const transfer = new SnapshotTransfer({ chunkBytes: 1, windowChunks: WINDOW, heldBytes: 0 }, 0);
@@ -32,11 +32,11 @@ class Link {
 
   /** Delivers up to `count` chunks. The receiver writes each one before the next arrives. */
   deliver(count = Number.POSITIVE_INFINITY): void {
-    for (let left = count; left > 0; left--) {
+    for (let remaining = count; remaining > 0; remaining--) {
       const offset = this.#offsets.shift();
       if (offset === undefined) return;
       const chunk = { index: 9, term: 1, offset, data: Uint8Array.of(1), done: offset === CHUNKS - 1 };
-      this.#reply(this.#arrival.store(chunk) ?? this.#arrival.onDisk(this.#tokens));
+      this.#reply(this.#arrival.store(chunk) ?? this.#arrival.onDisk(this.#lastToken));
     }
   }
 
@@ -59,9 +59,9 @@ class Link {
   }
 
   #send(): void {
-    const wanted = this.#transfer.wanted();
-    this.sent += wanted.length;
-    this.#offsets.push(...wanted.map(({ offset }) => offset));
+    const chunks = this.#transfer.wanted();
+    this.sent += chunks.length;
+    this.#offsets.push(...chunks.map(({ offset }) => offset));
   }
 }
 

@@ -4,12 +4,12 @@ import { BytesSource, SnapshotDecoder, SnapshotEncoder } from './snapshot-file.t
 
 const NAME = { index: 2 ** 40 + 7, term: 3 };
 const BODY = utf8('the state of a machine, of which there is only one at an index');
-const malformed = expect.objectContaining({ code: 'MalformedBytes' });
+const malformedError = expect.objectContaining({ code: 'MalformedBytes' });
 
-function encodeSnapshot(sizeMax: number): Uint8Array {
+function encodeSnapshot(maxBytes: number): Uint8Array {
   const encoder = new SnapshotEncoder(NAME, new BytesSource(NAME.index, BODY));
   const writer = new ByteWriter();
-  for (let piece = encoder.read(sizeMax); piece.length > 0; piece = encoder.read(sizeMax)) writer.raw(piece);
+  for (let piece = encoder.read(maxBytes); piece.length > 0; piece = encoder.read(maxBytes)) writer.raw(piece);
   return writer.finish();
 }
 
@@ -24,10 +24,10 @@ class RecordingSink {
   }
 }
 
-function decodeSnapshot(bytes: Uint8Array, sizeMax = bytes.length): RecordingSink {
+function decodeSnapshot(bytes: Uint8Array, maxBytes = bytes.length): RecordingSink {
   const stage = new RecordingSink();
   const decoder = new SnapshotDecoder(stage);
-  for (let at = 0; at < bytes.length; at += sizeMax) decoder.write(bytes.subarray(at, at + sizeMax));
+  for (let offset = 0; offset < bytes.length; offset += maxBytes) decoder.write(bytes.subarray(offset, offset + maxBytes));
   decoder.end();
   expect(decoder.name).toEqual(NAME);
   return stage;
@@ -44,24 +44,24 @@ describe('a snapshot file', () => {
 
   it('is rejected if it is truncated anywhere, or if one bit is wrong (R20, DS5)', () => {
     const bytes = encodeSnapshot(1_000);
-    for (let at = 0; at < bytes.length; at++) {
-      expect(() => decodeSnapshot(bytes.subarray(0, at))).toThrow(malformed);
+    for (let offset = 0; offset < bytes.length; offset++) {
+      expect(() => decodeSnapshot(bytes.subarray(0, offset))).toThrow(malformedError);
       const damaged = bytes.slice();
-      damaged[at] = (damaged[at] as number) ^ 4;
-      expect(() => decodeSnapshot(damaged)).toThrow(malformed);
+      damaged[offset] = (damaged[offset] as number) ^ 4;
+      expect(() => decodeSnapshot(damaged)).toThrow(malformedError);
     }
-    expect(() => decodeSnapshot(new Uint8Array([...bytes, 0]))).toThrow(malformed);
+    expect(() => decodeSnapshot(new Uint8Array([...bytes, 0]))).toThrow(malformedError);
   });
 
   it('has an encoder that can be saved and restored between two pieces', () => {
     const bytes = encodeSnapshot(1_000);
-    for (let at = 1; at < bytes.length; at += 7) {
+    for (let offset = 1; offset < bytes.length; offset += 7) {
       const encoder = new SnapshotEncoder(NAME, new BytesSource(NAME.index, BODY));
-      encoder.read(at);
+      encoder.read(offset);
       const writer = new ByteWriter();
       encoder.save(writer);
       const restored = SnapshotEncoder.load(new ByteReader(writer.finish()));
-      expect(restored.read(1_000)).toEqual(bytes.subarray(at));
+      expect(restored.read(1_000)).toEqual(bytes.subarray(offset));
       expect(restored.read(1_000).length).toBe(0);
     }
   });

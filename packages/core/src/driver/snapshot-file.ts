@@ -75,23 +75,23 @@ export class SnapshotEncoder {
     return this.#source.prepare?.() ?? true;
   }
 
-  /** Returns exactly `sizeMax` bytes: fewer at the end, and an empty array after that. */
-  read(sizeMax: number): Uint8Array {
+  /** Returns exactly `maxBytes` bytes: fewer at the end, and an empty array after that. */
+  read(maxBytes: number): Uint8Array {
     let body: Uint8Array = EMPTY_BYTES;
-    if (!this.#ended && this.#framing.length < sizeMax) {
-      body = this.#source.read(sizeMax - this.#framing.length);
+    if (!this.#ended && this.#framing.length < maxBytes) {
+      body = this.#source.read(maxBytes - this.#framing.length);
       this.#crc = crc32c(body, 0, body.length, this.#crc);
       // Fast path: almost all pieces contain only body bytes.
-      if (body.length === sizeMax) return body;
+      if (body.length === maxBytes) return body;
     }
-    const piece = new ByteWriter(Math.min(sizeMax, this.#framing.length + body.length + TRAILER_BYTES));
-    this.#readFraming(piece, sizeMax);
-    if (!this.#ended && piece.length < sizeMax) {
+    const piece = new ByteWriter(Math.min(maxBytes, this.#framing.length + body.length + TRAILER_BYTES));
+    this.#readFraming(piece, maxBytes);
+    if (!this.#ended && piece.length < maxBytes) {
       piece.raw(body);
-      if (piece.length < sizeMax) {
+      if (piece.length < maxBytes) {
         this.#ended = true;
         this.#framing = encodeTrailer(this.#crc);
-        this.#readFraming(piece, sizeMax);
+        this.#readFraming(piece, maxBytes);
       }
     }
     return piece.finish();
@@ -102,10 +102,10 @@ export class SnapshotEncoder {
     return this.#crc;
   }
 
-  #readFraming(piece: ByteWriter, sizeMax: number): void {
-    const taken = this.#framing.subarray(0, sizeMax - piece.length);
-    piece.raw(taken);
-    this.#framing = this.#framing.subarray(taken.length);
+  #readFraming(piece: ByteWriter, maxBytes: number): void {
+    const chunk = this.#framing.subarray(0, maxBytes - piece.length);
+    piece.raw(chunk);
+    this.#framing = this.#framing.subarray(chunk.length);
   }
 
   close(): void {
@@ -170,14 +170,14 @@ export class SnapshotDecoder extends Archived {
   end(): void {
     const hasTrailer = this.#name !== null && this.#buffered.length === TRAILER_BYTES;
     if (!hasTrailer || new ByteReader(this.#buffered).u32() !== this.#crc || !this.sink.whole) {
-      throw malformed('it is cut short or damaged');
+      throw malformedError('it is cut short or damaged');
     }
   }
 
   archive(field: Archive): void {
-    const isKnown = field(bool, this.#name !== null);
+    const hasName = field(bool, this.#name !== null);
     const name = field(SNAPSHOT_NAME, this.#name ?? { index: 0, term: 0 });
-    this.#name = isKnown ? name : null;
+    this.#name = hasName ? name : null;
     this.#crc = field(u32, this.#crc);
     this.#buffered = field(bytes, this.#buffered);
   }
@@ -193,8 +193,8 @@ export class BytesSource implements SnapshotSource {
     this.#bytes = bytes;
   }
 
-  read(sizeMax: number): Uint8Array {
-    const piece = this.#bytes.slice(0, sizeMax);
+  read(maxBytes: number): Uint8Array {
+    const piece = this.#bytes.slice(0, maxBytes);
     this.#bytes = this.#bytes.subarray(piece.length);
     return piece;
   }
@@ -228,10 +228,10 @@ function encodeTrailer(crc: number): Uint8Array {
 
 function decodeHeader(bytes: Uint8Array): SnapshotName {
   const reader = new ByteReader(bytes);
-  if (reader.u32() !== MAGIC) throw malformed('it does not begin as a snapshot of Polder’s does');
-  if (reader.u32() !== FORMAT) throw malformed('it has the format of another version of Polder', 'Use that version.');
+  if (reader.u32() !== MAGIC) throw malformedError('it does not begin as a snapshot of Polder’s does');
+  if (reader.u32() !== FORMAT) throw malformedError('it has the format of another version of Polder', 'Use that version.');
   const [indexLow, indexHigh, termLow, termHigh] = [reader.u32(), reader.u32(), reader.u32(), reader.u32()];
-  if (reader.u32() !== crc32c(bytes, 0, HEADER_BYTES - 4)) throw malformed('its header is damaged');
+  if (reader.u32() !== crc32c(bytes, 0, HEADER_BYTES - 4)) throw malformedError('its header is damaged');
   return { index: indexHigh * UINT32_RANGE + indexLow, term: termHigh * UINT32_RANGE + termLow };
 }
 
@@ -243,8 +243,8 @@ function concat(a: Uint8Array, b: Uint8Array): Uint8Array {
   return bytes;
 }
 
-function malformed(why: string, advice = 'Use another snapshot.'): PolderError {
-  return new PolderError('MalformedBytes', `The snapshot cannot be used: ${why}. ${advice}`);
+function malformedError(reason: string, advice = 'Use another snapshot.'): PolderError {
+  return new PolderError('MalformedBytes', `The snapshot cannot be used: ${reason}. ${advice}`);
 }
 
 /** A snapshot whose file is complete and durable. */
@@ -265,16 +265,16 @@ export const STORED_SNAPSHOT = orNull(
 export function checkPiece(snapshot: StoredSnapshot, offset: number, bytes: Uint8Array): void {
   const { index, sizeBytes, pieceBytes, checksums } = snapshot;
   if (bytes.length === 0 && offset < sizeBytes) throw corruptSnapshot(index);
-  for (let at = offset % pieceBytes === 0 ? 0 : bytes.length; at < bytes.length; at += pieceBytes) {
-    const end = Math.min(at + pieceBytes, bytes.length);
-    if (end - at < pieceBytes && offset + end !== sizeBytes) return;
-    if (crc32c(bytes, at, end) !== checksums[(offset + at) / pieceBytes]) throw corruptSnapshot(index);
+  for (let position = offset % pieceBytes === 0 ? 0 : bytes.length; position < bytes.length; position += pieceBytes) {
+    const end = Math.min(position + pieceBytes, bytes.length);
+    if (end - position < pieceBytes && offset + end !== sizeBytes) return;
+    if (crc32c(bytes, position, end) !== checksums[(offset + position) / pieceBytes]) throw corruptSnapshot(index);
   }
 }
 
 export function corruptSnapshot(index: number): PolderError {
-  const what = `The file ${snapshotFile(index)} is damaged, so this member has lost a part of its data and stops.`;
-  return new PolderError('CorruptSnapshot', `${what} ${REPLACE_MEMBER}`);
+  const description = `The file ${snapshotFile(index)} is damaged, so this member has lost a part of its data and stops.`;
+  return new PolderError('CorruptSnapshot', `${description} ${REPLACE_MEMBER}`);
 }
 
 export function diskError(code: string, message: string): PolderError {

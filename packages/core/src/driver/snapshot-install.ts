@@ -33,7 +33,7 @@ import {
 
 export const ARRIVING_FILE = 'snapshot.arriving';
 /** Maximum number of chunks that are being written, which limits memory. Leaders have fewer in flight. */
-const APPENDS_MAX = 16;
+const MAX_PENDING_APPENDS = 16;
 
 /** The decisions for storing snapshots. Tests replace one at a time to inject bugs. */
 export interface SnapshotRules {
@@ -101,7 +101,7 @@ export function emptyProgress({ index, term }: SnapshotName): StoreProgress {
 export class SnapshotArrival extends Archived {
   readonly #submit: (operation: DiskOperation) => number;
   readonly #rules: SnapshotRules;
-  #arriving: IncomingSnapshot | null = null;
+  #incoming: IncomingSnapshot | null = null;
 
   constructor(submit: (operation: DiskOperation) => number, rules: SnapshotRules) {
     super();
@@ -111,18 +111,18 @@ export class SnapshotArrival extends Archived {
 
   /** The incoming snapshot if it is complete, otherwise null. */
   get whole(): SnapshotName | null {
-    const arriving = this.#arriving;
+    const arriving = this.#incoming;
     return arriving !== null && arriving.sizeBytes > 0 && arriving.writtenBytes === arriving.sizeBytes
       ? arriving
       : null;
   }
 
   get busy(): boolean {
-    return this.#arriving !== null;
+    return this.#incoming !== null;
   }
 
   owns(token: number): boolean {
-    return this.#arriving?.appends.some((append) => append.token === token) === true;
+    return this.#incoming?.appends.some((append) => append.token === token) === true;
   }
 
   /**
@@ -132,12 +132,12 @@ export class SnapshotArrival extends Archived {
   store(chunk: Chunk): StoreProgress | null {
     const { index, term, offset, data, done } = chunk;
     if (this.whole !== null) return null;
-    const isSameSnapshot = this.#arriving !== null && this.#rules.continues(this.#arriving, chunk);
+    const isSameSnapshot = this.#incoming !== null && this.#rules.continues(this.#incoming, chunk);
     if (!isSameSnapshot && offset > 0) return { index, term, nextOffset: 0, whole: false };
-    const arriving = isSameSnapshot && this.#arriving !== null ? this.#arriving : this.#begin(index, term);
+    const arriving = isSameSnapshot && this.#incoming !== null ? this.#incoming : this.#begin(index, term);
     const fits = this.#rules.fits(offset, arriving.submittedBytes) && arriving.sizeBytes === 0;
     if (!fits && offset < arriving.submittedBytes && !this.#shouldAckDuplicate(arriving, offset)) return null;
-    if (!fits || arriving.appends.length >= APPENDS_MAX) {
+    if (!fits || arriving.appends.length >= MAX_PENDING_APPENDS) {
       return { index, term, nextOffset: arriving.writtenBytes, whole: false };
     }
     const token = this.#submit({ type: 'append', file: ARRIVING_FILE, bytes: data });
@@ -162,13 +162,13 @@ export class SnapshotArrival extends Archived {
   #begin(index: number, term: number): IncomingSnapshot {
     this.#submit({ type: 'append', file: ARRIVING_FILE, bytes: EMPTY_BYTES });
     this.#submit({ type: 'truncate', file: ARRIVING_FILE, length: 0 });
-    this.#arriving = { index, term, submittedBytes: 0, writtenBytes: 0, sizeBytes: 0, duplicateOffset: 0, appends: [] };
-    return this.#arriving;
+    this.#incoming = { index, term, submittedBytes: 0, writtenBytes: 0, sizeBytes: 0, duplicateOffset: 0, appends: [] };
+    return this.#incoming;
   }
 
   /** Returns null if the token belongs to another component. */
   onDisk(token: number): StoreProgress | null {
-    const arriving = this.#arriving;
+    const arriving = this.#incoming;
     const append = arriving?.appends.find((each) => each.token === token);
     if (arriving === null || append === undefined) return null;
     arriving.appends = arriving.appends.filter((each) => each !== append);
@@ -179,11 +179,11 @@ export class SnapshotArrival extends Archived {
 
   /** Discards the incoming snapshot. The next transfer starts at offset 0. */
   drop(): void {
-    this.#arriving = null;
+    this.#incoming = null;
   }
 
   archive(field: Archive): void {
-    this.#arriving = field(orNull(INCOMING_SNAPSHOT), this.#arriving);
+    this.#incoming = field(orNull(INCOMING_SNAPSHOT), this.#incoming);
   }
 }
 
@@ -285,8 +285,8 @@ export class SnapshotLoader extends Archived {
       return WORKING;
     }
     job.opener.end();
-    const found = job.opener.name;
-    const isExpected = found?.index === name.index && found.term === name.term && job.offset === sizeBytes;
+    const decodedName = job.opener.name;
+    const isExpected = decodedName?.index === name.index && decodedName.term === name.term && job.offset === sizeBytes;
     if (!isExpected) throw new PolderError('MalformedBytes', 'the file holds another snapshot than its name says');
     this.#job = null;
     return { type: 'loaded', snapshot: { ...name, sizeBytes, checksums, pieceBytes: this.#pieceBytes } };

@@ -16,8 +16,8 @@ class Member {
   readonly disk: SimulatedDisk;
   readonly events: ReplicaEvent<never>[] = [];
   readonly #driver: Driver<never, unknown, never, unknown>;
-  #put: (effect: Effect<never>) => void = () => undefined;
-  #waiting: PendingOperation[] = [];
+  #emit: (effect: Effect<never>) => void = () => undefined;
+  #pendingOperations: PendingOperation[] = [];
 
   constructor(disk = new SimulatedDisk()) {
     this.disk = disk;
@@ -28,7 +28,7 @@ class Member {
     const replica: Replica<never> = {
       step: (_, event) => {
         this.events.push(event);
-        if (event.type === 'snapshotStored' && event.whole) this.#put({ ...event, type: 'installSnapshot' });
+        if (event.type === 'snapshotStored' && event.whole) this.#emit({ ...event, type: 'installSnapshot' });
       },
       deadlineUs: () => Number.POSITIVE_INFINITY,
       status: () => status,
@@ -40,12 +40,12 @@ class Member {
       world: {
         clock: { monotonicUs: () => 0, wallMs: () => 0, wakeAt: () => undefined },
         network: { send: () => undefined },
-        disk: { submit: (token, operation) => void this.#waiting.push({ token, operation }) },
+        disk: { submit: (token, operation) => void this.#pendingOperations.push({ token, operation }) },
         random: { word: () => 1 } as never,
       },
       codec: {} as never,
       createReplica: (outbox) => {
-        this.#put = (effect) => outbox.put(effect);
+        this.#emit = (effect) => outbox.put(effect);
         return replica;
       },
       stateMachine: new KvStateMachine() as never,
@@ -61,7 +61,7 @@ class Member {
   }
 
   do(...effects: readonly Effect<never>[]): void {
-    for (const effect of effects) this.#put(effect);
+    for (const effect of effects) this.#emit(effect);
     this.#driver.turn();
   }
 
@@ -72,8 +72,8 @@ class Member {
   work(prefix = '', until: DiskOperation['type'] | null = null): void {
     const isNext = ({ operation }: PendingOperation) =>
       'file' in operation ? operation.file.startsWith(prefix) : prefix !== 'log';
-    for (let at = this.#waiting.findIndex(isNext); at >= 0; at = this.#waiting.findIndex(isNext)) {
-      const [next] = this.#waiting.splice(at, 1) as [PendingOperation];
+    for (let index = this.#pendingOperations.findIndex(isNext); index >= 0; index = this.#pendingOperations.findIndex(isNext)) {
+      const [next] = this.#pendingOperations.splice(index, 1) as [PendingOperation];
       this.#driver.onDisk(next.token, this.disk.execute(next.operation));
       this.#driver.turn();
       if (next.operation.type === until) return;
@@ -125,8 +125,8 @@ it('begins no second snapshot until the log has recorded the first, so that each
   const member = new Member();
   member.do(...createEntries(3).map(persistEffect), ...createEntries(3).map(applyEffect));
   member.work('log', 'sync');
-  const later = createEntries(9).slice(3);
-  member.do(...later.map(persistEffect), ...later.map(applyEffect));
+  const laterEntries = createEntries(9).slice(3);
+  member.do(...laterEntries.map(persistEffect), ...laterEntries.map(applyEffect));
   // The first snapshot is written while the log writes the later entries, which then trigger the second snapshot.
   member.work('snapshot');
   member.work('log', 'sync');

@@ -85,7 +85,7 @@ export class Snapshots extends Archived {
   readonly #writer: SnapshotWriter;
   readonly #loader: SnapshotLoader;
   readonly #arrival: SnapshotArrival;
-  readonly #install: SnapshotInstall;
+  readonly #installer: SnapshotInstall;
   readonly #reads: SnapshotReads;
   #newest: StoredSnapshot | null = null;
   /** This member's own snapshot, while it is durable but not recorded in the log yet. */
@@ -100,9 +100,9 @@ export class Snapshots extends Archived {
     this.#submit = submit;
     this.#options = options;
     this.#writer = new SnapshotWriter(submit, pieceBytes, rules);
-    this.#loader = new SnapshotLoader(submit, pieceBytes, () => options.sink ?? this.#install.stage);
+    this.#loader = new SnapshotLoader(submit, pieceBytes, () => options.sink ?? this.#installer.stage);
     this.#arrival = new SnapshotArrival(submit, rules);
-    this.#install = new SnapshotInstall(submit, rules, options.stage);
+    this.#installer = new SnapshotInstall(submit, rules, options.stage);
     this.#reads = new SnapshotReads(submit);
   }
 
@@ -132,7 +132,7 @@ export class Snapshots extends Archived {
       const message = `The log names ${recordedFile}, which belongs to a member that keeps its data on disk. Start it with storage "lmdb".`;
       throw new PolderError('WrongStorage', message);
     }
-    this.#loader.begin({ index, term }, recordedFile, this.#install.openStage());
+    this.#loader.begin({ index, term }, recordedFile, this.#installer.openStage());
   }
 
   /**
@@ -143,7 +143,7 @@ export class Snapshots extends Archived {
     this.#writer.cancel();
     if (file === null) return;
     this.#loader.cancel();
-    this.#install.drop();
+    this.#installer.drop();
     this.#submit({ type: 'rename', file, to: DAMAGED_SNAPSHOT });
   }
 
@@ -173,16 +173,16 @@ export class Snapshots extends Archived {
    * immediately if the file exists only for peers.
    */
   adopt({ index }: SnapshotName, purpose: SnapshotOrigin): void {
-    const snapshot = purpose === 'own' ? this.#unrecorded : this.#install.loaded;
+    const snapshot = purpose === 'own' ? this.#unrecorded : this.#installer.loaded;
     assert(snapshot?.index === index, 'what is adopted is durable');
     if (purpose === 'own') this.#unrecorded = null;
     this.#replace(snapshot);
   }
 
   #replace(snapshot: StoredSnapshot | null): void {
-    const old = this.#newest;
+    const previous = this.#newest;
     this.#newest = snapshot;
-    if (old !== null && old.index !== snapshot?.index) this.#remove(this.#reads.retire(old));
+    if (previous !== null && previous.index !== snapshot?.index) this.#remove(this.#reads.retire(previous));
   }
 
   #remove(snapshots: readonly SnapshotName[]): void {
@@ -195,10 +195,10 @@ export class Snapshots extends Archived {
    * Reads a chunk for a peer. A member with a durable store has no snapshot file, so it writes one first. An existing
    * file is reused if its index is at least `logBase`, the index after which the log begins.
    */
-  read(wanted: ChunkRequest, logBase: number, open: () => OpenSnapshot): void {
+  read(request: ChunkRequest, logBase: number, open: () => OpenSnapshot): void {
     const isUsable = !this.#hasDurableStore || (this.#newest !== null && this.#newest.index >= logBase);
-    if (wanted.index > 0 || isUsable) return this.#reads.read(wanted, this.#newest);
-    this.#reads.wait(wanted);
+    if (request.index > 0 || isUsable) return this.#reads.read(request, this.#newest);
+    this.#reads.wait(request);
     if (!this.busy) this.write(open());
   }
 
@@ -227,7 +227,7 @@ export class Snapshots extends Archived {
   install(): void {
     assert(this.#arrival.whole !== null, 'what is installed is whole');
     this.#writer.cancel();
-    if (!this.#hasDurableStore) this.#install.begin();
+    if (!this.#hasDurableStore) this.#installer.begin();
   }
 
   /** Passes the snapshot's next bytes to the sink. */
@@ -245,19 +245,19 @@ export class Snapshots extends Archived {
 
   /** Replaces the state with the snapshot's, which the log now records. */
   finish(): void {
-    this.#install.finish();
+    this.#installer.finish();
     this.drop();
     if (this.#hasDurableStore) this.#submit({ type: 'remove', file: ARRIVING_FILE });
   }
 
   /** Whether a peer's snapshot is replacing an in-memory state. */
   get installs(): boolean {
-    return this.#install.busy;
+    return this.#installer.busy;
   }
 
   /** The peer's snapshot, once it is ready to be recorded in the log. */
   get arrived(): SnapshotName | null {
-    return this.#install.named;
+    return this.#installer.named;
   }
 
   /** Discards the incoming snapshot. */
@@ -285,7 +285,7 @@ export class Snapshots extends Archived {
       return WORKING;
     }
     if (this.#writer.owns(token)) return this.#onWritten(this.#writer.onDisk());
-    if (this.#install.owns(token)) return this.#onInstalling();
+    if (this.#installer.owns(token)) return this.#onInstalling();
     if (this.#loader.owns(token)) return this.#onLoading(result);
     const chunk = this.#reads.onDisk(token, result);
     if (chunk !== null) return { type: 'chunk', chunk };
@@ -294,7 +294,7 @@ export class Snapshots extends Archived {
   }
 
   #owns(token: number): boolean {
-    const parts = [this.#writer, this.#install, this.#loader, this.#reads, this.#arrival];
+    const parts = [this.#writer, this.#installer, this.#loader, this.#reads, this.#arrival];
     return token === this.#listToken || parts.some((part) => part.owns(token));
   }
 
@@ -306,11 +306,11 @@ export class Snapshots extends Archived {
 
   #onInstalling(): SnapshotProgress {
     const name = defined(this.#arrival.whole ?? undefined, 'what is installed is whole');
-    switch (this.#install.onDisk(name)) {
+    switch (this.#installer.onDisk(name)) {
       case 'working':
         return WORKING;
       case 'synced':
-        this.#loader.begin(name, ARRIVING_FILE, this.#install.openStage());
+        this.#loader.begin(name, ARRIVING_FILE, this.#installer.openStage());
         return WORKING;
       case 'named':
         return { type: 'arrived', snapshot: name };
@@ -324,7 +324,7 @@ export class Snapshots extends Archived {
         return WORKING;
       case 'malformed':
         if (this.#arrival.whole === null) throw corruptSnapshot(progress.name.index);
-        this.#install.drop();
+        this.#installer.drop();
         this.#arrival.drop();
         return { type: 'refused', snapshot: progress.name, why: this.#buildWarning(progress.name, progress.why) };
       case 'loaded':
@@ -332,20 +332,20 @@ export class Snapshots extends Archived {
     }
   }
 
-  #buildWarning({ index }: SnapshotName, why: string): string {
+  #buildWarning({ index }: SnapshotName, reason: string): string {
     const isRepeated = this.#rejectedIndex === index;
     this.#rejectedIndex = index;
-    return isRepeated ? '' : `This member needs a snapshot and stays behind until it gets one that it can use: ${why}`;
+    return isRepeated ? '' : `This member needs a snapshot and stays behind until it gets one that it can use: ${reason}`;
   }
 
   #onLoaded(snapshot: StoredSnapshot): SnapshotProgress {
     if (this.#arrival.whole === null) {
-      this.#install.finish();
+      this.#installer.finish();
       this.#newest = snapshot;
       return { type: 'started' };
     }
     if (this.#hasDurableStore) return { type: 'arrived', snapshot };
-    this.#install.onLoaded(snapshot);
+    this.#installer.onLoaded(snapshot);
     return WORKING;
   }
 
@@ -353,7 +353,7 @@ export class Snapshots extends Archived {
     this.#newest = field(STORED_SNAPSHOT, this.#newest);
     this.#unrecorded = field(STORED_SNAPSHOT, this.#unrecorded);
     this.#listToken = field(varint, this.#listToken);
-    for (const part of [this.#writer, this.#arrival, this.#install, this.#loader, this.#reads])
+    for (const part of [this.#writer, this.#arrival, this.#installer, this.#loader, this.#reads])
       archivePart(field, part);
   }
 }

@@ -10,7 +10,7 @@ const LOG_TIMEOUTS = 3;
 const APPLY_TIMEOUTS = 3;
 const CHECKPOINT_TIMEOUTS = 5;
 /** A leader that applies entries within this time counts as able to serve lease renewals. */
-const SERVING_US = 250_000;
+const MAX_SERVING_LAG_US = 250_000;
 
 export interface Stalls {
   /** Whether a log operation is overdue. */
@@ -37,7 +37,7 @@ export const STALL_RULES: StallRules = {
     if (log) return 'unable';
     return checkpoint || apply || isRepairing ? 'impaired' : 'sound';
   },
-  unservedUs: (waitedUs) => Math.max(0, waitedUs - SERVING_US),
+  unservedUs: (waitedUs) => Math.max(0, waitedUs - MAX_SERVING_LAG_US),
 };
 
 /**
@@ -153,9 +153,9 @@ export class ApplyLagMeter extends Archived {
   /** Returns how long the leader has been unable to serve renewals since the last call. */
   takeUnservedUs(nowUs: number): number {
     if (this.#index === 0) return 0;
-    const before = this.#reportedUs;
+    const previouslyReportedUs = this.#reportedUs;
     this.#reportedUs = this.#rules.unservedUs(nowUs - this.#sinceUs);
-    return this.#reportedUs - before;
+    return this.#reportedUs - previouslyReportedUs;
   }
 
   archive(field: Archive): void {

@@ -59,9 +59,9 @@ describe.each([
     cluster.run(200_000);
     const renewal = cluster.read(1, { type: 'leaseGet', id: 7n });
     cluster.run(2 * SECOND_US);
-    const late = cluster.read(1, { type: 'leaseGet', id: 7n });
+    const lateRead = cluster.read(1, { type: 'leaseGet', id: 7n });
     cluster.run(50_000);
-    expect([renewal, late].map((id) => cluster.outcome(id))).toMatchObject([
+    expect([renewal, lateRead].map((id) => cluster.outcome(id))).toMatchObject([
       { answer: { type: 'ok' } },
       { answer: { type: 'error' } },
     ]);
@@ -83,8 +83,8 @@ describe.each([
 
 describe('the stall detector', () => {
   const observeCheckpointWait = (detector: StallDetector, fromSeconds: number, toSeconds: number, checkpoint: number): void => {
-    for (let at = fromSeconds; at <= toSeconds; at++)
-      detector.observe(at * SECOND_US, { log: 0, checkpoint, apply: 0 });
+    for (let second = fromSeconds; second <= toSeconds; second++)
+      detector.observe(second * SECOND_US, { log: 0, checkpoint, apply: 0 });
   };
 
   it('does not mistake a process pause for a stall', () => {

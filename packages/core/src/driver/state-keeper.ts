@@ -40,7 +40,7 @@ export interface DriverPort {
   recovered(): Recovered | null;
   startReplica(event: Extract<ReplicaEvent<never>, { type: 'start' }>): void;
   /** Appends the snapshot's record to the log. `onRecordedInLog` follows once it is durable. */
-  recordInLog(named: NonNullable<Group['snapshot']>, file: string): void;
+  recordInLog(recorded: NonNullable<Group['snapshot']>, file: string): void;
   /** Whether a snapshot record is waiting to become durable. */
   isRecording(): boolean;
   compactLog(through: number): void;
@@ -49,7 +49,7 @@ export interface DriverPort {
 /** Coordinates checkpoints, snapshots and repairs with each other, with the log and with the replica. */
 export class StateKeeper extends Archived {
   readonly #options: Options;
-  readonly #port: DriverPort;
+  readonly #driver: DriverPort;
   readonly #snapshots: Snapshots;
   /** Null if the state machine keeps its state in memory. Its snapshots are then files. */
   readonly #checkpoints: Checkpoints | null;
@@ -66,7 +66,7 @@ export class StateKeeper extends Archived {
     super();
     const { durable, checkpoints = {} } = options;
     this.#options = options;
-    this.#port = port;
+    this.#driver = port;
     this.#retention = new Retention(options, durable !== undefined);
     this.#repair = new StoreRepair(port.electionTimeoutUs);
     this.#repairRules = { ...REPAIR_RULES, ...options.repairRules };
@@ -115,7 +115,7 @@ export class StateKeeper extends Archived {
 
   #start(): void {
     const { stateMachine, durable } = this.#options;
-    const log = this.#port.recovered();
+    const log = this.#driver.recovered();
     assert(log !== null, 'the log is open');
     const recovered = this.#checkpoints?.join(log) ?? log;
     assert(stateMachine.appliedIndex() === recovered.snapshotIndex, 'the state is the snapshot’s');
@@ -130,7 +130,7 @@ export class StateKeeper extends Archived {
     this.snapshotIndex = log.snapshotIndex;
     this.boot = log.boot;
     this.appliedTerm = start.recovered.snapshotTerm;
-    this.#port.startReplica({ type: 'start', ...start });
+    this.#driver.startReplica({ type: 'start', ...start });
     this.#snapshots.removeLeftovers();
     this.#options.clients.onStarted();
   }
@@ -141,14 +141,14 @@ export class StateKeeper extends Archived {
   onDamage(damage: PolderError): void {
     if (this.isRepairing) return;
     const { repairs: isRepairEnabled = false, durable, stateMachine } = this.#options;
-    const log = this.#port.recovered();
-    const members = (log && countMembers(log)) ?? this.#port.status().configuration.members.length;
+    const log = this.#driver.recovered();
+    const memberCount = (log && countMembers(log)) ?? this.#driver.status().configuration.members.length;
     const isReplaceable = durable === undefined ? log !== null : durable.setAside !== undefined;
-    const willRepair = isRepairEnabled && isReplaceable && this.#repairRules.canRepair(members);
+    const willRepair = isRepairEnabled && isReplaceable && this.#repairRules.canRepair(memberCount);
     this.#report({ type: 'damageFound', code: damage.code, message: damage.message, repairs: willRepair });
     if (!willRepair) throw unrepairableError(damage);
     const minIndex = this.#repairRules.minIndex(log?.snapshotIndex ?? this.snapshotIndex, stateMachine.appliedIndex());
-    this.#repair.begin(this.#nowUs, minIndex, damage.code, members === 0 && this.#options.isListedAlone === true);
+    this.#repair.begin(this.#nowUs, minIndex, damage.code, memberCount === 0 && this.#options.isListedAlone === true);
     this.#snapshots.onDamage(durable === undefined && log !== null ? log.snapshotFile : null);
     this.#checkpoints?.maybeSetAside();
     if (log !== null)
@@ -158,7 +158,7 @@ export class StateKeeper extends Archived {
 
   #requestSnapshot(): void {
     this.#repair.isSetAside = true;
-    this.#port.step({ type: 'needsSnapshot', minIndex: this.#repair.minIndex });
+    this.#driver.step({ type: 'needsSnapshot', minIndex: this.#repair.minIndex });
   }
 
   /**
@@ -173,7 +173,7 @@ export class StateKeeper extends Archived {
     }
     if (!this.#repair.isSetAside) this.#checkpoints?.maybeSetAside();
     if (this.#snapshots.busy) this.#repair.onProgress(this.#nowUs);
-    this.#repair.checkDeadline(this.#nowUs, this.#port.status().leader !== 0);
+    this.#repair.checkDeadline(this.#nowUs, this.#driver.status().leader !== 0);
   }
 
   // ── events of the driver ──────────────────────────────────────────────────────────────────────────────────
@@ -219,14 +219,14 @@ export class StateKeeper extends Archived {
     const { minIndex = 0 } = request;
     if (this.isRepairing || this.#options.stateMachine.appliedIndex() < minIndex) return;
     if (this.#checkpoints === null && this.#snapshots.newestIndex < minIndex) return this.snapshotSoon();
-    const oldestUseful = Math.max(this.#port.status().firstIndex - 1, minIndex);
-    this.#snapshots.read(request, oldestUseful, () => this.openSnapshot());
+    const minUsefulIndex = Math.max(this.#driver.status().firstIndex - 1, minIndex);
+    this.#snapshots.read(request, minUsefulIndex, () => this.openSnapshot());
   }
 
   #onChunkRead(chunk: ReadChunk): void {
     const { to, index, offset, data, sizeBytes } = chunk;
     this.#report({ type: 'chunkSent', to, index, bytes: data.length, isLast: offset + data.length === sizeBytes });
-    this.#port.step({ type: 'snapshotRead', ...chunk });
+    this.#driver.step({ type: 'snapshotRead', ...chunk });
   }
 
   // ── snapshots ─────────────────────────────────────────────────────────────────────────────────────────────
@@ -257,7 +257,7 @@ export class StateKeeper extends Archived {
    * snapshot after a newer one from the leader, and the entries between the two would be missing (zoo rule R17).
    */
   get isTakingSnapshot(): boolean {
-    return this.#snapshots.busy || this.#port.isRecording();
+    return this.#snapshots.busy || this.#driver.isRecording();
   }
 
   #onCheckpoint(progress: CheckpointProgress | null): void {
@@ -286,7 +286,7 @@ export class StateKeeper extends Archived {
    */
   #maybeRecordStore(): void {
     const { durable, checkpointRules = CHECKPOINT_RULES } = this.#options;
-    if (this.#checkpoints === null || durable === undefined || this.#port.isRecording()) return;
+    if (this.#checkpoints === null || durable === undefined || this.#driver.isRecording()) return;
     const { staged } = this.#checkpoints;
     if (staged !== null) return this.#recordInLog(staged, 'peer', storeName(staged.index, staged.term));
     if (this.isRepairing) return;
@@ -331,28 +331,28 @@ export class StateKeeper extends Archived {
    */
   #maybeRecordArrived(): void {
     const { arrived } = this.#snapshots;
-    if (arrived !== null && !this.#port.isRecording() && !this.#snapshots.isWriting) this.#recordInLog(arrived, 'peer');
+    if (arrived !== null && !this.#driver.isRecording() && !this.#snapshots.isWriting) this.#recordInLog(arrived, 'peer');
   }
 
   #onStored(stored: StoreProgress | null): void {
     if (stored === null) return;
-    this.#port.step({ type: 'snapshotStored', ...stored });
-    this.#port.drain();
+    this.#driver.step({ type: 'snapshotStored', ...stored });
+    this.#driver.drain();
     // The replica did not request an installation, because the state is already ahead of the snapshot.
     if (stored.whole && !this.#snapshots.installs && this.#checkpoints?.hasPeer !== true) this.#snapshots.drop();
   }
 
   #recordInLog(snapshot: SnapshotName, purpose: SnapshotOrigin, file = snapshotFile(snapshot.index)): void {
-    this.#port.recordInLog({ snapshot, purpose }, file);
+    this.#driver.recordInLog({ snapshot, purpose }, file);
   }
 
   /** The snapshot's record is durable, so everything that it replaces may be deleted. */
   onRecordedInLog(snapshot: SnapshotName, purpose: SnapshotOrigin): void {
     const { index, term } = snapshot;
     if (this.#checkpoints === null) this.#snapshots.adopt(snapshot, purpose);
-    this.#port.compactLog(index);
+    this.#driver.compactLog(index);
     if (purpose === 'own') {
-      this.#port.step({ type: 'compacted', index, term, through: this.#retention.through(index) });
+      this.#driver.step({ type: 'compacted', index, term, through: this.#retention.through(index) });
     } else {
       this.#install(snapshot);
     }
@@ -361,11 +361,11 @@ export class StateKeeper extends Archived {
   }
 
   #install({ index, term }: SnapshotName): void {
-    const { applier } = this.#port;
-    do this.#port.apply();
+    const { applier } = this.#driver;
+    do this.#driver.apply();
     while (applier.hasMore && !this.isRepairing);
     const { stateMachine, member } = this.#options;
-    const keepsLog = this.isRepairing && index <= this.#port.status().commitIndex;
+    const keepsLog = this.isRepairing && index <= this.#driver.status().commitIndex;
     assert(stateMachine.appliedIndex() < index, 'a snapshot never takes the state back');
     // Entries that could not be applied because the store was full are part of the snapshot.
     assert(keepsLog || applier.lastIndex <= index, 'nothing is committed while a snapshot is installed');
@@ -376,8 +376,8 @@ export class StateKeeper extends Archived {
     this.appliedTerm = term;
     const configuration = stateMachine.configuration();
     const settled = (sequence: number) => stateMachine.contains(member, this.boot, sequence);
-    if (keepsLog) this.#port.step({ type: 'stateRestored', index, configuration });
-    else this.#port.step({ type: 'snapshotInstalled', index, term, configuration, settled });
+    if (keepsLog) this.#driver.step({ type: 'stateRestored', index, configuration });
+    else this.#driver.step({ type: 'snapshotInstalled', index, term, configuration, settled });
     this.#report({ type: 'snapshotInstalled', index });
     if (this.isRepairing) this.#report({ type: 'repaired', index });
     this.#repair.end();

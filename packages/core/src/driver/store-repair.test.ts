@@ -24,8 +24,8 @@ function write(cluster: Cluster, count: number): void {
 }
 
 function listFiles(cluster: Cluster, member: number): readonly string[] {
-  const listed = cluster.member(member).world.files.execute({ type: 'list' });
-  return listed.type === 'names' ? listed.names.filter((name) => !name.endsWith('.wal')).sort() : [];
+  const listing = cluster.member(member).world.files.execute({ type: 'list' });
+  return listing.type === 'names' ? listing.names.filter((name) => !name.endsWith('.wal')).sort() : [];
 }
 
 function injectDamage(cluster: Cluster, member: number): void {
@@ -112,14 +112,14 @@ describe.each([
   it.each([1, 2, 3, 4, 5, 6])('is repaired on any member, during writes and power failures (seed %i)', (seed) => {
     const { cluster } = start(seed);
     for (let round = 0; round < 8; round++) {
-      const below = (stream: number, bound: number): number => draw(seed, stream, 0, round) % bound;
-      const member = 1 + below(1, 3);
+      const randomBelow = (stream: number, bound: number): number => draw(seed, stream, 0, round) % bound;
+      const member = 1 + randomBelow(1, 3);
       injectDamage(cluster, member);
-      write(cluster, below(2, 12));
-      const crashed = below(3, 5);
-      if (cluster.ids.includes(crashed)) {
-        cluster.crash(crashed);
-        cluster.restart(crashed);
+      write(cluster, randomBelow(2, 12));
+      const crashedMember = randomBelow(3, 5);
+      if (cluster.ids.includes(crashedMember)) {
+        cluster.crash(crashedMember);
+        cluster.restart(crashedMember);
       }
       write(cluster, 30);
       expectConverged(cluster);
@@ -135,7 +135,8 @@ describe.each([
 
   it('is repaired at startup even if only the lost store contained the membership', () => {
     const { cluster, leader, follower } = start(6, { members: 4, initial: 3 });
-    // Multi-Paxos rejects the first change while its leader moves to a stable ballot.
+    // Multi-Paxos rejects the first change while its leader moves to a ballot whose owner does not depend on the
+    // membership.
     for (const change of ['add 4', 'add 4', 'promote 4']) {
       cluster.changeMembership(leader, change);
       cluster.run(500_000);
@@ -164,10 +165,10 @@ describe.each([
   });
 
   it('stops the member if it has no peers, or if no snapshot arrives in time', () => {
-    const alone = start(1, { members: 1, mayStop: true }).cluster;
-    injectDamage(alone, 1);
-    alone.run(SECOND_US);
-    expect(alone.stopped.get(1)).toMatchObject({
+    const singleMember = start(1, { members: 1, mayStop: true }).cluster;
+    injectDamage(singleMember, 1);
+    singleMember.run(SECOND_US);
+    expect(singleMember.stopped.get(1)).toMatchObject({
       code: 'CorruptStore',
       message: expect.stringContaining('snapshot restore'),
     });

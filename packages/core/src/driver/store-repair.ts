@@ -12,19 +12,19 @@ import { REPLACE_MEMBER } from '../log/index.ts';
  */
 const REPAIR_TIMEOUTS = 300;
 /** Number of election timeouts for which a member that may have no peers waits for a leader to contact it. */
-const ALONE_TIMEOUTS = 10;
+const NO_PEER_TIMEOUTS = 10;
 
 /** The repair decisions. Tests replace one at a time to inject bugs. */
 export interface RepairRules {
   /** Whether a member of a cluster of this size can be repaired. The size is 0 if it is unknown. */
   readonly canRepair: (members: number) => boolean;
   /** Returns the lowest index of a snapshot that may replace the state. The log begins after `logStart`. */
-  readonly minIndex: (logStart: number, applied: number) => number;
+  readonly minIndex: (logStart: number, appliedIndex: number) => number;
 }
 
 export const REPAIR_RULES: RepairRules = {
   canRepair: (members) => members !== 1,
-  minIndex: (logStart, applied) => Math.max(1, logStart, applied),
+  minIndex: (logStart, appliedIndex) => Math.max(1, logStart, appliedIndex),
 };
 
 export function isDamage(error: unknown, isStarting: boolean): error is PolderError {
@@ -61,7 +61,7 @@ export class StoreRepair extends Archived {
   constructor(electionTimeoutUs: number) {
     super();
     this.#timeoutUs = REPAIR_TIMEOUTS * electionTimeoutUs;
-    this.#aloneTimeoutUs = ALONE_TIMEOUTS * electionTimeoutUs;
+    this.#aloneTimeoutUs = NO_PEER_TIMEOUTS * electionTimeoutUs;
   }
 
   get isActive(): boolean {
@@ -84,8 +84,8 @@ export class StoreRepair extends Archived {
   checkDeadline(nowUs: number, hasLeader: boolean): void {
     if (hasLeader) this.#mayBeAlone = false;
     if (this.#mayBeAlone && nowUs - this.#lastProgressUs >= this.#aloneTimeoutUs) {
-      const why = `This member's data is damaged (${this.#reason}). Its list names no other member, and no leader has contacted it.`;
-      throw unrepairableError(new PolderError('CorruptStore', why));
+      const description = `This member's data is damaged (${this.#reason}). Its list names no other member, and no leader has contacted it.`;
+      throw unrepairableError(new PolderError('CorruptStore', description));
     }
     if (nowUs - this.#lastProgressUs < this.#timeoutUs) return;
     const message =

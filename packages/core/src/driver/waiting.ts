@@ -29,7 +29,8 @@ export function rejectEarly<Query>(input: Input<Query>, clients: ClientPort<neve
 }
 
 /**
- * The records of one group commit. If they include a snapshot record, the snapshot is adopted once they are durable.
+ * The records of one group commit. `mark` is the sequence number of its last write. If the records include a snapshot
+ * record, the snapshot is adopted once they are durable.
  */
 export interface Group {
   records: LogRecord[];
@@ -40,24 +41,24 @@ export interface Group {
 /** Encodes `Group.snapshot` as the snapshot's name and origin. The origin is ignored if the name is null. */
 const RECORDED_SNAPSHOT = converted<Group['snapshot'], [SnapshotName | null, SnapshotOrigin]>(
   pair(SNAPSHOT_NAME_OR_NULL, oneOf(['peer', 'own'])),
-  (named) => [named?.snapshot ?? null, named?.purpose ?? 'peer'],
+  (recorded) => [recorded?.snapshot ?? null, recorded?.purpose ?? 'peer'],
   ([snapshot, purpose]) => (snapshot === null ? null : { snapshot, purpose }),
 );
 export const GROUP = record<Group>({ records: list(logRecordCodec), mark: varint, snapshot: RECORDED_SNAPSHOT });
 
 /**
- * Maximum size of the commands that one iteration applies, counting `ENTRY_BYTES` of overhead for each. Small puts of
+ * Maximum size of the commands that one iteration applies, counting `ENTRY_OVERHEAD_BYTES` of overhead for each. Small puts of
  * that total size take about 20 ms.
  */
 const MAX_BYTES_PER_ITERATION = 128 * 1024;
-const ENTRY_BYTES = 128;
+const ENTRY_OVERHEAD_BYTES = 128;
 
-interface HeldApply {
+interface QueuedEntry {
   readonly entry: Entry;
   readonly after: Mark;
 }
 
-const APPLY = record<HeldApply>({ entry: entryCodec, after: varint });
+const QUEUED_ENTRY = record<QueuedEntry>({ entry: entryCodec, after: varint });
 
 /**
  * Applies committed entries in order, once they are durable. One iteration applies only a limited batch, because a
@@ -66,7 +67,7 @@ const APPLY = record<HeldApply>({ entry: entryCodec, after: varint });
 export class Applier<Result> extends Archived {
   readonly #machine: Pick<BaseStateMachine<Result, unknown, unknown>, 'appliedIndex' | 'apply' | 'prepare'>;
   readonly #mayApply: () => boolean;
-  #held: HeldApply[] = [];
+  #queued: QueuedEntry[] = [];
   /** Whether entries are left that the next iteration can apply. */
   hasMore = false;
 
@@ -77,46 +78,46 @@ export class Applier<Result> extends Archived {
   }
 
   get isEmpty(): boolean {
-    return this.#held.length === 0;
+    return this.#queued.length === 0;
   }
 
   /** The index of the last queued entry, or 0. */
   get lastIndex(): number {
-    return this.#held.at(-1)?.entry.index ?? 0;
+    return this.#queued.at(-1)?.entry.index ?? 0;
   }
 
   add(entry: Entry, after: Mark): void {
-    this.#held.push({ entry, after });
+    this.#queued.push({ entry, after });
   }
 
   /**
    * Applies a batch of entries, passes each with its result to `onApplied`, and returns their number. It also stops
    * when `isOverBudget` returns true, because the cost of a command is not known in advance.
    */
-  run(persisted: Mark, isOverBudget: () => boolean, onApplied: (entry: Entry, result: Result | null) => void): number {
+  run(persistedMark: Mark, isOverBudget: () => boolean, onApplied: (entry: Entry, result: Result | null) => void): number {
     let appliedCount = 0;
     let remainingBytes = MAX_BYTES_PER_ITERATION;
     this.hasMore = false;
-    for (const { entry, after } of this.#held) {
-      if (after > persisted || !this.#mayApply()) break;
+    for (const { entry, after } of this.#queued) {
+      if (after > persistedMark || !this.#mayApply()) break;
       this.hasMore = remainingBytes <= 0 || (appliedCount > 0 && isOverBudget()) || this.#machine.prepare?.(entry) === false;
       if (this.hasMore) break;
       assert(entry.index === this.#machine.appliedIndex() + 1, 'entries are applied in order, without a gap');
       onApplied(entry, this.#machine.apply(entry));
-      remainingBytes -= ENTRY_BYTES + entry.command.length;
+      remainingBytes -= ENTRY_OVERHEAD_BYTES + entry.command.length;
       appliedCount++;
     }
-    this.#held = this.#held.slice(appliedCount);
+    this.#queued = this.#queued.slice(appliedCount);
     return appliedCount;
   }
 
   /** Drops the entries that a snapshot at `index` contains. */
   dropThrough(index: number): void {
-    this.#held = this.#held.filter(({ entry }) => entry.index > index);
+    this.#queued = this.#queued.filter(({ entry }) => entry.index > index);
     this.hasMore = false;
   }
 
   archive(field: Archive): void {
-    this.#held = field(list(APPLY), this.#held);
+    this.#queued = field(list(QUEUED_ENTRY), this.#queued);
   }
 }

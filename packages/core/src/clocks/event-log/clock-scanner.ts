@@ -20,11 +20,11 @@ const ESCAPE_OR_CONTROL = /[\\\p{Cc}]/u;
 export class ClockScanner {
   readonly #table: EventTable;
   /** For each position in a clock, the column of the id last seen at that position. */
-  readonly #expected: number[] = [];
+  readonly #expectedSlots: number[] = [];
   readonly #slots: number[] = [];
   readonly #counts: number[] = [];
   #json = '';
-  #at = 0;
+  #offset = 0;
 
   constructor(table: EventTable) {
     this.#table = table;
@@ -33,7 +33,7 @@ export class ClockScanner {
   /** Sets an event's counts. Returns false, and sets nothing, if the clock is not simple or not valid. */
   scan(event: EventId, json: string): boolean {
     this.#json = json;
-    this.#at = 0;
+    this.#offset = 0;
     if (!this.#consume(OPEN)) return false;
     let entryCount = 0;
     if (!this.#consume(CLOSE)) {
@@ -47,7 +47,7 @@ export class ClockScanner {
       } while (this.#consume(COMMA));
       if (!this.#consume(CLOSE)) return false;
     }
-    if (this.#at !== json.length) return false;
+    if (this.#offset !== json.length) return false;
     for (let position = 0; position < entryCount; position++) {
       this.#table.setCount(event, this.#slots[position] as number, this.#counts[position] as number);
     }
@@ -57,13 +57,13 @@ export class ClockScanner {
   /** Returns the column of the next id, or −1. */
   #readId(position: number): number {
     if (!this.#consume(QUOTE)) return -1;
-    const start = this.#at;
-    const expected = this.#expected[position];
+    const start = this.#offset;
+    const expected = this.#expectedSlots[position];
     if (expected !== undefined) {
       const id = this.#table.processes[expected] as string;
       const end = start + id.length;
       if (this.#json.charCodeAt(end) === QUOTE && this.#json.startsWith(id, start)) {
-        this.#at = end + 1;
+        this.#offset = end + 1;
         return expected;
       }
     }
@@ -71,38 +71,38 @@ export class ClockScanner {
     if (end < 0) return -1;
     const id = this.#json.slice(start, end);
     if (ESCAPE_OR_CONTROL.test(id) || !isMemberId(id)) return -1;
-    this.#at = end + 1;
+    this.#offset = end + 1;
     const slot = this.#table.slotOf(id);
-    this.#expected[position] = slot;
+    this.#expectedSlots[position] = slot;
     return slot;
   }
 
   /** Parses the next integer. Returns −1 if there is none or it exceeds `MAX_COUNT`. */
   #readCount(): number {
     this.#skipSpaces();
-    const start = this.#at;
+    const start = this.#offset;
     let count = 0;
     for (let code = this.#peek(); code >= ZERO && code <= NINE; code = this.#peek()) {
       count = count * 10 + (code - ZERO);
-      this.#at++;
+      this.#offset++;
     }
-    const digits = this.#at - start;
+    const digits = this.#offset - start;
     if (digits === 0 || digits > 10 || count > MAX_COUNT) return -1;
     return digits > 1 && this.#json.charCodeAt(start) === ZERO ? -1 : count;
   }
 
-  #consume(wanted: number): boolean {
+  #consume(expectedCode: number): boolean {
     this.#skipSpaces();
-    if (this.#peek() !== wanted) return false;
-    this.#at++;
+    if (this.#peek() !== expectedCode) return false;
+    this.#offset++;
     return true;
   }
 
   #skipSpaces(): void {
-    while (this.#peek() === 0x20) this.#at++;
+    while (this.#peek() === 0x20) this.#offset++;
   }
 
   #peek(): number {
-    return this.#json.charCodeAt(this.#at);
+    return this.#json.charCodeAt(this.#offset);
   }
 }

@@ -27,17 +27,17 @@ export function diagnose(table: EventTable): ClockProblem {
       if (finding !== null) findings.set(event, finding);
     });
   }
-  const bad = [...findings.keys()].sort((a, b) => a - b);
-  const blamed = bad.find((event) => findings.get(event)?.against.every((other) => !findings.has(other))) ?? bad[0];
-  assert(blamed !== undefined, 'clocks that are not closed have an event to blame');
-  const { reason, absent, expected } = defined(findings.get(blamed), 'the blamed event has a finding');
+  const wrongEvents = [...findings.keys()].sort((a, b) => a - b);
+  const blamedEvent = wrongEvents.find((event) => findings.get(event)?.against.every((other) => !findings.has(other))) ?? wrongEvents[0];
+  assert(blamedEvent !== undefined, 'clocks that are not closed have an event to blame');
+  const { reason, absent, expected } = defined(findings.get(blamedEvent), 'the blamed event has a finding');
   return {
-    event: blamed,
-    process: defined(table.processes[table.processOf[blamed] as number], 'an event has a process'),
-    line: table.lineOf(blamed),
-    text: defined(table.texts[blamed], 'an event has a text'),
+    event: blamedEvent,
+    process: defined(table.processes[table.processOf[blamedEvent] as number], 'an event has a process'),
+    line: table.lineOf(blamedEvent),
+    text: defined(table.texts[blamedEvent], 'an event has a text'),
     reason,
-    found: table.clockOf(blamed),
+    found: table.clockOf(blamedEvent),
     expected: table.clockFrom(expected),
     absent,
   };
@@ -65,57 +65,57 @@ function examine(
   event: EventId,
   index: number,
 ): Finding | null {
-  const own = table.processOf[event] as number;
-  const process = table.processes[own] as string;
-  const previous = orders[own]?.[index - 1];
+  const ownSlot = table.processOf[event] as number;
+  const process = table.processes[ownSlot] as string;
+  const previous = orders[ownSlot]?.[index - 1];
   const against = previous === undefined ? [] : [previous];
-  const count = table.count(event, own);
+  const count = table.count(event, ownSlot);
   const expected = table.processes.map((_, slot) => (previous === undefined ? 0 : table.count(previous, slot)));
-  expected[own] = index + 1;
+  expected[ownSlot] = index + 1;
   let reason = table.defects.get(event) ?? null;
   let absent: string | null = null;
   if (count !== index + 1)
-    reason ??= miscountReason(process, count, previous === undefined ? null : table.count(previous, own));
+    reason ??= miscountReason(process, count, previous === undefined ? null : table.count(previous, ownSlot));
   for (let slot = 0; slot < orders.length; slot++) {
-    const known = table.count(event, slot);
-    if (slot === own || known === 0) continue;
-    const cause = orders[slot]?.[known - 1];
+    const knownCount = table.count(event, slot);
+    if (slot === ownSlot || knownCount === 0) continue;
+    const cause = orders[slot]?.[knownCount - 1];
     if (cause === undefined) {
       if (reason === null && orders[slot]?.length === 0) absent = table.processes[slot] as string;
-      reason ??= danglingReason(table, slot, known, orders[slot]?.length ?? 0);
+      reason ??= danglingReason(table, slot, knownCount, orders[slot]?.length ?? 0);
       // If the other process skipped or duplicated a count, blame that event rather than the events that refer past it.
       const firstMiscount = firstMiscounts[slot];
       if (firstMiscount !== undefined) against.push(firstMiscount);
       continue;
     }
     against.push(cause);
-    if (table.count(cause, own) >= index + 1) {
-      reason ??= `it counts event ${known} of ${quote(table.processes[slot])}, which itself counts this event`;
+    if (table.count(cause, ownSlot) >= index + 1) {
+      reason ??= `it counts event ${knownCount} of ${quote(table.processes[slot])}, which itself counts this event`;
       continue;
     }
     for (let each = 0; each < expected.length; each++) {
-      if (each !== own) expected[each] = Math.max(expected[each] as number, table.count(cause, each));
+      if (each !== ownSlot) expected[each] = Math.max(expected[each] as number, table.count(cause, each));
     }
   }
   reason ??= undercountReason(table, event, expected, previous);
   return reason === null ? null : { reason, absent, against, expected };
 }
 
-function miscountReason(process: string, count: number, before: number | null): string {
+function miscountReason(process: string, count: number, previousCount: number | null): string {
   const name = quote(process);
   if (count === 0) return `its clock does not count the event itself: ${name} is missing or 0`;
-  if (before === null) return `the first event of ${name} counts ${count}, not 1`;
-  if (count === 1 && before === 1) {
+  if (previousCount === null) return `the first event of ${name} counts ${count}, not 1`;
+  if (count === 1 && previousCount === 1) {
     return `two events of ${name} count 1: if the log has several runs, give the delimiter between them`;
   }
-  if (count === before) return `two events of ${name} count ${count}`;
-  return `${name} goes from ${before} to ${count}: a line is missing before this one, or it miscounts`;
+  if (count === previousCount) return `two events of ${name} count ${count}`;
+  return `${name} goes from ${previousCount} to ${count}: a line is missing before this one, or it miscounts`;
 }
 
-function danglingReason(table: EventTable, slot: number, known: number, length: number): string {
+function danglingReason(table: EventTable, slot: number, knownCount: number, length: number): string {
   const process = quote(table.processes[slot]);
-  if (length === 0) return `it counts ${known} events of ${process}, which has none in this log`;
-  return `it counts ${known} events of ${process}, which has only ${length} in this log`;
+  if (length === 0) return `it counts ${knownCount} events of ${process}, which has none in this log`;
+  return `it counts ${knownCount} events of ${process}, which has only ${length} in this log`;
 }
 
 function undercountReason(
@@ -127,11 +127,11 @@ function undercountReason(
   const slot = expected.findIndex((count, each) => table.count(event, each) < count);
   if (slot < 0) return null;
   const process = quote(table.processes[slot]);
-  const [has, needs] = [table.count(event, slot), expected[slot]];
-  if (previous !== undefined && table.count(previous, slot) > has) {
-    return `it forgets: it counts ${has} events of ${process}, the event before it on its process ${table.count(previous, slot)}`;
+  const [actualCount, expectedCount] = [table.count(event, slot), expected[slot]];
+  if (previous !== undefined && table.count(previous, slot) > actualCount) {
+    return `it forgets: it counts ${actualCount} events of ${process}, the event before it on its process ${table.count(previous, slot)}`;
   }
-  return `it counts ${has} events of ${process}, yet an event that it counts knows ${needs}`;
+  return `it counts ${actualCount} events of ${process}, yet an event that it counts knows ${expectedCount}`;
 }
 
 function quote(process: string | undefined): string {

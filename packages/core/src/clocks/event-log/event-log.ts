@@ -144,16 +144,16 @@ export class EventLog {
   /** Returns all events that happened before this one. O(processes). */
   past(reference: EventReference): EventRanges {
     const event = this.idOf(reference);
-    const own = this.processSlotOf(event);
-    return this.#ranges((slot) => [1, this.#table.count(event, slot) - (slot === own ? 1 : 0)]);
+    const ownSlot = this.processSlotOf(event);
+    return this.#ranges((slot) => [1, this.#table.count(event, slot) - (slot === ownSlot ? 1 : 0)]);
   }
 
   /** Returns all events that happened after this one. O(processes · log events). */
   future(reference: EventReference): EventRanges {
     const event = this.idOf(reference);
-    const own = this.processSlotOf(event);
+    const ownSlot = this.processSlotOf(event);
     return this.#ranges((slot) => [
-      slot === own ? this.sequenceOf(event) + 1 : this.firstAfter(event, slot),
+      slot === ownSlot ? this.sequenceOf(event) + 1 : this.firstAfter(event, slot),
       this.eventsOf(slot).length,
     ]);
   }
@@ -161,9 +161,9 @@ export class EventLog {
   /** Returns all events that happened neither before nor after this one. O(processes · log events). */
   concurrent(reference: EventReference): EventRanges {
     const event = this.idOf(reference);
-    const own = this.processSlotOf(event);
+    const ownSlot = this.processSlotOf(event);
     return this.#ranges((slot) =>
-      slot === own ? [1, 0] : [this.#table.count(event, slot) + 1, this.firstAfter(event, slot) - 1],
+      slot === ownSlot ? [1, 0] : [this.#table.count(event, slot) + 1, this.firstAfter(event, slot) - 1],
     );
   }
 
@@ -172,16 +172,16 @@ export class EventLog {
    * returns that process's last sequence number plus one.
    */
   firstAfter(event: EventId, slot: number): number {
-    const own = this.processSlotOf(event);
-    const sequence = this.#table.count(event, own);
+    const ownSlot = this.processSlotOf(event);
+    const sequence = this.#table.count(event, ownSlot);
     const { clocks, stride } = this.#table;
     const events = this.eventsOf(slot);
-    // Clocks are monotonic, so the counts of `own` ascend and a binary search works.
+    // Clocks are monotonic, so the counts of `ownSlot` ascend and a binary search works.
     let low = this.#table.count(event, slot);
     let high = events.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      if ((clocks[(events[middle] as number) * stride + own] as number) < sequence) low = middle + 1;
+      if ((clocks[(events[middle] as number) * stride + ownSlot] as number) < sequence) low = middle + 1;
       else high = middle;
     }
     return low + 1;

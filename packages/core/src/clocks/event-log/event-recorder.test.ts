@@ -33,15 +33,15 @@ test('a process restarted under its old name gets ForgottenPast and records noth
 });
 
 test('an event is not recorded if its sink fails (ER3)', () => {
-  let full = true;
+  let isDiskFull = true;
   const failing = new EventRecorder({
     process: 'a',
     sink: () => {
-      if (full) throw new Error('disk full');
+      if (isDiskFull) throw new Error('disk full');
     },
   });
   expect(() => failing.local('one')).toThrow('disk full');
-  full = false;
+  isDiskFull = false;
   expect(failing.local('one').clock.toString()).toBe('{"a":1}');
 });
 

@@ -66,19 +66,19 @@ export class EventRecorder {
   receive(sent: VectorClock | null, text: string, details: EventDetails = {}): LoggedEvent {
     checkArgument(SENT, sent, 'the received clock', "recorder.receive(sent.clock, 'gets the order')");
     if (sent === null) return this.#record('receive', this.#clock, text, details);
-    const [claimed, own] = [sent.get(this.process), this.#clock.get(this.process)];
-    if (claimed > own) {
+    const [claimedCount, recordedCount] = [sent.get(this.process), this.#clock.get(this.process)];
+    if (claimedCount > recordedCount) {
       throw new PolderError(
         'ForgottenPast',
-        `a message knows event ${claimed} of ${this.process}, which has recorded ${own}: start it under a new name`,
+        `a message knows event ${claimedCount} of ${this.process}, which has recorded ${recordedCount}: start it under a new name`,
       );
     }
     return this.#record('receive', this.#clock.merge(sent), text, details);
   }
 
-  #record(kind: EventKind, before: VectorClock, text: string, details: EventDetails): LoggedEvent {
+  #record(kind: EventKind, previousClock: VectorClock, text: string, details: EventDetails): LoggedEvent {
     checkEvent(text, details);
-    const clock = before.tick(this.process);
+    const clock = previousClock.tick(this.process);
     const event: LoggedEvent = { process: this.process, clock, kind, key: details.key ?? null, text };
     this.#sink(event);
     this.#clock = clock;

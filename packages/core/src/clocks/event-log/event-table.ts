@@ -27,10 +27,10 @@ export class EventTable {
   #size = 0;
   #stride = 4;
   #clocks = new Uint32Array(0);
-  #processOf = new Uint32Array(0);
-  #keyOf = new Uint32Array(0);
-  #lineOf = new Uint32Array(0);
-  #kindOf = new Uint8Array(0);
+  #processSlots = new Uint32Array(0);
+  #keyIndexes = new Uint32Array(0);
+  #lines = new Uint32Array(0);
+  #kinds = new Uint8Array(0);
 
   get size(): number {
     return this.#size;
@@ -50,27 +50,27 @@ export class EventTable {
   }
 
   get processOf(): Uint32Array {
-    return this.#processOf;
+    return this.#processSlots;
   }
 
   lineOf(event: EventId): number {
-    return defined(this.#lineOf[event], 'an event is in its table');
+    return defined(this.#lines[event], 'an event is in its table');
   }
 
   kindOf(event: EventId): EventKind | null {
-    return KINDS[defined(this.#kindOf[event], 'an event is in its table')] ?? null;
+    return KINDS[defined(this.#kinds[event], 'an event is in its table')] ?? null;
   }
 
   /** Returns the position of an event's key in `keys`, or −1. */
   keyOf(event: EventId): number {
-    const key = defined(this.#keyOf[event], 'an event is in its table');
+    const key = defined(this.#keyIndexes[event], 'an event is in its table');
     return key === NO_KEY ? -1 : key;
   }
 
   /** Returns the column of a process, and adds one if it is new. Throws `InvalidMemberId` and `EventLogLimit`. */
   slotOf(process: string): number {
-    const known = this.#slots.get(process);
-    if (known !== undefined) return known;
+    const existing = this.#slots.get(process);
+    if (existing !== undefined) return existing;
     const slot = this.processes.length;
     checkMemberId(process);
     if (slot === MAX_CLOCK_MEMBERS) throw limitError(`more than ${MAX_CLOCK_MEMBERS} processes`);
@@ -90,10 +90,10 @@ export class EventTable {
     assert(slot < this.processes.length, 'a process has its column before its events');
     if (this.#size === this.capacity) this.#resize(Math.max(16, this.capacity * 2), this.#stride);
     const event = this.#size++;
-    this.#processOf[event] = slot;
-    this.#kindOf[event] = KINDS.indexOf(kind);
-    this.#keyOf[event] = key === null ? NO_KEY : this.#internKey(key);
-    this.#lineOf[event] = line;
+    this.#processSlots[event] = slot;
+    this.#kinds[event] = KINDS.indexOf(kind);
+    this.#keyIndexes[event] = key === null ? NO_KEY : this.#internKey(key);
+    this.#lines[event] = line;
     this.texts.push(text);
     return event;
   }
@@ -118,12 +118,12 @@ export class EventTable {
 
   /** Number of events that fit without growing the arrays. */
   get capacity(): number {
-    return this.#processOf.length;
+    return this.#processSlots.length;
   }
 
   #internKey(key: string): number {
-    const known = this.#keySlots.get(key);
-    if (known !== undefined) return known;
+    const existing = this.#keySlots.get(key);
+    if (existing !== undefined) return existing;
     this.keys.push(key);
     this.#keySlots.set(key, this.keys.length - 1);
     return this.keys.length - 1;
@@ -142,17 +142,17 @@ export class EventTable {
     this.#clocks = clocks;
     this.#stride = stride;
     if (capacity === this.capacity) return;
-    this.#processOf = grow(this.#processOf, capacity);
-    this.#keyOf = grow(this.#keyOf, capacity);
-    this.#lineOf = grow(this.#lineOf, capacity);
+    this.#processSlots = grow(this.#processSlots, capacity);
+    this.#keyIndexes = grow(this.#keyIndexes, capacity);
+    this.#lines = grow(this.#lines, capacity);
     const kinds = new Uint8Array(capacity);
-    kinds.set(this.#kindOf);
-    this.#kindOf = kinds;
+    kinds.set(this.#kinds);
+    this.#kinds = kinds;
   }
 }
 
-function limitError(what: string): PolderError {
-  return new PolderError('EventLogLimit', `${what} do not fit into a log: split it into traces`);
+function limitError(subject: string): PolderError {
+  return new PolderError('EventLogLimit', `${subject} do not fit into a log: split it into traces`);
 }
 
 function grow(column: Uint32Array, capacity: number): Uint32Array<ArrayBuffer> {

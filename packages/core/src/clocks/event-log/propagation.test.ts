@@ -31,9 +31,9 @@ function catchCode(action: () => unknown): string {
 
 test('an injected clock can be extracted, from a header and from baggage (PR1)', () => {
   fc.assert(
-    fc.property(clock, fc.constantFrom('header' as const, 'baggage' as const), (sent, how) => {
+    fc.property(clock, fc.constantFrom('header' as const, 'baggage' as const), (sent, propagation) => {
       const headers: Record<string, string> = {};
-      injectClock(sent, headers, how);
+      injectClock(sent, headers, propagation);
       expect(extractClock(headers)?.toString()).toBe(sent.toString());
       // Only these characters are safe in both HTTP headers (RFC 9110 §5.5) and W3C Baggage (§3.3.1).
       for (const value of Object.values(headers))

@@ -30,8 +30,8 @@ export function injectClock(clock: VectorClock, headers: Record<string, unknown>
     headers[CLOCK_HEADER] = formatClockHeader(clock);
     return;
   }
-  const before = joinHeader(headers[BAGGAGE_HEADER]) ?? '';
-  const others = before.split(',').filter((member) => member.trim() !== '' && baggageKey(member) !== CLOCK_HEADER);
+  const existingBaggage = joinHeader(headers[BAGGAGE_HEADER]) ?? '';
+  const others = existingBaggage.split(',').filter((member) => member.trim() !== '' && baggageKey(member) !== CLOCK_HEADER);
   const baggage = [
     ...others.map((member) => member.trim()),
     `${CLOCK_HEADER}=${encodeBaggage(formatClockHeader(clock))}`,
@@ -114,10 +114,10 @@ function joinHeader(value: unknown): string | null {
 }
 
 function malformedError(part: string): PolderError {
-  const shown = JSON.stringify(part.slice(0, 40));
+  const excerpt = JSON.stringify(part.slice(0, 40));
   return new PolderError(
     'MalformedClock',
-    `${shown} is no "id:count" of a clock in a header: ignore it and tell its sender`,
+    `${excerpt} is no "id:count" of a clock in a header: ignore it and tell its sender`,
   );
 }
 

@@ -30,7 +30,7 @@ export const randomRun: fc.Arbitrary<RandomRun> = fc.array(step, { minLength: 1,
   const recorders = NAMES.map((process) => new EventRecorder({ process, sink: (event) => events.push(event) }));
   const sent: EventId[] = [];
   const past: Set<EventId>[] = [];
-  const before: EventId[][] = [];
+  const predecessors: EventId[][] = [];
   const last = new Map<number, EventId>();
   for (const { at, type, message, other, key } of steps) {
     const recorder = recorders[at] as EventRecorder;
@@ -47,15 +47,15 @@ export const randomRun: fc.Arbitrary<RandomRun> = fc.array(step, { minLength: 1,
     const event = events.length - 1;
     const previous = last.get(at);
     last.set(at, event);
-    const known =
+    const causalPast =
       previous === undefined ? new Set<EventId>() : new Set([...(past[previous] as Set<EventId>), previous]);
-    const unseenSources = sources.filter((source) => !known.has(source));
+    const unseenSources = sources.filter((source) => !causalPast.has(source));
     const direct = unseenSources.filter((source) => !unseenSources.some((each) => (past[each] as Set<EventId>).has(source)));
-    before.push([...(previous === undefined ? [] : [previous]), ...new Set(direct)]);
-    for (const source of sources) for (const each of [source, ...(past[source] as Set<EventId>)]) known.add(each);
-    past.push(known);
+    predecessors.push([...(previous === undefined ? [] : [previous]), ...new Set(direct)]);
+    for (const source of sources) for (const each of [source, ...(past[source] as Set<EventId>)]) causalPast.add(each);
+    past.push(causalPast);
   }
   const built = buildEventLog(events);
   if (built.type === 'malformed') throw new Error(`a run's own log is refused: ${built.problem.reason}`);
-  return { events, log: built.log, past, steps: before };
+  return { events, log: built.log, past, steps: predecessors };
 });

@@ -13,21 +13,21 @@ const LOOKS_LIKE_PATTERN = /^\^|\(\?<|^\W+$/;
  * Uses the given patterns, or else those in the file's first two lines. Without either, infers whether event texts are
  * above or below their clocks. Throws `UnknownPattern` if that is ambiguous.
  */
-export function parseHeader(text: string, given: Partial<ShiVizPatterns>): ShiVizHeader {
+export function parseHeader(text: string, patterns: Partial<ShiVizPatterns>): ShiVizHeader {
   const [first = '', second = ''] = text.split('\n', 2);
   const hasParser = ['host', 'clock', 'event'].every((group) => first.includes(`(?<${group}>`));
   // ShiViz treats an empty first line as "use the default pattern", but a log may also just start with blank lines.
   const isEmpty = first.trim() === '' && (second.trim() === '' || LOOKS_LIKE_PATTERN.test(second.trim()));
   const bodyStart = hasParser || isEmpty ? Math.min(text.length, first.length + second.length + 2) : 0;
   const delimiter = bodyStart === 0 || second.trim() === '' ? null : second.trim();
-  if (given.parser !== undefined || hasParser) {
-    return { parser: given.parser ?? first.trim(), delimiter: given.delimiter ?? delimiter, bodyStart };
+  if (patterns.parser !== undefined || hasParser) {
+    return { parser: patterns.parser ?? first.trim(), delimiter: patterns.delimiter ?? delimiter, bodyStart };
   }
   const layout = detectLayout(text.slice(bodyStart));
   if (layout !== 'ambiguous') {
-    return { parser: layout.parser, delimiter: given.delimiter ?? delimiter ?? layout.delimiter, bodyStart };
+    return { parser: layout.parser, delimiter: patterns.delimiter ?? delimiter ?? layout.delimiter, bodyStart };
   }
-  if (isEmpty) return { parser: DEFAULT_PARSER, delimiter: given.delimiter ?? delimiter, bodyStart };
+  if (isEmpty) return { parser: DEFAULT_PARSER, delimiter: patterns.delimiter ?? delimiter, bodyStart };
   throw new PolderError(
     'UnknownPattern',
     'the log does not tell whether its events stand above their clocks or below: give the pattern, or write it above ' +

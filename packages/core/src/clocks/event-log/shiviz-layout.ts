@@ -14,7 +14,7 @@ const POLDER_CLOCK = /^\S+ \{.*\} (?:local|send|receive|-) \S+$/m;
 const TIMED_CLOCK = /^\d+ \S+ \{.*\}$/m;
 const TITLE = new RegExp(POLDER_DELIMITER);
 
-type Line = 'clock' | 'text' | 'blank' | 'none';
+type LineKind = 'clock' | 'text' | 'blank' | 'none';
 
 /** Counts the clock lines that contradict each candidate layout. */
 interface Mismatches {
@@ -32,8 +32,8 @@ interface Mismatches {
  */
 export function detectLayout(text: string): ShiVizPatterns | 'ambiguous' {
   const hasTitles = /^=== .* ===\s*$/m.test(text);
-  const found = countMismatches(text, false);
-  if (found.clocks === 0) {
+  const mismatches = countMismatches(text, false);
+  if (mismatches.clocks === 0) {
     if (POLDER_CLOCK.test(text)) return { parser: POLDER_PARSER, delimiter: POLDER_DELIMITER };
     if (TIMED_CLOCK.test(text)) return { parser: TIMED_PARSER, delimiter: hasTitles ? TIMED_DELIMITER : null };
   }
@@ -42,7 +42,7 @@ export function detectLayout(text: string): ShiVizPatterns | 'ambiguous' {
     const parser = chooseParser(countMismatches(text, true));
     if (parser !== null) return { parser, delimiter: POLDER_DELIMITER };
   }
-  const parser = chooseParser(found);
+  const parser = chooseParser(mismatches);
   return parser === null ? 'ambiguous' : { parser, delimiter: null };
 }
 
@@ -55,32 +55,32 @@ function chooseParser({ clocks, above, below, aboveAtAll, belowAtAll }: Mismatch
 }
 
 function countMismatches(text: string, titlesAreDelimiters: boolean): Mismatches {
-  const found: Mismatches = { clocks: 0, above: 0, below: 0, aboveAtAll: 0, belowAtAll: 0 };
-  let before: Line = 'none';
+  const mismatches: Mismatches = { clocks: 0, above: 0, below: 0, aboveAtAll: 0, belowAtAll: 0 };
+  let previousLine: LineKind = 'none';
   for (let start = 0; start <= text.length; ) {
     const newline = text.indexOf('\n', start);
     const end = newline < 0 ? text.length : newline;
     const line = classifyLine(text.slice(start, end), titlesAreDelimiters);
-    if (before === 'clock') {
-      if (line !== 'text') found.below++;
-      if (line === 'clock' || line === 'none') found.belowAtAll++;
+    if (previousLine === 'clock') {
+      if (line !== 'text') mismatches.below++;
+      if (line === 'clock' || line === 'none') mismatches.belowAtAll++;
     }
     if (line === 'clock') {
-      found.clocks++;
-      if (before !== 'text') found.above++;
-      if (before === 'none') found.aboveAtAll++;
+      mismatches.clocks++;
+      if (previousLine !== 'text') mismatches.above++;
+      if (previousLine === 'none') mismatches.aboveAtAll++;
     }
-    before = line;
+    previousLine = line;
     start = end + 1;
   }
-  if (before === 'clock') {
-    found.below++;
-    found.belowAtAll++;
+  if (previousLine === 'clock') {
+    mismatches.below++;
+    mismatches.belowAtAll++;
   }
-  return found;
+  return mismatches;
 }
 
-function classifyLine(line: string, titlesAreDelimiters: boolean): Line {
+function classifyLine(line: string, titlesAreDelimiters: boolean): LineKind {
   if (line.trim() === '') return 'blank';
   if (CLOCK.test(line)) return 'clock';
   return titlesAreDelimiters && TITLE.test(line.trimEnd()) ? 'none' : 'text';

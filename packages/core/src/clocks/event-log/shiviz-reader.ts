@@ -29,12 +29,12 @@ const KNOWN_PARSERS = [DEFAULT_PARSER, HOST_FIRST_PARSER, POLDER_PARSER];
  * `UnknownPattern`, `NoEvents`, `InvalidMemberId`, `EventLogLimit` and `UnreadableText`. The file's own regular
  * expression runs without a time limit, so read only files that you trust.
  */
-export function readShiViz(source: string | Uint8Array, given: Partial<ShiVizPatterns> = {}): Trace[] {
+export function readShiViz(source: string | Uint8Array, patterns: Partial<ShiVizPatterns> = {}): Trace[] {
   const usage = "readShiViz(readFileSync('shop.log'))";
   checkArgument(SOURCE, source, 'source', usage);
-  checkArgument(PATTERNS, given, 'patterns', usage);
+  checkArgument(PATTERNS, patterns, 'patterns', usage);
   const decoded = decodeText(source);
-  const { parser, delimiter, bodyStart } = parseHeader(decoded, given);
+  const { parser, delimiter, bodyStart } = parseHeader(decoded, patterns);
   // The built-in patterns do not allow trailing blanks after a clock or a trace title, so strip them.
   const normalized = KNOWN_PARSERS.includes(parser) ? decoded.replace(TRAILING_BLANKS, '$1') : decoded;
   const traces: Trace[] = [];
@@ -89,9 +89,9 @@ class TraceReader {
     this.#parser = parser;
     this.#delimiter = delimiter;
     this.#line = line;
-    const known = KNOWN_PARSERS.includes(parser);
+    const isBuiltIn = KNOWN_PARSERS.includes(parser);
     // The `d` flag (group indices) is slow, and the built-in patterns do not need it.
-    this.#pattern = compile(parser, ['host', 'clock', 'event'], known ? '' : 'd');
+    this.#pattern = compile(parser, ['host', 'clock', 'event'], isBuiltIn ? '' : 'd');
   }
 
   read(body: string, label: string): Trace {
@@ -111,9 +111,9 @@ class TraceReader {
     const isPolderFormat = this.#parser === POLDER_PARSER;
     const clock = groups['clock'] ?? '';
     const end = match.index + match[0].length;
-    const clockAt =
+    const clockOffset =
       match.indices?.groups?.['clock']?.[0] ?? (this.#parser === DEFAULT_PARSER ? end - clock.length : match.index);
-    this.#advance(body, clockAt);
+    this.#advance(body, clockOffset);
     const key = groups['key'] ?? null;
     const text = groups['event'] ?? '';
     const event = this.#table.append(
@@ -191,7 +191,7 @@ function decodeKey(text: string | null): string | null {
 
 function countNewlines(text: string, from: number, to: number): number {
   let count = 0;
-  for (let at = text.indexOf('\n', from); at >= 0 && at < to; at = text.indexOf('\n', at + 1)) count++;
+  for (let offset = text.indexOf('\n', from); offset >= 0 && offset < to; offset = text.indexOf('\n', offset + 1)) count++;
   return count;
 }
 

@@ -10,8 +10,8 @@ import { DEFAULT_PARSER, HOST_FIRST_PARSER, POLDER_PARSER, type ShiVizPatterns }
 import { readShiViz } from './shiviz-reader.ts';
 import { formatShiViz, writeShiViz } from './shiviz-writer.ts';
 
-function readLogs(text: string, given?: Partial<ShiVizPatterns>): { label: string; log: EventLog }[] {
-  return readShiViz(text, given).map(({ label, result }) => {
+function readLogs(text: string, patterns?: Partial<ShiVizPatterns>): { label: string; log: EventLog }[] {
+  return readShiViz(text, patterns).map(({ label, result }) => {
     if (result.type === 'malformed') throw new Error(`line ${result.problem.line}: ${result.problem.reason}`);
     return { label, log: result.log };
   });
@@ -200,8 +200,8 @@ test('the joined files of several processes are one log, and their headers are i
 });
 
 describe('malformed logs', () => {
-  const findProblem = (text: string, given?: Partial<ShiVizPatterns>): [number, string, string] => {
-    for (const { result } of readShiViz(text, given)) {
+  const findProblem = (text: string, patterns?: Partial<ShiVizPatterns>): [number, string, string] => {
+    for (const { result } of readShiViz(text, patterns)) {
       if (result.type === 'malformed')
         return [result.problem.line, result.problem.reason, result.problem.expected.toString()];
     }
@@ -227,10 +227,10 @@ describe('malformed logs', () => {
     ['{"b":1, "a":"1"}', 'it counts "1" events of "a"'],
     ['{"b":1, "a":1e99}', 'it counts 1e+99 events of "a"'],
     ['{"b":1, "a":{}}', 'it counts {} events of "a"'],
-  ])('the error for the invalid clock %s names its line (SV8, C4)', (clock, says) => {
+  ])('the error for the invalid clock %s names its line (SV8, C4)', (clock, expectedReason) => {
     const [line, reason] = findProblem(`asks\na {"a":1}\nhears\nb ${clock}\n`);
     expect(line).toBe(4);
-    expect(reason).toContain(says);
+    expect(reason).toContain(expectedReason);
   });
 
   test('lines that belong to no event are counted, and the first is reported (SV9)', () => {
@@ -265,11 +265,11 @@ describe('malformed logs', () => {
     });
     const format = fc.constantFrom('polder' as const, 'default' as const);
     fc.assert(
-      fc.property(randomRun, format, fc.array(edit, { minLength: 1, maxLength: 4 }), ({ events }, how, edits) => {
-        let text = writeShiViz([{ label: '', events }], how);
+      fc.property(randomRun, format, fc.array(edit, { minLength: 1, maxLength: 4 }), ({ events }, logFormat, edits) => {
+        let text = writeShiViz([{ label: '', events }], logFormat);
         for (const { at, gone, text: put } of edits) {
-          const where = at % (text.length + 1);
-          text = text.slice(0, where) + put + text.slice(where + gone);
+          const position = at % (text.length + 1);
+          text = text.slice(0, position) + put + text.slice(position + gone);
         }
         const code = catchCode(() => {
           for (const { result } of readShiViz(text)) {

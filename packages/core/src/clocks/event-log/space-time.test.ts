@@ -6,7 +6,7 @@ import { EventRecorder } from './event-recorder.ts';
 import { randomRun } from './random-run.test-support.ts';
 import { layOut, spaceTimeSvg, spaceTimeText } from './space-time.ts';
 
-function example(text = 'asks'): EventLog {
+function createExampleLog(text = 'asks'): EventLog {
   const events: LoggedEvent[] = [];
   const [orders, stock] = ['orders', 'stock'].map(
     (process) => new EventRecorder({ process, sink: (event) => events.push(event) }),
@@ -26,13 +26,13 @@ test('every cause of a shown event is shown above it, and arrows start at the se
       const { rows, leftOut, processes } = layOut(log, limit);
       expect(rows.length).toBe(Math.min(limit, events.length));
       expect(rows.length + leftOut).toBe(events.length);
-      const rowOf = new Map(rows.map(({ id }, row) => [id, row]));
-      expect(rowOf.size).toBe(rows.length);
+      const rowByEvent = new Map(rows.map(({ id }, row) => [id, row]));
+      expect(rowByEvent.size).toBe(rows.length);
       rows.forEach(({ id, column, from }, row) => {
-        for (const cause of past[id] as ReadonlySet<number>) expect(rowOf.get(cause)).toBeLessThan(row);
+        for (const cause of past[id] as ReadonlySet<number>) expect(rowByEvent.get(cause)).toBeLessThan(row);
         expect(processes[column]).toBe(events[id]?.process);
         const senders = (steps[id] as number[]).filter((cause) => events[cause]?.process !== events[id]?.process);
-        expect(from.toSorted()).toEqual(senders.map((cause) => rowOf.get(cause) as number).toSorted());
+        expect(from.toSorted()).toEqual(senders.map((cause) => rowByEvent.get(cause) as number).toSorted());
       });
     }),
   );
@@ -40,27 +40,27 @@ test('every cause of a shown event is shown above it, and arrows start at the se
 
 test('the text diagram has a column for each process and a line for each event (ST2)', () => {
   // The log starts with stock:2, so its causes come first: those of its own process, then the others.
-  expect(spaceTimeText(example(), 10).split('\n')).toEqual([
+  expect(spaceTimeText(createExampleLog(), 10).split('\n')).toEqual([
     'stock  orders',
     '●      │       stock:1  local  starts',
     '│      ●       orders:1  send  asks',
     '●      │       stock:2  receive  ← orders:1  hears',
   ]);
-  expect(spaceTimeText(example(), 1).split('\n').at(-1)).toBe('… and 2 more events');
+  expect(spaceTimeText(createExampleLog(), 1).split('\n').at(-1)).toBe('… and 2 more events');
 });
 
 test('text from an event cannot send commands to the terminal or break its line (ST3)', () => {
-  const text = spaceTimeText(example('\u001b[2J\nx\r\u0007'), 10);
+  const text = spaceTimeText(createExampleLog('\u001b[2J\nx\r\u0007'), 10);
   expect(text.split('\n').length).toBe(4);
   expect(/[\p{Cc}]/u.test(text.replaceAll('\n', ''))).toBe(false);
 });
 
 test('SVG has a mark for each event and a line for each message, and no text becomes markup (ST4)', () => {
-  const svg = spaceTimeSvg(example('<script>alert("1")</script>&\u0000\ud800'), 10);
+  const svg = spaceTimeSvg(createExampleLog('<script>alert("1")</script>&\u0000\ud800'), 10);
   expect(svg.match(/<circle /g)?.length).toBe(3);
   expect(svg.match(/class="arrow"/g)?.length).toBe(1);
   expect(svg).not.toContain('<script');
   expect(svg).toContain('&lt;script&gt;alert(&quot;1&quot;)&lt;/script&gt;&amp;\ufffd\ufffd');
   expect(svg).toContain('{&quot;orders&quot;:1,&quot;stock&quot;:2}');
-  expect(spaceTimeSvg(example(), 1)).toContain('… and 2 more events');
+  expect(spaceTimeSvg(createExampleLog(), 1)).toContain('… and 2 more events');
 });

@@ -35,12 +35,12 @@ export function layOut(log: EventLog, limit: number = Number.POSITIVE_INFINITY):
   checkArgument(NON_NEGATIVE, limit, 'limit', usage);
   const order = causalOrder(log, limit);
   const columns = new Map<string, number>();
-  const rowOf = new Map(order.map((event, row) => [event, row] as const));
+  const rowByEvent = new Map(order.map((event, row) => [event, row] as const));
   const rows = order.map((id): SpaceTimeRow => {
     const event = log.event(id);
     const column = columns.get(event.process) ?? columns.size;
     columns.set(event.process, column);
-    const from = directCauses(log, id).map((cause) => rowOf.get(cause) ?? -1);
+    const from = directCauses(log, id).map((cause) => rowByEvent.get(cause) ?? -1);
     return { id, event, column, from };
   });
   return { processes: [...columns.keys()], rows, leftOut: log.size - order.length };

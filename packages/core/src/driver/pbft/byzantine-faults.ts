@@ -45,10 +45,10 @@ export interface ByzantineBehaviorOptions {
 /** Intercepts a member's incoming (`hear`) and outgoing (`say`) messages, and passes the tampered output to `send`. */
 export class ByzantineBehavior {
   readonly #options: ByzantineBehaviorOptions;
-  #sent: Uint8Array[] = [];
+  #sentFrames: Uint8Array[] = [];
   /** The votes that this member has already echoed, keyed by half, view, sequence and digest. */
   #echoedVotes: string[] = [];
-  #held: { readonly to: number; readonly frame: Uint8Array; readonly atUs: number }[] = [];
+  #delayed: { readonly to: number; readonly frame: Uint8Array; readonly atUs: number }[] = [];
   #replayIndex = 0;
   #firstResult: Uint8Array | null = null;
 
@@ -58,13 +58,13 @@ export class ByzantineBehavior {
 
   /** When `onTick` must send the next delayed frame. */
   get deadlineUs(): number {
-    return this.#held[0]?.atUs ?? Number.POSITIVE_INFINITY;
+    return this.#delayed[0]?.atUs ?? Number.POSITIVE_INFINITY;
   }
 
   onTick(): void {
     while (this.deadlineUs <= this.#options.nowUs()) {
-      const held = this.#held.shift();
-      if (held !== undefined) this.#options.send(held.to, held.frame);
+      const delayed = this.#delayed.shift();
+      if (delayed !== undefined) this.#options.send(delayed.to, delayed.frame);
     }
   }
 
@@ -87,7 +87,7 @@ export class ByzantineBehavior {
     // Requests of the member's own callers pass unchanged.
     if (message.type === 'request') return this.#options.send(to, frame);
     if (this.#options.lie === 'slow' && message.type === 'proposal') {
-      this.#held.push({ to, frame, atUs: this.#options.nowUs() + this.#options.delayUs });
+      this.#delayed.push({ to, frame, atUs: this.#options.nowUs() + this.#options.delayUs });
       return;
     }
     for (const variant of this.#tamper(to, message)) this.#send(to, variant);
@@ -154,9 +154,9 @@ export class ByzantineBehavior {
   }
 
   #replay(to: number, frame: Uint8Array): void {
-    this.#sent = [...this.#sent.slice(1 - HISTORY_SIZE), frame];
-    const old = this.#sent[this.#replayIndex++ % this.#sent.length];
-    if (old !== undefined) this.#options.send(to, old);
+    this.#sentFrames = [...this.#sentFrames.slice(1 - HISTORY_SIZE), frame];
+    const oldFrame = this.#sentFrames[this.#replayIndex++ % this.#sentFrames.length];
+    if (oldFrame !== undefined) this.#options.send(to, oldFrame);
   }
 
   /** Signs a modified statement again. `contentOf` excludes the old signature. */

@@ -33,7 +33,7 @@ import { StallDetector } from '../stall-detector.ts';
 import { ByzantineBehavior, type ByzantineFault } from './byzantine-faults.ts';
 import { decodeReceipt, Executor } from './executor.ts';
 import { PbftHost, type PbftHostOptions, type PbftHostStatus } from './host.ts';
-import { ANSWERED, type AnsweredOrder, CLIENT_POOL_SIZE, Requests } from './requests.ts';
+import { ANSWERED_ORDER, type AnsweredOrder, CLIENT_POOL_SIZE, Requests } from './requests.ts';
 
 /** The lowest client ID. Member IDs are below it. */
 const FIRST_CLIENT_ID = 2 ** 20;
@@ -99,7 +99,7 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
   #answeredOrders: AnsweredOrder[] = [];
   #stopped = false;
   /** Only feeds the status, since the other members replace a primary whose disk hangs. Not part of the saved state. */
-  readonly #stalls: StallDetector;
+  readonly #stallDetector: StallDetector;
   #diskResults = 0;
   /** The injected fault, or null if this member is correct. */
   #byzantine: ByzantineBehavior | null = null;
@@ -110,7 +110,7 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
     const { proposalTimeoutUs: _, ...timing } = pbftTiming(options.timing ?? {});
     this.#options = options;
     this.#members = members;
-    this.#stalls = new StallDetector(timing.viewTimeoutUs);
+    this.#stallDetector = new StallDetector(timing.viewTimeoutUs);
     assert(
       members.length <= MAX_MEMBERS && members.every((id) => id < FIRST_CLIENT_ID),
       'PBFT has few members with low numbers',
@@ -260,7 +260,7 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
       cluster: founded ? fixedClusterId(this.#members) : 0,
       phase: phase === 'failed' ? 'stopped' : phase,
       storeIsFull: false,
-      isDiskStalled: this.#stalls.log,
+      isDiskStalled: this.#stallDetector.log,
       isRepairing: false,
     };
   }
@@ -315,9 +315,9 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
   }
 
   #checkDiskStall(nowUs: number): void {
-    const wasStalled = this.#stalls.log;
-    this.#stalls.observe(nowUs, { log: this.#host.isWriting ? this.#diskResults : 0, checkpoint: 0, apply: 0 });
-    if (this.#stalls.log !== wasStalled)
+    const wasStalled = this.#stallDetector.log;
+    this.#stallDetector.observe(nowUs, { log: this.#host.isWriting ? this.#diskResults : 0, checkpoint: 0, apply: 0 });
+    if (this.#stallDetector.log !== wasStalled)
       this.#options.clients.onEvent?.({ type: wasStalled ? 'diskResumed' : 'diskStalled' });
   }
 
@@ -326,8 +326,8 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
     const { active, primary, followed } = this.#host.status();
     // This primary has left its view, but its backups have not. Idle backups notice that only when a request times out.
     if (!active && followed === member) this.#requests.probe();
-    const isNew = active && primary === member && this.#executor.timekeeper !== member;
-    if (isNew) this.#requests.beginTerm(this.#executor.term + 1);
+    const isNewPrimary = active && primary === member && this.#executor.timekeeper !== member;
+    if (isNewPrimary) this.#requests.beginTerm(this.#executor.term + 1);
     const commands = timekeeper?.onTurn(nowUs, this.status(), stateMachine) ?? [];
     for (const command of commands) this.#requests.add(nowUs, this.#nextId++, command);
   }
@@ -365,13 +365,13 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
 
   #settle({ order, commands, reads, receipt }: AnsweredOrder): void {
     const { clients } = this.#options;
-    const done = this.#executor.take(order);
-    if (done !== null && !equalBytes(done.receipt, receipt)) return this.#stop(divergedError());
+    const results = this.#executor.take(order);
+    if (results !== null && !equalBytes(results.receipt, receipt)) return this.#stop(divergedError());
     for (const [i, id] of commands.entries()) {
       if (!this.#requests.settle(id)) continue;
-      const applied = done?.applied[i] ?? null;
+      const applied = results?.applied[i] ?? null;
       // This member caught up by state transfer, so it does not know the result.
-      if (done === null) clients.onProposed(id, { type: 'rejected', reason: 'Unknown' });
+      if (results === null) clients.onProposed(id, { type: 'rejected', reason: 'Unknown' });
       else if (applied === null) clients.onProposed(id, { type: 'rejected', reason: 'NotApplied' });
       else clients.onProposed(id, { type: 'applied', ...applied });
     }
@@ -408,7 +408,7 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
     this.#nextId = field(varint, this.#nextId);
     this.#boot = field(varint, this.#boot);
     this.#queries = field(map(varint, queryCodec), this.#queries);
-    this.#answeredOrders = field(list(ANSWERED), this.#answeredOrders);
+    this.#answeredOrders = field(list(ANSWERED_ORDER), this.#answeredOrders);
     // Loading the host may change the members and so replace `#requests`, which must therefore load afterwards.
     archivePart(field, this.#host);
     for (const part of [this.#executor, this.#requests]) archivePart(field, part);
@@ -424,9 +424,9 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
   }
 
   /** Maps a member ID or a client ID to its member. */
-  #getOwner(number: number): number {
-    if (number < FIRST_CLIENT_ID) return number;
-    return this.#members[Math.floor((number - FIRST_CLIENT_ID) / CLIENT_POOL_SIZE) % MAX_MEMBERS] ?? 0;
+  #getOwner(id: number): number {
+    if (id < FIRST_CLIENT_ID) return id;
+    return this.#members[Math.floor((id - FIRST_CLIENT_ID) / CLIENT_POOL_SIZE) % MAX_MEMBERS] ?? 0;
   }
 
   #send(to: number, frame: Uint8Array): void {
@@ -454,8 +454,8 @@ function tryDecode(frame: Uint8Array): ReturnType<typeof readPbftMessage> | null
 }
 
 function divergedError(): PolderError {
-  const why = 'This member computed another result than the others, so its state is wrong';
-  const message = `${why}. Stop it, delete its data directory, give it a new key, and start it again: it takes the state from the others.`;
+  const problem = 'This member computed another result than the others, so its state is wrong';
+  const message = `${problem}. Stop it, delete its data directory, give it a new key, and start it again: it takes the state from the others.`;
   return new PolderError('Diverged', message);
 }
 

@@ -198,9 +198,9 @@ export function inferMembers(
   const minSigners = Math.min(...signers);
   if (minSigners >= rules.quorum(members.length, rules.faults(members.length))) return members;
   if (minSigners === 1) return [member];
-  const why = `The log was written by a cluster in which ${minSigners} members could agree, and the list has ${members.length}`;
-  const how = 'PBFT cannot change its members. Start this one with the list that it had before.';
-  throw new PolderError('WrongMembers', `${why}. ${how}`);
+  const problem = `The log was written by a cluster in which ${minSigners} members could agree, and the list has ${members.length}`;
+  const advice = 'PBFT cannot change its members. Start this one with the list that it had before.';
+  throw new PolderError('WrongMembers', `${problem}. ${advice}`);
 }
 
 /** The members that signed each proof in a record. */

@@ -1,6 +1,6 @@
 /**
- * Batches the requests of this member's callers into orders (see `Order`), and submits them through a pool of PBFT
- * clients (`consensus/pbft/client.ts`). Each client can have only one request in flight.
+ * Batches the requests of this member's callers, and submits each batch (an `Order`) through a pool of PBFT clients
+ * (`consensus/pbft/client.ts`). Each client can have only one request in flight.
  */
 import {
   type Archive,
@@ -39,14 +39,14 @@ interface SentOrder {
   readonly reads: readonly number[];
 }
 
-/** An order for which f + 1 members returned the same receipt. */
+/** An order for which f + 1 members returned the same receipt (applied index and digest of the results). */
 export interface AnsweredOrder extends SentOrder {
   readonly receipt: Uint8Array;
 }
 
 const PENDING = record<PendingRequest>({ id: varint, deadlineUs: varint, command: orNull(bytes), sent: bool });
-const SENT = { order: varint, commands: list(varint), reads: list(varint) };
-export const ANSWERED = record<AnsweredOrder>({ ...SENT, receipt: bytes });
+const SENT_ORDER_FIELDS = { order: varint, commands: list(varint), reads: list(varint) };
+export const ANSWERED_ORDER = record<AnsweredOrder>({ ...SENT_ORDER_FIELDS, receipt: bytes });
 
 export interface RequestsOptions extends Pick<PbftClientOptions, 'members' | 'seals' | 'retryUs' | 'send'> {
   /** Returns the client ID for an index in this member's pool. */
@@ -174,18 +174,18 @@ export class Requests extends Archived {
     const commands: OrderedCommand[] = [];
     const reads: number[] = [];
     let bytes = 0;
-    let taken = 0;
+    let takenCount = 0;
     for (const pending of this.#unsent) {
       const { id: sequence, command } = pending;
       const isFull = commands.length === COMMANDS_MAX || (bytes > 0 && bytes + (command?.length ?? 0) > ORDER_BYTES);
       if (isFull) break;
-      taken++;
+      takenCount++;
       pending.sent = true;
       if (command === null) reads.push(sequence);
       else commands.push({ sequence, command });
       bytes += command?.length ?? 0;
     }
-    this.#unsent = this.#unsent.slice(taken);
+    this.#unsent = this.#unsent.slice(takenCount);
     const order = ++this.#orderCount;
     const begins = this.#termToRequest;
     this.#termToRequest = 0;
@@ -222,7 +222,7 @@ export class Requests extends Archived {
   archive(field: Archive): void {
     const boot = field(varint, this.#boot);
     if (boot !== this.#boot) this.begin(boot);
-    this.#ordersInFlight = field(list(orNull(record<SentOrder>(SENT))), this.#ordersInFlight);
+    this.#ordersInFlight = field(list(orNull(record<SentOrder>(SENT_ORDER_FIELDS))), this.#ordersInFlight);
     this.#pending = field(map(varint, PENDING), this.#pending);
     this.#unsent = [...this.#pending.values()].filter(({ sent }) => !sent);
     this.#highestId = field(varint, this.#highestId);
@@ -230,7 +230,7 @@ export class Requests extends Archived {
     this.#termToRequest = field(varint, this.#termToRequest);
     this.#requestedTerm = field(varint, this.#requestedTerm);
     this.#isProbeDue = field(bool, this.#isProbeDue);
-    this.#answered = field(list(ANSWERED), this.#answered);
+    this.#answered = field(list(ANSWERED_ORDER), this.#answered);
     for (const client of this.#clients) archivePart(field, client);
   }
 }

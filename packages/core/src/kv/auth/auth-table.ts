@@ -11,7 +11,7 @@ import { Rights } from './rights.ts';
 export const MAX_AUTH_BYTES = 1024 * 1024;
 const FIRST_REVISION = 1;
 /** Approximate size of an entry besides its names and keys. */
-const ENTRY_BYTES = 16;
+const ENTRY_OVERHEAD_BYTES = 16;
 
 export class AuthTable extends Archived {
   #enabled = false;
@@ -152,9 +152,9 @@ function sortedByName<Entry extends User | Role>(entries: ReadonlyMap<string, En
 }
 
 function estimateSize(entry: User | Role): number {
-  const baseBytes = ENTRY_BYTES + entry.name.length;
+  const baseBytes = ENTRY_OVERHEAD_BYTES + entry.name.length;
   if ('roles' in entry) {
-    return entry.roles.reduce((sum, role) => sum + ENTRY_BYTES + role.length, baseBytes + (entry.password?.length ?? 0));
+    return entry.roles.reduce((sum, role) => sum + ENTRY_OVERHEAD_BYTES + role.length, baseBytes + (entry.password?.length ?? 0));
   }
-  return entry.permissions.reduce((sum, { key, rangeEnd }) => sum + ENTRY_BYTES + key.length + rangeEnd.length, baseBytes);
+  return entry.permissions.reduce((sum, { key, rangeEnd }) => sum + ENTRY_OVERHEAD_BYTES + key.length + rangeEnd.length, baseBytes);
 }
