@@ -5,13 +5,13 @@ import type { Entry, Origin } from './replica.ts';
 import type { ReplicaContext } from './replica-context.ts';
 import type { SharedMessage } from './shared-message.ts';
 
-const PENDING_MAX = 8192;
+const MAX_PENDING = 8192;
 /** Maximum total size of pending commands. A single larger command is accepted if nothing else is pending. */
-const PENDING_BYTES_MAX = 64 * 1024 * 1024;
+const MAX_PENDING_BYTES = 64 * 1024 * 1024;
 /** Maximum total size of commands in flight to the leader. The connection would drop frames beyond its buffer. */
-const IN_FLIGHT_BYTES_MAX = 8 * 1024 * 1024;
-const MESSAGE_PROPOSALS_MAX = 1024;
-const MESSAGE_BYTES_MAX = 1024 * 1024;
+const MAX_IN_FLIGHT_BYTES = 8 * 1024 * 1024;
+const MAX_MESSAGE_PROPOSALS = 1024;
+const MAX_MESSAGE_BYTES = 1024 * 1024;
 const STOP_ON_REUSED_BOOT = {
   type: 'stop',
   code: 'ReusedBoot',
@@ -66,8 +66,8 @@ export class Proposals extends Archived {
     const { nowUs, timing } = this.#context;
     assert(sequence > this.#highestSequence, 'sequences count up');
     this.#highestSequence = sequence;
-    const isFull = this.#pendingBytes > 0 && this.#pendingBytes + command.length > PENDING_BYTES_MAX;
-    if (isFull || this.#pending.size >= PENDING_MAX) return this.#context.reject(sequence, 'Overloaded');
+    const isFull = this.#pendingBytes > 0 && this.#pendingBytes + command.length > MAX_PENDING_BYTES;
+    if (isFull || this.#pending.size >= MAX_PENDING) return this.#context.reject(sequence, 'Overloaded');
     this.#pendingBytes += command.length;
     const deadlineUs = nowUs + timing.proposalTimeoutUs;
     this.#pending.set(sequence, { sequence, command, deadlineUs, sent: false, sendUs: nowUs });
@@ -81,26 +81,26 @@ export class Proposals extends Archived {
   send(leader: number, append: ((proposal: Proposal) => boolean) | null): void {
     if (leader === 0 || this.#pending.size === 0) return;
     const { member, boot, nowUs, timing } = this.#context;
-    const due: Pending[] = [];
-    for (const pending of this.#pending.values()) if (pending.sendUs <= nowUs) due.push(pending);
-    if (due.length === 0) return;
+    const dueProposals: Pending[] = [];
+    for (const pending of this.#pending.values()) if (pending.sendUs <= nowUs) dueProposals.push(pending);
+    if (dueProposals.length === 0) return;
     const acknowledgedThrough = this.#acknowledgedThrough;
     const toProposal = ({ sequence, command }: Pending): Proposal => {
       const origin: Origin = { member, boot, sequence, acknowledgedThrough };
       return { origin, command };
     };
     if (append === null) {
-      let availableBytes = IN_FLIGHT_BYTES_MAX - this.#inFlightBytes;
-      const firstExcess = due.findIndex(({ command }) => (availableBytes -= command.length) < 0);
+      let availableBytes = MAX_IN_FLIGHT_BYTES - this.#inFlightBytes;
+      const firstExcess = dueProposals.findIndex(({ command }) => (availableBytes -= command.length) < 0);
       // A command above the limit is sent alone.
       const isAlone = firstExcess === 0 && this.#inFlightBytes === 0;
-      if (firstExcess !== -1) due.length = isAlone ? 1 : firstExcess;
-      for (const proposals of splitIntoMessages(due.map(toProposal)))
+      if (firstExcess !== -1) dueProposals.length = isAlone ? 1 : firstExcess;
+      for (const proposals of splitIntoMessages(dueProposals.map(toProposal)))
         this.#context.send(leader, { type: 'forward', proposals });
-      for (const pending of due) markSent(pending, nowUs + timing.electionTimeoutUs);
+      for (const pending of dueProposals) markSent(pending, nowUs + timing.electionTimeoutUs);
       return;
     }
-    for (const pending of due) {
+    for (const pending of dueProposals) {
       if (!append(toProposal(pending))) return;
       // The proposal is in this member's log, so only a leader change can lose it.
       markSent(pending, Number.MAX_SAFE_INTEGER);
@@ -191,7 +191,7 @@ export class Proposals extends Archived {
   deadlineUs(canSend: boolean): number {
     let deadline = Number.POSITIVE_INFINITY;
     // Proposals held back by the in-flight limit are sent when an earlier one commits, not by a timer.
-    const isThrottled = canSend && this.#pendingBytes > IN_FLIGHT_BYTES_MAX && this.#inFlightBytes > 0;
+    const isThrottled = canSend && this.#pendingBytes > MAX_IN_FLIGHT_BYTES && this.#inFlightBytes > 0;
     for (const pending of this.#pending.values()) {
       const isDue = canSend && !(isThrottled && pending.sendUs <= this.#context.nowUs);
       deadline = Math.min(deadline, pending.deadlineUs, isDue ? pending.sendUs : deadline);
@@ -214,11 +214,11 @@ function markSent(pending: Pending, retransmitUs: number): void {
 }
 
 /** Splits proposals into messages, each bounded in number and size. */
-function splitIntoMessages(all: readonly Proposal[]): Proposal[][] {
+function splitIntoMessages(proposals: readonly Proposal[]): Proposal[][] {
   const messages: Proposal[][] = [];
   let bytes = Number.POSITIVE_INFINITY;
-  for (const proposal of all) {
-    const isFull = bytes >= MESSAGE_BYTES_MAX || (messages.at(-1)?.length ?? 0) >= MESSAGE_PROPOSALS_MAX;
+  for (const proposal of proposals) {
+    const isFull = bytes >= MAX_MESSAGE_BYTES || (messages.at(-1)?.length ?? 0) >= MAX_MESSAGE_PROPOSALS;
     if (isFull) {
       messages.push([]);
       bytes = 0;

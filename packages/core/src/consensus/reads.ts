@@ -90,10 +90,10 @@ export class Reads extends Archived {
   ask(leader: number): void {
     if (this.#localReads.size === 0) return;
     const { nowUs, timing, boot } = this.#context;
-    const due = leader === 0 ? [] : [...this.#localReads.values()].filter((read) => read.askUs <= nowUs);
-    if (due.length === 0) return;
+    const dueReads = leader === 0 ? [] : [...this.#localReads.values()].filter((read) => read.askUs <= nowUs);
+    if (dueReads.length === 0) return;
     this.#batch++;
-    for (const read of due) {
+    for (const read of dueReads) {
       read.batch = this.#batch;
       read.askUs = nowUs + timing.electionTimeoutUs;
     }
@@ -121,11 +121,11 @@ export class Reads extends Archived {
     this.#addLocal();
     if (this.#unconfirmed.length === 0) return;
     if (leader.mayServeReads) {
-      const hasNew = this.#unconfirmed.some((read) => read.round === 0);
+      const hasNewReads = this.#unconfirmed.some((read) => read.round === 0);
       if (leader.hasLease) {
         // The lease holds, so the last acknowledged round confirms new reads too.
         this.#assignRound(leader.confirmedRound);
-      } else if (hasNew && leader.confirmedRound === leader.round) {
+      } else if (hasNewReads && leader.confirmedRound === leader.round) {
         leader.startRound();
         this.#assignRound(leader.round);
       }

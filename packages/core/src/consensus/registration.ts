@@ -62,11 +62,11 @@ export class Registration<Message extends { readonly type: string }> extends Arc
 
   /** The number of other members that must bind this directory. */
   get needed(): number {
-    const others = this.#options.peers().length;
-    // Any two quorums of this size share at least `mayBeWiped` members. This member is itself one of the wiped members,
+    const peerCount = this.#options.peers().length;
+    // Any two quorums of this size share at least `maxWiped` members. This member is itself one of the wiped members,
     // so at least one shared member was not wiped.
-    const mayBeWiped = Math.floor(others / 2);
-    return Math.floor((others + mayBeWiped + 1) / 2);
+    const maxWiped = Math.floor(peerCount / 2);
+    return Math.floor((peerCount + maxWiped + 1) / 2);
   }
 
   /**

@@ -112,30 +112,30 @@ describe('the leader', () => {
 });
 
 describe('a replacement notice (RI42)', () => {
-  const old = new Replacements().noticeFor(leaderStatus(FIVE_MEMBERS), 3);
-  const current = new Replacements().noticeFor(leaderStatus(ADMITTED), 6);
-  if (old === null || current === null) throw new Error('a leader gives notices');
+  const staleNotice = new Replacements().noticeFor(leaderStatus(FIVE_MEMBERS), 3);
+  const currentNotice = new Replacements().noticeFor(leaderStatus(ADMITTED), 6);
+  if (staleNotice === null || currentNotice === null) throw new Error('a leader gives notices');
   const receiver = { member: 6, directory: 1_003, cluster: CLUSTER, isFounding: false };
 
   it('assigns its member ID only to the directory that it names', () => {
-    expect(interpretNotice(current, { ...receiver, member: null })).toBe('admitted');
-    expect(interpretNotice(current, { ...receiver, member: null, directory: 5 })).toBeNull();
-    expect(interpretNotice(old, { ...receiver, member: null })).toBeNull();
+    expect(interpretNotice(currentNotice, { ...receiver, member: null })).toBe('admitted');
+    expect(interpretNotice(currentNotice, { ...receiver, member: null, directory: 5 })).toBeNull();
+    expect(interpretNotice(staleNotice, { ...receiver, member: null })).toBeNull();
   });
 
   it('is ignored by the member’s current process, even if the notice is stale', () => {
-    expect([old, current].map((notice) => interpretNotice(notice, receiver))).toEqual([null, null]);
-    expect(interpretNotice(old, { ...receiver, member: 3, directory: 5, isFounding: true })).toBeNull();
+    expect([staleNotice, currentNotice].map((notice) => interpretNotice(notice, receiver))).toEqual([null, null]);
+    expect(interpretNotice(staleNotice, { ...receiver, member: 3, directory: 5, isFounding: true })).toBeNull();
   });
 
   it('supersedes other directories of the same cluster only', () => {
-    expect(interpretNotice(current, { ...receiver, member: 3, directory: 5 })).toBe('superseded');
-    expect(interpretNotice(current, { ...receiver, directory: 5, cluster: 0 })).toBe('superseded');
-    expect(interpretNotice(current, { ...receiver, member: 3, directory: 5, cluster: CLUSTER + 1 })).toBeNull();
+    expect(interpretNotice(currentNotice, { ...receiver, member: 3, directory: 5 })).toBe('superseded');
+    expect(interpretNotice(currentNotice, { ...receiver, directory: 5, cluster: 0 })).toBe('superseded');
+    expect(interpretNotice(currentNotice, { ...receiver, member: 3, directory: 5, cluster: CLUSTER + 1 })).toBeNull();
   });
 
   it('supersedes an empty initial member whose listed peers have new IDs', () => {
-    const notice = { ...old, isOriginal: false };
+    const notice = { ...staleNotice, isOriginal: false };
     expect(interpretNotice(notice, { member: 3, directory: 5, cluster: 0, isFounding: true })).toBe('superseded');
   });
 });

@@ -34,15 +34,15 @@ export function replacementStageOf(context: Uint8Array): ReplacementStage | null
 
 /** Returns the context with its stage replaced. With null, only the host's own part remains. */
 export function withReplacementStage(context: Uint8Array, stage: ReplacementStage | null): Uint8Array {
-  const own = replacementStageOf(context) === null ? context : context.subarray(STAGE_BYTES);
-  if (stage === null) return own;
+  const hostContext = replacementStageOf(context) === null ? context : context.subarray(STAGE_BYTES);
+  if (stage === null) return hostContext;
   return encoded((writer) => {
     writer.raw(Uint8Array.of(...PREFIX, STAGES.indexOf(stage)));
-    writer.raw(own);
+    writer.raw(hostContext);
   });
 }
 
-/** The replacement decisions, which tests can override to inject bugs. */
+/** The replacement rules, which tests can override to inject bugs. */
 export interface ReplacementRules {
   /**
    * Returns the newcomer's member ID. The former ID cannot be reused, because the votes cast under it are lost (RI38).
@@ -219,11 +219,11 @@ export interface NoticeReceiver {
  * Interprets a notice on the newcomer's side (RI42). `admitted`: the notice carries the applicant's new ID.
  * `superseded`: this directory can never take part, so its member must be replaced.
  */
-export function interpretNotice(notice: ReplacementNotice, own: NoticeReceiver): 'admitted' | 'superseded' | null {
-  if (notice.directory === own.directory) return own.member === null ? 'admitted' : null;
-  if (own.member === null || areDifferentClusters(notice.cluster, own.cluster)) return null;
+export function interpretNotice(notice: ReplacementNotice, hostContext: NoticeReceiver): 'admitted' | 'superseded' | null {
+  if (notice.directory === hostContext.directory) return hostContext.member === null ? 'admitted' : null;
+  if (hostContext.member === null || areDifferentClusters(notice.cluster, hostContext.cluster)) return null;
   // A lower ID may come from a peer that has missed this member's admission.
-  if (notice.member < own.member) return null;
-  if (notice.member > own.member || notice.directory !== 0) return 'superseded';
-  return own.isFounding && !notice.isOriginal ? 'superseded' : null;
+  if (notice.member < hostContext.member) return null;
+  if (notice.member > hostContext.member || notice.directory !== 0) return 'superseded';
+  return hostContext.isFounding && !notice.isOriginal ? 'superseded' : null;
 }

@@ -123,7 +123,7 @@ export interface Recovered {
 
 export type ReplicaCommand =
   | { readonly type: 'transferLeadership'; readonly to: number }
-  /** Rejects all requests that wait for the leader or a majority, as if they had timed out. */
+  /** Rejects all requests that are waiting for the leader or a majority, as if they had timed out. */
   | { readonly type: 'giveUp' }
   /** Rejects all proposals, including committed ones, because this member cannot apply them. */
   | { readonly type: 'abandonProposals' };

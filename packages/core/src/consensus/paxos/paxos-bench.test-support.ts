@@ -22,8 +22,8 @@ export class PaxosBench extends Bench<PaxosMessage> {
     const { leaseReads = false } = options;
     const rules = { ...PAXOS_RULES, ...options.rules };
     super(options, (member, members, outbox) => {
-      const own = { member, members, directory: directoryOf(member), random: { below: () => 0 } };
-      return new Paxos({ ...own, leaseReads, rules }, outbox);
+      const identity = { member, members, directory: directoryOf(member), random: { below: () => 0 } };
+      return new Paxos({ ...identity, leaseReads, rules }, outbox);
     });
     this.start(options.recovered ?? {}, options.configuration);
   }

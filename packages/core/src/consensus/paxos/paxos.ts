@@ -115,7 +115,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     });
     this.#election = new Election(context, options, this.#slots, this.#membership, {
       isReady: () => this.#registration.registered && !this.#snapshots.isInstalling && this.#eligibility.mayCampaign,
-      onCampaign: () => this.#waitForHeartbeat(),
+      onCampaign: () => this.#scheduleHeartbeat(),
       onElected: (candidacy) => this.#onElected(candidacy),
       onDeposed: () => this.#onDeposed(),
       onLeaderChanged: () => this.#onLeaderChanged(),
@@ -306,12 +306,12 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     this.#election.onTick();
   }
 
-  #waitForHeartbeat(): void {
+  #scheduleHeartbeat(): void {
     this.#heartbeatDeadlineUs = this.#context.nowUs + this.#context.timing.heartbeatUs;
   }
 
   #onHeartbeat(): void {
-    this.#waitForHeartbeat();
+    this.#scheduleHeartbeat();
     this.#registration.announce();
     this.#election.askAgain();
     const leadership = this.#leadership;
@@ -337,7 +337,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     const { ballot } = candidacy;
     this.#leadership = this.#newLeadership(ballot);
     this.#leadership.quorumDeadlineUs = this.#context.nowUs + this.#context.timing.electionTimeoutUs;
-    this.#waitForHeartbeat();
+    this.#scheduleHeartbeat();
     const isFirst = this.#membership.index === 0;
     if (isFirst && candidacy.reportedAt(candidacy.fromIndex) === undefined) this.#clusterIdentity.generate();
     else this.#clusterIdentity.follow(candidacy.cluster);
@@ -421,8 +421,8 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
   }
 
   /**
-   * Starts a membership change. That requires a stable ballot (see ballots.ts), so a leader without one campaigns again
-   * first.
+   * Starts a membership change. That requires a ballot whose owner does not depend on the membership (see ballots.ts),
+   * so a leader without one campaigns again first.
    */
   #changeMembership(id: number, changes: readonly MembershipChange[]): void {
     if (this.#leadership === null) return this.#context.reject(id, 'NotLeader');
@@ -499,11 +499,11 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
 
   /** Adopts a chosen configuration, whose voters choose all later entries. */
   #onConfiguration({ index, command }: Entry): void {
-    const before = this.#membership.configuration;
+    const previousConfiguration = this.#membership.configuration;
     this.#membership.learn(index, command);
     // Persist that the configuration is chosen: old voters leave only once enough new voters have this record.
     if (index > this.#recordedIndex) this.#recordChosen();
-    this.#leadership?.onConfiguration(before);
+    this.#leadership?.onConfiguration(previousConfiguration);
     this.#leaveIfRemoved();
   }
 
@@ -571,8 +571,8 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     this.#throughBallot = field(varint, this.#throughBallot);
     this.#heartbeatDeadlineUs = field(varint, this.#heartbeatDeadlineUs);
     this.#announcedIndex = field(varint, this.#announcedIndex);
-    const shared = [this.#proposals, this.#reads, this.#registration, this.#snapshots, this.#clusterIdentity];
-    for (const each of [this.#context, this.#membership, this.#election, this.#slots, ...shared]) each.archive(field);
+    const sharedParts = [this.#proposals, this.#reads, this.#registration, this.#snapshots, this.#clusterIdentity];
+    for (const each of [this.#context, this.#membership, this.#election, this.#slots, ...sharedParts]) each.archive(field);
     this.#eligibility.archive(field);
     this.#leadership = field(orNull(part(() => this.#newLeadership(this.#election.promised))), this.#leadership);
   }

@@ -96,34 +96,34 @@ describe('a new leader', () => {
 describe('the leader in phase 2', () => {
   it('needs durable accepts from a majority, and counts its own accept only once it is durable (PI6)', () => {
     const leader = new PaxosBench({ members: 5 }).leadChosen();
-    const before = leader.commitIndex;
+    const previousCommitIndex = leader.commitIndex;
     leader.propose(1);
     leader.acceptedBy(2);
     leader.acceptedBy(2);
     leader.acceptedBy(3);
-    expect(leader.commitIndex).toBe(before);
+    expect(leader.commitIndex).toBe(previousCommitIndex);
     leader.persisted();
-    expect(leader.commitIndex).toBe(before + 1);
+    expect(leader.commitIndex).toBe(previousCommitIndex + 1);
   });
 
   it('counts a member that lost accepted entries only once it has accepted them again (PI16)', () => {
     const leader = new PaxosBench({ members: 5 }).leadChosen();
-    const before = leader.commitIndex;
+    const previousCommitIndex = leader.commitIndex;
     leader.propose(1);
     leader.persisted();
     leader.acceptedBy(2);
     for (let heartbeats = 0; heartbeats < 3; heartbeats++) {
-      leader.acceptedBy(2, before);
+      leader.acceptedBy(2, previousCommitIndex);
       leader.pass(HEARTBEAT_US);
     }
-    expect(leader.sent('accept', 2).filter(({ entries }) => entries[0]?.index === before + 1)).toHaveLength(2);
+    expect(leader.sent('accept', 2).filter(({ entries }) => entries[0]?.index === previousCommitIndex + 1)).toHaveLength(2);
     leader.acceptedBy(3);
     // The network duplicates an old reply.
-    const old = { round: 1, firstIndex: 1, lastIndex: 0, throughIndex: before + 1 };
-    leader.receive(2, { type: 'accepted', ballot: leader.ballot, ...old });
-    expect(leader.commitIndex).toBe(before);
+    const staleReply = { round: 1, firstIndex: 1, lastIndex: 0, throughIndex: previousCommitIndex + 1 };
+    leader.receive(2, { type: 'accepted', ballot: leader.ballot, ...staleReply });
+    expect(leader.commitIndex).toBe(previousCommitIndex);
     leader.acceptedBy(2);
-    expect(leader.commitIndex).toBe(before + 1);
+    expect(leader.commitIndex).toBe(previousCommitIndex + 1);
   });
 
   it('counts accepts out of order, but applies entries in order (PI6)', () => {
@@ -145,7 +145,7 @@ describe('the leader in phase 2', () => {
   it('ignores replies to an earlier ballot (PI6)', () => {
     const leader = new PaxosBench().lead();
     leader.persisted();
-    const late = {
+    const staleReply = {
       type: 'accepted',
       ballot: leader.ballot - 1,
       round: 1,
@@ -153,7 +153,7 @@ describe('the leader in phase 2', () => {
       lastIndex: 1,
       throughIndex: 1,
     } as const;
-    leader.receive(2, late);
+    leader.receive(2, staleReply);
     expect(leader.commitIndex).toBe(0);
   });
 
@@ -228,10 +228,10 @@ describe('a proposal', () => {
     member.accept(2, 2, []);
     member.pass(HEARTBEAT_US);
     expect(member.sent('forward', 2)).toHaveLength(1);
-    const alone = new PaxosBench();
-    alone.propose(1);
-    for (const bench of [member, alone]) bench.pass(5 * ELECTION_US);
-    expect([member, alone].map((bench) => effectsOfType(bench.effects, 'rejected')[0]?.reason)).toEqual(['Unknown', 'NoLeader']);
+    const isolatedMember = new PaxosBench();
+    isolatedMember.propose(1);
+    for (const bench of [member, isolatedMember]) bench.pass(5 * ELECTION_US);
+    expect([member, isolatedMember].map((bench) => effectsOfType(bench.effects, 'rejected')[0]?.reason)).toEqual(['Unknown', 'NoLeader']);
   });
 
   it('is retransmitted by the proposing member whenever the leader’s ballot changes (R27)', () => {

@@ -4,7 +4,7 @@ import { acceptedCodec } from '../entry-codec.ts';
 import type { Accepted, Entry, Mark } from '../replica.ts';
 
 /** Estimated memory per entry besides its command. */
-const ENTRY_BYTES = 128;
+const ENTRY_OVERHEAD_BYTES = 128;
 
 interface Slot {
   readonly accepted: Accepted;
@@ -68,14 +68,14 @@ export class Slots extends Archived {
   }
 
   /** Returns what was accepted from `fromIndex` on, within both limits. `nextIndex` is where the next page begins, or 0. */
-  page(fromIndex: number, countMax: number, bytesMax: number): { accepted: Accepted[]; nextIndex: number } {
+  page(fromIndex: number, maxCount: number, maxBytes: number): { accepted: Accepted[]; nextIndex: number } {
     const accepted: Accepted[] = [];
     let bytes = 0;
     for (let index = fromIndex; index <= this.#lastIndex; index++) {
       const slot = this.at(index);
       if (slot === undefined) continue;
       bytes += slot.entry.command.length;
-      if (accepted.length === countMax || (accepted.length > 0 && bytes > bytesMax)) {
+      if (accepted.length === maxCount || (accepted.length > 0 && bytes > maxBytes)) {
         return { accepted, nextIndex: index };
       }
       accepted.push(slot);
@@ -102,13 +102,13 @@ export class Slots extends Archived {
    * Returns the entries from `fromIndex` that fit both limits. The first entry is always included, even if it is too
    * large.
    */
-  slice(fromIndex: number, countMax: number, bytesMax: number): Entry[] {
+  slice(fromIndex: number, maxCount: number, maxBytes: number): Entry[] {
     const entries: Entry[] = [];
     let bytes = 0;
-    for (let index = fromIndex; index <= this.#lastIndex && entries.length < countMax; index++) {
+    for (let index = fromIndex; index <= this.#lastIndex && entries.length < maxCount; index++) {
       const entry = this.entryAt(index);
       bytes += entry.command.length;
-      if (entries.length > 0 && bytes > bytesMax) break;
+      if (entries.length > 0 && bytes > maxBytes) break;
       entries.push(entry);
     }
     return entries;
@@ -120,12 +120,12 @@ export class Slots extends Archived {
     this.#lastIndex = Math.max(this.#lastIndex, through);
   }
 
-  /** Returns the lowest index such that the entries after it take at most `bytesMax` bytes. */
-  indexBefore(bytesMax: number): number {
+  /** Returns the lowest index such that the entries after it take at most `maxBytes` bytes. */
+  indexBefore(maxBytes: number): number {
     let bytes = 0;
     for (let index = this.#lastIndex; index > this.#baseIndex; index--) {
-      bytes += (this.at(index)?.entry.command.length ?? 0) + ENTRY_BYTES;
-      if (bytes > bytesMax) return index;
+      bytes += (this.at(index)?.entry.command.length ?? 0) + ENTRY_OVERHEAD_BYTES;
+      if (bytes > maxBytes) return index;
     }
     return this.#baseIndex;
   }

@@ -109,8 +109,8 @@ export class Ordering extends Archived {
     // Skip commits for a committed batch: a new view resends them for all batches since the last checkpoint, and
     // checking signatures is slow.
     if (vote.type === 'commit' && slot?.committed?.length) return;
-    const before = (vote.type === 'prepare' ? slot?.prepares : slot?.commits)?.get(vote.member);
-    if ((before !== undefined && before.view >= vote.view) || !this.#context.proofs.isSigned(vote)) return;
+    const previousVote = (vote.type === 'prepare' ? slot?.prepares : slot?.commits)?.get(vote.member);
+    if ((previousVote !== undefined && previousVote.view >= vote.view) || !this.#context.proofs.isSigned(vote)) return;
     this.#count(this.#slot(vote.sequence), vote);
   }
 
@@ -131,9 +131,9 @@ export class Ordering extends Archived {
     const slot = this.#slots.get(sequence);
     if (sequence === 0 || sequence > this.#stable + window || slot?.committed?.length) return;
     if (proofs.digestOf(batch) !== digest || !proofs.isCommitted(commits)) return;
-    const known = this.#slot(sequence);
-    known.committed = commits;
-    known.batches.set(digest, batch);
+    const existing = this.#slot(sequence);
+    existing.committed = commits;
+    existing.batches.set(digest, batch);
   }
 
   /** Handles a batch that this member requested. */
@@ -178,9 +178,9 @@ export class Ordering extends Archived {
   messagesFor(sequence: number): PbftMessage[] {
     const slot = this.#slots.get(sequence);
     if (slot === undefined) return [];
-    const done = this.committedAt(sequence);
-    if (done !== null && slot.committed !== null)
-      return [{ type: 'committed', commits: slot.committed, batch: done.batch }];
+    const committedBatch = this.committedAt(sequence);
+    if (committedBatch !== null && slot.committed !== null)
+      return [{ type: 'committed', commits: slot.committed, batch: committedBatch.batch }];
     const { member } = this.#context;
     const { proposed, accepted } = slot;
     const messages: PbftMessage[] = [];
@@ -309,13 +309,13 @@ export class Ordering extends Archived {
     this.#stable = field(varint, this.#stable);
     this.#nextSequence = field(varint, this.#nextSequence);
     this.#undurableCommits = field(list(OWN_COMMIT), this.#undurableCommits);
-    const known = this.#slots;
-    const saved = field<Map<number, SavedSlot>>(map(varint, SAVED_SLOT), known);
-    if (saved === known) return;
+    const existing = this.#slots;
+    const saved = field<Map<number, SavedSlot>>(map(varint, SAVED_SLOT), existing);
+    if (saved === existing) return;
     // The log's image has restored the certificates and batches already.
     this.#slots = new Map();
     for (const [sequence, fields] of saved) {
-      const { prepared = null, batches = new Map() } = known.get(sequence) ?? {};
+      const { prepared = null, batches = new Map() } = existing.get(sequence) ?? {};
       this.#slots.set(sequence, { ...fields, prepared, batches });
     }
   }
@@ -388,8 +388,8 @@ export class Ordering extends Archived {
   }
 
   #slot(sequence: number): Slot {
-    const known = this.#slots.get(sequence);
-    if (known !== undefined) return known;
+    const existing = this.#slots.get(sequence);
+    if (existing !== undefined) return existing;
     const emptySlot = { proposed: null, accepted: false, prepared: null, committed: null };
     const slot: Slot = { ...emptySlot, prepares: new Map(), commits: new Map(), batches: new Map() };
     this.#slots.set(sequence, slot);

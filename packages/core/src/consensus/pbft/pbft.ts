@@ -36,7 +36,7 @@ import { Views } from './views.ts';
 import { PendingRequests } from './waiting.ts';
 
 /** Maximum number of sequence numbers for which this member retransmits in reply to one status message. */
-const RETRANSMIT_MAX = 16;
+const MAX_RETRANSMITTED_SEQUENCES = 16;
 /**
  * Log records allowed per sequence number before the log is compacted to an image (a snapshot record). A batch that
  * commits in its first view needs two records.
@@ -273,11 +273,11 @@ export class Pbft extends Archived {
     let waitedUs = -1;
     const { view, timeoutUs } = this.#views;
     for (const client of this.#pending.clients()) {
-      const waited = this.#pending.settle(client, this.#execution.answered(client)?.timestamp ?? 0);
-      if (waited === null) continue;
-      waitedUs = Math.max(waitedUs, this.#nowUs - waited.sinceUs);
-      if (waited.proposedIn === view && !this.#isPrimary())
-        this.#slowPrimary.onExecuted(this.#nowUs, waited, timeoutUs);
+      const executedRequest = this.#pending.settle(client, this.#execution.answered(client)?.timestamp ?? 0);
+      if (executedRequest === null) continue;
+      waitedUs = Math.max(waitedUs, this.#nowUs - executedRequest.sinceUs);
+      if (executedRequest.proposedIn === view && !this.#isPrimary())
+        this.#slowPrimary.onExecuted(this.#nowUs, executedRequest, timeoutUs);
     }
     if (waitedUs < 0) return;
     this.#lastExecutedAtUs = this.#nowUs;
@@ -324,8 +324,8 @@ export class Pbft extends Archived {
     }
     const { stable, digest } = this.#checkpoints;
     if (this.#transfer?.sequence !== stable) {
-      const known = this.#transfer?.contents ?? this.#execution.snapshots.at(-1)?.contents ?? new Map();
-      this.#transfer = new Transfer(stable, digest, known);
+      const cachedParts = this.#transfer?.contents ?? this.#execution.snapshots.at(-1)?.contents ?? new Map();
+      this.#transfer = new Transfer(stable, digest, cachedParts);
     }
     return this.#transfer.missing();
   }
@@ -371,7 +371,7 @@ export class Pbft extends Archived {
    */
   #isFarBehind(): boolean {
     const wasPaused = this.#nowUs > this.#nextStatusAtUs + this.#timing.viewTimeoutUs / 2;
-    return wasPaused || this.#isBehind() || this.#reports.executed > this.#execution.sequence + RETRANSMIT_MAX;
+    return wasPaused || this.#isBehind() || this.#reports.executed > this.#execution.sequence + MAX_RETRANSMITTED_SEQUENCES;
   }
 
   #onTick(): void {
@@ -466,7 +466,7 @@ export class Pbft extends Archived {
     if (status.stable < stable) this.#send(from, { type: 'stable', proof });
     for (const vote of this.#checkpoints.own()) if (vote.sequence > status.stable) this.#send(from, vote);
     this.#retransmitView(from, status);
-    for (let sequence = status.executed + 1; sequence <= status.executed + RETRANSMIT_MAX; sequence++) {
+    for (let sequence = status.executed + 1; sequence <= status.executed + MAX_RETRANSMITTED_SEQUENCES; sequence++) {
       for (const message of this.#ordering.messagesFor(sequence)) this.#send(from, message);
     }
     for (const digest of status.missing.slice(0, MISSING_MAX)) this.#sendContent(from, digest);

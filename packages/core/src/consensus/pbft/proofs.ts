@@ -87,8 +87,8 @@ export class Proofs {
     const [first] = proof;
     if (first === undefined) return false;
     const areEqual = proof.every(({ sequence, digest }) => sequence === first.sequence && digest === first.digest);
-    const needed = this.#options.rules.stableQuorum(this.quorum, this.faults);
-    return areEqual && this.#countVoters(proof) >= needed && proof.every((checkpoint) => this.isSigned(checkpoint));
+    const quorumSize = this.#options.rules.stableQuorum(this.quorum, this.faults);
+    return areEqual && this.#countVoters(proof) >= quorumSize && proof.every((checkpoint) => this.isSigned(checkpoint));
   }
 
   /** Whether a quorum has suspected the primary of the same view at the same executed sequence number. */

@@ -79,9 +79,9 @@ export class Transfer extends Archived {
   }
 
   #partDigests(): string[] | null {
-    const found = this.#contents.get(this.digest);
+    const encodedDigests = this.#contents.get(this.digest);
     // A quorum has signed the digest, so a correct member wrote this content.
-    return found === undefined ? null : PARTS.decode(new ByteReader(found));
+    return encodedDigests === undefined ? null : PARTS.decode(new ByteReader(encodedDigests));
   }
 
   archive(field: Archive): void {

@@ -131,8 +131,8 @@ export class Views extends Archived {
    */
   #maybeJoinViewChange(): void {
     const { rules, proofs, member } = this.#context;
-    const later = [...this.#viewChanges.values()].filter((change) => change.member !== member && change.view > this.#view);
-    if (rules.joins(later.length, proofs.faults)) this.leaveFor(Math.min(...later.map(({ view }) => view)));
+    const laterViewChanges = [...this.#viewChanges.values()].filter((change) => change.member !== member && change.view > this.#view);
+    if (rules.joins(laterViewChanges.length, proofs.faults)) this.leaveFor(Math.min(...laterViewChanges.map(({ view }) => view)));
   }
 
   /**
@@ -144,10 +144,10 @@ export class Views extends Archived {
     if (this.#active) return;
     const { member, proofs, nowUs } = this.#context;
     const view = this.#view;
-    const left = [...this.#viewChanges.values()].filter((change) => change.view >= view);
-    if (left.length < proofs.quorum) return;
+    const currentViewChanges = [...this.#viewChanges.values()].filter((change) => change.view >= view);
+    if (currentViewChanges.length < proofs.quorum) return;
     if (this.#deadlineUs === Number.POSITIVE_INFINITY) this.#deadlineUs = nowUs() + this.timeoutUs;
-    const changes = left.filter((change) => change.view === view);
+    const changes = currentViewChanges.filter((change) => change.view === view);
     if (changes.length < proofs.quorum || proofs.primaryOf(view) !== member) return;
     const { stable, digests } = proofs.beginning(changes);
     const prePrepares = digests.map((digest, i) => {

@@ -43,11 +43,11 @@ export class PendingRequests extends Archived {
 
   /** Returns false if the request is known, or if its client has sent a later one. */
   add(request: Request, nowUs: number, proposedIn = -1): boolean {
-    const before = this.#requests.get(request.client);
-    if (before !== undefined && before.request.timestamp >= request.timestamp) {
-      if (before.request.timestamp === request.timestamp && before.proposedIn < proposedIn) {
-        before.proposedIn = proposedIn;
-        before.proposedAtUs = nowUs;
+    const existing = this.#requests.get(request.client);
+    if (existing !== undefined && existing.request.timestamp >= request.timestamp) {
+      if (existing.request.timestamp === request.timestamp && existing.proposedIn < proposedIn) {
+        existing.proposedIn = proposedIn;
+        existing.proposedAtUs = nowUs;
       }
       return false;
     }

@@ -62,10 +62,10 @@ export class Configurations extends Archived {
 
   /** Returns whether this changed the newest configuration. */
   truncateFrom(index: number): boolean {
-    const before = this.#entries.length;
+    const previousLength = this.#entries.length;
     this.#entries = this.#entries.filter((entry) => entry.index < index);
     assert(this.#entries.length > 0, 'what is committed is not truncated');
-    return this.#entries.length < before;
+    return this.#entries.length < previousLength;
   }
 
   /**
@@ -73,9 +73,9 @@ export class Configurations extends Archived {
    * applies. Later configurations in the log, up to `lastIndex`, are kept.
    */
   install(index: number, configuration: Configuration | null, lastIndex: number): void {
-    const later = this.#entries.filter((entry) => entry.index > index && entry.index <= lastIndex);
+    const laterEntries = this.#entries.filter((entry) => entry.index > index && entry.index <= lastIndex);
     const base = configuration === null ? this.#entries.slice(0, 1) : [{ index, configuration }];
-    this.#entries = [...base, ...later];
+    this.#entries = [...base, ...laterEntries];
   }
 
   compact(through: number): void {

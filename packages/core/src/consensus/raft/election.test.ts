@@ -106,9 +106,9 @@ describe('a pre-vote', () => {
     expect(sendEffects(effects, 'voteReply')[0]?.message).toMatchObject({ term: 5, granted: true });
     expect(effectsOfType(effects, 'persist')).toEqual([]);
     expect(voter.term).toBe(4);
-    const alone = new RaftBench({ term: 4 });
-    for (let i = 0; i < 10; i++) alone.campaign();
-    expect(alone.status()).toMatchObject({ role: 'precandidate', term: 4 });
+    const isolatedMember = new RaftBench({ term: 4 });
+    for (let i = 0; i < 10; i++) isolatedMember.campaign();
+    expect(isolatedMember.status()).toMatchObject({ role: 'precandidate', term: 4 });
   });
 });
 

@@ -17,9 +17,9 @@ import { Progress } from './progress.ts';
 import type { RaftLog } from './raft-log.ts';
 import type { RaftOptions, RaftRules } from './rules.ts';
 
-const APPEND_ENTRIES_MAX = 1024;
-const APPEND_BYTES_MAX = 1024 * 1024;
-const UNCOMMITTED_BYTES_MAX = 64 * 1024 * 1024;
+const MAX_APPEND_ENTRIES = 1024;
+const MAX_APPEND_BYTES = 1024 * 1024;
+const MAX_UNCOMMITTED_BYTES = 64 * 1024 * 1024;
 /** A new commit index is piggybacked on the next message, but waits at most a heartbeat interval divided by this. */
 const COMMIT_DELAY_DIVISOR = 20;
 
@@ -104,12 +104,12 @@ export class Leadership extends Archived implements ReadLeader {
 
   /** Stops sending to removed members and probes new ones. */
   #trackPeers(): void {
-    const earlier = this.#progress;
+    const previousProgress = this.#progress;
     this.#progress = new Map();
     for (const peer of this.#membership.others) {
-      this.#progress.set(peer, earlier.get(peer) ?? new Progress(peer, this.#log.lastIndex + 1));
+      this.#progress.set(peer, previousProgress.get(peer) ?? new Progress(peer, this.#log.lastIndex + 1));
     }
-    for (const peer of earlier.keys()) if (!this.#progress.has(peer)) this.#sender.end(peer);
+    for (const peer of previousProgress.keys()) if (!this.#progress.has(peer)) this.#sender.end(peer);
     if (!this.#progress.has(this.#transferTo)) this.#transferTo = 0;
   }
 
@@ -152,7 +152,7 @@ export class Leadership extends Archived implements ReadLeader {
    */
   append({ origin, command }: Proposal): boolean {
     if (this.#transferTo !== 0) return false;
-    if (this.#uncommittedBytes + command.length > UNCOMMITTED_BYTES_MAX) return false;
+    if (this.#uncommittedBytes + command.length > MAX_UNCOMMITTED_BYTES) return false;
     this.#appendEntry(origin, command);
     return true;
   }
@@ -214,7 +214,7 @@ export class Leadership extends Archived implements ReadLeader {
    */
   #isCheapProbe({ nextIndex }: Progress): boolean {
     if (nextIndex < this.#log.firstIndex) return true;
-    return commandBytes(this.#log.slice(nextIndex, APPEND_ENTRIES_MAX, APPEND_BYTES_MAX)) <= CHEAP_RETRANSMISSION_BYTES;
+    return commandBytes(this.#log.slice(nextIndex, MAX_APPEND_ENTRIES, MAX_APPEND_BYTES)) <= CHEAP_RETRANSMISSION_BYTES;
   }
 
   #sendAppend(progress: Progress, withEntries: boolean, round: number = this.round): void {
@@ -258,7 +258,7 @@ export class Leadership extends Archived implements ReadLeader {
       newest.message.commitIndex === commitIndex &&
       newest.message.round === round;
     if (isSame) return newest.message;
-    const entries = withEntries ? this.#log.slice(previousIndex + 1, APPEND_ENTRIES_MAX, APPEND_BYTES_MAX) : [];
+    const entries = withEntries ? this.#log.slice(previousIndex + 1, MAX_APPEND_ENTRIES, MAX_APPEND_BYTES) : [];
     const term = this.#term;
     const message = { type: 'append', term, previousIndex, previousTerm, entries, commitIndex, round } as const;
     this.#newestAppend = { message, lastIndex, withEntries };
@@ -340,7 +340,7 @@ export class Leadership extends Archived implements ReadLeader {
     this.#options.commit(index);
   }
 
-  /** The leader's own entries count only once they are durable, like everybody's. */
+  /** The leader's own entries count only once they are durable, as for any other member. */
   #getMatchIndex(member: number): number {
     if (member === this.#context.member) return this.#log.durableIndex;
     return this.#progress.get(member)?.matchIndex ?? 0;
@@ -427,22 +427,22 @@ export class Leadership extends Archived implements ReadLeader {
     this.#appendEntry(null, encodeConfiguration(configuration));
   }
 
-  /** Called when a membership change is complete. `before` is the previous commit index. */
-  onConfigurationCommitted(before: number): void {
+  /** Called when a membership change is complete. `previousCommitIndex` is the previous commit index. */
+  onConfigurationCommitted(previousCommitIndex: number): void {
     if (this.#changeId !== 0) {
       this.#context.put({ type: 'changed', id: this.#changeId, index: this.#membership.latestIndex });
       this.#changeId = 0;
     }
     // If this message is lost, the removed member asks its peers after its election timeout.
-    for (const peer of this.#membership.leftSince(before)) this.#context.send(peer, { type: 'removed' });
+    for (const peer of this.#membership.leftSince(previousCommitIndex)) this.#context.send(peer, { type: 'removed' });
     if (!this.#membership.mayVote(this.#context.member)) this.#stepDownAsNonVoter();
   }
 
   /** §6: a leader without a vote leads until that configuration is committed. It then asks the voter with the longest log to campaign. */
   #stepDownAsNonVoter(): void {
     this.replicate();
-    const [best] = this.successors();
-    if (best !== undefined) this.#context.send(best, { type: 'timeoutNow', term: this.#term });
+    const [successor] = this.successors();
+    if (successor !== undefined) this.#context.send(successor, { type: 'timeoutNow', term: this.#term });
     this.#options.election.stepDown();
   }
 
@@ -503,9 +503,9 @@ export class Leadership extends Archived implements ReadLeader {
    */
   mayForget(through: number): number {
     const { index, maxBytes } = this.#sender.needs(through, (peer) => this.#progress.get(peer)?.matchIndex);
-    const needed = this.#rules.mayForget(through, index);
-    if (needed === through) return through;
-    return Math.max(needed, Math.min(through, this.#log.indexBefore(maxBytes)));
+    const retainedIndex = this.#rules.mayForget(through, index);
+    if (retainedIndex === through) return through;
+    return Math.max(retainedIndex, Math.min(through, this.#log.indexBefore(maxBytes)));
   }
 
   archive(field: Archive): void {

@@ -23,10 +23,8 @@ import type { RaftOptions } from './rules.ts';
 import { type QuorumPurpose, RAFT_RULES, type RaftRules } from './rules.ts';
 
 /**
- * The members as this one sees them: whose messages it accepts, who it sends to, and whose votes count (§6; dissertation §4).
- *
- *   simple ── change of voters ──► joint: both sets must agree ── committed ──► simple: the leader appends it by itself
- *      └───── change of learners ────────────────────────────────────────────────►┘
+ * This member's view of the membership: whose messages it accepts, whom it sends to, and whose votes count (§6;
+ * dissertation §4).
  */
 export class Membership extends Archived {
   readonly #context: ReplicaContext<RaftMessage>;
@@ -167,9 +165,9 @@ export class Membership extends Archived {
 
   /** Stops this member if the configuration binds its ID to another data directory. */
   #stopIfReplaced(): void {
-    const own = memberOf(this.latest, this.#context.member);
-    if (own === undefined || isUnclaimed(own) || own.directory === this.#directory) return;
-    if (this.#isJoining || own.directory !== 0) this.stopAsReplaced();
+    const ownEntry = memberOf(this.latest, this.#context.member);
+    if (ownEntry === undefined || isUnclaimed(ownEntry) || ownEntry.directory === this.#directory) return;
+    if (this.#isJoining || ownEntry.directory !== 0) this.stopAsReplaced();
   }
 
   /** Stops this member, because its ID is permanently bound to another directory (zoo rule R26). */
@@ -185,10 +183,10 @@ export class Membership extends Archived {
    */
   judge(from: number, directory: number): SenderStatus {
     if (this.#hasRemoved(from)) return 'removed';
-    const known = memberOf(this.latest, from)?.directory ?? 0;
+    const boundDirectory = memberOf(this.latest, from)?.directory ?? 0;
     // The sender or another directory may still claim this ID. Until then the sender is ignored.
-    if (isUnclaimed({ directory: known })) return 'unclaimed';
-    return known !== 0 && known !== directory ? 'replaced' : 'heard';
+    if (isUnclaimed({ directory: boundDirectory })) return 'unclaimed';
+    return boundDirectory !== 0 && boundDirectory !== directory ? 'replaced' : 'heard';
   }
 
   /** Whether this member is joining and the configuration does not list its directory yet. */
@@ -214,8 +212,8 @@ export class Membership extends Archived {
 
   /** Returns the members that have been removed since `index`. */
   leftSince(index: number): readonly number[] {
-    const before = this.#configurations.committed(index).members.map(({ id }) => id);
-    return before.filter((id) => id !== this.#context.member && !this.has(id));
+    const previous = this.#configurations.committed(index).members.map(({ id }) => id);
+    return previous.filter((id) => id !== this.#context.member && !this.has(id));
   }
 
   /** Whether the leader may leave the joint configuration now. */
@@ -231,8 +229,8 @@ export class Membership extends Archived {
     if (!leader.mayChange || !this.isSettled) return 'ChangeUnderWay';
     try {
       const next = applyChanges(this.latest, changes);
-      const behind = changes.some(({ type, id }) => type === 'promote' && !leader.isCaughtUp(id));
-      return behind ? 'LearnerBehind' : next;
+      const hasLaggingLearner = changes.some(({ type, id }) => type === 'promote' && !leader.isCaughtUp(id));
+      return hasLaggingLearner ? 'LearnerBehind' : next;
     } catch {
       return 'InvalidChange';
     }
@@ -244,9 +242,9 @@ export class Membership extends Archived {
 
   archive(field: Archive): void {
     this.#isJoining = field(bool, this.#isJoining);
-    const before = this.latest;
+    const previous = this.latest;
     this.#configurations.archive(field);
-    if (this.latest !== before) this.#applyLatest();
+    if (this.latest !== previous) this.#applyLatest();
   }
 }
 
@@ -291,8 +289,8 @@ export class Electorate {
           values[position] = values[position - 1] as number;
         values[position] = value;
       }
-      const needed = this.#majoritySize(set, purpose);
-      reached = Math.min(reached, defined(values[values.length - needed], 'a majority is among the members'));
+      const quorumSize = this.#majoritySize(set, purpose);
+      reached = Math.min(reached, defined(values[values.length - quorumSize], 'a majority is among the members'));
     }
     return reached;
   }

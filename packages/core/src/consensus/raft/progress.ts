@@ -2,7 +2,7 @@ import { assert } from '../../base/assert.ts';
 import { type Archive, Archived, bool, oneOf, varint } from '../codecs.ts';
 import { Window } from '../window.ts';
 
-const QUIET_HEARTBEATS_MAX = 10;
+const MAX_QUIET_HEARTBEATS = 10;
 const STATES = ['probe', 'replicate', 'snapshot'] as const;
 
 /**
@@ -26,7 +26,7 @@ export class Progress extends Archived {
   sentCommit = 0;
   /** Whether a client of the peer is waiting for the newest commit index. */
   awaitsCommit = false;
-  /** Number of heartbeats since the peer last acknowledged entries, up to `QUIET_HEARTBEATS_MAX`. */
+  /** Number of heartbeats since the peer last acknowledged entries, capped at the threshold for `isQuiet`. */
   #quietHeartbeats = 0;
   /**
    * A reply to this round or a later one shows whether the peer has lost entries that it had acknowledged. 0 if the
@@ -62,12 +62,12 @@ export class Progress extends Archived {
   }
 
   onHeartbeat(): void {
-    if (this.#quietHeartbeats < QUIET_HEARTBEATS_MAX) this.#quietHeartbeats++;
+    if (this.#quietHeartbeats < MAX_QUIET_HEARTBEATS) this.#quietHeartbeats++;
   }
 
   /** Whether the peer has acknowledged nothing for so long that a rejection is probably not a stale message. */
   get isQuiet(): boolean {
-    return this.#quietHeartbeats === QUIET_HEARTBEATS_MAX;
+    return this.#quietHeartbeats === MAX_QUIET_HEARTBEATS;
   }
 
   /**

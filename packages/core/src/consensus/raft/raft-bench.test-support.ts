@@ -61,10 +61,10 @@ export class RaftBench extends Bench<RaftMessage> {
 
   /** Lets the election timeout expire, and delivers pre-votes from `preVoters`. */
   campaign(preVoters: readonly number[] = []): RaftEffect[] {
-    const before = this.effects.length;
+    const previousEffectCount = this.effects.length;
     this.pass(ELECTION_US);
     for (const voter of preVoters) this.vote(voter, true);
-    return this.effects.slice(before);
+    return this.effects.slice(previousEffectCount);
   }
 
   /** Wins an election. The leader's no-op is not yet replicated. */

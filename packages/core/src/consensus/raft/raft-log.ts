@@ -5,7 +5,7 @@ import type { Entry, Mark } from '../replica.ts';
 import type { ReplicaContext } from '../replica-context.ts';
 
 /** Estimated memory per entry besides its command. */
-const ENTRY_BYTES = 128;
+const ENTRY_OVERHEAD_BYTES = 128;
 
 /**
  * The entries that are not compacted away (`log[]` in Figure 2), each with the write sequence number that makes it
@@ -124,27 +124,27 @@ export class RaftLog extends Archived {
     this.#durableIndex = Math.max(this.#durableIndex, through);
   }
 
-  /** Returns the lowest index such that all later entries together take at most `bytesMax` bytes. */
-  indexBefore(bytesMax: number): number {
+  /** Returns the lowest index such that all later entries together take at most `maxBytes` bytes. */
+  indexBefore(maxBytes: number): number {
     let bytes = 0;
     for (let index = this.lastIndex; index > this.#baseIndex; index--) {
-      bytes += this.entryAt(index).command.length + ENTRY_BYTES;
-      if (bytes > bytesMax) return index;
+      bytes += this.entryAt(index).command.length + ENTRY_OVERHEAD_BYTES;
+      if (bytes > maxBytes) return index;
     }
     return this.#baseIndex;
   }
 
   /**
    * Returns the entries starting at `from`, within both limits. The first entry is returned even if it exceeds
-   * `bytesMax`.
+   * `maxBytes`.
    */
-  slice(from: number, countMax: number, bytesMax: number): Entry[] {
+  slice(from: number, maxCount: number, maxBytes: number): Entry[] {
     const entries: Entry[] = [];
     let bytes = 0;
-    for (let index = from; index <= this.lastIndex && entries.length < countMax; index++) {
+    for (let index = from; index <= this.lastIndex && entries.length < maxCount; index++) {
       const entry = this.entryAt(index);
       bytes += entry.command.length;
-      if (entries.length > 0 && bytes > bytesMax) break;
+      if (entries.length > 0 && bytes > maxBytes) break;
       entries.push(entry);
     }
     return entries;

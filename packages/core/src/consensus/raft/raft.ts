@@ -368,19 +368,19 @@ export class Raft extends Archived implements Replica<RaftMessage> {
   /** "If commitIndex > lastApplied: apply log[lastApplied]" (§5.3). The driver applies the entries in this order, once durable. */
   #commit(commitIndex: number): void {
     assert(commitIndex <= this.#log.lastIndex, 'nothing is committed that is not in the log');
-    const before = this.#context.commitIndex;
-    for (let index = before + 1; index <= commitIndex; index++) {
+    const previousCommitIndex = this.#context.commitIndex;
+    for (let index = previousCommitIndex + 1; index <= commitIndex; index++) {
       const entry = this.#log.entryAt(index);
       this.#context.put({ type: 'apply', entry, after: this.#log.markAt(index) });
       this.#proposals.onCommitted(entry);
     }
     this.#context.commitIndex = commitIndex;
-    if (this.#membership.latestIndex > before) this.#onConfigurationCommitted(before);
+    if (this.#membership.latestIndex > previousCommitIndex) this.#onConfigurationCommitted(previousCommitIndex);
   }
 
-  #onConfigurationCommitted(before: number): void {
+  #onConfigurationCommitted(previousCommitIndex: number): void {
     if (!this.#membership.isSettled) return;
-    this.#leadership?.onConfigurationCommitted(before);
+    this.#leadership?.onConfigurationCommitted(previousCommitIndex);
     if (this.#membership.isRemoved) this.#context.put(stopAsRemovedEffect(this.#context.member));
   }
 
@@ -416,9 +416,9 @@ export class Raft extends Archived implements Replica<RaftMessage> {
   }
 
   #compact(through: number): void {
-    const last = this.#leadership?.mayForget(through) ?? through;
-    this.#membership.compact(last);
-    this.#log.compact(last);
+    const compactionIndex = this.#leadership?.mayForget(through) ?? through;
+    this.#membership.compact(compactionIndex);
+    this.#log.compact(compactionIndex);
   }
 
   #onPersisted(mark: Mark): void {
@@ -431,8 +431,8 @@ export class Raft extends Archived implements Replica<RaftMessage> {
   archive(field: Archive): void {
     this.#started = field(bool, this.#started);
     this.#heartbeatDeadlineUs = field(varint, this.#heartbeatDeadlineUs);
-    const shared = [this.#context, this.#membership, this.#election, this.#log, this.#clusterIdentity];
-    for (const each of [...shared, this.#proposals, this.#reads, this.#registration, this.#snapshots])
+    const coreParts = [this.#context, this.#membership, this.#election, this.#log, this.#clusterIdentity];
+    for (const each of [...coreParts, this.#proposals, this.#reads, this.#registration, this.#snapshots])
       each.archive(field);
     this.#eligibility.archive(field);
     this.#leadership = field(orNull(part(() => new Leadership(this.#leadershipOptions))), this.#leadership);

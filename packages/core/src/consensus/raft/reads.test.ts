@@ -119,10 +119,10 @@ describe('a proposal', () => {
   });
 
   it('ends as NoLeader if it was never sent, so that the client knows it did not happen (R23, RI13)', () => {
-    const alone = new RaftBench();
-    expect(alone.propose(1)).toEqual([]);
-    expect(effectsOfType(alone.pass(PROPOSAL_US), 'rejected')).toEqual([{ type: 'rejected', id: 1, reason: 'NoLeader' }]);
-    expect(alone.sent('forward')).toEqual([]);
+    const isolatedMember = new RaftBench();
+    expect(isolatedMember.propose(1)).toEqual([]);
+    expect(effectsOfType(isolatedMember.pass(PROPOSAL_US), 'rejected')).toEqual([{ type: 'rejected', id: 1, reason: 'NoLeader' }]);
+    expect(isolatedMember.sent('forward')).toEqual([]);
   });
 
   it('is sent to the next leader again, with the same sequence (R27, RI14)', () => {

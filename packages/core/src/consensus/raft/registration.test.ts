@@ -7,48 +7,48 @@ const NO_BINDINGS = new Map<number, number>();
 
 describe('a member with a new data directory', () => {
   it('sends only registration requests until enough peers have durably bound the directory (R26, RI20)', () => {
-    const fresh = new RaftBench({ registered: false, directories: NO_BINDINGS });
-    for (let i = 0; i < 50; i++) fresh.pass(HEARTBEAT_US);
-    expect(new Set(effectsOfType(fresh.effects, 'send').map((send) => send.message.type))).toEqual(new Set(['register']));
-    expect(fresh.status()).toMatchObject({ role: 'follower', term: 0 });
+    const newMember = new RaftBench({ registered: false, directories: NO_BINDINGS });
+    for (let i = 0; i < 50; i++) newMember.pass(HEARTBEAT_US);
+    expect(new Set(effectsOfType(newMember.effects, 'send').map((send) => send.message.type))).toEqual(new Set(['register']));
+    expect(newMember.status()).toMatchObject({ role: 'follower', term: 0 });
     const request = { type: 'requestVote', term: 5, preVote: false, transfer: false } as const;
-    expect(fresh.receive(2, { ...request, lastLogIndex: 9, lastLogTerm: 4 })).toEqual([]);
+    expect(newMember.receive(2, { ...request, lastLogIndex: 9, lastLogTerm: 4 })).toEqual([]);
 
-    fresh.receive(2, { type: 'registered', directory: directoryOf(1) });
-    fresh.pass(HEARTBEAT_US);
-    expect(persistEffects(fresh.effects, 'registered')).toEqual([]);
-    fresh.receive(3, { type: 'registered', directory: directoryOf(1) });
-    fresh.pass(HEARTBEAT_US);
-    expect(persistEffects(fresh.effects, 'registered')).toHaveLength(1);
-    fresh.campaign();
-    expect(fresh.role).toBe('follower');
-    fresh.persisted();
-    fresh.campaign();
-    expect(fresh.role).toBe('precandidate');
+    newMember.receive(2, { type: 'registered', directory: directoryOf(1) });
+    newMember.pass(HEARTBEAT_US);
+    expect(persistEffects(newMember.effects, 'registered')).toEqual([]);
+    newMember.receive(3, { type: 'registered', directory: directoryOf(1) });
+    newMember.pass(HEARTBEAT_US);
+    expect(persistEffects(newMember.effects, 'registered')).toHaveLength(1);
+    newMember.campaign();
+    expect(newMember.role).toBe('follower');
+    newMember.persisted();
+    newMember.campaign();
+    expect(newMember.role).toBe('precandidate');
   });
 
   it('is registered as soon as the last required peer replies, without waiting for a timeout', () => {
-    const fresh = new RaftBench({ registered: false, directories: NO_BINDINGS });
-    fresh.receive(2, { type: 'registered', directory: directoryOf(1) });
-    const effects = fresh.receive(3, { type: 'registered', directory: directoryOf(1) });
+    const newMember = new RaftBench({ registered: false, directories: NO_BINDINGS });
+    newMember.receive(2, { type: 'registered', directory: directoryOf(1) });
+    const effects = newMember.receive(3, { type: 'registered', directory: directoryOf(1) });
     expect(persistEffects(effects, 'registered')).toHaveLength(1);
   });
 
   it('is registered without unreachable peers, but waits for all connected ones (RI37)', () => {
     let connectedPeers = [5];
-    const fresh = new RaftBench({
+    const newMember = new RaftBench({
       members: 5,
       registered: false,
       directories: NO_BINDINGS,
       reaches: (peer) => connectedPeers.includes(peer),
     });
-    const countRegistrations = (): number => persistEffects(fresh.effects, 'registered').length;
-    fresh.pass(HEARTBEAT_US);
-    for (const peer of [2, 3, 4]) fresh.receive(peer, { type: 'registered', directory: directoryOf(1) });
-    fresh.pass(10 * ELECTION_US);
+    const countRegistrations = (): number => persistEffects(newMember.effects, 'registered').length;
+    newMember.pass(HEARTBEAT_US);
+    for (const peer of [2, 3, 4]) newMember.receive(peer, { type: 'registered', directory: directoryOf(1) });
+    newMember.pass(10 * ELECTION_US);
     expect(countRegistrations(), 'it reaches member 5').toBe(0);
     connectedPeers = [];
-    fresh.pass(HEARTBEAT_US);
+    newMember.pass(HEARTBEAT_US);
     expect(countRegistrations()).toBe(1);
 
     const inGracePeriod = new RaftBench({ members: 5, registered: false, directories: NO_BINDINGS });
@@ -59,9 +59,9 @@ describe('a member with a new data directory', () => {
   });
 
   it('registers immediately with a member that has just started, but only once', () => {
-    const fresh = new RaftBench({ registered: false, directories: NO_BINDINGS });
-    expect(sendEffects(fresh.receive(2, { type: 'register' }), 'register', 2)).toHaveLength(1);
-    expect(sendEffects(fresh.receive(2, { type: 'register' }), 'register')).toEqual([]);
+    const newMember = new RaftBench({ registered: false, directories: NO_BINDINGS });
+    expect(sendEffects(newMember.receive(2, { type: 'register' }), 'register', 2)).toHaveLength(1);
+    expect(sendEffects(newMember.receive(2, { type: 'register' }), 'register')).toEqual([]);
   });
 
   it('has its directory bound durably by a peer, which then rejects any other directory (R26, RI20)', () => {
@@ -116,30 +116,30 @@ describe('a member with a new data directory', () => {
   });
 
   it('ignores late replies that are addressed to its previous directory (R26, RI20)', () => {
-    const fresh = new RaftBench({ registered: false, directories: NO_BINDINGS });
-    fresh.pass(HEARTBEAT_US);
-    expect(fresh.receive(2, { type: 'refused', directory: 999 })).toEqual([]);
-    fresh.receive(2, { type: 'registered', directory: 999 });
-    fresh.receive(3, { type: 'registered', directory: 999 });
-    fresh.pass(HEARTBEAT_US);
-    expect(persistEffects(fresh.effects, 'registered')).toEqual([]);
+    const newMember = new RaftBench({ registered: false, directories: NO_BINDINGS });
+    newMember.pass(HEARTBEAT_US);
+    expect(newMember.receive(2, { type: 'refused', directory: 999 })).toEqual([]);
+    newMember.receive(2, { type: 'registered', directory: 999 });
+    newMember.receive(3, { type: 'registered', directory: 999 });
+    newMember.pass(HEARTBEAT_US);
+    expect(persistEffects(newMember.effects, 'registered')).toEqual([]);
   });
 
   it.each([1, 2, 3, 4, 5, 6, 7])(
     'needs so many acks that two directories cannot register under one ID (%i members) (R26, RI20)',
     (members) => {
-      const fresh = new RaftBench({ members, registered: false, directories: NO_BINDINGS });
-      let needed = 0;
-      fresh.pass(HEARTBEAT_US);
-      while (persistEffects(fresh.effects, 'registered').length === 0) {
-        fresh.receive(++needed + 1, { type: 'registered', directory: directoryOf(1) });
-        fresh.pass(HEARTBEAT_US);
+      const newMember = new RaftBench({ members, registered: false, directories: NO_BINDINGS });
+      let ackCount = 0;
+      newMember.pass(HEARTBEAT_US);
+      while (persistEffects(newMember.effects, 'registered').length === 0) {
+        newMember.receive(++ackCount + 1, { type: 'registered', directory: directoryOf(1) });
+        newMember.pass(HEARTBEAT_US);
       }
-      expect(needed).toBeLessThanOrEqual(members - 1);
+      expect(ackCount).toBeLessThanOrEqual(members - 1);
       // Each peer binds only one of the two directories, unless it was wiped in between. At most a minority of the
       // members, including this one, may be wiped.
       const wiped = Math.max(0, Math.floor((members - 1) / 2) - 1);
-      if (members > 1) expect(2 * needed).toBeGreaterThan(members - 1 + wiped);
+      if (members > 1) expect(2 * ackCount).toBeGreaterThan(members - 1 + wiped);
     },
   );
 

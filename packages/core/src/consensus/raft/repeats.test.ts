@@ -12,16 +12,16 @@ it('a proposal that is forwarded three times is in the log three times and takes
     const id = cluster.propose(follower, { type: 'put', key: utf8('k'), value: utf8(value) });
     expect(cluster.runUntil(() => cluster.outcome(id).type === 'applied', 2_000_000)).toBe(true);
   };
-  let held = 0;
-  cluster.filter = (_from, _to, message) => (message.type === 'forward' && held++ === 0 ? 'hold' : 'deliver');
+  let forwardCount = 0;
+  cluster.filter = (_from, _to, message) => (message.type === 'forward' && forwardCount++ === 0 ? 'hold' : 'deliver');
   put('A');
   put('B');
   const commitIndex = () => cluster.status()[leader - 1]?.commitIndex ?? 0;
-  const before = commitIndex();
+  const previousCommitIndex = commitIndex();
   expect(cluster.releaseHeld(2)).toBe(1);
   cluster.run(100_000);
   // Both late copies are committed entries, so only the session table can drop them.
-  expect(commitIndex() - before).toBe(2);
+  expect(commitIndex() - previousCommitIndex).toBe(2);
   const read = cluster.read(follower, { type: 'range', key: utf8('k') });
   expect(cluster.runUntil(() => cluster.outcome(read).type === 'answer', 2_000_000)).toBe(true);
   const outcome = cluster.outcome(read);

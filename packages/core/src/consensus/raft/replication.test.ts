@@ -76,8 +76,8 @@ describe('a new commit index', () => {
     leader.persisted();
     const localCommitEffects = leader.appended(2);
     expect([leader.commitIndex, sentCommitIndexes(localCommitEffects, 2), sentCommitIndexes(localCommitEffects, 3)]).toEqual([3, [], []]);
-    const later = leader.pass(HEARTBEAT_US / 20);
-    expect([sentCommitIndexes(later, 2), sentCommitIndexes(later, 3)]).toEqual([[3], [3]]);
+    const delayedEffects = leader.pass(HEARTBEAT_US / 20);
+    expect([sentCommitIndexes(delayedEffects, 2), sentCommitIndexes(delayedEffects, 3)]).toEqual([[3], [3]]);
   });
 
   it('is sent immediately to a peer that requests a read index', () => {
@@ -183,8 +183,8 @@ describe('a leader', () => {
     const leader = new RaftBench({ log: [1, 1, 1] }).leadCommitted();
     expect(sendEffects(leader.propose(1), 'append', 2)[0]?.message).toMatchObject({ previousIndex: 4 });
     // The entry is in flight, so the leader does not retransmit it and pipelines the next one.
-    const late = { round: 0, previousIndex: 3, hintTerm: 0, hintIndex: 1 };
-    expect(leader.receive(2, { type: 'conflict', term: leader.term, ...late })).toEqual([]);
+    const staleReply = { round: 0, previousIndex: 3, hintTerm: 0, hintIndex: 1 };
+    expect(leader.receive(2, { type: 'conflict', term: leader.term, ...staleReply })).toEqual([]);
     const [next] = sendEffects(leader.propose(2), 'append', 2);
     expect(next?.message).toMatchObject({ previousIndex: 5, entries: [{ index: 6 }] });
   });
@@ -246,8 +246,8 @@ describe('a leader', () => {
     const leader = new RaftBench({ log: [1, 1, 1, 1] }).leadCommitted();
     const { round } = leader.sent('append', 2).at(-1) as MessageOf<'append'>;
     for (let times = 0; times < 20; times++) {
-      const late = { type: 'conflict', term: 2, round, previousIndex: 4, hintTerm: 0, hintIndex: 1 } as const;
-      leader.receive(2, late);
+      const staleReply = { type: 'conflict', term: 2, round, previousIndex: 4, hintTerm: 0, hintIndex: 1 } as const;
+      leader.receive(2, staleReply);
       leader.pass(HEARTBEAT_US);
     }
     expect(effectsOfType(leader.effects, 'warning')).toEqual([]);
@@ -256,14 +256,14 @@ describe('a leader', () => {
 
   it('sends a snapshot to a peer that needs compacted entries, and meanwhile only heartbeats (R18, RI17)', () => {
     // A peer that fell behind needs everything from index 1 on.
-    const behind = new RaftBench({ log: [1, 1, 1] }).lead();
-    behind.persisted();
-    behind.appended(2);
-    behind.step({ type: 'compacted', index: 4, term: behind.term, through: 4 });
+    const leader = new RaftBench({ log: [1, 1, 1] }).lead();
+    leader.persisted();
+    leader.appended(2);
+    leader.step({ type: 'compacted', index: 4, term: leader.term, through: 4 });
     const conflict = { round: 0, previousIndex: 3, hintTerm: 0, hintIndex: 1 };
-    const effects = behind.receive(3, { type: 'conflict', term: behind.term, ...conflict });
+    const effects = leader.receive(3, { type: 'conflict', term: leader.term, ...conflict });
     expect(effectsOfType(effects, 'readSnapshot')).toMatchObject([{ to: 3, index: 0, offset: 0 }]);
-    const heartbeats = sendEffects(behind.pass(100_000), 'append', 3);
+    const heartbeats = sendEffects(leader.pass(100_000), 'append', 3);
     expect(heartbeats.map(({ message }) => [message.previousIndex, message.entries.length])).toEqual([[0, 0]]);
   });
 });

@@ -50,12 +50,12 @@ describe('a snapshot received from the leader', () => {
     const follower = new RaftBench({ log: [1, 1, 1], term: 3 });
     follower.receive(2, { ...chunk, index: 3, snapshotTerm: 1, offset: 0, data: utf8('a'), done: true });
     follower.append(2, { previousIndex: 3, previousTerm: 1, commitIndex: 3 });
-    const late = follower.step({ ...stored, index: 3, term: 1, nextOffset: 1, whole: true });
-    expect(effectsOfType(late, 'installSnapshot')).toEqual([]);
-    expect(sendEffects(late, 'snapshotReply', 2)[0]?.message).toMatchObject({ index: 3, installed: true });
-    const again = follower.receive(2, { ...chunk, index: 3, snapshotTerm: 1, offset: 0, data: utf8('a'), done: true });
-    expect(effectsOfType(again, 'storeSnapshot')).toEqual([]);
-    expect(sendEffects(again, 'snapshotReply', 2)[0]?.message).toMatchObject({ index: 3, installed: true });
+    const lateEffects = follower.step({ ...stored, index: 3, term: 1, nextOffset: 1, whole: true });
+    expect(effectsOfType(lateEffects, 'installSnapshot')).toEqual([]);
+    expect(sendEffects(lateEffects, 'snapshotReply', 2)[0]?.message).toMatchObject({ index: 3, installed: true });
+    const duplicateEffects = follower.receive(2, { ...chunk, index: 3, snapshotTerm: 1, offset: 0, data: utf8('a'), done: true });
+    expect(effectsOfType(duplicateEffects, 'storeSnapshot')).toEqual([]);
+    expect(sendEffects(duplicateEffects, 'snapshotReply', 2)[0]?.message).toMatchObject({ index: 3, installed: true });
     expect(follower.lastIndex).toBe(3);
   });
 
@@ -88,8 +88,8 @@ describe('a snapshot received from the leader', () => {
     candidate.receive(2, { ...chunk, index: 2, snapshotTerm: 1, offset: 0, data: utf8('abc'), done: true });
     candidate.receive(2, { type: 'timeoutNow', term: 3 });
     expect(candidate.role).toBe('candidate');
-    const late = candidate.step({ ...stored, index: 2, term: 1, nextOffset: 3, whole: true });
-    expect(effectsOfType(late, 'installSnapshot')).toEqual([]);
+    const lateEffects = candidate.step({ ...stored, index: 2, term: 1, nextOffset: 3, whole: true });
+    expect(effectsOfType(lateEffects, 'installSnapshot')).toEqual([]);
   });
 
   it('rejects the local proposals that it contains with Unknown, since their results are lost (R23, RI13)', () => {
@@ -192,9 +192,9 @@ describe('a leader that sends a snapshot', () => {
   it('sends the newer snapshot if a retried read returns one (seed 4925) (R18, RI31)', () => {
     const { leader, read, reply } = startSending();
     reply(6);
-    const later = read(0, 6);
-    expect(sendEffects(later, 'snapshotChunk', 3)[0]?.message).toMatchObject({ index: 6, offset: 0 });
-    expect(requestedChunks(later)).toEqual([
+    const newerSnapshotEffects = read(0, 6);
+    expect(sendEffects(newerSnapshotEffects, 'snapshotChunk', 3)[0]?.message).toMatchObject({ index: 6, offset: 0 });
+    expect(requestedChunks(newerSnapshotEffects)).toEqual([
       [6, 2],
       [6, 4],
     ]);
@@ -256,21 +256,21 @@ describe('a saved member', () => {
    */
   function run(seed: number, reloadEvery: number): Uint8Array[] {
     let draws = 0;
-    const below = (bound: number): number => scaled(draw(seed, 1, 0, draws++), bound);
+    const randomBelow = (bound: number): number => scaled(draw(seed, 1, 0, draws++), bound);
     const benches = [1, 2, 3].map((member) => new RaftBench({ member }));
     const deliveredCounts = [0, 0, 0];
-    const wire: { to: number; from: number; message: Parameters<RaftBench['receive']>[1] }[] = [];
+    const inFlight: { to: number; from: number; message: Parameters<RaftBench['receive']>[1] }[] = [];
     for (let step = 1; step <= 600; step++) {
-      const memberIndex = below(3);
+      const memberIndex = randomBelow(3);
       const bench = benches[memberIndex] as RaftBench;
-      act(bench, below, step);
-      bench.persisted(Math.max(0, bench.lastMark - (below(4) === 0 ? 1 : 0)));
+      act(bench, randomBelow, step);
+      bench.persisted(Math.max(0, bench.lastMark - (randomBelow(4) === 0 ? 1 : 0)));
       for (const send of effectsOfType(bench.effects.slice(deliveredCounts[memberIndex]), 'send')) {
-        if (below(10) > 0) wire.push({ to: send.to, from: memberIndex + 1, message: send.message });
+        if (randomBelow(10) > 0) inFlight.push({ to: send.to, from: memberIndex + 1, message: send.message });
       }
       deliveredCounts[memberIndex] = bench.effects.length;
-      for (let remaining = below(6); remaining > 0 && wire.length > 0; remaining--) {
-        const [frame] = wire.splice(below(Math.min(3, wire.length)), 1);
+      for (let remaining = randomBelow(6); remaining > 0 && inFlight.length > 0; remaining--) {
+        const [frame] = inFlight.splice(randomBelow(Math.min(3, inFlight.length)), 1);
         if (frame === undefined) continue;
         benches[frame.to - 1]?.step({ type: 'receive', directory: directoryOf(frame.from), ...frame });
       }
@@ -280,14 +280,14 @@ describe('a saved member', () => {
     return benches.map((bench) => bench.saved());
   }
 
-  function act(bench: RaftBench, below: (bound: number) => number, step: number): void {
-    const action = below(8);
+  function act(bench: RaftBench, randomBelow: (bound: number) => number, step: number): void {
+    const action = randomBelow(8);
     if (action === 0) bench.propose(step);
     else if (action === 1) bench.read(step);
-    else if (action === 2 && bench.commitIndex >= bench.status().firstIndex && below(4) === 0) {
+    else if (action === 2 && bench.commitIndex >= bench.status().firstIndex && randomBelow(4) === 0) {
       const through = bench.status().firstIndex;
       bench.step({ type: 'compacted', index: through, term: bench.term, through });
-    } else bench.pass(1 + below(150_000));
+    } else bench.pass(1 + randomBelow(150_000));
   }
 
   it.each([1, 2, 3, 4, 5])('behaves the same after each save and load (seed %i) (RI21)', (seed) => {
